@@ -472,6 +472,18 @@ impl Node {
         assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
     }
 
+    /// Sends SIGSTOP, and waits until every thread has stopped: `kill` returns before that.
+    pub(crate) fn suspend(&self) {
+        self.signal("STOP");
+        let process = self.process.as_ref().expect("the node is running");
+        eventually("every thread stops", || {
+            let threads = fs::read_dir(format!("/proc/{}/task", process.child.id())).unwrap();
+            threads
+                .flat_map(|thread| fs::read_to_string(thread?.path().join("status")))
+                .all(|status| status.contains("State:\tT"))
+        });
+    }
+
     /// Stops the node with SIGTERM, and returns the dump of its books.
     pub(crate) fn stop_in_order(&mut self) -> String {
         let mut process = self.process.take().expect("the node is running");
@@ -491,7 +503,7 @@ impl Node {
         assert_eq!(status.code(), Some(1), "{}", self.site.log_text());
     }
 
-    /// A counter that the running node publishes.
+    /// A counter as the node last published it.
     pub(crate) fn stat(&self, name: &str) -> u64 {
         let counters = CounterReader::open(&self.site.logs).unwrap();
         let found = counters.counters().find(|(known, _)| *known == name);

@@ -39,7 +39,7 @@ fn a_lagging_follower_slows_nobody(cluster: Cluster) {
     let mut flood = Flood::login(&cluster.nodes[leader], 0);
     trades(&cluster, leader, &mut flood);
 
-    cluster.nodes[follower].signal("STOP");
+    cluster.nodes[follower].suspend();
     let stood = cluster.counter(follower, "replica.committed_index");
     trades(&cluster, leader, &mut flood);
     assert_eq!(cluster.counter(follower, "replica.committed_index"), stood);

@@ -1,6 +1,5 @@
 //! Orders and their answers, as two brokers see them, including rejected orders.
 
-use rialto::counters::CounterReader;
 use rialto::types::Side;
 use rialto::wire::ouch::{Enter, Outbound};
 
@@ -239,22 +238,18 @@ fn each_instrument_has_its_own_book() {
 #[test]
 fn the_latency_of_orders_is_measured_by_stage() {
     for placement in PLACEMENTS {
-        let node = Node::start_with(&Setup { placement, ..Setup::default() });
+        let mut node = Node::start_with(&Setup { placement, ..Setup::default() });
         let mut alfa = Broker::login(&node, "ALFA01");
         alfa.must_hear(&["system S"]);
-        let counter_of = |clock: &str, name: &str| {
-            let reader = CounterReader::open(&node.site.logs).unwrap();
-            let name = format!("latency.{clock}.{name}");
-            let found = reader.counters().find(|(known, _)| *known == name);
-            found.expect("the node has the counter").1
-        };
-        let counter = |name: &str| counter_of("software", name);
         eventually("orders are traced", || {
             let number = alfa.buys(100, "ACME", "24.00");
             let accepted = format!("accepted #{number} B 100 ACME 24.00");
             alfa.must_hear(&[&accepted]);
-            counter("orders") >= 3
+            node.stat("latency.software.orders") >= 3
         });
+        // A running node writes its figures one by one, so some may be older than others.
+        node.stop_in_order();
+        let counter = |name: &str| node.stat(&format!("latency.software.{name}"));
         for stage in ["rx_to_parse", "ring_wait", "sequence", "commit", "match", "emit", "tx"] {
             let [p50, p99, max] =
                 ["p50", "p99", "max"].map(|figure| counter(&format!("{stage}_{figure}_ns")));
@@ -263,7 +258,7 @@ fn the_latency_of_orders_is_measured_by_stage() {
         }
         // A kernel socket has no hardware timestamps, so these counters stay 0.
         for name in ["orders", "wire_to_rx_max_ns", "wire_to_tx_max_ns"] {
-            assert_eq!(counter_of("hardware", name), 0, "{name}");
+            assert_eq!(node.stat(&format!("latency.hardware.{name}")), 0, "{name}");
         }
     }
 }
