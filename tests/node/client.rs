@@ -193,7 +193,6 @@ fn a_refused_login_gives_the_reason_and_an_ended_day_can_be_read() {
         assert!(read.succeeded && read.said.contains("end of session"), "{}", read.said);
         assert_eq!((read.heard("accepted").len(), read.heard("canceled").len()), (1, 1));
     }
-    let log = node.site.log_text();
-    assert!(log.contains("login refused: no trading day is open"), "{log}");
-    assert!(log.contains("login refused: too many failures, wait"), "{log}");
+    node.site.await_log("login refused: no trading day is open");
+    node.site.await_log("login refused: too many failures, wait");
 }

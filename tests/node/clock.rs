@@ -30,8 +30,7 @@ fn a_node_whose_clock_was_set_back_continues_after_its_log() {
     alfa.must_hear(&["system S", "accepted #1 S 100 ACME 25.00", "executed #1 40 25.00 A"]);
     let log_time = || read_log(&node.site.commands()).0.last().unwrap().0.time;
     eventually("a second passes", || log_time().since(set_back) > Nanos::SECOND);
-    let said = node.site.log_text();
-    assert!(said.contains("log time is ahead of the system's clock"), "{said}");
+    node.site.await_log("log time is ahead of the system's clock");
     node.kill9();
     node.start_again();
     let books = node.stop_in_order();

@@ -96,17 +96,16 @@ fn pages_that_the_disk_failed_to_store_are_written_again_at_the_next_start() {
         assert!(said.contains("commands/00000000.seg: the disk did not take"), "{said}");
         fs::remove_file(fails).unwrap();
         node.start_again();
-        let said = node.site.log_text();
-        assert!(said.contains("writing its end to the disk again"), "{said}");
+        node.site.await_log("writing its end to the disk again");
         let mut alfa = Broker::login(&node, "ALFA01");
         alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
         node.kill9();
 
         // The next start does not write them again.
         node.start_again();
+        let books = node.stop_in_order();
         let again = node.site.log_text();
         assert_eq!(again.matches("writing its end to the disk again").count(), 1);
-        let books = node.stop_in_order();
         assert_eq!(Replay::equal_to_event_log(&node.site).books(), books);
     }
 }
@@ -123,8 +122,7 @@ fn if_failed_pages_are_lost_from_memory_too_the_day_continues_under_a_new_sessio
     bytes[usize::try_from(last.0).unwrap()..].fill(0);
     fs::write(&segment, bytes).unwrap();
     node.start_again();
-    let said = node.site.log_text();
-    assert!(said.contains("some commands are lost from memory too"), "{said}");
+    node.site.await_log("some commands are lost from memory too");
     node.stop_in_order();
     assert!(control_of(&node).session > before);
     Replay::equal_to_event_log(&node.site);

@@ -3,6 +3,7 @@
 //!
 //! The harness starts, stops and kills nodes. It does not speak any protocol with them.
 
+mod log;
 mod market;
 mod ports;
 
@@ -227,15 +228,6 @@ impl Site {
 
     pub(crate) fn books(&self) -> PathBuf {
         self.disk.join("books")
-    }
-
-    fn log(&self) -> PathBuf {
-        self.disk.join("log")
-    }
-
-    /// Everything that the node wrote to standard error, in all its runs.
-    pub(crate) fn log_text(&self) -> String {
-        fs::read_to_string(self.log()).unwrap_or_default()
     }
 
     pub(crate) fn credentials(&self, port: &str) -> Credentials {

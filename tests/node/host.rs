@@ -39,11 +39,11 @@ fn totals(node: &Node) -> Vec<u64> {
     host.map(|(_, value)| value).collect()
 }
 
-/// Waits until all totals are as `expected`: the node writes them one by one, after its log lines.
+/// Waits until the results are logged and all totals, written one by one, are as `expected`.
 #[track_caller]
 fn await_totals(node: &Node, expected: [u64; 4]) {
     eventually(&format!("the totals are {expected:?}"), || totals(node) == expected);
-    assert!(node.site.log_text().contains("host checked"));
+    node.site.await_log("host checked");
 }
 
 #[test]
@@ -60,8 +60,8 @@ fn a_node_warns_of_failed_checks_and_counts_them() {
 #[test]
 fn a_node_starts_without_the_program_that_checks_the_host() {
     let node = Node::start_at(install("warn", None));
-    let log = node.site.log_text();
-    assert!(log.contains("the host is not checked") && log.contains("bin/rialto-hw"));
+    node.site.await_log("the host is not checked");
+    node.site.await_log("bin/rialto-hw");
     assert_eq!(totals(&node), [0_u64; 0]);
 }
 

@@ -55,7 +55,7 @@ pub(crate) fn flood(cluster: &Cluster, number: u32) -> u32 {
 #[track_caller]
 pub(crate) fn begins_with_an_image(cluster: &Cluster, at: usize) {
     let site = &cluster.nodes[at].site;
-    eventually("the node takes an image", || site.log_text().contains("begins with an image"));
+    site.await_log("begins with an image");
     let committed = cluster.counter(0, "replica.committed_index");
     eventually("the node catches up", || {
         cluster.counter_if_any(at, "replica.committed_index") >= Some(committed)
@@ -117,7 +117,7 @@ fn a_node_that_needs_removed_frames_takes_an_image_and_can_lead() {
     eventually("the old leader follows", || {
         cluster.counter_if_any(0, "replica.leader") == Some(leader as u64 + 1)
     });
-    assert!(cluster.nodes[0].site.log_text().contains("begins with a snapshot"));
+    cluster.nodes[0].site.await_log("begins with a snapshot");
     let books: Vec<_> = cluster.nodes.iter_mut().map(Node::stop_in_order).collect();
     assert!(number > 0 && books[1..].iter().all(|other| *other == books[0]));
 }
@@ -136,9 +136,7 @@ fn a_damaged_image_is_not_used_and_another_one_is_taken() {
     fs::write(installed.join("description"), b"nonsense").unwrap();
     assert!(from.join("commands").exists());
     cluster.nodes[2].start_again();
-    eventually("the node reports the damaged image", || {
-        cluster.nodes[2].site.log_text().contains("removed an invalid image")
-    });
+    cluster.nodes[2].site.await_log("removed an invalid image");
     begins_with_an_image(&cluster, 2);
     assert!(!installed.exists() && !to.join("incoming").exists());
 }

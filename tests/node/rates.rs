@@ -118,11 +118,11 @@ fn a_node_warns_if_it_reads_less_than_its_market_allows() {
     let mut node = Node::start_at(site);
     node.stop_in_order();
     node.start_again();
-    assert!(!node.site.log_text().contains(WARNING));
     node.stop_in_order();
+    assert!(!node.site.log_text().contains(WARNING));
     let text = fs::read_to_string(node.site.config()).unwrap();
     fs::write(node.site.config(), text.replace("_max = 501", "_max = 500")).unwrap();
     node.start_again();
-    let log = node.site.log_text();
-    assert!(log.contains(WARNING) && log.contains("rate=500 read_max=500"), "{log}");
+    node.site.await_log(WARNING);
+    node.site.await_log("rate=500 read_max=500");
 }

@@ -83,9 +83,8 @@ fn a_node_starts_from_each_snapshot_of_format_1_and_trades() {
         let found = snapshots(&site);
         found[..place].iter().for_each(|newer| fs::remove_file(newer).unwrap());
         let mut node = Node::start_at(site);
-        let said = node.site.log_text();
         let begins = format!("begins with a snapshot path={}", found[place].display());
-        assert!(said.contains(&begins), "{begins} is not in: {said}");
+        node.site.await_log(&begins);
 
         // This price meets the best sell order of the open day.
         let mut alfa = Broker::login_at(&node, "ALFA01", 0).unwrap();

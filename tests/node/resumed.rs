@@ -49,8 +49,9 @@ fn setup() -> Setup {
     Setup { segment_mib: 1, snapshot_every: 20_000, older_ports: false, ..Setup::default() }
 }
 
-/// Number of frames of the event log that the last start checked.
+/// Number of frames of the event log that the second start checked.
 fn events_checked(site: &Site) -> usize {
+    site.await_log_times("opened log=events", 2);
     let text = site.log_text();
     let (_, behind) = text.rsplit_once("opened log=events frames=").unwrap();
     behind.split(' ').next().unwrap().parse().unwrap()
@@ -63,7 +64,7 @@ fn a_node_started_from_a_snapshot_reads_no_older_segment_and_serves_the_whole_da
     let mut node = killed_at_noon(site);
     let frames = read_log(&node.site.events()).0.len();
     node.start_again();
-    assert!(node.site.log_text().contains("begins with a snapshot"));
+    node.site.await_log("begins with a snapshot");
     let checked = events_checked(&node.site);
     assert!(checked > 0 && checked < frames * 9 / 10, "{checked} of {frames}");
 
@@ -111,7 +112,7 @@ fn a_damaged_frame_before_the_snapshot_affects_only_sessions_that_request_it() {
     node.start_again();
     let mut asks = Raw::login(&node, "ALFA02", 1);
     while asks.hears().is_some() {}
-    eventually("a log line", || node.site.log_text().contains("cannot read the port's events"));
+    node.site.await_log("cannot read the port's events");
     let mut resting = Broker::login_at(&node, "ALFA01", 0).unwrap();
     let mut buyer = Broker::login(&node, "BETA01");
     buyer.buys(40, "ACME", "25.00");

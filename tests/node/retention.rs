@@ -157,7 +157,7 @@ fn a_node_removes_segments_that_are_not_needed_and_continues_from_a_snapshot() {
     assert!(!first_is_gone(&node.site.events()));
     node.kill9();
     node.start_again();
-    assert!(node.site.log_text().contains("begins with a snapshot"));
+    node.site.await_log("begins with a snapshot");
     Broker::login(&node, "ALFA01").must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
     let books = node.stop_in_order();
     assert_eq!(witness.agrees_with(&node.site).books(), books);
@@ -172,7 +172,7 @@ fn a_node_removes_segments_that_are_not_needed_and_continues_from_a_snapshot() {
     let whole = fs::read(&newest).unwrap();
     fs::write(&newest, &whole[..whole.len() / 2]).unwrap();
     node.start_again();
-    assert!(node.site.log_text().contains("its length is wrong"));
+    node.site.await_log("its length is wrong");
     Broker::login(&node, "ALFA01").must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
     assert_eq!(node.stop_in_order(), books);
     witness.agrees_with(&node.site);
@@ -286,7 +286,7 @@ fn after_a_power_loss_a_log_without_its_first_segments_keeps_all_durable_data() 
     witness.forget_from(lost);
 
     node.start_again();
-    assert!(node.site.log_text().contains("begins with a snapshot"), "{}", node.site.log_text());
+    node.site.await_log("begins with a snapshot");
     let mut alfa = Broker::login(&node, "ALFA01");
     alfa.must_hear(&["system S"]);
     alfa.buys(1, "ACME", "22.00");
@@ -322,7 +322,7 @@ fn days_that_are_not_archived_are_kept() {
     // A directory that only looks like an archive does not count.
     fs::create_dir_all(archive.join("2611230001")).unwrap();
     fs::write(archive.join("2611230001/manifest.json"), "{}").unwrap();
-    eventually("a log line", || node.site.log_text().contains("rialto archive verify"));
+    node.site.await_log("rialto archive verify");
     assert!(!first_is_gone(&node.site.commands()));
 }
 

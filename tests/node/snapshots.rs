@@ -47,7 +47,7 @@ fn a_node_started_from_a_snapshot_equals_one_that_applied_every_command() {
     assert_ne!(older, newest);
 
     node.start_again();
-    assert!(node.site.log_text().contains("begins with a snapshot"));
+    node.site.await_log("begins with a snapshot");
     let mut beta = Broker::login(&node, "BETA01");
     beta.sells(30, "ACME", "24.00");
     beta.must_hear(&["system S", "accepted #1 S 30 ACME 24.00", "executed #1 30 24.00 R"]);
@@ -65,11 +65,10 @@ fn a_node_started_from_a_snapshot_equals_one_that_applied_every_command() {
     *bytes.last_mut().unwrap() ^= 1;
     fs::write(&older, bytes).unwrap();
     node.start_again();
-    let log = node.site.log_text();
     for said in
         ["it ends within its header", "its content is damaged", "applying the whole command log"]
     {
-        assert!(log.contains(said), "{said} is not in {log}");
+        node.site.await_log(said);
     }
     Broker::login(&node, "BETA01").must_hear(&said);
     assert_eq!(node.stop_in_order().lines().count(), books.lines().count());
@@ -103,6 +102,7 @@ fn trade_until(node: &Node, what: &str, times: usize, (alfa, beta): (&mut Broker
 
 /// The process id of the shadow engine that was started last.
 fn shadow_pid(site: &Site) -> String {
+    site.await_log("started the shadow engine");
     let log = site.log_text();
     let (_, rest) = log.rsplit_once("started the shadow engine pid=").expect("a shadow engine");
     rest.lines().next().unwrap().trim().to_owned()
@@ -148,11 +148,12 @@ fn a_killed_node_starts_from_the_snapshot_of_its_shadow_engine() {
     eventually("the shadow engine ends with its node", || !is_running(&shadow));
 
     node.start_again();
-    assert!(node.site.log_text().contains("begins with a snapshot"), "{}", node.site.log_text());
+    node.site.await_log("begins with a snapshot");
     let (mut alfa, mut beta) = (Broker::login(&node, "ALFA02"), Broker::login(&node, "BETA02"));
     alfa.must_hear(&["system S"]);
     beta.must_hear(&["system S"]);
     trade(&mut alfa, &mut beta, 5);
+    node.site.await_log_times("started the shadow engine", 2);
     let shadow = shadow_pid(&node.site);
     let books = node.stop_in_order();
     assert!(!is_running(&shadow));
@@ -218,7 +219,7 @@ fn a_shadow_engine_killed_while_writing_leaves_no_invalid_snapshot_and_is_restar
     let shadow = shadow_pid(&node.site);
     assert!(Command::new("kill").args(["-9", &shadow]).status().unwrap().success());
     eventually("the shadow engine is restarted", || shadow_pid(&node.site) != shadow);
-    assert!(node.site.log_text().contains("the shadow engine is started again"));
+    node.site.await_log("the shadow engine is started again");
 
     // The new shadow engine begins with the last complete snapshot, and takes the next one.
     await_snapshot(&node.site, sequence_of(&kept));

@@ -129,15 +129,15 @@ fn a_service_starts_again_with_the_arguments_of_its_first_start() {
     let market = fs::read_to_string(node.site.market()).unwrap();
     fs::write(node.site.market(), market + "[[firm]]\ncode = \"GAMA\"\n").unwrap();
     node.start_again_with(&arguments);
-    let log = node.site.log_text();
     let apply = format!("rialto market apply --config {}", node.site.config().display());
-    assert!(log.contains("+ firm GAMA") && log.contains(&apply), "{log}");
+    node.site.await_log("+ firm GAMA");
+    node.site.await_log(&apply);
     node.stop_in_order();
 
     // An invalid market file does not prevent trading.
     fs::write(node.site.market(), "[[firm").unwrap();
     node.start_again_with(&arguments);
-    assert!(node.site.log_text().contains("the market file is invalid and ignored"));
+    node.site.await_log("the market file is invalid and ignored");
     Broker::login(&node, "ALFA01").must_hear(&["system S"]);
 }
 
