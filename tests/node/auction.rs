@@ -41,7 +41,8 @@ fn an_operator_starts_an_auction_and_participants_and_feed_agree() {
     assert!(!done && said.contains("phase does not allow this"), "{said}");
     beta.sells(10, "ACME", "25.00");
     beta.must_hear(&["rejected #2 0x07"]);
-    assert!(market(&node, &["resume", "--symbol", "ACME", "--auction-ms", "200"]).0);
+    // The command must end and the order arrive during the auction, also on a busy host.
+    assert!(market(&node, &["resume", "--symbol", "ACME", "--auction-ms", "2000"]).0);
     beta.sells(10, "ACME", "25.00");
     beta.must_hear(&["accepted #3 S 10 ACME 25.00", "executed #3 10 25.10 H"]);
     alfa.must_hear(&["executed #1 10 25.10 H"]);
