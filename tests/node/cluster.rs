@@ -240,7 +240,8 @@ pub(crate) fn aeron(number: u8) -> (String, String) {
     let process = std::process::id();
     let [.., high, low] = process.to_be_bytes();
     let directory = format!("/dev/shm/rialto-node-aeron-{process}-{number}-HOST");
-    let group = format!("239.{high}.{low}.{}:26733", 2 * number - 1);
+    // The port is below those that tests claim: Aeron cannot share it with their sockets.
+    let group = format!("239.{high}.{low}.{}:19733", 2 * number - 1);
     let transport = format!(
         "transport = \"aeron\"\n[cluster.aeron]\ngroup = \"{group}\"\ndirectory = \"{directory}\"\n"
     );
