@@ -19,11 +19,12 @@ CMAKE=$(dirname "$0")/../.cmake
 # Where npm installs packages, in the versions that the lock files there name: a broker of others, and
 # the checks of the web page.
 TESTS=$(dirname "$0")/../tests
-NPM_FOLDERS="parties/soupbintcp page ../fix/tests/jspurefix"
+NPM_FOLDERS="parties/soupbintcp page ../src/services/fix/tests/jspurefix"
 # Packages of Python that the tests set against ours, in the versions that the files name.
 PYTHON=$(dirname "$0")/../.python
-PYTHON_PACKAGES="tests/parties/nasdaq_protocols/requirements.txt api/tests/requirements.txt
-fix/tests/requirements.txt"
+PYTHON_PACKAGES="tests/parties/nasdaq_protocols/requirements.txt
+src/services/api/tests/requirements.txt
+src/services/fix/tests/requirements.txt"
 
 say() { echo "set-up: $*" >&2; }
 stop() { say "$@"; exit 1; }

@@ -25,7 +25,7 @@ const NODE: &str = r#"
     feed = { group = "239.9.9.9:9100" }
 "#;
 const MARKET: &str = include_str!("../hwconfig/market-small.toml");
-const REFERENCE: &str = "docs/configuration.md";
+const REFERENCE: &str = "docs/reference/configuration.md";
 /// A key that no file has. The parsers' errors then list the keys that they know.
 const UNKNOWN: &str = "no_such_key";
 
@@ -70,7 +70,7 @@ fn every_configuration_is_valid() {
 /// `rialto hw topo` proposes them, and does not know the parser of a node's file.
 #[test]
 fn placements_proposed_for_hosts_are_sound() {
-    let files = files_under(Path::new("hosts/tests/fixtures/expected")).into_iter();
+    let files = files_under(Path::new("src/services/hw/tests/fixtures/expected")).into_iter();
     let placements = files.filter(|path| path.extension().is_some_and(|end| end == "toml"));
     let texts: Vec<_> =
         placements.map(|path| fs::read_to_string(root().join(path)).unwrap()).collect();
@@ -165,38 +165,6 @@ fn links_lead_somewhere_and_to_every_page() {
     }
     let lonely = pages.iter().filter(|page| !linked.contains(&page.path));
     broken.extend(lonely.map(|page| format!("{}: no page links to it", page.path)));
-    assert_none(&broken);
-}
-
-/// Pages that modules include are read as pages and as documentation of the module. Their links are
-/// by name, and the module defines in its own documentation where each name leads.
-#[test]
-fn links_of_included_pages_are_defined_in_the_modules_too() {
-    let mut broken = Vec::new();
-    for source in files_under(Path::new("src")).iter().chain(&files_under(Path::new("archive/src")))
-    {
-        let text = fs::read_to_string(root().join(source)).unwrap();
-        for included in
-            text.lines().filter_map(|line| line.strip_prefix("#![doc = include_str!(\""))
-        {
-            let path = included.trim_end_matches("\")]").trim_start_matches("../");
-            if !path.starts_with("docs/") {
-                broken.push(format!("{}: {path} belongs in docs/", source.display()));
-                continue;
-            }
-            let page = Page::read(path);
-            let named =
-                page.text.lines().filter_map(|line| line.strip_prefix('[')?.split_once("]: "));
-            let lacking = named.filter(|(name, _)| !text.contains(&format!("//! [{name}]: ")));
-            broken.extend(lacking.map(|(name, _)| format!("{}: [{name}]", source.display())));
-            let inline = page.links().into_iter().filter(|(line, target)| {
-                let line = page.text.lines().nth(line - 1).unwrap();
-                let is_named = line.starts_with('[') && line.contains("]: ");
-                !target.starts_with('#') && !is_named
-            });
-            broken.extend(inline.map(|(line, target)| format!("{path}:{line}: {target} by name")));
-        }
-    }
     assert_none(&broken);
 }
 

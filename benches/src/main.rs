@@ -154,8 +154,8 @@ mod tests {
     #[test]
     fn the_command_lines_of_the_documentation_are_valid() {
         let pages = [
-            include_str!("../../docs/performance.md"),
-            include_str!("../../docs/getting-started.md"),
+            include_str!("../../docs/reference/performance.md"),
+            include_str!("../../docs/operating/getting-started.md"),
             include_str!("../../README.md"),
         ];
         // The results that some of them read.

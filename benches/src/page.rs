@@ -21,7 +21,7 @@ use crate::harness::figures::Figure;
     rialto bench all --json > all.json\n  \
     rialto bench page all.json performance.md\n\n\
     A table gets figures if it has a column `key`, with keys such as `engine.a.engine_ns`, and a \
-    column `figure`. Figures of benches that did not run stay as they are. docs/performance.md is \
+    column `figure`. Figures of benches that did not run stay as they are. docs/reference/performance.md is \
     such a page.")]
 pub(crate) struct Args {
     /// What `rialto bench all --json` printed.
@@ -232,7 +232,7 @@ mod tests {
 
     #[test]
     fn the_keys_of_the_documentation_name_benches() {
-        let page = include_str!("../../docs/performance.md");
+        let page = include_str!("../../docs/reference/performance.md");
         let keys = page.lines().filter_map(|line| line.strip_prefix('|')?.split('|').nth(1));
         let keys = keys.filter_map(|key| key.trim().strip_prefix('`')?.split_once('.'));
         let (known, unknown): (Vec<_>, Vec<_>) =

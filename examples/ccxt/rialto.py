@@ -1,7 +1,7 @@
 """Rialto for ccxt, the library with which many trading programs reach exchanges.
 
 ccxt calls shares of ACME that cost US dollars ACME/USD. Numbers of instruments and accounts, errors and limits are
-explained in docs/api.md.
+explained in docs/connecting/api.md.
 
     from rialto import Rialto
     exchange = Rialto({"urls": {"api": "http://127.0.0.1:8080"}, "apiKey": ID, "secret": SECRET})

@@ -1,4 +1,4 @@
-# What needs an operator; docs/operations.md explains each. `rialto stat --describe` explains the names.
+# What needs an operator; docs/operating/operations.md explains each. `rialto stat --describe` explains the names.
 groups:
   - name: rialto
     rules:

@@ -1,6 +1,7 @@
 //! Encodes and decodes the messages between nodes. All have the same fixed envelope, and are
 //! authenticated before any field is read. Raft's own Protobuf encoding is not used.
-#![doc = include_str!("../../docs/formats/consensus.md")]
+//!
+//! See `docs/reference/formats/consensus.md`.
 
 use hmac::{Hmac, KeyInit, Mac};
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};

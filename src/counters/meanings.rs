@@ -1,7 +1,7 @@
 //! What each counter means. The page of the documentation that lists them is read here too, so the
 //! page, `rialto stat --describe` and the metrics for Prometheus say the same.
 
-const PAGE: &str = include_str!("../../docs/counters.md");
+const PAGE: &str = include_str!("../../docs/reference/counters.md");
 
 /// How a value changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,7 +2,8 @@
 //!
 //! Each stage counts in a structure of its own, and regularly copies the values into its
 //! [`CounterBlock`]. Counters never affect decisions or block a stage.
-#![doc = include_str!("../../docs/formats/counters.md")]
+//!
+//! See `docs/reference/formats/counters.md`.
 
 mod errors;
 mod file;

@@ -11,7 +11,7 @@
 //! differs, and keep the behaviour of earlier versions, because old logs are replayed. Commands
 //! that a version introduces are refused while an earlier one is active.
 //!
-//! `docs/operations.md` describes the steps of an upgrade.
+//! `docs/operating/operations.md` describes the steps of an upgrade.
 
 use super::definitions::{feed_state, trading_action};
 use super::events::{Outlet, Route};

@@ -18,7 +18,7 @@ const BEGINNING_FILE: &str = "beginning";
 /// The name of the file while it is being written.
 const UNFINISHED_FILE: &str = "beginning.new";
 
-/// The contents of the file, as described in `docs/formats/log.md`.
+/// The contents of the file, as described in `docs/reference/formats/log.md`.
 #[derive(Clone, Copy, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 struct Beginning {

@@ -27,7 +27,8 @@
 //! # Ok(())
 //! # }
 //! ```
-#![doc = include_str!("../../docs/formats/log.md")]
+//!
+//! See `docs/reference/formats/log.md`.
 
 mod background;
 mod beginning;

@@ -71,13 +71,13 @@ fn every_counter_is_explained_and_every_explanation_has_a_counter() {
     }
     let meanings = Meanings::new();
     let unexplained: Vec<_> = names.iter().filter(|name| meanings.of(name).is_none()).collect();
-    assert!(unexplained.is_empty(), "docs/counters.md lacks {unexplained:?}");
+    assert!(unexplained.is_empty(), "docs/reference/counters.md lacks {unexplained:?}");
     if cfg!(all(feature = "tls", feature = "dpdk")) {
         let explained: Vec<_> = names.iter().filter_map(|name| meanings.of(name)).collect();
         let is_used = |name: &str| explained.iter().any(|known| known.meaning.name == name);
         let unused = meanings.all().iter().map(|meaning| meaning.name);
         let unused = unused.filter(|name| !name.starts_with("fix."));
         let unused: Vec<_> = unused.filter(|name| !is_used(name)).collect();
-        assert!(unused.is_empty(), "docs/counters.md explains {unused:?}, which no node has");
+        assert!(unused.is_empty(), "docs/reference/counters.md explains {unused:?}, which no node has");
     }
 }

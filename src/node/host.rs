@@ -181,7 +181,7 @@ mod tests {
     use super::*;
 
     /// Printed by the program `rialto-hw`, whose tests compare its output with this file.
-    const PRINTED: &str = include_str!("../../hosts/tests/fixtures/expected/as-configured.json");
+    const PRINTED: &str = include_str!("../services/hw/tests/fixtures/expected/as-configured.json");
 
     fn results(script: &str) -> io::Result<Vec<HostCheck>> {
         let mut command = Command::new("sh");

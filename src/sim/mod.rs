@@ -3,7 +3,7 @@
 //!
 //! Every choice comes from a seed, so a run that found a defect can be repeated with its number.
 //!
-//! A restarted node begins with its newest image. `docs/performance.md` has the simulator's speed
+//! A restarted node begins with its newest image. `docs/reference/performance.md` has the simulator's speed
 //! and its findings.
 
 mod brokers;

@@ -225,7 +225,7 @@ impl LogMemory {
     }
 }
 
-/// Requests huge pages. Not all file systems support them (see `docs/formats/log.md`); they only
+/// Requests huge pages. Not all file systems support them (see `docs/reference/formats/log.md`); they only
 /// affect speed.
 fn want_huge_pages(map: &MmapRaw) {
     if !is_sparing() {

@@ -38,7 +38,7 @@ pub enum WriterState {
     Died,
 }
 
-/// The mapped positions file, as described in `docs/formats/log.md`.
+/// The mapped positions file, as described in `docs/reference/formats/log.md`.
 #[derive(Debug)]
 pub(super) struct Positions {
     words: SharedWords,

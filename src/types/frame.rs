@@ -2,7 +2,7 @@
 //! frame, and the hash chain that connects them.
 //!
 //! All of it is computed from the log's earlier frames, so every node that appends the same records
-//! writes the same bytes at the same positions. `docs/formats/log.md` shows the layout.
+//! writes the same bytes at the same positions. `docs/reference/formats/log.md` shows the layout.
 //!
 //! A frame starts in the next segment when fewer than [`FRAME_BYTES_MAX`] bytes are left in the
 //! current one, however small the frame turns out to be. So the position of a record is known

@@ -3,11 +3,7 @@
 //! No codec reads a clock, keeps session state or allocates memory, and none panics on any input.
 //! Integers on these wires are big-endian.
 //!
-//! [UFO]: ufo
-//! [OUCH 4.2]: ouch42
-//! [Trading rules]: crate::engine
-//! [market data]: itch
-#![doc = include_str!("../../docs/order-entry.md")]
+//! See `docs/connecting/order-entry.md`.
 
 mod blocks;
 pub(crate) mod inquiry;

@@ -1,7 +1,8 @@
 //! UFO 1.0, order entry in datagrams: the packets of both directions.
 //!
 //! Only parses and writes packets; the session decides which packet may follow which.
-#![doc = include_str!("../../docs/ufo.md")]
+//!
+//! See `docs/connecting/ufo.md`.
 
 use super::blocks::{LENGTH_BYTES, Messages, put_block, split_block};
 use super::soup::{LoginReject, spaced};

@@ -17,7 +17,7 @@ const rules = {
 
 export default [
   { ignores: ['**/node_modules/'] },
-  { files: ['api/page/**/*.js'], languageOptions: { globals: globals.browser }, rules },
+  { files: ['src/services/api/page/**/*.js'], languageOptions: { globals: globals.browser }, rules },
   {
     files: ['tests/page/**/*.js'],
     languageOptions: { globals: { ...globals.node, ...globals.browser } },

@@ -1,6 +1,7 @@
 //! Splits messages into datagrams that fit into a packet, and reads these with a check of every
 //! length. This module has neither state nor sockets.
-#![doc = include_str!("../../../docs/formats/fragments.md")]
+//!
+//! See `docs/reference/formats/fragments.md`.
 
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 

@@ -2,7 +2,7 @@
 //! participants only while it leads. A node without a cluster runs none of this code on its order
 //! path.
 //!
-//! `docs/cluster.md` describes the operation.
+//! `docs/operating/cluster.md` describes the operation.
 
 mod boot;
 mod identity;

@@ -3,10 +3,7 @@
 //! Messages of the types S R H Y A F E C X D U P Q B I can be written and read. For the other types
 //! only the length is known, so that readers can skip them.
 //!
-//! [Trading rules]: crate::engine
-//! [candle files]: crate::market_data::views
-//! [version 2]: crate::engine
-#![doc = include_str!("../../../docs/market-data.md")]
+//! See `docs/connecting/market-data.md`.
 
 mod attributed;
 mod broken;

@@ -4,7 +4,8 @@
 //!
 //! Messages are fixed layouts over bytes, in both directions, converted to and from the records
 //! that OUCH 5.0 uses too. The caller maps tokens to numbers.
-#![doc = include_str!("../../../docs/ouch42.md")]
+//!
+//! See `docs/connecting/ouch42.md`.
 
 mod convert;
 mod inbound;

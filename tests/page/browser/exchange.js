@@ -8,7 +8,7 @@ import { servePage } from './server.js';
 /**
  * @import {
  *   Account, Channel, Complaint, Fill, Instrument, Message, NewOrder, Order, Request, Stats,
- * } from '../../../api/page/messages'
+ * } from '../../../src/services/api/page/messages'
  */
 /** @import { IncomingMessage, ServerResponse } from 'node:http' */
 

@@ -1,4 +1,4 @@
-// The page against a real exchange. `api/tests/api/page.rs` starts one and passes, as RIALTO_PAGE,
+// The page against a real exchange. `src/services/api/tests/src/services/api/page.rs` starts one and passes, as RIALTO_PAGE,
 // the link that signs a browser in to account 1001 of `hwconfig/market-small.toml`. It has put up
 // 60 shares of ACME for sale at 25.00, and looks for this check's order in the market data feed
 // afterwards.

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Book } from '../../../api/page/app/book.js';
+import { Book } from '../../../src/services/api/page/app/book.js';
 
 /** A book with two prices on each side, at sequence 10. */
 function smallBook() {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Span } from '../../../api/page/app/chart/span.js';
-import { decades, timeLabels, valueTicks } from '../../../api/page/app/chart/ticks.js';
+import { Span } from '../../../src/services/api/page/app/chart/span.js';
+import { decades, timeLabels, valueTicks } from '../../../src/services/api/page/app/chart/ticks.js';
 
 const MINUTE = 60_000;
 const NOON = Date.UTC(2026, 0, 14, 12);

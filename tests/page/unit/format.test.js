@@ -9,7 +9,7 @@ import {
   short,
   signed,
   whole,
-} from '../../../api/page/app/format.js';
+} from '../../../src/services/api/page/app/format.js';
 
 test('what is not known is a dash, never 0', () => {
   assert.deepEqual(

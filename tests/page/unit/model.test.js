@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Model } from '../../../api/page/app/model.js';
+import { Model } from '../../../src/services/api/page/app/model.js';
 
-/** @import { Message, Order, WireCandle } from '../../../api/page/messages' */
+/** @import { Message, Order, WireCandle } from '../../../src/services/api/page/messages' */
 
 function newModel() {
   return new Model(() => {});

@@ -5,9 +5,9 @@ import {
   parseDecimal,
   stepPrice,
   stepQuantity,
-} from '../../../api/page/app/order.js';
+} from '../../../src/services/api/page/app/order.js';
 
-/** @type {import('../../../api/page/messages').Instrument} */
+/** @type {import('../../../src/services/api/page/messages').Instrument} */
 const GLAS = {
   symbol: 'GLAS',
   name: 'Murano Glassworks',

@@ -1,6 +1,7 @@
 //! `rialto log export`: writes the committed records for programs, as JSON lines or as CSV tables,
 //! without loss.
-#![doc = include_str!("../../../../docs/formats/export.md")]
+//!
+//! See `docs/reference/formats/export.md`.
 
 mod csv;
 mod json;
@@ -22,7 +23,7 @@ use crate::cli::CliError;
     rialto log export /var/lib/rialto/events --csv --kind Executed > executions.csv\n  \
     rialto log export /var/lib/rialto/commands --csv --out tables\n\n\
     Every field of every record is written under its name, with exact numbers, so that the log can \
-    be reconstructed. docs/formats/export.md describes the formats.")]
+    be reconstructed. docs/reference/formats/export.md describes the formats.")]
 pub(super) struct Args {
     /// The log's directory, which contains its segments.
     directory: PathBuf,

@@ -10,7 +10,7 @@ use crate::types::{MatchNumber, Nanos, Price, Quantity};
 /// The trades of an interval, from its start up to but not including its end, by log time. The
 /// [`Resolution`] gives the interval's length. Prices have the decimals of the instrument.
 ///
-/// The candle files have the same layout, see `docs/formats/candles.md`.
+/// The candle files have the same layout, see `docs/reference/formats/candles.md`.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable,
 )]

@@ -8,7 +8,8 @@
 //!
 //! A busted trade is removed from all candles, and a corrected one counts with its new price: the
 //! one-second candle is rebuilt from the log, and the longer ones from the shorter ones.
-#![doc = include_str!("../../../../docs/formats/candles.md")]
+//!
+//! See `docs/reference/formats/candles.md`.
 
 mod candle;
 mod history;

@@ -19,7 +19,7 @@ pub(super) struct Series {
     page: Box<Page>,
 }
 
-/// Consecutive candles; see `docs/formats/candles.md` for the layout.
+/// Consecutive candles; see `docs/reference/formats/candles.md` for the layout.
 #[derive(Clone, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C, align(16))]
 struct Page {

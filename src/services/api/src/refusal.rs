@@ -1,0 +1,30 @@
+//! The exchange's reasons for refusing an order, as callers see them.
+
+use axum::http::StatusCode;
+use rialto_broker::refusal::reason;
+
+use crate::error::ApiError;
+
+/// The error of an order that was refused for this reason.
+pub(crate) fn refused(number: u16) -> ApiError {
+    let (code, message) = reason(number);
+    ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, code, message)
+}
+
+#[cfg(test)]
+mod tests {
+    use rialto_broker::refusal::REASONS;
+
+    use super::*;
+
+    #[test]
+    fn every_reason_is_documented() {
+        let page = include_str!("../../../../docs/connecting/api.md");
+        for (number, code, _) in REASONS {
+            let row = format!("| `{code}` | 0x{number:02X} |\n");
+            assert!(page.contains(&row), "docs/connecting/api.md has no row {row}");
+        }
+        assert_eq!(refused(0x1D).code, "INVALID_PRICE");
+        assert_eq!(refused(0xFFFF).code, "REFUSED");
+    }
+}

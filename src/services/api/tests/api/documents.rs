@@ -1,0 +1,56 @@
+//! What is written down is so: the examples of `docs/connecting/api.md` run, and the committed `OpenAPI`
+//! document is that of the program.
+
+use std::collections::HashSet;
+use std::process::{Command, Output};
+
+use crate::site::Site;
+
+const PAGE: &str = include_str!("../../../../../docs/connecting/api.md");
+const CLIENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../examples/ccxt");
+/// The interpreter that has ccxt.
+const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/bin/python");
+const OPENAPI: &str = include_str!("../../openapi.json");
+
+/// The first block of code in this language that has `word`.
+fn example(language: &str, word: &str) -> &'static str {
+    let begin = format!("```{language}\n");
+    let blocks = PAGE.split(&begin).skip(1);
+    let mut blocks = blocks.filter_map(|block| block.split("```").next());
+    blocks.find(|block| block.contains(word)).unwrap()
+}
+
+#[test]
+fn the_examples_with_curl_python_and_ccxt_trade() {
+    let site = Site::new(&[]);
+    let (key, secret) = site.trader.key.clone().unwrap();
+    let run = |program: &str, text: &str| {
+        let mut command = Command::new(program);
+        command.args(["-c", text]).env("KEY", &key).env("SECRET", &secret);
+        command.env("PYTHONPATH", CLIENTS).env("PYTHONDONTWRITEBYTECODE", "1");
+        command.env("RIALTO", format!("http://{}", site.address));
+        let Output { status, stdout, stderr } = command.output().unwrap();
+        let [stdout, stderr] = [stdout, stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+        assert!(status.success(), "{program}: {stdout}{stderr}");
+        stdout
+    };
+    let placed = run("bash", example("sh", "X-SIGNATURE"));
+    assert!(placed.contains("\"status\":\"NEW\""), "{placed}");
+    assert_eq!(run("python3", example("python", "X-SIGNATURE")), "NEW CANCELED\n");
+    let by_ccxt = run(PYTHON, example("python", "import Rialto"));
+    assert_eq!(by_ccxt, "[[24.0, 110.0]]\nopen canceled\n");
+    // All else that the class has.
+    assert_eq!(run(PYTHON, include_str!("ccxt.py")), "fine\n");
+}
+
+#[test]
+fn the_committed_document_is_that_of_the_program() {
+    let printed = Command::new(env!("CARGO_BIN_EXE_rialto-api")).arg("openapi").output().unwrap();
+    let printed = String::from_utf8(printed.stdout).unwrap();
+    assert!(printed == OPENAPI, "write it anew: rialto api openapi > api/openapi.json");
+    // Programs that are made of the document have a function for each id.
+    let ids: Vec<_> = OPENAPI.lines().filter(|line| line.contains("\"operationId\"")).collect();
+    assert_eq!(ids.iter().collect::<HashSet<_>>().len(), ids.len(), "{ids:?}");
+    let site = Site::new(&[]);
+    assert_eq!(site.anybody().get("/openapi.json").body, OPENAPI.trim_end().as_bytes());
+}

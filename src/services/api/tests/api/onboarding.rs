@@ -1,0 +1,310 @@
+//! The path of a person: applies, is admitted, gets a key and money, trades, finds all of it in the
+//! reporter's database, and is suspended. The staff uses `rialto desk`, a process of its own.
+
+use std::env;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use clap::Parser as _;
+use rialto::types::{Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
+use rialto::wire::ouch::{Enter, Options};
+use rialto_reporter::{Filter, Location, OpenKey, Reporter, Reports};
+use rialto_site::Running;
+use serde_json::{Value, json};
+
+use crate::caller::{Answer, Caller, pause};
+use crate::site::Site;
+use crate::trading::order;
+
+/// Set for a process that is to be `rialto desk`, with its arguments, one a line.
+const DESK: &str = "RIALTO_API_TEST_DESK";
+
+/// A directory of its own.
+struct Scratch(PathBuf);
+
+impl Scratch {
+    fn new(name: &str) -> Self {
+        let name = format!("rialto-{name}-{}", std::process::id());
+        let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+        fs::create_dir_all(&path).unwrap();
+        Self(path)
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.0.join(name).display().to_string()
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        let _left_behind = fs::remove_dir_all(&self.0);
+    }
+}
+
+/// A server that takes applications, and the key that opens them.
+fn site(scratch: &Scratch) -> (Site, String) {
+    let key = OpenKey::generate();
+    let path = scratch.path("people.key");
+    fs::write(&path, key.reveal()).unwrap();
+    let (database, public) = (scratch.path("applications.db"), key.seal_key().to_string());
+    (Site::new(&["--applications", &database, "--applications-key", &public]), path)
+}
+
+fn desk(arguments: &[&str]) -> Command {
+    let mut command = Command::new(env::current_exe().unwrap());
+    command.args(["--exact", "onboarding::a_desk", "--nocapture"]).stdin(Stdio::null());
+    let arguments = [&["desk"], arguments].concat().join("\n");
+    command.env(DESK, arguments);
+    command
+}
+
+/// No test: it is the desk's process where the environment says so.
+#[test]
+fn a_desk() {
+    if let Ok(arguments) = env::var(DESK) {
+        let arguments = rialto_desk::Arguments::parse_from(arguments.lines());
+        rialto_desk::run(&arguments).unwrap();
+    }
+}
+
+/// The process of the desk, which ends with the test.
+struct Desk(Running);
+
+impl Desk {
+    fn start(site: &Site, scratch: &Scratch, key: &str) -> Self {
+        let file = |name: &str| site.exchange.path(name);
+        let mut command = desk(&[
+            "serve",
+            "--listen=127.0.0.1:0",
+            "--port=OPER01",
+            "--config",
+            &file("node.toml"),
+            "--secrets",
+            &file("secrets"),
+            "--api-keys",
+            &file("keys.toml"),
+            "--staff",
+            &scratch.path("staff.toml"),
+            "--journal",
+            &scratch.path("desk.db"),
+            "--applications",
+            &scratch.path("applications.db"),
+            "--applications-key",
+            key,
+        ]);
+        let log = scratch.path("desk.log");
+        Self(Running::start(&mut command, Path::new(&log)).unwrap())
+    }
+
+    /// Somebody on the staff.
+    fn person(&self, secret: &str) -> Caller {
+        let headers = vec![("Authorization", format!("Bearer {secret}"))];
+        Caller { address: self.0.address().unwrap(), key: None, headers }
+    }
+}
+
+/// Adds a person to the staff, and returns the person's secret.
+fn hire(scratch: &Scratch, name: &str, scopes: &[&str]) -> String {
+    let staff = scratch.path("staff.toml");
+    let mut arguments = vec!["person", name, "--staff", &staff];
+    arguments.extend(scopes.iter().flat_map(|scope| ["--scope", scope]));
+    let output = desk(&arguments).output().unwrap();
+    let text = String::from_utf8(output.stdout).unwrap();
+    let secret = text.split_whitespace().skip_while(|word| *word != "secret").nth(1);
+    secret.unwrap_or_else(|| panic!("{text}")).to_owned()
+}
+
+fn application(name: &str) -> Value {
+    json!({
+        "name": name, "birthDate": "1985-12-10", "nationality": "GB", "email": "ada@example.com",
+        "address": { "street": "12 St James's Square", "city": "London", "country": "GB" },
+        "documents": [{ "kind": "PASSPORT", "sha256": "0a".repeat(32) }],
+    })
+}
+
+fn ask_state(site: &Site, id: &str, secret: &str) -> Answer {
+    let headers = vec![("X-APPLICATION-SECRET", secret.to_owned())];
+    Caller { headers, ..site.anybody() }.get(&format!("/v1/application/{id}"))
+}
+
+/// Asks until the answer has this status: the server reads keys again each second.
+fn await_status(caller: &Caller, path: &str, status: u16) -> Answer {
+    loop {
+        let answer = caller.get(path);
+        if answer.status == status {
+            return answer;
+        }
+        pause();
+    }
+}
+
+/// Waits until a side of the book is empty, or is not. Everybody may only ask so often.
+fn await_book(site: &Site, orders: &str, empty: bool) {
+    let path = "/v1/marketdata/orderBook/L2?symbol=ACME";
+    while await_status(&site.anybody(), path, 200).json[orders].as_array().unwrap().is_empty()
+        != empty
+    {
+        pause();
+    }
+}
+
+#[test]
+fn a_person_applies_is_admitted_trades_and_is_suspended() {
+    let scratch = Scratch::new("person");
+    let (site, key) = site(&scratch);
+    let ann = hire(&scratch, "Ann", &["compliance", "treasury"]);
+    let bob = hire(&scratch, "Bob", &["treasury"]);
+    let desk = Desk::start(&site, &scratch, &key);
+    let (ann, bob) = (desk.person(&ann), desk.person(&bob));
+
+    // Applies.
+    let name = "=Ada <b>\u{202e}";
+    let applied = site.anybody().post("/v1/application", &application(name));
+    assert_eq!(applied.status, 201, "{applied:?}");
+    let [id, secret] = ["applicationId", "secret"].map(|key| applied.json[key].as_str().unwrap());
+    assert_eq!(applied.headers["location"], format!("/v1/application/{id}"));
+    assert_eq!(ask_state(&site, id, secret).json["status"], "PENDING");
+    assert_eq!(ask_state(&site, id, "0").problem(), (404, "UNKNOWN_APPLICATION"));
+    assert_eq!(site.anybody().get(&applied.headers["location"]).problem(), (401, "SECRET_NEEDED"));
+
+    // Is admitted, by somebody who may.
+    let seen = ann.get(&format!("/v1/applications/{id}")).json;
+    assert_eq!((&seen["state"], &seen["personal"]["name"]), (&json!("pending"), &json!(name)));
+    assert_eq!(bob.get(&format!("/v1/applications/{id}")).status, 403);
+    let admit = json!({ "reason": "passport seen", "action": {
+        "kind": "admit", "application": id.parse::<u64>().unwrap(), "account": 1017, "firm": "ALFA",
+    } });
+    assert_eq!(bob.post("/v1/actions", &admit).status, 403);
+    let admitted = ann.post("/v1/actions", &admit);
+    assert_eq!((admitted.status, &admitted.json["state"]), (200, &json!("done")), "{admitted:?}");
+    assert_eq!(ann.post("/v1/actions", &admit).status, 409);
+    let state = ask_state(&site, id, secret).json;
+    assert_eq!((&state["status"], &state["account"]), (&json!("APPROVED"), &json!("1017")));
+
+    // Has a key and, once two people agree, money.
+    let (application, password) = (id, secret);
+    let [id, secret] = ["id", "secret"].map(|key| admitted.json["shown"][key].as_str().unwrap());
+    let ada = Caller::new(site.address, Some((id.to_owned(), secret.to_owned())));
+    assert_eq!(await_status(&ada, "/v1/account", 200).json["balances"], json!([]));
+    let deposit = json!({ "reason": "bank transfer", "action": {
+        "kind": "deposit", "account": 1017, "amount": "5000.00", "asset": "USD", "reference": 9,
+    } });
+    let proposed = bob.post("/v1/actions", &deposit).json;
+    assert_eq!(proposed["state"], "proposed", "{proposed}");
+    let path = format!("/v1/actions/{}/approve", proposed["number"]);
+    assert_eq!(bob.send("POST", &path, "").status, 403);
+    let approved = ann.send("POST", &path, "");
+    assert_eq!(approved.json["state"], "done", "{approved:?}");
+
+    // Trades.
+    let (symbol, price) = (Symbol::new("ACME").unwrap(), Price(250_000));
+    let (number, quantity) = (UserRefNum(1), Quantity(60));
+    let sale = Enter::new(number, Side::Sell, quantity, symbol, price, TimeInForce::Day);
+    let mut beta = site.beta();
+    beta.enter(&sale, &Options::default()).unwrap();
+    beta.flush().unwrap();
+    await_book(&site, "asks", false);
+    let bought = ada.post("/v1/order", &order("BUY", "60", "25.00"));
+    assert_eq!((bought.status, &bought.json["status"]), (201, &json!("FILLED")), "{bought:?}");
+    let resting = ada.post("/v1/order", &order("BUY", "10", "20.00"));
+    assert_eq!(resting.json["status"], "NEW", "{resting:?}");
+
+    // Is suspended: the open order is canceled, and the key rejected until the account is back.
+    let status = |kind: &str| {
+        let action = json!({ "kind": kind, "account": 1017 });
+        let done = ann.post("/v1/actions", &json!({ "reason": "complaint", "action": action }));
+        assert_eq!(done.json["state"], "done", "{done:?}");
+    };
+    status("suspend");
+    assert_eq!(await_status(&ada, "/v1/account", 401).problem().1, "UNKNOWN_KEY");
+    await_book(&site, "bids", true);
+    assert_eq!(ask_state(&site, application, password).json["status"], "SUSPENDED");
+    status("reinstate");
+    assert_eq!(await_status(&ada, "/v1/account", 200).json["status"], "APPROVED");
+
+    // Finds all of it in the reporter's database.
+    let lines = statement(&site, &scratch);
+    let lines: Vec<_> = lines
+        .iter()
+        .map(|line| ["asset", "movement", "amount"].map(|name| line[name].as_str().unwrap()))
+        .collect();
+    let expected = [
+        ["USD", "opening", "0.0000"],
+        ["USD", "transfer", "5000.0000"],
+        ["USD", "trade", "-1500.0000"],
+        ["USD", "fee", "-0.0450"],
+        ["USD", "closing", "0.0000"],
+        ["ACME", "opening", "0"],
+        ["ACME", "trade", "60"],
+        ["ACME", "closing", "0"],
+    ];
+    assert_eq!(lines, expected);
+}
+
+/// The statement of account 1017 for today.
+fn statement(site: &Site, scratch: &Scratch) -> Vec<Value> {
+    let database = Location::File(scratch.0.join("report.db"));
+    let mut reporter = Reporter::open(&site.logs(), &database).unwrap();
+    while !reporter.step().unwrap().is_current() {}
+    let mut rows = Vec::new();
+    let filter = Filter { account: Some(1017), ..Filter::default() };
+    let see = &mut |row: &rialto_reporter::Record<'_>| {
+        rows.push(row.json());
+        Ok(())
+    };
+    Reports::open(&database).unwrap().statement(1017, &filter, see).unwrap();
+    rows
+}
+
+#[test]
+fn an_application_is_checked_and_an_address_makes_ten_at_once() {
+    let scratch = Scratch::new("applications");
+    let (site, _) = site(&scratch);
+    let somebody = site.anybody();
+    let post = |application: &Value| somebody.post("/v1/application", application);
+    for (field, value, code) in [
+        ("name", json!(""), "INVALID_NAME"),
+        ("name", json!("Ada\u{0}"), "INVALID_NAME"),
+        ("name", json!("x".repeat(201)), "INVALID_NAME"),
+        ("name", json!(7), "INVALID_BODY"),
+        ("birthDate", json!("10.12.1985"), "INVALID_BIRTH_DATE"),
+        ("birthDate", json!("1985-13-10"), "INVALID_BIRTH_DATE"),
+        ("nationality", json!("Britain"), "INVALID_NATIONALITY"),
+        ("address", json!({ "street": "x", "city": " ", "country": "GB" }), "INVALID_ADDRESS"),
+        ("email", json!("x"), "INVALID_EMAIL"),
+        ("phone", json!("\n"), "INVALID_PHONE"),
+        ("taxId", json!("x".repeat(41)), "INVALID_TAX_ID"),
+        ("sourceOfFunds", json!(""), "INVALID_SOURCE_OF_FUNDS"),
+        ("documents", json!([{ "kind": "OTHER", "sha256": "0A".repeat(32) }]), "INVALID_DOCUMENTS"),
+        ("documents", json!([{ "kind": "CAT", "sha256": "" }]), "INVALID_BODY"),
+        ("isAdmin", json!(true), "INVALID_BODY"),
+    ] {
+        let mut wrong = application("Ada");
+        wrong[field] = value;
+        assert_eq!(post(&wrong).problem(), (400, code), "{wrong}");
+    }
+    // The example of the manual is the first good one.
+    let page = include_str!("../../../../../docs/connecting/api.md");
+    let mut blocks = page.split("```sh\n").filter_map(|text| text.split("```").next());
+    let example = blocks.find(|block| block.contains("/v1/application")).unwrap();
+    fs::write(scratch.path("passport.pdf"), "a passport").unwrap();
+    let mut shell = Command::new("bash");
+    shell.args(["-c", example]).env("RIALTO", format!("http://{}", site.address));
+    let output = shell.current_dir(&scratch.0).output().unwrap();
+    assert!(output.stdout.starts_with(br#"{"applicationId":"1","secret":""#), "{output:?}");
+    for _ in 1..10 {
+        assert_eq!(post(&application("Ada")).status, 201);
+    }
+    let refused = post(&application("Ada"));
+    assert_eq!(refused.problem(), (429, "TOO_MANY_APPLICATIONS"));
+    assert_eq!(refused.headers["retry-after"], "3600");
+
+    // What is stored cannot be read without the secret key.
+    for file in ["applications.db", "applications.db-wal"] {
+        let stored = fs::read(scratch.path(file)).unwrap();
+        assert!(!stored.windows(9).any(|bytes| bytes == b"St James'"));
+    }
+    let closed = Site::new(&[]).anybody().post("/v1/application", &application("Ada"));
+    assert_eq!(closed.problem(), (404, "NO_APPLICATIONS_HERE"));
+}

@@ -1,0 +1,28 @@
+//! The end-of-day archive of Rialto: a trading day as Parquet files, with a manifest of SHA-256
+//! hashes. The archive alone accounts for the day after the segments of the logs are gone.
+//!
+//! `rialto archive` runs this package's program, `rialto-archive`, which must be in the same
+//! directory. It is a separate program so that the exchange neither links nor compiles a Parquet
+//! library.
+//!
+//! An archive is written under another name, read back completely, and then renamed. A directory
+//! with the final name and a manifest is therefore complete. `docs/operating/archive.md` describes every
+//! column.
+
+mod copy;
+pub mod eod;
+mod error;
+mod extract;
+mod file;
+mod ledger;
+mod manifest;
+mod names;
+pub mod rows;
+pub mod table;
+mod tables;
+mod verify;
+
+pub use error::ArchiveError;
+pub use file::Cut;
+pub use manifest::{FileEntry, LogPart, MANIFEST, Manifest};
+pub use verify::{Verified, archives, read_rows, verify};

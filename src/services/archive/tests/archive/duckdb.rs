@@ -1,0 +1,38 @@
+//! DuckDB, another reader of Parquet, finds the same trades in an archive.
+
+use std::path::Path;
+use std::process::Command;
+
+use rialto_archive::Cut;
+use rialto_archive::rows::TradeRow;
+
+use crate::exchange::Exchange;
+use crate::trading::eventful_day;
+use crate::{Scratch, rows_of};
+
+/// What `hwconfig/setup.sh test` installs.
+const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/bin/python3");
+
+#[test]
+fn duckdb_finds_the_same_trades() {
+    let scratch = Scratch::new();
+    let mut exchange = Exchange::new(&scratch.logs());
+    eventful_day(&mut exchange, 2_000);
+    exchange.end_day();
+    scratch.eod(Cut::USUAL).unwrap();
+    let archive = scratch.archive_of("2611230001");
+
+    assert!(Path::new(PYTHON).exists(), "DuckDB is missing; hwconfig/setup.sh test installs it");
+    let program = "import sys, duckdb\n\
+                   query = f\"SELECT COUNT(*), SUM(quantity), SUM(notional), MIN(symbol), \
+                   CAST(MIN(time) AS DATE) FROM '{sys.argv[1]}/trades-*.parquet'\"\n\
+                   print(*duckdb.sql(query).fetchall()[0])";
+    let output = Command::new(PYTHON).args(["-c", program]).arg(&archive).output().unwrap();
+    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+
+    let trades = rows_of::<TradeRow>(&archive);
+    let quantity: i64 = trades.iter().map(|trade| trade.quantity).sum();
+    let notional: i64 = trades.iter().map(|trade| trade.notional).sum();
+    let expected = format!("{} {quantity} {notional} ACME 2026-11-23\n", trades.len());
+    assert_eq!(said, expected);
+}

@@ -1,0 +1,72 @@
+//! The `rialto-fix` program, which `rialto fix` runs: a gateway for brokers who speak FIX.
+//!
+//! It accepts sessions of FIX 4.4 and 5.0 SP2, sends their orders as a broker does, over OUCH, and
+//! writes their execution reports from the event log. `docs/connecting/fix.md` says what brokers see.
+
+mod answer;
+mod bench;
+mod counters;
+mod dealings;
+mod door;
+mod fields;
+mod floor;
+mod gateway;
+mod journal;
+mod market;
+mod member;
+mod orders;
+mod outbox;
+mod report;
+mod rules;
+mod scribe;
+mod serve;
+mod settings;
+
+use std::io::{self, Write as _, stderr};
+use std::process::ExitCode;
+
+use clap::{Parser, Subcommand};
+use rialto::cli::logging::{LogArgs, fail};
+use rialto_broker::failure::Failure;
+
+/// Accepts FIX sessions of brokers, and trades for them.
+#[derive(Debug, Parser)]
+#[command(name = "rialto fix", version, arg_required_else_help = true)]
+struct Arguments {
+    #[command(flatten)]
+    log: LogArgs,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Accept sessions until SIGINT or SIGTERM.
+    Serve(Box<serve::Args>),
+    /// Print the messages with their tags, as docs/connecting/fix.md has them.
+    Messages,
+    /// Compare an order's way through this program with that over OUCH.
+    Bench(bench::Args),
+}
+
+/// The engine warns of each session that continues after a gap, which is what sessions are for.
+const LEVELS: &str = "info,ironfix=error";
+
+fn main() -> ExitCode {
+    rialto_manual::on_request::<Arguments>("rialto-fix");
+    let arguments = Arguments::parse();
+    let done = arguments.log.start_with(LEVELS, stderr).map_err(Failure::from).and_then(|()| {
+        match &arguments.command {
+            Command::Serve(args) => serve::run(args),
+            Command::Messages => writeln!(io::stdout(), "{}", rules::page()).map_err(Failure::from),
+            Command::Bench(args) => bench::run(args),
+        }
+    });
+    match done {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            fail("rialto", error);
+            ExitCode::FAILURE
+        }
+    }
+}

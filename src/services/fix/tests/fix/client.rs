@@ -1,0 +1,110 @@
+//! FIX engines of others, as processes that print a line for each report.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::path::Path;
+use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+
+use crate::site::Site;
+
+/// The interpreter that has `quickfix`, and its dictionaries.
+const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/bin/python");
+const DICTIONARIES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/share/quickfix");
+const DAY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/quickfix/day.py");
+
+/// Values of an `ExecutionReport`, in this order.
+pub(crate) mod value {
+    pub(crate) const EXEC_ID: usize = 0;
+    pub(crate) const EXEC_TYPE: usize = 1;
+    pub(crate) const ORDER_ID: usize = 2;
+    pub(crate) const CL_ORD_ID: usize = 3;
+    pub(crate) const LAST_PX: usize = 5;
+    // Only quickfix prints these.
+    pub(crate) const ORD_STATUS: usize = 6;
+    pub(crate) const CUM_QTY: usize = 7;
+    pub(crate) const LEAVES_QTY: usize = 8;
+    pub(crate) const EXEC_REF_ID: usize = 9;
+    pub(crate) const SECONDARY_EXEC_ID: usize = 10;
+}
+
+pub(crate) struct Client {
+    child: Child,
+    orders: Option<ChildStdin>,
+    lines: BufReader<ChildStdout>,
+    pub(crate) reports: Vec<Vec<String>>,
+}
+
+impl Drop for Client {
+    fn drop(&mut self) {
+        // Both fail only if it has ended.
+        let _ended = self.child.kill();
+        let _ended = self.child.wait();
+    }
+}
+
+impl Client {
+    pub(crate) fn start(command: &mut Command) -> Self {
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let (orders, lines) = (child.stdin.take(), BufReader::new(child.stdout.take().unwrap()));
+        Self { child, orders, lines, reports: Vec::new() }
+    }
+
+    /// `QuickFIX`, which trades for ALFA over FIX 4.4.
+    pub(crate) fn quickfix(site: &Site) -> Self {
+        let directory = site.exchange.directory.join("quickfix");
+        fs::create_dir_all(&directory).unwrap();
+        let path = directory.join("settings");
+        fs::write(&path, settings(site, &directory)).unwrap();
+        Self::start(Command::new(PYTHON).arg(DAY).arg(path).arg(site.secret("ALFA01")))
+    }
+
+    /// Has `QuickFIX` enter an order.
+    pub(crate) fn enter(&mut self, id: &str, side: u8, quantity: u32, price: &str) {
+        let orders = self.orders.as_mut().unwrap();
+        writeln!(orders, "{id} {side} {quantity} {price}").unwrap();
+        orders.flush().unwrap();
+    }
+
+    /// Has `QuickFIX` end when each order has a report.
+    pub(crate) fn end(&mut self) {
+        self.orders = None;
+    }
+
+    /// Reads until so many reports have come, or the client has done its work.
+    pub(crate) fn read(&mut self, count: usize) {
+        let mut line = String::new();
+        while self.reports.len() < count {
+            line.clear();
+            assert!(self.lines.read_line(&mut line).unwrap() > 0, "the client ended too early");
+            let mut words = line.split_whitespace();
+            match words.next() {
+                Some("report") => self.reports.push(words.map(str::to_owned).collect()),
+                Some("done") => return,
+                _ => {}
+            }
+        }
+    }
+
+    /// The next report.
+    pub(crate) fn hear(&mut self) -> Vec<String> {
+        let place = self.reports.len();
+        self.read(place + 1);
+        self.reports[place].clone()
+    }
+}
+
+/// What `quickfix` must know of its session.
+fn settings(site: &Site, directory: &Path) -> String {
+    let path = |name: &str| directory.join(name).display().to_string();
+    format!(
+        "[DEFAULT]\nConnectionType=initiator\nReconnectInterval=1\nHeartBtInt=5\n\
+         StartTime=00:00:00\nEndTime=00:00:00\nFileStorePath={}\nFileLogPath={}\n\
+         UseDataDictionary=Y\nDataDictionary={DICTIONARIES}/FIX44.xml\n\
+         [SESSION]\nBeginString=FIX.4.4\nSenderCompID=ALFA\nTargetCompID=RIALTO\n\
+         SocketConnectHost={}\nSocketConnectPort={}\n",
+        path("store"),
+        path("log"),
+        site.address.ip(),
+        site.address.port()
+    )
+}

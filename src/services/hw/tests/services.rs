@@ -1,0 +1,57 @@
+//! systemd accepts the services of `hwconfig/systemd` and the unit that `rialto hw apply
+//! --emit-systemd` prints, and rates them as well protected.
+#![expect(clippy::unwrap_used, reason = "this is a test, its helpers too")]
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// The exposure that `systemd-analyze security` reports at most, from 0 (protected) to 100. The
+/// node opens network cards, and `rialto-hw` changes the kernel's settings.
+const EXPOSURE_MAX: &[(&str, u32)] = &[
+    ("rialto-api.service", 25),
+    ("rialto-fix.service", 25),
+    ("rialto-hw.service", 50),
+    ("rialto-metrics.service", 25),
+    ("rialto-observe.service", 25),
+    ("rialto-reporter.service", 25),
+    ("rialto.service", 30),
+];
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")
+}
+
+fn analyze(arguments: &[&str], unit: &Path) -> (bool, String) {
+    let output = Command::new("systemd-analyze").args(arguments).arg(unit).output().unwrap();
+    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    (output.status.success(), said)
+}
+
+#[test]
+fn systemd_accepts_every_unit() {
+    let units = fs::read_dir(root().join("hwconfig/systemd")).unwrap();
+    let printed = root().join("hosts/tests/fixtures/expected/apply.service");
+    for unit in units.map(|unit| unit.unwrap().path()).chain([printed]) {
+        let (_, said) = analyze(&["verify", "--man=no"], &unit);
+        // The programs are not installed here.
+        let is_harmless = |line: &&str| {
+            line.contains("Command rialto") && line.ends_with("No such file or directory")
+        };
+        let errors: Vec<_> = said.lines().filter(|line| !is_harmless(line)).collect();
+        assert!(errors.is_empty(), "{}: {errors:?}", unit.display());
+    }
+}
+
+#[test]
+fn services_have_no_more_rights_than_they_need() {
+    let directory = root().join("hwconfig/systemd");
+    assert_eq!(fs::read_dir(&directory).unwrap().count(), EXPOSURE_MAX.len());
+    for (unit, max) in EXPOSURE_MAX {
+        let threshold = format!("--threshold={max}");
+        let arguments = ["security", "--offline=yes", "--no-pager", &threshold];
+        let (is_below, said) = analyze(&arguments, &directory.join(unit));
+        let open: Vec<_> = said.lines().filter(|line| !line.starts_with('\u{2713}')).collect();
+        assert!(is_below, "{}", open.join("\n"));
+    }
+}

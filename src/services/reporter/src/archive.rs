@@ -1,0 +1,181 @@
+//! Reads days from the archive of `rialto archive eod`, which has a copy of both logs, once the
+//! node has removed them.
+//!
+//! Every frame is checked, and the first must be the one that the database ends with. So a damaged
+//! manifest can hide a day, but not change one.
+
+use std::fs::{self, File};
+use std::io::{self, BufReader, ErrorKind, Read};
+use std::path::{Path, PathBuf};
+
+use rialto::event_store::{FrameStream, LogWalk, WalkError, WalkStart};
+use serde::Deserialize;
+
+use crate::{Location, ReportError};
+
+/// A copy of a log, or several files of it.
+pub(crate) type Copy = FrameStream<BufReader<Files>>;
+
+/// A day in the archive.
+#[derive(Debug)]
+pub(crate) struct Day {
+    directory: PathBuf,
+    manifest: Manifest,
+}
+
+/// The parts of a manifest that are needed here. `docs/operating/archive.md` describes the file.
+#[derive(Debug, Deserialize)]
+struct Manifest {
+    events: Part,
+    commands: Part,
+    files: Vec<Entry>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Part {
+    first_sequence: u64,
+    last_sequence: u64,
+}
+
+#[derive(Debug, Deserialize)]
+struct Entry {
+    name: String,
+    rows: u64,
+}
+
+#[derive(Deserialize)]
+struct Sealed {
+    manifest: Manifest,
+}
+
+impl Day {
+    /// The day with event `sequence`; `None` if it is not in the archive.
+    pub(crate) fn with(archive: &Path, sequence: u64) -> Result<Option<Self>, ReportError> {
+        for entry in fs::read_dir(archive).map_err(ReportError::io("read", archive))? {
+            let entry = entry.map_err(ReportError::io("read", archive))?;
+            if entry.file_name().to_string_lossy().starts_with('.') {
+                // An unfinished archive, which gets its final name last.
+                continue;
+            }
+            let directory = entry.path();
+            let path = directory.join("manifest.json");
+            let text = match fs::read(&path) {
+                Ok(text) => text,
+                Err(error)
+                    if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) =>
+                {
+                    continue;
+                }
+                Err(error) => return Err(ReportError::io("read", &path)(error)),
+            };
+            let Sealed { manifest } = serde_json::from_slice(&text)
+                .map_err(|error| ReportError::Archive { path, what: error.to_string() })?;
+            let Part { first_sequence, last_sequence } = manifest.events;
+            if (first_sequence..=last_sequence).contains(&sequence) {
+                return Ok(Some(Self { directory, manifest }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The last event of the day.
+    pub(crate) const fn last_event(&self) -> u64 {
+        self.manifest.events.last_sequence
+    }
+
+    /// Walks over the events from `start` on.
+    pub(crate) fn events(
+        &self,
+        start: WalkStart,
+        database: &Location,
+    ) -> Result<LogWalk<Copy>, ReportError> {
+        self.walk("events-", &self.manifest.events, start, database)
+    }
+
+    /// Walks over the commands from `start` on.
+    pub(crate) fn commands(
+        &self,
+        start: WalkStart,
+        database: &Location,
+    ) -> Result<LogWalk<Copy>, ReportError> {
+        self.walk("commands-", &self.manifest.commands, start, database)
+    }
+
+    fn walk(
+        &self,
+        name: &str,
+        part: &Part,
+        start: WalkStart,
+        database: &Location,
+    ) -> Result<LogWalk<Copy>, ReportError> {
+        let path = self.directory.clone();
+        let copies = self.manifest.files.iter().filter(|file| {
+            file.name.strip_prefix(name).is_some_and(|rest| rest.ends_with(".frames.zst"))
+        });
+        let mut files: Vec<_> = copies.collect();
+        // Files that end before the record are not read. A frame may also have records of the next
+        // day, so the record can be behind the last file's end.
+        let mut end = part.first_sequence;
+        let is_before = |file: &&&Entry| {
+            end += file.rows;
+            end <= start.after
+        };
+        let before = files.iter().take_while(is_before).count();
+        files.drain(..before.min(files.len().saturating_sub(1)));
+        let files: Vec<_> = files.iter().map(|file| self.directory.join(&file.name)).collect();
+        if files.is_empty() {
+            let what = "it has no copy of the logs, because an earlier version wrote it; read the \
+                        log of another node, or a copy, that has the day"
+                .to_owned();
+            return Err(ReportError::Archive { path, what });
+        }
+        let files = Files { left: files.into_iter(), open: None };
+        let mut copy = FrameStream::new(&path, BufReader::with_capacity(1 << 17, files));
+        if copy.seek(&start).map_err(damaged)? {
+            Ok(LogWalk::over(&path, copy, start))
+        } else {
+            Err(ReportError::OtherLog { path, database: database.clone() })
+        }
+    }
+}
+
+/// The error of a copy: of a log the same words would name another remedy.
+pub(crate) fn damaged(error: WalkError) -> ReportError {
+    match error {
+        WalkError::Damaged { path, sequence, what } => {
+            ReportError::Archive { path, what: format!("record {sequence}: {what}") }
+        }
+        error => error.into(),
+    }
+}
+
+/// Decompresses files one after the other.
+#[derive(Debug)]
+pub(crate) struct Files {
+    left: std::vec::IntoIter<PathBuf>,
+    open: Option<Decoder>,
+}
+
+struct Decoder(zstd::Decoder<'static, BufReader<File>>);
+
+impl std::fmt::Debug for Decoder {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("Decoder").field(self.0.get_ref()).finish()
+    }
+}
+
+impl Read for Files {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            if let Some(Decoder(open)) = &mut self.open {
+                let read = open.read(buffer)?;
+                if read > 0 || buffer.is_empty() {
+                    return Ok(read);
+                }
+                self.open = None;
+            }
+            let Some(path) = self.left.next() else { return Ok(0) };
+            self.open = Some(Decoder(zstd::Decoder::new(File::open(path)?)?));
+        }
+    }
+}

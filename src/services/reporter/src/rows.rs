@@ -1,0 +1,440 @@
+//! The rows of the tables. `docs/operating/reporter.md` says what is in each column.
+
+use rialto::event_store::WalkStart;
+use rialto::types::{
+    AccountId, CurrencyId, FirmId, InstrumentId, MatchNumber, Nanos, OrderRef, PortId, Position,
+    Price, Quantity, UserRefNum,
+};
+
+use crate::cell::{Cell, Cells, Letter, Row, Word, rows};
+
+rows! {
+    /// A trading day.
+    DayRow in "days"
+    merge "ON CONFLICT (day) DO UPDATE SET end_sequence = excluded.end_sequence, end_time = \
+           excluded.end_time, end_command = excluded.end_command" {
+        day: u64,
+        date: u32,
+        session: Word,
+        midnight: Nanos,
+        start_sequence: u64,
+        start_time: Nanos,
+        end_sequence: u64,
+        end_time: Nanos,
+        end_command: u64,
+    }
+
+    /// A currency.
+    CurrencyRow in "currencies" merge "ON CONFLICT (currency) DO NOTHING" {
+        currency: CurrencyId,
+        code: Word,
+        cash_decimals: u8,
+    }
+
+    /// A firm.
+    FirmRow in "firms" merge "ON CONFLICT (firm) DO NOTHING" {
+        firm: FirmId,
+        code: Word,
+    }
+
+    /// A port: the login of a broker or an operator.
+    PortRow in "ports"
+    merge "ON CONFLICT (port) DO UPDATE SET default_account = excluded.default_account" {
+        port: PortId,
+        name: Word,
+        firm: FirmId,
+        kind: Letter,
+        default_account: AccountId,
+    }
+
+    /// An account as it is now.
+    AccountRow in "accounts"
+    merge "ON CONFLICT (account) DO UPDATE SET sub_account = excluded.sub_account, status = \
+           excluded.status, short_allowed = excluded.short_allowed" {
+        account: AccountId,
+        firm: FirmId,
+        sub_account: u16,
+        status: Letter,
+        short_allowed: u8,
+    }
+
+    /// An instrument as it is now.
+    InstrumentRow in "instruments"
+    merge "ON CONFLICT (instrument) DO UPDATE SET display_symbol = excluded.display_symbol, \
+           lot_size = excluded.lot_size, tick_size = excluded.tick_size, \
+           is_retired = excluded.is_retired" {
+        instrument: InstrumentId,
+        symbol: Word,
+        display_symbol: Word,
+        currency: CurrencyId,
+        price_decimals: u8,
+        lot_size: u32,
+        tick_size: u64,
+        is_retired: bool,
+    }
+
+    /// An order that was accepted, or that replaced another.
+    OrderRow in "orders" {
+        order_number: u64,
+        day: u64,
+        time: Nanos,
+        command: u64,
+        receive_time: Nanos,
+        replaces: OrderRef,
+        port: PortId,
+        firm: FirmId,
+        account: AccountId,
+        sub_account: u16,
+        instrument: InstrumentId,
+        channel: u8,
+        user_ref_num: UserRefNum,
+        client_order_id: Word,
+        side: Letter,
+        price: Price,
+        quantity: Quantity,
+        executed_before: Quantity,
+        shown: Quantity,
+        min_quantity: Quantity,
+        max_floor: Quantity,
+        time_in_force: Letter,
+        expire_seconds: u32,
+        display: Letter,
+        capacity: Letter,
+        intermarket_sweep: Letter,
+        cross_type: Letter,
+        post_only: Letter,
+        self_match: Letter,
+        order_state: Letter,
+    }
+
+    /// Rare terms of an order or a reject.
+    OptionsRow in "order_options" {
+        sequence: u64,
+        day: u64,
+        random_reserves: u32,
+        price_type: Letter,
+        peg_offset: i32,
+        discretion_price: Price,
+        discretion_price_type: Letter,
+        discretion_peg_offset: i32,
+        handling: Letter,
+        shares_located: Letter,
+        locate_broker: Word,
+        trade_now: Letter,
+        route: Word,
+        bbo_weight: Letter,
+        customer_type: Letter,
+        named_firm: Word,
+    }
+
+    /// The client order id of up to 36 characters.
+    IdentifierRow in "order_identifiers" {
+        sequence: u64,
+        day: u64,
+        order_number: OrderRef,
+        account: AccountId,
+        identifier: String,
+    }
+
+    /// An event of an order other than an execution.
+    OrderEventRow in "order_events" {
+        sequence: u64,
+        day: u64,
+        time: Nanos,
+        command: u64,
+        receive_time: Nanos,
+        order_number: OrderRef,
+        action: &'static str,
+        port: PortId,
+        instrument: InstrumentId,
+        channel: u8,
+        user_ref_num: UserRefNum,
+        contra_order: OrderRef,
+        price: Price,
+        quantity: Quantity,
+        leaves: Quantity,
+        reason: Letter,
+    }
+
+    /// An order or a Replace that was refused.
+    RejectRow in "rejects" {
+        sequence: u64,
+        day: u64,
+        time: Nanos,
+        command: u64,
+        receive_time: Nanos,
+        reason: u16,
+        port: PortId,
+        firm: FirmId,
+        account: AccountId,
+        sub_account: u16,
+        symbol: Word,
+        channel: u8,
+        user_ref_num: UserRefNum,
+        replaces_ref_num: UserRefNum,
+        client_order_id: Word,
+        side: Letter,
+        price: Price,
+        quantity: Quantity,
+        min_quantity: Quantity,
+        max_floor: Quantity,
+        time_in_force: Letter,
+        expire_seconds: u32,
+        display: Letter,
+        capacity: Letter,
+        intermarket_sweep: Letter,
+        cross_type: Letter,
+        post_only: Letter,
+        self_match: Letter,
+    }
+
+    /// One side of a trade.
+    ExecutionRow in "executions" {
+        sequence: u64,
+        day: u64,
+        time: Nanos,
+        command: u64,
+        match_number: MatchNumber,
+        order_number: OrderRef,
+        contra_order: OrderRef,
+        firm: FirmId,
+        account: AccountId,
+        instrument: InstrumentId,
+        side: Letter,
+        liquidity: Letter,
+        price: Price,
+        quantity: Quantity,
+        shown: Quantity,
+        leaves: Quantity,
+        currency: CurrencyId,
+        notional: i64,
+        fee: i64,
+    }
+
+    /// A trade with both sides, as it was made.
+    TradeRow in "trades" {
+        match_number: MatchNumber,
+        day: u64,
+        time: Nanos,
+        instrument: InstrumentId,
+        price: Price,
+        quantity: Quantity,
+        currency: CurrencyId,
+        notional: i64,
+        aggressor: Letter,
+        auction: Letter,
+        buy_order: OrderRef,
+        buy_firm: FirmId,
+        buy_account: AccountId,
+        buy_fee: i64,
+        sell_order: OrderRef,
+        sell_firm: FirmId,
+        sell_account: AccountId,
+        sell_fee: i64,
+    }
+
+    /// A trade was busted, or corrected to another price.
+    AmendmentRow in "trade_amendments" {
+        sequence: u64,
+        day: u64,
+        time: Nanos,
+        command: u64,
+        port: PortId,
+        request: u64,
+        action: &'static str,
+        reason: Letter,
+        match_number: MatchNumber,
+        instrument: InstrumentId,
+        quantity: Quantity,
+        old_price: Price,
+        price: Price,
+        currency: CurrencyId,
+        old_notional: i64,
+        notional: i64,
+        buy_order: OrderRef,
+        buy_firm: FirmId,
+        buy_account: AccountId,
+        buy_old_fee: i64,
+        buy_fee: i64,
+        sell_order: OrderRef,
+        sell_firm: FirmId,
+        sell_account: AccountId,
+        sell_old_fee: i64,
+        sell_fee: i64,
+    }
+
+    /// The present terms of a trade that was busted or corrected.
+    AmendedRow in "amended_trades"
+    merge "ON CONFLICT (match_number) DO UPDATE SET action = excluded.action, price = \
+           excluded.price, notional = excluded.notional, buy_fee = excluded.buy_fee, sell_fee = \
+           excluded.sell_fee" {
+        match_number: MatchNumber,
+        action: &'static str,
+        price: Price,
+        notional: i64,
+        buy_fee: i64,
+        sell_fee: i64,
+    }
+
+    /// A deposit, a withdrawal, or the change of a position by a split.
+    TransferRow in "transfers" {
+        sequence: u64,
+        day: u64,
+        time: Nanos,
+        command: u64,
+        port: PortId,
+        request: u64,
+        kind: &'static str,
+        account: AccountId,
+        currency: CurrencyId,
+        instrument: InstrumentId,
+        amount: i64,
+        balance: i64,
+        reference: u64,
+    }
+
+    /// The opening balance of one asset of an account on a day, and how the day changed it.
+    BalanceRow in "balances"
+    merge "ON CONFLICT (account, currency, instrument, day) DO UPDATE SET \
+           transferred = balances.transferred + excluded.transferred, \
+           traded = balances.traded + excluded.traded, fees = balances.fees + excluded.fees" {
+        account: AccountId,
+        currency: CurrencyId,
+        instrument: InstrumentId,
+        day: u64,
+        opening: i64,
+        transferred: i64,
+        traded: i64,
+        fees: i64,
+    }
+
+    /// The trades of an instrument in a minute.
+    CandleRow in "candles"
+    merge "ON CONFLICT (instrument, time) DO UPDATE SET \
+           high = CASE WHEN excluded.high > candles.high THEN excluded.high ELSE candles.high END, \
+           low = CASE WHEN excluded.low < candles.low THEN excluded.low ELSE candles.low END, \
+           close = excluded.close, volume = candles.volume + excluded.volume, \
+           notional = candles.notional + excluded.notional, \
+           trades = candles.trades + excluded.trades" {
+        instrument: InstrumentId,
+        time: Nanos,
+        day: u64,
+        open: Price,
+        high: Price,
+        low: Price,
+        close: Price,
+        volume: u64,
+        notional: i64,
+        trades: u64,
+    }
+
+    /// An action of an operator or of the exchange itself.
+    AuditRow in "audit_trail" {
+        sequence: u64,
+        day: u64,
+        time: Nanos,
+        command: u64,
+        port: PortId,
+        request: u64,
+        action: &'static str,
+        instrument: InstrumentId,
+        details: String,
+    }
+
+    /// The position up to which both logs were read, with the day and the account that receives
+    /// fees, which later events need.
+    PositionRow in "log_position"
+    merge "ON CONFLICT (id) DO UPDATE SET event_sequence = excluded.event_sequence, \
+           event_frame = excluded.event_frame, event_hash = excluded.event_hash, \
+           command_sequence = excluded.command_sequence, command_frame = excluded.command_frame, \
+           command_hash = excluded.command_hash, time = excluded.time, day = excluded.day, \
+           fee_account = excluded.fee_account" {
+        id: u8,
+        event_sequence: u64,
+        event_frame: u64,
+        event_hash: u64,
+        command_sequence: u64,
+        command_frame: u64,
+        command_hash: u64,
+        time: Nanos,
+        day: u64,
+        fee_account: AccountId,
+    }
+}
+
+impl PositionRow {
+    /// Reads the row from a database, where `cell` returns the value of a column.
+    pub(crate) fn read<E>(mut cell: impl FnMut(usize) -> Result<i64, E>) -> Result<Self, E> {
+        let mut cells = [0; Self::COLUMNS.len()];
+        for (column, value) in cells.iter_mut().enumerate() {
+            *value = cell(column)?;
+        }
+        let [id, event_sequence, event_frame, event_hash, command_sequence, ..] = cells;
+        let [.., command_frame, command_hash, time, day, fee_account] = cells;
+        Ok(Self {
+            id: u8::try_from(id).unwrap_or_default(),
+            event_sequence: event_sequence.cast_unsigned(),
+            event_frame: event_frame.cast_unsigned(),
+            event_hash: event_hash.cast_unsigned(),
+            command_sequence: command_sequence.cast_unsigned(),
+            command_frame: command_frame.cast_unsigned(),
+            command_hash: command_hash.cast_unsigned(),
+            time: Nanos(time.cast_unsigned()),
+            day: day.cast_unsigned(),
+            fee_account: AccountId(u32::try_from(fee_account).unwrap_or_default()),
+        })
+    }
+
+    /// The positions from which to continue in the event log and in the command log.
+    pub(crate) fn starts(&self) -> [WalkStart; 2] {
+        let start =
+            |frame, after, hash| WalkStart { frame: Position(frame), after, hash: Some(hash) };
+        [
+            start(self.event_frame, self.event_sequence, self.event_hash),
+            start(self.command_frame, self.command_sequence, self.command_hash),
+        ]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::batch::{Batch, Tables};
+    use crate::schema::VERSIONS;
+
+    /// The columns of each table that received rows.
+    #[derive(Default)]
+    struct Columns(BTreeMap<&'static str, &'static [&'static str]>);
+
+    impl Tables for Columns {
+        type Error = ();
+
+        fn rows<'a, R: Row + 'a>(
+            &mut self,
+            _: impl ExactSizeIterator<Item = &'a R>,
+        ) -> Result<(), ()> {
+            self.0.insert(R::TABLE, R::COLUMNS);
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn rows_have_the_columns_of_their_tables() {
+        let mut columns = Columns::default();
+        Batch::default().write(&mut columns).unwrap();
+        columns.rows([PositionRow::default()].iter()).unwrap();
+        let connection = rusqlite::Connection::open_in_memory().unwrap();
+        for text in VERSIONS {
+            connection.execute_batch(text).unwrap();
+        }
+        assert_eq!(columns.0.len(), 20);
+        for (table, columns) in columns.0 {
+            let sql = format!("SELECT name FROM pragma_table_info('{table}')");
+            let mut statement = connection.prepare(&sql).unwrap();
+            let names = statement.query_map([], |row| row.get::<_, String>(0)).unwrap();
+            assert_eq!(names.map(Result::unwrap).collect::<Vec<_>>(), columns, "{table}");
+        }
+    }
+}

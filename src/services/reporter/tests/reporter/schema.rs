@@ -1,0 +1,200 @@
+//! Tests that the documentation has the whole schema, and that older databases are updated.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use rialto_reporter::{Filter, Location, Question, Reports};
+
+use crate::exchange::Exchange;
+use crate::server::Server;
+use crate::trading::eventful_day;
+use crate::{Scratch, ask, catch_up, reconciled};
+
+/// The tables with their columns, as the page lists them, and the columns that it explains.
+fn documented() -> (Vec<(String, Vec<String>)>, BTreeSet<String>) {
+    let page =
+        fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/operating/reporter.md"));
+    let page = page.unwrap();
+    let (_, dictionary) = page.split_once("\n## Dictionary\n").unwrap();
+    let (mut tables, mut columns) = (Vec::new(), BTreeSet::new());
+    for line in dictionary.lines().filter(|line| line.starts_with("| `")) {
+        let cells: Vec<_> = line.trim_matches('|').split(" | ").map(str::trim).collect();
+        let name = cells[0].trim_matches('`').to_owned();
+        match cells[..] {
+            [_, _, listed] => {
+                let listed = listed.split(", ").map(|column| column.trim_matches('`').to_owned());
+                tables.push((name, listed.collect()));
+            }
+            [_, meaning] => {
+                assert!(!meaning.is_empty() && columns.insert(name), "{line}");
+            }
+            _ => panic!("{line}"),
+        }
+    }
+    (tables, columns)
+}
+
+#[test]
+fn the_dictionary_has_every_table_and_every_column() {
+    let scratch = Scratch::new();
+    drop(Exchange::new(&scratch.logs()));
+    let database = scratch.file();
+    catch_up(&scratch, &database);
+    let Location::File(path) = &database else { panic!("a file") };
+    let connection = rusqlite::Connection::open(path).unwrap();
+    let names = |sql: &str| -> Vec<String> {
+        let mut statement = connection.prepare(sql).unwrap();
+        let names = statement.query_map([], |row| row.get(0)).unwrap();
+        names.map(Result::unwrap).collect()
+    };
+    let tables = names("SELECT name FROM sqlite_schema WHERE type = 'table' ORDER BY rowid");
+    let found: Vec<_> = tables
+        .into_iter()
+        .map(|table| {
+            let columns = names(&format!("SELECT name FROM pragma_table_info('{table}')"));
+            (table, columns)
+        })
+        .collect();
+    let (tables, explained) = documented();
+    assert_eq!(tables, found, "the page (left) and the schema (right)");
+    let used: BTreeSet<_> = found.into_iter().flat_map(|(_, columns)| columns).collect();
+    assert_eq!(explained, used, "the page (left) and the schema (right)");
+}
+
+#[test]
+fn a_database_has_its_indexes_once_it_has_caught_up() {
+    const NAMES: [&str; 12] = [
+        "executions_of_account",
+        "executions_of_instrument",
+        "executions_of_order",
+        "order_events_of_order",
+        "order_identifiers_of_account",
+        "order_identifiers_of_order",
+        "orders_in_place_of",
+        "orders_of_account",
+        "orders_of_instrument",
+        "trade_amendments_of_trade",
+        "trades_of_instrument",
+        "transfers_of_account",
+    ];
+    let scratch = Scratch::new();
+    let mut exchange = Exchange::new(&scratch.logs());
+    eventful_day(&mut exchange, 0);
+    let file = scratch.file();
+    let in_file = || -> Vec<String> {
+        let Location::File(path) = &file else { panic!("a file") };
+        let connection = rusqlite::Connection::open(path).unwrap();
+        let sql = "SELECT name FROM sqlite_schema WHERE type = 'index' AND sql <> '' ORDER BY name";
+        let mut statement = connection.prepare(sql).unwrap();
+        statement.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap).collect()
+    };
+    catch_up(&scratch, &file);
+    assert_eq!(in_file(), NAMES);
+    // A reporter that was killed while it made them.
+    let Location::File(path) = &file else { panic!("a file") };
+    rusqlite::Connection::open(path)
+        .unwrap()
+        .execute_batch("DROP INDEX orders_of_account")
+        .unwrap();
+    catch_up(&scratch, &file);
+    assert_eq!(in_file(), NAMES);
+
+    let server = Server::start();
+    let database = server.database("indexes");
+    catch_up(&scratch, &database);
+    exchange.end_day();
+    eventful_day(&mut exchange, 1_000);
+    catch_up(&scratch, &database);
+    let Location::Server(config) = &database else { panic!("a server") };
+    let mut client = config.connect(postgres::NoTls).unwrap();
+    for day in [1, 2] {
+        let sql = "SELECT indexname::text FROM pg_indexes WHERE tablename LIKE $1 AND indexname \
+                   LIKE $1 ORDER BY indexname";
+        let rows = client.query(sql, &[&format!("%\\_day\\_{day}")]).unwrap();
+        let names: Vec<String> = rows.iter().map(|row| row.get(0)).collect();
+        let keys = BY_DAY.map(|table| format!("{table}_pkey_day_{day}"));
+        let mut expected = NAMES.map(|name| format!("{name}_day_{day}")).to_vec();
+        expected.extend(keys);
+        expected.sort();
+        assert_eq!(names, expected);
+    }
+}
+
+/// The tables that a server partitions by day.
+const BY_DAY: [&str; 10] = [
+    "audit_trail",
+    "executions",
+    "order_events",
+    "order_identifiers",
+    "order_options",
+    "orders",
+    "rejects",
+    "trade_amendments",
+    "trades",
+    "transfers",
+];
+
+#[test]
+fn a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_version() {
+    let scratch = Scratch::new();
+    let mut exchange = Exchange::new(&scratch.logs());
+    eventful_day(&mut exchange, 100);
+    let server = Server::start();
+    let database = server.database("earlier");
+    catch_up(&scratch, &database);
+    let Location::Server(config) = &database else { panic!("a server") };
+    let mut client = config.connect(postgres::NoTls).unwrap();
+    // As version 4 had it.
+    for table in BY_DAY {
+        let key = "SELECT attname::text FROM pg_attribute WHERE attrelid = $1::text::regclass AND \
+                   attnum = 1";
+        let key: String = client.query_one(key, &[&table]).unwrap().get(0);
+        let restore = format!(
+            "DROP INDEX {table}_pkey_day_1; ALTER TABLE {table} ADD PRIMARY KEY ({key}, day)"
+        );
+        client.batch_execute(&restore).unwrap();
+    }
+    let restore = "DROP TABLE order_position; UPDATE schema_version SET version = 4, views = ''";
+    client.batch_execute(restore).unwrap();
+    let refused = Reports::open(&database).unwrap_err().to_string();
+    assert!(refused.contains("rialto report run brings it to version 5"), "{refused}");
+
+    exchange.end_day();
+    eventful_day(&mut exchange, 5_000);
+    exchange.end_day();
+    catch_up(&scratch, &database);
+    let done = reconciled(&scratch, &database);
+    assert_eq!((done.days, done.differences), (2, 0));
+    let sql = "SELECT COUNT(*) FROM pg_indexes WHERE tablename IN ('trades_day_1', 'trades_day_2')";
+    // For each day the key and the index by instrument.
+    assert_eq!(client.query_one(sql, &[]).unwrap().get::<_, i64>(0), 4);
+}
+
+#[test]
+fn a_database_of_the_first_version_is_brought_to_this_one() {
+    let scratch = Scratch::new();
+    let mut exchange = Exchange::new(&scratch.logs());
+    eventful_day(&mut exchange, 0);
+    let database = scratch.file();
+    catch_up(&scratch, &database);
+    let trades = ask(&database, Question::Trades, &Filter::default());
+    let Location::File(path) = &database else { panic!("a file") };
+    let connection = rusqlite::Connection::open(path).unwrap();
+    connection
+        .execute_batch(
+            "DROP VIEW report_applicants; DROP TABLE applicants; DROP TABLE applicant_documents; \
+             DROP TABLE applicant_decisions; DROP TABLE reconciliations; DROP TABLE \
+             applicant_secrets; DROP TABLE order_position; UPDATE schema_version SET version = 1, \
+             views = ''",
+        )
+        .unwrap();
+    drop(connection);
+    let refused = Reports::open(&database).unwrap_err().to_string();
+    assert!(refused.contains("rialto report run brings it to version 5"), "{refused}");
+    exchange.transfer(1, "USD", 1);
+    catch_up(&scratch, &database);
+    assert_eq!(ask(&database, Question::Trades, &Filter::default()), trades);
+    let mut people = rialto_reporter::People::open(&database).unwrap();
+    people.list(&mut |row| panic!("{}", row.json())).unwrap();
+}

@@ -1,0 +1,128 @@
+//! The dashboard for Grafana and the alerts for Prometheus ask for values that there are.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+
+use rialto::counters::Meanings;
+use rialto_site::free;
+use rialto_top::metrics::Families;
+use serde_json::Value;
+
+use crate::metrics::Server;
+use crate::site::{Site, eventually, get};
+
+const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../hwconfig/prometheus");
+
+/// All queries of the dashboard, with Grafana's variables filled in.
+fn queries() -> Vec<String> {
+    fn collect(value: &Value, found: &mut Vec<String>) {
+        match value {
+            Value::Object(fields) => {
+                if let Some(Value::String(query)) = fields.get("expr") {
+                    let query = query.replace("$__rate_interval", "1m");
+                    found.push(query.replace("$instance", ".*"));
+                }
+                fields.values().for_each(|value| collect(value, found));
+            }
+            Value::Array(values) => values.iter().for_each(|value| collect(value, found)),
+            _ => {}
+        }
+    }
+    let text = fs::read_to_string(Path::new(FOLDER).join("dashboard.json")).unwrap();
+    let mut found = Vec::new();
+    collect(&serde_json::from_str(&text).unwrap(), &mut found);
+    found
+}
+
+/// The names of values in a text.
+fn names_in(text: &str) -> BTreeSet<&str> {
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    words.filter(|word| word.starts_with("rialto_")).collect()
+}
+
+#[test]
+fn dashboard_and_alerts_use_names_that_are_served() {
+    let names = Families::names(&Meanings::new());
+    let alerts = fs::read_to_string(Path::new(FOLDER).join("alerts.yml")).unwrap();
+    let alerts = alerts.lines().filter_map(|line| line.trim_start().strip_prefix("expr: "));
+    let queries: Vec<_> = queries().into_iter().chain(alerts.map(str::to_owned)).collect();
+    assert!(queries.len() > 25, "{} queries", queries.len());
+    for query in &queries {
+        let used = names_in(query);
+        assert!(!used.is_empty(), "{query}");
+        let unknown: Vec<_> =
+            used.iter().filter(|name| !names.iter().any(|n| n == *name)).collect();
+        assert!(unknown.is_empty(), "{query}: nobody serves {unknown:?}");
+    }
+}
+
+/// A Prometheus that ends with the test.
+struct Prometheus(Child);
+
+impl Drop for Prometheus {
+    fn drop(&mut self) {
+        let _ended = self.0.kill();
+        let _ended = self.0.wait();
+    }
+}
+
+/// Needs Debian's package `prometheus`.
+#[test]
+fn every_query_returns_data_of_a_running_node() {
+    if Command::new("prometheus").arg("--version").output().is_err() {
+        println!("skipped: there is no program prometheus here; apt-get install prometheus");
+        return;
+    }
+    let site = Site::new();
+    let _stay = site.trade();
+    let server = Server::new(&site);
+    let address = free().unwrap();
+    let example = fs::read_to_string(Path::new(FOLDER).join("prometheus.yml")).unwrap();
+    let config = example.replace("127.0.0.1:9464", &server.address.to_string());
+    assert_ne!(config, example, "the example names the default address of rialto metrics");
+    let config = config.replace("scrape_interval: 15s", "scrape_interval: 1s");
+    fs::copy(Path::new(FOLDER).join("alerts.yml"), site.exchange.directory.join("alerts.yml"))
+        .unwrap();
+    fs::write(site.exchange.directory.join("prometheus.yml"), config).unwrap();
+    let log = File::create(site.exchange.directory.join("prometheus.log")).unwrap();
+    let mut command = Command::new("prometheus");
+    command.arg(format!("--web.listen-address={address}"));
+    command.args(["--config.file=prometheus.yml", "--storage.tsdb.path=data"]);
+    command
+        .current_dir(&site.exchange.directory)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(log);
+    let _prometheus = Prometheus(command.spawn().unwrap());
+    eventually("Prometheus listens", || std::net::TcpStream::connect(address).is_ok());
+
+    let names = get(server.address, "/metrics").1;
+    let names = names_in(&names);
+    let mut asked = 0;
+    for query in queries() {
+        // A node alone on kernel sockets has no values of a cluster or a network card.
+        if !names_in(&query).is_subset(&names) {
+            continue;
+        }
+        asked += 1;
+        let path = format!("/api/v1/query?query={}", encoded(&query));
+        eventually(&format!("data for {query}"), || {
+            let (status, body) = get(address, &path);
+            assert_eq!(status, 200, "{query}: {body}");
+            let answer: Value = serde_json::from_str(&body).unwrap();
+            !answer["data"]["result"].as_array().unwrap().is_empty()
+        });
+    }
+    assert!(asked > 15, "only {asked} queries have names that this node serves");
+}
+
+/// A text as a part of an address.
+fn encoded(text: &str) -> String {
+    let encode = |byte: u8| match byte {
+        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'_' => char::from(byte).to_string(),
+        _ => format!("%{byte:02X}"),
+    };
+    text.bytes().map(encode).collect()
+}
