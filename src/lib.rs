@@ -1,33 +1,51 @@
 //! Rialto: a kernel-bypass stock exchange.
 //!
-//! The life of an order, module by module: `net` receives frames from the NIC. `gateway` turns the
-//! bytes of a session into commands. `sequencer` puts the commands in order and writes them to the
-//! command log of the `event_store`. `engine` applies them (`order_manager`, then `matching`) and
-//! writes the event log. `gateway` answers participants from the event log, and `market_data`
-//! publishes the feed from it. `node` connects the stages.
+//! The life of an order, module by module: [`net`] receives frames from the NIC. [`gateway`] turns
+//! the bytes of a session into commands. [`sequencer`] puts the commands in order and writes them
+//! to the command log of the [`event_store`]. [`engine`] applies them ([`order_manager`], then
+//! [`matching`]) and writes the event log. [`gateway`] answers participants from the event log, and
+//! [`market_data`] publishes the feed from it. [`node`] connects the stages.
 //!
-//! Layers, from the lowest: `types`, `wire` | `sys`, `ring`, `agent` | `counters` | `net`,
-//! `event_store`, `order_manager`, `matching` | `gateway`, `sequencer`, `consensus`, `engine`,
-//! `market_data` | `config`, `node`, `sim`, `cli`. Modules import only from their own layer and
-//! lower ones, which `tests/architecture.rs` checks.
+//! Each layer is a crate in `src/`. This crate re-exports them, and its paths are the ones that
+//! stay from release to release.
 
-pub mod agent;
-pub mod cli;
-pub mod client;
-pub mod config;
-pub mod consensus;
-pub mod counters;
-pub mod engine;
-pub mod event_store;
-pub mod gateway;
-pub mod market_data;
-pub mod matching;
-pub mod net;
-pub mod node;
-pub mod order_manager;
-pub mod ring;
-pub mod sequencer;
-pub mod sim;
-pub mod sys;
-pub mod types;
-pub mod wire;
+#[doc(inline)]
+pub use {
+    rialto_client as client, rialto_config as config, rialto_consensus as consensus,
+    rialto_engine as engine, rialto_engine::matching, rialto_engine::order_manager,
+    rialto_event_store as event_store, rialto_gateway as gateway, rialto_lab::sim,
+    rialto_market_data as market_data, rialto_net as net, rialto_node as node,
+    rialto_node::sequencer, rialto_protocol::types, rialto_protocol::wire, rialto_runtime::agent,
+    rialto_runtime::counters, rialto_runtime::ring,
+};
+
+/// Safe types over the operating system and foreign libraries: files, memory, devices.
+pub mod sys {
+    #[cfg(feature = "dpdk")]
+    pub use rialto_net::dpdk;
+    pub use rialto_runtime::sys::*;
+}
+
+/// The commands of `rialto`: each parses its arguments, calls the library and prints the result.
+pub mod cli {
+    pub use rialto_admin::{CliError, market, written};
+    pub use rialto_cli::{programs as archive, *};
+    pub use rialto_lab::demo;
+    pub use rialto_runtime::logging;
+
+    /// What `rialto-bench` uses besides the public interface. Only the names in `engine` stay.
+    #[doc(hidden)]
+    pub mod bench {
+        pub use rialto_lab::workloads as engine;
+
+        /// The commit of this build, and the version of DPDK.
+        pub const BUILD: &str = env!("RIALTO_BUILD");
+
+        /// Private networks with nodes and brokers in them.
+        pub mod lab {
+            pub use rialto_lab::network::cluster::Cluster;
+            pub use rialto_lab::network::site::{BackendArg, Setup, TransportArg, secrets};
+            pub use rialto_lab::network::*;
+        }
+    }
+}

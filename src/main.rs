@@ -4,8 +4,8 @@ use std::io::stderr;
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
-use rialto::cli::archive::{API, BENCH, DESK, FIX, HW, METRICS, REPORTER, TOP, run_package};
 use rialto::cli::logging::{LogArgs, fail};
+use rialto::cli::programs::{API, BENCH, DESK, FIX, HW, METRICS, REPORTER, TOP, run_package};
 use rialto::cli::{self, CliError};
 
 const LONG_VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("RIALTO_BUILD"), ")");
@@ -43,15 +43,15 @@ enum Command {
     /// Print the counters of a node, or explain them.
     Stat(cli::stat::Args),
     /// Show in a terminal what a node does: latency, queues, books, sessions, cluster, network.
-    Top(cli::archive::Args),
+    Top(cli::programs::Args),
     /// Serve the counters of a node to Prometheus, and say whether the node works.
-    Metrics(cli::archive::Args),
+    Metrics(cli::programs::Args),
     /// Print, verify, compare, repair and replay logs.
     Log(cli::log::Args),
     /// Run a demo: a node, brokers that trade on it, and a subscriber that checks its feed.
     Demo(cli::demo::Args),
     /// Measure these programs on this machine.
-    Bench(cli::archive::Args),
+    Bench(cli::programs::Args),
     /// Run one broker of the demo.
     #[command(hide = true)]
     DemoBroker(cli::demo::BrokerArgs),
@@ -62,18 +62,18 @@ enum Command {
     /// Start and end trading days, and manage a running market.
     Market(cli::market::Args),
     /// Archive trading days that have ended as Parquet files, and verify archives.
-    Archive(cli::archive::Args),
+    Archive(cli::programs::Args),
     /// Keep orders, executions and balances in a database, and answer questions from it.
-    Report(cli::archive::Args),
+    Report(cli::programs::Args),
     /// Serve REST, WebSocket and the web page of the exchange.
-    Api(cli::archive::Args),
+    Api(cli::programs::Args),
     /// Open accounts and administer a node as the exchange's staff, with a second person where
     /// money or trades change.
-    Desk(cli::archive::Args),
+    Desk(cli::programs::Args),
     /// Accept FIX sessions of brokers, and trade for them.
-    Fix(cli::archive::Args),
+    Fix(cli::programs::Args),
     /// Check and tune a host: memory, cores, interrupts and network cards.
-    Hw(cli::archive::Args),
+    Hw(cli::programs::Args),
     /// Test the port of order entry: run by `rialto hw nic selftest`.
     #[command(hide = true)]
     PortTest(cli::port_test::Args),
@@ -116,7 +116,7 @@ fn run(command: Command) -> Result<ExitCode, CliError> {
         Command::BooksDiff(args) => cli::demo::run_diff(&args),
         Command::Sim(args) => cli::sim::run(&args),
         Command::Market(args) => cli::market::run(&args),
-        Command::Archive(args) => cli::archive::run(&args).map(|never| match never {}),
+        Command::Archive(args) => cli::programs::run(&args).map(|never| match never {}),
         Command::Report(args) => run_package(REPORTER, &args).map(|never| match never {}),
         Command::Api(args) => run_package(API, &args).map(|never| match never {}),
         Command::Desk(args) => run_package(DESK, &args).map(|never| match never {}),

@@ -1,41 +1,67 @@
-//! Checks the architecture: which module may import which, where `unsafe` may stand, and what the
+//! Checks the architecture: which crate may link which, where `unsafe` may stand, and what the
 //! deterministic core must not use. Reads the source as text and understands only as much Rust as
 //! that needs.
 #![expect(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// From bottom to top. A module may import itself and modules in lower layers, nothing else.
+/// The crates in `src`, from bottom to top. A crate may depend on those in lower layers only.
 const LAYERS: &[&[&str]] = &[
-    &["types"],
-    &["wire"],
-    &["sys"],
-    &["ring", "agent"],
-    &["counters"],
-    &["net", "event_store", "order_manager", "matching"],
-    &["gateway", "sequencer", "consensus", "engine", "market_data", "client"],
+    &["protocol"],
+    &["runtime"],
+    &["net", "event-store"],
+    &["engine", "gateway", "consensus", "client"],
+    &["market-data"],
     &["config"],
-    &["node", "sim"],
+    &["node"],
+    &["admin"],
+    &["lab"],
     &["cli"],
 ];
 
-/// The stages of the pipeline. Only modules in [`WIRING`] may import more than one.
-const STAGES: &[&str] = &["gateway", "sequencer", "consensus", "engine", "market_data"];
-const WIRING: &[&str] = &["node", "sim"];
-/// Modules in a stage's folder that do not belong to the stage: views that are computed from a log,
-/// for any reader of it.
-const VIEWS: &[(&str, &str)] = &[("market_data", "views")];
+/// Layers inside crates: a folder, and the only names of its crate that it may import besides
+/// itself.
+const INNER_LAYERS: &[(&str, &[&str])] = &[
+    ("protocol/types", &[]),
+    ("runtime/sys", &["log"]),
+    ("runtime/ring", &["log", "sys"]),
+    ("runtime/agent", &["log", "sys"]),
+    ("runtime/counters", &["log", "sys", "ring", "agent", "counter_set"]),
+    ("engine/matching", &[]),
+    ("engine/order_manager", &[]),
+    ("net/dpdk", &[]),
+    ("node/sequencer", &[]),
+];
+
+/// The stages of the pipeline, which never import each other, by crate and folder.
+const STAGES: &[(&str, &str)] = &[
+    ("rialto_gateway", "src/gateway/"),
+    ("rialto_consensus", "src/consensus/"),
+    ("rialto_engine", "src/engine/"),
+    ("rialto_market_data", "src/market_data/"),
+    ("rialto_node", "src/node/sequencer/"),
+];
+/// Modules of the engine's crate that are data structures, not the stage.
+const STRUCTURES: &[&str] = &["matching", "order_manager"];
 
 /// Where `unsafe` may stand, and the files that allow it there.
-const UNSAFE_PLACES: &[&str] = &["src/sys/", "src/ring/", "dpdk/"];
-const UNSAFE_OPENED_IN: &[&str] = &["src/sys/mod.rs", "src/ring/mod.rs", "dpdk/src/lib.rs"];
+const UNSAFE_PLACES: &[&str] = &["src/runtime/sys/", "src/runtime/ring/", "src/net/dpdk/", "dpdk/"];
+const UNSAFE_OPENED_IN: &[&str] = &[
+    "src/runtime/sys/mod.rs",
+    "src/runtime/ring/mod.rs",
+    "src/net/dpdk/mod.rs",
+    "dpdk/src/lib.rs",
+];
 
-/// Modules whose output depends on their input alone, and the files in them that connect them to
-/// the rest of the node.
-const DETERMINISTIC: &[&str] = &["types", "wire", "order_manager", "matching", "engine"];
-const CONNECTING: &[&str] = &["src/engine/agent.rs"];
+/// Crates whose output depends on their input alone, and the files in them that connect them to the
+/// rest of the node or belong to their tests.
+const DETERMINISTIC: &[&str] = &["src/protocol", "src/engine"];
+const CONNECTING: &[&str] = &["src/engine/agent", "src/engine/tests"];
+
+/// All folders with Rust files.
+const SOURCES: &[&str] = &["src", "dpdk", "tests", "benches", "examples"];
 
 /// Names that could make two nodes differ: clocks, input and output, randomness, rounding, hash
 /// order.
@@ -63,27 +89,40 @@ const COLUMNS_MAX: usize = 100;
 const LONG_FILES: &[&str] = &[];
 
 #[test]
-fn imports_point_down_the_layers() {
+fn crates_depend_only_on_lower_layers() {
     let mut broken = Vec::new();
-    for file in rust_files(&["src"]) {
-        let Some(module) = file.module() else { continue };
-        let Some(own) = layer(module) else {
-            broken.push(format!("{}: module {module} is in no layer", file.path));
+    let mut found = 0;
+    for entry in fs::read_dir(root().join("src")).unwrap() {
+        let folder = entry.unwrap().file_name().into_string().unwrap();
+        if !root().join("src").join(&folder).join("Cargo.toml").exists() {
             continue;
-        };
-        for (line, imported) in file.imports("crate") {
-            if imported == module {
-                continue;
+        }
+        found += 1;
+        let own = layer(&folder.replace('_', "-"));
+        for used in dependencies(&format!("src/{folder}")) {
+            // A library without dependencies of ours, for the manual pages of all programs.
+            let is_lower = used == "manual" || layer(&used).is_some_and(|below| Some(below) < own);
+            broken.extend((!is_lower).then(|| format!("{folder} depends on {used}")));
+        }
+    }
+    assert_eq!(found, LAYERS.concat().len(), "every crate is in a layer");
+    assert_none(&broken);
+}
+
+#[test]
+fn modules_inside_a_crate_import_only_lower_layers() {
+    let mut broken = Vec::new();
+    for (folder, allowed) in INNER_LAYERS {
+        for file in rust_files(&[&format!("src/{folder}")]) {
+            for (line, name) in file.imports("crate") {
+                if !folder.ends_with(&format!("/{name}")) && !allowed.contains(&name.as_str()) {
+                    broken.push(format!("{}:{line}: {folder} imports {name}", file.path));
+                }
             }
-            match layer(&imported) {
-                Some(below) if below < own => {}
-                Some(_) => {
-                    broken.push(format!("{}:{line}: {module} imports {imported}", file.path));
-                }
-                // A macro of the crate, or a name re-exported at its root.
-                None => {
-                    broken.push(format!("{}:{line}: crate::{imported} is no module", file.path));
-                }
+            let inside = file.path.strip_prefix(&format!("src/{folder}")).unwrap();
+            let depth = inside.trim_end_matches("/mod.rs").split('/').count();
+            if file.production().contains(&"super::".repeat(depth)) {
+                broken.push(format!("{}: reaches its crate's root through super", file.path));
             }
         }
     }
@@ -91,18 +130,14 @@ fn imports_point_down_the_layers() {
 }
 
 #[test]
-fn modules_are_named_from_the_root_not_through_super() {
+fn stages_never_import_each_other() {
     let mut broken = Vec::new();
-    for file in rust_files(&["src"]) {
-        let depth = file.path.trim_start_matches("src/").trim_end_matches("/mod.rs");
-        let depth = depth.split('/').count();
-        if file.module().is_none() {
-            continue;
-        }
-        for (index, line) in file.production().lines().enumerate() {
-            if line.contains(&"super::".repeat(depth)) {
-                let path = &file.path;
-                broken.push(format!("{path}:{}: reaches the root through super", index + 1));
+    for (own, folder) in STAGES {
+        for file in rust_files(&[folder]) {
+            for (other, _) in STAGES.iter().filter(|(other, _)| other != own) {
+                let imports = file.imports(other).into_iter();
+                let imports = imports.filter(|(_, name)| !STRUCTURES.contains(&name.as_str()));
+                broken.extend(imports.map(|(line, _)| format!("{}:{line}: {other}", file.path)));
             }
         }
     }
@@ -110,42 +145,43 @@ fn modules_are_named_from_the_root_not_through_super() {
 }
 
 #[test]
-fn stages_are_joined_only_in_wiring_modules() {
-    let mut stages_of: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for file in rust_files(&["src"]) {
-        let Some(module) = file.module().filter(|module| !WIRING.contains(module)) else {
-            continue;
-        };
-        let stages = stages_of.entry(module.to_owned()).or_default();
-        if STAGES.contains(&module) {
-            stages.insert(module.to_owned());
-        }
-        let mut imported: Vec<_> =
-            file.imports("crate").into_iter().map(|(_, name)| name).collect();
-        for (stage, views) in VIEWS {
-            for (_, name) in file.imports(&format!("crate::{stage}")) {
-                if name == *views
-                    && let Some(place) = imported.iter().position(|name| name == stage)
-                {
-                    imported.remove(place);
-                }
-            }
-        }
-        stages.extend(imported.into_iter().filter(|name| STAGES.contains(&name.as_str())));
+fn no_service_links_the_harness_the_lab_or_the_command_line() {
+    let mut broken = Vec::new();
+    for entry in fs::read_dir(root().join("src/services")).unwrap() {
+        let service = entry.unwrap().file_name().into_string().unwrap();
+        let used = dependencies(&format!("src/services/{service}")).into_iter();
+        let used = used.filter(|used| ["rialto", "site", "lab", "cli"].contains(&used.as_str()));
+        broken.extend(used.map(|used| format!("{service} links {used}")));
     }
-    stages_of.retain(|_, stages| stages.len() > 1);
-    let broken: Vec<_> =
-        stages_of.iter().map(|(module, stages)| format!("{module} joins {stages:?}")).collect();
+    assert_none(&broken);
+}
+
+/// The macros of `tracing` would name the inner crate as the target, not `rialto::gateway`.
+#[test]
+fn inner_crates_log_under_their_public_paths() {
+    let mut broken = Vec::new();
+    for file in rust_files(&["src"]) {
+        // DPDK's lines have the target `dpdk`, and services have their own names.
+        let exempt = ["src/services/", "src/net/dpdk/"];
+        if exempt.iter().any(|folder| file.path.starts_with(folder)) {
+            continue;
+        }
+        let imports = file.imports("tracing").into_iter();
+        let macros =
+            imports.filter(|(_, name)| ["debug", "info", "warn", "error"].contains(&&**name));
+        broken.extend(
+            macros.map(|(line, name)| {
+                format!("{}:{line}: use rialto_runtime::log::{name}", file.path)
+            }),
+        );
+    }
     assert_none(&broken);
 }
 
 #[test]
 fn unsafe_stands_only_in_allowed_folders() {
     let mut broken = Vec::new();
-    for file in rust_files(&[
-        "src", "api", "archive", "broker", "desk", "dpdk", "fix", "hosts", "manual", "reporter",
-        "site", "tests", "top", "benches",
-    ]) {
+    for file in rust_files(SOURCES) {
         let allowed = UNSAFE_PLACES.iter().any(|place| file.path.starts_with(place));
         for (line, name) in file.names() {
             let opened = UNSAFE_OPENED_IN.contains(&file.path.as_str());
@@ -159,15 +195,11 @@ fn unsafe_stands_only_in_allowed_folders() {
 
 #[test]
 fn deterministic_core_uses_no_clock_input_or_randomness() {
-    let files = rust_files(&["src"]);
-    let for_tests: Vec<_> = files.iter().flat_map(RustFile::test_modules).collect();
+    let files = rust_files(DETERMINISTIC);
+    let mut exempt: Vec<_> = files.iter().flat_map(RustFile::test_modules).collect();
+    exempt.extend(CONNECTING.iter().map(ToString::to_string));
     let mut broken = Vec::new();
-    for file in files {
-        let deterministic = file.module().is_some_and(|module| DETERMINISTIC.contains(&module));
-        if !deterministic || file.belongs_to(&for_tests) || CONNECTING.contains(&file.path.as_str())
-        {
-            continue;
-        }
+    for file in files.iter().filter(|file| !file.belongs_to(&exempt)) {
         let production = file.production_file();
         let of_std = production.imports("std").into_iter();
         let of_std = of_std.filter(|(_, name)| NONDETERMINISTIC_STD.contains(&name.as_str()));
@@ -183,10 +215,7 @@ fn deterministic_core_uses_no_clock_input_or_randomness() {
 #[test]
 fn files_are_short_and_begin_with_their_documentation() {
     let mut broken = Vec::new();
-    for file in rust_files(&[
-        "src", "api", "archive", "broker", "desk", "dpdk", "fix", "hosts", "manual", "reporter",
-        "site", "tests", "top", "benches",
-    ]) {
+    for file in rust_files(SOURCES) {
         let lines = file.text.lines().count();
         if lines > LINES_MAX && !LONG_FILES.contains(&file.path.as_str()) {
             broken.push(format!("{}: {lines} lines, more than {LINES_MAX}", file.path));
@@ -208,10 +237,7 @@ fn files_are_short_and_begin_with_their_documentation() {
 #[test]
 fn source_is_plain_ascii() {
     let mut broken = Vec::new();
-    for folder in [
-        "src", "api", "archive", "broker", "desk", "dpdk", "fix", "hosts", "manual", "reporter",
-        "site", "tests", "top", "benches", "hwconfig",
-    ] {
+    for folder in SOURCES.iter().chain(&["hwconfig"]) {
         for path in files_under(Path::new(folder)) {
             let source = ["rs", "c", "h", "toml", "sh"];
             if !path.extension().is_some_and(|end| source.iter().any(|known| *known == end)) {
@@ -230,8 +256,17 @@ fn assert_none(broken: &[String]) {
     assert!(broken.is_empty(), "\n{}", broken.join("\n"));
 }
 
-fn layer(module: &str) -> Option<usize> {
-    LAYERS.iter().position(|layer| layer.contains(&module))
+fn layer(name: &str) -> Option<usize> {
+    LAYERS.iter().position(|layer| layer.contains(&name))
+}
+
+/// Our own packages that the package in `folder` links, without the prefix `rialto-`.
+fn dependencies(folder: &str) -> BTreeSet<String> {
+    let manifest = fs::read_to_string(root().join(folder).join("Cargo.toml")).unwrap();
+    let manifest: toml::Table = manifest.parse().unwrap();
+    let names = manifest["dependencies"].as_table().unwrap().keys();
+    let ours = names.filter(|name| name.starts_with("rialto"));
+    ours.map(|name| name.trim_start_matches("rialto-").to_owned()).collect()
 }
 
 /// A Rust file: its path from the root of the repository, its text, and its code, which is the text
@@ -243,14 +278,6 @@ struct RustFile {
 }
 
 impl RustFile {
-    /// The module at the root of the crate that the file belongs to; none for `lib.rs` and
-    /// `main.rs`.
-    fn module(&self) -> Option<&str> {
-        let inside = self.path.strip_prefix("src/")?;
-        let module = inside.split('/').next()?.trim_end_matches(".rs");
-        (module != "lib" && module != "main").then_some(module)
-    }
-
     /// The code without the tests, which come last in a file.
     fn production(&self) -> &str {
         self.code.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default()
@@ -258,7 +285,8 @@ impl RustFile {
 
     /// The modules that the file declares for tests alone, as paths without `.rs`.
     fn test_modules(&self) -> Vec<String> {
-        let folder = self.path.trim_end_matches("/mod.rs").trim_end_matches(".rs");
+        let folder = self.path.trim_end_matches("/mod.rs").trim_end_matches("/lib.rs");
+        let folder = folder.trim_end_matches(".rs");
         let declared = self.code.split("#[cfg(test)]\n").skip(1).filter_map(|rest| {
             let (_, name) = rest.lines().next()?.strip_suffix(';')?.split_once("mod ")?;
             Some(format!("{folder}/{name}"))
@@ -407,14 +435,16 @@ fn end_of_character(rest: &str) -> usize {
 
 fn rust_files(folders: &[&str]) -> Vec<RustFile> {
     let paths = folders.iter().flat_map(|folder| files_under(Path::new(folder)));
-    paths
+    let files: Vec<_> = paths
         .filter(|path| path.extension().is_some_and(|end| end == "rs"))
         .map(|path| {
             let text = fs::read_to_string(root().join(&path)).unwrap();
             let code = code_of(&text);
             RustFile { path: path.to_str().unwrap().to_owned(), text, code }
         })
-        .collect()
+        .collect();
+    assert!(!files.is_empty(), "no Rust file in {folders:?}");
+    files
 }
 
 /// Every file under `folder`, as paths from the root; none if the folder does not exist.

@@ -3,22 +3,21 @@
 //! only once they are valid.
 
 use std::cell::RefCell;
-use std::io::{self, Write as _};
 use std::path::Path;
 use std::rc::Rc;
 
-use tracing::{info, warn};
-
-use super::CliError;
-use crate::config::market::{Defined, Market, Plan};
-use crate::config::secrets::{
+use rialto_admin::CliError;
+use rialto_admin::market::show_secret;
+use rialto_config::market::{Defined, Market, Plan};
+use rialto_config::secrets::{
     PortSecrets, PreparedSecrets, check_absent, load_cluster_key, load_or_create_cluster_key,
 };
-use crate::config::{Config, ConfigError};
-use crate::engine::Engine;
-use crate::event_store::is_blank_log;
-use crate::node::{MakeMarket, has_begun};
-use crate::types::{Nanos, PortName, PortSecret};
+use rialto_config::{Config, ConfigError};
+use rialto_engine::Engine;
+use rialto_event_store::is_blank_log;
+use rialto_node::{MakeMarket, has_begun};
+use rialto_protocol::types::Nanos;
+use rialto_runtime::log::{info, warn};
 
 /// Differences that are logged one by one. The log also names the command that lists them all.
 const NAMED_MAX: usize = 10;
@@ -154,7 +153,8 @@ impl<'a> Beginning<'a> {
             None => Ok(()),
             Some(Made::Prepared(secrets)) => secrets.publish(),
             Some(Made::Shown(secrets)) => {
-                let shown = secrets.iter().try_for_each(|(name, secret)| show(*name, secret));
+                let shown =
+                    secrets.iter().try_for_each(|(name, secret)| show_secret(*name, secret));
                 let Err(error) = shown else { return Ok(()) };
                 // Without the secrets nobody could ever log in.
                 let path = self.config.control().directory.join("first-secrets");
@@ -174,12 +174,4 @@ impl<'a> Beginning<'a> {
         let is_valid = || has_begun(self.config).unwrap_or(true);
         if self.made.borrow().is_some() && is_valid() { self.hand_over() } else { Ok(()) }
     }
-}
-
-/// Prints the secret of a new port. A closed pipe is an error here, because a secret is printed
-/// only once.
-pub(super) fn show(name: PortName, secret: &PortSecret) -> io::Result<()> {
-    let mut out = io::stdout().lock();
-    writeln!(out, "port {name} secret {}", secret.reveal())?;
-    out.flush()
 }

@@ -7,12 +7,11 @@ use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use tracing::warn;
-
-use super::logging::pass_on;
-use crate::config::{Config, Reporter, Retention};
-use crate::counters::CounterBlock;
-use crate::node::{Companion, StartCompanion};
+use rialto_config::{Config, Reporter, Retention};
+use rialto_node::{Companion, StartCompanion};
+use rialto_runtime::counters::CounterBlock;
+use rialto_runtime::log::warn;
+use rialto_runtime::logging::pass_on;
 
 /// The running programs. They are stopped when this is dropped.
 #[derive(Debug)]

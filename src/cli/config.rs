@@ -3,12 +3,12 @@
 
 use std::path::PathBuf;
 
-use super::CliError;
-use crate::agent::cores;
-use crate::config::market::Market;
-use crate::config::{
+use rialto_admin::CliError;
+use rialto_config::market::Market;
+use rialto_config::{
     Access, Backend, Companions, Config, Durability, Retention, Service, Snapshots,
 };
+use rialto_runtime::agent::cores;
 
 /// Arguments of `rialto config`.
 #[derive(Debug, clap::Args)]

@@ -8,15 +8,15 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use rialto_admin::units::{show_price, show_time};
+use rialto_admin::{CliError, quiet_end, units};
+use rialto_client::{BookBuilder, FeedItem, FeedOrder, FeedSocket};
+use rialto_protocol::types::BookDumpHeader;
+use rialto_protocol::wire::itch::{AddOrder, Message};
+use rialto_runtime::agent::StopFlag;
 use serde_json::json;
 
 use self::recovery::Order;
-use crate::agent::StopFlag;
-use crate::cli::units::{self, show_price, show_time};
-use crate::cli::{CliError, quiet_end};
-use crate::client::{BookBuilder, FeedItem, FeedOrder, FeedSocket};
-use crate::types::BookDumpHeader;
-use crate::wire::itch::{AddOrder, Message};
 
 /// How long to wait for a datagram before looking at the clock and at the signals.
 const TURN: Duration = Duration::from_millis(50);
@@ -349,12 +349,12 @@ fn show(message: &[u8], decimals: u8) -> String {
 
 #[cfg(test)]
 mod tests {
+    use rialto_protocol::types::{InstrumentId, SessionId, Symbol};
+    use rialto_protocol::wire::itch::{Header, StockDirectory};
+    use rialto_protocol::wire::mold::{PacketBuilder, end_of_session};
     use zerocopy::IntoBytes as _;
 
     use super::*;
-    use crate::types::{InstrumentId, SessionId, Symbol};
-    use crate::wire::itch::{Header, StockDirectory};
-    use crate::wire::mold::{PacketBuilder, end_of_session};
 
     fn args() -> Args {
         Args {

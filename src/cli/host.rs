@@ -4,12 +4,11 @@ use std::env;
 use std::path::Path;
 use std::process::Command;
 
-use tracing::info;
-
-use super::CliError;
-use super::archive::HW;
-use crate::config::{Config, HostChecks as Wish};
-use crate::node::HostChecks;
+use rialto_admin::CliError;
+use rialto_admin::programs::HW;
+use rialto_config::{Config, HostChecks as Wish};
+use rialto_node::HostChecks;
+use rialto_runtime::log::info;
 
 /// Starts the checks that concern the node with the configuration `config` in the file `path`.
 /// Waits for them only if the node requires that none fails.

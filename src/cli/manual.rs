@@ -4,8 +4,8 @@ use std::env;
 use std::path::PathBuf;
 use std::process::Command;
 
-use super::CliError;
-use super::archive::PROGRAMS;
+use rialto_admin::CliError;
+use rialto_admin::programs::PROGRAMS;
 
 /// Arguments of `rialto manual`.
 #[derive(Debug, clap::Args)]

@@ -3,13 +3,14 @@
 
 use std::path::PathBuf;
 
-use super::CliError;
+use rialto_admin::CliError;
+use rialto_config::Config;
+use rialto_node::Start;
+use rialto_runtime::agent::real_time;
+
 use super::host::check_host;
 use super::log::start_shadow;
 use super::run::run_to_end;
-use crate::agent::real_time;
-use crate::config::Config;
-use crate::node::Start;
 
 /// Arguments of `rialto observe`.
 #[derive(Debug, clap::Args)]

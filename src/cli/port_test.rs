@@ -6,11 +6,10 @@ use std::net::{Ipv4Addr, SocketAddrV4, TcpListener, UdpSocket};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use rialto_admin::CliError;
+use rialto_config::{Backend, Config, Service};
+use rialto_runtime::counters::CounterReader;
 use socket2::SockRef;
-
-use super::CliError;
-use crate::config::{Backend, Config, Service};
-use crate::counters::CounterReader;
 
 /// Arguments of `rialto port-test`.
 #[derive(Debug, clap::Args)]
@@ -104,12 +103,13 @@ mod dpdk {
     use std::thread;
     use std::time::{Duration, Instant};
 
+    use rialto_net::arp::{ArpOperation, ArpPacket};
+    use rialto_net::device::Device as _;
+    use rialto_net::ethernet::{ETHER_TYPE_ARP, EthernetHeader, MacAddress};
+    use rialto_net::{DpdkConfig, DpdkDevice};
+    use rialto_runtime::counters::CounterBlock;
+
     use super::{CliError, Service, missing};
-    use crate::counters::CounterBlock;
-    use crate::net::arp::{ArpOperation, ArpPacket};
-    use crate::net::device::Device as _;
-    use crate::net::ethernet::{ETHER_TYPE_ARP, EthernetHeader, MacAddress};
-    use crate::net::{DpdkConfig, DpdkDevice};
 
     const REQUESTS: usize = 10;
     /// The shortest Ethernet frame, without its checksum.

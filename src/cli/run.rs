@@ -6,18 +6,19 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::CliError;
+use rialto_admin::CliError;
+use rialto_config::Config;
+use rialto_node::{Bench, Node, NodeError, Start};
+use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::{StopFlag, real_time};
+use rialto_runtime::logging::pass_on;
+use rialto_runtime::sys::memory;
+use rialto_runtime::sys::process::leave_no_files;
+
 use super::beginning::Beginning;
 use super::companions::Companions;
 use super::host::check_host;
 use super::log::start_shadow;
-use super::logging::pass_on;
-use crate::agent::{StopFlag, real_time};
-use crate::config::Config;
-use crate::node::{Bench, Node, NodeError, Start};
-use crate::sys::memory;
-use crate::sys::process::leave_no_files;
-use crate::types::Nanos;
 
 /// Arguments of `rialto run`.
 #[derive(Debug, clap::Args)]

@@ -7,11 +7,10 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use rialto_admin::{CliError, quiet_end};
+use rialto_lab::sim::{Outcome, Plan, run as simulate};
+use rialto_protocol::types::Nanos;
 use serde_json::json;
-
-use super::{CliError, quiet_end};
-use crate::sim::{Outcome, Plan, run as simulate};
-use crate::types::Nanos;
 
 /// Arguments of `rialto sim`.
 #[derive(Debug, clap::Args)]

@@ -6,11 +6,12 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use rialto_admin::{CliError, quiet_end, units};
+use rialto_protocol::types::Nanos;
+use rialto_runtime::counters::{
+    CounterReader, Kind, LoggedError, Meaning, Meanings, logged_errors, sums,
+};
 use serde_json::{Map, Value, json};
-
-use super::{CliError, quiet_end, units};
-use crate::counters::{CounterReader, Kind, LoggedError, Meaning, Meanings, logged_errors, sums};
-use crate::types::Nanos;
 
 /// Arguments of `rialto stat`.
 #[derive(Debug, clap::Args)]

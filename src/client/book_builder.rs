@@ -6,10 +6,10 @@
 use std::collections::HashMap;
 use std::fmt;
 
-use crate::types::{
+use rialto_protocol::types::{
     BookDumpHeader, BookDumpOrder, OrderRef, Price, Quantity, Symbol, write_book_dump,
 };
-use crate::wire::itch::{AddOrder, Message, OrderReplace};
+use rialto_protocol::wire::itch::{AddOrder, Message, OrderReplace};
 
 /// The books of all instruments of one trading day.
 #[derive(Debug, Default)]
@@ -159,13 +159,13 @@ impl BookBuilder {
 
 #[cfg(test)]
 mod tests {
+    use rialto_protocol::types::InstrumentId;
+    use rialto_protocol::wire::itch::{
+        Header, OrderCancel, OrderDelete, OrderExecuted, StockDirectory, SystemEvent,
+    };
     use zerocopy::{FromZeros, IntoBytes as _};
 
     use super::*;
-    use crate::types::InstrumentId;
-    use crate::wire::itch::{
-        Header, OrderCancel, OrderDelete, OrderExecuted, StockDirectory, SystemEvent,
-    };
 
     fn header(kind: u8, locate: u16) -> Header {
         Header::new(kind, InstrumentId(locate), 0)

@@ -4,8 +4,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::wire::soup::{LoginReject, SoupError};
-use crate::wire::ufo::UfoError;
+use rialto_protocol::wire::soup::{LoginReject, SoupError};
+use rialto_protocol::wire::ufo::UfoError;
 
 /// Why a client cannot continue.
 #[derive(Debug, thiserror::Error)]

@@ -6,11 +6,11 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
 use std::time::Duration;
 
+use rialto_protocol::types::SessionId;
+use rialto_protocol::wire::mold::{Body, Packet};
 use socket2::{Domain, Protocol, Socket, Type};
 
 use super::ClientError;
-use crate::types::SessionId;
-use crate::wire::mold::{Body, Packet};
 
 /// Size of the receive buffer to request. The kernel silently limits it to `net.core.rmem_max`.
 const RECEIVE_BUFFER_BYTES: usize = 256 << 20;
@@ -233,8 +233,9 @@ impl FeedSocket {
 
 #[cfg(test)]
 mod tests {
+    use rialto_protocol::wire::mold::{PacketBuilder, end_of_session, heartbeat};
+
     use super::*;
-    use crate::wire::mold::{PacketBuilder, end_of_session, heartbeat};
 
     fn day(generation: u8) -> SessionId {
         SessionId::new(&format!("261122{generation:04}")).unwrap()

@@ -8,9 +8,11 @@
 
 use std::collections::BTreeMap;
 
+use rialto_protocol::types::{Nanos, SessionId};
+use rialto_protocol::wire::mold;
+use rialto_protocol::wire::mold::{Body, HEADER_BYTES, Packet, Request};
+
 use super::feed::{FeedCounters, FeedItem, FeedOrder};
-use crate::types::{Nanos, SessionId};
-use crate::wire::mold::{self, Body, HEADER_BYTES, Packet, Request};
 
 /// Time after which an unanswered request is repeated; it doubles with each repetition.
 const ANSWER_WITHIN: Nanos = Nanos::from_millis(20);
@@ -244,9 +246,9 @@ impl FeedRecovery {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use rialto_protocol::wire::mold::PacketBuilder;
 
     use super::*;
-    use crate::wire::mold::PacketBuilder;
 
     fn day(generation: u8) -> SessionId {
         SessionId::new(&format!("261218{generation:04}")).unwrap()

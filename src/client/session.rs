@@ -7,14 +7,15 @@ use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::time::Duration;
 
-use super::{ClientError, Credentials, SoupClient, UfoClient};
-use crate::types::SessionId;
-use crate::wire::inquiry::{Answer, Question};
-use crate::wire::ouch::{
+use rialto_protocol::types::SessionId;
+use rialto_protocol::wire::inquiry::{Answer, Question};
+use rialto_protocol::wire::ouch::{
     CANCEL_BYTES_MAX, Cancel, ENTER_BYTES_MAX, Enter, Options, PRICE_DECIMALS_BYTES,
     REPLACE_BYTES_MAX, Replace, emit_enter_of,
 };
-use crate::wire::soup::{LoginAccepted, LoginRequest, Packet};
+use rialto_protocol::wire::soup::{LoginAccepted, LoginRequest, Packet};
+
+use super::{ClientError, Credentials, SoupClient, UfoClient};
 
 /// A session of a port, over SoupBinTCP or UFO.
 #[derive(Debug)]
@@ -55,7 +56,8 @@ pub enum Incoming<'a> {
 
 /// What the exchange sends, including answers to questions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Heard<'a> {
+#[doc(hidden)]
+pub enum Heard<'a> {
     /// A message of the stream, or its end.
     Stream(Incoming<'a>),
     /// The answer to a question.
@@ -106,7 +108,8 @@ impl SessionClient {
     ///
     /// # Errors
     /// [`ClientError`].
-    pub(crate) fn login_asking(
+    #[doc(hidden)]
+    pub fn login_asking(
         protocol: Protocol,
         address: SocketAddr,
         credentials: Credentials,
@@ -164,7 +167,8 @@ impl SessionClient {
     ///
     /// # Errors
     /// [`ClientError`].
-    pub(crate) fn hear(&mut self, timeout: Duration) -> Result<Option<Heard<'_>>, ClientError> {
+    #[doc(hidden)]
+    pub fn hear(&mut self, timeout: Duration) -> Result<Option<Heard<'_>>, ClientError> {
         let (connection, next_sequence) = match &mut self.way {
             Way::Soup { connection, next_sequence, .. } => (connection, next_sequence),
             Way::Ufo(ufo) => return Ok(ufo.receive(timeout)?.map(Heard::Stream)),
@@ -181,7 +185,8 @@ impl SessionClient {
     ///
     /// # Errors
     /// [`ClientError`].
-    pub(crate) fn ask(&mut self, question: Question) -> Result<bool, ClientError> {
+    #[doc(hidden)]
+    pub fn ask(&mut self, question: Question) -> Result<bool, ClientError> {
         let Way::Soup { connection, .. } = &mut self.way else { return Ok(false) };
         connection.queue_question(question);
         connection.flush()?;
@@ -189,7 +194,9 @@ impl SessionClient {
     }
 
     /// One above the highest sequence number known to exist in the stream. Only UFO tells it.
-    pub(crate) fn end(&self) -> Option<u64> {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn end(&self) -> Option<u64> {
         match &self.way {
             Way::Soup { .. } => None,
             Way::Ufo(ufo) => Some(ufo.known().into()),
@@ -228,7 +235,8 @@ impl SessionClient {
     ///
     /// # Errors
     /// [`ClientError`].
-    pub(crate) fn enter_of(
+    #[doc(hidden)]
+    pub fn enter_of(
         &mut self,
         order: &Enter,
         options: &Options,
@@ -318,8 +326,9 @@ mod tests {
     use std::net::TcpListener;
     use std::thread;
 
+    use rialto_protocol::wire::soup::END_OF_SESSION;
+
     use super::*;
-    use crate::wire::soup::END_OF_SESSION;
 
     #[test]
     fn message_numbers_continue_from_the_login_acceptance() {

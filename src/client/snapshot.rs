@@ -3,9 +3,10 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
+use rialto_protocol::types::{PortName, SessionId};
+use rialto_protocol::wire::soup::{LoginRequest, Packet};
+
 use super::{ClientError, SoupClient};
-use crate::types::{PortName, SessionId};
-use crate::wire::soup::{LoginRequest, Packet};
 
 /// Timeout of the connection and of each message.
 const WITHIN: Duration = Duration::from_secs(30);

@@ -8,11 +8,13 @@ use std::net::{SocketAddr, TcpStream};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::time::{Duration, Instant};
 
+use rialto_protocol::types::{PortName, SessionId};
+use rialto_protocol::wire::inquiry::{Answer, Question};
+use rialto_protocol::wire::soup;
+use rialto_protocol::wire::soup::{LoginAccepted, LoginRequest, Packet};
+use rialto_runtime::sys::wait;
+
 use super::ClientError;
-use crate::sys::wait;
-use crate::types::{PortName, SessionId};
-use crate::wire::inquiry::{Answer, Question};
-use crate::wire::soup::{self, LoginAccepted, LoginRequest, Packet};
 
 /// Longest time without a packet to the exchange; then a heartbeat is sent.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);

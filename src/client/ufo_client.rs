@@ -9,13 +9,14 @@ use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::time::{Duration, Instant};
 
-use super::{ClientError, Credentials, Incoming};
-use crate::sys::wait;
-use crate::types::SessionId;
-use crate::wire::soup::LoginReject;
-use crate::wire::ufo::{
+use rialto_protocol::types::SessionId;
+use rialto_protocol::wire::soup::LoginReject;
+use rialto_protocol::wire::ufo::{
     Downstream, LoginAccepted, LoginRequest, PACKET_BYTES_MAX, RetransmissionRequest, Upstream,
 };
+use rialto_runtime::sys::wait;
+
+use super::{ClientError, Credentials, Incoming};
 
 /// Longest time without a packet to the exchange, after which a heartbeat is sent; also the
 /// interval at which an unanswered login is repeated.
@@ -321,8 +322,9 @@ impl AsFd for UfoClient {
 
 #[cfg(test)]
 mod tests {
+    use rialto_protocol::wire::ufo::{PacketBuilder, end_of_session, heartbeat, login_rejected};
+
     use super::*;
-    use crate::wire::ufo::{PacketBuilder, end_of_session, heartbeat, login_rejected};
 
     const SOON: Duration = Duration::from_secs(5);
 

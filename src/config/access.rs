@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use rialto_net::ipv4::Ipv4Network;
+use rialto_net::{AccessList, PortNetworks};
+use rialto_protocol::types::PortName;
 use serde::Deserialize;
 
 use super::error::{ConfigError, Source};
 use super::text;
-use crate::net::ipv4::Ipv4Network;
-use crate::net::{AccessList, PortNetworks};
-use crate::types::PortName;
 
 /// The contents of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]

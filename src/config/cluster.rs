@@ -5,13 +5,13 @@
 use std::net::SocketAddrV4;
 use std::ops::RangeInclusive;
 
+use rialto_protocol::types::Nanos;
 use serde::Deserialize;
 
 use super::Node;
 use super::aeron::{AeronTable, ClusterTransport, transport};
 use super::error::{ConfigError, Source};
 use super::table::{in_range, parsed, quoted};
-use crate::types::Nanos;
 
 /// Settings of the cluster that a node belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,10 +2,12 @@
 //! floating point is involved.
 
 /// The most decimals a price or an amount of cash may have.
-pub(crate) const DECIMALS_MAX: u8 = 8;
+#[doc(hidden)]
+pub const DECIMALS_MAX: u8 = 8;
 
 /// Parses `text` into units of 10^-`decimals`.
-pub(crate) fn parse(text: &str, decimals: u8) -> Result<u64, String> {
+#[doc(hidden)]
+pub fn parse(text: &str, decimals: u8) -> Result<u64, String> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
     let digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
     let complete = !whole.is_empty() && (!fraction.is_empty() || !text.contains('.'));

@@ -6,14 +6,14 @@ use std::net::SocketAddrV4;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
+use rialto_net::ipv4::Ipv4Network;
+use rialto_net::steering::SHARDS_MAX;
 use serde::Deserialize;
 
 use super::access::networks;
 use super::error::{ConfigError, Source};
 use super::table::{in_range, parsed, quoted, whole};
 use super::{Backend, OrderEntry, Tls};
-use crate::net::ipv4::Ipv4Network;
-use crate::net::steering::SHARDS_MAX;
 
 const SHARDS: RangeInclusive<u8> = 1..=SHARDS_MAX;
 const CONNECTIONS: RangeInclusive<u32> = 1..=65_536;
@@ -235,7 +235,7 @@ impl TlsTable {
 mod tests {
     use std::path::Path;
 
-    use crate::config::Config;
+    use crate::Config;
 
     #[test]
     fn an_address_that_moves_with_the_leader_allows_one_shard() {

@@ -3,9 +3,10 @@
 
 use std::path::Path;
 
+use rialto_runtime::agent::Idle;
+
 use super::Service;
 use super::error::{ConfigError, Source};
-use crate::agent::Idle;
 
 /// A stage of the pipeline, in pipeline order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Deserialize)]
@@ -88,7 +89,8 @@ impl Placement {
     ///
     /// # Errors
     /// The first missing core.
-    pub(crate) fn fits(&self, path: &Path, cores: &[usize]) -> Result<(), ConfigError> {
+    #[doc(hidden)]
+    pub fn fits(&self, path: &Path, cores: &[usize]) -> Result<(), ConfigError> {
         let source = Source::new(path);
         for (index, core) in self.threads.iter().map(|thread| thread.core).enumerate() {
             let Some(core) = core.filter(|core| !cores.is_empty() && !cores.contains(core)) else {

@@ -3,6 +3,8 @@
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
+use rialto_net::ipv4::Ipv4Network;
+use rialto_protocol::wire::itch::PRICE_DECIMALS;
 use serde::Deserialize;
 
 use super::Feed;
@@ -10,8 +12,6 @@ use super::access::networks;
 use super::decimal::DECIMALS_MAX;
 use super::error::{ConfigError, Source};
 use super::table::{in_range, parsed, quoted};
-use crate::net::ipv4::Ipv4Network;
-use crate::wire::itch::PRICE_DECIMALS;
 
 /// Recovery services for subscribers of the feed. Any node that has the event log can offer them,
 /// including an observer.

@@ -7,10 +7,11 @@ use std::mem::ManuallyDrop;
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use rialto_protocol::types::{ClusterKey, PortName, PortSecret};
+use rialto_runtime::sys::file;
+
 use super::error::{ConfigError, Source};
 use super::text;
-use crate::sys::file;
-use crate::types::{ClusterKey, PortName, PortSecret};
 
 const RANDOM: &str = "/dev/urandom";
 const OWNER_ONLY: u32 = 0o600;
@@ -113,7 +114,8 @@ impl PortSecrets {
     ///
     /// # Errors
     /// Those of [`PortSecrets::write_new`].
-    pub(crate) fn prepare(&self, path: &Path) -> Result<PreparedSecrets, ConfigError> {
+    #[doc(hidden)]
+    pub fn prepare(&self, path: &Path) -> Result<PreparedSecrets, ConfigError> {
         check_absent(path)?;
         let prepared = PreparedSecrets { path: path.to_owned(), waiting: waiting(path) };
         self.write(&prepared.waiting)?;
@@ -121,7 +123,9 @@ impl PortSecrets {
     }
 
     /// The secrets of the ports in `names`.
-    pub(crate) fn only(&self, names: &[PortName]) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn only(&self, names: &[PortName]) -> Self {
         Self(self.0.iter().filter(|(name, _)| names.contains(name)).cloned().collect())
     }
 
@@ -142,7 +146,8 @@ impl PortSecrets {
 /// Secrets in a temporary file, which is moved to its final path once they are valid. If this value
 /// is dropped before, the file is removed, because no port has these secrets.
 #[derive(Debug)]
-pub(crate) struct PreparedSecrets {
+#[doc(hidden)]
+pub struct PreparedSecrets {
     path: PathBuf,
     waiting: PathBuf,
 }
@@ -150,7 +155,9 @@ pub(crate) struct PreparedSecrets {
 impl PreparedSecrets {
     /// The temporary file of a process that was killed before it knew whether the secrets are
     /// valid.
-    pub(crate) fn left_for(path: &Path) -> Option<Self> {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn left_for(path: &Path) -> Option<Self> {
         let waiting = waiting(path);
         waiting.exists().then(|| Self { path: path.to_owned(), waiting })
     }
@@ -159,7 +166,8 @@ impl PreparedSecrets {
     ///
     /// # Errors
     /// Those of [`PortSecrets::read`].
-    pub(crate) fn read(&self) -> Result<PortSecrets, ConfigError> {
+    #[doc(hidden)]
+    pub fn read(&self) -> Result<PortSecrets, ConfigError> {
         PortSecrets::read(&self.waiting)
     }
 
@@ -167,7 +175,8 @@ impl PreparedSecrets {
     ///
     /// # Errors
     /// If that file exists by now or cannot be written.
-    pub(crate) fn publish(self) -> Result<(), ConfigError> {
+    #[doc(hidden)]
+    pub fn publish(self) -> Result<(), ConfigError> {
         // Ports have these secrets by now, so an error must not remove the only copy.
         let kept = ManuallyDrop::new(self);
         check_absent(&kept.path)?;
@@ -195,7 +204,8 @@ fn waiting(path: &Path) -> PathBuf {
 ///
 /// # Errors
 /// [`ConfigError::SecretsExist`].
-pub(crate) fn check_absent(path: &Path) -> Result<(), ConfigError> {
+#[doc(hidden)]
+pub fn check_absent(path: &Path) -> Result<(), ConfigError> {
     let exists = path.symlink_metadata().is_ok();
     if exists { Err(ConfigError::SecretsExist { path: path.to_owned() }) } else { Ok(()) }
 }

@@ -7,12 +7,15 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use rialto_net::device::BUFFERS_SPARE;
+use rialto_protocol::types::Nanos;
+use rialto_protocol::wire::itch::PRICE_DECIMALS;
+use rialto_runtime::agent::Idle;
 use serde::Deserialize;
 
 use super::cluster::ClusterTable;
 use super::companions::{self, ApiTable, ReporterTable};
 use super::decimal::DECIMALS_MAX;
-use super::dpdk;
 use super::error::{ConfigError, Source};
 use super::logs::LogsTable;
 use super::order_entry::OrderEntryTable;
@@ -20,12 +23,8 @@ use super::placement::{self, Placement, ThreadPlacement};
 use super::recovery::RecoveryTable;
 use super::{
     Admin, Backend, Capacity, Cluster, Config, Control, Dpdk, Feed, HostChecks, Kept, Logs, Node,
-    OrderEntry, Retention, Service, Snapshots,
+    OrderEntry, Retention, Service, Snapshots, dpdk,
 };
-use crate::agent::Idle;
-use crate::net::device::BUFFERS_SPARE;
-use crate::types::Nanos;
-use crate::wire::itch::PRICE_DECIMALS;
 
 const ORDERS: RangeInclusive<u32> = 1_024..=64 << 20;
 const PORTS: RangeInclusive<u32> = 1..=1 << 20;

@@ -4,8 +4,9 @@ mod cluster;
 
 use std::time::Duration;
 
+use rialto_runtime::agent::Idle;
+
 use super::*;
-use crate::agent::Idle;
 
 const EXAMPLE: &str = include_str!("../../hwconfig/demo.toml");
 

@@ -3,11 +3,9 @@
 //!
 //! The engine knows no time zone. The code that starts a day computes the day's midnight here.
 
-use jiff::Timestamp;
-use jiff::civil;
 use jiff::tz::{TimeZone, TimeZoneDatabase};
-
-use crate::types::{Date, Nanos};
+use jiff::{Timestamp, civil};
+use rialto_protocol::types::{Date, Nanos};
 
 /// Longest name that fits into a record.
 const NAME_MAX: usize = 40;

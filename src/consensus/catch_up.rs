@@ -3,9 +3,10 @@
 //! then requests the parts, one window at a time; and asks another node if no parts arrive. Until
 //! the image is complete the node stays as it is, which looks like a delay to Raft.
 
+use rialto_protocol::types::Nanos;
+
 use super::repair::Patience;
 use super::{NodeId, Offer};
-use crate::types::Nanos;
 
 /// Number of parts that are requested at a time.
 pub(super) const WINDOW_PARTS: u64 = 16;

@@ -5,11 +5,11 @@
 
 use hmac::{Hmac, KeyInit, Mac};
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};
+use rialto_protocol::types::{ClusterKey, FRAME_HEADER_BYTES, FrameHeader, FrameKind, Line};
 use sha2::Sha256;
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
 use super::{IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, NodeId, Offer, Sample, Stand};
-use crate::types::{ClusterKey, FRAME_HEADER_BYTES, FrameHeader, FrameKind, Line};
 
 /// Maximum number of entries in one message.
 pub(super) const MESSAGE_ENTRIES_MAX: usize = 64;

@@ -4,11 +4,12 @@
 
 use std::path::Path;
 
-use super::log::{FrameLog, StoreFailure};
-use crate::event_store::{
+use rialto_event_store::{
     Durability, IndexedWriter, Options, Reader, Recovered, StoreError, Syncer, Writer,
 };
-use crate::types::{FRAME_BYTES_MAX, FrameChain, FrameHeader, Line, Position};
+use rialto_protocol::types::{FRAME_BYTES_MAX, FrameChain, FrameHeader, Line, Position};
+
+use super::log::{FrameLog, StoreFailure};
 
 /// Maximum number of bytes appended but not yet durable with [`Durability::Disk`]. At this limit an
 /// append waits for the disk. After a power loss this part of the log can have holes.
@@ -188,9 +189,10 @@ mod tests {
     use std::thread;
     use std::time::Duration;
 
+    use rialto_event_store::LogKind;
+    use rialto_protocol::types::{Cause, FrameKind, Nanos};
+
     use super::*;
-    use crate::event_store::LogKind;
-    use crate::types::{Cause, FrameKind, Nanos};
 
     const SEGMENT: u64 = 4 << 20;
 

@@ -10,9 +10,9 @@
 use std::collections::VecDeque;
 
 use raft::eraftpb::{Message, MessageType};
+use rialto_protocol::types::FrameHeader;
 
 use super::codec::{MESSAGE_ENTRIES_MAX, entry_of, header_of};
-use crate::types::FrameHeader;
 
 /// Maximum number of entries held back. The leader sends the others again.
 pub(super) const HELD_ENTRIES_MAX: usize = 64 * MESSAGE_ENTRIES_MAX;
@@ -143,8 +143,9 @@ impl Run {
 
 #[cfg(test)]
 mod tests {
+    use rialto_protocol::types::{Cause, FrameChain, FrameKind, Line, Nanos};
+
     use super::*;
-    use crate::types::{Cause, FrameChain, FrameKind, Line, Nanos};
 
     fn headers(count: u64) -> Vec<FrameHeader> {
         let mut chain = FrameChain::empty(1 << 20);

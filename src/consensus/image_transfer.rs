@@ -3,6 +3,7 @@
 
 use raft::SnapshotStatus;
 use raft::eraftpb::Message;
+use rialto_protocol::types::Nanos;
 
 use super::catch_up::{Ask, Came, Need, WINDOW_PARTS};
 use super::codec::Body;
@@ -12,7 +13,6 @@ use super::node::{Node, has};
 use super::repair::FETCH_BYTES_MAX;
 use super::storage::snapshot_at;
 use super::{IMAGE_PART_BYTES_MAX, Moment, NodeId, Offer, Transport};
-use crate::types::Nanos;
 
 const _: () = assert!(WINDOW_PARTS * (IMAGE_PART_BYTES_MAX as u64) <= FETCH_BYTES_MAX as u64);
 

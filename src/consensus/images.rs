@@ -4,8 +4,9 @@
 
 use std::fmt::Debug;
 
+use rialto_protocol::types::Nanos;
+
 use super::StoreFailure;
-use crate::types::Nanos;
 
 /// Maximum size of one part of an image.
 pub const IMAGE_PART_BYTES_MAX: usize = 32 << 10;

@@ -3,6 +3,7 @@
 //! learners that have caught up.
 
 use raft::ProgressState;
+use rialto_protocol::types::{FRAME_HEADER_BYTES, Line, Nanos};
 
 use super::codec::Body;
 use super::failure::NodeFailure;
@@ -10,7 +11,6 @@ use super::log::{Control, FrameLog};
 use super::node::Node;
 use super::samples::Verdict;
 use super::{Change, Moment, NodeId, Refused, Sample, Settings, Transport};
-use crate::types::{FRAME_HEADER_BYTES, Line, Nanos};
 
 /// Maximum number of frames that the leader has proposed and not committed. At this limit clients
 /// wait, so that the log of a leader without followers does not grow without end.
@@ -67,7 +67,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// The current log time. It continues after the times stamped by the last leader.
-    pub(crate) fn log_time(&mut self, now: Moment) -> Nanos {
+    #[doc(hidden)]
+    pub fn log_time(&mut self, now: Moment) -> Nanos {
         self.log_clock.at(now.monotonic, now.wall)
     }
 

@@ -4,8 +4,9 @@
 
 use std::error::Error;
 
+use rialto_protocol::types::{FrameChain, FrameHeader, Line};
+
 use super::{Members, NodeId};
-use crate::types::{FrameChain, FrameHeader, Line};
 
 /// Error of a log or a control file. The node stops, because it cannot store elsewhere what it has
 /// to remember.

@@ -6,12 +6,12 @@ use std::net::SocketAddrV4;
 use raft::eraftpb::{
     ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2, ConfState,
 };
+use rialto_event_store::{MEMBERS_MAX, MemberRecord};
+use rialto_protocol::types::Line;
 use serde::{Deserialize, Serialize};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
 use super::NodeId;
-use crate::event_store::{MEMBERS_MAX, MemberRecord};
-use crate::types::Line;
 
 /// The voters and learners. During a joint membership also the voters before the change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

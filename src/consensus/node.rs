@@ -7,6 +7,8 @@ use std::net::SocketAddrV4;
 
 use raft::eraftpb::{Message, MessageType};
 use raft::{Config, RawNode, StateRole};
+use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader, Line, Nanos};
+use rialto_runtime::agent::LogClock;
 
 use super::catch_up::CatchUp;
 use super::codec::{Body, Codec, Fetch, MESSAGE_ENTRIES_MAX, Packet, lines_of};
@@ -19,8 +21,6 @@ use super::samples::Samples;
 use super::staging::Staging;
 use super::storage::{LogStorage, applied};
 use super::{Change, Images, Members, Moment, NodeId, Place, Sample, Settings, Stand, Transport};
-use crate::agent::LogClock;
-use crate::types::{FRAME_HEADER_BYTES, FrameHeader, Line, Nanos};
 
 /// Maximum number of messages that the leader has in flight to one follower.
 const INFLIGHT_MESSAGES_MAX: usize = 64;
@@ -76,10 +76,12 @@ pub struct Node<L: FrameLog, C> {
     pub(super) counters: NodeCounters,
     /// Buffer in which messages are encoded.
     pub(super) buffer: Vec<u8>,
-    #[cfg(test)]
-    pub(crate) never_holds_back: bool,
-    #[cfg(test)]
-    pub(crate) forgets_votes: bool,
+    #[cfg(feature = "sabotage")]
+    #[doc(hidden)]
+    pub never_holds_back: bool,
+    #[cfg(feature = "sabotage")]
+    #[doc(hidden)]
+    pub forgets_votes: bool,
 }
 
 /// Messages that wait until the entries they acknowledge are durable.
@@ -172,9 +174,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             elections: 0,
             counters: NodeCounters::default(),
             buffer: Vec::new(),
-            #[cfg(test)]
+            #[cfg(feature = "sabotage")]
             never_holds_back: false,
-            #[cfg(test)]
+            #[cfg(feature = "sabotage")]
             forgets_votes: false,
         };
         node.note_members();
@@ -193,7 +195,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         message: &[u8],
         transport: &mut impl Transport,
     ) -> Result<(), NodeFailure> {
-        #[cfg(test)]
+        #[cfg(feature = "sabotage")]
         if self.forgets_votes {
             self.raft.raft.vote = 0;
         }
@@ -466,7 +468,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     fn release(&mut self, even_empty: bool) {
         let log = &self.raft.raft.raft_log.store.log;
         let present = |header: &FrameHeader| {
-            #[cfg(test)]
+            #[cfg(feature = "sabotage")]
             if self.never_holds_back {
                 return true;
             }

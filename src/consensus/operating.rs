@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddrV4;
 
+use rialto_protocol::types::{Cause, FrameKind, Line, Nanos};
 use serde::{Deserialize, Serialize};
 
 use super::codec::Body;
@@ -13,7 +14,6 @@ use super::log::{Control, ControlState, FrameLog};
 use super::node::Node;
 use super::stand::{NotGivenUp, judge};
 use super::{Change, Members, Moment, NodeId, Place, Stand, Transport};
-use crate::types::{Cause, FrameKind, Line, Nanos};
 
 /// Number of election timeouts after which a silent node counts as unreachable.
 const SILENT_TIMEOUTS: u64 = 3;
@@ -72,19 +72,26 @@ pub enum Refused {
 
 /// State of another host, as this node knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct PeerState {
+#[doc(hidden)]
+pub struct PeerState {
     /// Number of the host.
-    pub(crate) host: u32,
+    #[doc(hidden)]
+    pub host: u32,
     /// Whether it votes, according to the members that this node knows.
-    pub(crate) votes: bool,
+    #[doc(hidden)]
+    pub votes: bool,
     /// Whether it is a member.
-    pub(crate) is_member: bool,
+    #[doc(hidden)]
+    pub is_member: bool,
     /// Whether a message of it arrived recently.
-    pub(crate) is_there: bool,
+    #[doc(hidden)]
+    pub is_there: bool,
     /// The host that it follows as the leader.
-    pub(crate) leader: Option<u32>,
+    #[doc(hidden)]
+    pub leader: Option<u32>,
     /// Index of the last frame in its log.
-    pub(crate) last_index: u64,
+    #[doc(hidden)]
+    pub last_index: u64,
     /// Index of the last frame that it knows to be committed.
     pub(crate) committed_index: u64,
     /// The highest version of the rules that it supports.
@@ -93,7 +100,8 @@ pub(crate) struct PeerState {
 
 impl<L: FrameLog, C: Control> Node<L, C> {
     /// The state of all other hosts, from their last status messages.
-    pub(crate) fn peers(&self, now: Moment) -> Vec<PeerState> {
+    #[doc(hidden)]
+    pub fn peers(&self, now: Moment) -> Vec<PeerState> {
         let members = &self.saved.members;
         let state = |host: u32| {
             let said = self.stands.get(&host).filter(|said| self.is_there(now.monotonic, said.0));

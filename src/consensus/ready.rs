@@ -6,6 +6,8 @@
 
 use raft::StateRole;
 use raft::eraftpb::{ConfChangeV2, ConfState, Entry, EntryType, HardState, Message, MessageType};
+use rialto_event_store::Durability;
+use rialto_protocol::types::{Cause, FrameHeader, FrameKind, Line, Nanos};
 use twox_hash::XxHash3_64;
 use zerocopy::IntoBytes;
 
@@ -14,8 +16,6 @@ use super::failure::NodeFailure;
 use super::log::{Control, FrameLog};
 use super::node::{Node, Unpersisted};
 use super::{Change, Members, Moment, NodeId, PayloadMode, Settings, Transport};
-use crate::event_store::Durability;
-use crate::types::{Cause, FrameHeader, FrameKind, Line, Nanos};
 
 /// Maximum number of `Ready` values handled in one duty cycle.
 const READIES_MAX: usize = 64;
@@ -139,7 +139,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     fn staged(&mut self, header: &FrameHeader) -> Vec<Line> {
         let staged = self.staging.take(header);
-        #[cfg(test)]
+        #[cfg(feature = "sabotage")]
         if self.never_holds_back {
             let lines = header.payload_bytes as usize / size_of::<Line>();
             return staged.unwrap_or_else(|| vec![Line::ZERO; lines]);

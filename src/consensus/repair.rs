@@ -2,8 +2,9 @@
 //! answer can carry. It goes to the leader, and if that does not help, to the other members in
 //! turn, at longer intervals if no answer comes.
 
+use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader, Nanos};
+
 use super::codec::Fetch;
-use crate::types::{FRAME_HEADER_BYTES, FrameHeader, Nanos};
 
 /// Maximum size of the frames in the answer to one request.
 pub(super) const FETCH_BYTES_MAX: usize = 1 << 20;
@@ -119,8 +120,9 @@ impl Repair {
 
 #[cfg(test)]
 mod tests {
+    use rialto_protocol::types::{Cause, FrameChain, FrameKind, Line};
+
     use super::*;
-    use crate::types::{Cause, FrameChain, FrameKind, Line};
 
     const PATIENCE: Patience = Patience { delay: Nanos(10), timeout: Nanos(100) };
 

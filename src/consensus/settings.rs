@@ -1,9 +1,10 @@
 //! Settings of a node of the cluster.
 
+use rialto_event_store::Durability;
+use rialto_protocol::types::{ClusterKey, Nanos};
+
 use super::repair::Patience;
 use super::{NodeId, PayloadMode};
-use crate::event_store::Durability;
-use crate::types::{ClusterKey, Nanos};
 
 /// Default maximum size of received payloads that are not in the log yet.
 pub const STAGING_BYTES_MAX: usize = 64 << 20;

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::types::{FRAME_HEADER_BYTES, FrameHeader, Line, Position};
+use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader, Line, Position};
 
 /// Frames by position and term. These identify a frame, because two leaders never share a term, and
 /// one leader never builds two frames for one position.
@@ -99,8 +99,9 @@ fn bytes_of(header: &FrameHeader) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use rialto_protocol::types::{Cause, FrameChain, FrameKind, Nanos};
+
     use super::*;
-    use crate::types::{Cause, FrameChain, FrameKind, Nanos};
 
     /// Consecutive frames with a payload of one line each.
     fn frames(count: u64) -> Vec<FrameHeader> {

@@ -3,10 +3,10 @@
 
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
+use rialto_protocol::types::FRAME_HEADER_BYTES;
 
 use super::codec::entry_of;
 use super::{ControlState, FrameLog, Images};
-use crate::types::FRAME_HEADER_BYTES;
 
 /// Approximate size of an entry in a message, as raft measures it when it limits messages.
 pub(super) const ENTRY_BYTES: u64 = FRAME_HEADER_BYTES as u64 + 16;

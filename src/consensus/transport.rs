@@ -1,7 +1,8 @@
 //! How messages leave a node. A message can be lost, duplicated or delivered out of order.
 
+use rialto_protocol::types::{FRAME_HEADER_BYTES, FRAME_PAYLOAD_BYTES_MAX};
+
 use super::codec::ENVELOPE_BYTES;
-use crate::types::{FRAME_HEADER_BYTES, FRAME_PAYLOAD_BYTES_MAX};
 
 /// Maximum size of a message: the one with the largest frame. An append of 64 entries is much
 /// smaller.

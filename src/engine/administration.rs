@@ -3,11 +3,12 @@
 //!
 //! Requests of a port have increasing numbers, so that a retried request is carried out only once.
 
+use rialto_protocol::types::command::AdminHeader;
+use rialto_protocol::types::event::{EventHeader, Refused};
+use rialto_protocol::types::{PortId, PortKind, Record, Refusal};
+
 use super::Engine;
 use super::events::{Outlet, Route};
-use crate::types::command::AdminHeader;
-use crate::types::event::{EventHeader, Refused};
-use crate::types::{PortId, PortKind, Record, Refusal};
 
 /// Who sent an administrative command.
 #[derive(Clone, Copy, Debug)]

@@ -3,15 +3,15 @@
 
 use std::fmt;
 
-use tracing::info;
+use rialto_event_store::{Reader, StoreError, Writer};
+use rialto_protocol::types::command::{CommandHeader, StateHash};
+use rialto_protocol::types::{FrameHeader, FrameSink, Line, Nanos, Position, Record as _};
+use rialto_runtime::agent::{Agent, AgentError, Alarm, Step, Tracer, WorkResult};
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::log::info;
+use rialto_runtime::ring::Producer;
 
 use super::{ApplyError, CommandError, Engine, StateSample};
-use crate::agent::{Agent, AgentError, Alarm, Step, Tracer, WorkResult};
-use crate::counters::{CounterBlock, CounterSet as _, counter_set};
-use crate::event_store::{Reader, StoreError, Writer};
-use crate::ring::Producer;
-use crate::types::command::{CommandHeader, StateHash};
-use crate::types::{FrameHeader, FrameSink, Line, Nanos, Position, Record as _};
 
 /// The most command frames that one duty cycle applies.
 const FRAMES_PER_CYCLE_MAX: usize = 8;
@@ -166,7 +166,8 @@ impl EngineAgent {
     /// Sets `alarm` to the time of the next timer, from now on after every cycle that applied
     /// commands.
     #[must_use]
-    pub(crate) fn waking(self, alarm: Alarm) -> Self {
+    #[doc(hidden)]
+    pub fn waking(self, alarm: Alarm) -> Self {
         alarm.set(self.engine.next_due());
         Self { alarm, ..self }
     }

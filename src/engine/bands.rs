@@ -12,12 +12,13 @@
 //! Under version 1 of the engine's rules an order keeps its limit, the band is around the last
 //! price, and trading pauses for an auction before a fill outside the band.
 
+use rialto_protocol::types::command::NewOrder;
+use rialto_protocol::types::{InstrumentId, Nanos, Phase, Price};
+
 use super::Engine;
 use super::phases::indication;
 use crate::matching::{BookSide, Incoming, OrderView, Section, Wanted};
 use crate::order_manager::{Admission, BandMiddle, FILLS_MAX, Trading};
-use crate::types::command::NewOrder;
-use crate::types::{InstrumentId, Nanos, Phase, Price};
 
 /// Time between two measurements of a band's middle.
 pub(super) const BAND_INTERVAL: Nanos = Nanos::from_secs(15);

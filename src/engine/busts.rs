@@ -11,15 +11,18 @@
 //! longer covers are canceled, the youngest first, so that none trades what its owner does not
 //! have.
 
+use rialto_protocol::types::command::{BustTrade, TradeCorrection};
+use rialto_protocol::types::event::{
+    FillBusted, FillCorrected, Reprinted, TradeBusted, TradeCorrected, below_zero,
+};
+use rialto_protocol::types::{
+    CancelReason, MatchNumber, Price, Refusal, Side, TradeSide, TradeTerms,
+};
+
 use super::administration::Asker;
 use super::events::{Outlet, Route};
 use super::{Engine, header_of};
 use crate::order_manager::{Party, StandingTrade, TradeValue};
-use crate::types::command::{BustTrade, TradeCorrection};
-use crate::types::event::{
-    FillBusted, FillCorrected, Reprinted, TradeBusted, TradeCorrected, below_zero,
-};
-use crate::types::{CancelReason, MatchNumber, Price, Refusal, Side, TradeSide, TradeTerms};
 
 impl Engine {
     /// Undoes a trade.

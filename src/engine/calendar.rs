@@ -2,11 +2,9 @@
 //!
 //! Commands set the schedules. A change takes effect the next day. The calendar reads no clock.
 
+use rialto_protocol::types::{Nanos, Phase, Refusal, command};
 use serde::{Deserialize, Serialize};
 use zerocopy::FromZeros as _;
-
-use crate::types::command;
-use crate::types::{Nanos, Phase, Refusal};
 
 use super::DAY_LENGTH_MAX;
 

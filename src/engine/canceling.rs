@@ -6,15 +6,16 @@
 //! leaves, or as soon as the order is no longer final. A cancel of only some shares of a final
 //! order is rejected.
 
+use rialto_protocol::types::command::Cancel;
+use rialto_protocol::types::event::{CancelRejected, Canceled};
+use rialto_protocol::types::{CancelReason, OrderHandle, Quantity};
+
 use super::display::Cut;
 use super::events::{Outlet, Route};
 use super::trading::value;
 use super::{Engine, header_of};
 use crate::matching::OrderView;
 use crate::order_manager::{OpenOrder, Rest};
-use crate::types::command::Cancel;
-use crate::types::event::{CancelRejected, Canceled};
-use crate::types::{CancelReason, OrderHandle, Quantity};
 
 impl Engine {
     /// Cancels an order or reduces it. A cancel gets no answer if it has no effect, would leave

@@ -3,19 +3,22 @@
 //!
 //! The order manager decides whether a change is permitted.
 
+use rialto_protocol::types::command::{
+    FeeRemove, InstrumentSplit, InstrumentUpdate, SecretReplace, TimeZone,
+};
+use rialto_protocol::types::event::{
+    BalanceChanged, EventHeader, FeeRemoved, SharesSplit, TimeZoneSet,
+};
+use rialto_protocol::types::{
+    CancelReason, DownReason, FirmCode, InstrumentId, PortId, Refusal, RiskScope, Side, Symbol,
+};
+
 use super::administration::Asker;
 use super::definitions::{balance_of, instrument_defined, port_defined};
 use super::events::{Outlet, Route};
 use super::risk::limit_set;
 use super::{Engine, header_of};
 use crate::order_manager::{Asset, FeePayer};
-use crate::types::command::{
-    FeeRemove, InstrumentSplit, InstrumentUpdate, SecretReplace, TimeZone,
-};
-use crate::types::event::{BalanceChanged, EventHeader, FeeRemoved, SharesSplit, TimeZoneSet};
-use crate::types::{
-    CancelReason, DownReason, FirmCode, InstrumentId, PortId, Refusal, RiskScope, Side, Symbol,
-};
 
 impl Engine {
     /// Refuses the commands of this module while the active version of the engine's rules lacks

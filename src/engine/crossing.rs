@@ -13,14 +13,17 @@
 //! Orders without a limit trade only at a price within the collars. If the price would be outside,
 //! they are canceled first, and the auction takes place without them.
 
+use rialto_protocol::types::event::{CrossTraded, Executed, Indication};
+use rialto_protocol::types::{
+    CancelReason, Cross, InstrumentId, MatchNumber, OrderHandle, Price, Quantity,
+};
+
 use super::display::Cut;
 use super::events::{Outlet, Route};
 use super::trading::value;
 use super::{Engine, header_of};
 use crate::matching::{BookSide, Clearing, Section};
 use crate::order_manager::{OpenOrder, Settlement};
-use crate::types::event::{CrossTraded, Executed, Indication};
-use crate::types::{CancelReason, Cross, InstrumentId, MatchNumber, OrderHandle, Price, Quantity};
 
 impl Engine {
     /// Holds the auction, then cancels the orders for it that did not trade.

@@ -2,16 +2,17 @@
 //!
 //! No order, no session of a broker and no sequence number of a stream outlives it.
 
+use rialto_protocol::types::command::{DayEnd, DayStart, TimeZone};
+use rialto_protocol::types::event::{DayEnded, DayStarted, EventHeader};
+use rialto_protocol::types::{
+    Date, DownReason, Nanos, Phase, PortId, PortKind, Refusal, SessionId, SystemCode,
+};
+
 use super::administration::Asker;
 use super::changes::time_zone_set;
 use super::definitions::system_message;
 use super::events::{Outlet, Route};
 use super::{Day, Engine};
-use crate::types::command::{DayEnd, DayStart, TimeZone};
-use crate::types::event::{DayEnded, DayStarted, EventHeader};
-use crate::types::{
-    Date, DownReason, Nanos, Phase, PortId, PortKind, Refusal, SessionId, SystemCode,
-};
 
 impl Engine {
     /// Starts the day.

@@ -3,6 +3,19 @@
 //!
 //! The order manager decides whether a definition is permitted; this module makes the events.
 
+use rialto_protocol::types::command::{
+    AccountOpen, AccountUpdate, CurrencyDefine, FirmDefine, InstrumentDefine, PortDefine, TimeZone,
+    Transfer, VenueLimits,
+};
+use rialto_protocol::types::event::{
+    AccountDefined, BalanceChanged, CurrencyDefined, EventHeader, FirmDefined, InstrumentDefined,
+    PortDefined, ShortSalesSet, SystemMessage, TradingAction, VenueLimitsSet,
+};
+use rialto_protocol::types::{
+    AccountStatus, AssetKind, CancelReason, CurrencyId, FirmCode, InstrumentId, Line, Phase,
+    PortKind, Record, Refusal, Rules, Side, SystemCode, TradingState,
+};
+
 use super::administration::{Asker, refused};
 use super::calendar::Schedule;
 use super::changes::time_zone_set;
@@ -13,18 +26,6 @@ use super::version::version_activated;
 use super::{Engine, header_of};
 use crate::order_manager::{
     Account, Asset, Balance, Currency, Firm, Instrument, OrderManager, Port,
-};
-use crate::types::command::{
-    AccountOpen, AccountUpdate, CurrencyDefine, FirmDefine, InstrumentDefine, PortDefine, TimeZone,
-    Transfer, VenueLimits,
-};
-use crate::types::event::{
-    AccountDefined, BalanceChanged, CurrencyDefined, EventHeader, FirmDefined, InstrumentDefined,
-    PortDefined, ShortSalesSet, SystemMessage, TradingAction, VenueLimitsSet,
-};
-use crate::types::{
-    AccountStatus, AssetKind, CancelReason, CurrencyId, FirmCode, InstrumentId, Line, Phase,
-    PortKind, Record, Refusal, Rules, Side, SystemCode, TradingState,
 };
 
 impl Engine {
@@ -221,7 +222,8 @@ impl Engine {
 
     /// Passes every definition and every balance to `see`, as the records that the start of a day
     /// emits.
-    pub(crate) fn show_definitions(&self, see: &mut dyn FnMut(&[Line])) {
+    #[doc(hidden)]
+    pub fn show_definitions(&self, see: &mut dyn FnMut(&[Line])) {
         let told = (&self.manager, &self.limits, self.phases.calendar.schedules());
         tell_everything(told, &self.time_zone, &mut Shown(see));
     }

@@ -6,14 +6,15 @@
 //! part that is not shown first. This includes fills of an auction, so that an order keeps its
 //! place until the auction is over. Orders that wait for an auction are hidden.
 
+use rialto_protocol::types::command::NewOrder;
+use rialto_protocol::types::event::{Reduced, Restated};
+use rialto_protocol::types::{CancelReason, Liquidity, OrderRef, Quantity, RestateReason};
+
 use super::canceling::canceled;
 use super::events::{Outlet, Route};
 use super::{Engine, header_of};
 use crate::matching::{Fill, OrderView};
 use crate::order_manager::{OpenOrder, cross_of};
-use crate::types::command::NewOrder;
-use crate::types::event::{Reduced, Restated};
-use crate::types::{CancelReason, Liquidity, OrderRef, Quantity, RestateReason};
 
 /// Shares removed from a resting order, and how many of them the feed had shown.
 #[derive(Clone, Copy)]

@@ -5,11 +5,12 @@
 //! expiries of orders. Each kind fires by number, older orders before younger ones. Orders expire
 //! in every phase.
 
+use rialto_protocol::types::{CancelReason, Nanos, OrderHandle, OrderRef, PortId};
+
 use super::Engine;
 use super::events::Outlet;
 use super::timers::TimerQueue;
 use crate::order_manager::OpenOrder;
-use crate::types::{CancelReason, Nanos, OrderHandle, OrderRef, PortId};
 
 /// The deadlines of ports and orders. The timers of phases are kept apart.
 #[derive(Debug)]

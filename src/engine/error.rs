@@ -1,7 +1,7 @@
 //! Errors of the engine when it applies a command frame. They stop the node; participants' mistakes
 //! are answered with events instead.
 
-use crate::types::RecordError;
+use rialto_protocol::types::RecordError;
 
 /// Why a command frame could not be applied. The engine must not be used after this error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

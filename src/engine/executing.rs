@@ -3,15 +3,16 @@
 //! Orders of one price trade in the order of their commands, at the resting order's price. An order
 //! trades with at most [`FILLS_MAX`] others, so that it does not delay other commands for long.
 
+use rialto_protocol::types::command::NewOrder;
+use rialto_protocol::types::event::Executed;
+use rialto_protocol::types::{Liquidity, MatchNumber, Quantity};
+
 use super::display::liquidity_of;
 use super::events::{Outlet, Route};
 use super::trading::value;
 use super::{Engine, header_of};
 use crate::matching::{BookSide, Fill, Incoming};
 use crate::order_manager::{Admission, FILLS_MAX, FeeMeter, Settlement};
-use crate::types::command::NewOrder;
-use crate::types::event::Executed;
-use crate::types::{Liquidity, MatchNumber, Quantity};
 
 /// The running totals of an incoming order.
 #[derive(Debug)]

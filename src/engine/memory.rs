@@ -5,7 +5,7 @@
 
 use std::convert::Infallible;
 
-use crate::types::{
+use rialto_protocol::types::{
     Cause, FRAME_COMMANDS_MAX, FrameChain, FrameHeader, FrameKind, FrameSink, Line, Nanos, Record,
     split_record,
 };

@@ -9,14 +9,14 @@
 //! | the order is final: its auction is near | `I`; the order stays as it is |
 //! | none of these | `M`; a request for more shares than remain leaves them as they are |
 
-use super::Engine;
+use rialto_protocol::types::command::Modify;
+use rialto_protocol::types::event::Modified;
+use rialto_protocol::types::{OrderHandle, Quantity, Side};
+
 use super::display::Cut;
 use super::events::{Outlet, Route};
-use super::header_of;
+use super::{Engine, header_of};
 use crate::order_manager::OpenOrder;
-use crate::types::command::Modify;
-use crate::types::event::Modified;
-use crate::types::{OrderHandle, Quantity, Side};
 
 impl Engine {
     /// Modifies an order by the table above.

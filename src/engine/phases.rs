@@ -19,6 +19,11 @@
 //! no orders. Timers fire in the order of (deadline, id), those of the calendar before those of
 //! instruments. A timer fires with the first command at or after its deadline.
 
+use rialto_protocol::types::command::{Halt, PriceBand, Resume, SetPhase};
+use rialto_protocol::types::event::{CalendarSet, EventHeader, PriceBandSet};
+use rialto_protocol::types::{
+    CancelReason, Cross, InstrumentId, Nanos, Phase, Price, Refusal, Symbol, SystemCode, command,
+};
 use serde::{Deserialize, Serialize};
 
 use super::administration::Asker;
@@ -29,11 +34,6 @@ use super::timers::TimerQueue;
 use super::{Engine, header_of};
 use crate::matching::{Auction, BookSide, Section};
 use crate::order_manager::{AUCTION_MS_DEFAULT, Trading};
-use crate::types::command::{self, Halt, PriceBand, Resume, SetPhase};
-use crate::types::event::{CalendarSet, EventHeader, PriceBandSet};
-use crate::types::{
-    CancelReason, Cross, InstrumentId, Nanos, Phase, Price, Refusal, Symbol, SystemCode,
-};
 
 /// Calendar, timers and working memory for the phases of all instruments.
 #[derive(Debug)]

@@ -10,6 +10,11 @@
 //!
 //! [`OrderManager::enter_plain`]: crate::order_manager::OrderManager::enter_plain
 
+use rialto_protocol::types::command::{Cancel, CommandHeader, NewOrder, Replace};
+use rialto_protocol::types::{
+    CancelReason, Line, OrderHandle, OrderRef, OrderState, Quantity, Record, Side, UserRefNum,
+};
+
 use super::Engine;
 use super::canceling::canceled;
 use super::events::{Outlet, Route};
@@ -17,10 +22,6 @@ use super::replacing::replaced;
 use super::trading::{Arrival, accepted};
 use crate::matching::{BookSide, Incoming, Section};
 use crate::order_manager::{Admitted, OpenOrder, Touch};
-use crate::types::command::{Cancel, CommandHeader, NewOrder, Replace};
-use crate::types::{
-    CancelReason, Line, OrderHandle, OrderRef, OrderState, Quantity, Record, Side, UserRefNum,
-};
 
 impl Engine {
     /// Carries out the command that begins at `lines[0]`, if it can go the short way. Returns the

@@ -22,14 +22,15 @@
 //! has the original's instrument, side and account; a Replace that names another side is refused.
 //! It also has the original's self-match strategy, unless the Replace names another.
 
+use rialto_protocol::types::command::{Identity, NewOrder, Replace};
+use rialto_protocol::types::event::{EventHeader, Rejected, Replaced};
+use rialto_protocol::types::{CancelReason, OrderRef, Price, Quantity, RejectReason};
+
 use super::display::Cut;
 use super::events::{Outlet, Route};
 use super::trading::{Arrival, accepted_price};
 use super::{Engine, header_of};
 use crate::order_manager::{Admission, OpenOrder};
-use crate::types::command::{Identity, NewOrder, Replace};
-use crate::types::event::{EventHeader, Rejected, Replaced};
-use crate::types::{CancelReason, OrderRef, Price, Quantity, RejectReason};
 
 impl Engine {
     /// Replaces an order by the table above.

@@ -10,15 +10,20 @@
 //! switch lasts until the end of the day. The node itself can refuse the new orders of all firms
 //! until it accepts them again.
 
-use super::events::{Outlet, Route};
-use super::{Engine, header_of};
-use crate::order_manager::{DISABLED_BY_FIRM, DISABLED_BY_VENUE, OpenOrder, Port};
-use crate::types::command::{AccountQuery, CommandHeader, DisableEntry, EnableEntry, MassCancel};
-use crate::types::event::{AccountAnswered, EntrySwitched, EventHeader, MassCanceled, Rejected};
-use crate::types::{
+use rialto_protocol::types::command::{
+    AccountQuery, CommandHeader, DisableEntry, EnableEntry, MassCancel,
+};
+use rialto_protocol::types::event::{
+    AccountAnswered, EntrySwitched, EventHeader, MassCanceled, Rejected,
+};
+use rialto_protocol::types::{
     CancelReason, ClOrdId, FirmCode, FirmId, InstrumentId, Phase, RejectReason, Side, Symbol,
     UserRefNum,
 };
+
+use super::events::{Outlet, Route};
+use super::{Engine, header_of};
+use crate::order_manager::{DISABLED_BY_FIRM, DISABLED_BY_VENUE, OpenOrder, Port};
 
 /// A request, identified by its channel and its user reference number.
 #[derive(Clone, Copy)]

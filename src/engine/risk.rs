@@ -2,14 +2,17 @@
 //!
 //! The order manager applies them.
 
+use rialto_protocol::types::command::{Fee, RiskLimit};
+use rialto_protocol::types::event::{FeeSet, RiskLimitSet};
+use rialto_protocol::types::{
+    AccountId, FirmCode, InstrumentId, Refusal, RiskKey, RiskScope, Symbol,
+};
+
 use super::administration::Asker;
 use super::definitions::Listener;
 use super::events::{Outlet, Route};
 use super::{Engine, header_of};
 use crate::order_manager::{FeePayer, OrderManager, Subject};
-use crate::types::command::{Fee, RiskLimit};
-use crate::types::event::{FeeSet, RiskLimitSet};
-use crate::types::{AccountId, FirmCode, InstrumentId, Refusal, RiskKey, RiskScope, Symbol};
 
 impl Engine {
     pub(super) fn set_limit(

@@ -20,15 +20,16 @@
 //!
 //! Auctions do not prevent self-matches: see [`crossing`](super::crossing).
 
+use rialto_protocol::types::command::NewOrder;
+use rialto_protocol::types::event::SelfMatchCanceled;
+use rialto_protocol::types::{Liquidity, OrderHandle, Quantity, SelfMatchKey, SelfMatchStrategy};
+
 use super::display::liquidity_of;
 use super::events::{Outlet, Route};
 use super::trading::value;
 use super::{Engine, header_of};
 use crate::matching::{Incoming, OrderView};
 use crate::order_manager::{Admission, OpenOrder, Rest, SelfMatch};
-use crate::types::command::NewOrder;
-use crate::types::event::SelfMatchCanceled;
-use crate::types::{Liquidity, OrderHandle, Quantity, SelfMatchKey, SelfMatchStrategy};
 
 impl Engine {
     /// Applies the strategy if the next resting order that an incoming one matches has the same

@@ -3,14 +3,15 @@
 //!
 //! The newest login of a port is its session; commands of earlier logins are ignored.
 
+use rialto_protocol::types::command::{PortDown, PortUp, TermStart};
+use rialto_protocol::types::event::{EventHeader, PortWentDown, PortWentUp, TermStarted};
+use rialto_protocol::types::{
+    CancelReason, DisconnectPolicy, DownReason, Epoch, FirmId, Nanos, Phase, PortId, PortKind, Side,
+};
+
 use super::Engine;
 use super::events::{Outlet, Owner, Route};
 use crate::order_manager::{Account, BalanceId, OpenOrder, Port};
-use crate::types::command::{PortDown, PortUp, TermStart};
-use crate::types::event::{EventHeader, PortWentDown, PortWentUp, TermStarted};
-use crate::types::{
-    CancelReason, DisconnectPolicy, DownReason, Epoch, FirmId, Nanos, Phase, PortId, PortKind, Side,
-};
 
 impl Engine {
     /// Starts a term. No participant is connected to the new leader yet, so every session is lost.

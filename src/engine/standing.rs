@@ -1,8 +1,9 @@
 //! The state that gateways and the feed need to follow the event log from its current end.
 
+use rialto_protocol::types::{OuchVersion, PortStanding, Standing};
+
 use super::Engine;
 use super::definitions::port_defined;
-use crate::types::{OuchVersion, PortStanding, Standing};
 
 impl Engine {
     /// Returns that state as it is after the last command frame. `None` while no day is open,

@@ -3,8 +3,8 @@
 //! Reads no clock: the engine asks for due timers with its log time. Allocates no memory after its
 //! creation.
 
-use crate::sys::prefault::{prefaulted_room, zeroes};
-use crate::types::{Nanos, SnapshotError, SnapshotReader, SnapshotWriter, consistent};
+use rialto_protocol::types::{Nanos, SnapshotError, SnapshotReader, SnapshotWriter, consistent};
+use rialto_runtime::sys::prefault::{prefaulted_room, zeroes};
 
 /// Deadlines of dense ids.
 #[derive(Debug)]

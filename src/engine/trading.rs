@@ -4,6 +4,15 @@
 //! more loses its remaining shares: resting, it would cross the book, and more fills would delay
 //! other commands.
 
+use rialto_protocol::types::command::{CommandHeader, Identity, NewOrder};
+use rialto_protocol::types::event::{
+    Accepted, Canceled, EventHeader, OrderIdentified, Rejected, Rested,
+};
+use rialto_protocol::types::{
+    AccountId, CancelReason, FirmId, InstrumentId, OrderHandle, OrderRef, OrderState, Phase,
+    PortKind, Price, Quantity, notional,
+};
+
 use super::crossing::section_of;
 use super::display::{display_of, shown_of};
 use super::events::{Outlet, Route};
@@ -11,12 +20,6 @@ use super::executing::{Course, Filling};
 use super::{Engine, header_of};
 use crate::matching::{Incoming, Section};
 use crate::order_manager::{ATTRIBUTED, Admission, FeeMeter, OpenOrder, Rest, cross_of};
-use crate::types::command::{CommandHeader, Identity, NewOrder};
-use crate::types::event::{Accepted, Canceled, EventHeader, OrderIdentified, Rejected, Rested};
-use crate::types::{
-    AccountId, CancelReason, FirmId, InstrumentId, OrderHandle, OrderRef, OrderState, Phase,
-    PortKind, Price, Quantity, notional,
-};
 
 /// The outcome of an order's arrival.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -13,12 +13,13 @@
 //!
 //! `docs/operating/operations.md` describes the steps of an upgrade.
 
+use rialto_protocol::types::command::ActivateVersion;
+use rialto_protocol::types::event::{EventHeader, VersionActivated};
+use rialto_protocol::types::{InstrumentId, Rules};
+
 use super::definitions::{feed_state, trading_action};
 use super::events::{Outlet, Route};
 use super::{CommandError, Engine};
-use crate::types::command::ActivateVersion;
-use crate::types::event::{EventHeader, VersionActivated};
-use crate::types::{InstrumentId, Rules};
 
 /// The highest version that this program knows.
 pub const VERSION_MAX: u32 = 2;

@@ -5,9 +5,10 @@
 //! page is being written to the disk. The caller decides when to sync, on a thread for which
 //! nothing waits.
 
+use rialto_protocol::types::Position;
+use rialto_runtime::sys::log_sync::SyncMap;
+
 use super::{Reader, StoreError};
-use crate::sys::log_sync::SyncMap;
-use crate::types::Position;
 
 /// The durable part of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,11 +7,11 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
+use rialto_protocol::types::{FrameChain, Nanos, Position};
+use rialto_runtime::sys::file;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 use super::StoreError;
-use crate::sys::file;
-use crate::types::{FrameChain, Nanos, Position};
 
 /// The name of the file in a log's directory.
 const BEGINNING_FILE: &str = "beginning";

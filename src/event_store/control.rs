@@ -10,11 +10,12 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+use rialto_protocol::types::{Position, SessionId};
+use rialto_runtime::sys::file;
+use rialto_runtime::sys::file::{BootId, DirectoryLock};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 use super::Durability;
-use crate::sys::file::{self, BootId, DirectoryLock};
-use crate::types::{Position, SessionId};
 
 /// The facts that a node must not forget.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -53,11 +54,14 @@ pub struct Control {
 /// The logs with a failed sync. The affected data may be only in memory, even if later syncs
 /// succeed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct FailedSyncs {
+#[doc(hidden)]
+pub struct FailedSyncs {
     /// A sync of the command log failed, after the durable position.
-    pub(crate) commands: bool,
+    #[doc(hidden)]
+    pub commands: bool,
     /// A sync of the event log failed, at any position.
-    pub(crate) events: bool,
+    #[doc(hidden)]
+    pub events: bool,
 }
 
 /// The maximum number of members, including those that are leaving.
@@ -237,7 +241,9 @@ impl ControlFile {
     }
 
     /// The logs with a failed sync, as last recorded.
-    pub(crate) const fn failed_syncs(&self) -> FailedSyncs {
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn failed_syncs(&self) -> FailedSyncs {
         self.failed_syncs
     }
 
@@ -246,7 +252,8 @@ impl ControlFile {
     ///
     /// # Errors
     /// An error of the operating system.
-    pub(crate) fn note_failed_syncs(&mut self, failed: FailedSyncs) -> Result<(), ControlError> {
+    #[doc(hidden)]
+    pub fn note_failed_syncs(&mut self, failed: FailedSyncs) -> Result<(), ControlError> {
         if std::mem::replace(&mut self.failed_syncs, failed) == failed {
             return Ok(());
         }
@@ -259,11 +266,8 @@ impl ControlFile {
     ///
     /// # Errors
     /// As [`ControlFile::store`].
-    pub(crate) fn begin(
-        &mut self,
-        state: &Control,
-        has_forgotten: bool,
-    ) -> Result<(), ControlError> {
+    #[doc(hidden)]
+    pub fn begin(&mut self, state: &Control, has_forgotten: bool) -> Result<(), ControlError> {
         let events = self.failed_syncs.events && !has_forgotten;
         self.failed_syncs = FailedSyncs { commands: false, events };
         self.store(*state)

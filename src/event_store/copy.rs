@@ -7,15 +7,15 @@ use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
+use rialto_protocol::types::{FrameChain, Position};
+use rialto_runtime::sys::file::{allocate, create_directory, sync_directory};
+use rialto_runtime::sys::log_memory::segment_path;
 use serde::{Deserialize, Serialize};
 
 use super::log::stored_header;
 use super::retirement::chain_before;
 use super::segment::is_segment_size;
 use super::{LogKind, Reader, StoreError, beginning};
-use crate::sys::file::{allocate, create_directory, sync_directory};
-use crate::sys::log_memory::segment_path;
-use crate::types::{FrameChain, Position};
 
 /// A range of a log, from the beginning of a segment to the end of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -224,9 +224,10 @@ fn is_same(now: &fs::Metadata, file: &File) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use rialto_protocol::types::{Cause, FrameKind, Line, Nanos};
+
     use super::*;
-    use crate::event_store::{Options, Writer};
-    use crate::types::{Cause, FrameKind, Line, Nanos};
+    use crate::{Options, Writer};
 
     const SEGMENT: u64 = 1 << 20;
 

@@ -6,9 +6,10 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use rialto_protocol::types::{FrameError, Position};
+use rialto_runtime::sys::file;
+
 use super::segment::{LogKind, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN};
-use crate::sys::file;
-use crate::types::{FrameError, Position};
 
 /// Why a log cannot be opened, extended or read.
 #[derive(Debug, thiserror::Error)]

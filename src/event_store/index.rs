@@ -8,7 +8,7 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
-use crate::types::{LINE_BYTES, Position, SEGMENT_HEADER_BYTES};
+use rialto_protocol::types::{LINE_BYTES, Position, SEGMENT_HEADER_BYTES};
 
 /// Bytes of log per hint: a quarter of the longest frame, so some steps have no hint.
 const STEP_BYTES: u64 = 16 * 1024;

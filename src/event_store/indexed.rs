@@ -8,13 +8,13 @@ use std::collections::VecDeque;
 use std::path::Path;
 use std::sync::OnceLock;
 
+use rialto_protocol::types::{
+    FRAME_HEADER_BYTES, FrameChain, FrameHeader, LINE_BYTES, Line, Position, SEGMENT_HEADER_BYTES,
+};
 use zerocopy::FromBytes;
 
 use super::log::LogSegment;
 use super::{Durability, Frame, Options, Reader, Recovered, StoreError, Writer};
-use crate::types::{
-    FRAME_HEADER_BYTES, FrameChain, FrameHeader, LINE_BYTES, Line, Position, SEGMENT_HEADER_BYTES,
-};
 
 /// The writer of a log that can be read by index.
 #[derive(Debug)]

@@ -8,17 +8,17 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use rialto_protocol::types::{
+    FRAME_HEADER_BYTES, FrameChain, FrameError, FrameHeader, LINE_BYTES, Line, Position,
+    SEGMENT_HEADER_BYTES,
+};
+use rialto_runtime::sys::file::DirectoryLock;
+use rialto_runtime::sys::log_memory::{LogMemory, LogWriter, Segment, segment_path};
 use zerocopy::FromBytes;
 
 use super::index::{FrameIndex, Hints};
 use super::segment::SegmentHeader;
 use super::{Damage, LogKind, StoreError, beginning};
-use crate::sys::file::DirectoryLock;
-use crate::sys::log_memory::{LogMemory, LogWriter, Segment, segment_path};
-use crate::types::{
-    FRAME_HEADER_BYTES, FrameChain, FrameError, FrameHeader, LINE_BYTES, Line, Position,
-    SEGMENT_HEADER_BYTES,
-};
 
 /// A log in this process.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
 
-use tracing::warn;
+use rialto_runtime::log::warn;
 
 use super::StoreError;
 use super::log::{Log, LogSegment};

@@ -6,15 +6,16 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::log::{Log, LogSegment, SegmentError, format_of};
-use super::recovery::find_end;
-use super::{Damage, LogKind, StoreError, WriterState};
-use crate::sys::file::DirectoryLock;
-use crate::sys::log_memory::LogMemory;
-use crate::types::{
+use rialto_protocol::types::{
     FRAME_HEADER_BYTES, FrameChain, FrameHeader, LINE_BYTES, Line, Position, RecordError,
     SEGMENT_HEADER_BYTES, chain_hash, split_record,
 };
+use rialto_runtime::sys::file::DirectoryLock;
+use rialto_runtime::sys::log_memory::LogMemory;
+
+use super::log::{Log, LogSegment, SegmentError, format_of};
+use super::recovery::find_end;
+use super::{Damage, LogKind, StoreError, WriterState};
 
 /// A position in a log, with access to everything before the commit position.
 ///

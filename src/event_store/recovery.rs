@@ -11,17 +11,17 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
+use rialto_protocol::types::{
+    FrameChain, FrameError, FrameHeader, LINE_BYTES, Line, Position, SEGMENT_HEADER_BYTES,
+};
+use rialto_runtime::sys::file;
+use rialto_runtime::sys::log_memory::segment_path;
 use zerocopy::FromBytes;
 
 use super::beginning::was_retired;
 use super::log::{Log, LogSegment, SegmentError, extent, segment_numbers};
 use super::segment::SegmentHeader;
 use super::{Damage, StoreError};
-use crate::sys::file;
-use crate::sys::log_memory::segment_path;
-use crate::types::{
-    FrameChain, FrameError, FrameHeader, LINE_BYTES, Line, Position, SEGMENT_HEADER_BYTES,
-};
 
 /// The state of a log when it was opened.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -11,13 +11,17 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use rialto_protocol::types::{
+    FrameChain, FrameHeader, LINE_BYTES, Line, Position, SEGMENT_HEADER_BYTES,
+};
+use rialto_runtime::sys::file;
+use rialto_runtime::sys::file::DirectoryLock;
+use rialto_runtime::sys::log_memory::Segment;
+
 use super::log::{Log, SegmentError, extent, format_of};
 use super::recovery::{Walk, begins_with_frame, judge_end, recover};
 use super::segment::SegmentHeader;
 use super::{LogKind, StoreError};
-use crate::sys::file::{self, DirectoryLock};
-use crate::sys::log_memory::Segment;
-use crate::types::{FrameChain, FrameHeader, LINE_BYTES, Line, Position, SEGMENT_HEADER_BYTES};
 
 /// The changes that a repair made, or would make.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,14 +8,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use rialto_protocol::types::{
+    FrameChain, FrameError, LINE_BYTES, Nanos, Position, SEGMENT_HEADER_BYTES, chain_hash,
+};
+use rialto_runtime::sys::log_memory::SPARE_FILE;
+
 use super::log::{Log, segment_numbers};
 use super::reader::{frame_at, hold};
 use super::rewriting::SegmentSync;
 use super::{Damage, Reader, StoreError, beginning};
-use crate::sys::log_memory::SPARE_FILE;
-use crate::types::{
-    FrameChain, FrameError, LINE_BYTES, Nanos, Position, SEGMENT_HEADER_BYTES, chain_hash,
-};
 
 /// A handle to release the oldest segments of a log that is being written.
 ///

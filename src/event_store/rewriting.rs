@@ -6,12 +6,13 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
+use rialto_protocol::types::Position;
+use rialto_runtime::sys::file::DirectoryLock;
+use rialto_runtime::sys::log_memory::segment_path;
+use rialto_runtime::sys::log_sync;
+
 use super::log::{Log, format_of, segment_numbers};
 use super::{Reader, StoreError};
-use crate::sys::file::DirectoryLock;
-use crate::sys::log_memory::segment_path;
-use crate::sys::log_sync;
-use crate::types::Position;
 
 /// Writes the log in `directory` from position `from` on to the disk again and makes it durable,
 /// whatever earlier syncs reported. Below `from` the log must be durable. No process may have the
@@ -19,7 +20,8 @@ use crate::types::Position;
 ///
 /// # Errors
 /// [`StoreError::Unsynced`] if the disk refuses, [`StoreError::Locked`], or an error of the system.
-pub(crate) fn write_again(directory: &Path, from: Position) -> Result<(), StoreError> {
+#[doc(hidden)]
+pub fn write_again(directory: &Path, from: Position) -> Result<(), StoreError> {
     let segment_bytes = match format_of(directory) {
         Ok((segment_bytes, _)) => segment_bytes,
         // An empty log needs nothing, and opening a damaged one gives a better error.
@@ -77,11 +79,8 @@ impl Reader {
     ///
     /// # Errors
     /// Like [`Reader::sync_segments`].
-    pub(crate) fn write_segments_again(
-        &self,
-        from: Position,
-        to: Position,
-    ) -> Result<(), StoreError> {
+    #[doc(hidden)]
+    pub fn write_segments_again(&self, from: Position, to: Position) -> Result<(), StoreError> {
         let mut segments = from.0 / self.segment_bytes()..=to.0 / self.segment_bytes();
         segments.try_for_each(|number| SegmentSync { has_failed: true }.sync(&self.log, number))
     }
@@ -89,9 +88,10 @@ impl Reader {
 
 #[cfg(test)]
 mod tests {
+    use rialto_protocol::types::{Cause, FrameKind, Line, Nanos};
+
     use super::*;
-    use crate::event_store::{LogKind, Options, Writer};
-    use crate::types::{Cause, FrameKind, Line, Nanos};
+    use crate::{LogKind, Options, Writer};
 
     const SEGMENT: u64 = 1 << 20;
 

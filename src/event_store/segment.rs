@@ -4,9 +4,8 @@
 
 use std::fmt;
 
+use rialto_protocol::types::{Line, SEGMENT_HEADER_BYTES};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
-
-use crate::types::{Line, SEGMENT_HEADER_BYTES};
 
 /// The smallest segment size.
 pub const SEGMENT_BYTES_MIN: u64 = 1 << 20;

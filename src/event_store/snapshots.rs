@@ -23,12 +23,12 @@ use std::hash::Hasher as _;
 use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
+use rialto_protocol::types::{FrameChain, LINE_BYTES, Nanos, Position};
+use rialto_runtime::sys::file::{create_directory, sync_directory};
 use twox_hash::XxHash3_64;
 use zerocopy::{FromBytes, FromZeros as _, Immutable, IntoBytes, KnownLayout};
 
 use super::{Frame, Landmark, Reader, StoreError};
-use crate::sys::file::{create_directory, sync_directory};
-use crate::types::{FrameChain, LINE_BYTES, Nanos, Position};
 
 /// Number of snapshots that are kept: the newest, and the previous one in case the newest is
 /// damaged.
@@ -177,7 +177,8 @@ impl Snapshots {
     ///
     /// # Errors
     /// [`SnapshotFileError::Io`].
-    pub(crate) fn sync_names(&self) -> Result<(), SnapshotFileError> {
+    #[doc(hidden)]
+    pub fn sync_names(&self) -> Result<(), SnapshotFileError> {
         sync_directory(&self.directory).map_err(io_error("sync", &self.directory))
     }
 
@@ -267,7 +268,8 @@ impl Snapshots {
     ///
     /// # Errors
     /// As [`Snapshots::mark`].
-    pub(crate) fn beginning(path: &Path, bytes: u64) -> Result<Vec<u8>, SnapshotFileError> {
+    #[doc(hidden)]
+    pub fn beginning(path: &Path, bytes: u64) -> Result<Vec<u8>, SnapshotFileError> {
         let (file, _) = Header::read(path)?;
         let mut beginning = Vec::new();
         file.take(bytes).read_to_end(&mut beginning).map_err(io_error("read", path))?;

@@ -4,11 +4,11 @@
 use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
+use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader, LINE_BYTES, Line, chain_hash};
 use zerocopy::{FromZeros as _, IntoBytes as _};
 
 use super::walk::{WalkError, WalkStart};
 use super::{Frame, Reader};
-use crate::types::{FRAME_HEADER_BYTES, FrameHeader, LINE_BYTES, Line, chain_hash};
 
 /// What a [`LogWalk`](super::LogWalk) reads.
 pub trait Frames {
@@ -105,9 +105,10 @@ fn fill(bytes: &mut impl Read, buffer: &mut [u8]) -> io::Result<usize> {
 
 #[cfg(test)]
 mod tests {
+    use rialto_protocol::types::{Cause, FrameChain, FrameKind, Nanos, Position};
+
     use super::*;
-    use crate::event_store::LogWalk;
-    use crate::types::{Cause, FrameChain, FrameKind, Nanos, Position};
+    use crate::LogWalk;
 
     /// Three frames as bytes, and where each begins in the log.
     fn copy() -> (Vec<u8>, Vec<WalkStart>) {

@@ -7,13 +7,14 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use rialto_protocol::types::{FrameHeader, Position};
+use rialto_runtime::sys::file::DirectoryLock;
+use rialto_runtime::sys::log_memory::LogMemory;
+use rialto_runtime::sys::log_positions::committed_in_this_boot;
+
 use super::log::{Log, format_of, segment_numbers};
 use super::recovery::{check_committed, recover};
 use super::{LogKind, StoreError, Torn};
-use crate::sys::file::DirectoryLock;
-use crate::sys::log_memory::LogMemory;
-use crate::sys::log_positions::committed_in_this_boot;
-use crate::types::{FrameHeader, Position};
 
 /// The contents of a log.
 #[derive(Debug)]

@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel};
 use std::thread::{self, JoinHandle};
 
+use rialto_protocol::types::Position;
+use rialto_runtime::sys::log_memory::segment_path;
+use rialto_runtime::sys::log_sync::SyncMap;
+
 use super::StoreError;
-use crate::sys::log_memory::segment_path;
-use crate::sys::log_sync::SyncMap;
-use crate::types::Position;
 
 /// The thread, with its requests and results.
 #[derive(Debug)]

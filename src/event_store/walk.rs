@@ -6,9 +6,10 @@
 
 use std::path::{Path, PathBuf};
 
+use rialto_protocol::types::command::{Command, CommandHeader};
+use rialto_protocol::types::{FrameHeader, Line, Position, chain_hash, split_record};
+
 use super::{Frame, Frames, Reader, StoreError};
-use crate::types::command::{Command, CommandHeader};
-use crate::types::{FrameHeader, Line, Position, chain_hash, split_record};
 
 /// Why logs cannot be read side by side.
 #[derive(Debug, thiserror::Error)]

@@ -6,6 +6,14 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::sync::Arc;
 
+use rialto_protocol::types::{
+    Cause, FRAME_HEADER_BYTES, FRAME_PAYLOAD_LINES_MAX, FrameChain, FrameHeader, FrameKind,
+    FrameSink, LINE_BYTES, Line, Position, chain_hash,
+};
+use rialto_runtime::sys::file;
+use rialto_runtime::sys::file::DirectoryLock;
+use rialto_runtime::sys::log_memory::{LogWriter, segment_path};
+use rialto_runtime::sys::log_positions::{POSITIONS_BYTES, POSITIONS_FILE, committed_in_this_boot};
 use zerocopy::{FromBytes, IntoBytes};
 
 use super::log::{Log, LogSegment, extent, segment_numbers, stored_header};
@@ -14,13 +22,6 @@ use super::recovery::{Landmark, Recovered, keep_behind, recover};
 use super::retirement::{Retirement, discard_left};
 use super::segment::is_segment_size;
 use super::{LogKind, Reader, StoreError};
-use crate::sys::file::{self, DirectoryLock};
-use crate::sys::log_memory::{LogWriter, segment_path};
-use crate::sys::log_positions::{POSITIONS_BYTES, POSITIONS_FILE, committed_in_this_boot};
-use crate::types::{
-    Cause, FRAME_HEADER_BYTES, FRAME_PAYLOAD_LINES_MAX, FrameChain, FrameHeader, FrameKind,
-    FrameSink, LINE_BYTES, Line, Position, chain_hash,
-};
 
 /// Options for opening a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,9 +9,9 @@
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use crate::agent::Watch;
-use crate::net::{Lasting, PortNetworks, Rate, Recent};
-use crate::types::{Nanos, PortName};
+use rialto_net::{Lasting, PortNetworks, Rate, Recent};
+use rialto_protocol::types::{Nanos, PortName};
+use rialto_runtime::agent::Watch;
 
 /// Login attempts of the recent past, and the ports' networks.
 #[derive(Debug)]

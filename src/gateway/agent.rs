@@ -4,16 +4,16 @@
 //! session. The event log is the only buffer: a session that cannot take its next message now gets
 //! it from the log later. Nothing is sent before the start of this node's term is in the event log.
 
-use tracing::info;
+use rialto_event_store::{Reader, StoreError};
+use rialto_net::{Datagram, Transport};
+use rialto_protocol::types::{Nanos, PortKind, Position, Standing};
+use rialto_runtime::agent::{Agent, AgentError, Leads, WorkResult};
+use rialto_runtime::counters::{CounterBlock, CounterSet as _};
+use rialto_runtime::log::info;
+use rialto_runtime::ring;
 
 use super::core::Core;
 use super::{GatewayConfig, GatewayCounters};
-use crate::agent::{Agent, AgentError, Leads, WorkResult};
-use crate::counters::{CounterBlock, CounterSet as _};
-use crate::event_store::{Reader, StoreError};
-use crate::net::{Datagram, Transport};
-use crate::ring;
-use crate::types::{Nanos, PortKind, Position, Standing};
 
 /// Event frames read in one duty cycle.
 const FRAMES_PER_CYCLE_MAX: usize = 8;

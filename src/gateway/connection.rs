@@ -2,14 +2,16 @@
 
 use std::net::SocketAddrV4;
 
+use rialto_event_store::{Reader, StoreError};
+use rialto_protocol::types;
+use rialto_protocol::types::event::EventHeader;
+use rialto_protocol::types::{Epoch, Nanos, PortId, Position};
+use rialto_protocol::wire::soup::LoginRequest;
+
 use super::link::Link;
 use super::ports::{CHECKPOINT_INTERVAL, Stream};
 use super::session::Session;
 use super::throttle::Throttle;
-use crate::event_store::{Reader, StoreError};
-use crate::types::event::EventHeader;
-use crate::types::{self, Epoch, Nanos, PortId, Position};
-use crate::wire::soup::LoginRequest;
 
 /// State of one participant, connected by TCP or sending datagrams.
 #[derive(Debug)]

@@ -5,7 +5,15 @@
 
 use std::collections::VecDeque;
 
-use tracing::info;
+use rialto_event_store::Reader;
+use rialto_net::{ConnectionId, Transport, Wheel};
+use rialto_protocol::types;
+use rialto_protocol::types::command::{CommandHeader, PortDown};
+use rialto_protocol::types::{
+    DownReason, Epoch, Line, Nanos, PortId, RECORD_LINES_MAX, Record, Rules, SessionId, Standing,
+};
+use rialto_runtime::log::info;
+use rialto_runtime::ring;
 
 use super::admission::Admission;
 use super::connection::{ClientConnection, LoginState, Turn};
@@ -21,14 +29,6 @@ use super::ports::Ports;
 use super::session::Due;
 use super::traces::Traces;
 use super::{GatewayConfig, GatewayCounters};
-use crate::event_store::Reader;
-use crate::net::{ConnectionId, Transport, Wheel};
-use crate::ring;
-use crate::types::command::{CommandHeader, PortDown};
-use crate::types::{
-    self, DownReason, Epoch, Line, Nanos, PortId, RECORD_LINES_MAX, Record, Rules, SessionId,
-    Standing,
-};
 
 /// Sessions served in one duty cycle, in each direction.
 pub(super) const TURNS_PER_CYCLE_MAX: usize = 64;

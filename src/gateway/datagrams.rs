@@ -6,17 +6,18 @@
 
 use std::net::SocketAddrV4;
 
+use rialto_net::device::RX_BURST_MAX;
+use rialto_net::{DATAGRAM_BYTES_MAX, Transport};
+use rialto_protocol::types::{DownReason, Nanos, PortId, RECORD_LINES_MAX, SessionId};
+use rialto_protocol::wire::soup;
+use rialto_protocol::wire::ufo::{LoginRequest, RetransmissionRequest, Upstream};
+
 use super::connection::{ClientConnection, LoginState};
 use super::core::Core;
 use super::inbound;
 use super::intake::{BYTES_PER_TURN_MAX, MESSAGES_PER_TURN_MAX, connection_token};
 use super::link::Link;
 use super::throttle::Throttle;
-use crate::net::device::RX_BURST_MAX;
-use crate::net::{DATAGRAM_BYTES_MAX, Transport};
-use crate::types::{DownReason, Nanos, PortId, RECORD_LINES_MAX, SessionId};
-use crate::wire::soup;
-use crate::wire::ufo::{LoginRequest, RetransmissionRequest, Upstream};
 
 /// Datagrams taken in one duty cycle: as many as the stack takes from the device and from other
 /// shards. So the stack's shared queue never fills up with the datagrams of one sender.

@@ -2,16 +2,17 @@
 
 use std::collections::HashMap;
 
-use super::ports::Port;
-use super::session::Violation;
-use super::tokens::Tokens;
-use crate::types::command::{Command, CommandHeader, CommandKind, Identity, TimeZone};
-use crate::types::{
+use rialto_protocol::types::command::{Command, CommandHeader, CommandKind, Identity, TimeZone};
+use rialto_protocol::types::{
     ClientOrderId, Epoch, LINE_BYTES, Line, Nanos, PortId, PortKind, Quantity, RECORD_LINES_MAX,
     Record, RejectReason, Rules, Side, Symbol, TradeTerms, split_record,
 };
-use crate::wire::ouch::{AccountQuery, Inbound, taken_price_decimals};
-use crate::wire::ouch42;
+use rialto_protocol::wire::ouch::{AccountQuery, Inbound, taken_price_decimals};
+use rialto_protocol::wire::ouch42;
+
+use super::ports::Port;
+use super::session::Violation;
+use super::tokens::Tokens;
 
 /// What the gateway knows of the market to read an order.
 #[derive(Debug, Default)]
@@ -250,17 +251,17 @@ fn is_sound_trade(terms: &TradeTerms) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use rialto_protocol::types::command::{DayEnd, FirmDefine, Tick, Transfer};
+    use rialto_protocol::types::{Price, Quantity, Side, TimeInForce, UserRefNum};
+    use rialto_protocol::wire::ouch;
+    use rialto_protocol::wire::ouch::{
+        ENTER_BYTES_MAX, Enter, Options, PRICE_DECIMALS_BYTES, REPLACE_BYTES_MAX, emit_enter_of,
+    };
+    use rialto_protocol::wire::ouch42::Token;
     use zerocopy::{FromZeros as _, IntoBytes as _};
 
     use super::*;
-    use crate::gateway::tokens::TOKENS_MAX;
-    use crate::types::command::{DayEnd, FirmDefine, Tick, Transfer};
-    use crate::types::{Price, Quantity, Side, TimeInForce, UserRefNum};
-    use crate::wire::ouch::{
-        self, ENTER_BYTES_MAX, Enter, Options, PRICE_DECIMALS_BYTES, REPLACE_BYTES_MAX,
-        emit_enter_of,
-    };
-    use crate::wire::ouch42::Token;
+    use crate::tokens::TOKENS_MAX;
 
     fn given(message: &[u8]) -> Result<usize, Violation> {
         let mut lines = [Line::ZERO; RECORD_LINES_MAX];

@@ -1,11 +1,12 @@
 //! Answers participants' questions about their session. Questions and answers are debug packets
 //! outside the sequenced stream.
 
+use rialto_net::Transport;
+use rialto_protocol::types::PortKind;
+use rialto_protocol::wire::inquiry::{Answer, Question};
+
 use super::connection::LoginState;
 use super::core::Core;
-use crate::net::Transport;
-use crate::types::PortKind;
-use crate::wire::inquiry::{Answer, Question};
 
 impl Core {
     pub(super) fn answer<T: Transport>(

@@ -5,7 +5,16 @@
 
 use std::net::SocketAddrV4;
 
-use tracing::{debug, info, warn};
+use rialto_net::{ConnectionId, NetEvent, Transport};
+use rialto_protocol::types::command::{CommandHeader, PortUp};
+use rialto_protocol::types::{
+    self as types, DownReason, Epoch, Nanos, PortId, PortKind, PortName, PortSecret,
+    RECORD_LINES_MAX, Record, SessionId,
+};
+use rialto_protocol::wire::inquiry::Question;
+use rialto_protocol::wire::soup;
+use rialto_protocol::wire::soup::LoginReject;
+use rialto_runtime::log::{debug, info, warn};
 use zerocopy::FromZeros as _;
 
 use super::admission::Unheard;
@@ -17,14 +26,6 @@ use super::ports::Port;
 use super::refusal::Refusal;
 use super::session::{PACKET_LENGTH_MAX, Received, Request, Violation};
 use super::throttle::{Throttle, Verdict};
-use crate::net::{ConnectionId, NetEvent, Transport};
-use crate::types::command::{CommandHeader, PortUp};
-use crate::types::{
-    self as types, DownReason, Epoch, Nanos, PortId, PortKind, PortName, PortSecret,
-    RECORD_LINES_MAX, Record, SessionId,
-};
-use crate::wire::inquiry::Question;
-use crate::wire::soup::{self, LoginReject};
 
 /// Network events handled in one duty cycle.
 const NET_EVENTS_PER_CYCLE_MAX: usize = 64;

@@ -1,7 +1,7 @@
 //! Decides when a gateway serves: only while its node leads, after the start of the node's term and
 //! of the trading day are in the event log.
 
-use crate::types::SessionId;
+use rialto_protocol::types::SessionId;
 
 /// The phase of a gateway, and the term that the event log has reached.
 #[derive(Debug)]

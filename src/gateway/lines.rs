@@ -1,11 +1,11 @@
 //! Limits how many lines about participants the node's log gets per second. Otherwise anybody who
 //! can connect could fill the operator's disk. Counters also count what is not logged.
 
-use tracing::warn;
+use rialto_net::RateLimit;
+use rialto_protocol::types::Nanos;
+use rialto_runtime::log::warn;
 
 use super::connection::{ClientConnection, LoginState};
-use crate::net::RateLimit;
-use crate::types::Nanos;
 
 /// One limit for each kind of line, so that one kind never suppresses another.
 #[derive(Debug)]
@@ -68,7 +68,7 @@ impl Bounded {
 mod tests {
     use std::sync::Mutex;
 
-    use tracing::info;
+    use rialto_runtime::log::info;
 
     use super::*;
 

@@ -5,14 +5,15 @@
 use std::fmt::Display;
 use std::net::SocketAddrV4;
 
+use rialto_net::{ConnectionId, Transport};
+use rialto_protocol::types::SessionId;
+use rialto_protocol::wire::inquiry::Question;
+use rialto_protocol::wire::{soup, ufo};
+
 use super::outbound::Sequenced;
 use super::peers::Peers;
 use super::refusal::Refusal;
 use super::session::PACKET_LENGTH_MAX;
-use crate::net::{ConnectionId, Transport};
-use crate::types::SessionId;
-use crate::wire::inquiry::Question;
-use crate::wire::{soup, ufo};
 
 /// Size of the longest debug packet.
 const TEXT_PACKET_BYTES_MAX: usize = 200;

@@ -2,11 +2,10 @@
 
 use std::collections::VecDeque;
 
-use tracing::{info, warn};
-
-use crate::types::command::{AdminHeader, Command, CommandKind};
-use crate::types::event::Event;
-use crate::types::{Line, PortId, PortName, Refusal};
+use rialto_protocol::types::command::{AdminHeader, Command, CommandKind};
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{Line, PortId, PortName, Refusal};
+use rialto_runtime::log::{info, warn};
 
 /// Commands that may await their result at once. Beyond that, the oldest is forgotten: it may never
 /// get a result, for example because its session had ended.

@@ -1,10 +1,11 @@
 //! Converts events to the packets that sessions get.
 
+use rialto_event_store::LogRecord;
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{LINE_BYTES, Line, Nanos, PortName, RECORD_LINES_MAX};
+use rialto_protocol::wire::{ouch, ouch42, soup, ufo};
+
 use super::tokens::Tokens;
-use crate::event_store::LogRecord;
-use crate::types::event::Event;
-use crate::types::{LINE_BYTES, Line, Nanos, PortName, RECORD_LINES_MAX};
-use crate::wire::{ouch, ouch42, soup, ufo};
 
 /// Buffers for the packet that is being built.
 #[derive(Debug)]

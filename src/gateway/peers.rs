@@ -6,11 +6,12 @@
 use std::collections::{HashMap, VecDeque};
 use std::net::{Ipv4Addr, SocketAddrV4};
 
+use rialto_net::{RateLimit, Transport};
+use rialto_protocol::types::Nanos;
+use rialto_protocol::wire::ufo::PacketBuilder;
+
 use super::connection::{ClientConnection, Outbound};
 use super::unread::Unread;
-use crate::net::{RateLimit, Transport};
-use crate::types::Nanos;
-use crate::wire::ufo::PacketBuilder;
 
 /// Logins of peers without a session that are checked, per second and at once. Each check costs a
 /// keyed hash.

@@ -3,13 +3,14 @@
 
 use std::collections::HashMap;
 
-use super::outbound::Form;
-use super::tokens::Tokens;
-use crate::types::event::{Event, EventHeader, PortDefined};
-use crate::types::{
+use rialto_protocol::types::event::{Event, EventHeader, PortDefined};
+use rialto_protocol::types::{
     DisconnectPolicy, Epoch, FirmId, LINE_BYTES, Nanos, OuchVersion, PortId, PortKind, PortName,
     PortStanding, Position, Standing, StreamEnd,
 };
+
+use super::outbound::Form;
+use super::tokens::Tokens;
 
 /// The position of every message whose number is a multiple of this is remembered. A session that
 /// asks for an old message walks back from the next remembered position, by at most this many

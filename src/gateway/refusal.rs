@@ -3,9 +3,9 @@
 
 use std::fmt;
 
-use crate::types::{Nanos, SessionId};
-use crate::wire::inquiry::READ_AS;
-use crate::wire::soup::LoginReject;
+use rialto_protocol::types::{Nanos, SessionId};
+use rialto_protocol::wire::inquiry::READ_AS;
+use rialto_protocol::wire::soup::LoginReject;
 
 /// Why a login is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,8 +72,9 @@ impl fmt::Display for Refusal {
 
 #[cfg(test)]
 mod tests {
+    use rialto_protocol::wire::inquiry::ended_session;
+
     use super::*;
-    use crate::wire::inquiry::ended_session;
 
     #[test]
     fn clients_find_the_ended_days_session_in_the_text() {

@@ -4,8 +4,9 @@
 //! A [`Session`] does no I/O. The gateway passes it the received bytes and carries out its
 //! decisions.
 
-use crate::types::Nanos;
-use crate::wire::soup::{self, LoginRequest, Packet, SoupError};
+use rialto_protocol::types::Nanos;
+use rialto_protocol::wire::soup;
+use rialto_protocol::wire::soup::{LoginRequest, Packet, SoupError};
 
 /// The longest packet that a participant may send, counting type and payload. It is five times as
 /// long as the longest order, and has room for an operator's command of three lines. Receive
@@ -267,10 +268,10 @@ impl From<SoupError> for Violation {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use rialto_protocol::types::{PortName, SessionId};
+    use rialto_protocol::wire::soup::{LoginAccepted, LoginReject};
 
     use super::*;
-    use crate::types::{PortName, SessionId};
-    use crate::wire::soup::{LoginAccepted, LoginReject};
 
     const START: Nanos = Nanos::from_secs(1_000);
 

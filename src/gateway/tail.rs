@@ -4,18 +4,20 @@
 //! missed messages from the log once there is room. A session that has caught up gets messages as
 //! they are written.
 
-use tracing::{debug, error, info};
+use rialto_event_store::{Frame, LogRecord};
+use rialto_net::Transport;
+use rialto_protocol::types::event::{Event, EventHeader, PortWentUp};
+use rialto_protocol::types::{
+    DownReason, Epoch, Nanos, PortId, PortKind, PortName, Rules, SessionId,
+};
+use rialto_runtime::agent::{AgentError, WorkResult};
+use rialto_runtime::log::{debug, error, info};
 
 use super::connection::{ClientConnection, LoginState, Next, Outbound, Turn};
 use super::core::{Core, Day, TURNS_PER_CYCLE_MAX};
 use super::intake::shard_and_slot;
 use super::link::Link;
 use super::refusal::Refusal;
-use crate::agent::{AgentError, WorkResult};
-use crate::event_store::{Frame, LogRecord};
-use crate::net::Transport;
-use crate::types::event::{Event, EventHeader, PortWentUp};
-use crate::types::{DownReason, Epoch, Nanos, PortId, PortKind, PortName, Rules, SessionId};
 
 /// Messages that one session reads from the log in one turn.
 const CATCH_UP_PER_TURN_MAX: usize = 64;

@@ -5,8 +5,8 @@
 //! participant wait. The message rate that rejects orders is a separate and lower limit in the
 //! engine.
 
-use crate::net::RateLimit;
-use crate::types::Nanos;
+use rialto_net::RateLimit;
+use rialto_protocol::types::Nanos;
 
 /// A session is disconnected if it exceeds its limit for this long and is never read to its end:
 /// its client ignores the flow control.

@@ -6,9 +6,9 @@
 
 use std::collections::HashMap;
 
-use crate::types::UserRefNum;
-use crate::types::event::Event;
-use crate::wire::ouch42::Token;
+use rialto_protocol::types::UserRefNum;
+use rialto_protocol::types::event::Event;
+use rialto_protocol::wire::ouch42::Token;
 
 /// Most tokens of a port in one day. Memory for all of them is allocated at once, because moving a
 /// growing table would delay other participants' orders.
@@ -135,11 +135,11 @@ impl Tokens {
 
 #[cfg(test)]
 mod tests {
+    use rialto_protocol::types::Record;
+    use rialto_protocol::types::event::{Accepted, EventHeader};
     use zerocopy::FromZeros as _;
 
     use super::*;
-    use crate::types::Record;
-    use crate::types::event::{Accepted, EventHeader};
 
     fn token(text: &str) -> Token {
         Token::new(text).unwrap()

@@ -2,7 +2,7 @@
 //!
 //! The buffer has a fixed size. Datagrams that do not fit are lost.
 
-use crate::net::DATAGRAM_BYTES_MAX;
+use rialto_net::DATAGRAM_BYTES_MAX;
 
 /// Size of the buffer, which holds a length field before each datagram: room for at least five
 /// datagrams.

@@ -7,17 +7,17 @@
 use std::collections::VecDeque;
 use std::net::SocketAddrV4;
 
-use tracing::info;
+use rialto_event_store::{CHECKED_AGAIN_BYTES, Frame, Reader, StoreError};
+use rialto_net::Datagram;
+use rialto_protocol::types::event::{Event, EventHeader};
+use rialto_protocol::types::{Nanos, Position, Standing};
+use rialto_protocol::wire::{itch, mold};
+use rialto_runtime::agent::{Agent, AgentError, Leads, ReadyFlag, WorkResult};
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::log::info;
+use rialto_runtime::ring::Producer;
 
 use super::messages::Messages;
-use crate::agent::{Agent, AgentError, Leads, ReadyFlag, WorkResult};
-use crate::counters::{CounterBlock, CounterSet as _, counter_set};
-use crate::event_store::{CHECKED_AGAIN_BYTES, Frame, Reader, StoreError};
-use crate::net::Datagram;
-use crate::ring::Producer;
-use crate::types::event::{Event, EventHeader};
-use crate::types::{Nanos, Position, Standing};
-use crate::wire::{itch, mold};
 
 /// Number of feed messages repeated after a start: more than the ring and the device can hold
 /// together.

@@ -1,7 +1,7 @@
 //! The codes of firms, for orders that are published with their firm.
 
-use crate::types::event::FirmDefined;
-use crate::types::{FirmCode, FirmId};
+use rialto_protocol::types::event::FirmDefined;
+use rialto_protocol::types::{FirmCode, FirmId};
 
 /// Codes by the firm's number, which begins with 1.
 #[derive(Clone, Debug, Default)]

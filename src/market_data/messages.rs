@@ -1,10 +1,12 @@
 //! Turns events into feed messages. The publisher, the second line and the answers to requests for
 //! lost messages use it, so that they all send the same bytes.
 
+use rialto_protocol::types::event::{Event, EventHeader, InstrumentDefined};
+use rialto_protocol::types::{Nanos, Rules, SessionId, Standing};
+use rialto_protocol::wire::itch;
+use rialto_protocol::wire::itch::Listing;
+
 use super::firms::Firms;
-use crate::types::event::{Event, EventHeader, InstrumentDefined};
-use crate::types::{Nanos, Rules, SessionId, Standing};
-use crate::wire::itch::{self, Listing};
 
 /// Creates the messages of events, which it must be given in log order.
 #[derive(Debug)]

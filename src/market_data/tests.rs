@@ -2,22 +2,22 @@
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
-use zerocopy::FromZeros as _;
-
-use super::*;
-use crate::agent::{Agent as _, Leads as _, ReadyFlag};
-use crate::counters::CounterBlock;
-use crate::event_store::{LogKind, Options, Writer};
-use crate::net::{DATAGRAM_LINES_MAX, Datagram};
-use crate::ring::{Consumer, ring};
-use crate::types::event::{
+use rialto_event_store::{LogKind, Options, Writer};
+use rialto_net::{DATAGRAM_LINES_MAX, Datagram};
+use rialto_protocol::types::event::{
     DayEnded, DayStarted, EventHeader, InstrumentDefined, Rested, TermStarted,
 };
-use crate::types::{
+use rialto_protocol::types::{
     Cause, FrameKind, InstrumentId, Line, Nanos, OrderRef, Price, Quantity, Record, SessionId,
     Symbol,
 };
-use crate::wire::mold::{Body, Packet};
+use rialto_protocol::wire::mold::{Body, Packet};
+use rialto_runtime::agent::{Agent as _, Leads as _, ReadyFlag};
+use rialto_runtime::counters::CounterBlock;
+use rialto_runtime::ring::{Consumer, ring};
+use zerocopy::FromZeros as _;
+
+use super::*;
 
 const GROUP: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(239, 1, 2, 3), 9100);
 const START: Nanos = Nanos::from_secs(1_000);

@@ -33,7 +33,7 @@ pub(super) enum Seen {
 /// Defines a test for each behaviour, over the world that `$world` creates.
 macro_rules! behaviours {
     ($world:expr) => {
-        crate::net::behaviour::behaviours! { $world;
+        crate::behaviour::behaviours! { $world;
             bytes_travel_both_ways
             single_bytes_arrive_in_order
             a_peer_that_ended_is_reported_once_and_can_still_receive
@@ -51,7 +51,7 @@ macro_rules! behaviours {
     ($world:expr; $($name:ident)*) => { $(
         #[test]
         fn $name() {
-            crate::net::behaviour::$name(&mut $world);
+            crate::behaviour::$name(&mut $world);
         }
     )* };
 }

@@ -3,7 +3,7 @@
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
-use crate::types::{LINE_BYTES, Line};
+use rialto_protocol::types::{LINE_BYTES, Line};
 
 /// The longest payload: an Ethernet packet of 1,500 bytes without the IPv4 and UDP headers.
 pub const DATAGRAM_BYTES_MAX: usize = 1472;

@@ -10,9 +10,10 @@ use std::net::SocketAddrV4;
 use std::ops::RangeInclusive;
 use std::time::Instant;
 
+use rialto_protocol::types::Nanos;
+
 use super::inbox::Inbox;
 use super::{ConnectionId, DATAGRAM_BYTES_MAX, NetEvent, Transport};
-use crate::types::Nanos;
 
 /// Wraps a transport and echoes what comes from `ports`.
 #[derive(Debug)]
@@ -202,11 +203,11 @@ mod tests {
     use std::io::{Read, Write};
     use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 
+    use rialto_runtime::counters::CounterBlock;
     use socket2::{Domain, Socket, Type};
 
     use super::*;
-    use crate::counters::CounterBlock;
-    use crate::net::{KernelConfig, KernelTransport};
+    use crate::{KernelConfig, KernelTransport};
 
     /// Connects from a port chosen by the kernel, and returns that port.
     fn client(to: SocketAddr) -> (TcpStream, u16) {

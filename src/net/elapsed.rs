@@ -2,7 +2,7 @@
 //!
 //! Reads no clock: the caller passes the time.
 
-use crate::types::Nanos;
+use rialto_protocol::types::Nanos;
 
 /// The time in which deadlines are expressed. It starts at one second, because some users treat
 /// zero as "at once".

@@ -5,11 +5,12 @@
 //! no call: the owner checks when the timer is due, and arms it again. A jump of the clock costs at
 //! most one turn of the wheel.
 
-use crate::types::Nanos;
+use rialto_protocol::types::Nanos;
 
 /// Timers by connection slot.
 #[derive(Debug)]
-pub(crate) struct Wheel {
+#[doc(hidden)]
+pub struct Wheel {
     /// The first slot in each bucket's list.
     heads: Vec<u32>,
     links: Vec<Link>,
@@ -43,7 +44,9 @@ impl Link {
 
 impl Wheel {
     /// Creates a wheel for `slots` timers that starts at `now`.
-    pub(crate) fn new(slots: usize, now: Nanos) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new(slots: usize, now: Nanos) -> Self {
         Self {
             heads: vec![NONE; bucket(TURN - 1) + 1],
             links: vec![Link::UNARMED; slots],
@@ -52,12 +55,14 @@ impl Wheel {
     }
 
     /// Makes room for at least `slots` timers.
-    pub(crate) fn grow(&mut self, slots: usize) {
+    #[doc(hidden)]
+    pub fn grow(&mut self, slots: usize) {
         self.links.resize(self.links.len().max(slots), Link::UNARMED);
     }
 
     /// Makes sure that `slot`'s timer is due at `deadline`, rounded up to a tick, or earlier.
-    pub(crate) fn arm(&mut self, slot: u32, deadline: Nanos) {
+    #[doc(hidden)]
+    pub fn arm(&mut self, slot: u32, deadline: Nanos) {
         let tick = deadline.0.div_ceil(TICK.0).clamp(self.cursor + 1, self.cursor + TURN - 1);
         if self.links[slot as usize].tick <= tick {
             return;
@@ -93,7 +98,8 @@ impl Wheel {
     ///
     /// All calls together walk at most one turn, because every timer is due less than a turn after
     /// the cursor.
-    pub(crate) fn due(&mut self, now: Nanos) -> Option<u32> {
+    #[doc(hidden)]
+    pub fn due(&mut self, now: Nanos) -> Option<u32> {
         let now = now.0 / TICK.0;
         self.cursor = self.cursor.max(now.saturating_sub(TURN));
         while self.cursor < now {

@@ -9,14 +9,14 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use tracing::{info, warn};
+use rialto_config::{Access, OrderEntry};
+use rialto_net::ipv4::Ipv4Network;
+use rialto_net::{AccessList, PortNetworks};
+use rialto_runtime::agent::{Publisher, Watch, steady_time};
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::log::{info, warn};
 
 use super::NodeError;
-use crate::agent::{Publisher, Watch, steady_time};
-use crate::config::{Access, OrderEntry};
-use crate::counters::{CounterBlock, CounterSet as _, counter_set};
-use crate::net::ipv4::Ipv4Network;
-use crate::net::{AccessList, PortNetworks};
 
 /// Passes the access lists to transports and gateways.
 #[derive(Debug)]

@@ -1,10 +1,11 @@
 //! Carries out operators' requests on a node that is not in a cluster.
 
+use rialto_engine::VERSION_MAX;
+use rialto_protocol::types::Record as _;
+use rialto_runtime::ring::Producer;
+
 use super::boot::activation;
 use super::cluster::{Answer, Request};
-use crate::engine::VERSION_MAX;
-use crate::ring::Producer;
-use crate::types::Record as _;
 
 /// Carries out a request. Returns a message about what happens now, or why the request is refused.
 pub(super) fn carry_out(request: &Request, proposals: &mut Producer) -> Answer {
@@ -26,10 +27,11 @@ pub(super) fn carry_out(request: &Request, proposals: &mut Producer) -> Answer {
 
 #[cfg(test)]
 mod tests {
+    use rialto_protocol::types::RECORD_LINES_MAX;
+    use rialto_protocol::types::command::Command;
+    use rialto_runtime::ring::ring;
+
     use super::*;
-    use crate::ring::ring;
-    use crate::types::RECORD_LINES_MAX;
-    use crate::types::command::Command;
 
     #[test]
     fn only_a_known_version_is_proposed() {

@@ -3,16 +3,14 @@
 #[cfg(test)]
 mod tests;
 
-use std::fmt;
-use std::fs;
-use std::io;
 use std::path::Path;
+use std::{fmt, fs, io};
 
-use crate::engine::Engine;
-use crate::matching::BookSide;
-use crate::order_manager::Instrument;
-use crate::types::{BookDumpHeader, BookDumpOrder, Price, Rules, write_book_dump};
-use crate::wire::itch::Listing;
+use rialto_engine::Engine;
+use rialto_engine::matching::BookSide;
+use rialto_engine::order_manager::Instrument;
+use rialto_protocol::types::{BookDumpHeader, BookDumpOrder, Price, Rules, write_book_dump};
+use rialto_protocol::wire::itch::Listing;
 
 /// Writes all books as of the feed's last message, as the feed shows them with prices of
 /// `feed_decimals` decimals.

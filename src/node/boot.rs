@@ -3,7 +3,26 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use tracing::{error, info, warn};
+use rialto_config::{Config, Zone, secrets};
+use rialto_engine::{
+    Capacity, DAY_LENGTH_MAX, Day, Engine, EngineAgent, EngineCounters, EngineGauges, IndexSeed,
+    OnClose, VERSION_MAX,
+};
+use rialto_event_store::{
+    Control, ControlFile, Durability, Landmark, LogKind, Options, Reader, Recovered, Snapshots,
+    StoreError, Writer, check_space, is_blank_log,
+};
+use rialto_protocol::types::command::{
+    ActivateVersion, Command, CommandHeader, DayEnd, DayStart, TermStart, VenueLimits,
+};
+use rialto_protocol::types::{
+    ClusterKey, Date, LINE_BYTES, Line, Nanos, Position, Record, SessionId, Standing, split_record,
+};
+use rialto_protocol::wire::itch::PRICE_DECIMALS;
+use rialto_runtime::counters::{CounterFile, CounterSet as _};
+use rialto_runtime::log::{error, info, warn};
+use rialto_runtime::sys::file::{boot_id, is_volatile};
+use rialto_runtime::sys::log_memory::segment_path;
 use zerocopy::FromZeros as _;
 
 use super::cluster::ReplicaParts;
@@ -16,25 +35,6 @@ use super::restart::{Restart, Resumed, resume};
 use super::retention::Held;
 use super::venue::is_late;
 use super::{NodeError, Start, books, known_limits};
-use crate::config::{Config, Zone, secrets};
-use crate::counters::{CounterFile, CounterSet as _};
-use crate::engine::{
-    Capacity, DAY_LENGTH_MAX, Day, Engine, EngineAgent, EngineCounters, EngineGauges, IndexSeed,
-    OnClose, VERSION_MAX,
-};
-use crate::event_store::{
-    Control, ControlFile, Durability, Landmark, LogKind, Options, Reader, Recovered, Snapshots,
-    StoreError, Writer, check_space, is_blank_log,
-};
-use crate::sys::file::{boot_id, is_volatile};
-use crate::sys::log_memory::segment_path;
-use crate::types::command::{
-    ActivateVersion, Command, CommandHeader, DayEnd, DayStart, TermStart, VenueLimits,
-};
-use crate::types::{
-    ClusterKey, Date, LINE_BYTES, Line, Nanos, Position, Record, SessionId, Standing, split_record,
-};
-use crate::wire::itch::PRICE_DECIMALS;
 
 /// The recovered parts from which the node's stages are made.
 pub(super) struct Booted {
@@ -313,7 +313,8 @@ fn open_commands(
 ///
 /// # Errors
 /// The command log cannot be read.
-pub(crate) fn has_begun(config: &Config) -> Result<bool, NodeError> {
+#[doc(hidden)]
+pub fn has_begun(config: &Config) -> Result<bool, NodeError> {
     let commands = config.logs().commands();
     Ok(!is_blank_log(&commands)? && holds_a_day(&mut Reader::open(&commands)?)?)
 }

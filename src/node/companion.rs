@@ -8,12 +8,11 @@ use std::process::Child;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use tracing::{info, warn};
-
-use crate::agent::StopFlag;
-use crate::counters::{CounterBlock, CounterSet as _, counter_set};
-use crate::sys::process::terminate;
-use crate::types::Nanos;
+use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::StopFlag;
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::log::{info, warn};
+use rialto_runtime::sys::process::terminate;
 
 /// Starts the process. Always called on the same thread, because the process may be set to end with
 /// the thread that started it.
@@ -39,14 +38,16 @@ counter_set! {
 
 /// The running thread.
 #[derive(Debug)]
-pub(crate) struct Companion {
+#[doc(hidden)]
+pub struct Companion {
     thread: Option<JoinHandle<()>>,
     stop: StopFlag,
 }
 
 impl Companion {
     /// Starts the thread. The log calls the process `name`.
-    pub(crate) fn start(
+    #[doc(hidden)]
+    pub fn start(
         name: &'static str,
         start: StartCompanion,
         published: CounterBlock,
@@ -60,7 +61,8 @@ impl Companion {
     }
 
     /// Tells the process to stop, and does not wait for it.
-    pub(crate) fn begin_stop(&self) {
+    #[doc(hidden)]
+    pub fn begin_stop(&self) {
         self.stop.stop();
     }
 }

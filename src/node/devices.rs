@@ -1,19 +1,19 @@
 //! The counters of the network device. The main thread of the node reads them, because the driver
 //! of a network card takes longer for that than an order may wait.
 
-use crate::types::Nanos;
+use rialto_protocol::types::Nanos;
 
 /// The counters of the device that carries order entry; none if that is the kernel's.
 #[derive(Debug, Default)]
 pub(super) struct Devices {
     #[cfg(feature = "dpdk")]
-    port: Option<crate::net::PortCounters>,
+    port: Option<rialto_net::PortCounters>,
 }
 
 impl Devices {
     /// Publishes these counters from now on.
     #[cfg(feature = "dpdk")]
-    pub(super) fn watch(&mut self, port: crate::net::PortCounters) {
+    pub(super) fn watch(&mut self, port: rialto_net::PortCounters) {
         self.port = Some(port);
     }
 

@@ -5,16 +5,15 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use tracing::{info, warn};
+use rialto_config::Logs;
+use rialto_protocol::types::command::{CommandHeader, DisableEntry, EnableEntry};
+use rialto_protocol::types::event::EntrySwitched;
+use rialto_protocol::types::{FirmCode, Record};
+use rialto_runtime::agent::steady_time;
+use rialto_runtime::log::{info, warn};
+use rialto_runtime::ring::Producer;
+use rialto_runtime::sys::file::used_percent;
 use zerocopy::FromZeros as _;
-
-use crate::agent::steady_time;
-use crate::config::Logs;
-use crate::ring::Producer;
-use crate::sys::file::used_percent;
-use crate::types::command::{CommandHeader, DisableEntry, EnableEntry};
-use crate::types::event::EntrySwitched;
-use crate::types::{FirmCode, Record};
 
 /// Interval between two checks.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -117,10 +116,11 @@ impl Switch for EnableEntry {
 mod tests {
     use std::path::Path;
 
+    use rialto_protocol::types::RECORD_LINES_MAX;
+    use rialto_protocol::types::command::Command;
+    use rialto_runtime::ring::ring;
+
     use super::*;
-    use crate::ring::ring;
-    use crate::types::RECORD_LINES_MAX;
-    use crate::types::command::Command;
 
     fn guard(refuse_at: u64, leave_at: u64) -> DiskGuard {
         let directory = Path::new("/").to_owned();

@@ -8,14 +8,14 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use tracing::warn;
+use rialto_event_store::{BackgroundSync, Control, ControlError, ControlFile, FailedSyncs};
+use rialto_protocol::types::{Nanos, Position};
+use rialto_runtime::agent::StopFlag;
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::log::warn;
+use rialto_runtime::sys::process::give_way;
 
 use super::NodeError;
-use crate::agent::StopFlag;
-use crate::counters::{CounterBlock, CounterSet as _, counter_set};
-use crate::event_store::{BackgroundSync, Control, ControlError, ControlFile, FailedSyncs};
-use crate::sys::process::give_way;
-use crate::types::{Nanos, Position};
 
 /// Interval between syncs of the pages that the sequencer has filled.
 const SYNC_INTERVAL: Duration = Duration::from_millis(5);

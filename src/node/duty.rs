@@ -1,9 +1,11 @@
 //! Publishes how long the duty cycles of each thread take, and how long each agent works.
 
-use crate::agent::{Composite, Duty, steady_time};
-use crate::config::{Stage, ThreadPlacement};
-use crate::counters::{CounterBlock, CounterFile, CounterSet as _, PUBLISH_INTERVAL, counter_set};
-use crate::types::Nanos;
+use rialto_config::{Stage, ThreadPlacement};
+use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::{Composite, Duty, steady_time};
+use rialto_runtime::counters::{
+    CounterBlock, CounterFile, CounterSet as _, PUBLISH_INTERVAL, counter_set,
+};
 
 /// How long the longest cycle counts as recent, at least. It is then forgotten within as much time
 /// again.

@@ -4,17 +4,18 @@ use std::io;
 use std::net::SocketAddrV4;
 use std::path::PathBuf;
 
+use rialto_config::Config;
+use rialto_consensus::NodeFailure;
+#[cfg(feature = "aeron")]
+use rialto_consensus::aeron::AeronError;
+use rialto_consensus::udp::UdpError;
+use rialto_engine::{CommandError, RecoveryError};
+use rialto_event_store::{ControlError, Reader, SnapshotFileError, Snapshots, StoreError};
+use rialto_protocol::types::Position;
+use rialto_runtime::agent::AgentError;
+
 use super::past::Gone;
 use super::restart::Useless;
-use crate::agent::AgentError;
-use crate::config::Config;
-use crate::consensus::NodeFailure;
-#[cfg(feature = "aeron")]
-use crate::consensus::aeron::AeronError;
-use crate::consensus::udp::UdpError;
-use crate::engine::{CommandError, RecoveryError};
-use crate::event_store::{ControlError, Reader, SnapshotFileError, Snapshots, StoreError};
-use crate::types::Position;
 
 /// Why a node does not start, or stopped.
 #[derive(Debug, thiserror::Error)]
@@ -37,7 +38,7 @@ pub enum NodeError {
     Command(#[from] CommandError),
     /// A configuration file is invalid.
     #[error(transparent)]
-    Config(#[from] crate::config::ConfigError),
+    Config(#[from] rialto_config::ConfigError),
     /// The log is empty, and no market file was given.
     #[error(
         "the log in {} is empty: start with a market file (--market FILE)", directory.display()

@@ -1,26 +1,27 @@
 //! Every counter of a node is explained in the documentation, which explains nothing else but the
 //! counters of the FIX gateway: its package compares those.
 
+use rialto_engine::{EngineCounters, EngineGauges};
+use rialto_gateway::GatewayCounters;
+use rialto_market_data::FeedCounters;
+use rialto_market_data::recovery::{RequestsCounters, SnapshotsCounters};
+use rialto_net::KernelCounters;
+#[cfg(feature = "dpdk")]
+use rialto_net::dpdk::QueueStats;
+#[cfg(feature = "tls")]
+use rialto_net::tls::TlsCounters;
+#[cfg(feature = "dpdk")]
+use rialto_net::{DpdkDevice, StackCounters};
+use rialto_runtime::agent::STAGES;
+use rialto_runtime::counters::{CounterSet as _, Meanings};
+
 use super::access::AccessCounters;
 use super::cluster::{LinkCounters, ReplicaCounters};
 use super::companion::CompanionCounters;
 use super::durable::DurableCounters;
 use super::duty::ThreadCounters;
 use super::host::HostCounters;
-use crate::agent::STAGES;
-use crate::counters::{CounterSet as _, Meanings};
-use crate::engine::{EngineCounters, EngineGauges};
-use crate::gateway::GatewayCounters;
-use crate::market_data::FeedCounters;
-use crate::market_data::recovery::{RequestsCounters, SnapshotsCounters};
-use crate::net::KernelCounters;
-#[cfg(feature = "tls")]
-use crate::net::tls::TlsCounters;
-#[cfg(feature = "dpdk")]
-use crate::net::{DpdkDevice, StackCounters};
 use crate::sequencer::SequencerCounters;
-#[cfg(feature = "dpdk")]
-use crate::sys::dpdk::QueueStats;
 
 /// The sets of counters, each with the stages that have one.
 fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
@@ -78,6 +79,9 @@ fn every_counter_is_explained_and_every_explanation_has_a_counter() {
         let unused = meanings.all().iter().map(|meaning| meaning.name);
         let unused = unused.filter(|name| !name.starts_with("fix."));
         let unused: Vec<_> = unused.filter(|name| !is_used(name)).collect();
-        assert!(unused.is_empty(), "docs/reference/counters.md explains {unused:?}, which no node has");
+        assert!(
+            unused.is_empty(),
+            "docs/reference/counters.md explains {unused:?}, which no node has"
+        );
     }
 }

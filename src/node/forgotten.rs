@@ -4,14 +4,14 @@
 
 use std::{fs, io};
 
-use tracing::{error, info, warn};
+use rialto_config::Config;
+use rialto_event_store::{Control, FailedSyncs, StoreError, is_blank_log, write_again};
+use rialto_protocol::types::Position;
+use rialto_runtime::log::{error, info, warn};
+use rialto_runtime::sys::file::{BootId, is_volatile};
+use rialto_runtime::sys::log_positions::{POSITIONS_FILE, committed_in_this_boot};
 
 use super::NodeError;
-use crate::config::Config;
-use crate::event_store::{Control, FailedSyncs, StoreError, is_blank_log, write_again};
-use crate::sys::file::{BootId, is_volatile};
-use crate::sys::log_positions::{POSITIONS_FILE, committed_in_this_boot};
-use crate::types::Position;
 
 /// Whether the page cache of the logs was lost since the control file was written: the machine was
 /// restarted, or the file system of the logs was unmounted. The writer of a log keeps its positions

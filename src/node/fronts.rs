@@ -4,29 +4,30 @@
 #[cfg(feature = "tls")]
 use std::net::Ipv4Addr;
 
+use rialto_config as config;
+use rialto_config::{Backend, OrderEntry, Service, Stage};
+use rialto_event_store::Reader;
+use rialto_gateway::{Gateway, GatewayConfig};
+use rialto_net as net;
+#[cfg(feature = "dpdk")]
+use rialto_net::dpdk::QueueStats;
+use rialto_net::ipv4::Ipv4Network;
+use rialto_net::steering::{PLACES, Spread, Steering};
+#[cfg(feature = "tls")]
+use rialto_net::tls::{Tls, TlsCounters};
+#[cfg(feature = "dpdk")]
+use rialto_net::{DpdkConfig, DpdkDevice, Stack, StackConfig, StackCounters};
+use rialto_net::{KernelConfig, KernelCounters, KernelTransport, Transport};
+use rialto_protocol::types::{Nanos, Standing};
+use rialto_runtime::agent::{Agent, Leads};
+use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
+use rialto_runtime::ring::{Consumer, Producer};
+
 use super::NodeError;
 use super::cluster::{Led, Role};
 use super::devices::Devices;
-use crate::agent::{Agent, Leads};
-use crate::config::{self, Backend, OrderEntry, Service, Stage};
-use crate::counters::{CounterBlock, CounterFile, CounterSet as _};
-use crate::event_store::Reader;
-use crate::gateway::{Gateway, GatewayConfig};
-use crate::net::ipv4::Ipv4Network;
-#[cfg(feature = "tls")]
-use crate::net::tls::{Tls, TlsCounters};
-use crate::net::{self, KernelConfig, KernelCounters, KernelTransport, Transport};
-#[cfg(feature = "dpdk")]
-use crate::net::{
-    DpdkConfig, DpdkDevice, Stack, StackConfig, StackCounters,
-    steering::{PLACES, Spread, Steering},
-};
-use crate::node::Bench;
-use crate::node::access::AccessFile;
-use crate::ring::{Consumer, Producer};
-#[cfg(feature = "dpdk")]
-use crate::sys::dpdk::QueueStats;
-use crate::types::{Nanos, Standing};
+use crate::Bench;
+use crate::access::AccessFile;
 
 /// The parts of a gateway, except its transport.
 pub(super) struct Front<'a> {

@@ -10,12 +10,11 @@ use std::sync::mpsc::channel;
 use std::thread;
 use std::time::Duration;
 
+use rialto_protocol::types::Nanos;
+use rialto_runtime::counters::{CounterFile, CounterSet as _, counter_set};
+use rialto_runtime::log::{info, warn};
+use rialto_runtime::sys::process::give_way;
 use serde::Deserialize;
-use tracing::{info, warn};
-
-use crate::counters::{CounterFile, CounterSet as _, counter_set};
-use crate::sys::process::give_way;
-use crate::types::Nanos;
 
 /// How long the checks may take. They usually take a tenth of a second.
 const TIME_MAX: Duration = Duration::from_secs(10);

@@ -3,16 +3,16 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use rialto_engine::{Capacity, Engine, EngineAgent, IndexSeed};
+use rialto_event_store::{Durability, LogKind, Options, Writer};
+use rialto_protocol::types::command::{CommandHeader, DayStart, TermStart};
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{Date, Nanos, Record as _, SessionId};
+use rialto_runtime::agent::{Agent as _, Alarm, SystemClock};
+use rialto_runtime::counters::CounterBlock;
 use zerocopy::FromZeros as _;
 
-use crate::agent::{Agent as _, Alarm, SystemClock};
-use crate::counters::CounterBlock;
-use crate::engine::{Capacity, Engine, EngineAgent, IndexSeed};
-use crate::event_store::{Durability, LogKind, Options, Writer};
 use crate::sequencer::Sequencer;
-use crate::types::command::{CommandHeader, DayStart, TermStart};
-use crate::types::event::Event;
-use crate::types::{Date, Nanos, Record as _, SessionId};
 
 const SEGMENT_BYTES: u64 = 1 << 20;
 const START: Nanos = Nanos::from_secs(1_772_461_800);

@@ -4,12 +4,11 @@
 //! percentiles.
 
 use hdrhistogram::Histogram;
-
-use crate::agent::{STAGES, steady_time};
-use crate::counters::{CounterBlock, CounterFile, PUBLISH_INTERVAL};
-use crate::gateway::{Times, Traces};
-use crate::ring::Consumer;
-use crate::types::Nanos;
+use rialto_gateway::{Times, Traces};
+use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::{STAGES, steady_time};
+use rialto_runtime::counters::{CounterBlock, CounterFile, PUBLISH_INTERVAL};
+use rialto_runtime::ring::Consumer;
 
 /// Latency histograms since the start of the node, in nanoseconds.
 #[derive(Debug)]

@@ -4,11 +4,10 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use tracing::info;
-
-use crate::counters::CounterReader;
-use crate::event_store::Reader;
-use crate::types::event::StateConfirmed;
+use rialto_event_store::Reader;
+use rialto_protocol::types::event::StateConfirmed;
+use rialto_runtime::counters::CounterReader;
+use rialto_runtime::log::info;
 
 /// Interval between two checks, and between two log lines while the observer catches up; and
 /// between log lines once it has caught up.

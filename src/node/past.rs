@@ -1,10 +1,11 @@
 //! Determines at a node's start whether its log may lack commands that participants have seen.
 //! Pure; `boot` acts on the result.
 
-use crate::event_store::{Control, Durability, Known};
+use rialto_event_store::{Control, Durability, Known};
+use rialto_protocol::types::Position;
+use rialto_runtime::sys::file::BootId;
+
 use crate::sequencer::UNSYNCED_BYTES_MAX;
-use crate::sys::file::BootId;
-use crate::types::Position;
 
 /// What a control file says about the command log of a stopped node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,7 +98,7 @@ pub(super) fn judge(evidence: Evidence<'_>) -> Result<Past, Gone> {
 }
 
 /// Number of bytes at the end of the command log whose pages may have reached the disk in any
-/// order: see [`Options::unsynced`](crate::event_store::Options::unsynced).
+/// order: see [`Options::unsynced`](rialto_event_store::Options::unsynced).
 pub(super) fn unsynced(evidence: Evidence<'_>) -> u64 {
     if evidence.new_incarnation {
         // The operator accepts the part of the log before the first damage.
@@ -114,9 +115,10 @@ pub(super) fn unsynced(evidence: Evidence<'_>) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use rialto_event_store::{MEMBERS_MAX, MemberRecord};
+    use rialto_protocol::types::SessionId;
+
     use super::*;
-    use crate::event_store::{MEMBERS_MAX, MemberRecord};
-    use crate::types::SessionId;
 
     const NOBODY: MemberRecord = MemberRecord { host: 0, incarnation: 0, roles: 0 };
 

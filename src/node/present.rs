@@ -3,20 +3,22 @@
 
 use std::convert::Infallible;
 
+use rialto_config::Config;
+use rialto_engine::{ApplyError, Engine};
+use rialto_event_store::{Reader, Snapshots};
+use rialto_protocol::types::{FrameHeader, FrameSink, Line};
+
 use super::boot::index_seed;
 use super::restart::newest_of_use;
 use super::{NodeError, known_limits};
-use crate::config::Config;
-use crate::engine::{ApplyError, Engine};
-use crate::event_store::{Reader, Snapshots};
-use crate::types::{FrameHeader, FrameSink, Line};
 
 /// The engine after the last committed command.
 ///
 /// # Errors
 /// An error of the log, or [`NodeError::CommandsRetired`] if the log lacks its beginning and there
 /// is no usable snapshot.
-pub(crate) fn present_state(config: &Config) -> Result<Engine, NodeError> {
+#[doc(hidden)]
+pub fn present_state(config: &Config) -> Result<Engine, NodeError> {
     let commands = Reader::open(&config.logs().commands())?;
     let snapshots = Snapshots::new(&config.snapshots().directory);
     let limits = known_limits(&commands, &snapshots)?;

@@ -6,9 +6,8 @@
 use std::io::{IsTerminal as _, Write as _, stderr};
 use std::time::{Duration, Instant};
 
-use tracing::info;
-
-use crate::types::Position;
+use rialto_protocol::types::Position;
+use rialto_runtime::log::info;
 
 /// The progress of one operation.
 #[derive(Debug)]

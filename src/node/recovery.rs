@@ -7,18 +7,18 @@ use std::io;
 use std::net::SocketAddrV4;
 use std::thread::{self, JoinHandle};
 
-use tracing::{error, info};
-
-use super::NodeError;
-use crate::agent::StopFlag;
-use crate::config::Recovery;
-use crate::counters::{CounterBlock, CounterFile, CounterSet as _};
-use crate::event_store::Reader;
-use crate::market_data::FeedCounters;
-use crate::market_data::recovery::{
+use rialto_config::Recovery;
+use rialto_event_store::Reader;
+use rialto_market_data::FeedCounters;
+use rialto_market_data::recovery::{
     Requests, RequestsConfig, RequestsCounters, SecondLine, Snapshots, SnapshotsConfig,
     SnapshotsCounters, open_requests, open_second_line, open_snapshots,
 };
+use rialto_runtime::agent::StopFlag;
+use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
+use rialto_runtime::log::{error, info};
+
+use super::NodeError;
 
 /// The running threads.
 #[derive(Debug, Default)]

@@ -5,11 +5,12 @@
 
 use std::fmt::Write as _;
 
+use rialto_engine::{ApplyError, CommandFrames, Engine, FrameList, IndexSeed};
+use rialto_protocol::types::command::{Command, VenueLimits};
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{FRAME_COMMANDS_MAX, Line, Nanos, Refusal, split_record};
+
 use super::NodeError;
-use crate::engine::{ApplyError, CommandFrames, Engine, FrameList, IndexSeed};
-use crate::types::command::{Command, VenueLimits};
-use crate::types::event::Event;
-use crate::types::{FRAME_COMMANDS_MAX, Line, Nanos, Refusal, split_record};
 
 /// Number of refusals that the error names. Further ones usually have the same cause.
 const NAMED_MAX: usize = 5;
@@ -74,12 +75,12 @@ fn name(command: &[Line]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use rialto_engine::{Capacity, MEMORY_SEGMENT_BYTES};
+    use rialto_protocol::types::command::{AccountOpen, CommandHeader, FirmDefine};
+    use rialto_protocol::types::{AccountId, AccountStatus, FirmCode, Record};
     use zerocopy::FromZeros as _;
 
     use super::*;
-    use crate::engine::{Capacity, MEMORY_SEGMENT_BYTES};
-    use crate::types::command::{AccountOpen, CommandHeader, FirmDefine};
-    use crate::types::{AccountId, AccountStatus, FirmCode, Record};
 
     #[test]
     fn a_partly_refused_market_is_refused_with_the_definitions() {

@@ -8,14 +8,14 @@ use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use std::thread::{self, JoinHandle};
 
-use tracing::{info, warn};
+use rialto_engine::{Engine, IndexSeed};
+use rialto_event_store::{Reader, SnapshotFileError, SnapshotMark, Snapshots, StoreError};
+use rialto_protocol::types::SnapshotError;
+use rialto_protocol::types::command::VenueLimits;
+use rialto_runtime::log::{info, warn};
 
 use super::NodeError;
 use super::venue::is_late;
-use crate::engine::{Engine, IndexSeed};
-use crate::event_store::{Reader, SnapshotFileError, SnapshotMark, Snapshots, StoreError};
-use crate::types::SnapshotError;
-use crate::types::command::VenueLimits;
 
 /// The restored engine, with readers at the position from which the replay continues.
 #[derive(Debug)]

@@ -1,11 +1,12 @@
 //! Finds the limits of the exchange, from which an engine is made: in the command log, or in a
 //! snapshot if the log's first commands were retired.
 
+use rialto_engine::Engine;
+use rialto_event_store::{Reader, Snapshots, StoreError};
+use rialto_protocol::types::command::{Command, VenueLimits};
+
 use super::NodeError;
 use super::restart::Useless;
-use crate::engine::Engine;
-use crate::event_store::{Reader, Snapshots, StoreError};
-use crate::types::command::{Command, VenueLimits};
 
 /// Number of frames with commands that are searched for the limits.
 const LIMITS_FRAMES_MAX: usize = 16;

@@ -7,13 +7,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use proptest::prelude::*;
-
-use crate::engine::tests::days::{EventLog, Exchange, day};
-use crate::market_data::views::{
+use rialto_engine::tests::days::{EventLog, Exchange, day};
+use rialto_market_data::views::{
     Amended, Candle, Follower, Resolution, Trade, TradeSettings, Trades,
 };
-use crate::types::event::Event;
-use crate::types::{InstrumentId, MatchNumber, Nanos};
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos};
 
 const PACES: [Nanos; 3] = [Nanos::from_micros(1), Nanos::from_millis(300), Nanos::from_secs(11)];
 
@@ -134,7 +133,7 @@ impl Naive {
         let mut naive = Self::default();
         let mut date = 0;
         for (frame, payload) in &exchange.events().0 {
-            let frames = crate::engine::FrameList(vec![(*frame, payload.clone())]);
+            let frames = rialto_engine::FrameList(vec![(*frame, payload.clone())]);
             for (sequence, record) in frames.records() {
                 match Event::parse(record).unwrap() {
                     Event::DayStarted(e) => {

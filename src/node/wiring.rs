@@ -1,6 +1,18 @@
 //! Connects the stages of the pipeline with rings and log readers.
 
-use tracing::warn;
+use rialto_config::{Admin, Service, Stage};
+use rialto_engine::Engine;
+use rialto_engine::order_manager::Instrument;
+use rialto_event_store::Durability;
+use rialto_gateway::{GatewayConfig, GatewayCounters, Traces};
+use rialto_market_data::{FeedCounters, MarketData, MarketDataConfig};
+use rialto_net::{DATAGRAM_LINES_MAX, KernelConfig, KernelCounters, KernelTransport};
+use rialto_protocol::types::{Nanos, PortKind, Price, RECORD_LINES_MAX, Rules, SessionId};
+use rialto_protocol::wire::itch::Listing;
+use rialto_runtime::agent::{Agent, Alarm, ReadyFlag, SystemClock, Tracer};
+use rialto_runtime::counters::{CounterFile, CounterSet as _};
+use rialto_runtime::log::warn;
+use rialto_runtime::ring::{Consumer, Producer, ring};
 
 use super::access::AccessFile;
 use super::boot::{Alone, Booted, Order};
@@ -9,19 +21,7 @@ use super::devices::Devices;
 use super::fronts::{Front, led, order_entry, order_entry_tls, shard_name};
 use super::latency::Latency;
 use super::{Bench, NodeError};
-use crate::agent::{Agent, Alarm, ReadyFlag, SystemClock, Tracer};
-use crate::config::{Admin, Service, Stage};
-use crate::counters::{CounterFile, CounterSet as _};
-use crate::engine::Engine;
-use crate::event_store::Durability;
-use crate::gateway::{GatewayConfig, GatewayCounters, Traces};
-use crate::market_data::{FeedCounters, MarketData, MarketDataConfig};
-use crate::net::{DATAGRAM_LINES_MAX, KernelConfig, KernelCounters, KernelTransport};
-use crate::order_manager::Instrument;
-use crate::ring::{Consumer, Producer, ring};
 use crate::sequencer::{Sequencer, SequencerCounters};
-use crate::types::{Nanos, PortKind, Price, RECORD_LINES_MAX, Rules, SessionId};
-use crate::wire::itch::Listing;
 
 /// Lines of a gateway's command ring: space for at least 4,096 orders.
 const COMMAND_RING_LINES: usize = 16 * 1024;

@@ -3,9 +3,12 @@
 
 use std::fmt;
 
-use crate::config::decimal::{self, DECIMALS_MAX};
-use crate::types::{ClientOrderId, Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
-use crate::wire::ouch::Options;
+use rialto_config::decimal;
+use rialto_config::decimal::DECIMALS_MAX;
+use rialto_protocol::types::{
+    ClientOrderId, Price, Quantity, Side, Symbol, TimeInForce, UserRefNum,
+};
+use rialto_protocol::wire::ouch::Options;
 
 /// The syntax of a line.
 pub(super) const GRAMMAR: &str = "\

@@ -4,9 +4,9 @@
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
-use crate::client::{ClientError, Heard, Incoming, SessionClient};
-use crate::types::{DisconnectPolicy, Symbol};
-use crate::wire::inquiry::{Answer, Question};
+use rialto_client::{ClientError, Heard, Incoming, SessionClient};
+use rialto_protocol::types::{DisconnectPolicy, Symbol};
+use rialto_protocol::wire::inquiry::{Answer, Question};
 
 /// Timeout of a question. Older versions of the exchange do not answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);

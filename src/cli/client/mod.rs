@@ -12,13 +12,14 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use rialto_admin::{CliError, secret_in, units};
+use rialto_client::{ClientError, Credentials, Protocol, SessionClient};
+use rialto_protocol::types::SessionId;
+use rialto_protocol::wire::inquiry;
+use rialto_runtime::agent::StopFlag;
+
 use self::action::{Action, Limit, Order};
 use self::terminal::Terminal;
-use crate::agent::StopFlag;
-use crate::cli::{CliError, secret_in, units};
-use crate::client::{ClientError, Credentials, Protocol, SessionClient};
-use crate::types::SessionId;
-use crate::wire::inquiry;
 
 /// How long to wait for a connection and for the answer to the login.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -183,13 +184,14 @@ mod tests {
     use std::thread;
 
     use clap::Parser;
+    use rialto_protocol::types::{ClOrdId, DisconnectPolicy, Symbol};
+    use rialto_protocol::wire::inquiry::{Answer, Question};
+    use rialto_protocol::wire::ouch::{AccountAnswer, Inbound, Rejected};
+    use rialto_protocol::wire::soup;
+    use rialto_protocol::wire::soup::{LoginAccepted, Packet};
     use zerocopy::IntoBytes as _;
 
     use super::*;
-    use crate::types::{ClOrdId, DisconnectPolicy, Symbol};
-    use crate::wire::inquiry::{Answer, Question};
-    use crate::wire::ouch::{AccountAnswer, Inbound, Rejected};
-    use crate::wire::soup::{self, LoginAccepted, Packet};
 
     #[derive(Debug, Parser)]
     struct Command {

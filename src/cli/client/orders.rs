@@ -3,8 +3,8 @@
 
 use std::collections::HashMap;
 
-use crate::types::{ClOrdId, OrderState, Price, Quantity, Symbol, UserRefNum};
-use crate::wire::ouch::{Options, Outbound, Replace};
+use rialto_protocol::types::{ClOrdId, OrderState, Price, Quantity, Symbol, UserRefNum};
+use rialto_protocol::wire::ouch::{Options, Outbound, Replace};
 
 /// The orders of a port in the part of its stream that was read.
 #[derive(Debug, Default)]
@@ -192,10 +192,10 @@ impl Order {
 
 #[cfg(test)]
 pub(super) mod tests {
+    use rialto_protocol::wire::ouch::{Accepted, Canceled, Executed, OUT_MAX};
     use zerocopy::FromZeros as _;
 
     use super::*;
-    use crate::wire::ouch::{Accepted, Canceled, Executed, OUT_MAX};
 
     const SECOND: u64 = 1_000_000_000;
 

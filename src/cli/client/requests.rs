@@ -3,9 +3,10 @@
 
 use std::fmt;
 
+use rialto_protocol::types::{Quantity, UserRefNum};
+use rialto_protocol::wire::ouch::{CancelRejected, Outbound};
+
 use super::orders::Orders;
-use crate::types::{Quantity, UserRefNum};
-use crate::wire::ouch::{CancelRejected, Outbound};
 
 /// The requests of a session.
 #[derive(Debug, Default)]
@@ -162,9 +163,10 @@ impl fmt::Display for Request {
 
 #[cfg(test)]
 mod tests {
+    use rialto_protocol::wire::ouch::Options;
+
     use super::super::orders::tests::{accepted, canceled, executed, learned};
     use super::*;
-    use crate::wire::ouch::Options;
 
     fn cancel(order: u32, quantity: u32) -> Request {
         Request::Cancel { order: UserRefNum(order), quantity: Quantity(quantity) }

@@ -1,10 +1,9 @@
 //! Formats OUCH messages as text for people and as JSON for programs.
 
+use rialto_admin::units::{show_price, show_time};
+use rialto_protocol::types::{BustReason, FirmCode, RejectReason, Side};
+use rialto_protocol::wire::ouch::{CancelRejected, EntryAnswer, Options, Outbound};
 use serde_json::{Value, json};
-
-use crate::cli::units::{show_price, show_time};
-use crate::types::{BustReason, FirmCode, RejectReason, Side};
-use crate::wire::ouch::{CancelRejected, EntryAnswer, Options, Outbound};
 
 /// The exchange's timestamp of a message, in nanoseconds since its midnight.
 pub(super) fn timestamp(message: &Outbound<'_>) -> Option<u64> {
@@ -348,11 +347,11 @@ fn reject_reason(code: u16) -> String {
 
 #[cfg(test)]
 mod tests {
+    use rialto_protocol::types::{ClOrdId, Symbol};
+    use rialto_protocol::wire::ouch::{Accepted, Executed, Rejected};
     use zerocopy::IntoBytes as _;
 
     use super::*;
-    use crate::types::{ClOrdId, Symbol};
-    use crate::wire::ouch::{Accepted, Executed, Rejected};
 
     #[test]
     fn messages_are_shown_as_text() {

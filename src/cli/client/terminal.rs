@@ -10,19 +10,20 @@ use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use rialto_admin::CliError;
+use rialto_client::{ClientError, SessionClient};
+use rialto_protocol::types::{ClientOrderId, DisconnectPolicy, Price, Side, Symbol, UserRefNum};
+use rialto_protocol::wire::ouch::{
+    AccountQuery, Cancel, Enter, EntrySwitch, MassCancel, Modify, Options, Outbound,
+    REQUEST_BYTES_MAX,
+};
+use rialto_runtime::agent::StopFlag;
+
 use super::action::{self, Action, Limit, Order};
 use super::exchange::{Decimals, Disconnect, Exchange, Item};
 use super::orders::{Orders, own_options};
 use super::requests::{Request, Requests};
 use super::{Args, ProtocolArg, invalid, show};
-use crate::agent::StopFlag;
-use crate::cli::CliError;
-use crate::client::{ClientError, SessionClient};
-use crate::types::{ClientOrderId, DisconnectPolicy, Price, Side, Symbol, UserRefNum};
-use crate::wire::ouch::{
-    AccountQuery, Cancel, Enter, EntrySwitch, MassCancel, Modify, Options, Outbound,
-    REQUEST_BYTES_MAX,
-};
 
 /// Replay is taken as complete after this silence, if the exchange does not tell the length of the
 /// stream.

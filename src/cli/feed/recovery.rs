@@ -6,12 +6,12 @@ use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use crate::client::{
+use rialto_client::{
     ClientError, FeedCounters, FeedItem, FeedOrder, FeedRecovery, SnapshotEnd, read_snapshot,
 };
-use crate::sys::wait;
-use crate::types::{Nanos, SessionId};
-use crate::wire::mold::PACKET_BYTES_MAX;
+use rialto_protocol::types::{Nanos, SessionId};
+use rialto_protocol::wire::mold::PACKET_BYTES_MAX;
+use rialto_runtime::sys::wait;
 
 /// How long to wait for an answer before reading the multicast again.
 const ANSWER_TURN: Duration = Duration::from_millis(1);

@@ -4,14 +4,15 @@
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use rialto_admin::{CliError, units};
+use rialto_event_store as event_store;
+use rialto_event_store::{Control, Known, LogKind, StoreError, Survey};
+use rialto_node::{CommandLogPast, Progress};
+use rialto_protocol::types::{FrameHeader, Position};
+use rialto_runtime::sys::file::boot_id;
 use serde_json::{Value, json};
 
 use super::walk::no_log;
-use crate::cli::{CliError, units};
-use crate::event_store::{self, Control, Known, LogKind, StoreError, Survey};
-use crate::node::{CommandLogPast, Progress};
-use crate::sys::file::boot_id;
-use crate::types::{FrameHeader, Position};
 
 /// Arguments of `rialto log info`.
 #[derive(Debug, clap::Args)]

@@ -4,12 +4,13 @@ use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use rialto_admin::CliError;
+use rialto_event_store::Frame;
+use rialto_event_store::difference::{Difference, first_difference};
+use rialto_protocol::types::Position;
+
 use super::LogError;
-use super::difference::{Difference, first_difference};
 use super::walk::Walk;
-use crate::cli::CliError;
-use crate::event_store::Frame;
-use crate::types::Position;
 
 /// Arguments of `rialto log diff`.
 #[derive(Debug, clap::Args)]

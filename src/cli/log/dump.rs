@@ -4,12 +4,13 @@
 use std::io::{self, BufWriter, Write};
 use std::path::PathBuf;
 
-use super::fields::{Content, Value, View};
+use rialto_admin::CliError;
+use rialto_event_store::LogRecord;
+use rialto_event_store::fields::{Content, Value, View};
+use rialto_protocol::types::command::Command;
+use rialto_protocol::types::event::Event;
+
 use super::filter::{FilterArgs, select};
-use crate::cli::CliError;
-use crate::event_store::LogRecord;
-use crate::types::command::Command;
-use crate::types::event::Event;
 
 /// Arguments of `rialto log dump`.
 #[derive(Debug, clap::Args)]
@@ -61,14 +62,14 @@ fn write(record: &LogRecord<'_>, content: &Content<'_>, out: &mut impl Write) ->
 
 #[cfg(test)]
 mod tests {
+    use rialto_event_store::LogKind;
+    use rialto_protocol::types::command::NewOrder;
+    use rialto_protocol::types::{
+        ClOrdId, FrameChain, FrameHeader, Nanos, PortId, Position, Price, Record as _, Symbol,
+    };
     use zerocopy::FromZeros as _;
 
     use super::*;
-    use crate::event_store::LogKind;
-    use crate::types::command::NewOrder;
-    use crate::types::{
-        ClOrdId, FrameChain, FrameHeader, Nanos, PortId, Position, Price, Record as _, Symbol,
-    };
 
     #[test]
     fn participant_text_cannot_imitate_another_field() {
@@ -101,7 +102,7 @@ mod tests {
     }
 
     fn frame() -> FrameHeader {
-        let cause = crate::types::Cause { index: 1, term: 1, time: Nanos::ZERO };
-        FrameChain::empty(1 << 20).seal(crate::types::FrameKind::Normal, cause, 0, &[])
+        let cause = rialto_protocol::types::Cause { index: 1, term: 1, time: Nanos::ZERO };
+        FrameChain::empty(1 << 20).seal(rialto_protocol::types::FrameKind::Normal, cause, 0, &[])
     }
 }

@@ -6,14 +6,15 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use rialto_admin::{CliError, units};
+use rialto_event_store::fields::{Content, Field, View, kind_names};
+use rialto_event_store::{LogKind, LogRecord};
+use rialto_protocol::types::command::Command;
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{FrameHeader, InstrumentId, Nanos, Symbol};
+
 use super::LogError;
-use super::fields::{Content, Field, View, kind_names};
 use super::walk::{Walk, broken};
-use crate::cli::{CliError, units};
-use crate::event_store::{LogKind, LogRecord};
-use crate::types::command::Command;
-use crate::types::event::Event;
-use crate::types::{FrameHeader, InstrumentId, Nanos, Symbol};
 
 /// The filters, as arguments.
 #[derive(Clone, Debug, Default, clap::Args)]

@@ -2,11 +2,8 @@
 
 mod check;
 mod diff;
-mod difference;
 mod dump;
-mod error;
 mod export;
-mod fields;
 mod filter;
 mod repair;
 mod replay;
@@ -15,11 +12,10 @@ mod walk;
 
 use std::process::ExitCode;
 
-pub use error::LogError;
-pub use export::event_details;
-pub(in crate::cli) use shadow::start_shadow;
-
-use super::{CliError, quiet_end};
+pub use rialto_admin::error::LogError;
+use rialto_admin::{CliError, quiet_end};
+pub use rialto_event_store::fields::event_details;
+pub(crate) use shadow::start_shadow;
 
 /// Arguments of `rialto log`.
 #[derive(Debug, clap::Args)]

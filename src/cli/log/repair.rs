@@ -3,9 +3,10 @@
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 
-use crate::cli::CliError;
-use crate::event_store::{self, Mended, Repair};
-use crate::node::Progress;
+use rialto_admin::CliError;
+use rialto_event_store as event_store;
+use rialto_event_store::{Mended, Repair};
+use rialto_node::Progress;
 
 /// Arguments of `rialto log repair`.
 #[derive(Debug, clap::Args)]

@@ -8,20 +8,20 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use rialto_admin::{CliError, units};
+use rialto_config::secrets;
+use rialto_engine::{ApplyError, Engine, IndexSeed};
+use rialto_event_store::difference::first_difference;
+use rialto_event_store::{Frame, LogKind};
+use rialto_node::{per_second, venue_limits};
+use rialto_protocol::types::event::StateConfirmed;
+use rialto_protocol::types::{FrameHeader, FrameSink, Line, Nanos, Record, split_record};
+use rialto_runtime::sys::cpu_time::thread_cpu_time;
 use serde_json::{Value, json};
 
 use super::LogError;
-use super::difference::first_difference;
 use super::shadow::{self, ShadowArgs};
 use super::walk::{Walk, prove};
-use crate::cli::{CliError, units};
-use crate::config::secrets;
-use crate::engine::{ApplyError, Engine, IndexSeed};
-use crate::event_store::{Frame, LogKind};
-use crate::node::{per_second, venue_limits};
-use crate::sys::cpu_time::thread_cpu_time;
-use crate::types::event::StateConfirmed;
-use crate::types::{FrameHeader, FrameSink, Line, Nanos, Record, split_record};
 
 /// Arguments of `rialto log replay`.
 #[derive(Debug, clap::Args)]

@@ -2,28 +2,26 @@
 //! that the trading engine neither stops nor forks for a snapshot.
 
 use std::convert::Infallible;
-use std::io;
 use std::os::fd::AsFd as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{io, thread};
 
-use tracing::warn;
+use rialto_admin::CliError;
+use rialto_config::{Config, secrets};
+use rialto_engine::{ApplyError, Engine, IndexSeed};
+use rialto_event_store::{LogKind, Reader, SnapshotMark, Snapshots, WriterState};
+use rialto_node::{Progress, StartShadow, known_limits, resume_shadow};
+use rialto_protocol::types::{FrameHeader, FrameSink, LINE_BYTES, Line, Position};
+use rialto_runtime::agent::StopFlag;
+use rialto_runtime::log::warn;
+use rialto_runtime::logging::pass_on;
+use rialto_runtime::sys::memory;
+use rialto_runtime::sys::process::{die_with, give_way};
 
-use super::LogError;
-use super::walk;
-use crate::agent::StopFlag;
-use crate::cli::CliError;
-use crate::cli::logging::pass_on;
-use crate::config::{Config, secrets};
-use crate::engine::{ApplyError, Engine, IndexSeed};
-use crate::event_store::{LogKind, Reader, SnapshotMark, Snapshots, WriterState};
-use crate::node::{Progress, StartShadow, known_limits, resume_shadow};
-use crate::sys::memory;
-use crate::sys::process::{die_with, give_way};
-use crate::types::{FrameHeader, FrameSink, LINE_BYTES, Line, Position};
+use super::{LogError, walk};
 
 /// Arguments of `rialto log replay` for snapshots.
 #[derive(Debug, clap::Args)]
@@ -87,7 +85,7 @@ pub(super) fn run(directory: &Path, args: &ShadowArgs, to: Option<u64>) -> Resul
 /// Returns a function that starts the shadow engine for this configuration, if it takes snapshots.
 /// The shadow engine runs the same program as this process, even if the file at its path has
 /// changed.
-pub(in crate::cli) fn start_shadow(config: &Config) -> Option<StartShadow> {
+pub(crate) fn start_shadow(config: &Config) -> Option<StartShadow> {
     let snapshots = config.snapshots().clone();
     let (commands, prefaults) = (config.logs().commands(), config.prefaults());
     let start = move || {

@@ -3,11 +3,12 @@
 
 use std::path::{Path, PathBuf};
 
+use rialto_admin::CliError;
+use rialto_event_store::{Frame, LogKind, LogRecord, Reader, StoreError};
+use rialto_node::Progress;
+use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader, LINE_BYTES, Position, RecordError};
+
 use super::LogError;
-use crate::cli::CliError;
-use crate::event_store::{Frame, LogKind, LogRecord, Reader, StoreError};
-use crate::node::Progress;
-use crate::types::{FRAME_HEADER_BYTES, FrameHeader, LINE_BYTES, Position, RecordError};
 
 /// A pass over a log.
 #[derive(Debug)]

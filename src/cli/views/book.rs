@@ -6,16 +6,16 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::thread;
 use std::time::Duration;
 
+use rialto_admin::{CliError, quiet_end};
+use rialto_engine::matching::{BookSide, LevelView};
+use rialto_event_store::WriterState;
+use rialto_market_data::views::{Day, Follower, Instrument, Trades};
+use rialto_protocol::types::event::Indication;
+use rialto_protocol::types::{Nanos, Symbol};
 use serde_json::{Value, json};
 
 use super::show::{average, grouped, iso, moment, price, state};
 use super::{NodeArgs, find, follow, only, symbol};
-use crate::cli::{CliError, quiet_end};
-use crate::event_store::WriterState;
-use crate::market_data::views::{Day, Follower, Instrument, Trades};
-use crate::matching::{BookSide, LevelView};
-use crate::types::event::Indication;
-use crate::types::{Nanos, Symbol};
 
 /// Arguments of `rialto book`.
 #[derive(Debug, clap::Args)]

@@ -2,13 +2,13 @@
 
 use std::io::{self, BufWriter, Write};
 
+use rialto_admin::{CliError, quiet_end, units};
+use rialto_market_data::views::{Candle, Resolution};
+use rialto_protocol::types::{Date, Nanos, Symbol};
 use serde_json::json;
 
 use super::show::{average, grouped, iso, moment, price, value};
 use super::{NodeArgs, ViewsError, find, follow, only, symbol};
-use crate::cli::{CliError, quiet_end, units};
-use crate::market_data::views::{Candle, Resolution};
-use crate::types::{Date, Nanos, Symbol};
 
 /// Arguments of `rialto candles`.
 #[derive(Debug, clap::Args)]

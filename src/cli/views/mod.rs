@@ -12,14 +12,14 @@ use std::path::PathBuf;
 
 pub use book::{Args as BookArgs, run as run_book};
 pub use candles::{Args as CandlesArgs, run as run_candles};
+use rialto_admin::CliError;
+pub use rialto_admin::error::ViewsError;
+use rialto_config::Config;
+use rialto_event_store::Reader;
+use rialto_market_data::views::{Follower, Instrument, MarketView, TradeSettings};
+use rialto_node::Progress;
+use rialto_protocol::types::{Nanos, Symbol};
 pub use trades::{Args as TradesArgs, run as run_trades};
-
-use super::CliError;
-use crate::config::Config;
-use crate::event_store::Reader;
-use crate::market_data::views::{Follower, Instrument, MarketView, TradeSettings};
-use crate::node::Progress;
-use crate::types::{Nanos, Symbol};
 
 /// The node whose event log is read.
 #[derive(Clone, Debug, clap::Args)]
@@ -33,62 +33,8 @@ struct NodeArgs {
     logs: Option<PathBuf>,
 }
 
-/// Why market data cannot be shown.
-#[derive(Debug, thiserror::Error)]
-pub enum ViewsError {
-    /// There is no event log.
-    #[error(
-        "{}: no event log found; use the logs directory of the node's configuration", .0.display()
-    )]
-    NoLog(PathBuf),
-    /// No trading day has started in the log.
-    #[error(
-        "{}: no trading day has started yet (start one with `rialto market \
-         day-start`)", .0.display()
-    )]
-    NoDay(PathBuf),
-    /// The log no longer has the beginning of the trading day.
-    #[error(
-       "{}: this log begins with event {first}, in the middle of a trading day, but the whole day \
-         is needed; use the log of another node, or wait for the next day", path.display()
-    )]
-    BeginsLate {
-        /// The log.
-        path: PathBuf,
-        /// Its first event.
-        first: u64,
-    },
-    /// No instrument has this symbol.
-    #[error("unknown instrument {symbol}; there {}", known(.near, *.count))]
-    Symbol {
-        /// The requested symbol.
-        symbol: Symbol,
-        /// Some existing symbols, the most similar first.
-        near: Vec<Symbol>,
-        /// Number of existing instruments.
-        count: usize,
-    },
-    /// The start time is not before the end time.
-    #[error("--from {from} must be before --to {to}")]
-    Times {
-        /// The start time.
-        from: String,
-        /// The end time.
-        to: String,
-    },
-}
-
 /// Number of symbols that an error names.
 const NAMED_MAX: usize = 8;
-
-fn known(near: &[Symbol], count: usize) -> String {
-    let names = near.iter().map(Symbol::text).collect::<Vec<_>>().join(", ");
-    match count - near.len() {
-        0 if near.is_empty() => "is none".to_owned(),
-        0 => format!("are {names}"),
-        others => format!("are {names} and {others} others"),
-    }
-}
 
 fn symbol(text: &str) -> Result<Symbol, String> {
     let symbol = Symbol::new(text).filter(|symbol| *symbol != Symbol::BLANK);

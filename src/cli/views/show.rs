@@ -1,8 +1,8 @@
 //! Numbers and states of the market as text for people.
 
-use crate::cli::units::{show_moment, show_price};
-use crate::market_data::views::{Candle, Instrument};
-use crate::types::{Nanos, Phase, Price};
+use rialto_admin::units::{show_moment, show_price};
+use rialto_market_data::views::{Candle, Instrument};
+use rialto_protocol::types::{Nanos, Phase, Price};
 
 /// An integer with a comma between groups of three digits.
 pub(super) fn grouped(number: u64) -> String {

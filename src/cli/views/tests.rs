@@ -2,16 +2,16 @@
 
 use std::io::Write as _;
 
+use rialto_admin::units::show_time;
+use rialto_engine::tests::days::{EventLog, Exchange};
+use rialto_market_data::views::Resolution;
+use rialto_protocol::types::Date;
 use serde_json::json;
 
 use super::book::Book;
 use super::candles::Form;
 use super::show::{iso, moment};
 use super::*;
-use crate::cli::units::show_time;
-use crate::engine::tests::days::{EventLog, Exchange};
-use crate::market_data::views::Resolution;
-use crate::types::Date;
 
 fn node(log: &EventLog) -> NodeArgs {
     NodeArgs { config: None, logs: Some(log.directory().to_owned()) }

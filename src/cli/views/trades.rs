@@ -2,16 +2,16 @@
 
 use std::io::{self, BufWriter, Write};
 
+use rialto_admin::units::show_time;
+use rialto_admin::{CliError, quiet_end};
+use rialto_engine::matching::BookSide;
+use rialto_market_data::views::{Amended, Trade};
+use rialto_protocol::types::{Cross, Date, Nanos, Symbol};
 use serde_json::json;
 
 use super::candles::Form;
 use super::show::{grouped, iso, price};
 use super::{NodeArgs, find, follow, only, symbol};
-use crate::cli::units::show_time;
-use crate::cli::{CliError, quiet_end};
-use crate::market_data::views::{Amended, Trade};
-use crate::matching::BookSide;
-use crate::types::{Cross, Date, Nanos, Symbol};
 
 /// Arguments of `rialto trades`.
 #[derive(Debug, clap::Args)]

@@ -4,19 +4,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::OPENING_BIT;
-use super::fees::{self, FeeKey, FeeTerms};
-use super::limits::LimitKey;
-use crate::config::Zone;
-use crate::engine::Engine;
-use crate::types::command::TimeZone;
-use crate::types::event::{
+use rialto_engine::Engine;
+use rialto_protocol::types::command::TimeZone;
+use rialto_protocol::types::event::{
     AccountDefined, BalanceChanged, CalendarSet, CurrencyDefined, Event, FirmDefined,
     InstrumentDefined, PortDefined, PriceBandSet,
 };
-use crate::types::{
+use rialto_protocol::types::{
     AccountId, CurrencyCode, CurrencyId, FirmCode, InstrumentId, Nanos, PortName, Symbol,
 };
+
+use super::OPENING_BIT;
+use super::fees::{self, FeeKey, FeeTerms};
+use super::limits::LimitKey;
+use crate::Zone;
 
 /// Account and asset of an opening balance. The asset is identified by number, so that it can be
 /// renamed.
@@ -78,7 +79,8 @@ impl Defined {
     /// Collects the definitions of an engine. All its accounts count as used, because the engine
     /// does not know their opening balances.
     #[must_use]
-    pub(crate) fn of(engine: &Engine) -> Self {
+    #[doc(hidden)]
+    pub fn of(engine: &Engine) -> Self {
         let mut defined = Self::default();
         engine.show_definitions(&mut |record| {
             defined.learn(&Event::parse(record).expect("the engine's own record"));
@@ -90,7 +92,8 @@ impl Defined {
 
     /// Begins with a log whose first segments were deleted.
     #[must_use]
-    pub(crate) fn late() -> Self {
+    #[doc(hidden)]
+    pub fn late() -> Self {
         Self { is_late: true, ..Self::default() }
     }
 
@@ -115,22 +118,30 @@ impl Defined {
     }
 
     /// The deposit or withdrawal with this reference.
-    pub(crate) fn transfer(&self, reference: u64) -> Option<&BalanceChanged> {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn transfer(&self, reference: u64) -> Option<&BalanceChanged> {
         self.transfers.get(&reference)
     }
 
     /// The currency with this code.
-    pub(crate) fn currency(&self, code: CurrencyCode) -> Option<&CurrencyDefined> {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn currency(&self, code: CurrencyCode) -> Option<&CurrencyDefined> {
         self.currencies.get(&code)
     }
 
     /// Whether any port is defined. Without one the log has no market yet.
-    pub(crate) fn has_ports(&self) -> bool {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_ports(&self) -> bool {
         !self.ports.is_empty()
     }
 
     /// Whether the account is defined.
-    pub(crate) fn has_account(&self, account: AccountId) -> bool {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_account(&self, account: AccountId) -> bool {
         self.accounts.contains_key(&account)
     }
 
@@ -176,7 +187,9 @@ impl Defined {
     }
 
     /// The verifier of the port's secret, against which a login is checked.
-    pub(crate) fn verifier(&self, port: PortName) -> Option<&[u8; 32]> {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn verifier(&self, port: PortName) -> Option<&[u8; 32]> {
         self.ports.get(&port.upper()).map(|port| &port.verifier)
     }
 

@@ -1,14 +1,14 @@
 //! The fees of the market file, for everyone, a firm or a symbol, in basis points.
 
+use rialto_protocol::types::command::{CommandHeader, Fee};
+use rialto_protocol::types::event::FeeSet;
+use rialto_protocol::types::{AccountId, FirmCode, Nanos, RiskScope, Symbol};
 use serde::Deserialize;
 use zerocopy::FromZeros as _;
 
 use super::{Keys, Market, quoted};
-use crate::config::decimal;
-use crate::config::error::ConfigError;
-use crate::types::command::{CommandHeader, Fee};
-use crate::types::event::FeeSet;
-use crate::types::{AccountId, FirmCode, Nanos, RiskScope, Symbol};
+use crate::decimal;
+use crate::error::ConfigError;
 
 /// A rate has two decimals, because commands count in hundredths of a basis point.
 const DECIMALS: u8 = 2;

@@ -2,14 +2,14 @@
 
 use std::fmt;
 
+use rialto_engine::order_manager::RATIO_MAX;
+use rialto_protocol::types::command::{CommandHeader, InstrumentDefine};
+use rialto_protocol::types::{Date, Nanos, Price, Quantity, Symbol};
 use zerocopy::FromZeros as _;
 
 use super::table::InstrumentTable;
 use super::{Keys, Market, quoted};
-use crate::config::error::ConfigError;
-use crate::order_manager::RATIO_MAX;
-use crate::types::command::{CommandHeader, InstrumentDefine};
-use crate::types::{Date, Nanos, Price, Quantity, Symbol};
+use crate::error::ConfigError;
 
 impl Market {
     pub(super) fn instrument(

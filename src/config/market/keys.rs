@@ -1,8 +1,9 @@
 //! Checks values of the market file's tables, and names their keys in errors.
 
-use crate::config::decimal;
-use crate::config::error::{ConfigError, Source};
-use crate::types::Price;
+use rialto_protocol::types::Price;
+
+use crate::decimal;
+use crate::error::{ConfigError, Source};
 
 /// One table of a list, such as `port[2]`, for the keys in its errors.
 pub(super) struct Keys<'a> {

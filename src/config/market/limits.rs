@@ -6,20 +6,20 @@
 
 use std::path::Path;
 
+use rialto_engine::order_manager::{limit_max, scope_takes};
+use rialto_protocol::types::command::{
+    AccountOpen, CommandHeader, CurrencyDefine, FirmDefine, InstrumentDefine, PortDefine, RiskLimit,
+};
+use rialto_protocol::types::event::RiskLimitSet;
+use rialto_protocol::types::{
+    AccountId, CurrencyCode, FirmCode, Nanos, PortKind, PortName, RiskKey, RiskScope, Symbol,
+};
 use serde::Deserialize;
 use zerocopy::FromZeros as _;
 
 use super::{Defined, Keys, Market, quoted};
-use crate::config::decimal;
-use crate::config::error::{ConfigError, Source};
-use crate::order_manager::{limit_max, scope_takes};
-use crate::types::command::{
-    AccountOpen, CommandHeader, CurrencyDefine, FirmDefine, InstrumentDefine, PortDefine, RiskLimit,
-};
-use crate::types::event::RiskLimitSet;
-use crate::types::{
-    AccountId, CurrencyCode, FirmCode, Nanos, PortKind, PortName, RiskKey, RiskScope, Symbol,
-};
+use crate::decimal;
+use crate::error::{ConfigError, Source};
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -243,7 +243,8 @@ impl Market {
 impl Market {
     /// The limits of one table `[[limit]]`, given without its heading, for a market that is already
     /// defined. Each has a description with its present and its new value.
-    pub(crate) fn limits_within(
+    #[doc(hidden)]
+    pub fn limits_within(
         defined: &Defined,
         table: &str,
     ) -> Result<Vec<(String, RiskLimit)>, ConfigError> {

@@ -15,6 +15,16 @@ use std::path::{Path, PathBuf};
 
 pub use defined::Defined;
 pub use plan::{Change, Plan};
+use rialto_engine::order_manager;
+use rialto_protocol::types::command::{
+    AccountOpen, Calendar, CommandHeader, CurrencyDefine, Fee, FirmDefine, InstrumentDefine,
+    PortDefine, PriceBand, RiskLimit, Transfer,
+};
+use rialto_protocol::types::{
+    AccountId, AccountStatus, AssetKind, ClusterKey, CurrencyCode, DisconnectPolicy, FirmCode,
+    Line, Nanos, OuchVersion, PortKind, PortName, Price, SelfMatchKey, Symbol,
+};
+use rialto_protocol::wire::itch::Listing;
 use twox_hash::XxHash3_64;
 use zerocopy::FromZeros as _;
 
@@ -27,16 +37,6 @@ use self::table::{
 use super::error::{ConfigError, Source};
 use super::secrets::PortSecrets;
 use super::{Capacity, Config, Zone, decimal, text};
-use crate::order_manager;
-use crate::types::command::{
-    AccountOpen, Calendar, CommandHeader, CurrencyDefine, Fee, FirmDefine, InstrumentDefine,
-    PortDefine, PriceBand, RiskLimit, Transfer,
-};
-use crate::types::{
-    AccountId, AccountStatus, AssetKind, ClusterKey, CurrencyCode, DisconnectPolicy, FirmCode,
-    Line, Nanos, OuchVersion, PortKind, PortName, Price, SelfMatchKey, Symbol,
-};
-use crate::wire::itch::Listing;
 
 /// A market, checked by [`Market::load`]: every name that it uses is defined exactly once.
 #[derive(Clone, Debug)]
@@ -217,7 +217,8 @@ impl Market {
     ///
     /// # Errors
     /// [`ConfigError::Rule`].
-    pub(crate) fn defines_something(&self) -> Result<(), ConfigError> {
+    #[doc(hidden)]
+    pub fn defines_something(&self) -> Result<(), ConfigError> {
         let is_empty = self.currencies.is_empty() && self.firms.is_empty() && self.ports.is_empty();
         let rule =
             "the file defines nothing: write the market into it, as in hwconfig/market-small.toml";

@@ -13,23 +13,23 @@ mod lifted;
 
 use std::fmt::{self, Display};
 
+use rialto_engine::order_manager::Capacity;
+use rialto_protocol::types::command::{
+    AccountOpen, AccountUpdate, Command, CommandHeader, PortDefine, TimeZone, Transfer,
+};
+use rialto_protocol::types::event::AccountDefined;
+use rialto_protocol::types::{
+    AccountStatus, AssetKind, ClusterKey, CurrencyCode, CurrencyId, DisconnectPolicy, InstrumentId,
+    Line, Nanos, OuchVersion, PortKind, PortName, Record, SelfMatchKey, Symbol,
+};
 use zerocopy::FromZeros as _;
 
 use super::limits::{self, LimitKey};
 use super::schedule::{describe_band, describe_schedule};
 use super::{Defined, Market, fees, quoted};
-use crate::config::decimal;
-use crate::config::error::{ConfigError, Source};
-use crate::config::secrets::PortSecrets;
-use crate::order_manager::Capacity;
-use crate::types::command::{
-    AccountOpen, AccountUpdate, Command, CommandHeader, PortDefine, TimeZone, Transfer,
-};
-use crate::types::event::AccountDefined;
-use crate::types::{
-    AccountStatus, AssetKind, ClusterKey, CurrencyCode, CurrencyId, DisconnectPolicy, InstrumentId,
-    Line, Nanos, OuchVersion, PortKind, PortName, Record, SelfMatchKey, Symbol,
-};
+use crate::decimal;
+use crate::error::{ConfigError, Source};
+use crate::secrets::PortSecrets;
 
 /// A list of changes, in which each thing is defined before it is used.
 #[derive(Debug)]

@@ -3,14 +3,14 @@
 
 use std::fmt;
 
+use rialto_protocol::types::command::{Calendar, CommandHeader, PriceBand};
+use rialto_protocol::types::event::{CalendarSet, PriceBandSet};
+use rialto_protocol::types::{Nanos, Symbol};
 use zerocopy::FromZeros as _;
 
 use super::table::{InstrumentTable, ScheduleTable};
 use super::{Keys, Market, quoted};
-use crate::config::error::ConfigError;
-use crate::types::command::{Calendar, CommandHeader, PriceBand};
-use crate::types::event::{CalendarSet, PriceBandSet};
-use crate::types::{Nanos, Symbol};
+use crate::error::ConfigError;
 
 impl Market {
     pub(super) fn schedule(

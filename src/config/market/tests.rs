@@ -3,8 +3,9 @@
 
 use std::collections::BTreeSet;
 
+use rialto_protocol::types::command::Command;
+
 use super::*;
-use crate::types::command::Command;
 
 const EXAMPLE: &str = include_str!("../../../hwconfig/market-small.toml");
 

@@ -2,11 +2,11 @@
 //! no working thread and never block. Their files are in a directory of shared memory.
 
 use std::ffi::CString;
-use std::io;
 use std::path::Path;
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{io, thread};
 
+use rialto_runtime::sys::file;
 use rusteron_media_driver::bindings::aeron_threading_mode_enum;
 use rusteron_media_driver::{
     Aeron, AeronAsyncAddExclusivePublication, AeronCError, AeronCnc, AeronContext,
@@ -16,7 +16,6 @@ use rusteron_media_driver::{
 use socket2::{Domain, Socket, Type};
 
 use super::AeronError;
-use crate::sys::file;
 
 /// Socket buffer to request from the kernel, and maximum number of bytes that a sender has in
 /// flight: a quarter of a second of payloads at 8 MB/s. The window must fit into the socket's

@@ -1,7 +1,7 @@
 //! Reassembles the messages of one stream of one host. Aeron delivers the parts in order or not at
 //! all, so one incomplete message at a time is enough.
 
-use crate::consensus::MESSAGE_BYTES_MAX;
+use crate::MESSAGE_BYTES_MAX;
 
 /// Flags of the first and of the last part of a message.
 const BEGIN: u8 = 0x80;

@@ -15,13 +15,13 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
 
-use rusteron_media_driver::{AeronExclusivePublication, AeronOfferError, AeronSubscription};
-use tracing::warn;
-
-use super::{Transport, codec};
 use channel::Stream;
 use driver::{Driver, Sending, Silence};
 use inlet::Inlet;
+use rialto_runtime::log::warn;
+use rusteron_media_driver::{AeronExclusivePublication, AeronOfferError, AeronSubscription};
+
+use super::{Transport, codec};
 
 /// Maximum number of peers of a node.
 pub const PEERS_MAX: usize = 15;

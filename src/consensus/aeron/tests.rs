@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use super::driver::{Silence, WINDOW_BYTES};
 use super::*;
-use crate::consensus::MESSAGE_BYTES_MAX;
+use crate::MESSAGE_BYTES_MAX;
 
 /// Timeout of events that must happen.
 const PATIENCE: Duration = Duration::from_mins(1);

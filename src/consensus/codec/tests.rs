@@ -1,9 +1,9 @@
 //! Tests that encoded messages are decoded unchanged, and that all other bytes are refused.
 
 use proptest::prelude::*;
+use rialto_protocol::types::{Cause, FrameChain, Nanos};
 
 use super::*;
-use crate::types::{Cause, FrameChain, Nanos};
 
 const FROM: NodeId = NodeId { host: 1, incarnation: 2 };
 const TO: NodeId = NodeId { host: 3, incarnation: 4 };

@@ -5,7 +5,7 @@
 
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-use crate::consensus::MESSAGE_BYTES_MAX;
+use crate::MESSAGE_BYTES_MAX;
 
 /// Size of the header before the part of the message.
 pub const FRAGMENT_HEADER_BYTES: usize = 24;

@@ -9,11 +9,11 @@ use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind, IoSlice};
 use std::net::{SocketAddr, SocketAddrV4, UdpSocket};
 
+pub use fragment::{FRAGMENT_HEADER_BYTES, Fragment, MessageShape, STRIDE_MIN};
+pub use reassembly::{KEPT_MESSAGES_MAX, Reassembly, ReassemblyCounters};
 use socket2::{SockAddr, SockRef};
 
 use super::Transport;
-pub use fragment::{FRAGMENT_HEADER_BYTES, Fragment, MessageShape, STRIDE_MIN};
-pub use reassembly::{KEPT_MESSAGES_MAX, Reassembly, ReassemblyCounters};
 
 /// Maximum number of peers of a node. Each peer has memory for incomplete messages.
 pub const PEERS_MAX: usize = 15;

@@ -2,7 +2,7 @@
 //! incomplete message is kept until a later one needs its place, and is then lost.
 
 use super::fragment::{FRAGMENTS_MAX, Fragment, MessageShape};
-use crate::consensus::MESSAGE_BYTES_MAX;
+use crate::MESSAGE_BYTES_MAX;
 
 /// Maximum number of messages of a sender that are kept at the same time, incomplete or recently
 /// completed.

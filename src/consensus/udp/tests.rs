@@ -6,7 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::*;
-use crate::consensus::MESSAGE_BYTES_MAX;
+use crate::MESSAGE_BYTES_MAX;
 
 /// Timeout of a datagram from one socket of this host to another.
 const PATIENCE: Duration = Duration::from_secs(20);

@@ -1,12 +1,13 @@
 //! Tests the agent on real logs: the state hashes that it proposes to the sequencer.
 
+use rialto_event_store::{LogKind, Options};
+use rialto_protocol::types::command::Tick;
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{Cause, FRAME_COMMANDS_MAX, FrameKind, RECORD_LINES_MAX};
+use rialto_runtime::ring::ring;
+
 use super::*;
-use crate::engine::{Capacity, IndexSeed, SAMPLE_INTERVAL};
-use crate::event_store::{LogKind, Options};
-use crate::ring::ring;
-use crate::types::command::Tick;
-use crate::types::event::Event;
-use crate::types::{Cause, FRAME_COMMANDS_MAX, FrameKind, RECORD_LINES_MAX};
+use crate::{Capacity, IndexSeed, SAMPLE_INTERVAL};
 
 const SEGMENT_BYTES: u64 = 1 << 20;
 

@@ -33,16 +33,16 @@
 
 mod orders;
 
+use rialto_protocol::types::command::VenueLimits;
+use rialto_protocol::types::{
+    Date, Phase, PortKind, Rules, SnapshotError, SnapshotReader, SnapshotWriter, consistent,
+};
 use twox_hash::XxHash3_64;
 
 use super::due::Deadlines;
 use super::phases::{AUCTION_MS_MAX, BAND_BPS_MAX, Phases, owner};
 use super::state_hash::Samples;
 use super::{Capacity, Day, Engine, IndexSeed, VERSION_MAX};
-use crate::types::command::VenueLimits;
-use crate::types::{
-    Date, Phase, PortKind, Rules, SnapshotError, SnapshotReader, SnapshotWriter, consistent,
-};
 
 /// The newest format, which an engine writes under the newest version of its rules. A version that
 /// changes the content of snapshots raises it: see `Rules::snapshot_format`.
@@ -105,7 +105,7 @@ impl Engine {
             // Working memory.
             behind: _,
             // For tests only.
-            #[cfg(test)]
+            #[cfg(any(test, feature = "stories"))]
                 guesses_wildly: _,
             #[cfg(test)]
                 checks_fully: _,
@@ -149,7 +149,8 @@ impl Engine {
     ///
     /// # Errors
     /// As [`Engine::from_snapshot`].
-    pub(crate) fn restored(self, bytes: &[u8]) -> Result<Self, SnapshotError> {
+    #[doc(hidden)]
+    pub fn restored(self, bytes: &[u8]) -> Result<Self, SnapshotError> {
         let (mut engine, mut input) = (self, SnapshotReader::new(bytes));
         check_venue(&mut input, &engine.limits)?;
         engine.restore_all_but_orders(&mut input)?;

@@ -4,6 +4,12 @@
 //! The order manager's list of each port's orders is not written, because it follows from the
 //! references: a port's orders are in the order of entry, and references increase.
 
+use rialto_protocol::types::{
+    AccountId, Cross, FirmId, InstrumentId, Nanos, OrderHandle, OrderRef, Phase, PortId, Price,
+    Quantity, SelfMatchStrategy, Side, SnapshotError, SnapshotReader, SnapshotWriter, UserRefNum,
+    consistent,
+};
+use rialto_runtime::sys::memory::{prefer_huge_pages, prefetch};
 use serde::{Deserialize, Serialize};
 
 use super::super::Engine;
@@ -11,12 +17,6 @@ use super::super::crossing::section_of;
 use super::super::due::Deadlines;
 use crate::matching::{BookSide, Books, Incoming, OrderView, Section};
 use crate::order_manager::{BalanceId, FeeMeter, OpenOrder, OrderManager};
-use crate::sys::memory::{prefer_huge_pages, prefetch};
-use crate::types::{
-    AccountId, Cross, FirmId, InstrumentId, Nanos, OrderHandle, OrderRef, Phase, PortId, Price,
-    Quantity, SelfMatchStrategy, Side, SnapshotError, SnapshotReader, SnapshotWriter, UserRefNum,
-    consistent,
-};
 
 /// A resting order, with the data of matching and of the order manager.
 #[derive(Serialize, Deserialize)]

@@ -5,14 +5,14 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
+use rialto_protocol::types::command::{Calendar, CommandHeader, Halt, PriceBand, Resume, SetPhase};
+use rialto_protocol::types::{InstrumentId, Line, Nanos, OrderRef, Price, Record, Symbol};
 use zerocopy::FromZeros as _;
 
 use super::render::decimal;
 use super::world::World;
 use super::{feed, invariants, replay, script};
 use crate::matching::{BookSide, Section};
-use crate::types::command::{Calendar, CommandHeader, Halt, PriceBand, Resume, SetPhase};
-use crate::types::{InstrumentId, Line, Nanos, OrderRef, Price, Record, Symbol};
 
 const ACME: InstrumentId = InstrumentId(1);
 
@@ -53,7 +53,7 @@ enum Step {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 250, ..ProptestConfig::default() })]
+    #![proptest_config(super::cases(250))]
 
     #[test]
     fn auctions_trade_as_much_as_possible_by_price_and_time(
@@ -84,7 +84,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 100, ..ProptestConfig::default() })]
+    #![proptest_config(super::cases(100))]
 
     /// Auctions of all instruments at once, in two currencies. Some are ended by a timer during a
     /// command that trades another instrument.

@@ -3,6 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use rialto_protocol::types::command::{BustTrade, CommandHeader, TradeCorrection};
+use rialto_protocol::types::event::{Event, TradeSearch, below_zero};
+use rialto_protocol::types::{
+    AccountId, BustReason, CurrencyId, Line, MatchNumber, Nanos, OrderRef, Price, Quantity, Record,
+    Symbol, TradeSide, TradeTerms,
+};
 use zerocopy::FromZeros;
 
 use super::render::Words;
@@ -10,12 +16,6 @@ use super::script::{option, parse_decimal};
 use super::world::World;
 use super::{invariants, script};
 use crate::order_manager::OrderManager;
-use crate::types::command::{BustTrade, CommandHeader, TradeCorrection};
-use crate::types::event::{Event, TradeSearch, below_zero};
-use crate::types::{
-    AccountId, BustReason, CurrencyId, Line, MatchNumber, Nanos, OrderRef, Price, Quantity, Record,
-    Symbol, TradeSide, TradeTerms,
-};
 
 /// `bust B1.1 A1.1 erroneous` undoes the last fill between the two orders, `bust ~7 ...` the trade
 /// with index 7, counted in a circle. `correct B1.1 A1.1 @9.50 consent` changes the price, `@+2t`

@@ -1,14 +1,13 @@
 //! Tests of an engine's capacity: how it answers commands that exceed it.
 
+use rialto_protocol::types::command::NewOrder;
+use rialto_protocol::types::{Price, Quantity, Symbol, UserRefNum};
 use zerocopy::FromZeros;
 
 use super::super::Capacity;
-use super::invariants;
-use super::script;
 use super::world::World;
+use super::{invariants, script};
 use crate::order_manager::FILLS_MAX;
-use crate::types::command::NewOrder;
-use crate::types::{Price, Quantity, Symbol, UserRefNum};
 
 fn tell(capacity: Capacity, lines: &str) -> Vec<String> {
     let mut world = World::with(capacity);

@@ -1,15 +1,15 @@
 //! The notation of changes of definitions: their commands and events.
 
+use rialto_protocol::types::command::{
+    CommandHeader, FeeRemove, InstrumentSplit, InstrumentUpdate, SecretReplace, TimeZone,
+};
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{FirmCode, Line, PortName, Price, Record, RiskScope, Symbol};
 use zerocopy::FromZeros;
 
 use super::render::Words;
 use super::script::{option, parse_decimal};
 use crate::order_manager::OrderManager;
-use crate::types::command::{
-    CommandHeader, FeeRemove, InstrumentSplit, InstrumentUpdate, SecretReplace, TimeZone,
-};
-use crate::types::event::Event;
-use crate::types::{FirmCode, Line, PortName, Price, Record, RiskScope, Symbol};
 
 /// The command of a line, with the sender from `header`; `None` for other lines.
 pub(super) fn command(

@@ -1,23 +1,29 @@
 //! Random trading days for tests of modules that read the event log. Those modules are above the
 //! engine and do not know the notation of stories.
+#![allow(
+    missing_debug_implementations,
+    clippy::pedantic,
+    clippy::new_without_default,
+    reason = "for tests alone"
+)]
 
 use std::path::Path;
 
 use proptest::prelude::*;
+use rialto_event_store::{LogKind, Options, Reader, Writer};
+use rialto_protocol::types::Nanos;
 
 use super::super::{Engine, FrameList};
 use super::oracle::{line, steps};
 use super::script;
 use super::world::{SEGMENT_BYTES, World};
-use crate::event_store::{LogKind, Options, Reader, Writer};
-use crate::types::Nanos;
 
 /// An engine with its day open.
-pub(crate) struct Exchange(World);
+pub struct Exchange(World);
 
 /// Random actions of participants and operators, at most this many, each in the notation of
 /// `tests/golden`.
-pub(crate) fn day(steps_max: usize) -> impl Strategy<Value = Vec<String>> {
+pub fn day(steps_max: usize) -> impl Strategy<Value = Vec<String>> {
     let lines =
         |steps: Vec<_>| (1..).zip(&steps).map(|(number, step)| line(step, number)).collect();
     steps(steps_max).prop_map(lines)
@@ -26,22 +32,22 @@ pub(crate) fn day(steps_max: usize) -> impl Strategy<Value = Vec<String>> {
 impl Exchange {
     /// Opens a day in the market of `tests/golden/market.txt`. The key defines which orders of a
     /// firm must not trade with each other.
-    pub(crate) fn open(self_match_key: u8) -> Self {
+    pub fn open(self_match_key: u8) -> Self {
         Self(World::ruled(self_match_key))
     }
 
     /// Sets the log time that passes between two commands.
-    pub(crate) fn pace(&mut self, pace: Nanos) {
+    pub fn pace(&mut self, pace: Nanos) {
         self.0.pace = pace;
     }
 
     /// Carries out a line of the notation.
-    pub(crate) fn run(&mut self, line: &str) {
+    pub fn run(&mut self, line: &str) {
         script::run(&mut self.0, line);
     }
 
     /// Ends the day, starts that of `date`, and logs all ports in.
-    pub(crate) fn roll(&mut self, date: &str) {
+    pub fn roll(&mut self, date: &str) {
         for line in ["day end", &format!("day start {date}"), "up A1", "up A2", "up B1"] {
             let said = script::run(&mut self.0, line);
             assert!(!said[0].contains("refused"), "{line}: {said:?}");
@@ -49,17 +55,17 @@ impl Exchange {
     }
 
     /// All events so far.
-    pub(crate) fn events(&self) -> &FrameList {
+    pub fn events(&self) -> &FrameList {
         &self.0.events
     }
 
-    pub(crate) fn engine(&self) -> &Engine {
+    pub fn engine(&self) -> &Engine {
         &self.0.engine
     }
 }
 
 /// The events of an exchange in files, as its node would write them.
-pub(crate) struct EventLog {
+pub struct EventLog {
     events: Writer,
     directory: tempfile::TempDir,
     frames: usize,
@@ -67,7 +73,7 @@ pub(crate) struct EventLog {
 
 impl EventLog {
     /// Creates an empty log in a directory of its own, which is removed with this value.
-    pub(crate) fn new() -> Self {
+    pub fn new() -> Self {
         let directory = tempfile::tempdir_in("/dev/shm").unwrap();
         let options = Options::new(LogKind::Events, SEGMENT_BYTES);
         let (events, _) = Writer::open(&directory.path().join("events"), options).unwrap();
@@ -75,7 +81,7 @@ impl EventLog {
     }
 
     /// Writes the events since the last call.
-    pub(crate) fn write(&mut self, exchange: &Exchange) {
+    pub fn write(&mut self, exchange: &Exchange) {
         let frames = &exchange.events().0;
         for (header, payload) in &frames[self.frames..] {
             self.events.append(header, payload).unwrap();
@@ -85,11 +91,11 @@ impl EventLog {
     }
 
     /// The directory in which the log is `events`.
-    pub(crate) fn directory(&self) -> &Path {
+    pub fn directory(&self) -> &Path {
         self.directory.path()
     }
 
-    pub(crate) fn reader(&self) -> Reader {
+    pub fn reader(&self) -> Reader {
         self.events.reader()
     }
 }

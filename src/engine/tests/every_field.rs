@@ -4,12 +4,15 @@
 
 use std::ops::Range;
 
+use rialto_protocol::types::command::{
+    ActivateVersion, CommandHeader, CommandKind, Identity, StateHash,
+};
+use rialto_protocol::types::{ClientOrderId, Line, Nanos, Record};
+
 use super::super::{EngineCounters, VERSION_MAX};
 use super::replay::replay;
 use super::world::World;
 use super::{fuzz, invariants, script};
-use crate::types::command::{ActivateVersion, CommandHeader, CommandKind, Identity, StateHash};
-use crate::types::{ClientOrderId, Line, Nanos, Record};
 
 /// A market with resting orders and trades.
 fn running() -> World {

@@ -4,15 +4,16 @@
 use std::collections::BTreeSet;
 
 use proptest::prelude::*;
+use rialto_protocol::types::InstrumentId;
+use rialto_protocol::types::event::{Event, EventHeader};
+use rialto_protocol::wire::itch;
+use rialto_protocol::wire::itch::{Listing, Message};
 
 use super::super::FrameList;
 use super::oracle::{line, steps};
 use super::script;
 use super::world::World;
 use crate::matching::BookSide;
-use crate::types::InstrumentId;
-use crate::types::event::{Event, EventHeader};
-use crate::wire::itch::{self, Listing, Message};
 
 /// An order according to the feed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +35,7 @@ struct Subscriber {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 150, ..ProptestConfig::default() })]
+    #![proptest_config(super::cases(150))]
 
     #[test]
     fn feed_alone_gives_the_same_books(

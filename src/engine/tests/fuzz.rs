@@ -2,16 +2,16 @@
 //! and bytes that are no longer a command must not be applied.
 
 use proptest::prelude::*;
+use rialto_protocol::types::command::{
+    BustTrade, Cancel, Command, CommandHeader, CommandKind, EnableEntry, MassCancel, Modify,
+    NewOrder, Replace, TradeCorrection,
+};
+use rialto_protocol::types::{Line, Record, TradeTerms, UserRefNum};
 use zerocopy::FromBytes;
 
 use super::super::{ApplyError, VERSION_MAX};
 use super::world::World;
 use super::{busts, invariants, script};
-use crate::types::command::{
-    BustTrade, Cancel, Command, CommandHeader, CommandKind, EnableEntry, MassCancel, Modify,
-    NewOrder, Replace, TradeCorrection,
-};
-use crate::types::{Line, Record, TradeTerms, UserRefNum};
 
 /// A command of the corpus with the changes to its bytes.
 #[derive(Clone, Debug)]

@@ -169,7 +169,7 @@ fn several_instruments_trade_in_one_command() {
 /// Logs written under version 1 of the rules must be replayed forever, so its stories never change.
 #[test]
 fn version_1_still_gives_the_same_events() {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden/version-1");
+    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/golden/version-1");
     let mut stories = 0;
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
@@ -183,7 +183,8 @@ fn version_1_still_gives_the_same_events() {
 
 /// Plays every story of a file and compares the result with the file.
 fn tell(name: &str) {
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("tests/golden/{name}.txt"));
+    let path =
+        PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("../../tests/golden/{name}.txt"));
     let written = fs::read_to_string(&path).unwrap();
     let told = play(&written, World::open);
     if env::var_os("RIALTO_GOLDEN").is_some_and(|value| value == "write") {

@@ -1,12 +1,12 @@
 //! Input with which a broker could try to slow the exchange down. The tests count steps instead of
 //! measuring time, so that they do not fail on a slow machine.
 
+use rialto_protocol::types::command::NewOrder;
+use rialto_protocol::types::{Price, Quantity, Symbol, UserRefNum};
 use zerocopy::FromZeros;
 
 use super::script;
 use super::world::World;
-use crate::types::command::NewOrder;
-use crate::types::{Price, Quantity, Symbol, UserRefNum};
 
 /// An index position computed without a secret key, as in common hash maps.
 fn unkeyed_home(key: u64, bits: u32) -> u64 {

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use rialto_protocol::types::{CurrencyId, InstrumentId, OrderRef, Phase, notional};
+
 use super::busts;
 use super::world::World;
 use crate::matching::{BookSide, Section};
 use crate::order_manager::{Asset, Balance, OrderManager};
-use crate::types::{CurrencyId, InstrumentId, OrderRef, Phase, notional};
 
 /// # Panics
 /// If anything below does not hold.

@@ -2,18 +2,20 @@
 
 use std::collections::BTreeMap;
 
+use rialto_protocol::types::command::{
+    AccountOpen, Cancel, CommandHeader, CommandKind, TermStart, Tick,
+};
+use rialto_protocol::types::event::{Event, EventHeader, SystemMessage};
+use rialto_protocol::types::{
+    AccountId, AccountStatus, Epoch, FRAME_HEADER_BYTES, FRAME_PAYLOAD_BYTES_MAX, FirmCode, FirmId,
+    FrameChain, FrameHeader, FrameSink, LINE_BYTES, Line, MatchNumber, Nanos, OrderRef, PortId,
+    Position, Record as _, RecordError, split_record,
+};
 use zerocopy::FromZeros;
 
 use super::super::{ApplyError, Capacity, CommandError, CommandFrames, Engine, FrameList};
 use super::script;
 use super::world::{OPENING, SEED, SEGMENT_BYTES, World};
-use crate::types::command::{AccountOpen, Cancel, CommandHeader, CommandKind, TermStart, Tick};
-use crate::types::event::{Event, EventHeader, SystemMessage};
-use crate::types::{
-    AccountId, AccountStatus, Epoch, FRAME_HEADER_BYTES, FRAME_PAYLOAD_BYTES_MAX, FirmCode, FirmId,
-    FrameChain, FrameHeader, FrameSink, LINE_BYTES, Line, MatchNumber, Nanos, OrderRef, PortId,
-    Position, Record as _, RecordError, split_record,
-};
 
 /// Events with their positions, checked frame by frame as a reader would.
 fn events(log: &FrameList) -> Vec<(u64, EventHeader)> {

@@ -1,31 +1,55 @@
 //! Tests of the engine as a whole: stories in the notation of `tests/golden`, a naive exchange as
 //! an oracle, and the rules of the event log.
 //!
-//! They see only commands, events and views, not how the engine works inside.
+//! They see only commands, events and views, not how the engine works inside. With the
+//! feature `stories`, the tests of higher layers play their days through [`days`].
+#![allow(clippy::unwrap_used, reason = "these are tests, their helpers too")]
+#![cfg_attr(not(test), allow(dead_code, unused_imports, reason = "built without the tests"))]
 
+#[cfg(test)]
 mod auctions;
 mod busts;
+#[cfg(test)]
 mod capacity;
 mod changes;
-pub(crate) mod days;
+pub mod days;
+#[cfg(test)]
 mod every_field;
+#[cfg(test)]
 mod feed;
+#[cfg(test)]
 mod fuzz;
+#[cfg(test)]
 mod golden;
+#[cfg(test)]
 mod hostile;
 mod invariants;
+#[cfg(test)]
 mod log;
 mod naive;
 mod oracle;
 mod phases;
+#[cfg(test)]
 mod plain;
 mod render;
 mod render_orders;
+#[cfg(test)]
 mod replay;
 mod risk;
 mod script;
 mod script_requests;
+#[cfg(test)]
 mod snapshot;
+#[cfg(test)]
 mod state_hash;
+#[cfg(test)]
 mod version;
 mod world;
+
+use proptest::test_runner::{Config, FileFailurePersistence};
+
+/// So many random cases, after those that once failed, which are kept beside the test's file.
+fn cases(cases: u32) -> Config {
+    let kept = Box::new(FileFailurePersistence::WithSource("regressions"));
+    Config { cases, failure_persistence: Some(kept), ..Config::default() }
+}

@@ -16,6 +16,8 @@ mod ticket;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rialto_protocol::types::Nanos;
+
 use self::fills::Filled;
 pub(super) use self::limits::Limit;
 pub(super) use self::market::{FEES, LISTINGS, LOGINS, Rates, TRADED};
@@ -23,7 +25,6 @@ use self::market::{Login, due, worth};
 pub(super) use self::ticket::{Change, MARKET, Shift, Ticket, Wishes};
 use self::ticket::{account_of, name, price_text, shown_of, terms};
 use super::render::decimal;
-use crate::types::Nanos;
 
 #[derive(Clone, Copy, Debug)]
 struct Order {

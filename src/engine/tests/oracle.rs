@@ -5,6 +5,7 @@ mod flow;
 mod step;
 
 use proptest::prelude::*;
+use rialto_protocol::types::Nanos;
 
 pub(super) use self::flow::steps;
 use self::step::answer;
@@ -13,7 +14,6 @@ use super::naive::{FEES, LISTINGS, LOGINS, Naive, Rates};
 use super::render::decimal;
 use super::world::{OPENING, World};
 use super::{invariants, script};
-use crate::types::Nanos;
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 250, ..ProptestConfig::default() })]

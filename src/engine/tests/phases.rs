@@ -1,13 +1,13 @@
 //! The notation of phases and auctions: their commands and events.
 
+use rialto_protocol::types::command::{Calendar, CommandHeader, Halt, PriceBand, Resume, SetPhase};
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{Cross, FirmCode, Line, Nanos, Phase, Record, Symbol, TradingState};
 use zerocopy::FromZeros;
 
 use super::super::definitions::feed_state;
 use super::render::Words;
 use super::script::{option, span};
-use crate::types::command::{Calendar, CommandHeader, Halt, PriceBand, Resume, SetPhase};
-use crate::types::event::Event;
-use crate::types::{Cross, FirmCode, Line, Nanos, Phase, Record, Symbol, TradingState};
 
 /// The command of a line, with the sender from `header`.
 pub(super) fn command(header: CommandHeader, request: u64, words: &[&str]) -> Vec<Line> {

@@ -3,17 +3,18 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use rialto_protocol::types::command::CommandKind;
+use rialto_protocol::types::event::{Event, EventHeader, RiskLimitSet};
+use rialto_protocol::types::{
+    AccountStatus, AssetKind, CurrencyId, DownReason, FirmId, InstrumentId, Line, OrderRef, PortId,
+    Price, Refusal, RejectReason, RiskKey, RiskScope, Symbol, SystemCode, UserRefNum,
+};
+
 use super::render_orders::order_event;
 use super::world::World;
 use super::{busts, changes, phases};
 use crate::matching::{BookSide, Section};
 use crate::order_manager::OrderManager;
-use crate::types::command::CommandKind;
-use crate::types::event::{Event, EventHeader, RiskLimitSet};
-use crate::types::{
-    AccountStatus, AssetKind, CurrencyId, DownReason, FirmId, InstrumentId, Line, OrderRef, PortId,
-    Price, Refusal, RejectReason, RiskKey, RiskScope, Symbol, SystemCode, UserRefNum,
-};
 
 /// The line for an event.
 pub(super) fn render(

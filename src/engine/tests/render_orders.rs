@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::phases::waits_for;
-use super::render::{Words, reject_reason};
-use crate::types::event::Event;
-use crate::types::{
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{
     CancelReason, Liquidity, OrderRef, OrderState, RestateReason, SelfMatchStrategy, Side,
 };
+
+use super::phases::waits_for;
+use super::render::{Words, reject_reason};
 
 /// The line for an event about an order.
 pub(super) fn order_event(

@@ -1,13 +1,13 @@
 //! Tests that the event log depends on the command log alone, and the events on the commands alone.
 
 use proptest::prelude::*;
+use rialto_protocol::types::event::EventHeader;
+use rialto_protocol::types::{FRAME_COMMANDS_MAX, Line, Nanos};
 
 use super::super::{Capacity, CommandFrames, Engine, FrameList, IndexSeed};
 use super::oracle::{line, steps};
 use super::script;
 use super::world::{SEGMENT_BYTES, World};
-use crate::types::event::EventHeader;
-use crate::types::{FRAME_COMMANDS_MAX, Line, Nanos};
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 60, ..ProptestConfig::default() })]

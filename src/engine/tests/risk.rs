@@ -1,15 +1,15 @@
 //! Risk limits and fees: their notation, and tests of invalid commands.
 
+use rialto_protocol::types::command::{CommandHeader, Fee, RiskLimit};
+use rialto_protocol::types::{
+    AccountId, CurrencyCode, FirmCode, Nanos, PortName, RiskKey, RiskScope, Symbol,
+};
 use zerocopy::FromZeros;
 
 use super::script::{option, parse_decimal};
 use super::world::World;
 use super::{invariants, script};
 use crate::order_manager::OrderManager;
-use crate::types::command::{CommandHeader, Fee, RiskLimit};
-use crate::types::{
-    AccountId, CurrencyCode, FirmCode, Nanos, PortName, RiskKey, RiskScope, Symbol,
-};
 
 /// `limit account 1 ACME SharesPerDay 1000` sets a limit of an account in an instrument. An amount
 /// is in the named currency, or else in the instrument's.

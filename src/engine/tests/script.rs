@@ -1,23 +1,22 @@
 //! The notation of commands: one line each, in a trader's or an operator's words.
 
-use zerocopy::FromZeros;
-
-use super::super::{Engine, EngineCounters};
-use super::render::{book, decimal};
-use super::risk;
-use super::world::World;
-use super::{changes, phases};
-use crate::order_manager::Asset;
-use crate::types::command::{
+use rialto_protocol::types::command::{
     AccountOpen, AccountUpdate, Cancel, CommandHeader, CurrencyDefine, DayEnd, DayStart, Fee,
     FirmDefine, Halt, Identity, InstrumentDefine, NewOrder, PortDefine, PortDown, PortUp, Replace,
     RiskLimit, TermStart, Tick, Transfer,
 };
-use crate::types::{
+use rialto_protocol::types::{
     AccountId, AccountStatus, AssetKind, ClOrdId, ClientOrderId, Connection, CurrencyCode,
     DisconnectPolicy, DownReason, Epoch, FirmCode, Line, Nanos, PortKind, PortName, Price,
     Quantity, Record, SessionId, Side, Symbol, TimeInForce, UserRefNum,
 };
+use zerocopy::FromZeros;
+
+use super::super::{Engine, EngineCounters};
+use super::render::{book, decimal};
+use super::world::World;
+use super::{changes, phases, risk};
+use crate::order_manager::Asset;
 
 /// The lines that are neither empty nor comments.
 pub(super) fn lines(text: &str) -> impl Iterator<Item = &str> {

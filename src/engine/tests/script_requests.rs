@@ -1,14 +1,14 @@
 //! The notation of participants' requests about a whole port or firm, and of operators' about
 //! trades.
 
+use rialto_protocol::types::command::{
+    AccountQuery, BustTrade, CommandHeader, DisableEntry, EnableEntry, MassCancel, Modify,
+};
+use rialto_protocol::types::{FirmCode, Quantity, Symbol};
 use zerocopy::FromZeros;
 
 use super::busts;
 use super::script::{Speaker, number_of, option, side_of};
-use crate::types::command::{
-    AccountQuery, BustTrade, CommandHeader, DisableEntry, EnableEntry, MassCancel, Modify,
-};
-use crate::types::{FirmCode, Quantity, Symbol};
 
 impl<'a> Speaker<'a> {
     /// Carries out a request and returns its events; `None` if the line is no request.

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::{env, fs};
 
 use proptest::prelude::*;
+use rialto_protocol::types::{Nanos, SnapshotError};
 
 use super::super::{
     Capacity, Engine, FrameList, IndexSeed, SNAPSHOT_FORMAT, VERSION_MAX, full_state_hash,
@@ -13,7 +14,6 @@ use super::fuzz::{corpus, is_applied, mutant, owners};
 use super::oracle::{line, steps};
 use super::script;
 use super::world::{SEGMENT_BYTES, World};
-use crate::types::{Nanos, SnapshotError};
 
 /// An engine restored from the snapshot of another. It has another seed for its indexes, because
 /// nothing may depend on it.
@@ -52,7 +52,7 @@ fn assert_continues(world: &World, cut: usize) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 120, ..ProptestConfig::default() })]
+    #![proptest_config(super::cases(120))]
 
     #[test]
     fn snapshot_at_any_frame_of_a_trading_day_changes_nothing(
@@ -92,7 +92,7 @@ proptest! {
 
 #[test]
 fn every_story_gives_the_same_events_with_engines_restored_from_snapshots() {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
+    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/golden");
     let (mut commands, mut snapshots) = (0_u32, 0);
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
@@ -191,7 +191,7 @@ fn small_venue(version: u32) -> Vec<(&'static str, Vec<u8>)> {
 /// version is released; `RIALTO_GOLDEN=write` then writes the new ones.
 #[test]
 fn bytes_of_each_snapshot_format_do_not_change() {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/corpus/snapshot");
+    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/corpus/snapshot");
     let first = small_venue(1).into_iter().map(|(name, bytes)| (name.to_owned(), bytes));
     let newest = small_venue(VERSION_MAX).into_iter();
     let newest = newest.map(|(name, bytes)| (format!("{name}-{SNAPSHOT_FORMAT}"), bytes));

@@ -1,14 +1,14 @@
 //! Tests of the state hash: it is sampled at known sequences, compared with the leader's, and equal
 //! wherever the commands are.
 
+use rialto_protocol::types::command::{CommandHeader, StateHash, Tick};
+use rialto_protocol::types::{FRAME_COMMANDS_MAX, Nanos, Record};
 use zerocopy::FromZeros;
 
 use super::super::{ApplyError, CommandError, SAMPLE_INTERVAL, StateSample};
 use super::replay::replay;
 use super::script;
 use super::world::World;
-use crate::types::command::{CommandHeader, StateHash, Tick};
-use crate::types::{FRAME_COMMANDS_MAX, Nanos, Record};
 
 /// Applies full frames of ticks until the next sample is taken.
 fn until_sampled(world: &mut World) -> StateSample {

@@ -1,13 +1,13 @@
 //! Tests of the rules' versions: a command activates a version, never an earlier one, and an
 //! unknown one stops the engine.
 
+use rialto_protocol::types::command::{ActivateVersion, CommandHeader, Identity};
+use rialto_protocol::types::{ClientOrderId, Nanos, RecordError};
 use zerocopy::FromZeros as _;
 
 use super::super::{ApplyError, CommandError, Engine, SNAPSHOT_FORMAT, VERSION_MAX};
 use super::script;
 use super::world::{self, World};
-use crate::types::command::{ActivateVersion, CommandHeader, Identity};
-use crate::types::{ClientOrderId, Nanos, RecordError};
 
 fn to(version: u32) -> ActivateVersion {
     let header = CommandHeader::internal::<ActivateVersion>(Nanos::ZERO);

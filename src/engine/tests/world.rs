@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rialto_protocol::types::command::{ActivateVersion, CommandHeader};
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{AccountId, Epoch, Line, Nanos, OrderRef, PortId, PortName, Record};
 use zerocopy::FromZeros as _;
 
 use super::super::{Capacity, CommandFrames, Engine, FrameList, IndexSeed, VERSION_MAX};
 use super::render::render;
 use super::script;
-use crate::types::command::{ActivateVersion, CommandHeader};
-use crate::types::event::Event;
-use crate::types::{AccountId, Epoch, Line, Nanos, OrderRef, PortId, PortName, Record};
 
 /// 2026-03-02 14:30 UTC.
 pub(super) const OPENING: Nanos = Nanos(1_772_461_800_000_000_000);

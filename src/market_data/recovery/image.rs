@@ -1,10 +1,12 @@
 //! A snapshot of the market for subscribers: GLIMPSE 5.0 messages in SoupBinTCP packets.
 
-use crate::market_data::views::MarketView;
-use crate::types::event::Event;
-use crate::types::{Nanos, SessionId};
-use crate::wire::itch::{self, Listing};
-use crate::wire::soup::Packet;
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{Nanos, SessionId};
+use rialto_protocol::wire::itch;
+use rialto_protocol::wire::itch::Listing;
+use rialto_protocol::wire::soup::Packet;
+
+use crate::views::MarketView;
 
 /// A snapshot: everything published on the feed that still holds after a certain message.
 #[derive(Debug)]

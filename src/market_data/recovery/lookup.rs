@@ -2,12 +2,13 @@
 
 use std::num::NonZeroU64;
 
-use crate::event_store::{Reader, StoreError};
-use crate::market_data::messages::Messages;
-use crate::market_data::views::seek_last_day;
-use crate::types::event::{Event, EventHeader};
-use crate::types::{Position, SessionId};
-use crate::wire::mold::{PacketBuilder, Request};
+use rialto_event_store::{Reader, StoreError};
+use rialto_protocol::types::event::{Event, EventHeader};
+use rialto_protocol::types::{Position, SessionId};
+use rialto_protocol::wire::mold::{PacketBuilder, Request};
+
+use crate::messages::Messages;
+use crate::views::seek_last_day;
 
 /// Number of messages from one entry of the index to the next. The index of a day with a billion
 /// messages takes 64 MB, and an answer reads about 128 events before the first requested one.

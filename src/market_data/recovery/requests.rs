@@ -8,16 +8,16 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};
 
-use tracing::warn;
+use rialto_event_store::{Reader, StoreError};
+use rialto_net::ipv4::Ipv4Network;
+use rialto_net::{Lasting, Rate, Recent};
+use rialto_protocol::types::Nanos;
+use rialto_protocol::wire::mold::{HEADER_BYTES, Request};
+use rialto_runtime::agent::StopFlag;
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::log::warn;
 
 use super::lookup::{Lookup, Unanswered};
-use crate::agent::StopFlag;
-use crate::counters::{CounterBlock, CounterSet as _, counter_set};
-use crate::event_store::{Reader, StoreError};
-use crate::net::ipv4::Ipv4Network;
-use crate::net::{Lasting, Rate, Recent};
-use crate::types::Nanos;
-use crate::wire::mold::{HEADER_BYTES, Request};
 
 /// Settings of a re-request server.
 #[derive(Clone, Debug)]
@@ -139,7 +139,7 @@ impl Requests {
                 }
             };
             let wait = if is_behind { Duration::from_nanos(1) } else { turn };
-            if let Err(error) = crate::sys::wait::readable(&self.socket, wait) {
+            if let Err(error) = rialto_runtime::sys::wait::readable(&self.socket, wait) {
                 warn!(%error, "the re-request server cannot wait for requests");
             }
             for _ in 0..DATAGRAMS_MAX {

@@ -5,16 +5,16 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
 use std::time::{Duration, Instant};
 
+use rialto_event_store::{Reader, StoreError};
+use rialto_net::{DATAGRAM_LINES_MAX, Datagram};
+use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::{Agent as _, AgentError, ReadyFlag, StopFlag};
+use rialto_runtime::counters::CounterBlock;
+use rialto_runtime::ring::{Consumer, ring};
 use socket2::SockRef;
 
-use crate::agent::{Agent as _, AgentError, ReadyFlag, StopFlag};
-use crate::counters::CounterBlock;
-use crate::event_store::{Reader, StoreError};
-use crate::market_data::views::seek_last_day;
-use crate::market_data::{MarketData, MarketDataConfig};
-use crate::net::{DATAGRAM_LINES_MAX, Datagram};
-use crate::ring::{Consumer, ring};
-use crate::types::Nanos;
+use crate::views::seek_last_day;
+use crate::{MarketData, MarketDataConfig};
 
 /// Lines in the ring between the publisher and the socket: 1 MiB.
 const RING_LINES: usize = 16 * 1024;

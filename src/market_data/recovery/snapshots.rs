@@ -12,20 +12,20 @@ use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use tracing::warn;
-
-use super::image::Image;
-use crate::agent::StopFlag;
-use crate::counters::{CounterBlock, CounterSet as _, counter_set};
-use crate::event_store::Reader;
-use crate::market_data::views::{Follower, ViewError};
-use crate::net::ipv4::Ipv4Network;
-use crate::sys::wait;
-use crate::types::Nanos;
-use crate::wire::soup::{
+use rialto_event_store::Reader;
+use rialto_net::ipv4::Ipv4Network;
+use rialto_protocol::types::Nanos;
+use rialto_protocol::wire::soup::{
     END_OF_SESSION, LOGIN_REQUEST_BYTES_MAX, LoginAccepted, LoginReject, LoginRequest, Packet,
     parse,
 };
+use rialto_runtime::agent::StopFlag;
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::log::warn;
+use rialto_runtime::sys::wait;
+
+use super::image::Image;
+use crate::views::{Follower, ViewError};
 
 /// Settings of a snapshot server.
 #[derive(Clone, Debug)]

@@ -2,17 +2,18 @@
 
 use std::sync::Arc;
 
+use rialto_net::Datagram;
+use rialto_protocol::types::{Nanos, SessionId};
+use rialto_protocol::wire::itch::PRICE_DECIMALS;
+use rialto_protocol::wire::mold::{Body, Packet, Request};
+use rialto_protocol::wire::soup;
+use rialto_runtime::agent::Agent as _;
+use rialto_runtime::ring::Consumer;
+
 use super::image::Image;
 use super::lookup::{Lookup, Unanswered};
-use crate::agent::Agent as _;
-use crate::market_data::tests::World;
-use crate::market_data::views::Follower;
-use crate::net::Datagram;
-use crate::ring::Consumer;
-use crate::types::{Nanos, SessionId};
-use crate::wire::itch::PRICE_DECIMALS;
-use crate::wire::mold::{Body, Packet, Request};
-use crate::wire::soup;
+use crate::tests::World;
+use crate::views::Follower;
 
 /// All messages of the feed, from the first.
 fn multicast(ring: &mut Consumer) -> Vec<Vec<u8>> {

@@ -8,10 +8,11 @@
 //! whose memory the CPU would wait for. Time priority is a number, by which orders are sorted when
 //! somebody asks for them.
 
+use rialto_engine::matching::{BookSide, LevelView, Nodes, Slab, Tree, UNUSED};
+use rialto_protocol::types::{FirmId, InstrumentId, OrderRef, Price, Quantity};
+
 use super::change::{Added, Change};
 use super::references::References;
-use crate::matching::{BookSide, LevelView, Nodes, Slab, Tree, UNUSED};
-use crate::types::{FirmId, InstrumentId, OrderRef, Price, Quantity};
 
 /// The visible orders of all instruments.
 #[derive(Debug)]

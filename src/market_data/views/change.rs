@@ -1,9 +1,9 @@
 //! How events change the visible orders of the feed. The changes agree with the messages that
-//! [`itch::emit_listed`](crate::wire::itch::emit_listed) writes for the same events.
+//! [`itch::emit_listed`](rialto_protocol::wire::itch::emit_listed) writes for the same events.
 
-use crate::matching::BookSide;
-use crate::types::event::{Event, Executed};
-use crate::types::{FirmId, Liquidity, OrderRef, Price, Quantity, Side};
+use rialto_engine::matching::BookSide;
+use rialto_protocol::types::event::{Event, Executed};
+use rialto_protocol::types::{FirmId, Liquidity, OrderRef, Price, Quantity, Side};
 
 /// A change to the orders of one instrument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

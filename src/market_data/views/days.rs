@@ -1,16 +1,16 @@
 //! Finds the beginnings of trading days in an event log. No index has them, so the records are
 //! scanned.
 
-use crate::event_store::{Frame, Reader, StoreError};
-use crate::types::event::DayStarted;
-use crate::types::{Nanos, Position, Record};
+use rialto_event_store::{Frame, Reader, StoreError};
+use rialto_protocol::types::event::DayStarted;
+use rialto_protocol::types::{Nanos, Position, Record};
 
 /// Moves the reader to the frame in which the last day begins, or to the end of the log if there is
 /// none.
 ///
 /// # Errors
 /// If the log cannot be read.
-pub(in crate::market_data) fn seek_last_day(events: &mut Reader) -> Result<(), StoreError> {
+pub(crate) fn seek_last_day(events: &mut Reader) -> Result<(), StoreError> {
     let committed = events.committed();
     let day = last_day(events, Nanos::MAX)?;
     events.seek(day.unwrap_or(committed))

@@ -1,14 +1,15 @@
 //! Feeds the events of a log to views: first those since the beginning of the last day, then new
 //! ones.
 
+use rialto_event_store::{Frame, LogRecord, Reader, StoreError};
+use rialto_protocol::types::event::{Event, EventHeader};
+use rialto_protocol::types::{Nanos, RecordError};
+
 use super::books::Books;
 use super::change::{Change, change};
 use super::days::seek_last_day;
 use super::market::{Contradiction, MarketView};
 use super::trades::{CandleError, TradeSettings, Trades};
-use crate::event_store::{Frame, LogRecord, Reader, StoreError};
-use crate::types::event::{Event, EventHeader};
-use crate::types::{Nanos, RecordError};
 
 /// Views that follow an event log.
 #[derive(Debug)]

@@ -3,16 +3,17 @@
 
 use std::collections::HashMap;
 
-use super::books::{Books, VisibleOrder};
-use super::change::{Change, change};
-use crate::market_data::firms::Firms;
-use crate::matching::BookSide;
-use crate::types::event::{
+use rialto_engine::matching::BookSide;
+use rialto_protocol::types::event::{
     DayStarted, Event, EventHeader, Indication, InstrumentDefined, Rested, ShortSalesSet,
     SystemMessage, TradingAction,
 };
-use crate::types::{FirmCode, FirmId, InstrumentId, Nanos, Rules, SessionId, Symbol};
-use crate::wire::itch::Listing;
+use rialto_protocol::types::{FirmCode, FirmId, InstrumentId, Nanos, Rules, SessionId, Symbol};
+use rialto_protocol::wire::itch::Listing;
+
+use super::books::{Books, VisibleOrder};
+use super::change::{Change, change};
+use crate::firms::Firms;
 
 /// The market of a day, as published on the feed up to an event.
 ///

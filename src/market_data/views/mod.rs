@@ -36,7 +36,7 @@ mod references;
 mod trades;
 
 pub use books::{Books, VisibleOrder};
-pub(in crate::market_data) use days::seek_last_day;
+pub(crate) use days::seek_last_day;
 pub use follower::{Follower, ViewError};
 pub use market::{Contradiction, Day, Instrument, MarketView, Told};
 pub use trades::{

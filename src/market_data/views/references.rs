@@ -7,9 +7,9 @@
 
 use std::hash::{BuildHasher as _, RandomState};
 
-use crate::order_manager::{IdMap, IndexSeed};
-use crate::sys::memory::prefetch;
-use crate::types::OrderRef;
+use rialto_engine::order_manager::{IdMap, IndexSeed};
+use rialto_protocol::types::OrderRef;
+use rialto_runtime::sys::memory::prefetch;
 
 /// An index from references to the numbers of rows; 0 is not a valid number. The rows store the
 /// references.

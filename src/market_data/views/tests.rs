@@ -3,17 +3,17 @@
 
 use std::time::{Duration, Instant};
 
-use zerocopy::FromZeros as _;
-
-use super::*;
-use crate::event_store::{LogKind, Options, Reader, Writer};
-use crate::types::event::{
+use rialto_event_store::{LogKind, Options, Reader, Writer};
+use rialto_protocol::types::event::{
     Canceled, DayEnded, DayStarted, EventHeader, InstrumentDefined, Rested, TimePassed,
 };
-use crate::types::{
+use rialto_protocol::types::{
     Cause, FrameKind, InstrumentId, Line, Nanos, OrderRef, Position, Price, Quantity, Record,
     SessionId, Symbol,
 };
+use zerocopy::FromZeros as _;
+
+use super::*;
 
 const SEGMENT_BYTES: u64 = 1 << 20;
 

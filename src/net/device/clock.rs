@@ -8,18 +8,18 @@ use std::time::{Duration, Instant};
 
 /// Measures the rate of a device's clock and converts its timestamps.
 #[derive(Clone, Copy, Debug, Default)]
-pub(in crate::net) struct DeviceClock {
+pub(crate) struct DeviceClock {
     /// The reading at which the current measurement started.
     first: Option<Reading>,
 }
 
 /// The device's clock at one moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::net) struct Reading {
+pub(crate) struct Reading {
     /// The clock's value, in ticks.
-    pub(in crate::net) ticks: u64,
+    pub(crate) ticks: u64,
     /// When the clock was read.
-    pub(in crate::net) at: Instant,
+    pub(crate) at: Instant,
 }
 
 /// The shortest measurement. A reading takes about a microsecond, a ten thousandth of this.
@@ -30,7 +30,7 @@ const MEASURED_FOR: Duration = Duration::from_secs(1);
 impl DeviceClock {
     /// The time of `stamp`, given a reading of the clock `now`. `None` if the measurement is still
     /// too short, or if the timestamp is from before its start or after `now`.
-    pub(in crate::net) fn arrival(&mut self, stamp: u64, now: Reading) -> Option<Instant> {
+    pub(crate) fn arrival(&mut self, stamp: u64, now: Reading) -> Option<Instant> {
         let first = *self.first.get_or_insert(now);
         let measured = now.at.saturating_duration_since(first.at);
         if measured > MEASURED_FOR {

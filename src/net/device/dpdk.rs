@@ -7,20 +7,21 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
+use rialto_protocol::types::Nanos;
+use rialto_runtime::counters::CounterBlock;
+use rialto_runtime::sys::interface::{exists, may_use_interfaces};
+
 use super::clock::{DeviceClock, Reading};
 use super::port_counters::PortCounters;
 use super::steering::SPREAD_KEY;
 #[cfg(doc)]
 use super::steering::Spread;
 use super::{BUFFERS_SPARE, Checksum, Device, FrameBurst, Offloads, RX_BURST_MAX};
-use crate::counters::CounterBlock;
-use crate::net::ethernet::{EthernetHeader, MacAddress};
-use crate::net::ipv4::PROTOCOL_TCP;
-use crate::sys::dpdk::{
+use crate::dpdk::{
     Burst, DpdkError, Eal, FrameChecksum, Mempool, Port, PortConfig, PortStats, SPREAD_KEY_BYTES,
 };
-use crate::sys::interface::{exists, may_use_interfaces};
-use crate::types::Nanos;
+use crate::ethernet::{EthernetHeader, MacAddress};
+use crate::ipv4::PROTOCOL_TCP;
 
 /// A receive queue and a transmit queue of a DPDK port. A process can have only one port, because
 /// opening it starts EAL.
@@ -124,13 +125,15 @@ impl DpdkDevice {
     /// The names of the counters that [`DpdkDevice::open_queues`] publishes: those of the driver,
     /// and the numbers of packet buffers.
     #[must_use]
-    pub(crate) fn counter_names() -> Vec<&'static str> {
+    #[doc(hidden)]
+    pub fn counter_names() -> Vec<&'static str> {
         PortCounters::names()
     }
 
     /// Takes the counters, which the thread that polls the device publishes otherwise. Only the
     /// first device of a port has them.
-    pub(crate) fn take_counters(&mut self) -> Option<PortCounters> {
+    #[doc(hidden)]
+    pub fn take_counters(&mut self) -> Option<PortCounters> {
         self.counters.take()
     }
 

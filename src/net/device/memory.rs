@@ -6,7 +6,7 @@ use std::collections::{VecDeque, vec_deque};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use super::{Device, FrameBurst, RX_BURST_MAX};
-use crate::net::ethernet::MacAddress;
+use crate::ethernet::MacAddress;
 
 /// One end of a wire in memory.
 #[derive(Debug)]
@@ -49,7 +49,7 @@ impl MemoryDevice {
 #[cfg(test)]
 impl MemoryBurst {
     /// Returns the burst and copies of its frames.
-    pub(in crate::net) fn peeked(self) -> (Self, Vec<Vec<u8>>) {
+    pub(crate) fn peeked(self) -> (Self, Vec<Vec<u8>>) {
         let frames = self.frames.clone().collect();
         (self, frames)
     }

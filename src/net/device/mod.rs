@@ -14,8 +14,9 @@ pub mod steering;
 
 use std::time::Instant;
 
-use crate::net::ethernet::MacAddress;
-use crate::types::Nanos;
+use rialto_protocol::types::Nanos;
+
+use crate::ethernet::MacAddress;
 
 /// A source and sink of Ethernet frames.
 pub trait Device: Send {

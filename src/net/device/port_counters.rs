@@ -6,12 +6,14 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::counters::{CounterBlock, CounterSet};
-use crate::sys::dpdk::{Mempool, Port, PortStats, PortWatch, QueueStats};
-use crate::types::Nanos;
+use rialto_protocol::types::Nanos;
+use rialto_runtime::counters::{CounterBlock, CounterSet};
+
+use crate::dpdk::{Mempool, Port, PortStats, PortWatch, QueueStats};
 
 /// The counters of a port.
-pub(crate) struct PortCounters {
+#[doc(hidden)]
+pub struct PortCounters {
     watch: PortWatch,
     pool: Arc<Mempool>,
     /// Number of packet buffers in the pool.
@@ -40,12 +42,14 @@ impl PortCounters {
     }
 
     /// Also publishes the counters of the next pair of queues, which are a [`QueueStats`].
-    pub(crate) fn add_queue(&mut self, published: CounterBlock) {
+    #[doc(hidden)]
+    pub fn add_queue(&mut self, published: CounterBlock) {
         self.queues.push(published.every(INTERVAL));
     }
 
     /// Publishes the counters if that is due; always at [`Nanos::MAX`].
-    pub(crate) fn look(&mut self, now: Nanos) {
+    #[doc(hidden)]
+    pub fn look(&mut self, now: Nanos) {
         let Self { watch, pool, buffers, published, queues } = self;
         if !published.is_due(now) {
             return;

@@ -8,10 +8,11 @@
 
 use std::net::Ipv4Addr;
 
+use rialto_protocol::types::{LINE_BYTES, Line};
+use rialto_runtime::ring::{Consumer, Producer, ring};
+
 use super::Checksum;
-use crate::net::ethernet::{ETHER_TYPE_ARP, ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
-use crate::ring::{Consumer, Producer, ring};
-use crate::types::{LINE_BYTES, Line};
+use crate::ethernet::{ETHER_TYPE_ARP, ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
 
 /// Most shards of a device.
 pub const SHARDS_MAX: u8 = 8;
@@ -101,7 +102,8 @@ pub struct Steering {
 
 /// Where a frame from the device belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::net) enum Way {
+#[doc(hidden)]
+pub enum Way {
     /// To this shard.
     Here,
     /// To another shard.
@@ -145,12 +147,12 @@ impl Steering {
     }
 
     /// Whether this shard handles what only one may do for the device, such as announcements.
-    pub(in crate::net) const fn is_first(&self) -> bool {
+    pub(crate) const fn is_first(&self) -> bool {
         self.own == 0
     }
 
     /// Where a frame belongs, and the host that sent it, if the frame is IPv4.
-    pub(in crate::net) fn way_of(&self, frame: &[u8]) -> (Way, Option<Ipv4Addr>) {
+    pub(crate) fn way_of(&self, frame: &[u8]) -> (Way, Option<Ipv4Addr>) {
         let Some((header, payload)) = EthernetHeader::parse(frame) else {
             return (Way::Here, None);
         };
@@ -175,7 +177,7 @@ impl Steering {
     }
 
     /// Passes a frame to a shard; `false` if the frame is lost because that shard is too slow.
-    pub(in crate::net) fn pass(&mut self, to: u8, frame: &[u8], checksum: Checksum) -> bool {
+    pub(crate) fn pass(&mut self, to: u8, frame: &[u8], checksum: Checksum) -> bool {
         let Some(Some(ring)) = self.to.get_mut(usize::from(to)) else { return false };
         let lines = (PREFIX_BYTES + frame.len()).div_ceil(LINE_BYTES);
         let (Some(message), Ok(length)) =
@@ -193,7 +195,7 @@ impl Steering {
 
     /// Passes a frame to all other shards. Returns their number, and how many of them lost the
     /// frame.
-    pub(in crate::net) fn pass_to_all(&mut self, frame: &[u8], checksum: Checksum) -> (u64, u64) {
+    pub(crate) fn pass_to_all(&mut self, frame: &[u8], checksum: Checksum) -> (u64, u64) {
         let own = self.own;
         let others = (0..self.spread.shards).filter(|&shard| shard != own);
         let lost = others.map(|shard| u64::from(!self.pass(shard, frame, checksum))).sum();
@@ -202,7 +204,7 @@ impl Steering {
 
     /// The next frame passed on by another shard, and the device's checksum verdict. The other
     /// shards take turns.
-    pub(in crate::net) fn next_frame(&mut self) -> Option<(&[u8], Checksum)> {
+    pub(crate) fn next_frame(&mut self) -> Option<(&[u8], Checksum)> {
         if let Some(shown) = self.shown.take() {
             self.from[shown].pop();
         }
@@ -228,7 +230,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::net::arp::{ArpOperation, ArpPacket};
+    use crate::arp::{ArpOperation, ArpPacket};
 
     const OURS: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 1);
 

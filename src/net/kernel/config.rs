@@ -3,9 +3,10 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
+use rialto_protocol::types::Nanos;
+
 use super::connection::KernelConnection;
-use crate::net::ipv4::Ipv4Network;
-use crate::types::Nanos;
+use crate::ipv4::Ipv4Network;
 
 /// Settings of a [`KernelTransport`](super::KernelTransport).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +37,7 @@ pub struct KernelConfig {
     pub tx_buffer_bytes: usize,
     /// Hops of multicast datagrams.
     pub multicast_ttl: u8,
-    /// Whether to listen only after [`Transport::open`](crate::net::Transport::open).
+    /// Whether to listen only after [`Transport::open`](crate::Transport::open).
     pub shut: bool,
     /// For an address that moves between hosts: the interface and network to which it is added
     /// while the transport is open.

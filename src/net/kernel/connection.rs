@@ -7,12 +7,12 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, TcpStream};
 use std::time::Duration;
 
+use rialto_runtime::sys::epoll::{Hangup, Readiness};
 use socket2::SockRef;
 
-use crate::net::buffer::Buffer;
-use crate::net::events::EventQueue;
-use crate::net::{ConnectionId, NetEvent};
-use crate::sys::epoll::{Hangup, Readiness};
+use crate::buffer::Buffer;
+use crate::events::EventQueue;
+use crate::{ConnectionId, NetEvent};
 
 #[derive(Debug)]
 pub(super) struct KernelConnection {

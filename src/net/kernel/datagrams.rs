@@ -8,7 +8,7 @@ use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
 
 use super::{KernelCounters, choose_among};
-use crate::net::DATAGRAM_BYTES_MAX;
+use crate::DATAGRAM_BYTES_MAX;
 
 /// The sockets, and a buffer for the datagram received last.
 pub(super) struct Datagrams {

@@ -24,10 +24,14 @@ use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpListener};
 use std::sync::Arc;
 
+use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::Watch;
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::sys::epoll::Epoll;
+use rialto_runtime::sys::reuse_port::choose_by_source;
 use socket2::{Domain, Protocol, SockAddr, Socket, Type};
 
 pub use self::config::{KernelConfig, KernelError};
-
 use self::connection::{KernelConnection, Phase};
 use self::datagrams::{Datagrams, Unheard};
 use self::service_address::ServiceAddress;
@@ -39,11 +43,6 @@ use super::limits::source_limit::SourceLimit;
 use super::limits::sources::Sources;
 use super::wheel::Wheel;
 use super::{ConnectionId, NetEvent, Transport};
-use crate::agent::Watch;
-use crate::counters::{CounterBlock, CounterSet as _, counter_set};
-use crate::sys::epoll::Epoll;
-use crate::sys::reuse_port::choose_by_source;
-use crate::types::Nanos;
 
 counter_set! {
     /// Counters of the transport.

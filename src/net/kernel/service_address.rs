@@ -4,11 +4,12 @@
 use std::io;
 use std::net::Ipv4Addr;
 
-use crate::net::arp::ArpPacket;
-use crate::net::ethernet::{ETHER_TYPE_ARP, EthernetHeader, MacAddress};
-use crate::net::ipv4::Ipv4Network;
-use crate::sys::interface::Interface;
-use crate::types::Nanos;
+use rialto_protocol::types::Nanos;
+use rialto_runtime::sys::interface::Interface;
+
+use crate::arp::ArpPacket;
+use crate::ethernet::{ETHER_TYPE_ARP, EthernetHeader, MacAddress};
+use crate::ipv4::Ipv4Network;
 
 /// An address that this host has only while it runs the service.
 ///

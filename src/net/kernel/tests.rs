@@ -4,11 +4,11 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, SocketAddrV4, TcpStream, UdpSocket};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use rialto_runtime::agent::Publisher;
 use socket2::SockRef;
 
 use super::*;
-use crate::agent::Publisher;
-use crate::net::behaviour::{Seen, World, behaviours};
+use crate::behaviour::{Seen, World, behaviours};
 
 struct KernelWorld {
     transport: KernelTransport,
@@ -266,7 +266,7 @@ fn a_datagram_is_answered_from_the_address_at_which_it_arrived() {
     broker.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
     let from = broker.local_addr().unwrap();
     let SocketAddr::V4(to) = from else { panic!("{from}") };
-    for message in [&b"order"[..], b"", &[7; crate::net::DATAGRAM_BYTES_MAX]] {
+    for message in [&b"order"[..], b"", &[7; crate::DATAGRAM_BYTES_MAX]] {
         broker.send_to(message, at).unwrap();
         assert_eq!(taken(&mut world), (from, message.to_vec()));
         assert!(world.transport.next_datagram().is_none());
@@ -283,7 +283,7 @@ fn datagrams_after_dropped_ones_are_received() {
     let (mut world, at) = receiving();
     let broker = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     for _ in 0..40 {
-        broker.send_to(&[7; crate::net::DATAGRAM_BYTES_MAX + 1], at).unwrap();
+        broker.send_to(&[7; crate::DATAGRAM_BYTES_MAX + 1], at).unwrap();
     }
     broker.send_to(b"order", at).unwrap();
     assert_eq!(taken(&mut world).1, b"order");
@@ -302,7 +302,7 @@ fn the_error_names_a_datagram_port_that_is_in_use() {
 
 #[test]
 fn a_missing_interface_is_reported_at_the_start() {
-    let network = crate::net::ipv4::Ipv4Network::new(Ipv4Addr::new(10, 9, 0, 1), 24).unwrap();
+    let network = crate::ipv4::Ipv4Network::new(Ipv4Addr::new(10, 9, 0, 1), 24).unwrap();
     let service = Some(("nosuch0".to_owned(), network));
     let config = KernelConfig { shut: true, service, ..config() };
     let error = KernelTransport::new(&config, CounterBlock::none()).unwrap_err().to_string();

@@ -7,8 +7,9 @@
 use std::collections::HashMap;
 use std::net::Ipv4Addr;
 
-use crate::net::ipv4::Ipv4Network;
-use crate::types::PortName;
+use rialto_protocol::types::PortName;
+
+use crate::ipv4::Ipv4Network;
 
 /// The addresses that may connect.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,11 +2,12 @@
 //!
 //! A limit stores a single time (generic cell rate algorithm), and a refusal does not change it.
 
-use crate::types::Nanos;
+use rialto_protocol::types::Nanos;
 
 /// A rate and a burst, which any number of limits can share.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Rate {
+#[doc(hidden)]
+pub struct Rate {
     interval: Nanos,
     burst: Nanos,
 }
@@ -24,14 +25,17 @@ impl Rate {
     ///
     /// # Panics
     /// If `per_second` is zero.
-    pub(crate) const fn new(per_second: u64, burst: u64) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn new(per_second: u64, burst: u64) -> Self {
         let interval = Nanos(Nanos::SECOND.0 / per_second);
         Self { interval, burst: Nanos(interval.0 * burst) }
     }
 
     /// Takes one unit if the limit has room; returns whether it had. `paid` is the limit's state:
     /// the time at which all units granted so far are paid for.
-    pub(crate) fn take(&self, paid: &mut Nanos, now: Nanos) -> bool {
+    #[doc(hidden)]
+    pub fn take(&self, paid: &mut Nanos, now: Nanos) -> bool {
         let next = (*paid).max(now).after(self.interval);
         let granted = next.since(now) <= self.burst;
         if granted {

@@ -5,18 +5,20 @@
 
 use std::hash::{BuildHasher, RandomState};
 
-use crate::types::Nanos;
+use rialto_protocol::types::Nanos;
 
 /// Values for keys of up to 128 bits.
 #[derive(Debug)]
-pub(crate) struct Recent<V> {
+#[doc(hidden)]
+pub struct Recent<V> {
     places: Box<[Place<V>]>,
     /// Random, so that nobody can choose keys that share the same places.
     secret: [u64; 2],
 }
 
 /// A value that expires.
-pub(crate) trait Lasting: Copy + Default {
+#[doc(hidden)]
+pub trait Lasting: Copy + Default {
     /// From this time on, the value means the same as a default one.
     fn until(&self) -> Nanos;
 }
@@ -35,7 +37,9 @@ const WAYS: usize = 4;
 
 impl<V: Lasting> Recent<V> {
     /// Creates a table with `count` places, rounded up to a power of two.
-    pub(crate) fn new(count: usize) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn new(count: usize) -> Self {
         let count = count.next_power_of_two().max(WAYS);
         let random = RandomState::new();
         let secret = [random.hash_one(0), random.hash_one(1)];
@@ -43,7 +47,8 @@ impl<V: Lasting> Recent<V> {
     }
 
     /// The value of `key`. A new key gets a default value, and may replace another entry.
-    pub(crate) fn entry(&mut self, key: u128) -> &mut V {
+    #[doc(hidden)]
+    pub fn entry(&mut self, key: u128) -> &mut V {
         let first = self.first(key);
         let ways = &mut self.places[first..first + WAYS];
         let found = ways.iter().position(|place| place.key == key);
@@ -56,7 +61,9 @@ impl<V: Lasting> Recent<V> {
     }
 
     /// The value of `key`, if it is in the table.
-    pub(crate) fn get(&self, key: u128) -> Option<&V> {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn get(&self, key: u128) -> Option<&V> {
         let first = self.first(key);
         let ways = &self.places[first..first + WAYS];
         ways.iter().find(|place| place.key == key).map(|place| &place.value)

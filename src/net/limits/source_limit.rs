@@ -7,14 +7,15 @@
 
 use std::net::Ipv4Addr;
 
+use rialto_protocol::types::Nanos;
+
 use super::rate::Rate;
 use super::recent::{Lasting, Recent};
-use crate::net::ethernet::MacAddress;
-use crate::types::Nanos;
+use crate::ethernet::MacAddress;
 
 /// The limits of all senders.
 #[derive(Debug)]
-pub(in crate::net) struct SourceLimit {
+pub(crate) struct SourceLimit {
     frames: Rate,
     questions: Rate,
     senders: Recent<Buckets>,
@@ -45,7 +46,7 @@ const QUESTIONS_BURST_MIN: u64 = 64;
 impl SourceLimit {
     /// Limits each sender to `frames_per_second` frames. The burst for requests is
     /// `connections_per_source_max`.
-    pub(in crate::net) fn new(frames_per_second: u32, connections_per_source_max: usize) -> Self {
+    pub(crate) fn new(frames_per_second: u32, connections_per_source_max: usize) -> Self {
         let frames = u64::from(frames_per_second);
         let burst = (frames / FRAMES_BURST_DIVISOR).max(1);
         let questions = QUESTIONS_BURST_MIN.max(connections_per_source_max as u64);
@@ -57,23 +58,13 @@ impl SourceLimit {
     }
 
     /// Whether a frame of this sender is processed.
-    pub(in crate::net) fn take_frame(
-        &mut self,
-        mac: MacAddress,
-        host: Ipv4Addr,
-        now: Nanos,
-    ) -> bool {
+    pub(crate) fn take_frame(&mut self, mac: MacAddress, host: Ipv4Addr, now: Nanos) -> bool {
         let buckets = self.senders.entry(key(mac, host));
         self.frames.take(&mut buckets.frames, now)
     }
 
     /// Whether a connection request or an ARP request of this sender is answered.
-    pub(in crate::net) fn take_question(
-        &mut self,
-        mac: MacAddress,
-        host: Ipv4Addr,
-        now: Nanos,
-    ) -> bool {
+    pub(crate) fn take_question(&mut self, mac: MacAddress, host: Ipv4Addr, now: Nanos) -> bool {
         let buckets = self.senders.entry(key(mac, host));
         self.questions.take(&mut buckets.questions, now)
     }

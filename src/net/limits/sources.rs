@@ -6,7 +6,7 @@ use std::net::Ipv4Addr;
 
 /// Number of connections by the peer's address.
 #[derive(Debug)]
-pub(in crate::net) struct Sources {
+pub(crate) struct Sources {
     max: usize,
     counts: HashMap<Ipv4Addr, usize>,
 }
@@ -14,18 +14,18 @@ pub(in crate::net) struct Sources {
 impl Sources {
     /// Creates the counts for a transport of `slots` connections, of which one address may have
     /// `max`.
-    pub(in crate::net) fn new(slots: usize, max: usize) -> Self {
+    pub(crate) fn new(slots: usize, max: usize) -> Self {
         // Twice the bound, so that the map does not grow because of removed entries.
         Self { max, counts: HashMap::with_capacity(2 * slots) }
     }
 
     /// Whether `source` may have another connection.
-    pub(in crate::net) fn admit(&self, source: Ipv4Addr) -> bool {
+    pub(crate) fn admit(&self, source: Ipv4Addr) -> bool {
         self.counts.get(&source).is_none_or(|&count| count < self.max)
     }
 
     /// Counts a new connection from `source`.
-    pub(in crate::net) fn enter(&mut self, source: Ipv4Addr) {
+    pub(crate) fn enter(&mut self, source: Ipv4Addr) {
         *self.counts.entry(source).or_default() += 1;
     }
 
@@ -33,7 +33,7 @@ impl Sources {
     ///
     /// # Panics
     /// If `source` has no connection.
-    pub(in crate::net) fn leave(&mut self, source: Ipv4Addr) {
+    pub(crate) fn leave(&mut self, source: Ipv4Addr) {
         let count = self.counts.get_mut(&source).expect("the address has a connection");
         *count -= 1;
         if *count == 0 {
@@ -43,7 +43,7 @@ impl Sources {
 
     /// Number of addresses that have a connection.
     #[cfg(test)]
-    pub(in crate::net) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.counts.len()
     }
 }

@@ -7,9 +7,10 @@
 use std::collections::{HashMap, VecDeque};
 use std::net::Ipv4Addr;
 
+use rialto_protocol::types::Nanos;
+
 use super::ethernet::MacAddress;
 use super::ipv4::Ipv4Network;
-use crate::types::Nanos;
 
 /// An ARP packet for IPv4 over Ethernet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,9 +6,10 @@
 
 use std::net::Ipv4Addr;
 
+use rialto_protocol::types::Nanos;
+
 use super::ethernet::MacAddress;
 use super::ipv4::{checksum, sum};
-use crate::types::Nanos;
 
 /// The multicast groups of which this host is a member.
 #[derive(Debug)]

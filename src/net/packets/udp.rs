@@ -65,7 +65,7 @@ mod tests {
     use std::net::Ipv4Addr;
 
     use super::*;
-    use crate::net::ipv4::PROTOCOL_UDP;
+    use crate::ipv4::PROTOCOL_UDP;
 
     fn datagram(payload: &[u8]) -> (Ipv4Header, Vec<u8>) {
         let ip = Ipv4Header {

@@ -5,6 +5,7 @@
 
 use std::net::SocketAddrV4;
 
+use rialto_protocol::types::Nanos;
 use smoltcp::iface::{Interface, PollResult, SocketHandle, SocketSet};
 use smoltcp::socket::tcp::{Socket, SocketBuffer};
 use smoltcp::wire::IpAddress;
@@ -12,11 +13,10 @@ use smoltcp::wire::IpAddress;
 use super::clock::{ACK_DELAY, engine_time};
 use super::link::Link;
 use super::{engine, send_arp};
-use crate::net::arp::{ArpPacket, Neighbours};
-use crate::net::device::{Device, FrameBurst};
-use crate::net::ethernet::{ETHER_TYPE_ARP, ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
-use crate::net::ipv4::Ipv4Network;
-use crate::types::Nanos;
+use crate::arp::{ArpPacket, Neighbours};
+use crate::device::{Device, FrameBurst};
+use crate::ethernet::{ETHER_TYPE_ARP, ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
+use crate::ipv4::Ipv4Network;
 
 /// A host that connects to one server.
 pub struct ClientHost<D> {
@@ -133,9 +133,10 @@ impl<D> std::fmt::Debug for ClientHost<D> {
 mod tests {
     use std::net::Ipv4Addr;
 
+    use rialto_runtime::counters::CounterBlock;
+
     use super::*;
-    use crate::counters::CounterBlock;
-    use crate::net::{MemoryDevice, NetEvent, Stack, StackConfig, Transport};
+    use crate::{MemoryDevice, NetEvent, Stack, StackConfig, Transport};
 
     #[test]
     fn a_client_host_exchanges_bytes_with_a_server() {

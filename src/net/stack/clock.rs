@@ -18,9 +18,8 @@
 //!
 //! `recovery` shortens the delay after the loss of a last segment further.
 
+use rialto_protocol::types::Nanos;
 use smoltcp::time::{Duration, Instant};
-
-use crate::types::Nanos;
 
 /// How many times faster than real time the engine's clock runs.
 const SCALE: u64 = 20;

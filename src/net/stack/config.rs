@@ -5,11 +5,11 @@ use std::net::Ipv4Addr;
 use smoltcp::iface::SocketStorage;
 
 use super::connection::{CONTIGUOUS_BYTES, StackConnection};
-use crate::net::DATAGRAM_BYTES_MAX;
-use crate::net::ethernet::MacAddress;
-use crate::net::igmp::GROUPS_MAX;
-use crate::net::ipv4::{Ipv4Header, Ipv4Network, is_host};
-use crate::net::udp::UdpHeader;
+use crate::DATAGRAM_BYTES_MAX;
+use crate::ethernet::MacAddress;
+use crate::igmp::GROUPS_MAX;
+use crate::ipv4::{Ipv4Header, Ipv4Network, is_host};
+use crate::udp::UdpHeader;
 
 /// Settings of a [`Stack`](super::Stack).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,7 +45,7 @@ pub struct StackConfig {
     /// The UDP port at which datagrams are received. Unicast datagrams are also sent from it.
     /// `None` = no datagrams are received.
     pub receive_port: Option<u16>,
-    /// Whether to start shut: until [`Transport::open`](crate::net::Transport::open) the stack
+    /// Whether to start shut: until [`Transport::open`](crate::Transport::open) the stack
     /// neither receives nor answers anything.
     pub shut: bool,
     /// Multicast groups whose datagrams to `receive_port` are received too.

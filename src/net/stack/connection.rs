@@ -9,18 +9,18 @@
 
 use std::net::SocketAddrV4;
 
+use rialto_protocol::types::Nanos;
 use smoltcp::iface::{SocketHandle, SocketSet, SocketStorage};
 use smoltcp::socket::tcp::{Socket, SocketBuffer, State};
 use smoltcp::wire::IpListenEndpoint;
 
 use super::clock::ACK_DELAY;
 use super::recovery::Recovery;
-use crate::net::buffer::Buffer;
-use crate::net::ethernet::MacAddress;
-use crate::net::events::EventQueue;
-use crate::net::tcp::Progress;
-use crate::net::{ConnectionId, NetEvent};
-use crate::types::Nanos;
+use crate::buffer::Buffer;
+use crate::ethernet::MacAddress;
+use crate::events::EventQueue;
+use crate::tcp::Progress;
+use crate::{ConnectionId, NetEvent};
 
 /// Received bytes up to this number are always contiguous: twice the longest packet of a
 /// participant.

@@ -1,6 +1,6 @@
 //! Counters of the stack.
 
-use crate::counters::counter_set;
+use rialto_runtime::counters::counter_set;
 
 counter_set! {
     /// Counters since the stack was created.

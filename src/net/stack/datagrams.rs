@@ -6,10 +6,10 @@
 use std::net::SocketAddrV4;
 
 use super::Stack;
-use crate::net::device::Device;
-use crate::net::ethernet::{ETHER_TYPE_IPV4, EthernetHeader};
-use crate::net::ipv4::{Ipv4Header, PROTOCOL_UDP};
-use crate::net::udp::UdpHeader;
+use crate::device::Device;
+use crate::ethernet::{ETHER_TYPE_IPV4, EthernetHeader};
+use crate::ipv4::{Ipv4Header, PROTOCOL_UDP};
+use crate::udp::UdpHeader;
 
 /// Datagrams that may wait for the user: several bursts.
 pub(super) const DATAGRAMS_WAITING_MAX: usize = 256;
@@ -34,7 +34,7 @@ impl<D: Device> Stack<D> {
         }
     }
 
-    /// Sends a datagram; see [`Transport::send_datagram`](crate::net::Transport::send_datagram).
+    /// Sends a datagram; see [`Transport::send_datagram`](crate::Transport::send_datagram).
     pub(super) fn emit_datagram(&mut self, to: SocketAddrV4, payload: &[u8]) -> bool {
         let length = UdpHeader::LEN + payload.len();
         assert!(Ipv4Header::LEN + length <= self.device.mtu(), "datagrams are never fragmented");

@@ -8,13 +8,13 @@ use smoltcp::wire::{TcpControl, TcpRepr, TcpSeqNumber};
 use super::tests::by_hand::{Bench, bench, datagram, parsed, peer, query, syn};
 use super::tests::{OURS, THEIRS, config};
 use super::*;
-use crate::net::MemoryDevice;
-use crate::net::arp::ArpOperation;
-use crate::net::ipv4::{
+use crate::MemoryDevice;
+use crate::arp::ArpOperation;
+use crate::ipv4::{
     Ipv4Header, PROTOCOL_ICMP, PROTOCOL_IGMP, PROTOCOL_TCP, PROTOCOL_UDP, checksum, sum,
 };
-use crate::net::tcp::Segment;
-use crate::net::udp::UdpHeader;
+use crate::tcp::Segment;
+use crate::udp::UdpHeader;
 
 const SEEDS: u64 = 8;
 const ROUNDS: usize = 2_000;

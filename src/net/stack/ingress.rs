@@ -13,15 +13,15 @@ use super::clock::engine_time;
 use super::connection::Phase;
 use super::link::Link;
 use super::{HALF_OPEN, HALF_OPEN_MAX, Stack, engine, send_arp};
-use crate::net::arp::{ArpOperation, ArpPacket};
-use crate::net::device::{Checksum, Device, FrameBurst, RX_BURST_MAX};
-use crate::net::ethernet::{ETHER_TYPE_ARP, ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
-use crate::net::igmp::ALL_HOSTS;
-use crate::net::ipv4::{
+use crate::arp::{ArpOperation, ArpPacket};
+use crate::device::{Checksum, Device, FrameBurst, RX_BURST_MAX};
+use crate::ethernet::{ETHER_TYPE_ARP, ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
+use crate::igmp::ALL_HOSTS;
+use crate::ipv4::{
     Ipv4Header, PROTOCOL_ICMP, PROTOCOL_IGMP, PROTOCOL_TCP, PROTOCOL_UDP, checksum, is_host, sum,
 };
-use crate::net::steering::Way;
-use crate::net::tcp::Segment;
+use crate::steering::Way;
+use crate::tcp::Segment;
 
 const ICMP_ECHO_REQUEST: u8 = 8;
 

@@ -8,10 +8,10 @@ use std::ops::Range;
 use smoltcp::phy::{self, DeviceCapabilities, Medium};
 use smoltcp::time::Instant;
 
-use crate::net::device::{Device, Offloads};
-use crate::net::ethernet::{ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
-use crate::net::ipv4::{Ipv4Header, PROTOCOL_TCP, checksum};
-use crate::net::tcp::Progress;
+use crate::device::{Device, Offloads};
+use crate::ethernet::{ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
+use crate::ipv4::{Ipv4Header, PROTOCOL_TCP, checksum};
+use crate::tcp::Progress;
 
 /// Gives the engine access to a device for one call.
 pub(super) struct Link<'a, D> {

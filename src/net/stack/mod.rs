@@ -27,16 +27,18 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Arc;
 use std::time::Instant;
 
+use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::Watch;
+use rialto_runtime::counters::{CounterBlock, CounterSet as _};
 use smoltcp::iface::{Config, Interface, PollResult, SocketSet};
 use smoltcp::wire::{HardwareAddress, IpCidr};
 
 pub use self::client_host::{ClientConnection, ClientHost};
-pub use self::config::{CONNECTIONS_MAX, StackConfig, StackError};
-pub use self::counters::Counters;
-
 use self::clock::engine_time;
 use self::config::check;
+pub use self::config::{CONNECTIONS_MAX, StackConfig, StackError};
 use self::connection::{Phase, StackConnection};
+pub use self::counters::Counters;
 use self::datagrams::DATAGRAMS_WAITING_MAX;
 use self::link::Link;
 use self::presence::Announcing;
@@ -54,9 +56,6 @@ use super::limits::sources::Sources;
 use super::steering::Steering;
 use super::wheel::Wheel;
 use super::{ConnectionId, NetEvent, RateLimit, Transport};
-use crate::agent::Watch;
-use crate::counters::{CounterBlock, CounterSet as _};
-use crate::types::Nanos;
 
 /// Segments that one connection sends in its turn.
 const EGRESS_SEGMENTS_PER_TURN_MAX: usize = 32;

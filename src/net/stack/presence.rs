@@ -1,15 +1,16 @@
 //! Opens and shuts the stack at its address: announces the address and the multicast groups while
 //! open, and is silent while shut.
 
+use rialto_protocol::types::Nanos;
+
 use super::connection::Phase;
 use super::{
     ANNOUNCE_INTERVAL, ANNOUNCEMENTS, HASTY_ANNOUNCEMENTS, HASTY_INTERVAL, Stack, send_arp,
 };
-use crate::net::device::{Device, FrameBurst};
-use crate::net::ethernet::{ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
-use crate::net::igmp::Report;
-use crate::net::ipv4::{Ipv4Header, PROTOCOL_IGMP};
-use crate::types::Nanos;
+use crate::device::{Device, FrameBurst};
+use crate::ethernet::{ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
+use crate::igmp::Report;
+use crate::ipv4::{Ipv4Header, PROTOCOL_IGMP};
 
 /// Announcements of our address that are still to be sent.
 #[derive(Clone, Copy, Debug)]

@@ -6,10 +6,10 @@
 //! RFC 8985 7), the connection's clock is advanced to the engine's own deadline. The engine still
 //! decides what to send and how the timeout backs off.
 
+use rialto_protocol::types::Nanos;
 use smoltcp::time::{Duration, Instant};
 
 use super::clock::{engine_time, real_time};
-use crate::types::Nanos;
 
 /// A connection's clock, and what is known about the distance to its peer.
 #[derive(Clone, Copy, Debug)]

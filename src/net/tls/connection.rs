@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use rustls::{ServerConfig, ServerConnection};
 
-use crate::net::buffer::Buffer;
-use crate::net::{ConnectionId, Transport};
+use crate::buffer::Buffer;
+use crate::{ConnectionId, Transport};
 
 pub(super) struct TlsConnection {
     pub(super) id: ConnectionId,

@@ -26,6 +26,8 @@ use std::net::SocketAddrV4;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use rialto_protocol::types::Nanos;
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rustls::ServerConfig;
 use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::PemObject as _;
@@ -36,8 +38,6 @@ use self::connection::{Phase, Step, TlsConnection};
 use super::events::EventQueue;
 use super::wheel::Wheel;
 use super::{ConnectionId, NetEvent, Transport};
-use crate::counters::{CounterBlock, CounterSet as _, counter_set};
-use crate::types::Nanos;
 
 /// Most simultaneous handshakes. A further one replaces the oldest.
 pub const HANDSHAKES_MAX: usize = 256;

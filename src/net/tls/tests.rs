@@ -12,10 +12,10 @@ use rustls::{
 };
 
 use super::*;
-use crate::net::{KernelConfig, KernelTransport};
+use crate::{KernelConfig, KernelTransport};
 
-const CERTIFICATE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/tls/certificate.pem");
-const KEY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/tls/key.pem");
+const CERTIFICATE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/tls/certificate.pem");
+const KEY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/tls/key.pem");
 /// Longer than any step of a test takes.
 const PATIENCE: Duration = Duration::from_secs(20);
 const SLOTS: usize = 2 * HANDSHAKES_MAX;

@@ -1,15 +1,16 @@
 //! Compares the engine's books with those that views and feed subscribers build from its events.
 
 use proptest::prelude::*;
+use rialto_client::BookBuilder;
+use rialto_engine::matching::BookSide;
+use rialto_engine::tests::days::{Exchange, day};
+use rialto_market_data::views::{MarketView, VisibleOrder};
+use rialto_protocol::types::event::{Event, EventHeader};
+use rialto_protocol::types::{BookDumpHeader, BookDumpOrder, Price, Symbol, write_book_dump};
+use rialto_protocol::wire::itch;
+use rialto_protocol::wire::itch::{Listing, PRICE_DECIMALS};
 
 use super::text;
-use crate::client::BookBuilder;
-use crate::engine::tests::days::{Exchange, day};
-use crate::market_data::views::{MarketView, VisibleOrder};
-use crate::matching::BookSide;
-use crate::types::event::{Event, EventHeader};
-use crate::types::{BookDumpHeader, BookDumpOrder, Price, Symbol, write_book_dump};
-use crate::wire::itch::{self, Listing, PRICE_DECIMALS};
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 100, ..ProptestConfig::default() })]
@@ -46,7 +47,7 @@ impl Others {
     /// Applies the events that are new since the last call.
     fn learn(&mut self, exchange: &Exchange) {
         for (frame, payload) in &exchange.events().0[self.frames..] {
-            let frames = crate::engine::FrameList(vec![(*frame, payload.clone())]);
+            let frames = rialto_engine::FrameList(vec![(*frame, payload.clone())]);
             for (sequence, record) in frames.records() {
                 let event = Event::parse(record).unwrap();
                 let header = EventHeader::view(record).unwrap();

@@ -1,43 +1,45 @@
 //! Starts a node of a cluster as a follower: recovers the logs, determines the node's incarnation,
 //! and restores the engine up to the last command known to be committed.
 
-use tracing::{info, warn};
+use rialto_config as config;
+use rialto_config::{Config, Failover, secrets};
+use rialto_consensus as consensus;
+use rialto_consensus::{
+    CommandLog, FrameLog as _, Members, Moment, NodeId, STAGING_BYTES_MAX, Settings, Timing,
+};
+use rialto_engine::{EngineAgent, EngineCounters, EngineGauges, VERSION_MAX};
+use rialto_event_store::{
+    Control, ControlFile, Durability, Landmark, LogKind, MEMBERS_MAX, MemberRecord, Options,
+    SnapshotMark, Snapshots, StoreError, Writer, is_blank_log,
+};
+use rialto_protocol::types::command::VenueLimits;
+use rialto_protocol::types::{ClusterKey, Line, Nanos, Position, Standing};
+use rialto_runtime::agent::{real_time, steady_time};
+use rialto_runtime::counters::{CounterFile, CounterSet as _};
+use rialto_runtime::log::{info, warn};
+use rialto_runtime::sys::file::boot_id;
 
 use super::identity::{Evidence, Life, life};
 use super::images::NodeImages;
 use super::installing::{install, remove_taken};
 use super::{ConsensusNode, KeptControl, ReplicaParts, Requests, Role, link};
-use crate::agent::{real_time, steady_time};
-use crate::config::{self, Config, Failover, secrets};
-use crate::consensus::{
-    self, CommandLog, FrameLog as _, Members, Moment, NodeId, STAGING_BYTES_MAX, Settings, Timing,
-};
-use crate::counters::{CounterFile, CounterSet as _};
-use crate::engine::{EngineAgent, EngineCounters, EngineGauges, VERSION_MAX};
-use crate::event_store::{
-    Control, ControlFile, Durability, Landmark, LogKind, MEMBERS_MAX, MemberRecord, Options,
-    SnapshotMark, Snapshots, StoreError, Writer, is_blank_log,
-};
-use crate::node::boot::{
+use crate::boot::{
     Booted, Order, TERM_GRACE_MS, books_to, check_place, day_again, first_commands, first_day,
     index_seed, is_near, landmarks, open_events, open_kept_events, open_log, say_opened, set_aside,
 };
-use crate::node::durable::SharedControl;
-use crate::node::forgotten::{forget_positions, has_forgotten, open_written_again};
-use crate::node::past::Past;
-use crate::node::progress::Progress;
-use crate::node::rehearsal::rehearse;
-use crate::node::restart::{Restart, Resumed};
-use crate::node::retention::Held;
-use crate::node::venue::is_late;
-use crate::node::{NodeError, Start, known_limits};
-use crate::sys::file::boot_id;
-use crate::types::command::VenueLimits;
-use crate::types::{ClusterKey, Line, Nanos, Position, Standing};
+use crate::durable::SharedControl;
+use crate::forgotten::{forget_positions, has_forgotten, open_written_again};
+use crate::past::Past;
+use crate::progress::Progress;
+use crate::rehearsal::rehearse;
+use crate::restart::{Restart, Resumed};
+use crate::retention::Held;
+use crate::venue::is_late;
+use crate::{NodeError, Start, known_limits};
 
 /// Recovers everything. Nothing is sent to other nodes yet.
 #[allow(clippy::too_many_lines, reason = "a start is one sequence of steps")]
-pub(in crate::node) fn boot(
+pub(crate) fn boot(
     config: &Config,
     cluster: &config::Cluster,
     start: Start,

@@ -2,9 +2,10 @@
 //! frames returns under a new incarnation, which has promised nothing yet; otherwise it could
 //! contradict its own votes. Pure; `boot` acts on the result.
 
-use crate::event_store::{Control, Durability};
-use crate::node::past::Gone;
-use crate::types::{Nanos, Position};
+use rialto_event_store::{Control, Durability};
+use rialto_protocol::types::{Nanos, Position};
+
+use crate::past::Gone;
 
 /// What is known when a node of a cluster starts.
 #[derive(Clone, Copy, Debug)]

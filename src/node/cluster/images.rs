@@ -7,18 +7,18 @@ use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
+use rialto_consensus::{
+    IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, Images, Members, Offer, StoreFailure,
+};
+use rialto_event_store::{LogCopy, LogRange, OpenRange, Reader, Snapshots, check_space};
+use rialto_protocol::types::{LINE_BYTES, Nanos, Position};
+use rialto_runtime::log::{info, warn};
+use rialto_runtime::sys::file::{create_directory, sync_directory};
 use serde::{Deserialize, Serialize};
-use tracing::{info, warn};
 use twox_hash::XxHash3_64;
 
 use super::installing::{DESCRIPTION, INCOMING, INSTALLED, LOGS, SNAPSHOTS};
-use crate::consensus::{
-    IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, Images, Members, Offer, StoreFailure,
-};
-use crate::event_store::{LogCopy, LogRange, OpenRange, Reader, Snapshots, check_space};
-use crate::node::durable::SharedControl;
-use crate::sys::file::{create_directory, sync_directory};
-use crate::types::{LINE_BYTES, Nanos, Position};
+use crate::durable::SharedControl;
 
 /// Number of images that are held open at a time.
 const OPEN_MAX: usize = 2;

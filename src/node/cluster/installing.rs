@@ -6,15 +6,15 @@
 use std::fs;
 use std::path::Path;
 
-use tracing::{info, warn};
+use rialto_config::Config;
+use rialto_event_store::{Reader, Snapshots};
+use rialto_runtime::log::{info, warn};
+use rialto_runtime::sys::file::{create_directory, sync_directory};
 
 use super::images::{Description, remove};
-use crate::config::Config;
-use crate::event_store::{Reader, Snapshots};
-use crate::node::boot::index_seed;
-use crate::node::restart::resume;
-use crate::node::{NodeError, known_limits};
-use crate::sys::file::{create_directory, sync_directory};
+use crate::boot::index_seed;
+use crate::restart::resume;
+use crate::{NodeError, known_limits};
 
 /// Directories next to the logs: for an image that is arriving, and for one that is complete.
 pub(super) const INCOMING: &str = "incoming";

@@ -2,16 +2,18 @@
 
 use std::net::SocketAddrV4;
 
+use rialto_config as config;
+use rialto_config::{ClusterTransport, Config, Peer};
 #[cfg(feature = "aeron")]
-use crate::agent::AgentError;
-use crate::agent::WorkResult;
-use crate::config::{self, ClusterTransport, Config, Peer};
+use rialto_consensus::aeron::{AeronConfig, AeronTransport, PayloadStream};
+use rialto_consensus::udp::{UdpConfig, UdpTransport};
+use rialto_consensus::{PayloadMode, Transport};
 #[cfg(feature = "aeron")]
-use crate::consensus::aeron::{AeronConfig, AeronTransport, PayloadStream};
-use crate::consensus::udp::{UdpConfig, UdpTransport};
-use crate::consensus::{PayloadMode, Transport};
-use crate::counters::counter_set;
-use crate::node::NodeError;
+use rialto_runtime::agent::AgentError;
+use rialto_runtime::agent::WorkResult;
+use rialto_runtime::counters::counter_set;
+
+use crate::NodeError;
 
 counter_set! {
     /// What a transport between nodes has moved and lost.

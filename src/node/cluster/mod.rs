@@ -18,11 +18,12 @@ pub use link::{Link, LinkCounters};
 pub(super) use replica::{Replica, ReplicaCounters, ReplicaParts};
 pub use requests::Request;
 pub(super) use requests::{Answer, Requests};
+use rialto_consensus as consensus;
+use rialto_consensus::{CommandLog, ControlState, Members, NodeId, StoreFailure};
+use rialto_event_store::Control;
 pub(super) use role::{Led, Role};
 
 use super::durable::SharedControl;
-use crate::consensus::{self, CommandLog, ControlState, Members, NodeId, StoreFailure};
-use crate::event_store::Control;
 
 /// The consensus node over a real command log and control file.
 pub(super) type ConsensusNode = consensus::Node<CommandLog, KeptControl>;

@@ -5,18 +5,18 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use tracing::{info, warn};
+use rialto_consensus::{FrameLog as _, Moment, Place, Refused, Sample};
+use rialto_protocol::types::command::{ActivateVersion, CommandHeader, StateHash, TermStart};
+use rialto_protocol::types::{Line, Nanos, Record as _};
+use rialto_runtime::agent::{Agent, AgentError, Alarm, SystemClock, Tracer, WorkResult};
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::log::{info, warn};
+use rialto_runtime::ring::Consumer;
 use zerocopy::FromZeros as _;
 
 use super::requests::Answer;
 use super::{ConsensusNode, Link, Request, Requests, Role};
-use crate::agent::{Agent, AgentError, Alarm, SystemClock, Tracer, WorkResult};
-use crate::consensus::{FrameLog as _, Moment, Place, Refused, Sample};
-use crate::counters::{CounterBlock, CounterSet as _, counter_set};
-use crate::ring::Consumer;
 use crate::sequencer::{FRAMES_PER_CYCLE_MAX, Intake, is_tick_due};
-use crate::types::command::{ActivateVersion, CommandHeader, StateHash, TermStart};
-use crate::types::{Line, Nanos, Record as _};
 
 /// Before a quorum is given up, the other hosts are asked for their state at this interval, and for
 /// this time: several election timeouts in ordinary configurations.
@@ -34,31 +34,31 @@ const SILENCE_MAX: Nanos = Nanos::from_millis(100);
 const MESSAGES_PER_CYCLE_MAX: usize = 64;
 
 /// The parts of a replica.
-pub(in crate::node) struct ReplicaParts {
+pub(crate) struct ReplicaParts {
     /// Consensus over the command log.
-    pub(in crate::node) node: ConsensusNode,
+    pub(crate) node: ConsensusNode,
     /// The transport to the other nodes.
-    pub(in crate::node) link: Box<dyn Link>,
+    pub(crate) link: Box<dyn Link>,
     /// Tells the stages whether the node leads.
-    pub(in crate::node) role: Role,
+    pub(crate) role: Role,
     /// Operators' requests.
-    pub(in crate::node) requests: Requests,
+    pub(crate) requests: Requests,
     /// The first commands of an empty log; empty if another node has founded the cluster.
-    pub(in crate::node) market: Vec<Line>,
+    pub(crate) market: Vec<Line>,
     /// Commands that restart the trading day after the start of the first term, if commits may have
     /// been lost.
-    pub(in crate::node) again: Vec<Line>,
+    pub(crate) again: Vec<Line>,
     /// Number of voters that the cluster needs before this node serves as its leader: the founder
     /// is alone at first.
-    pub(in crate::node) quorum: usize,
+    pub(crate) quorum: usize,
     /// A stage that stood still for this long no longer leads.
-    pub(in crate::node) stall_max: Nanos,
+    pub(crate) stall_max: Nanos,
     /// Minimum time that every port has to reconnect after a change of the leader.
-    pub(in crate::node) grace_ms: u32,
+    pub(crate) grace_ms: u32,
 }
 
 /// The stage that replaces the sequencer in a cluster.
-pub(in crate::node) struct Replica {
+pub(crate) struct Replica {
     parts: ReplicaParts,
     intake: Intake,
     /// The clock that log time follows.
@@ -91,7 +91,7 @@ struct Recovery {
 
 counter_set! {
     /// State of a node of a cluster.
-    pub(in crate::node) struct ReplicaCounters {
+    pub(crate) struct ReplicaCounters {
         /// The node's host.
         host,
         /// The host's incarnation.
@@ -148,7 +148,7 @@ impl Replica {
     /// Orders the commands of `inputs` while the node leads. `samples` brings hashes of the
     /// engine's state, and `alarm` the time of its next timer. The counters of the link go to
     /// `moved`.
-    pub(in crate::node) fn new(
+    pub(crate) fn new(
         parts: ReplicaParts,
         inputs: Vec<Consumer>,
         (samples, alarm): (Consumer, Alarm),
@@ -172,7 +172,7 @@ impl Replica {
     }
 
     /// Reports to `tracer` when the traced order is proposed.
-    pub(in crate::node) fn traced(self, tracer: Tracer) -> Self {
+    pub(crate) fn traced(self, tracer: Tracer) -> Self {
         Self { tracer, ..self }
     }
 

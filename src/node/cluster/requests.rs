@@ -48,7 +48,8 @@ pub enum Request {
 }
 
 /// The answer for the operator: what happens now, or why the request is refused.
-pub(in crate::node) type Answer = Result<String, String>;
+#[doc(hidden)]
+pub(crate) type Answer = Result<String, String>;
 
 const NAME: &str = "request";
 /// A node reads requests every few milliseconds; some answers need a survey of the other hosts.
@@ -103,7 +104,7 @@ fn answer_name(token: &str) -> String {
 
 /// Passes requests and answers between their files, or the node itself, and the replica.
 #[derive(Clone, Debug, Default)]
-pub(in crate::node) struct Requests(Arc<Desk>);
+pub(crate) struct Requests(Arc<Desk>);
 
 #[derive(Debug, Default)]
 struct Desk {
@@ -123,14 +124,14 @@ struct Papers {
 impl Requests {
     /// Makes a request of the node itself. Replaces a request that was not taken yet; the answer is
     /// dropped.
-    pub(in crate::node) fn put(&self, request: Request) {
+    pub(crate) fn put(&self, request: Request) {
         let mut papers = self.lock();
         (papers.request, papers.token, papers.answer) = (Some(request), None, None);
         self.0.is_asked.store(true, Ordering::Release);
     }
 
     /// Writes a pending answer to its file, and reads a new request from its file.
-    pub(in crate::node) fn look(&self, directory: &Path) {
+    pub(crate) fn look(&self, directory: &Path) {
         let mut papers = self.lock();
         if let Some(answer) = papers.answer.take()
             && let Some(token) = papers.token.take()
@@ -152,7 +153,7 @@ impl Requests {
     }
 
     /// Returns the new request, if there is one.
-    pub(in crate::node) fn take(&self) -> Option<Request> {
+    pub(crate) fn take(&self) -> Option<Request> {
         if !self.0.is_asked.swap(false, Ordering::Acquire) {
             return None;
         }
@@ -160,7 +161,7 @@ impl Requests {
     }
 
     /// Answers the request that was taken last.
-    pub(in crate::node) fn answer(&self, answer: Answer) {
+    pub(crate) fn answer(&self, answer: Answer) {
         self.lock().answer = Some(answer);
     }
 

@@ -3,15 +3,14 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
-use tracing::warn;
-
-use crate::agent::{Agent, AgentError, Leads, WorkResult};
-use crate::types::Nanos;
+use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::{Agent, AgentError, Leads, WorkResult};
+use rialto_runtime::log::warn;
 
 /// The term that this node leads, set by consensus and read by the stages, and the terms that
 /// stages have given up.
 #[derive(Clone, Debug, Default)]
-pub(in crate::node) struct Role(Arc<Terms>);
+pub(crate) struct Role(Arc<Terms>);
 
 #[derive(Debug, Default)]
 struct Terms {
@@ -23,7 +22,7 @@ struct Terms {
 
 impl Role {
     /// The term that the node leads; 0 = it follows.
-    pub(in crate::node) fn term(&self) -> u32 {
+    pub(crate) fn term(&self) -> u32 {
         self.0.leads.load(Ordering::Acquire)
     }
 
@@ -33,7 +32,7 @@ impl Role {
     }
 
     /// Whether the node has led, or followed a leader, since its start.
-    pub(in crate::node) fn has_joined(&self) -> bool {
+    pub(crate) fn has_joined(&self) -> bool {
         self.0.joined.load(Ordering::Acquire)
     }
 
@@ -58,7 +57,7 @@ impl Role {
 /// After a stall as long as an election timeout, another node may lead. The stage then follows
 /// before it does anything else, and makes the node resign from the term.
 #[derive(Debug)]
-pub(in crate::node) struct Led<A> {
+pub(crate) struct Led<A> {
     stage: A,
     role: Role,
     term: u32,
@@ -68,7 +67,7 @@ pub(in crate::node) struct Led<A> {
 
 impl<A: Leads> Led<A> {
     /// `stall_max` is the shortest silence of a leader before an election.
-    pub(in crate::node) const fn new(stage: A, role: Role, stall_max: Nanos) -> Self {
+    pub(crate) const fn new(stage: A, role: Role, stall_max: Nanos) -> Self {
         Self { stage, role, term: 0, stall_max, seen: Nanos::ZERO }
     }
 }

@@ -3,11 +3,12 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use rialto_engine::Capacity;
+use rialto_event_store::{Landmark, LogKind, Options, SnapshotMark, Writer};
+use rialto_protocol::types::command::{CommandHeader, Tick};
+use rialto_protocol::types::{Cause, FrameKind, Line, Nanos, Record};
+
 use super::*;
-use crate::engine::Capacity;
-use crate::event_store::{Landmark, LogKind, Options, SnapshotMark, Writer};
-use crate::types::command::{CommandHeader, Tick};
-use crate::types::{Cause, FrameKind, Line, Nanos, Record};
 
 const SEGMENT_BYTES: u64 = 1 << 20;
 const SEED: IndexSeed = IndexSeed::new([7; IndexSeed::BYTES]);
@@ -83,7 +84,7 @@ impl Site {
         let resumed = restart.resume(&limits(), self.commands.reader(), self.events.reader());
         let Resumed { mut engine, mut commands, mut events } = resumed.unwrap();
         let begun = engine.next_command() - 1;
-        let mut made = crate::engine::FrameList::default();
+        let mut made = rialto_engine::FrameList::default();
         while let Some(frame) = commands.next_frame().unwrap() {
             engine.apply(frame.header, frame.payload, &mut made).unwrap();
         }

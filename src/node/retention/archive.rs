@@ -6,16 +6,15 @@
 //! hash is right and it belongs to these logs.
 
 use std::fmt::Write as _;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
+use rialto_event_store::{Reader, StoreError};
+use rialto_protocol::types::{Position, chain_hash};
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
 use super::Below;
-use crate::event_store::{Reader, StoreError};
-use crate::types::{Position, chain_hash};
 
 /// The file name of a manifest in a day's directory.
 const MANIFEST: &str = "manifest.json";

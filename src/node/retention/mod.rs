@@ -8,29 +8,28 @@
 mod archive;
 mod reporter;
 
-pub use archive::{ArchiveSignError, archived};
-pub use reporter::{REPORTED_FILE, reported, reported_text};
-
 use std::io;
 use std::path::PathBuf;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use tracing::{info, warn};
-
-use super::NodeError;
-use super::durable::SharedControl;
-use crate::agent::StopFlag;
-use crate::config::{Config, Kept};
-use crate::counters::CounterBlock;
-use crate::event_store::{
+pub use archive::{ArchiveSignError, archived};
+pub use reporter::{REPORTED_FILE, reported, reported_text};
+use rialto_config::{Config, Kept};
+use rialto_event_store::{
     ControlError, FailedSyncs, Reader, Retention as Newest, Retirement, SNAPSHOTS_KEPT,
     SnapshotFileError, SnapshotMark, Snapshots, StoreError, Writer,
 };
-use crate::sys::file::used_percent;
-use crate::sys::process::give_way;
-use crate::types::event::Event;
-use crate::types::{LINE_BYTES, Nanos, Position};
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{LINE_BYTES, Nanos, Position};
+use rialto_runtime::agent::StopFlag;
+use rialto_runtime::counters::CounterBlock;
+use rialto_runtime::log::{info, warn};
+use rialto_runtime::sys::file::used_percent;
+use rialto_runtime::sys::process::give_way;
+
+use super::NodeError;
+use super::durable::SharedControl;
 
 /// Interval between two checks of the logs, and between two checks of the stop flag.
 const INTERVAL: Duration = Duration::from_millis(500);

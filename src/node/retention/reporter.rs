@@ -5,11 +5,11 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
+use rialto_event_store::{Passed, Reader};
 use serde_json::json;
 
 use super::Below;
 use super::archive::{ArchiveSignError, Parts};
-use crate::event_store::{Passed, Reader};
 
 /// The file's name, in the directory of the logs.
 pub const REPORTED_FILE: &str = "reported";

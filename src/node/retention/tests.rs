@@ -2,11 +2,12 @@
 
 use std::fs;
 
+use rialto_event_store::{LogKind, Options};
+use rialto_protocol::types::command::{CommandHeader, Tick};
+use rialto_protocol::types::{Cause, FrameKind, Nanos, Record as _};
+
 use super::archive::hash_text;
 use super::*;
-use crate::event_store::{LogKind, Options};
-use crate::types::command::{CommandHeader, Tick};
-use crate::types::{Cause, FrameKind, Nanos, Record as _};
 
 /// Two logs of some frames each.
 struct Site {

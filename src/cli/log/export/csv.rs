@@ -5,10 +5,11 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
+use rialto_admin::CliError;
+use rialto_event_store::LogRecord;
+use rialto_event_store::fields::{Content, Value};
+
 use super::super::LogError;
-use crate::cli::CliError;
-use crate::cli::log::fields::{Content, Value};
-use crate::event_store::LogRecord;
 
 /// The tables that are being written.
 pub(super) struct Tables {

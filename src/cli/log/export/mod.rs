@@ -9,11 +9,11 @@ mod json;
 use std::io::{self, BufWriter, Write as _};
 use std::path::PathBuf;
 
+use rialto_admin::CliError;
+
 use self::csv::Tables;
-pub use self::json::event_details;
 use super::LogError;
 use super::filter::{FilterArgs, select};
-use crate::cli::CliError;
 
 /// Arguments of `rialto log export`.
 #[derive(Debug, clap::Args)]

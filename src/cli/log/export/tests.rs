@@ -2,14 +2,13 @@
 //! as documented.
 
 use proptest::prelude::*;
+use rialto_event_store::fields::{Content, Field, Form, one_of_each};
+use rialto_event_store::{LogKind, LogRecord};
+use rialto_protocol::types::{Cause, FrameChain, FrameHeader, FrameKind, Line, Nanos, Position};
 use serde_json::Value as Json;
 
 use super::csv::{write_columns, write_row};
 use super::json;
-use crate::cli::log::fields::tests::one_of_each;
-use crate::cli::log::fields::{Content, Field, Form};
-use crate::event_store::{LogKind, LogRecord};
-use crate::types::{Cause, FrameChain, FrameHeader, FrameKind, Line, Nanos, Position};
 
 fn frame() -> FrameHeader {
     let cause = Cause { index: 9, term: 2, time: Nanos(u64::MAX) };

@@ -1,14 +1,16 @@
 //! Plans the changes of instruments: terms, symbols, splits and retirements.
 
+use rialto_protocol::types::command::{
+    CommandHeader, InstrumentDefine, InstrumentSplit, InstrumentUpdate,
+};
+use rialto_protocol::types::event::InstrumentDefined;
+use rialto_protocol::types::{Nanos, Price, Symbol};
 use zerocopy::FromZeros as _;
 
 use super::{Planner, name};
-use crate::config::decimal;
-use crate::config::market::instrument::{Life, SplitOf};
-use crate::config::market::{Defined, Market, quoted};
-use crate::types::command::{CommandHeader, InstrumentDefine, InstrumentSplit, InstrumentUpdate};
-use crate::types::event::InstrumentDefined;
-use crate::types::{Nanos, Price, Symbol};
+use crate::decimal;
+use crate::market::instrument::{Life, SplitOf};
+use crate::market::{Defined, Market, quoted};
 
 /// The definition of the instrument that the file calls `symbol`: under this symbol, or under its
 /// former one.

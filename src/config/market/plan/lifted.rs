@@ -3,15 +3,15 @@
 
 use std::collections::BTreeSet;
 
+use rialto_protocol::types::command::{Calendar, CommandHeader, FeeRemove};
+use rialto_protocol::types::{FirmCode, Nanos, RiskScope, Symbol};
 use zerocopy::FromZeros as _;
 
 use super::{Planner, instruments};
-use crate::config::market::fees::{self, FeeKey};
-use crate::config::market::limits::{self, LimitKey};
-use crate::config::market::schedule::describe_removal;
-use crate::config::market::{Defined, Market};
-use crate::types::command::{Calendar, CommandHeader, FeeRemove};
-use crate::types::{FirmCode, Nanos, RiskScope, Symbol};
+use crate::market::fees::FeeKey;
+use crate::market::limits::LimitKey;
+use crate::market::schedule::describe_removal;
+use crate::market::{Defined, Market, fees, limits};
 
 impl Planner<'_> {
     /// Lifts limits, fees and schedules that the file no longer has. Those of firms, accounts,

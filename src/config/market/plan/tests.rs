@@ -3,13 +3,14 @@
 
 use std::path::Path;
 
-use super::*;
-use crate::engine::{
+use rialto_engine::{
     Capacity, CommandFrames, Engine, FrameList, IndexSeed, MEMORY_SEGMENT_BYTES, VERSION_MAX,
 };
-use crate::types::command::{ActivateVersion, Command, DayEnd, DayStart};
-use crate::types::event::Event;
-use crate::types::{AccountId, SessionId, Symbol};
+use rialto_protocol::types::command::{ActivateVersion, Command, DayEnd, DayStart};
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{AccountId, SessionId, Symbol};
+
+use super::*;
 
 const EXAMPLE: &str = include_str!("../../../../hwconfig/market-small.toml");
 const KEY: ClusterKey = ClusterKey::new([1; 32]);

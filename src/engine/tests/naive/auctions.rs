@@ -1,10 +1,11 @@
 //! Auctions of the naive exchange: it tries every tick as the price, then lets the first buyer
 //! trade with the first seller until no more shares can trade.
 
+use rialto_protocol::types::Nanos;
+
 use super::busts::Trade;
 use super::fills::fee_text;
 use super::{LISTINGS, MARKET, Naive, Order, due, name, price_text, worth};
-use crate::types::Nanos;
 
 /// The result of an auction.
 #[derive(Clone, Copy, Debug)]

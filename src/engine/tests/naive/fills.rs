@@ -3,8 +3,10 @@
 
 use super::super::render::decimal;
 use super::busts::Trade;
-use super::{LISTINGS, LOGINS, Naive, Order, Rates, Ticket};
-use super::{account_of, due, name, price_text, shown_of, worth};
+use super::{
+    LISTINGS, LOGINS, Naive, Order, Rates, Ticket, account_of, due, name, price_text, shown_of,
+    worth,
+};
 
 /// The result of an order's fills.
 pub(super) struct Filled {

@@ -1,6 +1,6 @@
 //! The market of `market.txt` as the oracle knows it.
 
-use crate::types::Nanos;
+use rialto_protocol::types::Nanos;
 
 /// An instrument.
 #[derive(Clone, Copy, Debug)]

@@ -3,8 +3,9 @@
 
 use std::ops::RangeInclusive;
 
+use rialto_protocol::types::Nanos;
+
 use super::{LISTINGS, Naive};
-use crate::types::Nanos;
 
 /// The state of an instrument's trading day.
 #[derive(Clone, Copy, Debug)]

@@ -14,12 +14,12 @@ use std::time::{Duration, Instant};
 use std::{env, process, thread};
 
 use clap::Parser;
-use rialto::cli::CliError;
-use rialto::cli::logging::pass_on;
-use rialto::client::{Credentials, SessionClient};
-use rialto::config::secrets::{PortSecrets, load_or_create_cluster_key};
-use rialto::counters::CounterReader;
-use rialto::types::{PortName, PortSecret, SessionId};
+use rialto_admin::CliError;
+use rialto_client::{Credentials, SessionClient};
+use rialto_config::secrets::{PortSecrets, load_or_create_cluster_key};
+use rialto_protocol::types::{PortName, PortSecret, SessionId};
+use rialto_runtime::counters::CounterReader;
+use rialto_runtime::logging::pass_on;
 
 pub use running::Running;
 
@@ -253,7 +253,7 @@ impl Exchange {
         let (config, secrets) = (self.config(1).display().to_string(), self.path("secrets"));
         let operator = ["--config", &config, "--port", "OPER01", "--secrets", &secrets];
         let words = [&["market"], command, &operator].concat();
-        rialto::cli::market::run(&Operator::parse_from(words).market)
+        rialto_admin::market::run(&Operator::parse_from(words).market)
     }
 
     /// Logs a broker in, over OUCH.
@@ -280,7 +280,7 @@ impl Exchange {
 #[derive(Debug, Parser)]
 struct Operator {
     #[command(flatten)]
-    market: rialto::cli::market::Args,
+    market: rialto_admin::market::Args,
 }
 
 /// A program of the same build, whose log has the form of this one's.
@@ -300,7 +300,7 @@ const NODE: &str = "RIALTO_SITE_NODE";
 #[derive(Debug, Parser)]
 struct Arguments {
     #[command(flatten)]
-    run: rialto::cli::run::Args,
+    run: rialto_cli::run::Args,
 }
 
 /// Runs a node if this process was started to be one. The packages around the node have no `rialto`
@@ -311,6 +311,6 @@ struct Arguments {
 pub fn be_a_node() {
     if let Ok(arguments) = env::var(NODE) {
         let arguments = Arguments::parse_from(arguments.lines());
-        rialto::cli::run::run(arguments.run).expect("the node runs until it is killed");
+        rialto_cli::run::run(arguments.run).expect("the node runs until it is killed");
     }
 }

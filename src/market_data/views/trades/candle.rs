@@ -3,9 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use rialto_protocol::types::{MatchNumber, Nanos, Price, Quantity};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
-
-use crate::types::{MatchNumber, Nanos, Price, Quantity};
 
 /// The trades of an interval, from its start up to but not including its end, by log time. The
 /// [`Resolution`] gives the interval's length. Prices have the decimals of the instrument.

@@ -8,17 +8,17 @@ use std::fs::{self, File};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use tracing::warn;
+use rialto_event_store::Reader;
+use rialto_protocol::types::{InstrumentId, Nanos, Position, SessionId, Symbol, chain_hash};
+use rialto_runtime::log::warn;
+use rialto_runtime::sys::file::{DirectoryLock, create_directory, is_full, sync_directory};
 use zerocopy::{FromBytes, FromZeros as _, Immutable, IntoBytes, KnownLayout};
 
 use super::candle::Candle;
 use super::pages::{CandleError, PAGE_BYTES, Pages};
 use super::series::read_back;
-use crate::event_store::Reader;
-use crate::market_data::views::days::{day_between, last_day};
-use crate::market_data::views::follower::ViewError;
-use crate::sys::file::{DirectoryLock, create_directory, is_full, sync_directory};
-use crate::types::{InstrumentId, Nanos, Position, SessionId, Symbol, chain_hash};
+use crate::views::days::{day_between, last_day};
+use crate::views::follower::ViewError;
 
 /// The days before the current one.
 #[derive(Debug)]

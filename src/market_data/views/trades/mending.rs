@@ -8,13 +8,14 @@
 
 use std::collections::HashMap;
 
+use rialto_event_store::Reader;
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, Price};
+
 use super::candle::{Candle, Resolution, join_all};
 use super::{Amended, OpenDay, Trade, Traded, Trades};
-use crate::event_store::Reader;
-use crate::market_data::views::follower::ViewError;
-use crate::market_data::views::market::Contradiction;
-use crate::types::event::Event;
-use crate::types::{InstrumentId, MatchNumber, Nanos, Price};
+use crate::views::follower::ViewError;
+use crate::views::market::Contradiction;
 
 impl Trades {
     /// Removes a trade, or gives it another price. `sequence` is that of the bust or correction.

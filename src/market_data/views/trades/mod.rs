@@ -26,16 +26,16 @@ pub use candle::{Candle, Resolution, UnknownResolution};
 use history::{DayMark, Entry, History};
 pub use pages::CandleError;
 use pages::Pages;
-use series::Series;
-
-use super::follower::ViewError;
-use crate::event_store::{Frame, Reader};
-use crate::matching::BookSide;
-use crate::types::event::{DayStarted, Event, EventHeader, Executed};
-use crate::types::{
+use rialto_engine::matching::BookSide;
+use rialto_event_store::{Frame, Reader};
+use rialto_protocol::types::event::{DayStarted, Event, EventHeader, Executed};
+use rialto_protocol::types::{
     Cross, InstrumentId, Liquidity, MatchNumber, Nanos, Position, Price, Quantity, Side, Symbol,
     chain_hash,
 };
+use series::Series;
+
+use super::follower::ViewError;
 
 /// Initial capacity of an instrument's list of trades.
 const TAPE_ROOM: usize = 1_024;

@@ -7,10 +7,9 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use tracing::warn;
+use rialto_runtime::log::warn;
+use rialto_runtime::sys::file::is_full;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
-
-use crate::sys::file::is_full;
 
 /// Size of a page.
 pub(super) const PAGE_BYTES: usize = 4_096;

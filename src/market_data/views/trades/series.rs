@@ -3,11 +3,11 @@
 
 use std::ops::Range;
 
+use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, Price, Quantity};
 use zerocopy::{FromBytes, FromZeros as _, Immutable, IntoBytes, KnownLayout};
 
 use super::candle::Candle;
 use super::pages::{CandleError, PAGE_BYTES, Pages};
-use crate::types::{InstrumentId, MatchNumber, Nanos, Price, Quantity};
 
 /// Number of candles in a page.
 const CANDLES_MAX: usize = 51;

@@ -1,13 +1,13 @@
 //! Access lists and limits for each sender. What is dropped is dropped before any state is kept, is
 //! counted, and does not disturb other peers.
 
+use rialto_runtime::agent::Publisher;
 use smoltcp::wire::{TcpControl, TcpRepr, TcpSeqNumber};
 
 use super::by_hand::{Bench, Player, bench, parsed, peer, syn};
 use super::hostile::{Honest, assert_no_growth, footprint};
 use super::*;
-use crate::agent::Publisher;
-use crate::net::ipv4::{Ipv4Network, PROTOCOL_UDP};
+use crate::ipv4::{Ipv4Network, PROTOCOL_UDP};
 
 const FRAMES: u32 = 10_000;
 const BURST: u64 = 1_000;

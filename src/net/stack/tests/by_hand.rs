@@ -3,10 +3,10 @@
 use smoltcp::wire::{TcpControl, TcpPacket, TcpRepr, TcpSeqNumber};
 
 use super::*;
-use crate::net::arp::ArpOperation;
-use crate::net::ethernet::ETHER_TYPE_IPV4;
-use crate::net::ipv4::{Ipv4Header, PROTOCOL_ICMP, PROTOCOL_TCP, PROTOCOL_UDP, checksum, sum};
-use crate::net::udp::UdpHeader;
+use crate::arp::ArpOperation;
+use crate::ethernet::ETHER_TYPE_IPV4;
+use crate::ipv4::{Ipv4Header, PROTOCOL_ICMP, PROTOCOL_TCP, PROTOCOL_UDP, checksum, sum};
+use crate::udp::UdpHeader;
 
 pub(crate) struct Bench {
     pub(crate) stack: Stack<MemoryDevice>,

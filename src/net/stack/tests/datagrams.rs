@@ -2,10 +2,10 @@
 
 use super::by_hand::{Bench, Player, bench, datagram, peer};
 use super::*;
-use crate::net::arp::ArpOperation;
-use crate::net::ethernet::ETHER_TYPE_IPV4;
-use crate::net::ipv4::{Ipv4Header, PROTOCOL_UDP};
-use crate::net::udp::UdpHeader;
+use crate::arp::ArpOperation;
+use crate::ethernet::ETHER_TYPE_IPV4;
+use crate::ipv4::{Ipv4Header, PROTOCOL_UDP};
+use crate::udp::UdpHeader;
 
 const UDP_PORT: u16 = 7002;
 const BROKER: SocketAddrV4 = SocketAddrV4::new(THEIRS, 5000);
@@ -47,7 +47,7 @@ fn a_datagram_is_answered_from_the_address_at_which_it_arrived() {
 #[test]
 fn the_longest_datagram_is_received_completely() {
     let mut bench = receiving();
-    let payload: Vec<u8> = (0..=250).cycle().take(crate::net::DATAGRAM_BYTES_MAX).collect();
+    let payload: Vec<u8> = (0..=250).cycle().take(crate::DATAGRAM_BYTES_MAX).collect();
     put(&mut bench, BROKER, UDP_PORT, &payload);
     bench.answers(SHORT);
     assert_eq!(taken(&mut bench), [(BROKER, payload)]);

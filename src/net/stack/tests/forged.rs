@@ -6,9 +6,9 @@ use smoltcp::wire::{TcpControl, TcpRepr, TcpSeqNumber};
 use super::by_hand::{Bench, Player, bench, parsed, peer, syn};
 use super::hostile::{Honest, assert_no_growth, footprint};
 use super::*;
-use crate::net::arp::ArpOperation;
-use crate::net::ethernet::ETHER_TYPE_IPV4;
-use crate::net::ipv4::{Ipv4Header, PROTOCOL_TCP, PROTOCOL_UDP, checksum, sum};
+use crate::arp::ArpOperation;
+use crate::ethernet::ETHER_TYPE_IPV4;
+use crate::ipv4::{Ipv4Header, PROTOCOL_TCP, PROTOCOL_UDP, checksum, sum};
 
 /// Frames put on the wire before the stack runs.
 const BATCH: u32 = 2_000;

@@ -6,9 +6,9 @@ use smoltcp::wire::{TcpControl, TcpRepr, TcpSeqNumber};
 
 use super::by_hand::{Bench, Player, bench, bench_over, parsed, peer, syn};
 use super::*;
-use crate::net::arp::ArpOperation;
-use crate::net::ipv4::Ipv4Header;
-use crate::net::udp::UdpHeader;
+use crate::arp::ArpOperation;
+use crate::ipv4::Ipv4Header;
+use crate::udp::UdpHeader;
 
 #[test]
 fn unfinished_handshakes_are_bounded_and_given_up_after_half_a_second() {

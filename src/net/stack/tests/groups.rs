@@ -2,8 +2,8 @@
 
 use super::by_hand::{Bench, bench, datagram, peer, query};
 use super::*;
-use crate::net::igmp::ALL_HOSTS;
-use crate::net::ipv4::{Ipv4Header, PROTOCOL_IGMP, PROTOCOL_UDP};
+use crate::igmp::ALL_HOSTS;
+use crate::ipv4::{Ipv4Header, PROTOCOL_IGMP, PROTOCOL_UDP};
 
 const GROUP: Ipv4Addr = Ipv4Addr::new(239, 9, 0, 7);
 const OTHER: Ipv4Addr = Ipv4Addr::new(239, 9, 0, 8);

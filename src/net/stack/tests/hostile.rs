@@ -5,7 +5,7 @@ use smoltcp::wire::{TcpControl, TcpRepr, TcpSeqNumber};
 
 use super::by_hand::{Bench, Player, bench, parsed, peer, syn};
 use super::*;
-use crate::net::stack::recovery::SYN_ACKS_MAX;
+use crate::stack::recovery::SYN_ACKS_MAX;
 
 /// A proper peer whose connection must not be disturbed.
 pub(super) struct Honest {

@@ -1,8 +1,9 @@
 //! A device that loses selected frames, for tests.
 
-use crate::net::device::Device;
-use crate::net::ethernet::MacAddress;
-use crate::types::Nanos;
+use rialto_protocol::types::Nanos;
+
+use crate::device::Device;
+use crate::ethernet::MacAddress;
 
 /// Wraps a device and loses some of the frames sent over it.
 #[derive(Debug)]

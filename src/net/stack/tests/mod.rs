@@ -26,10 +26,10 @@ use smoltcp::wire::{HardwareAddress, IpAddress};
 
 use self::lossy::Lossy;
 use super::*;
-use crate::net::MemoryDevice;
-use crate::net::behaviour::{Seen, World, behaviours};
-use crate::net::device::FrameBurst;
-use crate::net::ethernet::ETHER_TYPE_IPV4;
+use crate::MemoryDevice;
+use crate::behaviour::{Seen, World, behaviours};
+use crate::device::FrameBurst;
+use crate::ethernet::ETHER_TYPE_IPV4;
 
 pub(super) const OURS: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 1);
 pub(super) const THEIRS: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 2);
@@ -217,12 +217,12 @@ mod over_a_wire_that_loses_every_seventh_frame {
 
     #[test]
     fn bytes_travel_both_ways() {
-        crate::net::behaviour::bytes_travel_both_ways(&mut world());
+        crate::behaviour::bytes_travel_both_ways(&mut world());
     }
 
     #[test]
     fn nothing_is_lost_when_the_peer_reads_slowly() {
-        crate::net::behaviour::a_peer_that_does_not_read_fills_the_queue_without_loss(&mut world());
+        crate::behaviour::a_peer_that_does_not_read_fills_the_queue_without_loss(&mut world());
     }
 }
 

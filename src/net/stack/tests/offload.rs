@@ -7,10 +7,10 @@ use smoltcp::wire::{TcpControl, TcpRepr, TcpSeqNumber};
 
 use super::by_hand::{Bench, bench, datagram, peer, syn};
 use super::*;
-use crate::net::device::memory::MemoryBurst;
-use crate::net::device::{Checksum, Offloads};
-use crate::net::ipv4::{Ipv4Header, PROTOCOL_TCP, PROTOCOL_UDP, checksum, sum};
-use crate::net::udp::UdpHeader;
+use crate::device::memory::MemoryBurst;
+use crate::device::{Checksum, Offloads};
+use crate::ipv4::{Ipv4Header, PROTOCOL_TCP, PROTOCOL_UDP, checksum, sum};
+use crate::udp::UdpHeader;
 
 /// Wraps a device, verifies checksums of received frames and fills in those of sent ones.
 struct Nic {
@@ -140,7 +140,7 @@ fn world(looks: bool) -> StackWorld<Nic> {
 fn the_device_handles_checksums_of_segments() {
     for looks in [true, false] {
         let mut world = world(looks);
-        crate::net::behaviour::bytes_travel_both_ways(&mut world);
+        crate::behaviour::bytes_travel_both_ways(&mut world);
         let counters = world.stack.counters;
         assert_eq!((counters.malformed, counters.checksum_wrong), (0, 0));
     }

@@ -2,8 +2,8 @@
 
 use super::by_hand::*;
 use super::*;
-use crate::net::arp::ArpOperation;
-use crate::net::ipv4::{PROTOCOL_TCP, PROTOCOL_UDP};
+use crate::arp::ArpOperation;
+use crate::ipv4::{PROTOCOL_TCP, PROTOCOL_UDP};
 
 fn shut() -> StackConfig {
     StackConfig { shut: true, receive_port: Some(PORT), ..config() }

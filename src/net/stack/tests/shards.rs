@@ -3,8 +3,8 @@
 
 use super::by_hand::datagram;
 use super::*;
-use crate::net::ipv4::{Ipv4Header, PROTOCOL_UDP};
-use crate::net::steering::{PLACES, Spread};
+use crate::ipv4::{Ipv4Header, PROTOCOL_UDP};
+use crate::steering::{PLACES, Spread};
 
 const SHARDS: u8 = 3;
 const UDP_PORT: u16 = 7_002;

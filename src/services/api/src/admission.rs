@@ -13,8 +13,8 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
-use rialto::agent::real_time;
-use rialto::types::AccountId;
+use rialto_protocol::types::AccountId;
+use rialto_runtime::agent::real_time;
 
 use crate::app::App;
 use crate::error::ApiError;

@@ -10,10 +10,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use axum::http::StatusCode;
-use rialto::client::{ClientError, Credentials, SessionClient};
-use rialto::types::{OrderRef, Quantity, UserRefNum};
-use rialto::wire::ouch::{Cancel, Enter, Options, Replace};
 use rialto_broker::session::{ANSWER_MAX, Keeper, Trade};
+use rialto_client::{ClientError, Credentials, SessionClient};
+use rialto_protocol::types::{OrderRef, Quantity, UserRefNum};
+use rialto_protocol::wire::ouch::{Cancel, Enter, Options, Replace};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use rialto::types::{AccountId, InstrumentId, Nanos};
+use rialto_protocol::types::{AccountId, InstrumentId, Nanos};
 use rialto_reporter::{Location, Past, Record, ReportError, Reports};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;

@@ -12,9 +12,9 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::SystemTime;
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
-use rialto::config::secrets::{from_hex, random, to_hex};
-use rialto::types::AccountId;
 use rialto_broker::network::Network;
+use rialto_config::secrets::{from_hex, random, to_hex};
+use rialto_protocol::types::AccountId;
 use serde::Deserialize;
 use sha2::Sha256;
 

@@ -32,9 +32,9 @@ use std::io::stderr;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use rialto::cli::logging::{LogArgs, fail};
 use rialto_broker::failure::Failure;
 use rialto_broker::ledger;
+use rialto_runtime::logging::{LogArgs, fail};
 
 /// Serves the exchange's REST and WebSocket interfaces and its web page.
 #[derive(Debug, Parser)]

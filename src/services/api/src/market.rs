@@ -8,12 +8,12 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockRea
 use std::thread::{self, Thread};
 use std::time::Duration;
 
-use rialto::event_store::{Reader, WriterState};
-use rialto::market_data::views::{
+use rialto_event_store::{Reader, WriterState};
+use rialto_market_data::views::{
     Candle, CandleError, Follower, Instrument, MarketView, Resolution, TradeSettings, Trades,
     ViewError,
 };
-use rialto::types::{InstrumentId, Nanos, OrderRef, PortName, Symbol};
+use rialto_protocol::types::{InstrumentId, Nanos, OrderRef, PortName, Symbol};
 use tokio::sync::oneshot;
 
 use crate::error::ApiError;

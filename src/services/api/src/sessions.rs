@@ -107,7 +107,7 @@ pub(crate) fn cookie(headers: &HeaderMap) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use axum::http::HeaderValue;
-    use rialto::types::AccountId;
+    use rialto_protocol::types::AccountId;
 
     use super::*;
 

@@ -7,7 +7,7 @@ use axum::extract::ws::{Message, Utf8Bytes, WebSocket, WebSocketUpgrade};
 use axum::extract::{Extension, State};
 use axum::http::StatusCode;
 use axum::response::Response;
-use rialto::types::AccountId;
+use rialto_protocol::types::AccountId;
 use serde::Deserialize;
 use serde_json::json;
 use tokio::time::{Instant, timeout};

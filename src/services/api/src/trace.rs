@@ -8,7 +8,7 @@ use axum::extract::Request;
 use axum::http::HeaderValue;
 use axum::middleware::Next;
 use axum::response::Response;
-use rialto::agent::real_time;
+use rialto_runtime::agent::real_time;
 
 tokio::task_local! {
     static NUMBER: String;

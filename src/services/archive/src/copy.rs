@@ -9,8 +9,8 @@ use std::fs::File;
 use std::io::{BufReader, Write as _};
 use std::path::Path;
 
-use rialto::event_store::{Frame, FrameStream, LogWalk, Reader, WalkStart};
-use rialto::types::{Line, Position};
+use rialto_event_store::{Frame, FrameStream, LogWalk, Reader, WalkStart};
+use rialto_protocol::types::{Line, Position};
 use zerocopy::IntoBytes as _;
 
 use crate::ArchiveError;

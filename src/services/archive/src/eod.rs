@@ -5,10 +5,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use rialto::event_store::{Causes, LogWalk, Reader, StoreError, WalkError, WalkStart};
-use rialto::sys::file::{DirectoryLock, create_directory, sync_directory};
-use rialto::types::event::{Event, EventHeader};
-use rialto::types::{Date, SessionId};
+use rialto_event_store::{Causes, LogWalk, Reader, StoreError, WalkError, WalkStart};
+use rialto_protocol::types::event::{Event, EventHeader};
+use rialto_protocol::types::{Date, SessionId};
+use rialto_runtime::sys::file::{DirectoryLock, create_directory, sync_directory};
 
 use crate::extract::{Extractor, Origin, Refused};
 use crate::file::Cut;

@@ -5,7 +5,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use rialto::event_store::{StoreError, WalkError};
+use rialto_event_store::{StoreError, WalkError};
 
 /// Why a day cannot be archived, or an archive does not verify.
 #[derive(Debug, thiserror::Error)]

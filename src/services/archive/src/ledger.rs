@@ -6,8 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use rialto::order_manager::Asset;
-use rialto::types::AccountId;
+use rialto_engine::order_manager::Asset;
+use rialto_protocol::types::AccountId;
 
 /// The reason of a movement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,7 +114,7 @@ impl Ledger {
 
 #[cfg(test)]
 mod tests {
-    use rialto::types::CurrencyId;
+    use rialto_protocol::types::CurrencyId;
 
     use super::*;
 

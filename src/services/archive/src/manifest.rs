@@ -6,9 +6,9 @@ use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
 
-use rialto::event_store::{LogWalk, WalkStart};
-use rialto::sys::file::sync_directory;
-use rialto::types::Position;
+use rialto_event_store::{LogWalk, WalkStart};
+use rialto_protocol::types::Position;
+use rialto_runtime::sys::file::sync_directory;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use rialto::types::event::Event;
-use rialto::types::{AccountId, CurrencyId, FirmId, InstrumentId, PortId};
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{AccountId, CurrencyId, FirmId, InstrumentId, PortId};
 
 use crate::table::Text;
 

@@ -403,7 +403,8 @@ mod tests {
             lines::<PositionMovementRow>(),
             lines::<BalanceRow>(),
         ];
-        let (_, tables) = include_str!("../../../../docs/operating/archive.md").split_once("\n## `").unwrap();
+        let (_, tables) =
+            include_str!("../../../../docs/operating/archive.md").split_once("\n## `").unwrap();
         let mut page = Vec::new();
         for line in format!("## `{tables}").lines() {
             let cells: Vec<_> = line.split('|').map(str::trim).collect();

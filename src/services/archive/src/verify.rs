@@ -6,7 +6,6 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::copy;
 use crate::file::read;
 use crate::manifest::MANIFEST;
 use crate::rows::{
@@ -14,7 +13,7 @@ use crate::rows::{
     TradeRow,
 };
 use crate::table::Row;
-use crate::{ArchiveError, Manifest};
+use crate::{ArchiveError, Manifest, copy};
 
 /// A verified archive.
 #[derive(Clone, Debug)]

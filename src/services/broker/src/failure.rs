@@ -4,10 +4,10 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use rialto::cli::logging::UnknownFormat;
-use rialto::config::ConfigError;
-use rialto::market_data::views::ViewError;
-use rialto::types::PortName;
+use rialto_config::ConfigError;
+use rialto_market_data::views::ViewError;
+use rialto_protocol::types::PortName;
+use rialto_runtime::logging::UnknownFormat;
 
 /// Why the program fails.
 #[derive(Debug, thiserror::Error)]

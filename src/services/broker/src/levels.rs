@@ -1,8 +1,8 @@
 //! The best price levels of an instrument, and what changed among them.
 
-use rialto::market_data::views::MarketView;
-use rialto::matching::BookSide;
-use rialto::types::{InstrumentId, Price};
+use rialto_engine::matching::BookSide;
+use rialto_market_data::views::MarketView;
+use rialto_protocol::types::{InstrumentId, Price};
 
 /// One side of a book: price and shares, the best first.
 pub type Levels = Vec<(Price, u64)>;

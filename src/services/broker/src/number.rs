@@ -1,8 +1,8 @@
 //! Prices, amounts and times as callers write them. Prices and amounts are integers inside and
 //! decimals in text outside, and never floats in between.
 
-use rialto::market_data::views::Instrument;
-use rialto::types::{Nanos, Price};
+use rialto_market_data::views::Instrument;
+use rialto_protocol::types::{Nanos, Price};
 
 /// How the prices of an instrument are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use rialto::client::{ClientError, Credentials, Incoming, SessionClient};
-use rialto::types::SessionId;
-use rialto::wire::ouch::AccountQuery;
+use rialto_client::{ClientError, Credentials, Incoming, SessionClient};
+use rialto_protocol::types::SessionId;
+use rialto_protocol::wire::ouch::AccountQuery;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};

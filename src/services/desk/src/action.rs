@@ -1,7 +1,7 @@
 //! What the staff can do: each action with the scope it needs, and whether a second person must
 //! approve it. The command line and the interface over HTTP have the same actions.
 
-use rialto::types::{BustReason, Phase};
+use rialto_protocol::types::{BustReason, Phase};
 use serde::{Deserialize, Serialize};
 
 use crate::applicants::subject;

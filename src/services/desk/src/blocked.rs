@@ -1,13 +1,12 @@
 //! Networks that may not connect to order entry: the list `block` in the node's access file.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
-use rialto::cli::CliError;
-use rialto::cli::market::Administration;
-use rialto::config::{Access, Config};
-use rialto::net::ipv4::Ipv4Network;
+use rialto_admin::CliError;
+use rialto_admin::market::Administration;
+use rialto_config::{Access, Config};
+use rialto_net::ipv4::Ipv4Network;
 use toml_edit::{Array, Item};
 
 use crate::error::DeskError;

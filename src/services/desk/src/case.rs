@@ -1,9 +1,9 @@
 //! An action with its state, which follows from its rows in the audit table.
 
-use rialto::cli::market::Prepared;
-use rialto::config::secrets::{from_hex, to_hex};
-use rialto::types::Line;
-use rialto::types::command::Command;
+use rialto_admin::market::Prepared;
+use rialto_config::secrets::{from_hex, to_hex};
+use rialto_protocol::types::Line;
+use rialto_protocol::types::command::Command;
 use rusqlite::Row;
 use serde::{Deserialize, Serialize};
 

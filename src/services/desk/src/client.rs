@@ -1,14 +1,13 @@
 //! The staff's commands: each asks the desk, and prints the answer.
 
-use std::env;
 use std::fmt::Write as _;
-use std::fs;
 use std::io::{self, Write as _};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
+use std::{env, fs};
 
-use rialto::types::{Date, Nanos};
+use rialto_protocol::types::{Date, Nanos};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;

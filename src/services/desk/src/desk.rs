@@ -4,10 +4,10 @@
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use rialto::agent::real_time;
-use rialto::cli::CliError;
-use rialto::cli::market::{Administration, Outcome};
+use rialto_admin::CliError;
+use rialto_admin::market::{Administration, Outcome};
 use rialto_reporter::{Decision, Location, OpenKey, People};
+use rialto_runtime::agent::real_time;
 use serde::{Deserialize, Serialize};
 
 use crate::action::{Action, Scope};

@@ -4,7 +4,7 @@ use std::io;
 use std::path::PathBuf;
 
 use axum::http::StatusCode;
-use rialto::cli::CliError;
+use rialto_admin::CliError;
 use rialto_reporter::ReportError;
 
 /// Why the desk does not do what it was asked.

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
-use rialto::agent::real_time;
+use rialto_runtime::agent::real_time;
 use rusqlite::{Connection, OptionalExtension as _, params};
 
 use crate::action::Action;

@@ -21,11 +21,10 @@ mod staff;
 
 use std::io::{self, Write as _};
 
-use clap::{Parser, Subcommand};
-
 use action::Action;
+use clap::{Parser, Subcommand};
 pub use error::DeskError;
-use rialto::cli::logging::LogArgs;
+use rialto_runtime::logging::LogArgs;
 
 /// Opens accounts and administers a node, as the exchange's staff.
 #[derive(Debug, Parser)]

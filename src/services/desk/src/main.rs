@@ -4,8 +4,8 @@ use std::io::stderr;
 use std::process::ExitCode;
 
 use clap::Parser as _;
-use rialto::cli::logging::fail;
 use rialto_desk::{Arguments, run};
+use rialto_runtime::logging::fail;
 
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-desk");

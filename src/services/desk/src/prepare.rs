@@ -1,13 +1,15 @@
 //! Turns an action into the commands that it consists of. Whoever approves it sees exactly these.
 
-use rialto::cli::CliError;
-use rialto::cli::market::Prepared;
-use rialto::config::market::Defined;
-use rialto::config::secrets::{PortSecrets, load_cluster_key};
-use rialto::types::command::{
+use rialto_admin::CliError;
+use rialto_admin::market::Prepared;
+use rialto_config::market::Defined;
+use rialto_config::secrets::{PortSecrets, load_cluster_key};
+use rialto_protocol::types::command::{
     AccountOpen, AccountUpdate, CommandHeader, Halt, Resume, SecretReplace, SetPhase,
 };
-use rialto::types::{AccountId, AccountStatus, FirmCode, Nanos, Phase, PortName, Record, Symbol};
+use rialto_protocol::types::{
+    AccountId, AccountStatus, FirmCode, Nanos, Phase, PortName, Record, Symbol,
+};
 use zerocopy::FromZeros as _;
 
 use crate::action::{Action, PhaseName, Transfer};

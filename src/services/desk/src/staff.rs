@@ -3,8 +3,8 @@
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
-use rialto::cli::CliError;
-use rialto::config::secrets::{random, to_hex};
+use rialto_admin::CliError;
+use rialto_config::secrets::{random, to_hex};
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use toml_edit::{Array, ArrayOfTables, Item, Table, value};

@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 
 use ironfix_engine::{OutboundField, OutboundMessage};
-use rialto::types::{ClientOrderId, Liquidity, Price, RejectReason, TimeInForce};
 use rialto_broker::ledger::{Order, Status};
 use rialto_broker::number::{Scale, decimal};
+use rialto_protocol::types::{ClientOrderId, Liquidity, Price, RejectReason, TimeInForce};
 
 use crate::fields;
 use crate::orders::{reject, side_char};

@@ -11,9 +11,9 @@ use std::sync::{Arc, LazyLock, Mutex};
 use std::time::{Duration, Instant};
 
 use hdrhistogram::Histogram;
-use rialto::agent::real_time;
-use rialto::counters::{COUNTERS_FILE, CounterBlock, CounterFile, ErrorsFile};
-use rialto::types::Nanos;
+use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::real_time;
+use rialto_runtime::counters::{COUNTERS_FILE, CounterBlock, CounterFile, ErrorsFile};
 
 use crate::journal::lock;
 use crate::member::Member;
@@ -250,7 +250,7 @@ impl Files {
 
 #[cfg(test)]
 mod tests {
-    use rialto::counters::Meanings;
+    use rialto_runtime::counters::Meanings;
 
     use super::*;
 
@@ -267,7 +267,10 @@ mod tests {
         let ours = meanings.all().iter().filter(|meaning| meaning.name.starts_with("fix."));
         let unused: Vec<_> =
             ours.filter(|ours| !explained.iter().any(|known| known.meaning == *ours)).collect();
-        assert!(unused.is_empty(), "docs/reference/counters.md explains {unused:?}, which is not counted");
+        assert!(
+            unused.is_empty(),
+            "docs/reference/counters.md explains {unused:?}, which is not counted"
+        );
     }
 
     #[test]

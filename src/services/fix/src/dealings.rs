@@ -8,8 +8,8 @@
 use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
-use rialto::types::{ClientOrderId, OrderRef};
-use rialto::wire::ouch::{Enter, MassCancel, Options, Replace};
+use rialto_protocol::types::{ClientOrderId, OrderRef};
+use rialto_protocol::wire::ouch::{Enter, MassCancel, Options, Replace};
 
 use crate::counters::COUNTS;
 use crate::outbox::Outbox;
@@ -384,7 +384,7 @@ impl Dealings {
 
 #[cfg(test)]
 mod tests {
-    use rialto::types::Nanos;
+    use rialto_protocol::types::Nanos;
 
     use super::*;
     use crate::report::{ExecId, Refusal};

@@ -4,7 +4,7 @@ use ironfix_core::message::RawMessage;
 use ironfix_core::types::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
-use rialto::types::Nanos;
+use rialto_protocol::types::Nanos;
 
 /// The end of each field.
 const SOH: u8 = 1;

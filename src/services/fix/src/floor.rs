@@ -9,9 +9,9 @@ use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::thread;
 use std::time::Duration;
 
-use rialto::event_store::{Reader, StoreError};
-use rialto::market_data::views::{Follower, MarketView, TradeSettings, ViewError};
-use rialto::types::{Nanos, Symbol};
+use rialto_event_store::{Reader, StoreError};
+use rialto_market_data::views::{Follower, MarketView, TradeSettings, ViewError};
+use rialto_protocol::types::{Nanos, Symbol};
 use tokio::task::yield_now;
 use tokio::time::sleep;
 

@@ -14,8 +14,8 @@ use ironfix_engine::{
     Application, InboundLoss, InboundLossCause, OutboundMessage, RejectReason, SendVerdict,
     SessionId,
 };
-use rialto::types::{ClientOrderId, OrderRef, PortKind};
 use rialto_broker::ledger::{Order, Status};
+use rialto_protocol::types::{ClientOrderId, OrderRef, PortKind};
 
 use crate::answer::order_status;
 use crate::counters::COUNTS;

@@ -26,8 +26,8 @@ use std::io::{self, Write as _, stderr};
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use rialto::cli::logging::{LogArgs, fail};
 use rialto_broker::failure::Failure;
+use rialto_runtime::logging::{LogArgs, fail};
 
 /// Accepts FIX sessions of brokers, and trades for them.
 #[derive(Debug, Parser)]

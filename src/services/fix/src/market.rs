@@ -7,11 +7,11 @@ use std::time::Duration;
 use ironfix_core::FieldRef;
 use ironfix_core::message::{MsgType, RawMessage};
 use ironfix_engine::{Connection, OutboundMessage};
-use rialto::market_data::views::{Instrument, Trade};
-use rialto::matching::BookSide;
-use rialto::types::{InstrumentId, MatchNumber, Nanos, Phase, Price, Symbol};
 use rialto_broker::levels::{Levels, differences, levels};
 use rialto_broker::number::Scale;
+use rialto_engine::matching::BookSide;
+use rialto_market_data::views::{Instrument, Trade};
+use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, Phase, Price, Symbol};
 use tokio::task::AbortHandle;
 use tokio::time::{MissedTickBehavior, interval};
 

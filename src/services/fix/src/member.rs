@@ -7,12 +7,12 @@ use std::{fmt, io};
 
 use ironfix_core::message::MsgType;
 use ironfix_engine::{Connection, EngineError};
-use rialto::agent::real_time;
-use rialto::client::{ClientError, SessionClient};
-use rialto::types::{Nanos, PortKind, PortSecret, Quantity, UserRefNum};
-use rialto::wire::ouch::{Cancel, Enter, MassCancel, Options, REQUEST_BYTES_MAX, Replace};
 use rialto_broker::ledger::Answer;
 use rialto_broker::session::Trade;
+use rialto_client::{ClientError, SessionClient};
+use rialto_protocol::types::{Nanos, PortKind, PortSecret, Quantity, UserRefNum};
+use rialto_protocol::wire::ouch::{Cancel, Enter, MassCancel, Options, REQUEST_BYTES_MAX, Replace};
+use rialto_runtime::agent::real_time;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 

@@ -3,14 +3,14 @@
 use std::borrow::Cow;
 
 use ironfix_core::message::RawMessage;
-use rialto::market_data::views::Instrument;
-use rialto::types::{
+use rialto_broker::ledger::Order;
+use rialto_broker::number::{Scale, parse};
+use rialto_market_data::views::Instrument;
+use rialto_protocol::types::{
     AccountId, ClOrdId, ClientOrderId, Nanos, Price, Quantity, Side, Symbol, TimeInForce,
     UserRefNum,
 };
-use rialto::wire::ouch::{Enter, MassCancel, Options, Replace};
-use rialto_broker::ledger::Order;
-use rialto_broker::number::{Scale, parse};
+use rialto_protocol::wire::ouch::{Enter, MassCancel, Options, Replace};
 
 use crate::fields::{text, time_of};
 use crate::floor::State;

@@ -162,7 +162,7 @@ fn without_name(path: &Path) -> io::Result<File> {
 
 #[cfg(test)]
 mod tests {
-    use rialto::types::{ClientOrderId, Nanos};
+    use rialto_protocol::types::{ClientOrderId, Nanos};
     use tempfile::TempDir;
 
     use super::*;

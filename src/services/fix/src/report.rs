@@ -3,9 +3,9 @@
 use std::borrow::Cow;
 
 use ironfix_core::message::MsgType;
-use rialto::types::{ClientOrderId, MatchNumber, Nanos, OrderRef, PortName, Price};
 use rialto_broker::ledger::Order;
 use rialto_broker::number::Scale;
+use rialto_protocol::types::{ClientOrderId, MatchNumber, Nanos, OrderRef, PortName, Price};
 use serde::{Deserialize, Serialize};
 
 use crate::fields::{number_of, value_of};

@@ -6,17 +6,17 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use rialto::types::event::{
-    Accepted, CancelRejected, Canceled, Event, EventHeader, Executed, FillBusted, FillCorrected,
-    MassCanceled, PortDefined, Rejected, Replaced,
-};
-use rialto::types::{
-    AccountId, CancelReason, ClientOrderId, FirmId, InstrumentId, MatchNumber, Nanos, OrderRef,
-    PortId, PortKind, PortName, RejectReason, Symbol,
-};
 use rialto_broker::ledger::{Answer, Ledger, Order};
 use rialto_broker::number::Scale;
 use rialto_broker::refusal;
+use rialto_protocol::types::event::{
+    Accepted, CancelRejected, Canceled, Event, EventHeader, Executed, FillBusted, FillCorrected,
+    MassCanceled, PortDefined, Rejected, Replaced,
+};
+use rialto_protocol::types::{
+    AccountId, CancelReason, ClientOrderId, FirmId, InstrumentId, MatchNumber, Nanos, OrderRef,
+    PortId, PortKind, PortName, RejectReason, Symbol,
+};
 
 use crate::answer::{order_reject_reason, order_status};
 use crate::dealings::{Asked, Entry, Key, Request};

@@ -12,12 +12,12 @@ use std::time::Duration;
 
 use ironfix_core::types::CompId;
 use ironfix_engine::{Acceptor, AcceptorRegistry, StoreFailurePolicy};
-use rialto::client::Credentials;
-use rialto::config::Config;
-use rialto::config::secrets::PortSecrets;
-use rialto::sys::process::raise_file_limit;
 use rialto_broker::session::Keeper;
 use rialto_broker::tls;
+use rialto_client::Credentials;
+use rialto_config::Config;
+use rialto_config::secrets::PortSecrets;
+use rialto_runtime::sys::process::raise_file_limit;
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 use tokio::sync::mpsc;

@@ -8,8 +8,8 @@ use std::path::Path;
 
 use ironfix_core::types::CompId;
 use ironfix_session::SessionConfig;
-use rialto::types::PortName;
 use rialto_broker::network::Network;
+use rialto_protocol::types::PortName;
 use serde::Deserialize;
 
 use crate::Failure;

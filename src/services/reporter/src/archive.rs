@@ -8,7 +8,7 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
-use rialto::event_store::{FrameStream, LogWalk, WalkError, WalkStart};
+use rialto_event_store::{FrameStream, LogWalk, WalkError, WalkStart};
 use serde::Deserialize;
 
 use crate::{Location, ReportError};

@@ -4,8 +4,8 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 
-use rialto::order_manager::Asset;
-use rialto::types::{
+use rialto_engine::order_manager::Asset;
+use rialto_protocol::types::{
     AccountId, CurrencyId, FirmId, InstrumentId, MatchNumber, Nanos, PortId, Price, Quantity,
 };
 

@@ -1,6 +1,6 @@
 //! Converts the fields of a row to the values of a database, which are integers and texts.
 
-use rialto::types::{
+use rialto_protocol::types::{
     AccountId, CurrencyId, FirmId, InstrumentId, MatchNumber, Nanos, OrderRef, PortId, Price,
     Quantity, UserRefNum,
 };

@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use postgres::error::SqlState;
-use rialto::event_store::{StoreError, WalkError};
+use rialto_event_store::{StoreError, WalkError};
 
 use crate::{Location, LocationError, SealError};
 

@@ -3,7 +3,7 @@
 use std::mem;
 use std::path::{Path, PathBuf};
 
-use rialto::types::{AccountId, Position};
+use rialto_protocol::types::{AccountId, Position};
 
 use crate::batch::Batch;
 use crate::extract::Extractor;

@@ -6,8 +6,8 @@ use std::io::ErrorKind;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use rialto::cli::logging::{LogArgs, fail};
 use rialto_reporter::{Question, ReportError};
+use rialto_runtime::logging::{LogArgs, fail};
 
 use self::commands::{ask, bench, people, run};
 
@@ -118,7 +118,8 @@ mod tests {
 
     #[test]
     fn every_command_of_the_documentation_is_one() {
-        let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/operating/reporter.md");
+        let page =
+            Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/operating/reporter.md");
         let page = fs::read_to_string(page).unwrap();
         let mut count = 0;
         for line in page.lines().filter(|line| line.starts_with("rialto report ")) {

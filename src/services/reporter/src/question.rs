@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use rialto::types::Date;
+use rialto_protocol::types::Date;
 
 use crate::answer::Value;
 

@@ -8,8 +8,8 @@ use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::{fs, thread};
 
-use rialto::node::{REPORTED_FILE, reported_text};
-use rialto::types::{Nanos, Position};
+use rialto_node::{REPORTED_FILE, reported_text};
+use rialto_protocol::types::{Nanos, Position};
 
 use crate::intake::{EVENTS_MAX, Intake, Transaction};
 use crate::rows::PositionRow;

@@ -1,7 +1,7 @@
 //! The rows of the tables. `docs/operating/reporter.md` says what is in each column.
 
-use rialto::event_store::WalkStart;
-use rialto::types::{
+use rialto_event_store::WalkStart;
+use rialto_protocol::types::{
     AccountId, CurrencyId, FirmId, InstrumentId, MatchNumber, Nanos, OrderRef, PortId, Position,
     Price, Quantity, UserRefNum,
 };

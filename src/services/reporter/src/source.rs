@@ -2,11 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use rialto::event_store::{
+use rialto_event_store::{
     Causes, Frame, Frames, LogWalk, Reader, StoreError, WalkError, WalkStart,
 };
-use rialto::types::event::{Event, EventHeader};
-use rialto::types::{AccountId, Nanos, Position};
+use rialto_protocol::types::event::{Event, EventHeader};
+use rialto_protocol::types::{AccountId, Nanos, Position};
 
 use crate::archive::{self, Day};
 use crate::extract::{Extractor, Origin};

@@ -14,7 +14,7 @@ mod words;
 
 use std::path::PathBuf;
 
-use rialto::config::{Config, ConfigError};
+use rialto_config::{Config, ConfigError};
 
 /// The node to look at.
 #[derive(Clone, Debug, clap::Args)]

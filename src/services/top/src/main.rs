@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use clap::Parser;
 use ratatui::crossterm::event::{self, Event, KeyEventKind};
-use rialto::cli::logging::{LogArgs, fail};
+use rialto_runtime::logging::{LogArgs, fail};
 use rialto_top::NodeArgs;
 use rialto_top::health::Watcher;
 use rialto_top::market::Market;

@@ -7,10 +7,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use rialto::event_store::Reader;
-use rialto::market_data::views::{Follower, ViewError};
-use rialto::types::event::{Event, EventHeader};
-use rialto::types::{DownReason, FirmCode, InstrumentId, Nanos, PortId, PortKind, PortName, Price};
+use rialto_event_store::Reader;
+use rialto_market_data::views::{Follower, ViewError};
+use rialto_protocol::types::event::{Event, EventHeader};
+use rialto_protocol::types::{
+    DownReason, FirmCode, InstrumentId, Nanos, PortId, PortKind, PortName, Price,
+};
 
 /// Frames that are applied while others wait for the market.
 const FRAMES_MAX: usize = 64;

@@ -6,16 +6,15 @@ use std::fmt;
 use std::sync::{Mutex, PoisonError};
 
 use prometheus_client::collector::Collector;
+pub use prometheus_client::encoding::prometheus_text::CONTENT_TYPE;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric, prometheus_text};
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
-use rialto::counters::{Kind, LoggedError, Meaning, Meanings};
+use rialto_runtime::counters::{Kind, LoggedError, Meaning, Meanings};
 
 use crate::market::{Activity, Market, Session, State, Traffic};
 use crate::reading::Reading;
-
-pub use prometheus_client::encoding::prometheus_text::CONTENT_TYPE;
 
 /// The beginning of every name.
 pub const PREFIX: &str = "rialto";

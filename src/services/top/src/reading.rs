@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Instant;
 
-use rialto::counters::{CounterReader, CountersError, sums};
-use rialto::types::Nanos;
+use rialto_protocol::types::Nanos;
+use rialto_runtime::counters::{CounterReader, CountersError, sums};
 
 /// All counters of a node at a moment. Counters of shards are there by themselves and as sums.
 #[derive(Clone, Debug)]

@@ -1,6 +1,6 @@
 //! Numbers and times as text, in few columns.
 
-use rialto::types::Nanos;
+use rialto_protocol::types::Nanos;
 
 /// An integer with a comma between groups of three digits.
 pub(crate) fn count(number: u64) -> String {

@@ -4,9 +4,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rialto::client::{Incoming, SessionClient};
-use rialto::types::{Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
-use rialto::wire::ouch::{Cancel, Enter, Options};
+use rialto_client::{Incoming, SessionClient};
+use rialto_protocol::types::{Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
+use rialto_protocol::wire::ouch::{Cancel, Enter, Options};
 
 use super::BenchError;
 use super::report::Times;

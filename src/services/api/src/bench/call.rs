@@ -4,7 +4,7 @@ use std::io::Read as _;
 use std::net::{SocketAddr, TcpStream};
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
-use rialto::config::secrets::to_hex;
+use rialto_config::secrets::to_hex;
 use sha2::Sha256;
 
 use super::BenchError;

@@ -15,13 +15,13 @@ mod wrk;
 use std::time::Duration;
 use std::{fs, io, thread};
 
-use rialto::client::ClientError;
-use rialto::sys::process::raise_file_limit;
+use report::Report;
+use rialto_client::ClientError;
+use rialto_runtime::sys::process::raise_file_limit;
+use site::Site;
 use tokio_tungstenite::tungstenite;
 
 use crate::Failure;
-use report::Report;
-use site::Site;
 
 /// Arguments of `rialto bench api`.
 #[derive(Debug, clap::Args)]

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rialto::agent::real_time;
+use rialto_runtime::agent::real_time;
 
 use super::report::{Orders, Times};
 use super::site::Site;

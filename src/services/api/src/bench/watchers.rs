@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 use futures_util::{SinkExt as _, StreamExt as _};
-use rialto::agent::real_time;
+use rialto_runtime::agent::real_time;
 use serde_json::json;
 use tokio::net::TcpStream;
 use tokio::runtime::Builder;

@@ -1,9 +1,9 @@
 //! The best price levels of an instrument, and what changed among them.
 
-use rialto::market_data::views::Instrument;
-use rialto::matching::BookSide;
-use rialto::types::{Nanos, Price, Symbol};
 use rialto_broker::levels::{Levels as Side, differences, levels};
+use rialto_engine::matching::BookSide;
+use rialto_market_data::views::Instrument;
+use rialto_protocol::types::{Nanos, Price, Symbol};
 use serde_json::{Value, json};
 
 use crate::market::State;

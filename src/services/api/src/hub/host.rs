@@ -1,9 +1,8 @@
 //! Whether the host is set up for trading, as `rialto hw check` judges it.
 
-use std::env;
-use std::io;
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
+use std::{env, io};
 
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -2,8 +2,8 @@
 
 use std::cmp::Reverse;
 
-use rialto::market_data::views::{Candle, Instrument, Resolution};
-use rialto::types::{Nanos, Phase, Price, Symbol};
+use rialto_market_data::views::{Candle, Instrument, Resolution};
+use rialto_protocol::types::{Nanos, Phase, Price, Symbol};
 use serde_json::{Map, Value, json};
 
 use crate::market::State;

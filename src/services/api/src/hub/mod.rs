@@ -15,21 +15,21 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use axum::extract::ws::Utf8Bytes;
-use rialto::market_data::views::Resolution;
-use rialto::types::{AccountId, Nanos, SessionId, Symbol};
-use serde_json::{Value, json};
-
-use crate::ledger::Change;
-use crate::market::State;
-use crate::rest::market::ticker_of;
 use book::Levels;
 pub(crate) use host::Checks;
 use instruments::Rows;
 pub(crate) use instruments::{name, phase, phase_name, phase_since};
 pub(crate) use outbox::{Channel, Next, Outbox};
+use rialto_market_data::views::Resolution;
+use rialto_protocol::types::{AccountId, Nanos, SessionId, Symbol};
+use serde_json::{Value, json};
 pub(crate) use stats::Counters;
 pub(crate) use tape::side_name;
 use tape::{Candles, Tape};
+
+use crate::ledger::Change;
+use crate::market::State;
+use crate::rest::market::ticker_of;
 
 /// Something to subscribe to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

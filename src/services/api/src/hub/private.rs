@@ -1,6 +1,6 @@
 //! What an account's owner sees: balances, open orders, executions.
 
-use rialto::types::AccountId;
+use rialto_protocol::types::AccountId;
 use serde_json::{Map, Value, json};
 
 use super::Topic;

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use rialto::agent::{STAGES, real_time};
-use rialto::counters::{CounterReader, sums};
+use rialto_runtime::agent::{STAGES, real_time};
+use rialto_runtime::counters::{CounterReader, sums};
 use serde_json::{Value, json};
 
 use crate::ledger::Totals;

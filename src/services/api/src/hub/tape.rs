@@ -1,8 +1,8 @@
 //! The last trades and the candles of an instrument, and their changes.
 
-use rialto::market_data::views::{Candle, Instrument, Resolution, Trade};
-use rialto::matching::BookSide;
-use rialto::types::{MatchNumber, Nanos, Symbol};
+use rialto_engine::matching::BookSide;
+use rialto_market_data::views::{Candle, Instrument, Resolution, Trade};
+use rialto_protocol::types::{MatchNumber, Nanos, Symbol};
 use serde_json::{Value, json};
 
 use crate::market::State;

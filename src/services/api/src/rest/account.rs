@@ -8,8 +8,8 @@ use axum::extract::{Extension, State};
 use axum::http::header::{LOCATION, SET_COOKIE};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{AppendHeaders, IntoResponse as _, Response};
-use rialto::market_data::views::Instrument;
-use rialto::types::{AccountStatus, Nanos};
+use rialto_market_data::views::Instrument;
+use rialto_protocol::types::{AccountStatus, Nanos};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use rialto::market_data::views::Resolution;
-use rialto::types::Nanos;
+use rialto_market_data::views::Resolution;
+use rialto_protocol::types::Nanos;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use rialto::agent::real_time;
-use rialto::market_data::views::{Amended, Instrument};
-use rialto::matching::BookSide;
+use rialto_engine::matching::BookSide;
+use rialto_market_data::views::{Amended, Instrument};
+use rialto_runtime::agent::real_time;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 

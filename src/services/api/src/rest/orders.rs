@@ -6,12 +6,12 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::header::LOCATION;
 use axum::http::{HeaderName, StatusCode};
-use rialto::market_data::views::Instrument;
-use rialto::types::{
+use rialto_market_data::views::Instrument;
+use rialto_protocol::types::{
     AccountId, ClOrdId, ClientOrderId, Nanos, OrderRef, Price, Quantity, RejectReason,
     Side as WireSide, TimeInForce as WireTime, UserRefNum,
 };
-use rialto::wire::ouch::{Enter, Options, Replace};
+use rialto_protocol::wire::ouch::{Enter, Options, Replace};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use rialto::types::{Date, Nanos};
+use rialto_protocol::types::{Date, Nanos};
 use rialto_reporter::{Filter, Record};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};

@@ -1,6 +1,6 @@
 //! Orders and executions as callers see them, in REST and on the WebSocket alike.
 
-use rialto::types::{Nanos, Price, Side, TimeInForce};
+use rialto_protocol::types::{Nanos, Price, Side, TimeInForce};
 use rialto_reporter::Record;
 use serde::Serialize;
 use utoipa::ToSchema;

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use rialto::agent::real_time;
+use rialto_runtime::agent::real_time;
 use serde_json::{Value, json};
 
 use super::{Args, BenchError, RETRY, call, connect};

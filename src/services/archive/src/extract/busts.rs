@@ -4,9 +4,9 @@
 //! events of both sides state the balances after the whole change, and the sums of the movements
 //! must be equal to them.
 
-use rialto::order_manager::Asset;
-use rialto::types::event::{FillBusted, FillCorrected, TradeBusted, TradeCorrected};
-use rialto::types::{
+use rialto_engine::order_manager::Asset;
+use rialto_protocol::types::event::{FillBusted, FillCorrected, TradeBusted, TradeCorrected};
+use rialto_protocol::types::{
     AccountId, CurrencyId, InstrumentId, MatchNumber, OrderRef, Quantity, TradeTerms,
 };
 

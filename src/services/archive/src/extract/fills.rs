@@ -1,8 +1,8 @@
 //! Builds the rows of fills and transfers, with the movements of cash and shares.
 
-use rialto::order_manager::Asset;
-use rialto::types::event::{BalanceChanged, Executed};
-use rialto::types::{
+use rialto_engine::order_manager::Asset;
+use rialto_protocol::types::event::{BalanceChanged, Executed};
+use rialto_protocol::types::{
     AccountId, AssetKind, Cross, CurrencyId, InstrumentId, Liquidity, MatchNumber, OrderRef, Side,
 };
 

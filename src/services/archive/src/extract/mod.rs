@@ -5,10 +5,10 @@ mod busts;
 mod fills;
 mod orders;
 
-use rialto::event_store::Cause;
-use rialto::order_manager::Asset;
-use rialto::types::event::{Event, EventHeader, Executed};
-use rialto::types::{AccountId, AssetKind, Nanos, RiskScope};
+use rialto_engine::order_manager::Asset;
+use rialto_event_store::Cause;
+use rialto_protocol::types::event::{Event, EventHeader, Executed};
+use rialto_protocol::types::{AccountId, AssetKind, Nanos, RiskScope};
 
 use self::busts::Amendment;
 use crate::ArchiveError;

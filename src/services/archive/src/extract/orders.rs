@@ -1,9 +1,9 @@
 //! Builds the rows of orders. Each event of an order is one row; columns that the event does not
 //! have are empty.
 
-use rialto::types::Quantity;
-use rialto::types::command::Command;
-use rialto::types::event::{
+use rialto_protocol::types::Quantity;
+use rialto_protocol::types::command::Command;
+use rialto_protocol::types::event::{
     Accepted, CancelRejected, Canceled, Modified, OrderIdentified, Reduced, Rejected, Replaced,
     Restated, Rested, SelfMatchCanceled,
 };

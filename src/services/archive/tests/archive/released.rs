@@ -6,7 +6,8 @@ use rialto_archive::{archives, verify};
 
 #[test]
 fn archives_of_format_1_are_valid() {
-    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/released/format-1/archive");
+    let released =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/released/format-1/archive");
     let found = archives(&released).unwrap();
     assert_eq!(found.len(), 1);
     let verified = verify(&found[0]).unwrap();

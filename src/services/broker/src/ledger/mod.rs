@@ -10,13 +10,14 @@ mod tests;
 
 use std::collections::{BTreeMap, HashMap};
 
-use rialto::types::event::{Accepted, BalanceChanged, Event, EventHeader, Executed, Replaced};
-use rialto::types::{
+pub use order::{Order, Status};
+use rialto_protocol::types::event::{
+    Accepted, BalanceChanged, Event, EventHeader, Executed, Replaced,
+};
+use rialto_protocol::types::{
     AccountId, AccountStatus, AssetKind, ClientOrderId, CurrencyCode, CurrencyId, FirmId,
     InstrumentId, Liquidity, MatchNumber, Nanos, OrderRef, PortId, PortName, Price, Quantity, Side,
 };
-
-pub use order::{Order, Status};
 
 /// The orders of a firm on a trading day.
 #[derive(Debug, Default)]

@@ -1,7 +1,7 @@
 //! An order of the day, open or not.
 
-use rialto::types::event::{Accepted, EventHeader, Replaced};
-use rialto::types::{
+use rialto_protocol::types::event::{Accepted, EventHeader, Replaced};
+use rialto_protocol::types::{
     AccountId, CancelReason, ClientOrderId, InstrumentId, Nanos, OrderRef, OrderState, PortId,
     Price, Quantity, Side, Symbol, UserRefNum,
 };
@@ -37,7 +37,7 @@ pub struct Order {
     pub symbol: Symbol,
     /// The shares of the order as it was entered.
     pub asked_quantity: u32,
-    /// A [`TimeInForce`](rialto::types::TimeInForce).
+    /// A [`TimeInForce`](rialto_protocol::types::TimeInForce).
     pub time_in_force: u8,
     /// Shares that must trade at once, 0 = any number.
     pub min_quantity: u32,

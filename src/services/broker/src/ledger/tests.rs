@@ -1,9 +1,9 @@
 //! Stories of accounts, told in events as the log has them.
 
-use rialto::types::event::{
+use rialto_protocol::types::event::{
     AccountDefined, Canceled, CurrencyDefined, DayStarted, FillBusted, PortDefined, Rejected,
 };
-use rialto::types::{FirmId, Record, UserRefNum};
+use rialto_protocol::types::{FirmId, Record, UserRefNum};
 use zerocopy::FromZeros;
 
 use super::*;

@@ -9,9 +9,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::site::{self, Site};
 use super::{ANSWER_MAX, wrong};
-use crate::Failure;
-use crate::fields;
 use crate::member::now;
+use crate::{Failure, fields};
 
 pub(super) struct Client<S = TcpStream> {
     stream: S,

@@ -9,16 +9,16 @@ use std::io::{self, Write as _};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rialto::client::{Incoming, SessionClient};
-use rialto::types::{Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
-use rialto::wire::ouch::{Cancel, Enter, Options};
+use client::Client;
+use rialto_client::{Incoming, SessionClient};
+use rialto_protocol::types::{Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
+use rialto_protocol::wire::ouch::{Cancel, Enter, Options};
 use serde::Serialize;
+use site::Site;
 use tokio::runtime::Builder;
 use tokio::task::JoinSet;
 
 use crate::Failure;
-use client::Client;
-use site::Site;
 
 /// Arguments of `rialto fix bench`.
 #[derive(Debug, clap::Args)]

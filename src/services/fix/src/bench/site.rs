@@ -1,12 +1,11 @@
 //! A node and a gateway beside it, as processes of their own, which end with the bench.
 
 use std::fmt::Write as _;
-use std::fs;
-use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
+use std::{fs, io};
 
-use rialto::client::SessionClient;
+use rialto_client::SessionClient;
 use rialto_site::{Exchange, Plan, Running, beside};
 
 use super::relay;

@@ -3,13 +3,13 @@
 
 use std::path::Path;
 
-use rialto::engine::{Capacity, CommandFrames, Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
-use rialto::event_store::{LogKind, Options, Writer};
-use rialto::types::command::{
+use rialto_engine::{Capacity, CommandFrames, Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
+use rialto_event_store::{LogKind, Options, Writer};
+use rialto_protocol::types::command::{
     AccountOpen, Cancel, CommandHeader, CurrencyDefine, DayEnd, DayStart, Fee, FirmDefine,
     InstrumentDefine, NewOrder, PortDefine, PortUp, Transfer,
 };
-use rialto::types::{
+use rialto_protocol::types::{
     AccountId, AccountStatus, AssetKind, CurrencyCode, Date, DisconnectPolicy, Epoch,
     FRAME_COMMANDS_MAX, FirmCode, Nanos, PortId, PortKind, PortName, Price, Quantity, Record,
     RiskScope, Side, Symbol, TimeInForce, UserRefNum,

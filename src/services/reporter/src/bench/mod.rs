@@ -8,7 +8,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use rialto::sys::cpu_time::process_cpu_time;
+use rialto_runtime::sys::cpu_time::process_cpu_time;
 use serde_json::{Value as Json, json};
 
 use self::market::Market;

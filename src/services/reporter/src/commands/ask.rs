@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use rialto::types::Date;
+use rialto_protocol::types::Date;
 use rialto_reporter::{Exported, Filter, Location, Question, Reconciled, ReportError, Reports};
 
 use super::output::{Format, Output, write_value};

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 
-use rialto::sys::process::give_way;
 use rialto_reporter::{DueDay, Location, Reconciled, ReportError, due_days, reconcile_due};
+use rialto_runtime::sys::process::give_way;
 
 use super::{now, say};
 

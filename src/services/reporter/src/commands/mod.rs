@@ -9,8 +9,8 @@ pub(crate) mod run;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use rialto::cli::logging::tell;
-use rialto::types::Nanos;
+use rialto_protocol::types::Nanos;
+use rialto_runtime::logging::tell;
 
 /// The help of `--database`.
 const DATABASE: &str = "The path of a SQLite file, or postgres://USER@HOST/DATABASE";

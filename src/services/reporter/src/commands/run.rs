@@ -1,9 +1,8 @@
 //! `rialto report run`: stores events in the database until it is stopped.
 
-use std::env;
 use std::path::PathBuf;
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{env, thread};
 
 use rialto_reporter::{Location, Progress, ReportError, Reporter};
 

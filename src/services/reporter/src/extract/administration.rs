@@ -3,10 +3,10 @@
 //! The start of a day states every definition again. These events update the tables of definitions,
 //! but they are no actions, so the audit trail does not have them.
 
-use rialto::cli::log::event_details;
-use rialto::types::RiskScope;
-use rialto::types::command::Command;
-use rialto::types::event::Event;
+use rialto_event_store::fields::event_details;
+use rialto_protocol::types::RiskScope;
+use rialto_protocol::types::command::Command;
+use rialto_protocol::types::event::Event;
 
 use super::{Extractor, Origin};
 use crate::cell::{Letter, Word};

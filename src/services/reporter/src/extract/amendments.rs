@@ -2,8 +2,8 @@
 //!
 //! One row comes from three events: one of the trade, then one of each side with the amounts.
 
-use rialto::types::event::{FillBusted, FillCorrected};
-use rialto::types::{
+use rialto_protocol::types::event::{FillBusted, FillCorrected};
+use rialto_protocol::types::{
     AccountId, CurrencyId, InstrumentId, MatchNumber, OrderRef, Price, Quantity, TradeTerms,
 };
 

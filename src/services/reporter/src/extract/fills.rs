@@ -1,8 +1,10 @@
 //! Builds the rows of trades and transfers, and records how they change balances.
 
-use rialto::order_manager::Asset;
-use rialto::types::event::{BalanceChanged, Executed};
-use rialto::types::{AccountId, AssetKind, Cross, CurrencyId, InstrumentId, Liquidity, Side};
+use rialto_engine::order_manager::Asset;
+use rialto_protocol::types::event::{BalanceChanged, Executed};
+use rialto_protocol::types::{
+    AccountId, AssetKind, Cross, CurrencyId, InstrumentId, Liquidity, Side,
+};
 
 use super::{Extractor, Origin};
 use crate::batch::{Flow, columns_of};

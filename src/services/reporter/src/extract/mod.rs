@@ -6,9 +6,9 @@ mod amendments;
 mod fills;
 mod orders;
 
-use rialto::event_store::Cause;
-use rialto::types::event::{Event, EventHeader, Executed, TradeBusted, TradeCorrected};
-use rialto::types::{AccountId, Line, Nanos};
+use rialto_event_store::Cause;
+use rialto_protocol::types::event::{Event, EventHeader, Executed, TradeBusted, TradeCorrected};
+use rialto_protocol::types::{AccountId, Line, Nanos};
 
 use self::amendments::{Amendment, BUSTED, CORRECTED};
 use crate::batch::Batch;

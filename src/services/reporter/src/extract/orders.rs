@@ -1,7 +1,7 @@
 //! Builds the rows of orders, of their events, and of refused orders.
 
-use rialto::types::command::Command;
-use rialto::types::event::{
+use rialto_protocol::types::command::Command;
+use rialto_protocol::types::event::{
     Accepted, CancelRejected, Canceled, Modified, OrderIdentified, Reduced, Rejected, Replaced,
     Restated, Rested, SelfMatchCanceled,
 };

@@ -5,7 +5,7 @@
 
 mod seal;
 
-use rialto::types::Nanos;
+use rialto_protocol::types::Nanos;
 use serde_json::{Map, Value as Json};
 
 pub use self::seal::{OpenKey, SealError, SealKey};

@@ -3,10 +3,10 @@
 use std::convert::Infallible;
 use std::path::Path;
 
-use rialto::engine::{ApplyError, Engine, IndexSeed};
-use rialto::event_store::{Frame, Reader, Snapshots};
-use rialto::node::venue_limits;
-use rialto::types::{FrameHeader, FrameSink, Line, split_record};
+use rialto_engine::{ApplyError, Engine, IndexSeed};
+use rialto_event_store::{Frame, Reader, Snapshots};
+use rialto_node::venue_limits;
+use rialto_protocol::types::{FrameHeader, FrameSink, Line, split_record};
 
 use crate::ReportError;
 use crate::batch::columns_of;

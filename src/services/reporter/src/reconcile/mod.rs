@@ -10,7 +10,7 @@ mod engine;
 
 use std::path::Path;
 
-use rialto::types::{AccountId, Date, Nanos};
+use rialto_protocol::types::{AccountId, Date, Nanos};
 
 use self::compare::Comparer;
 use crate::answer::{Columns, Value};

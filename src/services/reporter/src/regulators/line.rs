@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use rialto::config::decimal;
-use rialto::types::{Nanos, Price};
+use rialto_config::decimal;
+use rialto_protocol::types::{Nanos, Price};
 use serde_json::Value as Json;
 
 use super::Day;
@@ -90,10 +90,10 @@ fn show(form: Form, value: &Value, day: &Day, decimals: u8) -> Option<String> {
 fn local_time(time: Nanos, day: &Day) -> String {
     const DAY: u64 = 86_400 * Nanos::SECOND.0;
     // The date of the day in UTC, at the same time of day as there.
-    let date = u32::try_from(day.date).ok().and_then(rialto::types::Date::from_number);
+    let date = u32::try_from(day.date).ok().and_then(rialto_protocol::types::Date::from_number);
     let shift = date.map_or(0, |date| i128::from(date.midnight().0) - i128::from(day.midnight.0));
     let local = u64::try_from(i128::from(time.0) + shift).unwrap_or_default();
-    let (date, within) = (rialto::types::Date::of(Nanos(local)), local % DAY);
+    let (date, within) = (rialto_protocol::types::Date::of(Nanos(local)), local % DAY);
     let (seconds, nanos) = (within / Nanos::SECOND.0, within % Nanos::SECOND.0);
     let (hours, minutes, seconds) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
     format!("{}T{hours:02}{minutes:02}{seconds:02}.{nanos:09}", date.number())

@@ -12,7 +12,7 @@ use std::fs::{self, File};
 use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 
-use rialto::types::{Date, Nanos};
+use rialto_protocol::types::{Date, Nanos};
 
 use self::chain::Chains;
 use self::kinds::KINDS;

@@ -7,7 +7,7 @@ mod past;
 mod statement;
 
 pub use past::Past;
-use rialto::types::Date;
+use rialto_protocol::types::Date;
 
 use crate::answer::Columns;
 use crate::question::{Filter, Question, Span, Statement};

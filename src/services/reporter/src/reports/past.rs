@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 use std::ops::Range;
 
-use rialto::types::Nanos;
+use rialto_protocol::types::Nanos;
 
 use super::Reports;
 use crate::ReportError;

@@ -4,7 +4,7 @@ use std::io::stderr;
 use std::process::ExitCode;
 
 use clap::Parser;
-use rialto::cli::logging::{LogArgs, fail};
+use rialto_runtime::logging::{LogArgs, fail};
 use rialto_top::serve::{Args, run};
 
 /// Serves the counters of a node to Prometheus, and says whether the node works.

@@ -4,7 +4,7 @@ use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::text::{Line, Span as Words};
 use ratatui::widgets::Paragraph;
-use rialto::agent::real_time;
+use rialto_runtime::agent::real_time;
 
 use super::parts::Grid;
 use super::{Look, Picture, Theme, View, panels};

@@ -7,15 +7,14 @@ mod theme;
 
 use std::path::PathBuf;
 
+pub use layout::{as_text, draw};
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
-use rialto::counters::{LoggedError, logged_errors};
+use rialto_runtime::counters::{LoggedError, logged_errors};
+pub use theme::Theme;
 
 use crate::health::{Findings, Watcher};
 use crate::market::Market;
 use crate::reading::Span;
-
-pub use layout::{as_text, draw};
-pub use theme::Theme;
 
 /// All that is known of a node at a moment.
 #[derive(Debug)]

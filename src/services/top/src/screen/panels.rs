@@ -4,13 +4,13 @@ mod market;
 mod network;
 mod work;
 
-use super::Picture;
-use super::parts::{Grid, Side};
-use crate::words::{clock, count};
-
 pub(super) use market::{books, sessions};
 pub(super) use network::{cluster, network};
 pub(super) use work::{latency, queues, threads, traffic};
+
+use super::Picture;
+use super::parts::{Grid, Side};
+use crate::words::{clock, count};
 
 /// What the node has logged as errors and warnings, the last ones first.
 pub(super) fn errors(picture: &Picture) -> Grid {
@@ -19,7 +19,7 @@ pub(super) fn errors(picture: &Picture) -> Grid {
     let mut grid =
         Grid::new("Errors and warnings", &columns).or("none since the start of the node");
     for error in &picture.errors {
-        let last = clock(rialto::types::Nanos(error.last_ns));
+        let last = clock(rialto_protocol::types::Nanos(error.last_ns));
         let text = format!("{} {}", error.message, error.details);
         grid.row([last, count(error.count), error.level.clone(), text]);
     }

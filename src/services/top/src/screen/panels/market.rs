@@ -2,10 +2,10 @@
 
 use std::cmp::Reverse;
 
-use rialto::config::decimal::show;
-use rialto::market_data::views::{Follower, Instrument, MarketView};
-use rialto::matching::{BookSide, LevelView};
-use rialto::types::{DownReason, Phase, PortKind, Price};
+use rialto_config::decimal::show;
+use rialto_engine::matching::{BookSide, LevelView};
+use rialto_market_data::views::{Follower, Instrument, MarketView};
+use rialto_protocol::types::{DownReason, Phase, PortKind, Price};
 
 use crate::market::{Activity, Session, State};
 use crate::screen::Picture;

@@ -1,6 +1,6 @@
 //! What the node does, how long an order takes, and where work waits.
 
-use rialto::agent::STAGES;
+use rialto_runtime::agent::STAGES;
 
 use crate::reading::{Reading, Span};
 use crate::screen::Picture;

@@ -1,0 +1,119 @@
+//! Errors of `rialto demo`, its brokers, and `rialto books-diff`.
+
+use std::io;
+use std::path::PathBuf;
+
+use rialto_client::ClientError;
+use rialto_config::ConfigError;
+use rialto_protocol::types::PortName;
+use rialto_protocol::wire::ouch::OuchError;
+
+use super::LabError;
+
+/// Why there was no demo, or no good end of it.
+#[derive(Debug, thiserror::Error)]
+pub enum DemoError {
+    /// A file or directory cannot be had.
+    #[error("{action} {path}: {source}", path = .path.display())]
+    File {
+        /// What was tried.
+        action: &'static str,
+        /// On which path.
+        path: PathBuf,
+        /// What the operating system says.
+        source: io::Error,
+    },
+    /// The private network, or a process in it.
+    #[error(transparent)]
+    Lab(#[from] LabError),
+    /// The demo's own files are no configuration.
+    #[error(transparent)]
+    Config(#[from] ConfigError),
+    /// No state directory can be found.
+    #[error("neither XDG_STATE_HOME nor HOME is set: say where files may go with --dir")]
+    NoHome,
+    /// Neither memory nor disk holds the logs.
+    #[error(
+        "the logs need {need_mib} MiB; /dev/shm has {memory_mib} and {path} has {disk_mib}: \
+         shorten --duration, lower --rate, or name a larger disk with --dir",
+        path = .path.display()
+    )]
+    Space {
+        /// Mebibytes that the logs may need.
+        need_mib: u64,
+        /// Mebibytes free in memory.
+        memory_mib: u64,
+        /// Mebibytes free in the directory.
+        disk_mib: u64,
+        /// The directory.
+        path: PathBuf,
+    },
+    /// A process speaks another language.
+    #[error("{name} said {line:?}: {source}")]
+    Speech {
+        /// Which.
+        name: &'static str,
+        /// What it said.
+        line: String,
+        /// Why that is nothing.
+        source: serde_json::Error,
+    },
+    /// The demo inside the lab failed, and has said why.
+    #[error("the demo failed")]
+    Inside,
+}
+
+impl DemoError {
+    #[doc(hidden)]
+    pub fn file(action: &'static str, path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
+        let path = path.into();
+        move |source| Self::File { action, path, source }
+    }
+}
+
+/// Why a broker gave up.
+#[derive(Debug, thiserror::Error)]
+pub enum BrokerError {
+    /// No session, or no more.
+    #[error(transparent)]
+    Client(#[from] ClientError),
+    /// The file of secrets is none.
+    #[error(transparent)]
+    Secrets(#[from] ConfigError),
+    /// The file of secrets does not know this broker.
+    #[error("{path}: no secret for {port}", path = .path.display())]
+    NoSecret {
+        /// The file.
+        path: PathBuf,
+        /// The broker's port.
+        port: PortName,
+    },
+    /// What came is not OUCH.
+    #[error("the exchange sent {0}")]
+    Ouch(#[from] OuchError),
+    /// The exchange has ended its day.
+    #[error("the exchange ended the session")]
+    EndOfSession,
+    /// The demo has gone.
+    #[error("standard output: {0}")]
+    Output(#[from] io::Error),
+}
+
+/// Where two dumps differ first.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Difference {
+    #[doc(hidden)]
+    pub line: u64,
+    #[doc(hidden)]
+    pub left: Option<String>,
+    #[doc(hidden)]
+    pub right: Option<String>,
+}
+
+impl std::fmt::Display for Difference {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let shown =
+            |line: &Option<String>| line.clone().unwrap_or_else(|| "(ends here)".to_owned());
+        write!(f, "line {}:\n< {}\n> {}", self.line, shown(&self.left), shown(&self.right))
+    }
+}

@@ -1,0 +1,31 @@
+//! Administration of a running node, for `rialto market` and `rialto desk`, and what all commands
+//! share: their error, their output, units as text, and the names of the programs.
+//!
+//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
+
+// First, because the modules below use its macros.
+#[macro_use]
+pub mod output;
+
+pub mod error;
+pub mod market;
+pub mod programs;
+pub mod units;
+
+use std::path::Path;
+
+pub use error::CliError;
+pub use output::{quiet_end, written};
+use rialto_config::secrets::PortSecrets;
+use rialto_protocol::types::{PortName, PortSecret};
+
+/// Reads the secret of a port from a file that `rialto run --secrets` wrote.
+///
+/// # Errors
+/// The file cannot be read, or has no secret for the port.
+pub fn secret_in(path: &Path, port: &str) -> Result<String, CliError> {
+    let secrets = PortSecrets::read(path)?;
+    let secret = PortName::new(port).and_then(|name| secrets.get(name));
+    let no_secret = || CliError::NoSecret { port: port.to_owned(), path: path.to_owned() };
+    secret.map(PortSecret::reveal).ok_or_else(no_secret)
+}

@@ -1,0 +1,136 @@
+//! `rialto market plan` and `apply`: list what a market file would change, and make the changes,
+//! one answered command after the other.
+
+use std::path::{Path, PathBuf};
+
+use rialto_config::Config;
+use rialto_config::market::{Defined, Market, Plan};
+use rialto_config::secrets::{PortSecrets, load_cluster_key};
+use rialto_event_store::Reader;
+use rialto_protocol::types::SessionId;
+use rialto_protocol::types::event::Event;
+
+use super::operator::{Answer, Operator};
+use super::secret::Handover;
+use crate::CliError;
+
+/// The files to compare.
+#[derive(Debug, clap::Args)]
+pub(super) struct Files {
+    /// The configuration of the node, which says where its logs are.
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+    /// The market file.
+    #[arg(long, value_name = "FILE")]
+    market: PathBuf,
+}
+
+/// Arguments of `rialto market apply`.
+#[derive(Debug, clap::Args)]
+pub(super) struct Args {
+    /// The market file.
+    #[arg(long, value_name = "FILE")]
+    market: PathBuf,
+    #[command(flatten)]
+    operator: Operator,
+    /// Write the new ports' secrets to this new file, readable by you alone, instead of the
+    /// terminal.
+    #[arg(long, value_name = "FILE")]
+    new_secrets: Option<PathBuf>,
+}
+
+/// Prints what the market file would change.
+pub(super) fn plan(files: &Files) -> Result<(), CliError> {
+    let plan = make_plan(&Config::load(&files.config)?, &files.market)?;
+    for change in plan.changes() {
+        let when = if change.waits_for_day_end() { " (once the day has ended)" } else { "" };
+        println!("{change}{when}");
+    }
+    end(&plan);
+    Ok(())
+}
+
+/// Makes the changes.
+pub(super) fn apply(args: &Args) -> Result<(), CliError> {
+    let config = args.operator.config()?;
+    let plan = make_plan(&config, &args.market)?;
+    if plan.changes().is_empty() {
+        end(&plan);
+        return Ok(());
+    }
+    let key = load_cluster_key(&config.control().cluster_key_file)?;
+    let mut session = args.operator.login(SessionId::BLANK, 0)?;
+    let secrets = PortSecrets::generate(plan.port_names())?;
+    let mut handover = Handover::new(&secrets, args.new_secrets.as_deref())?;
+    let commands = plan.commands(&key, &secrets);
+    let mut requests = args.operator.requests();
+    let mut waiting = 0;
+    for (change, command) in plan.changes().iter().zip(commands) {
+        if change.waits_for_day_end() {
+            println!("{change}: possible only after the trading day has ended");
+            waiting += 1;
+            continue;
+        }
+        let answered = requests.ask(&mut session, &command);
+        let is_refused = matches!(answered, Err(CliError::Refused(_)));
+        if let (Some(port), false) = (change.port(), is_refused) {
+            // Without an answer the port may exist all the same.
+            handover.give(port)?;
+        }
+        match answered {
+            Ok(Answer::Done) => println!("{change}: done"),
+            Ok(Answer::SessionOver) => return Err(CliError::DayRolled),
+            Err(error) => {
+                println!("{change}: not done");
+                return Err(error);
+            }
+        }
+    }
+    end(&plan);
+    session.logout()?;
+    if waiting > 0 { Err(CliError::Waiting(waiting)) } else { Ok(()) }
+}
+
+fn make_plan(config: &Config, market: &Path) -> Result<Plan, CliError> {
+    let market = Market::load(market)?;
+    market.defines_something()?;
+    market.fits(config)?;
+    Plan::between(&market, &read_defined(config)?).map_err(CliError::CannotChange)
+}
+
+/// Reads the definitions in a node's event log.
+pub(super) fn read_defined(config: &Config) -> Result<Defined, CliError> {
+    let mut events = Reader::open(&config.logs().events())?;
+    let is_late = events.beginning().next_sequence > 1;
+    let mut defined = if is_late { Defined::late() } else { Defined::default() };
+    while let Some(frame) = events.next_frame()? {
+        for record in frame.records() {
+            // Events of later versions are skipped: this version has no definitions to compare them
+            // with.
+            if let Ok(event) = Event::parse(record?.lines) {
+                defined.learn(&event);
+            }
+        }
+    }
+    Ok(defined)
+}
+
+/// Prints the definitions that stay, and the number of changes.
+fn end(plan: &Plan) {
+    for stays in plan.passed_over() {
+        println!("  stays: {stays}");
+    }
+    println!("{}", summary(plan));
+}
+
+fn summary(plan: &Plan) -> String {
+    let changes = match plan.changes().len() {
+        0 => "nothing to change".to_owned(),
+        1 => "1 change".to_owned(),
+        count => format!("{count} changes"),
+    };
+    match plan.unmentioned() {
+        0 => changes,
+        count => format!("{changes}; {count} definitions that the file does not mention are kept"),
+    }
+}

@@ -1,0 +1,250 @@
+//! An operator's session: logs in, numbers requests and waits for their answers. Independent of the
+//! commands.
+
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use rialto_client::{ClientError, Credentials, Heard, Incoming, SessionClient};
+use rialto_config::Config;
+use rialto_protocol::types::command::{AdminHeader, CommandKind};
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{
+    LINE_BYTES, Line, PortName, RECORD_LINES_MAX, Refusal, Rules, SessionId,
+};
+use rialto_protocol::wire::inquiry;
+use rialto_protocol::wire::inquiry::Question;
+use rialto_runtime::agent::real_time;
+use rialto_runtime::counters::CounterReader;
+
+use crate::{CliError, secret_in};
+
+/// The node's administrative address if neither an option nor a configuration gives it.
+const ADMIN_DEFAULT: SocketAddr = SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 9_002));
+
+/// How long a node may take to answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+/// The same for the question after the version of the rules, which released nodes do not answer.
+const VERSION_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The operator's credentials, and the node that receives the command.
+#[derive(Debug, clap::Args)]
+pub(super) struct Operator {
+    /// The node's administrative address; by default that of --config, or else 127.0.0.1:9002.
+    #[arg(long, value_name = "ADDRESS")]
+    admin: Option<SocketAddr>,
+    /// The configuration of the node on this machine, which gives its administrative address and
+    /// its logs.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// The administrative port's name.
+    #[arg(long, value_name = "NAME")]
+    port: String,
+    /// The file with the port's secret, as `rialto run --secrets` wrote it.
+    #[arg(long, value_name = "FILE", required_unless_present = "secret")]
+    secrets: Option<PathBuf>,
+    /// The port's secret itself.
+    #[arg(long, conflicts_with = "secrets")]
+    secret: Option<String>,
+    /// The request's number, which must be above all earlier ones; by default taken from the clock.
+    /// To repeat a command whose answer was lost, give the same number: it is carried out only
+    /// once.
+    #[arg(long, value_name = "NUMBER")]
+    request: Option<u64>,
+}
+
+/// The result of a command that was not refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Answer {
+    Done,
+    SessionOver,
+}
+
+impl Operator {
+    /// The operator of a program that numbers its requests itself.
+    pub(super) fn of_program(config: &Path, port: PortName, secrets: &Path) -> Self {
+        Self {
+            admin: None,
+            config: Some(config.to_owned()),
+            port: port.text(),
+            secrets: Some(secrets.to_owned()),
+            secret: None,
+            request: None,
+        }
+    }
+
+    /// Loads the node's configuration, for commands that read the node's logs.
+    pub(super) fn config(&self) -> Result<Config, CliError> {
+        let path = self.config.as_ref().ok_or(CliError::NoConfig)?;
+        Ok(Config::load(path)?)
+    }
+
+    /// Logs in, and receives the messages from number `sequence` on.
+    pub(super) fn login(
+        &self,
+        session: SessionId,
+        sequence: u64,
+    ) -> Result<SessionClient, CliError> {
+        let config = self.config.as_ref().map(|path| Config::load(path)).transpose()?;
+        let service = config.as_ref().and_then(Config::service);
+        let listens = service.map(|service| SocketAddr::V4(service.admin.listen));
+        let admin = self.admin.or(listens).unwrap_or(ADMIN_DEFAULT);
+        let secret = match (&self.secret, &self.secrets) {
+            (Some(secret), _) => secret.clone(),
+            (None, Some(path)) => secret_in(path, &self.port)?,
+            (None, None) => String::new(),
+        };
+        let credentials = Credentials::new(&self.port, &secret).ok_or(CliError::Credentials)?;
+        let login = SessionClient::login(admin, credentials, session, sequence, ANSWER_TIMEOUT);
+        login.map_err(|error| match &config {
+            Some(config) if self.admin.is_none() => nobody_leads_here(config, error),
+            _ => error.into(),
+        })
+    }
+
+    /// Numbers for this operator's requests.
+    pub(super) fn requests(&self) -> Requests {
+        Requests { next: self.request.unwrap_or_else(now), are_given: self.request.is_some() }
+    }
+}
+
+/// Replaces a connection error by one that names the leader, if this node follows another.
+fn nobody_leads_here(config: &Config, error: ClientError) -> CliError {
+    let Some(cluster) = config.cluster() else { return error.into() };
+    let Ok(counters) = CounterReader::open(&config.logs().directory) else { return error.into() };
+    let counter = |name| counters.counters().find(|(other, _)| other == name).map(|found| found.1);
+    if !counters.is_running() || counter("replica.leads") != Some(0) {
+        return error.into();
+    }
+    let leader = counter("replica.leader").filter(|&host| host != 0);
+    let peer = leader.and_then(|leader| {
+        let mut peers = cluster.peers.iter();
+        peers.find(|peer| u64::from(peer.host) == leader).map(|peer| (peer.host, peer.address))
+    });
+    CliError::Follows { leader: peer }
+}
+
+/// Numbers requests, so that the node carries out each of them once.
+///
+/// A number is the time in microseconds. Each request is answered before the next is sent, so
+/// numbers never overtake the clock. If the port has already used a higher number, because a clock
+/// was ahead once, the node refuses the request as repeated without carrying it out; then numbers
+/// further and further ahead are tried until the node accepts one.
+#[derive(Debug)]
+pub(super) struct Requests {
+    next: u64,
+    /// The operator gave the first number. It may have been used, and must not be replaced.
+    are_given: bool,
+}
+
+/// How far ahead of the clock the first and the last such attempt is, in microseconds; the last is
+/// 146 years ahead. Each attempt doubles the distance.
+const AHEAD_MIN: u64 = 1 << 20;
+const AHEAD_MAX: u64 = 1 << 52;
+
+impl Requests {
+    /// Requests from this number on. A number that was used before is not replaced.
+    pub(super) const fn from(first: u64) -> Self {
+        Self { next: first, are_given: true }
+    }
+
+    /// Gives `command` the next number, sends it, and waits for the answer.
+    pub(super) fn ask(
+        &mut self,
+        session: &mut SessionClient,
+        command: &[Line],
+    ) -> Result<Answer, CliError> {
+        self.ask_seeing(session, command, &mut |_| ())
+    }
+
+    /// As [`ask`](Self::ask), and passes the events before the answer to `see`.
+    pub(super) fn ask_seeing(
+        &mut self,
+        session: &mut SessionClient,
+        command: &[Line],
+        see: &mut dyn FnMut(&Event<'_>),
+    ) -> Result<Answer, CliError> {
+        let (mut command, mut ahead) = (command.to_vec(), AHEAD_MIN);
+        check_version(session, &command)?;
+        loop {
+            let request = self.next;
+            self.next = request.wrapping_add(1);
+            let header = AdminHeader::view_mut(&mut command).expect("a command has a header");
+            header.request = request;
+            session.send(Line::bytes(&command))?;
+            match answer_seeing(session, request, see) {
+                Err(CliError::Refused(Some(Refusal::RepeatedRequest)))
+                    if !self.are_given && ahead <= AHEAD_MAX =>
+                {
+                    self.next = self.next.max(now() + ahead);
+                    ahead *= 2;
+                }
+                answered => return answered,
+            }
+        }
+    }
+
+    /// The number of the last request.
+    pub(super) const fn last(&self) -> u64 {
+        self.next.wrapping_sub(1)
+    }
+}
+
+/// The time in microseconds.
+fn now() -> u64 {
+    real_time().0 / 1_000
+}
+
+/// Refuses a command that does not exist under the active version of the rules. Without the
+/// question the node would end the session. Nodes that do not answer know only the first version.
+fn check_version(session: &mut SessionClient, command: &[Line]) -> Result<(), CliError> {
+    let kind = command.first().and_then(|line| CommandKind::from_number(line.0[0]));
+    if kind.is_none_or(|kind| Rules::FIRST.have_command(kind)) {
+        return Ok(());
+    }
+    session.ask(Question::Version)?;
+    let deadline = Instant::now() + VERSION_TIMEOUT;
+    while Instant::now() < deadline {
+        match session.hear(Duration::from_millis(100))? {
+            Some(Heard::Answer(inquiry::Answer::Version(1))) => break,
+            Some(Heard::Answer(inquiry::Answer::Version(_))) => return Ok(()),
+            _ => {}
+        }
+    }
+    Err(CliError::Refused(Some(Refusal::Version)))
+}
+
+/// Waits for the event that answers `request`.
+pub(super) fn answer(session: &mut SessionClient, request: u64) -> Result<Answer, CliError> {
+    answer_seeing(session, request, &mut |_| ())
+}
+
+/// As [`answer`], and passes the events before the answer to `see`.
+pub(super) fn answer_seeing(
+    session: &mut SessionClient,
+    request: u64,
+    see: &mut dyn FnMut(&Event<'_>),
+) -> Result<Answer, CliError> {
+    let deadline = Instant::now() + ANSWER_TIMEOUT;
+    while Instant::now() < deadline {
+        match session.receive(Duration::from_millis(100))? {
+            None => {}
+            Some(Incoming::EndOfSession) => return Ok(Answer::SessionOver),
+            Some(Incoming::Message { message, .. }) => {
+                let mut lines = [Line::ZERO; RECORD_LINES_MAX];
+                let count = message.len().div_ceil(LINE_BYTES).min(RECORD_LINES_MAX);
+                let size = message.len().min(count * LINE_BYTES);
+                Line::bytes_mut(&mut lines)[..size].copy_from_slice(&message[..size]);
+                match Event::parse(&lines[..count]) {
+                    Ok(Event::Refused(refused)) if refused.request == request => {
+                        return Err(CliError::Refused(Refusal::from_byte(refused.reason)));
+                    }
+                    Ok(event) if event.answers() == Some(request) => return Ok(Answer::Done),
+                    Ok(event) => see(&event),
+                    Err(_) => {}
+                }
+            }
+        }
+    }
+    Err(CliError::Unanswered { request, seconds: ANSWER_TIMEOUT.as_secs() })
+}

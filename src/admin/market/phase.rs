@@ -1,0 +1,120 @@
+//! `rialto market halt`, `resume` and `phase`: an operator's changes of phase outside the calendar.
+
+use rialto_protocol::types::command::{CommandHeader, Halt, Resume, SetPhase};
+use rialto_protocol::types::{Nanos, Phase, Record, SessionId, Symbol};
+use zerocopy::FromZeros as _;
+
+use super::operator::{Answer, Operator};
+use crate::CliError;
+
+/// The instruments that change phase, and the published reason.
+#[derive(Debug, clap::Args)]
+pub(super) struct Instruments {
+    /// The instrument; by default all instruments for which the command is possible.
+    #[arg(long, value_name = "SYMBOL", value_parser = symbol)]
+    symbol: Option<Symbol>,
+    /// The reason that the feed publishes: up to four ASCII characters.
+    #[arg(long, value_name = "REASON", default_value = "", value_parser = reason)]
+    reason: [u8; 4],
+}
+
+/// A phase, as written on the command line.
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+pub(super) enum PhaseWord {
+    /// Orders are collected for the opening auction.
+    PreOpen,
+    /// Orders are collected, and those for the opening auction can no longer be changed.
+    OpeningAuction,
+    /// Orders trade on arrival, after an auction of the collected orders.
+    Continuous,
+    /// Orders are collected; the phase ends by itself.
+    VolatilityAuction,
+    /// Only cancels are accepted.
+    Halted,
+    /// Orders are collected for the end of a halt; the phase ends by itself.
+    ReopeningAuction,
+    /// Orders are collected, and those for the closing auction can no longer be changed.
+    ClosingAuction,
+    /// No orders are accepted, after the closing auction if orders were collected for it.
+    Closed,
+}
+
+pub(super) fn halt(operator: &Operator, on: &Instruments) -> Result<(), CliError> {
+    let halt = Halt {
+        header: CommandHeader::internal::<Halt>(Nanos::ZERO),
+        symbol: on.symbol.unwrap_or_default(),
+        reason: on.reason,
+        ..Halt::new_zeroed()
+    };
+    give(operator, &halt)
+}
+
+pub(super) fn resume(
+    operator: &Operator,
+    on: &Instruments,
+    auction_ms: u32,
+) -> Result<(), CliError> {
+    let resume = Resume {
+        header: CommandHeader::internal::<Resume>(Nanos::ZERO),
+        symbol: on.symbol.unwrap_or_default(),
+        reason: on.reason,
+        auction_ms,
+        ..Resume::new_zeroed()
+    };
+    give(operator, &resume)
+}
+
+pub(super) fn set(
+    operator: &Operator,
+    on: &Instruments,
+    phase: PhaseWord,
+    auction_ms: u32,
+) -> Result<(), CliError> {
+    let set = SetPhase {
+        header: CommandHeader::internal::<SetPhase>(Nanos::ZERO),
+        symbol: on.symbol.unwrap_or_default(),
+        reason: on.reason,
+        auction_ms,
+        phase: Phase::from(phase).byte(),
+        ..SetPhase::new_zeroed()
+    };
+    give(operator, &set)
+}
+
+fn give(operator: &Operator, command: &impl Record) -> Result<(), CliError> {
+    let mut session = operator.login(SessionId::BLANK, 0)?;
+    match operator.requests().ask(&mut session, command.lines())? {
+        Answer::Done => println!("done"),
+        Answer::SessionOver => return Err(CliError::DayRolled),
+    }
+    Ok(())
+}
+
+pub(super) fn symbol(text: &str) -> Result<Symbol, &'static str> {
+    Symbol::new(text).ok_or("a symbol has up to eight characters")
+}
+
+fn reason(text: &str) -> Result<[u8; 4], &'static str> {
+    let mut reason = [b' '; 4];
+    let fits = text.len() <= reason.len() && text.bytes().all(|byte| (b' '..=b'~').contains(&byte));
+    if !fits {
+        return Err("a reason has up to four ASCII characters");
+    }
+    reason[..text.len()].copy_from_slice(text.as_bytes());
+    Ok(reason)
+}
+
+impl From<PhaseWord> for Phase {
+    fn from(word: PhaseWord) -> Self {
+        match word {
+            PhaseWord::PreOpen => Self::PreOpen,
+            PhaseWord::OpeningAuction => Self::OpeningAuction,
+            PhaseWord::Continuous => Self::Continuous,
+            PhaseWord::VolatilityAuction => Self::VolatilityAuction,
+            PhaseWord::Halted => Self::Halted,
+            PhaseWord::ReopeningAuction => Self::ReopeningAuction,
+            PhaseWord::ClosingAuction => Self::ClosingAuction,
+            PhaseWord::Closed => Self::Closed,
+        }
+    }
+}

@@ -1,0 +1,182 @@
+//! `rialto market bust` and `correct`: finds a trade's full terms in the event log, prints the
+//! change, and sends it as a command.
+//!
+//! Only the event log has a trade's full terms; the node checks them against what it keeps of the
+//! trade.
+
+use std::collections::BTreeMap;
+use std::io::{self, IsTerminal as _, Write as _};
+use std::path::Path;
+
+use rialto_config::decimal;
+use rialto_event_store::Reader;
+use rialto_protocol::types::command::{BustTrade, CommandHeader, TradeCorrection};
+use rialto_protocol::types::event::{Event, TradeSearch};
+use rialto_protocol::types::{
+    BustReason, Date, MatchNumber, Nanos, PortId, PortName, Price, Record, SessionId, Symbol,
+    TradeSide, TradeTerms,
+};
+use zerocopy::FromZeros as _;
+
+use super::operator::{Answer, Operator};
+use crate::CliError;
+use crate::units::show_price;
+
+/// The trade to change, and the reason.
+#[derive(Debug, clap::Args)]
+pub(super) struct Args {
+    /// The trade's match number, from the execution reports of both sides.
+    #[arg(long = "match", value_name = "NUMBER")]
+    number: u64,
+    /// The reason that is sent to both sides.
+    #[arg(long, value_name = "REASON", default_value = "supervisory")]
+    reason: ReasonWord,
+    /// Skip the question whether to go on; required if standard input is not a terminal.
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    operator: Operator,
+}
+
+/// A reason, as written on the command line.
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+enum ReasonWord {
+    /// The trade was clearly erroneous.
+    Erroneous,
+    /// Both sides agreed.
+    Consent,
+    /// The exchange's supervision decided it.
+    Supervisory,
+    /// Somebody outside the exchange decided it.
+    External,
+}
+
+/// The terms of a trade, with what is needed to print them.
+pub(super) struct Found {
+    terms: TradeTerms,
+    /// Number of decimals of the trade's prices.
+    pub(super) decimals: u8,
+    ports: BTreeMap<PortId, PortName>,
+}
+
+/// Busts a trade: cancels it after the fact.
+pub(super) fn bust(args: &Args) -> Result<(), CliError> {
+    let found = find(args.operator.config()?.logs().events().as_path(), args.number)?;
+    println!("bust {}", found.text());
+    confirm(args.yes)?;
+    propose(args, &found.bust(args.reason.into()))
+}
+
+/// Changes the price of a trade.
+pub(super) fn correct(args: &Args, price: &str) -> Result<(), CliError> {
+    let found = find(args.operator.config()?.logs().events().as_path(), args.number)?;
+    let units = decimal::parse(price, found.decimals).map_err(CliError::Price)?;
+    println!("correct to {} {}", show_price(units, found.decimals), found.text());
+    confirm(args.yes)?;
+    propose(args, &found.correction(Price(units), args.reason.into()))
+}
+
+fn propose(args: &Args, command: &impl Record) -> Result<(), CliError> {
+    let mut session = args.operator.login(SessionId::BLANK, 0)?;
+    match args.operator.requests().ask(&mut session, command.lines())? {
+        Answer::Done => println!("done"),
+        Answer::SessionOver => return Err(CliError::DayRolled),
+    }
+    session.logout()?;
+    Ok(())
+}
+
+/// Asks the user at the terminal for confirmation.
+fn confirm(yes: bool) -> Result<(), CliError> {
+    if yes {
+        return Ok(());
+    }
+    if !io::stdin().is_terminal() {
+        return Err(CliError::Unconfirmed);
+    }
+    print!("The accounts of both sides will be settled again. Continue? [y/N] ");
+    io::stdout().flush()?;
+    let mut said = String::new();
+    io::stdin().read_line(&mut said)?;
+    if matches!(said.trim(), "y" | "Y" | "yes") { Ok(()) } else { Err(CliError::Unconfirmed) }
+}
+
+/// Reads the log twice: the trade tells which orders it had, and these come before it in the log.
+pub(super) fn find(events: &Path, number: u64) -> Result<Found, CliError> {
+    let mut search = TradeSearch::new(MatchNumber(number));
+    let (mut decimals, mut ports) = (BTreeMap::<Symbol, u8>::new(), BTreeMap::new());
+    for _ in 0..2 {
+        let mut reader = Reader::open(events)?;
+        while let Some(frame) = reader.next_frame()? {
+            for record in frame.records() {
+                let record = record?;
+                // An event of a kind from a later version cannot concern a trade that this version
+                // can change.
+                let Ok(event) = Event::parse(record.lines) else { continue };
+                search.learn(record.sequence, &event);
+                match event {
+                    Event::InstrumentDefined(e) => {
+                        decimals.insert(e.symbol, e.price_decimals);
+                    }
+                    Event::PortDefined(e) => {
+                        ports.insert(e.port, e.name);
+                    }
+                    _ => {}
+                }
+            }
+        }
+    }
+    let terms = search.terms()?;
+    let decimals = decimals.get(&terms.symbol).copied().unwrap_or(0);
+    Ok(Found { terms, decimals, ports })
+}
+
+impl Found {
+    pub(super) fn bust(&self, reason: BustReason) -> BustTrade {
+        BustTrade {
+            header: CommandHeader::internal::<BustTrade>(Nanos::ZERO),
+            terms: self.terms,
+            reason: reason.byte(),
+            ..BustTrade::new_zeroed()
+        }
+    }
+
+    pub(super) fn correction(&self, price: Price, reason: BustReason) -> TradeCorrection {
+        TradeCorrection {
+            header: CommandHeader::internal::<TradeCorrection>(Nanos::ZERO),
+            terms: self.terms,
+            price,
+            reason: reason.byte(),
+            ..TradeCorrection::new_zeroed()
+        }
+    }
+
+    pub(super) fn text(&self) -> String {
+        let TradeTerms { match_number, price, symbol, quantity, date, buyer, seller, .. } =
+            self.terms;
+        let day = Date::from_number(date).map_or(date.to_string(), |day| day.to_string());
+        format!(
+            "trade {match_number} of {day}: {quantity} {symbol} at {}\n  buyer   {}\n  seller  {}",
+            show_price(price.0, self.decimals),
+            self.side(&buyer),
+            self.side(&seller)
+        )
+    }
+
+    fn side(&self, side: &TradeSide) -> String {
+        let port = self.ports.get(&side.port).map_or(side.port.to_string(), PortName::text);
+        let (account, number, order) = (side.account, side.user_ref_num, side.order);
+        format!("account {account}, port {port}, ref {number}, order {order}")
+    }
+}
+
+impl From<ReasonWord> for BustReason {
+    fn from(word: ReasonWord) -> Self {
+        match word {
+            ReasonWord::Erroneous => Self::Erroneous,
+            ReasonWord::Consent => Self::Consent,
+            ReasonWord::Supervisory => Self::Supervisory,
+            ReasonWord::External => Self::External,
+        }
+    }
+}

@@ -1,0 +1,24 @@
+//! The subcommands of `rialto`: each parses its arguments, calls the library and prints the result.
+//!
+//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
+
+// For `println!` and its like, which do not panic on a closed pipe.
+#[macro_use]
+extern crate rialto_admin;
+
+mod beginning;
+pub mod client;
+pub mod cluster;
+mod companions;
+pub mod config;
+pub mod feed;
+mod host;
+pub mod log;
+pub mod manual;
+pub mod observe;
+pub mod port_test;
+pub mod programs;
+pub mod run;
+pub mod sim;
+pub mod stat;
+pub mod views;

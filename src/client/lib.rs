@@ -1,0 +1,26 @@
+//! Participants' side of the protocols: blocking clients over kernel sockets, for commands, tests
+//! and demo brokers.
+//!
+//! No stage of the exchange imports this module, and it uses only what participants can know.
+//!
+//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
+
+mod book_builder;
+mod error;
+mod feed;
+mod recovery;
+mod session;
+mod snapshot;
+mod soup_client;
+mod ufo_client;
+
+pub use book_builder::BookBuilder;
+pub use error::ClientError;
+pub use feed::{FeedCounters, FeedItem, FeedOrder, FeedSocket};
+pub use recovery::FeedRecovery;
+#[doc(hidden)]
+pub use session::Heard;
+pub use session::{Incoming, Protocol, SessionClient};
+pub use snapshot::{SnapshotEnd, read_snapshot};
+pub use soup_client::{Credentials, SoupClient};
+pub use ufo_client::UfoClient;

@@ -1,0 +1,53 @@
+//! Consensus: Raft orders the frames of the command log. This module does not interpret their
+//! contents, and reads no clock, file or socket: time, log, control file and transport are
+//! arguments. The node provides one of the transports in this module.
+//!
+//! The Raft log is the command log. A frame is an entry; in messages an entry is the frame's
+//! header. Payloads travel separately, once to all nodes by multicast or with each message, and a
+//! follower holds an entry back until it has the payload. To Raft this looks like a slow network,
+//! so Raft's guarantees hold. What remains is to fetch lost payloads.
+//!
+//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
+
+#[cfg(feature = "aeron")]
+pub mod aeron;
+mod catch_up;
+mod codec;
+mod command_log;
+mod failure;
+mod hold_back;
+mod id;
+mod image_transfer;
+mod images;
+mod leading;
+mod log;
+mod members;
+mod node;
+mod operating;
+mod ready;
+mod repair;
+mod samples;
+mod settings;
+mod staging;
+mod stand;
+mod storage;
+mod transport;
+pub mod udp;
+
+pub use codec::{Body, Codec, CodecError, Fetch, Packet};
+pub use command_log::{CommandLog, UNSYNCED_BYTES_MAX};
+pub use failure::NodeFailure;
+pub use id::NodeId;
+pub use images::{IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, Images, Offer};
+pub use leading::{NotProposed, UNCOMMITTED_FRAMES_MAX};
+pub use log::{Control, ControlState, FrameLog, StoreFailure};
+pub use members::{Change, Members, Place};
+pub use node::{Node, NodeCounters};
+#[doc(hidden)]
+pub use operating::PeerState;
+pub use operating::Refused;
+pub use repair::Patience;
+pub use samples::Sample;
+pub use settings::{Moment, STAGING_BYTES_MAX, Settings, Timing};
+pub use stand::{NotGivenUp, Stand};
+pub use transport::{MESSAGE_BYTES_MAX, PayloadMode, Transport};

@@ -1,0 +1,553 @@
+//! The engine: applies committed commands to the order manager and the books, and derives the
+//! events.
+//!
+//! A pure function of the command log: no clock, no I/O, no randomness, no float. The same commands
+//! give the same event log, byte for byte, on every node.
+//!
+//! See `docs/concepts/trading-rules.md`.
+//!
+//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
+
+pub mod matching;
+pub mod order_manager;
+
+mod administration;
+mod agent;
+mod bands;
+mod busts;
+mod calendar;
+mod canceling;
+mod changes;
+mod crossing;
+mod day;
+mod definitions;
+mod display;
+mod due;
+mod error;
+mod events;
+mod executing;
+mod look_ahead;
+mod memory;
+mod modifying;
+mod phases;
+mod plain;
+mod replacing;
+mod requests;
+mod risk;
+mod self_match;
+mod sessions;
+mod snapshot;
+mod standing;
+mod state_hash;
+mod timers;
+mod trading;
+mod version;
+
+use std::mem;
+
+pub use agent::{EngineAgent, EngineGauges, OnClose, RecoveryError, Replayed};
+pub use day::DAY_LENGTH_MAX;
+pub use error::{ApplyError, CommandError};
+pub use memory::{CommandFrames, FrameList, MEMORY_SEGMENT_BYTES};
+use rialto_protocol::types::command::{Command, CommandKind, Identity, TimeZone, VenueLimits};
+use rialto_protocol::types::event::{EventHeader, TimePassed};
+use rialto_protocol::types::{
+    Cause, FrameChain, FrameHeader, FrameKind, FrameSink, InstrumentId, Line, Nanos, OrderHandle,
+    OrderRef, Record, RecordError, SessionId, split_record,
+};
+use rialto_runtime::counters::counter_set;
+use serde::{Deserialize, Serialize};
+pub use snapshot::{SNAPSHOT_FORMAT, full_state_hash};
+pub use state_hash::{SAMPLE_INTERVAL, StateSample};
+pub use version::VERSION_MAX;
+
+use self::due::Deadlines;
+use self::events::{EventWriter, FirstError, Outlet, Route};
+use self::look_ahead::LookAhead;
+use self::phases::Phases;
+use self::state_hash::Samples;
+use crate::matching::Books;
+pub use crate::order_manager::{Capacity, IndexSeed};
+use crate::order_manager::{Guess, OrderManager};
+
+/// The deterministic core of the exchange: commands in, events out.
+///
+/// It needs no file, device or thread. A market, a day and a trade:
+///
+/// ```
+/// use rialto::engine::{
+///     Capacity, CommandFrames, Engine, FrameList, IndexSeed, MEMORY_SEGMENT_BYTES,
+/// };
+/// use rialto::matching::BookSide;
+/// use rialto::types::command::*;
+/// use rialto::types::event::Event;
+/// use rialto::types::*;
+/// use zerocopy::FromZeros;
+///
+/// let usd = CurrencyCode::new("USD").unwrap();
+/// let firm = FirmCode::new("ALFA").unwrap();
+/// let symbol = Symbol::new("ACME").unwrap();
+/// let account = AccountId(1);
+/// let now = Nanos::from_secs(1_772_461_800);
+/// let mut commands = CommandFrames::new();
+///
+/// // The venue's limits, then the market. Fields that are not set are zero.
+/// let limits = Capacity::SMALL.limits(MEMORY_SEGMENT_BYTES);
+/// commands.push(&limits);
+/// commands.push(&CurrencyDefine {
+///     header: CommandHeader::internal::<CurrencyDefine>(now),
+///     code: usd,
+///     cash_decimals: 4,
+///     ..CurrencyDefine::new_zeroed()
+/// });
+/// commands.push(&FirmDefine {
+///     header: CommandHeader::internal::<FirmDefine>(now),
+///     code: firm,
+///     ..FirmDefine::new_zeroed()
+/// });
+/// commands.push(&PortDefine {
+///     header: CommandHeader::internal::<PortDefine>(now),
+///     name: PortName::new("ALFA01").unwrap(),
+///     firm,
+///     kind: PortKind::OrderEntry.byte(),
+///     disconnect: DisconnectPolicy::Keep.byte(),
+///     default_account: account,
+///     ..PortDefine::new_zeroed()
+/// });
+/// commands.push(&AccountOpen {
+///     header: CommandHeader::internal::<AccountOpen>(now),
+///     account,
+///     firm,
+///     status: AccountStatus::Approved.byte(),
+///     ..AccountOpen::new_zeroed()
+/// });
+/// commands.push(&InstrumentDefine {
+///     header: CommandHeader::internal::<InstrumentDefine>(now),
+///     symbol,
+///     currency: usd,
+///     price_decimals: 4,
+///     lot_size: 1,
+///     tick_size: 100,
+///     ..InstrumentDefine::new_zeroed()
+/// });
+/// for (reference, kind, asset, amount) in [
+///     (1, AssetKind::Cash, "USD", 10_000_0000), // 10,000.0000
+///     (2, AssetKind::Shares, "ACME", 500),
+/// ] {
+///     commands.push(&Transfer {
+///         header: CommandHeader::internal::<Transfer>(now),
+///         reference,
+///         amount,
+///         asset: Symbol::new(asset).unwrap(),
+///         account,
+///         asset_kind: kind.byte(),
+///         ..Transfer::new_zeroed()
+///     });
+/// }
+///
+/// // Start the day and a session. Ports are numbered from 1; a session's epoch is the sequence
+/// // of its command.
+/// commands.push(&DayStart {
+///     header: CommandHeader::internal::<DayStart>(now),
+///     midnight: Date::of(now).midnight(),
+///     date: 20_260_302,
+///     session: SessionId::new("2603020001").unwrap(),
+///     ..DayStart::new_zeroed()
+/// });
+/// let port = PortId(1);
+/// let epoch = Epoch(commands.push(&PortUp {
+///     header: CommandHeader::new::<PortUp>(port, Epoch::NONE, now),
+///     ..PortUp::new_zeroed()
+/// }));
+///
+/// // Two orders that match.
+/// for (number, side, price) in [(1, Side::Sell, 99_9900), (2, Side::Buy, 100_0000)] {
+///     commands.push(&NewOrder {
+///         header: CommandHeader::new::<NewOrder>(port, epoch, now),
+///         price: Price(price),
+///         symbol,
+///         user_ref_num: UserRefNum(number),
+///         quantity: Quantity(number * 30),
+///         side: side.byte(),
+///         time_in_force: TimeInForce::Day.byte(),
+///         display: b'Y',
+///         capacity: b'A',
+///         intermarket_sweep: b'N',
+///         cross_type: b'N',
+///         ..NewOrder::new_zeroed()
+///     });
+/// }
+///
+/// let seed = IndexSeed::new([0; 16]); // A node draws it at random; no outcome depends on it.
+/// let mut engine = Engine::new(&limits, seed);
+/// let mut events = FrameList::default();
+/// let (header, payload) = commands.seal(now);
+/// engine.apply(&header, &payload, &mut events)?;
+///
+/// let fills: Vec<_> = events
+///     .records()
+///     .filter_map(|(_, record)| match Event::parse(record) {
+///         Ok(Event::Executed(fill)) => Some((fill.user_ref_num.0, fill.quantity.0, fill.price.0)),
+///         _ => None,
+///     })
+///     .collect();
+/// assert_eq!(fills, [(1, 30, 99_9900), (2, 30, 99_9900)]);
+/// let bid = engine.books().levels(InstrumentId(1), BookSide::Bids).next().unwrap();
+/// assert_eq!((bid.price, bid.quantity), (Price(100_0000), 30));
+/// # Ok::<(), rialto::engine::ApplyError<std::convert::Infallible>>(())
+/// ```
+#[derive(Debug)]
+pub struct Engine {
+    manager: OrderManager,
+    books: Books,
+    events: EventWriter,
+    deadlines: Deadlines,
+    /// Trading phases: calendar, timers and auctions.
+    phases: Phases,
+    /// The limits that the engine was created for.
+    limits: VenueLimits,
+    /// Whether the command log has set these limits.
+    limits_set: bool,
+    day: Option<Day>,
+    /// Name of the market's time zone, as in [`TimeZone`].
+    time_zone: [u8; TimeZone::NAME_BYTES],
+    /// Date and generation of the open day, or of the last one. The session id consists of them.
+    last_day: (u32, u32),
+    counters: EngineCounters,
+    /// The sequence of the next frame's first command.
+    next_command: u64,
+    /// The sequence of the command being applied.
+    sequence: u64,
+    /// Log time.
+    now: Nanos,
+    /// The latest samples of the state hash.
+    samples: Samples,
+    /// Working memory for lists of orders to cancel, with room for every order that may rest.
+    behind: Vec<(OrderRef, OrderHandle)>,
+    /// Replaces guesses about commands with random ones, to test that no outcome depends on them.
+    #[cfg(any(test, feature = "stories"))]
+    #[doc(hidden)]
+    pub guesses_wildly: bool,
+    /// Lets no command go the short way, to test that no outcome depends on it.
+    #[cfg(test)]
+    pub(crate) checks_fully: bool,
+    /// The number of commands that went the short way.
+    #[cfg(test)]
+    plain_commands: u64,
+}
+
+/// The trading day that is open.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Day {
+    /// YYYYMMDD.
+    pub date: u32,
+    /// Local midnight.
+    pub midnight: Nanos,
+    /// The session id of its streams.
+    pub session: SessionId,
+}
+
+counter_set! {
+    /// Counts of commands, in particular of those that were ignored. No outcome depends on them.
+    pub struct EngineCounters {
+        /// Commands read from the log, ignored and refused ones included.
+        commands,
+        /// Commands of sessions that have ended.
+        stale_epochs,
+        /// Orders, replaces and requests whose user reference number was used before:
+        /// retransmissions.
+        duplicate_orders,
+        /// Cancels of orders that are not open, or that would remove no shares.
+        idle_cancels,
+        /// Cancels, modifies and account queries with a form error.
+        malformed_cancels,
+        /// Cancels and modifies of orders that are final because their auction is near.
+        late_cancels,
+        /// Replaces of orders that are not open.
+        idle_replaces,
+        /// Modifies that name no open order, change nothing, or are not permitted.
+        idle_modifies,
+        /// Logins to ports that do not exist, that need an open day, or whose stream is full.
+        refused_logins,
+        /// Commands that their port is not permitted to send.
+        not_allowed,
+        /// State hashes for which this node has no sample to compare.
+        unknown_samples,
+    }
+}
+
+impl Engine {
+    /// Creates an engine for an empty command log, whose first command must set these limits.
+    /// `seed` keys the engine's hash indexes; no outcome depends on it.
+    #[must_use]
+    pub fn new(limits: &VenueLimits, seed: IndexSeed) -> Self {
+        let capacity = Capacity::from(limits);
+        let Capacity { orders, instruments, ports, .. } = capacity;
+        Self {
+            limits: *limits,
+            limits_set: false,
+            manager: OrderManager::new(&capacity, seed),
+            books: Books::new(orders, instruments),
+            events: EventWriter::new(limits),
+            deadlines: Deadlines::new(ports, orders),
+            phases: Phases::new(instruments, orders),
+            day: None,
+            time_zone: [b' '; TimeZone::NAME_BYTES],
+            last_day: (0, 0),
+            counters: EngineCounters::default(),
+            next_command: 1,
+            sequence: 0,
+            now: Nanos::ZERO,
+            samples: Samples::default(),
+            behind: Vec::with_capacity(orders as usize),
+            #[cfg(any(test, feature = "stories"))]
+            guesses_wildly: false,
+            #[cfg(test)]
+            checks_fully: false,
+            #[cfg(test)]
+            plain_commands: 0,
+        }
+    }
+
+    /// Applies the next command frame and passes its event frames to `out`: none if the commands
+    /// caused no events, several if the events do not fit into one frame.
+    ///
+    /// # Errors
+    /// The sink's error, or [`CommandError`] for a command that cannot be applied. Later events are
+    /// lost, so the engine must not be used again: a node stops, and its next start replays the
+    /// command log.
+    ///
+    /// # Panics
+    /// If the frame is not the next one, because applying a command twice would move money twice.
+    /// If the log's limits differ from those that the engine was created for. If cash or shares are
+    /// not conserved.
+    pub fn apply<S: FrameSink>(
+        &mut self,
+        header: &FrameHeader,
+        payload: &[Line],
+        out: &mut S,
+    ) -> Result<(), ApplyError<S::Error>> {
+        assert_eq!(header.first_sequence, self.next_command, "not the next command frame");
+        if header.kind != FrameKind::Normal as u8 {
+            // Frames of other kinds serve consensus alone and hold no commands.
+            return Ok(());
+        }
+        self.next_command += u64::from(header.count);
+        let mut out = FirstError::new(out, mem::take(&mut self.events.buffer));
+        self.events.begin_frame(Cause {
+            index: header.index,
+            term: header.term,
+            time: header.time,
+        });
+        let mut rest = payload;
+        let mut ahead = (header.count > 1).then(|| LookAhead::new(header.count, payload));
+        for ordinal in 0..header.count {
+            self.sequence = header.first_sequence + u64::from(ordinal);
+            self.manager.guess = self.guess(ahead.as_mut(), ordinal.into());
+            self.events.begin_command(ordinal);
+            if header.time != self.now {
+                self.advance_clock(header.time, &mut out);
+            }
+            let is_due = self.next_due() <= self.now;
+            let plain = if is_due { None } else { self.apply_plain(rest, &mut out) };
+            rest = match plain {
+                Some(behind) => behind,
+                None => self.apply_next(rest, &mut out)?,
+            };
+            if self.events.has_full() {
+                self.close_full_streams(&mut out);
+            }
+        }
+        self.counters.commands += u64::from(header.count);
+        if !rest.is_empty() {
+            return Err(CommandError::Surplus { sequence: self.sequence }.into());
+        }
+        self.events.end_frame(&mut out);
+        self.events.buffer = mem::take(&mut out.buffer);
+        self.sample_state(header.first_sequence);
+        self.manager.wallet.audit_after(header.count.into());
+        out.result.map_err(ApplyError::Sink)
+    }
+
+    /// Prefetches data for later commands and returns the guess about the command `ordinal`.
+    #[inline(always)]
+    fn guess(&self, ahead: Option<&mut LookAhead<'_>>, ordinal: usize) -> Guess {
+        let guess = ahead.map_or_else(Guess::default, |ahead| ahead.look(self, ordinal));
+        #[cfg(any(test, feature = "stories"))]
+        if self.guesses_wildly {
+            return Guess::wild(self.sequence);
+        }
+        guess
+    }
+
+    /// The end of the event log that this engine has derived.
+    #[must_use]
+    pub const fn chain(&self) -> &FrameChain {
+        self.events.chain()
+    }
+
+    /// The sequence of the next command.
+    #[must_use]
+    pub const fn next_command(&self) -> u64 {
+        self.next_command
+    }
+
+    /// Log time: that of the last command frame.
+    #[must_use]
+    pub const fn log_time(&self) -> Nanos {
+        self.now
+    }
+
+    /// Counts of commands, in particular of those that were ignored.
+    #[must_use]
+    pub const fn counters(&self) -> &EngineCounters {
+        &self.counters
+    }
+
+    /// The definitions, balances and open orders' owners.
+    #[must_use]
+    pub const fn order_manager(&self) -> &OrderManager {
+        &self.manager
+    }
+
+    /// The books.
+    #[must_use]
+    pub const fn books(&self) -> &Books {
+        &self.books
+    }
+
+    /// The open day.
+    #[must_use]
+    pub const fn day(&self) -> Option<&Day> {
+        self.day.as_ref()
+    }
+
+    /// Name of the market's time zone; blank = UTC.
+    #[must_use]
+    #[doc(hidden)]
+    pub const fn time_zone(&self) -> &[u8; TimeZone::NAME_BYTES] {
+        &self.time_zone
+    }
+
+    /// The number of the feed's last message, 0 before the first of the day.
+    #[must_use]
+    pub const fn feed_sequence(&self) -> u64 {
+        self.events.feed_sequence()
+    }
+
+    /// Applies the first command of `lines` and returns the lines after it.
+    fn apply_next<'a>(
+        &mut self,
+        lines: &'a [Line],
+        out: &mut dyn Outlet,
+    ) -> Result<&'a [Line], CommandError> {
+        let (command, identity, behind) = self.read(lines)?;
+        if let Command::TermStart(start) = command
+            && start.header.port.is_none()
+        {
+            self.postpone_graces(start);
+        }
+        self.fire_due(out);
+        match command {
+            Command::StateHash(theirs) => self.compare_state(theirs, out)?,
+            Command::ActivateVersion(c) => self.activate_version(c, out)?,
+            command => self.apply_command(command, identity, out),
+        }
+        Ok(behind)
+    }
+
+    /// Reads the first command of `lines` and returns it with the client order id, if it has one,
+    /// and the lines after it. A command of unknown kind or size is an error: skipping it would
+    /// give another state than that of the node that wrote the log.
+    fn read<'a>(
+        &self,
+        lines: &'a [Line],
+    ) -> Result<(Command<'a>, Option<&'a Identity>, &'a [Line]), CommandError> {
+        let sequence = self.sequence;
+        let unreadable = |why| CommandError::Unreadable { sequence, why };
+        let (record, behind) = split_record(lines).map_err(unreadable)?;
+        let command = Command::parse(record).map_err(unreadable)?;
+        let (kind, size) = (record[0].0[0], record[0].0[1]);
+        let mut identity = None;
+        if CommandKind::from_number(kind).is_none_or(|kind| kind.lines() != size) {
+            identity = Identity::view(record).filter(|_| self.manager.rules.orders_have_ids());
+            if identity.is_none() {
+                return Err(unreadable(RecordError::Lines { kind, lines: size }));
+            }
+        }
+        if !self.limits_set && !matches!(command, Command::TermStart(_) | Command::VenueLimits(_)) {
+            return Err(CommandError::BeforeLimits { sequence });
+        }
+        Ok((command, identity, behind))
+    }
+
+    /// Sets log time to that of a later frame, and emits an event if a new second has begun.
+    fn advance_clock(&mut self, time: Nanos, out: &mut dyn Outlet) {
+        let is_first = self.now == Nanos::ZERO;
+        let second = time.second();
+        if second != self.now.second() && !is_first {
+            let passed =
+                TimePassed { header: EventHeader::new::<TimePassed>(), second, reserved: [0; 16] };
+            self.emit(Route::NONE, &passed, out);
+        }
+        self.now = time;
+    }
+
+    /// Applies a command. `identity` is its client order id, if it has one.
+    fn apply_command(
+        &mut self,
+        command: Command<'_>,
+        identity: Option<&Identity>,
+        out: &mut dyn Outlet,
+    ) {
+        match command {
+            Command::VenueLimits(c) => self.set_limits(c, out),
+            Command::NewOrder(c) => self.new_order(c, identity, out),
+            Command::Cancel(c) => self.cancel(c, out),
+            Command::Replace(c) => self.replace(c, identity, out),
+            Command::Modify(c) => self.modify(c, out),
+            Command::MassCancel(c) => self.mass_cancel(c, out),
+            Command::DisableEntry(c) => self.disable_entry(c, out),
+            Command::EnableEntry(c) => self.enable_entry(c, out),
+            Command::AccountQuery(c) => self.answer_query(c, out),
+            Command::PortUp(c) => self.port_up(c, out),
+            Command::PortDown(c) => self.port_down(c, out),
+            Command::TermStart(c) => self.term_start(c, out),
+            // A tick only advances log time, which has happened already; `apply` carries out the
+            // other two.
+            Command::Tick(_) | Command::StateHash(_) | Command::ActivateVersion(_) => {}
+            Command::DayStart(c) => self.administer(c, Self::start_day, out),
+            Command::DayEnd(c) => self.administer(c, Self::end_day, out),
+            Command::CurrencyDefine(c) => self.administer(c, Self::define_currency, out),
+            Command::FirmDefine(c) => self.administer(c, Self::define_firm, out),
+            Command::PortDefine(c) => self.administer(c, Self::define_port, out),
+            Command::AccountOpen(c) => self.administer(c, Self::open_account, out),
+            Command::AccountUpdate(c) => self.administer(c, Self::update_account, out),
+            Command::Transfer(c) => self.administer(c, Self::transfer, out),
+            Command::InstrumentDefine(c) => self.administer(c, Self::define_instrument, out),
+            Command::Fee(c) => self.administer(c, Self::set_fee, out),
+            Command::RiskLimit(c) => self.administer(c, Self::set_limit, out),
+            Command::Calendar(c) => self.administer(c, Self::set_calendar, out),
+            Command::PriceBand(c) => self.administer(c, Self::set_price_band, out),
+            Command::InstrumentUpdate(c) => self.administer(c, Self::update_instrument, out),
+            Command::InstrumentSplit(c) => self.administer(c, Self::split_instrument, out),
+            Command::SecretReplace(c) => self.administer(c, Self::replace_secret, out),
+            Command::TimeZone(c) => self.administer(c, Self::set_time_zone, out),
+            Command::FeeRemove(c) => self.administer(c, Self::remove_fee, out),
+            Command::Halt(c) => self.administer(c, Self::halt, out),
+            Command::Resume(c) => self.administer(c, Self::resume, out),
+            Command::SetPhase(c) => self.administer(c, Self::override_phase, out),
+            Command::BustTrade(c) => self.administer(c, Self::bust_trade, out),
+            Command::TradeCorrection(c) => self.administer(c, Self::correct_trade, out),
+        }
+    }
+}
+
+/// The header of an event about an instrument.
+fn header_of<R: Record>(instrument: InstrumentId) -> EventHeader {
+    EventHeader { instrument, ..EventHeader::new::<R>() }
+}
+
+#[cfg(any(test, feature = "stories"))]
+#[doc(hidden)]
+pub mod tests;

@@ -1,0 +1,204 @@
+//! Changes of definitions: instruments that get other terms or symbols, are retired or split, ports
+//! with a new secret, and removed fees. The rules for these changes are here; the engine handles
+//! the open orders that they affect.
+
+use rialto_protocol::types::command::{
+    FeeRemove, InstrumentSplit, InstrumentUpdate, SecretReplace,
+};
+use rialto_protocol::types::{
+    Date, InstrumentId, PortId, Price, Quantity, Refusal, RiskKey, RiskScope,
+};
+
+use super::table::{is_name, name_key};
+use super::wallet::BalanceId;
+use super::{Asset, FeePayer, Instrument, OrderManager, Subject};
+
+/// The largest number on either side of a split's ratio. A larger number is assumed to be a
+/// mistake.
+#[doc(hidden)]
+pub const RATIO_MAX: u32 = 10_000;
+
+/// Other changes that a split causes.
+#[derive(Debug, Default)]
+pub(crate) struct Split {
+    /// The changed positions, each with its difference.
+    pub(crate) balances: Vec<(BalanceId, i64)>,
+    /// The changed limits in shares of this instrument, with their new values.
+    pub(crate) limits: Vec<(Subject, RiskKey, u64)>,
+}
+
+/// The ratio of a split: `new` shares replace `old` ones.
+#[derive(Clone, Copy, Debug)]
+struct Ratio {
+    new: u32,
+    old: u32,
+}
+
+impl Ratio {
+    /// The number of shares after the split. Fractions are dropped.
+    fn shares(self, before: i64) -> i64 {
+        let after = i128::from(before) * i128::from(self.new) / i128::from(self.old);
+        i64::try_from(after).unwrap_or(if before < 0 { i64::MIN } else { i64::MAX })
+    }
+
+    /// The price after the split, rounded to the nearest tick above zero.
+    fn price(self, before: Price, tick: u64) -> Price {
+        if before == Price(0) {
+            return before;
+        }
+        let (new, old) = (u128::from(self.new), u128::from(self.old));
+        let step = u128::from(tick) * new;
+        let ticks = (u128::from(before.0) * old + step / 2) / step;
+        let most = Price::MAX.0 / tick;
+        let ticks = u64::try_from(ticks).unwrap_or(most).clamp(1, most.max(1));
+        Price(ticks * tick)
+    }
+}
+
+impl OrderManager {
+    /// Changes the definition of an instrument. Terms that open orders were checked against change
+    /// only while there are none, between two days.
+    ///
+    /// # Errors
+    /// The reason why the change is refused.
+    pub(crate) fn update_instrument(
+        &mut self,
+        update: &InstrumentUpdate,
+        day_is_open: bool,
+    ) -> Result<InstrumentId, Refusal> {
+        let &InstrumentUpdate { symbol, new_symbol, lot_size, tick_size, reference_price, .. } =
+            update;
+        require(is_name(&new_symbol.0) && update.short_allowed <= 1 && update.retired <= 1)?;
+        require(are_terms(lot_size, tick_size, reference_price))?;
+        let id = self.instrument(symbol).ok_or(Refusal::Unknown)?;
+        let row = self.instruments.get(id.0.into()).expect("found");
+        let retired = update.retired == 1;
+        let fixed = (new_symbol, lot_size, tick_size, reference_price, update.market_category);
+        let was =
+            (row.symbol, row.lot_size, row.tick_size, row.reference_price, row.market_category);
+        if day_is_open && (fixed, retired) != (was, row.retired) {
+            return Err(Refusal::Day);
+        }
+        if new_symbol != symbol {
+            self.instruments.rename(id.0.into(), name_key(&new_symbol.0))?;
+        }
+        let row = self.instruments.get_mut(id.0.into()).expect("found");
+        if reference_price != row.reference_price {
+            row.trading.last_price = reference_price;
+        }
+        *row = Instrument {
+            symbol: new_symbol,
+            display_symbol: update.display_symbol,
+            lot_size,
+            tick_size,
+            reference_price,
+            market_category: update.market_category,
+            product: update.product,
+            short_allowed: update.short_allowed == 1,
+            retired,
+            ..*row
+        };
+        Ok(id)
+    }
+
+    /// Splits or consolidates the shares of an instrument. No day is open, so no shares are held by
+    /// orders.
+    ///
+    /// # Errors
+    /// The reason why the split is refused. Then nothing has changed.
+    pub(crate) fn split(
+        &mut self,
+        split: &InstrumentSplit,
+    ) -> Result<(InstrumentId, Split), Refusal> {
+        let &InstrumentSplit { symbol, new_shares: new, old_shares: old, date, .. } = split;
+        let sound = (1..=RATIO_MAX).contains(&new) && (1..=RATIO_MAX).contains(&old) && new != old;
+        require(sound && Date::from_number(date).is_some())?;
+        let id = self.instrument(symbol).ok_or(Refusal::Unknown)?;
+        let row = self.instruments.get(id.0.into()).expect("found");
+        if date <= row.last_split {
+            return Err(Refusal::Exists);
+        }
+        let ratio = Ratio { new, old };
+        let given = |given: u64, usual: u64| if given == 0 { usual } else { given };
+        let tick_size = given(split.tick_size, row.tick_size);
+        let lot_size = if split.lot_size == 0 { row.lot_size } else { split.lot_size };
+        let last_price = ratio.price(row.trading.last_price, tick_size.max(1));
+        let last_price = Price(given(split.reference_price.0, last_price.0));
+        require(are_terms(lot_size, tick_size, last_price))?;
+        let balances = self.wallet.split(Asset::Shares(id), |total| ratio.shares(total))?;
+        let limits = self.split_limits(id, |shares| {
+            let shares = i64::try_from(shares).unwrap_or(i64::MAX);
+            u64::try_from(ratio.shares(shares)).unwrap_or(0).max(1)
+        });
+        let row = self.instruments.get_mut(id.0.into()).expect("found");
+        (row.tick_size, row.lot_size, row.last_split) = (tick_size, lot_size, date);
+        (row.reference_price, row.trading.last_price) = (last_price, last_price);
+        Ok((id, Split { balances, limits }))
+    }
+
+    /// Replaces the secret of a port.
+    ///
+    /// # Errors
+    /// The reason why the change is refused.
+    pub(crate) fn replace_secret(&mut self, replace: &SecretReplace) -> Result<PortId, Refusal> {
+        require(replace.ends_session <= 1)?;
+        let id = self.ports.find(name_key(&replace.port.upper().0)).ok_or(Refusal::Unknown)?;
+        let port = self.ports.get_mut(id).expect("found");
+        port.verifier = replace.verifier;
+        Ok(port.id)
+    }
+
+    /// Removes the fees set for a firm or a symbol. Open orders keep the fees with which they were
+    /// entered.
+    ///
+    /// # Errors
+    /// The reason why the removal is refused.
+    pub(crate) fn remove_fee(&mut self, remove: &FeeRemove) -> Result<FeePayer, Refusal> {
+        match RiskScope::from_byte(remove.scope) {
+            Some(RiskScope::Firm) => {
+                let id = self.firm(remove.firm).ok_or(Refusal::Unknown)?;
+                let row = self.firms.get_mut(id.0.into()).expect("found");
+                row.rates.take().ok_or(Refusal::Unknown)?;
+                Ok(FeePayer::Firm(id))
+            }
+            Some(RiskScope::Symbol) => {
+                let id = self.instrument(remove.symbol).ok_or(Refusal::Unknown)?;
+                let row = self.instruments.get_mut(id.0.into()).expect("found");
+                row.rates.take().ok_or(Refusal::Unknown)?;
+                Ok(FeePayer::Symbol(id))
+            }
+            _ => Err(Refusal::Invalid),
+        }
+    }
+}
+
+/// Whether the terms are valid for an instrument.
+fn are_terms(lot_size: u32, tick_size: u64, reference_price: Price) -> bool {
+    (1..=Quantity::MAX.0).contains(&lot_size)
+        && (1..=Price::MAX.0).contains(&tick_size)
+        && reference_price <= Price::MAX
+}
+
+fn require(rule: bool) -> Result<(), Refusal> {
+    if rule { Ok(()) } else { Err(Refusal::Invalid) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_split_rounds_shares_towards_zero_and_prices_to_the_nearest_tick() {
+        let two_for_one = Ratio { new: 2, old: 1 };
+        let one_for_ten = Ratio { new: 1, old: 10 };
+        assert_eq!([7, -7, 0].map(|shares| two_for_one.shares(shares)), [14, -14, 0]);
+        assert_eq!([19, -19, 9].map(|shares| one_for_ten.shares(shares)), [1, -1, 0]);
+        assert_eq!(one_for_ten.shares(i64::MAX), i64::MAX / 10);
+        assert_eq!(two_for_one.shares(i64::MAX), i64::MAX);
+        assert_eq!(two_for_one.price(Price(250_100), 100), Price(125_100));
+        assert_eq!(one_for_ten.price(Price(71_500), 100), Price(715_000));
+        assert_eq!(two_for_one.price(Price(100), 100), Price(100), "at least one tick");
+        assert_eq!(two_for_one.price(Price(0), 100), Price(0), "no price stays no price");
+        assert_eq!(one_for_ten.price(Price::MAX, 1), Price::MAX);
+    }
+}

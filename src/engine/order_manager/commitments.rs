@@ -1,0 +1,183 @@
+//! What an order holds and counts when it is entered, releases when it is canceled, and settles
+//! when it trades.
+//!
+//! Only this module changes the wallet's holds and the day's counts of shares and value, and it
+//! changes both together, for the account and its firm. A count that exceeds the largest number
+//! stays there for the rest of the day, because its true value is unknown afterwards. The counts
+//! only serve risk limits; no money depends on them.
+
+use rialto_protocol::types::{FirmId, Quantity, Side, notional};
+
+use super::plain::Need;
+use super::wallet::Activity;
+use super::{Admission, Asset, Balance, BalanceId, OpenOrder, OrderManager, Settlement};
+
+/// Shares of an order that will not trade any more. The fee that a buy holds is not included.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Rest {
+    /// The order's side.
+    pub(crate) side: Side,
+    /// The firm of the order's account.
+    pub(crate) firm: FirmId,
+    /// The account's cash.
+    pub(crate) cash: BalanceId,
+    /// The account's shares.
+    pub(crate) shares: BalanceId,
+    /// The value of the shares, as it was counted.
+    pub(crate) value: i64,
+    /// The number of shares.
+    pub(crate) quantity: Quantity,
+}
+
+impl OrderManager {
+    /// Holds what an admitted order needs, and counts its shares and value.
+    pub(crate) fn commit(&mut self, admission: &Admission, quantity: Quantity) {
+        let &Admission { side, firm, cash, shares, notional, .. } = admission;
+        match side {
+            Side::Buy => self.wallet.hold(cash, notional + admission.fee_hold),
+            Side::Sell => self.wallet.hold(shares, quantity.0.into()),
+            Side::SellShort | Side::SellShortExempt => self.wallet.hold_short(shares, quantity),
+        }
+        self.count_shares(firm, shares, quantity.0.into());
+        self.count_open(firm, cash, side, notional);
+    }
+
+    /// Releases what a plain order held for its last `open` shares, and no longer counts them.
+    /// Returns what [`OrderManager::hold_plain`] needs to undo this.
+    #[inline(always)]
+    pub(crate) fn release_plain(&mut self, order: &OpenOrder, open: Quantity) -> Need {
+        let instrument = self.instruments.get(order.instrument.0.into()).expect("it trades");
+        let notional = notional(order.worth(), open, instrument.scale);
+        let notional = notional.expect("as when it was entered");
+        let fee = if order.side.is_buy() { order.fee.hold(notional) } else { 0 };
+        let shares = i64::from(open.0);
+        self.hold_plain(order, &Need { shares: -shares, notional: -notional, fee: -fee });
+        Need { shares, notional, fee }
+    }
+
+    /// Holds what a plain order needs while it rests, and counts its shares and value; less of each
+    /// if the numbers are negative. Enough must be available, unless the order held it before.
+    #[inline(always)]
+    pub(crate) fn hold_plain(&mut self, order: &OpenOrder, need: &Need) {
+        let &OpenOrder { side, firm, cash, shares, instrument, .. } = order;
+        let row = self.firms.get_mut(firm.0.into()).expect("it has accounts");
+        let traded = self.instruments.get(instrument.0.into()).expect("it trades");
+        let of_firm = self.firm_activity.of_order((firm, row), (instrument, traded));
+        need.hold(side, self.wallet.pair_mut(cash, shares), of_firm);
+    }
+
+    /// Releases what was held for part of an order, and no longer counts it.
+    pub(crate) fn give_back(&mut self, rest: &Rest) {
+        let &Rest { side, firm, cash, shares, value, quantity } = rest;
+        self.count_shares(firm, shares, -i64::from(quantity.0));
+        self.count_open(firm, cash, side, -value);
+        if side.is_buy() {
+            self.wallet.release(cash, value);
+        } else {
+            self.wallet.release(shares, quantity.0.into());
+        }
+    }
+
+    /// Releases cash that was held for fees.
+    pub(crate) fn give_back_fee(&mut self, cash: BalanceId, amount: i64) {
+        if amount != 0 {
+            self.wallet.release(cash, amount);
+        }
+    }
+
+    /// Settles a fill, and counts its value at the traded price instead of the price counted
+    /// before.
+    pub(crate) fn settle(&mut self, fill: &Settlement) {
+        self.wallet.settle(fill);
+        let &Settlement { notional, buyer_hold, seller_value, .. } = fill;
+        self.count_trade(fill.buyer_firm, fill.buyer_cash, Side::Buy, (buyer_hold, notional));
+        self.count_trade(fill.seller_firm, fill.seller_cash, Side::Sell, (seller_value, notional));
+    }
+
+    /// Counts what an account and its firm traded, instead of its value while it was open.
+    #[inline(always)]
+    fn count_trade(
+        &mut self,
+        firm: FirmId,
+        cash: BalanceId,
+        side: Side,
+        (was_open, traded): (i64, i64),
+    ) {
+        let balance = self.wallet.get_mut(cash);
+        let Asset::Cash(currency) = balance.asset else { unreachable!("value is cash") };
+        balance.today.trade(side, (was_open, traded));
+        self.firm_value_mut(firm, currency).trade(side, (was_open, traded));
+    }
+
+    /// Changes the counted value of an account's open orders on one side, and of its firm's.
+    fn count_open(&mut self, firm: FirmId, cash: BalanceId, side: Side, change: i64) {
+        let balance = self.wallet.get_mut(cash);
+        let Asset::Cash(currency) = balance.asset else { unreachable!("value is cash") };
+        count(balance.today.open_mut(side), change);
+        count(self.firm_value_mut(firm, currency).open_mut(side), change);
+    }
+
+    /// Changes the counted value of an account and of its firm.
+    pub(super) fn count_value(&mut self, firm: FirmId, cash: BalanceId, change: Activity) {
+        let balance = self.wallet.get_mut(cash);
+        let Asset::Cash(currency) = balance.asset else { unreachable!("value is cash") };
+        balance.today.add(change);
+        self.firm_value_mut(firm, currency).add(change);
+    }
+
+    /// Changes the counted shares of an account and of its firm.
+    pub(super) fn count_shares(&mut self, firm: FirmId, shares: BalanceId, change: i64) {
+        let balance = self.wallet.get_mut(shares);
+        let Asset::Shares(instrument) = balance.asset else { unreachable!("shares are counted") };
+        count(&mut balance.today.buys, change);
+        count(self.firm_activity.shares_mut(firm, instrument), change);
+    }
+}
+
+impl Need {
+    /// Holds and counts this in an account's balances, and counts it for its firm; less if it is
+    /// negative.
+    #[inline(always)]
+    pub(super) fn hold(
+        &self,
+        side: Side,
+        [cash, shares]: [&mut Balance; 2],
+        (firm_shares, firm_value): (&mut i64, &mut Activity),
+    ) {
+        let is_buy = side.is_buy();
+        cash.hold_more(if is_buy { self.notional + self.fee } else { 0 });
+        count(cash.today.open_mut(side), self.notional);
+        shares.hold_more(if is_buy { 0 } else { self.shares });
+        count(&mut shares.today.buys, self.shares);
+        count(firm_shares, self.shares);
+        count(firm_value.open_mut(side), self.notional);
+    }
+}
+
+impl Activity {
+    /// The count that includes the open orders of a side.
+    pub(super) const fn open_mut(&mut self, side: Side) -> &mut i64 {
+        if side.is_buy() { &mut self.buys } else { &mut self.sells }
+    }
+
+    /// Counts what was traded on a side, instead of its value while it was open.
+    fn trade(&mut self, side: Side, (was_open, traded): (i64, i64)) {
+        count(self.open_mut(side), traded - was_open);
+        count(if side.is_buy() { &mut self.bought } else { &mut self.sold }, traded);
+    }
+
+    /// Adds the change of each count.
+    pub(super) fn add(&mut self, change: Self) {
+        count(&mut self.buys, change.buys);
+        count(&mut self.bought, change.bought);
+        count(&mut self.sells, change.sells);
+        count(&mut self.sold, change.sold);
+    }
+}
+
+/// Changes a count, unless its true value is unknown.
+pub(super) fn count(counted: &mut i64, change: i64) {
+    if *counted != i64::MAX {
+        *counted = counted.saturating_add(change);
+    }
+}

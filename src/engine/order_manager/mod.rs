@@ -1,0 +1,65 @@
+//! The order manager: participants, what they own, and their open orders.
+//!
+//! It decides everything except matching: definitions, sessions, checks, holds and settlement. It
+//! has no access to books or logs, and receives the time as an argument.
+
+mod busts;
+mod capacity;
+mod changes;
+mod checks;
+mod client_order_ids;
+mod commitments;
+mod definitions;
+mod fees;
+mod firm_activity;
+mod guess;
+mod id_map;
+mod limits;
+mod numbers;
+mod orders;
+mod phase;
+mod plain;
+mod ports;
+mod recent;
+mod references;
+mod risk;
+mod snapshot;
+mod stream;
+mod symbol_messages;
+mod table;
+mod wallet;
+
+pub(crate) use busts::{BUSTS_MAX, Busts, Party, StandingTrade, TradeValue};
+pub use capacity::Capacity;
+pub(crate) use capacity::FILLS_MAX;
+#[doc(hidden)]
+pub use changes::RATIO_MAX;
+pub(crate) use checks::{Admission, SelfMatch};
+use client_order_ids::ClientOrderIds;
+pub(crate) use commitments::Rest;
+pub use definitions::{Account, Currency, Firm, Instrument, OrderManager};
+pub(crate) use definitions::{DISABLED_BY_FIRM, DISABLED_BY_VENUE};
+pub(crate) use fees::{FeeMeter, FeePayer};
+pub use fees::{Fees, Rates};
+pub(crate) use guess::Guess;
+#[doc(hidden)]
+pub use id_map::IdMap;
+pub use id_map::IndexSeed;
+pub(crate) use id_map::KeyHash;
+#[doc(hidden)]
+pub use limits::limit_max;
+#[doc(hidden)]
+pub use limits::scope_takes;
+pub use limits::{Limits, Subject};
+pub(crate) use orders::ATTRIBUTED;
+pub use orders::{OpenOrder, OpenOrders};
+pub use phase::{AUCTION_MS_DEFAULT, Trading};
+pub(crate) use phase::{BandMiddle, cross_of};
+pub(crate) use plain::{Admitted, Touch};
+pub use ports::{Port, UserRefNums};
+use recent::{RecentMarks, RecentOrders};
+pub(crate) use stream::Stream;
+use symbol_messages::SymbolMessages;
+pub use table::Table;
+pub(crate) use wallet::Settlement;
+pub use wallet::{Asset, Balance, BalanceId, Wallet};

@@ -1,0 +1,160 @@
+//! The gateway: connects sessions of participants with the command log and the event log.
+//!
+//! A gateway serves one kind of port: order entry for brokers on the trading network, or
+//! administration for operators on loopback. `session` implements the protocol's rules without I/O;
+//! `agent` connects sessions with the ring and the logs.
+//!
+//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
+//!
+//! # Memory
+//!
+//! | for each | at most |
+//! |---|---|
+//! | TCP connection over DPDK | [`StackConfig::bytes_per_connection`][dpdk], by default 84 KiB |
+//! | TCP connection over kernel sockets | [`KernelConfig::bytes_per_connection`][kernel] |
+//! | session | [`SESSION_BYTES_MAX`], 42 KiB, of which 32 KiB only once it had to catch up |
+//! | session over UDP | 10 KiB more, in place of a connection |
+//! | OUCH 4.2 port | [`TOKENS_BYTES_MAX`], 8 MiB, for its tokens |
+//!
+//! Connections and peers get their memory at the start, so connection attempts allocate nothing. An
+//! OUCH 4.2 port gets the memory for a whole day's tokens when its session starts, or with the
+//! day's first event about one of its orders. TLS needs more for each connection, which its module
+//! states. Ten thousand sessions of OUCH 5.0 take at most 1.3 GB.
+//!
+//! [dpdk]: rialto_net::StackConfig
+//! [kernel]: rialto_net::KernelConfig::bytes_per_connection
+
+mod admission;
+mod agent;
+mod connection;
+mod core;
+mod datagrams;
+mod inbound;
+mod inquiries;
+mod intake;
+mod leadership;
+mod lines;
+mod link;
+mod operators;
+mod outbound;
+mod peers;
+mod ports;
+mod refusal;
+pub mod session;
+mod tail;
+mod throttle;
+mod tokens;
+mod traces;
+mod unread;
+
+pub use agent::Gateway;
+use rialto_net::PortNetworks;
+use rialto_protocol::types::{ClusterKey, PortKind, Position, SessionId};
+use rialto_runtime::agent::{ReadyFlag, Watch};
+use rialto_runtime::counters::counter_set;
+pub use tokens::TOKENS_BYTES_MAX;
+pub use traces::{Times, Traces};
+
+/// The most memory that a session takes besides its connection and the tokens of an OUCH 4.2 port:
+/// its state, its port's state, and positions of messages in the event log. Those are the
+/// checkpoints of a day and the messages that the session still has to get.
+pub const SESSION_BYTES_MAX: usize = size_of::<Option<connection::ClientConnection>>()
+    + size_of::<ports::Port>()
+    + size_of::<Position>() * (ports::CHECKPOINTS_PREPARED + ports::CHECKPOINT_INTERVAL as usize)
+    + LISTED_BYTES;
+/// A session's entries in growing lists: slots, timers and queues.
+const LISTED_BYTES: usize = 1_024;
+
+/// Settings of a gateway.
+#[derive(Debug)]
+pub struct GatewayConfig {
+    /// The kind of port that may log in here. [`PortKind::OrderEntry`] includes drop copies.
+    pub serves: PortKind,
+    /// Number of this gateway, unique in the node. It is a part of what identifies a connection in
+    /// the log.
+    pub shard: u8,
+    /// The term that this node leads; 0 = none. Nothing is sent before its start is in the event
+    /// log.
+    pub term: u32,
+    /// The day that starts with this term, if any. The gateway serves only once that day has
+    /// started.
+    pub day: Option<SessionId>,
+    /// The key with which secrets are verified.
+    pub cluster_key: ClusterKey,
+    /// Packets per second that are read from one session. Above this rate a session is left unread
+    /// for a while. `None` = no limit. Higher than the rates at which the engine rejects orders.
+    pub messages_per_second_max: Option<u32>,
+    /// Reports the networks from which each port may log in, and their changes. `None` = ports may
+    /// log in from anywhere.
+    pub networks: Option<Watch<PortNetworks>>,
+    /// Measures the latency of sampled orders through the node.
+    pub traces: Option<Traces>,
+    /// Most simultaneous sessions over UDP; 0 = no order entry over UDP.
+    pub ufo_sessions_max: u32,
+    /// Set when the gateway starts to serve.
+    pub ready: ReadyFlag,
+}
+
+counter_set! {
+    /// Counters of a gateway.
+    pub struct GatewayCounters {
+        /// Connections accepted.
+        connections,
+        /// Logins accepted.
+        logins,
+        /// Logins refused.
+        logins_rejected,
+        /// Logins refused during the back-off after wrong secrets.
+        logins_backed_off,
+        /// Logins refused because the port may not log in from the source address.
+        logins_elsewhere,
+        /// Logins and requests for messages above the next sequence number.
+        sequence_alarms,
+        /// Datagrams read.
+        datagrams_in,
+        /// Datagrams dropped because their sender has no session and they are no logins.
+        datagrams_of_strangers,
+        /// Datagrams dropped because they are malformed or not allowed in their session. Messages
+        /// before the faulty one count.
+        datagrams_refused,
+        /// Datagrams dropped because their session exceeded its message rate.
+        datagrams_throttled,
+        /// Datagrams dropped because their session had too much unread input.
+        datagrams_unread,
+        /// Logins over UDP dropped because there were too many at once, there was no room for a
+        /// session, or they could not be decided at once. Peers repeat them.
+        logins_dropped,
+        /// Requests to send messages again that were dropped because there were too many.
+        retransmissions_refused,
+        /// Messages sent again on request.
+        messages_retransmitted,
+        /// Bytes read.
+        bytes_in,
+        /// Messages that became commands.
+        messages_in,
+        /// Messages sent as their event was written.
+        messages_out,
+        /// Messages sent later, from the log.
+        messages_replayed,
+        /// Sessions ended because their messages cannot be read from the log.
+        unreadable,
+        /// Messages for which the connection had no room; they are sent from the log later.
+        messages_refused,
+        /// Sessions ended because the participant violated the protocol.
+        violations,
+        /// Sessions ended because the ports' networks changed and exclude their address.
+        expelled,
+        /// Timers that ran, mostly for heartbeats of idle sessions.
+        timers,
+        /// Sessions ended because the participant was silent for too long.
+        silent,
+        /// Times that a session exceeded its message rate and was left unread for a while.
+        throttled,
+        /// Sessions ended because they exceeded their message rate for too long.
+        floods,
+        /// Turns that ended early because the command ring was full.
+        ring_full,
+        /// Lines in the command ring now. A command has one line or several.
+        ring_lines,
+    }
+}

@@ -1,0 +1,152 @@
+//! The demo's market: so many symbols, a firm with an account and a port for each broker, for
+//! whoever trades along and for whoever opens the web page, and an operator. All but the page's
+//! visitor are so rich that no order is ever refused for want of money.
+
+use std::fmt::Write as _;
+
+use rialto_protocol::types::{PortName, Symbol};
+
+use super::trader::Instrument;
+
+/// What of the demo's market is variable.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct DemoMarket {
+    pub(super) symbols: u64,
+    pub(super) brokers: u64,
+}
+
+/// A cent, with four decimals.
+const TICK_SIZE: u64 = 100;
+/// A million million: above 20,000 live orders of 500 shares at the highest price.
+const CASH: &str = "1000000000000.00";
+const SHARES: u64 = 1_000_000_000_000;
+/// What a visitor has: enough to try everything, and little enough to look at.
+const VISITOR_CASH: &str = "1000000.00";
+const VISITOR_SHARES: u64 = 1_000;
+/// Open orders of all brokers, and of the guest, within a node's usual room.
+const ORDERS: u64 = 1_000_000;
+const GUEST_ORDERS: u64 = 1_000;
+/// The first broker's account; the others' follow.
+const ACCOUNT_FIRST: u64 = 1_001;
+/// Prices begin between 20 and 220 dollars.
+const LOWEST_TICKS: u64 = 2_000;
+const RANGE_TICKS: u64 = 20_000;
+
+impl DemoMarket {
+    /// Names have four letters: that is the most.
+    pub(super) const SYMBOLS_MAX: u64 = 10_000;
+    /// Names have two digits.
+    pub(super) const BROKERS_MAX: u64 = 99;
+
+    /// The instruments, in the order of definition.
+    pub(super) fn instruments(self) -> Vec<Instrument> {
+        (0..self.symbols).map(instrument).collect()
+    }
+
+    /// The login name of a broker, counted from 0.
+    pub(super) fn port(broker: u64) -> PortName {
+        PortName::new(&format!("BRK{:02}", broker + 1)).expect("five letters and digits")
+    }
+
+    /// The login name of whoever trades by hand while the demo goes on.
+    pub(super) const GUEST: &str = "GUEST";
+    /// The port through which the web page's visitor trades.
+    pub(super) const VISITOR: &str = "VISIT";
+
+    /// Firms, accounts and order-entry ports, of each as many.
+    pub(super) const fn participants(self) -> u64 {
+        self.brokers + 2
+    }
+
+    /// The visitor's account: the last one.
+    pub(super) const fn visitors_account(self) -> u64 {
+        ACCOUNT_FIRST + self.participants() - 1
+    }
+
+    /// The market file.
+    pub(super) fn toml(self) -> String {
+        let mut text = String::from("# Made by `rialto demo`.\n");
+        text.push_str("[[currency]]\ncode = \"USD\"\ncash_decimals = 4\n");
+        text.push_str("[[firm]]\ncode = \"XRLT\"\nopen_orders_max = 1\n");
+        let open_orders_max = ORDERS / self.brokers;
+        let instruments = self.instruments();
+        for Instrument { symbol, tick_size: _, reference_ticks } in &instruments {
+            let (dollars, cents) = (reference_ticks / 100, reference_ticks % 100);
+            let _infallible = writeln!(
+                text,
+                "[[instrument]]\nsymbol = \"{symbol}\"\ncurrency = \"USD\"\ntick_size = \"0.01\"\n\
+                 reference_price = \"{dollars}.{cents:02}\""
+            );
+        }
+        let of_each = |shares: u64| -> String {
+            let shares = instruments.iter().map(|one| format!("{} = {shares}", one.symbol));
+            shares.collect::<Vec<_>>().join(", ")
+        };
+        let [much, little] = [(CASH, of_each(SHARES)), (VISITOR_CASH, of_each(VISITOR_SHARES))];
+        let brokers = (0..self.brokers).map(|broker| {
+            (format!("BR{:02}", broker + 1), Self::port(broker).text(), open_orders_max)
+        });
+        let guest = ("GUES".to_owned(), Self::GUEST.to_owned(), GUEST_ORDERS);
+        let visitor = ("VISI".to_owned(), Self::VISITOR.to_owned(), GUEST_ORDERS);
+        let participants = brokers.chain([guest, visitor]);
+        for (account, (firm, port, open_orders_max)) in (ACCOUNT_FIRST..).zip(participants) {
+            let is_visitor = account == self.visitors_account();
+            let (cash, shares) = if is_visitor { &little } else { &much };
+            let _infallible = writeln!(
+                text,
+                "[[firm]]\ncode = \"{firm}\"\nopen_orders_max = {open_orders_max}\n\
+                 [[account]]\nnumber = {account}\nfirm = \"{firm}\"\nstatus = \"approved\"\n\
+                 cash = {{ USD = \"{cash}\" }}\nshares = {{ {shares} }}\n\
+                 [[port]]\nname = \"{port}\"\nfirm = \"{firm}\"\nkind = \"order_entry\"\n\
+                 disconnect = \"keep\"\ndefault_account = {account}"
+            );
+        }
+        text.push_str("[[port]]\nname = \"OPER01\"\nfirm = \"XRLT\"\nkind = \"admin\"\n");
+        text
+    }
+}
+
+fn instrument(index: u64) -> Instrument {
+    // Letters that spell the number, so that no two are alike: AAAA, AAAB, ...
+    let letter = |place: u32| {
+        let digit = index / 26_u64.pow(place) % 26;
+        char::from(b'A' + u8::try_from(digit).expect("below 26"))
+    };
+    let name: String = (0..4).rev().map(letter).collect();
+    Instrument {
+        symbol: Symbol::new(&name).expect("four letters"),
+        tick_size: TICK_SIZE,
+        // Spread over the range without a pattern: 7,919 is prime.
+        reference_ticks: LOWEST_TICKS + index * 7_919 % RANGE_TICKS,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use rialto_config::market::Market;
+
+    use super::*;
+
+    #[test]
+    fn the_market_is_proven_at_both_ends_of_its_range() {
+        for (symbols, brokers) in [(1, 1), (100, 8), (1_000, DemoMarket::BROKERS_MAX)] {
+            let demo = DemoMarket { symbols, brokers };
+            let market = Market::parse(Path::new("demo"), &demo.toml()).unwrap();
+            assert_eq!(
+                market.summary(),
+                format!(
+                    "1 currencies, {} firms, {symbols} instruments, {} accounts, {} ports, 0 fees, \
+                     0 limits, {} opening balances",
+                    brokers + 3,
+                    brokers + 2,
+                    brokers + 3,
+                    (brokers + 2) * (symbols + 1)
+                )
+            );
+            let first = DemoMarket::port(0);
+            assert!(market.port_names().any(|name| name == first));
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! `rialto demo`: a node on a private network, brokers that trade on it as processes of their own,
+//! a subscriber that sees only the feed, and in the end a comparison of what both believe.
+//!
+//! The command runs twice: outside (`outside`), where it makes the network and keeps order, and
+//! inside it (`show`), where it starts the processes and counts.
+
+mod broker;
+mod diff;
+mod market;
+mod outside;
+mod page;
+mod report;
+mod show;
+mod trader;
+mod walk;
+
+use std::io::{self, IsTerminal as _};
+use std::os::fd::RawFd;
+use std::path::PathBuf;
+
+pub use broker::{Args as BrokerArgs, run as run_broker};
+pub use diff::{Args as DiffArgs, run as run_diff};
+pub use rialto_admin::error::{BrokerError, DemoError, Difference};
+pub(super) use walk::Dice;
+
+/// Arguments of `rialto demo`.
+#[derive(Clone, Debug, clap::Args)]
+#[command(after_help = "Examples:\n  \
+    rialto demo --duration 20\n  \
+    rialto demo --rate 50000 --symbols 500\n  \
+    rialto demo --backend kernel\n  \
+    rialto demo --duration 20 --report --dir demo\n\n\
+    The last line on standard output is the result, one JSON object. Logs of all processes are in the \
+    directory.")]
+pub struct Args {
+    /// How long brokers trade, in seconds [default: until Ctrl-C on a terminal, else 60].
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=86_400))]
+    duration: Option<u32>,
+    /// Enter messages a second, of all brokers together; cancels come on top [default: 20000, or
+    /// 2000 until Ctrl-C].
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
+    rate: Option<u32>,
+    /// Brokers; each is a process.
+    #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u64).range(1..=market::DemoMarket::BROKERS_MAX))]
+    brokers: u64,
+    /// Instruments.
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=market::DemoMarket::SYMBOLS_MAX))]
+    symbols: u64,
+    /// What carries order entry and feed.
+    #[arg(long, value_enum, default_value_t = BackendArg::default())]
+    backend: BackendArg,
+    /// Where its files go [default: rialto/demo under the XDG state home].
+    #[arg(long)]
+    dir: Option<PathBuf>,
+    /// Prices and orders are the same for the same seed.
+    #[arg(long, default_value_t = 1)]
+    seed: u64,
+    /// The subscriber discards the N-th datagram, as a bad network would: what a gap does.
+    #[arg(long, value_name = "N")]
+    drop: Option<u64>,
+    /// Afterwards bring everything that happened into the database `report.db` in the directory;
+    /// needs rialto-reporter beside this program.
+    #[arg(long)]
+    report: bool,
+    /// Set inside the lab: the directory of the node's logs.
+    #[arg(long, hide = true)]
+    inside_with_logs: Option<PathBuf>,
+    /// Set inside the lab: the number of the open file on which the web page is served.
+    #[arg(long, hide = true)]
+    page: Option<RawFd>,
+}
+
+/// Seconds and rate of a demo that shows what the exchange can do and ends.
+const SHORT: (u32, u32) = (60, 20_000);
+/// Of one that goes on while somebody looks at it: whatever is traded stays in the logs.
+const LONG: (u32, u32) = (86_400, 2_000);
+
+impl Args {
+    /// How long brokers trade, and how many orders they enter a second.
+    fn pace(&self) -> (u32, u32) {
+        let usual = if self.is_endless() { LONG } else { SHORT };
+        (self.duration.unwrap_or(usual.0), self.rate.unwrap_or(usual.1))
+    }
+
+    /// Whether it goes on until somebody ends it.
+    fn is_endless(&self) -> bool {
+        self.duration.is_none() && io::stdout().is_terminal()
+    }
+}
+
+/// What carries order entry and feed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, clap::ValueEnum)]
+enum BackendArg {
+    /// A DPDK port.
+    #[cfg_attr(feature = "dpdk", default)]
+    Dpdk,
+    /// Kernel sockets.
+    #[cfg_attr(not(feature = "dpdk"), default)]
+    Kernel,
+}
+
+impl BackendArg {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Dpdk => "dpdk",
+            Self::Kernel => "kernel",
+        }
+    }
+}
+
+/// Runs the demo. The page's address, live lines and the result go to standard output, everything
+/// else to standard error.
+///
+/// # Errors
+/// [`DemoError`]: which process failed, and the end of its log.
+pub fn run(args: &Args) -> Result<(), DemoError> {
+    match &args.inside_with_logs {
+        None => outside::run(args),
+        Some(logs) => show::run(args, logs),
+    }
+}

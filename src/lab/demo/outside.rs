@@ -1,0 +1,147 @@
+//! The demo seen from outside: it finds room for the logs, makes the private network, runs the demo
+//! in it, and leaves nothing behind. It trades nothing itself.
+
+use std::os::fd::RawFd;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{env, fs};
+
+use rialto_admin::programs::REPORTER;
+use rialto_runtime::sys::{file, process};
+
+use super::{Args, DemoError, SHORT, page};
+use crate::network;
+use crate::network::{Lab, LabError};
+
+/// Log bytes for each Enter message, cancels and fills included, and generously.
+const BYTES_PER_ORDER: u64 = 768;
+/// What the two logs hold in reserve, in segments of 64 MiB: what is written and what comes next.
+const RESERVE_BYTES: u64 = 4 << 26;
+
+pub(super) fn run(args: &Args) -> Result<(), DemoError> {
+    let reporter = if args.report { Some(reporter()?) } else { None };
+    let dir = directory(args)?;
+    fs::create_dir_all(&dir).map_err(DemoError::file("make", &dir))?;
+    let dir = fs::canonicalize(&dir).map_err(DemoError::file("find", &dir))?;
+    network::check(Lab::Wire)?;
+    let (logs, duration) = Logs::make(args, &dir)?;
+    let listener = page::listen().and_then(|listener| Ok((process::hand_on(&listener)?, listener)));
+    let (page, _listener) = listener.map_err(LabError::start("the listener of the web page"))?;
+    let status = network::run(Lab::Wire, arguments(args, &dir, logs.path(), (duration, page)))?;
+    if !status.success() {
+        return Err(DemoError::Inside);
+    }
+    reporter.map_or(Ok(()), |reporter| report(&reporter, &dir, logs.path()))
+}
+
+/// Finds the reporter before the demo begins, because the logs are removed at its end.
+fn reporter() -> Result<PathBuf, DemoError> {
+    let program = env::current_exe().map_err(DemoError::file("find", "this program"))?;
+    let program = program.with_file_name(REPORTER);
+    fs::metadata(&program).map_err(DemoError::file("find", &program))?;
+    Ok(program)
+}
+
+/// Stores the events of the logs, which are removed afterwards, in a database in the demo's
+/// directory.
+fn report(program: &Path, dir: &Path, logs: &Path) -> Result<(), DemoError> {
+    let database = dir.join("report.db");
+    // The database of an earlier demo belongs to another exchange.
+    for end in ["", "-wal", "-shm"] {
+        let path = dir.join(format!("report.db{end}"));
+        if path.exists() {
+            fs::remove_file(&path).map_err(DemoError::file("remove", &path))?;
+        }
+    }
+    let mut command = Command::new(program);
+    command.args(["run", "--once", "--logs"]).arg(logs).arg("--database").arg(&database);
+    let status = command.status().map_err(DemoError::file("run", program))?;
+    if !status.success() {
+        return Err(DemoError::Inside);
+    }
+    let database = database.display();
+    eprintln!("demo: ask what happened: rialto report trades --limit 10 --database {database}");
+    Ok(())
+}
+
+fn directory(args: &Args) -> Result<PathBuf, DemoError> {
+    if let Some(dir) = &args.dir {
+        return Ok(dir.clone());
+    }
+    let state = env::var_os("XDG_STATE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
+    let home = || env::var_os("HOME").map(|home| PathBuf::from(home).join(".local/state"));
+    Ok(state.or_else(home).ok_or(DemoError::NoHome)?.join("rialto/demo"))
+}
+
+fn arguments(args: &Args, dir: &Path, logs: &Path, (duration, page): (u32, RawFd)) -> Vec<String> {
+    let Args { brokers, symbols, backend, seed, drop, .. } = args;
+    let numbers = [
+        ("--duration", duration.to_string()),
+        ("--rate", args.pace().1.to_string()),
+        ("--brokers", brokers.to_string()),
+        ("--symbols", symbols.to_string()),
+        ("--backend", backend.name().to_owned()),
+        ("--dir", dir.display().to_string()),
+        ("--seed", seed.to_string()),
+        ("--inside-with-logs", logs.display().to_string()),
+        ("--page", page.to_string()),
+    ];
+    let drop = drop.map(|datagram| ("--drop", datagram.to_string()));
+    let words = numbers.into_iter().chain(drop).flat_map(|(name, value)| [name.to_owned(), value]);
+    ["demo".to_owned()].into_iter().chain(words).collect()
+}
+
+/// The directory of the node's logs, removed when the demo is over.
+struct Logs(PathBuf);
+
+impl Logs {
+    /// In memory if they fit, else on the disk of `dir`. Returns how many seconds of trading fit as
+    /// well: a demo that goes on until somebody ends it takes half of the memory, and no more.
+    fn make(args: &Args, dir: &Path) -> Result<(Self, u32), DemoError> {
+        let memory = Path::new("/dev/shm");
+        let [in_memory, on_disk] = [memory, dir].map(|path| file::free_bytes(path).unwrap_or(0));
+        let (mut duration, rate) = args.pace();
+        let bytes_per_second = u64::from(rate).saturating_mul(BYTES_PER_ORDER);
+        if args.is_endless() {
+            let room = (in_memory / 2).saturating_sub(RESERVE_BYTES) / bytes_per_second;
+            duration = duration.min(u32::try_from(room).unwrap_or(u32::MAX)).max(SHORT.0);
+        }
+        let need = bytes_per_second.saturating_mul(duration.into()).saturating_add(RESERVE_BYTES);
+        let path = if in_memory >= need {
+            memory.join(format!("rialto-demo-{}", std::process::id()))
+        } else if on_disk >= need {
+            eprintln!(
+                "demo: the logs may need {} MiB and /dev/shm has {}: they go to {}, expect higher \
+                 latencies",
+                need >> 20,
+                in_memory >> 20,
+                dir.display()
+            );
+            dir.join("logs")
+        } else {
+            return Err(DemoError::Space {
+                need_mib: need >> 20,
+                memory_mib: in_memory >> 20,
+                disk_mib: on_disk >> 20,
+                path: dir.to_owned(),
+            });
+        };
+        if path.exists() {
+            fs::remove_dir_all(&path).map_err(DemoError::file("empty", &path))?;
+        }
+        fs::create_dir(&path).map_err(DemoError::file("make", &path))?;
+        Ok((Self(path), duration))
+    }
+
+    fn path(&self) -> &Path {
+        &self.0
+    }
+}
+
+impl Drop for Logs {
+    fn drop(&mut self) {
+        if let Err(error) = fs::remove_dir_all(&self.0) {
+            eprintln!("demo: {} is left behind: {error}", self.0.display());
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! The part of the drill that runs in the private network: nodes, brokers, a subscriber, and faults
+//! of the leader.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use rialto_admin::CliError;
+use rialto_client::{FeedOrder, FeedSocket};
+use rialto_config::secrets::PortSecrets;
+use rialto_event_store::Reader;
+
+use super::Args;
+use super::broker::{Broker, Traded, heard_of};
+use super::fault::Fault;
+use super::outcome::Outcome;
+use crate::network;
+use crate::network::cluster::{Cluster, SOON, slow};
+use crate::network::nodes::{INSIDE, SERVICE};
+use crate::network::{Said, site};
+
+/// Nodes of the cluster.
+pub(crate) const NODES: u32 = 3;
+/// Undisturbed trading between two faults.
+const CALM: Duration = Duration::from_millis(500);
+const LOOK: Duration = Duration::from_millis(5);
+
+pub(super) fn run(args: &Args, logs: &Path) -> Result<(), CliError> {
+    let ended = network::stop_flag()?;
+    let cluster = Cluster::begin(&args.setup(), &args.dir, logs)?;
+    Drill { cluster }.go(args, &ended)?.tell(args.json, &args.dir)
+}
+
+/// A cluster whose leader is disturbed.
+pub(crate) struct Drill {
+    pub(crate) cluster: Cluster,
+}
+
+impl Drill {
+    fn go(&mut self, args: &Args, ended: &AtomicBool) -> Result<Outcome, CliError> {
+        let secrets = PortSecrets::read(&site::secrets(&args.dir))?;
+        let stop = Arc::new(AtomicBool::new(false));
+        let (back, backs) = channel();
+        let heard_all = Arc::new(AtomicBool::new(false));
+        let feed = follow_feed(Arc::clone(&heard_all))?;
+        let brokers: Vec<Broker> = (0..args.brokers)
+            .map(|number| Broker::new(number, args.brokers, args.rate, &secrets))
+            .collect::<Result<_, _>>()?;
+        let trading: Vec<JoinHandle<Traded>> = brokers
+            .iter()
+            .map(|broker| {
+                let (broker, stop, back) = (broker.clone(), Arc::clone(&stop), back.clone());
+                thread::spawn(move || broker.trade(&stop, &back))
+            })
+            .collect();
+        let leader = self.cluster.leader().map_or(0, |at| self.cluster.sites[at].host);
+        eprintln!(
+            "drill: {NODES} nodes; node {leader} leads and has the address {SERVICE}; {} brokers, \
+             which know only this address, enter {} orders a second each",
+            args.brokers, args.rate
+        );
+        let mut gaps = Vec::new();
+        for (fault, times) in args.faults() {
+            for time in 1..=times {
+                thread::sleep(CALM);
+                if ended.load(Ordering::Relaxed) {
+                    break;
+                }
+                eprint!("drill: {} {time} of {times}: ", fault.name());
+                gaps.push((fault, self.disturb(fault, args.brokers, &backs)?));
+            }
+        }
+        thread::sleep(CALM);
+        stop.store(true, Ordering::Relaxed);
+        let traded: Vec<_> = trading
+            .into_iter()
+            .map(|thread| thread.join().expect("a broker does not panic"))
+            .collect();
+        let (mut lost, mut doubled) = (0, 0);
+        for (broker, traded) in brokers.iter().zip(&traded) {
+            let told = heard_of(broker)?;
+            lost += traded.acknowledged.iter().filter(|number| !told.contains_key(number)).count();
+            doubled += told.values().filter(|times| **times > 1).count();
+        }
+        heard_all.store(true, Ordering::Relaxed);
+        let feed = feed.join().expect("the subscriber does not panic");
+        self.cluster.stop()?;
+        Ok(Outcome {
+            gaps,
+            acknowledged: traded.iter().map(|traded| traded.acknowledged.len()).sum(),
+            rejected: traded.iter().map(|traded| traded.rejected).sum(),
+            lost,
+            doubled,
+            reconnections: traded.iter().map(|traded| traded.connections.saturating_sub(1)).sum(),
+            feed_missing: feed.counters().missing,
+            feed_messages: feed.counters().messages,
+            are_equal: self.are_logs_equal()?,
+        })
+    }
+
+    /// Causes a fault of the leader, and returns the time until every broker had a new order
+    /// acknowledged by another leader. Then ends the fault and waits until the node has caught up.
+    pub(crate) fn disturb(
+        &mut self,
+        fault: Fault,
+        brokers: u32,
+        backs: &Receiver<Instant>,
+    ) -> Result<Duration, CliError> {
+        self.cluster.await_that("a leader", |cluster| cluster.leader().is_some())?;
+        let Some(at) = self.cluster.leader() else { return Err(slow("a leader")) };
+        let (process, times) = self.cluster.running[at];
+        let host = self.cluster.sites[at].host;
+        while backs.try_recv().is_ok() {}
+        let since = Instant::now();
+        fault.begin(host, process, &mut self.cluster.children)?;
+        let mut last = since;
+        for _ in 0..brokers {
+            match backs.recv_timeout(SOON) {
+                Ok(back) => last = last.max(back),
+                Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => {
+                    return Err(slow("service for every broker"));
+                }
+            }
+        }
+        let gap = last - since;
+        fault.end(host, process, &mut self.cluster.children)?;
+        if fault == Fault::Kill {
+            self.restart(at, times + 1)?;
+        }
+        let other = self.await_return_of(at)?;
+        eprintln!(
+            "node {host} was {}; node {} leads, and all brokers traded again after {} ms",
+            fault.verb(),
+            self.cluster.sites[other].host,
+            gap.as_millis()
+        );
+        Ok(gap)
+    }
+
+    /// Kills the first node that follows and starts it again. Returns its host once it has caught
+    /// up.
+    pub(crate) fn restart_follower(&mut self) -> Result<u32, CliError> {
+        self.cluster.await_that("a leader", |cluster| cluster.leader().is_some())?;
+        let leader = self.cluster.leader();
+        let Some(at) = (0..self.cluster.sites.len()).find(|at| Some(*at) != leader) else {
+            return Err(slow("a node that follows"));
+        };
+        let (process, times) = self.cluster.running[at];
+        self.cluster.children.kill(process)?;
+        self.restart(at, times + 1)?;
+        self.await_return_of(at)?;
+        Ok(self.cluster.sites[at].host)
+    }
+
+    /// Starts a killed node for the `time`-th time.
+    fn restart(&mut self, at: usize, time: u32) -> Result<(), CliError> {
+        // Discards the message about the expected end of the process.
+        while !matches!(self.cluster.children.next_said(LOOK), Some((_, Said::End)) | None) {}
+        self.cluster.running[at] = (self.cluster.start(at, time)?, time);
+        Ok(())
+    }
+
+    /// Waits until another node leads and this one has all that was committed. Returns the leader.
+    fn await_return_of(&self, at: usize) -> Result<usize, CliError> {
+        let leader = |cluster: &Cluster| cluster.leader().filter(|other| *other != at);
+        self.cluster.await_that("another leader", |cluster| leader(cluster).is_some())?;
+        let Some(other) = leader(&self.cluster) else { return Err(slow("another leader")) };
+        let end = self.cluster.sites[other].counter("last_index");
+        self.cluster.await_that("the node to catch up", |cluster| {
+            let site = &cluster.sites[at];
+            site.counter("leads") == 0
+                && site.counter("votes") == 1
+                && site.counter("committed_index") >= end
+        })?;
+        Ok(other)
+    }
+
+    /// Whether all event logs are equal, byte for byte, up to the end of the shortest.
+    pub(crate) fn are_logs_equal(&self) -> Result<bool, CliError> {
+        let mut readers: Vec<_> = self
+            .cluster
+            .sites
+            .iter()
+            .map(|site| Reader::open(&site.events()))
+            .collect::<Result<_, _>>()?;
+        loop {
+            let mut frames = Vec::new();
+            for reader in &mut readers {
+                let Some(frame) = reader.next_frame()? else { return Ok(true) };
+                frames.push((frame.header, frame.payload));
+            }
+            if frames.windows(2).any(|pair| pair[0] != pair[1]) {
+                return Ok(false);
+            }
+        }
+    }
+}
+
+/// Subscribes to the feed, from before the first order until `stop` is set.
+pub(crate) fn follow_feed(stop: Arc<AtomicBool>) -> Result<JoinHandle<FeedOrder>, CliError> {
+    let mut socket = FeedSocket::join(site::FEED, INSIDE)?;
+    Ok(thread::spawn(move || {
+        let mut order = FeedOrder::new(false);
+        while !stop.load(Ordering::Relaxed) {
+            if let Ok(Some(datagram)) = socket.receive(Duration::from_millis(50)) {
+                order.take(datagram, |_| ());
+            }
+        }
+        order
+    }))
+}

@@ -1,0 +1,18 @@
+//! The lab: what demonstrates, breaks and measures the exchange.
+//!
+//! [`demo`], [`drill`] and [`soak`] run real processes in a private [`network`]. [`sim`] runs a
+//! whole cluster in one thread from a seed. [`workloads`] are the order flows of the benchmarks.
+//! The harness of the tests is the crate in `harness/`.
+//!
+//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
+
+// For `println!` and its like, which do not panic on a closed pipe.
+#[macro_use]
+extern crate rialto_admin;
+
+pub mod demo;
+pub mod drill;
+pub mod network;
+pub mod sim;
+pub mod soak;
+pub mod workloads;

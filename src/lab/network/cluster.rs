@@ -1,0 +1,121 @@
+//! A cluster in its lab: each node is a process in a network namespace of its own.
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+use std::{fs, io, thread};
+
+use rialto_admin::CliError;
+use rialto_config::secrets::load_or_create_cluster_key;
+
+use super::nodes::rialto_on;
+use super::site::{self, Setup, Site};
+use super::{Children, ProcessId};
+
+/// Time limit for every event that a command waits for.
+pub(crate) const SOON: Duration = Duration::from_secs(30);
+const LOOK: Duration = Duration::from_millis(5);
+
+/// The nodes of the lab, with their processes.
+#[derive(Debug)]
+pub struct Cluster {
+    dir: PathBuf,
+    pub(crate) children: Children,
+    /// The directories of each node.
+    pub sites: Vec<Site>,
+    /// The process of each node, and the number of its starts.
+    pub(crate) running: Vec<(ProcessId, u32)>,
+}
+
+impl Cluster {
+    /// Starts all nodes, with their files in `dir` and their logs in `logs`. The first node gets
+    /// the market file.
+    pub fn begin(setup: &Setup, dir: &Path, logs: &Path) -> Result<Self, CliError> {
+        Self::begin_with(setup, dir, logs, |text| text)
+    }
+
+    /// The same with configurations that `adapt` changes.
+    pub(crate) fn begin_with(
+        setup: &Setup,
+        dir: &Path,
+        logs: &Path,
+        adapt: impl Fn(String) -> String,
+    ) -> Result<Self, CliError> {
+        load_or_create_cluster_key(&site::cluster_key(dir))?;
+        let sites: Vec<_> = (1..=setup.nodes).map(|host| Site::new(dir, logs, host)).collect();
+        for site in &sites {
+            fs::write(site.config(), adapt(site.config_text(setup)))?;
+        }
+        fs::write(site::market(dir), site::market_text(setup.brokers))?;
+        let children = Children::new(dir);
+        let mut cluster = Self { dir: dir.to_owned(), children, running: Vec::new(), sites };
+        for at in 0..cluster.sites.len() {
+            let process = cluster.launch(at, 1)?;
+            cluster.running.push((process, 1));
+        }
+        // A node becomes ready only when most nodes run, so all are started first.
+        let all = cluster.running.iter().map(|(process, _)| *process).collect();
+        cluster.children.await_lines(all, "ready", SOON)?;
+        if setup.nodes > 1 {
+            let voters = u64::from(setup.nodes);
+            cluster.await_that("the nodes to be one cluster", |cluster| {
+                cluster.leader().is_some_and(|at| cluster.sites[at].counter("voters") == voters)
+            })?;
+        }
+        Ok(cluster)
+    }
+
+    /// Starts node `at` for the `time`-th time, and waits until it is ready.
+    pub(crate) fn start(&mut self, at: usize, time: u32) -> Result<ProcessId, CliError> {
+        let process = self.launch(at, time)?;
+        self.children.await_line(process, "ready", SOON)?;
+        Ok(process)
+    }
+
+    fn launch(&mut self, at: usize, time: u32) -> Result<ProcessId, CliError> {
+        let site = &self.sites[at];
+        let mut command = rialto_on(site.host)?;
+        command.arg("run").arg("--config").arg(site.config());
+        if at == 0 && time == 1 {
+            command.arg("--market").arg(site::market(&self.dir));
+            command.arg("--secrets").arg(site::secrets(&self.dir));
+        }
+        Ok(self.children.start(&format!("node{}-{time}", site.host), command)?)
+    }
+
+    /// The leader, according to the counters of the nodes: the one that leads in the highest term.
+    pub(crate) fn leader(&self) -> Option<usize> {
+        let leads = |at: &usize| self.sites[*at].counter("leads");
+        (0..self.sites.len()).filter(|at| leads(at) > 0).max_by_key(leads)
+    }
+
+    /// Waits until `is_so` holds; `what` names it in the error.
+    pub(crate) fn await_that(
+        &self,
+        what: &str,
+        is_so: impl Fn(&Self) -> bool,
+    ) -> Result<(), CliError> {
+        let given_up = Instant::now() + SOON;
+        while !is_so(self) {
+            if Instant::now() > given_up {
+                return Err(slow(what));
+            }
+            thread::sleep(LOOK);
+        }
+        Ok(())
+    }
+
+    /// Stops all nodes in order.
+    pub fn stop(&mut self) -> Result<(), CliError> {
+        for (process, _) in self.running.clone() {
+            self.children.terminate(process)?;
+            self.children.join(process, SOON)?;
+        }
+        Ok(())
+    }
+}
+
+/// The error for something that did not happen within [`SOON`].
+pub(crate) fn slow(what: &str) -> CliError {
+    let text = format!("gave up after waiting {} s for {what}", SOON.as_secs());
+    io::Error::new(io::ErrorKind::TimedOut, text).into()
+}

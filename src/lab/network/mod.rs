@@ -1,0 +1,194 @@
+//! The lab: a private network for commands that demonstrate or measure a node, and the processes in
+//! it.
+//!
+//! A command runs twice: the outer process makes the network, starts the inner process in it and
+//! waits for its end. Nothing remains on the host.
+#![expect(
+    clippy::missing_errors_doc,
+    clippy::must_use_candidate,
+    reason = "these functions are public for `rialto-bench` alone"
+)]
+
+mod children;
+pub mod cluster;
+pub(super) mod nodes;
+pub mod site;
+
+use std::ffi::OsString;
+use std::io::{self, Read};
+use std::path::PathBuf;
+use std::process::{Command, ExitStatus, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use std::{env, thread};
+
+pub use children::{Children, ProcessId, Said};
+pub use rialto_admin::error::LabError;
+use rialto_admin::programs::BENCH;
+use signal_hook::consts::{SIGINT, SIGTERM};
+
+/// Script that makes the network and then runs the given command in it.
+const LAB: &str = include_str!("../../../hwconfig/lab.sh");
+
+/// The node's end of the network, which `lab.sh` leaves without an address for a DPDK port.
+pub const NODE_INTERFACE: &str = "rialto0";
+/// The node's address on this network.
+pub const NODE_ADDRESS: &str = "10.9.0.1";
+/// Length of the network's prefix.
+pub const NODE_PREFIX: u8 = 24;
+/// The brokers' end of the network, and its namespace.
+pub const BROKERS_ADDRESS: &str = "10.9.0.2";
+const BROKERS: &str = "brokers";
+/// The node's address for services that always use kernel sockets, and the brokers' address on that
+/// network.
+pub(super) const SERVICES_ADDRESS: &str = "10.9.1.1";
+pub(super) const SUBSCRIBERS_ADDRESS: &str = "10.9.1.2";
+/// Interval between two checks whether the inner process has ended.
+const LOOK: Duration = Duration::from_millis(50);
+
+/// The layout of a lab's network.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lab {
+    /// One node, a network cable, and brokers at its other end.
+    Wire,
+    /// A cluster of this many nodes with two switches.
+    Nodes(u32),
+}
+
+/// Makes a lab and runs nothing in it. Shows whether the machine allows labs, before a failure of a
+/// command could be mistaken for it.
+pub fn check(lab: Lab) -> Result<(), LabError> {
+    let tried = enter(lab).arg("true").stdin(Stdio::null()).output();
+    let tried = tried.map_err(LabError::start("sh"))?;
+    if tried.status.success() {
+        return Ok(());
+    }
+    let said = String::from_utf8_lossy(&tried.stderr);
+    Err(LabError::Network { said: indented(&said.lines().collect::<Vec<_>>()) })
+}
+
+/// Runs this program in a lab with `arguments` until it ends.
+pub fn run(
+    lab: Lab,
+    arguments: impl IntoIterator<Item = impl Into<OsString>>,
+) -> Result<ExitStatus, LabError> {
+    let mut inside = enter(lab);
+    inside.arg(exe()?).args(arguments.into_iter().map(Into::into));
+    let stop = signals()?;
+    let mut inside = inside.stdin(Stdio::piped()).spawn().map_err(LabError::start("unshare"))?;
+    loop {
+        if let Some(status) = inside.try_wait().map_err(LabError::start("unshare"))? {
+            return Ok(status);
+        }
+        if stop.load(Ordering::Relaxed) {
+            // The end of its standard input tells the inner process to stop. This also happens if
+            // this process is killed.
+            inside.stdin = None;
+        }
+        thread::sleep(LOOK);
+    }
+}
+
+fn enter(lab: Lab) -> Command {
+    let mut command = Command::new("sh");
+    command.args(["-c", LAB, "lab"]);
+    if let Lab::Nodes(nodes) = lab {
+        command.args(["--nodes", &nodes.to_string()]);
+    }
+    command
+}
+
+/// For the inner process: a flag that is set by a signal or by the end of standard input, which
+/// means that the outer process has ended or wants to stop.
+pub(super) fn stop_flag() -> Result<Arc<AtomicBool>, LabError> {
+    let stop = signals()?;
+    let ended = Arc::clone(&stop);
+    thread::spawn(move || {
+        let _any_end_is_one = io::stdin().read_to_end(&mut Vec::new());
+        ended.store(true, Ordering::Relaxed);
+    });
+    Ok(stop)
+}
+
+fn signals() -> Result<Arc<AtomicBool>, LabError> {
+    let stop = Arc::new(AtomicBool::new(false));
+    for signal in [SIGINT, SIGTERM] {
+        let registered = signal_hook::flag::register(signal, Arc::clone(&stop));
+        registered.map_err(LabError::start("the handling of signals"))?;
+    }
+    Ok(stop)
+}
+
+/// A command that runs `rialto` in the node's namespace.
+pub fn rialto() -> Result<Command, LabError> {
+    Ok(Command::new(rialto_program()?))
+}
+
+/// A command that runs `rialto` in the brokers' namespace, which reaches the node only over the
+/// network.
+pub fn rialto_beyond_the_wire() -> Result<Command, LabError> {
+    let mut command = Command::new("ip");
+    command.args(["netns", "exec", BROKERS]).arg(rialto_program()?);
+    Ok(command)
+}
+
+/// A command for another program of Rialto in the brokers' namespace. `None` if the program is not
+/// in the directory of this one.
+pub fn neighbour_beyond_the_wire(name: &str) -> Result<Option<Command>, LabError> {
+    let path = exe()?.with_file_name(name);
+    if !path.exists() {
+        return Ok(None);
+    }
+    let mut command = Command::new("ip");
+    command.args(["netns", "exec", BROKERS]).arg(path);
+    Ok(Some(command))
+}
+
+/// For the inner process: a shell command that runs this program in the brokers' namespace from
+/// another terminal.
+pub(super) fn way_beyond_the_wire() -> Option<String> {
+    let enter = env::var("RIALTO_LAB").ok()?;
+    Some(format!("{enter} ip netns exec {BROKERS} {}", exe().ok()?.display()))
+}
+
+/// For the inner process: gives the kernel the node's address, which kernel sockets need.
+pub fn give_address() -> Result<(), LabError> {
+    address("add")
+}
+
+/// For the inner process: removes the node's address from the kernel, which must not answer for a
+/// DPDK port.
+pub fn take_address() -> Result<(), LabError> {
+    address("del")
+}
+
+fn address(change: &str) -> Result<(), LabError> {
+    let address = format!("{NODE_ADDRESS}/{NODE_PREFIX}");
+    ip(&["addr", change, &address, "dev", NODE_INTERFACE])
+}
+
+/// For the inner process: runs `ip` to change the network.
+fn ip(arguments: &[&str]) -> Result<(), LabError> {
+    let output = Command::new("ip").args(arguments).output().map_err(LabError::start("ip"))?;
+    if output.status.success() {
+        return Ok(());
+    }
+    Err(LabError::Network { said: String::from_utf8_lossy(&output.stderr).into_owned() })
+}
+
+/// The program `rialto`: this one, or the one beside `rialto-bench`.
+fn rialto_program() -> Result<PathBuf, LabError> {
+    let this = exe()?;
+    let is_bench = this.file_name().is_some_and(|name| name == BENCH);
+    Ok(if is_bench { this.with_file_name("rialto") } else { this })
+}
+
+fn exe() -> Result<PathBuf, LabError> {
+    env::current_exe().map_err(LabError::start("/proc/self/exe"))
+}
+
+/// Puts each line on a new line, indented, for use after a sentence.
+fn indented(lines: &[&str]) -> String {
+    lines.iter().flat_map(|line| ["\n    ", line]).collect()
+}

@@ -1,0 +1,213 @@
+//! The files and addresses of a node in the lab of a cluster.
+
+use std::fmt::Write as _;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::{Path, PathBuf};
+
+use rialto_runtime::counters::CounterReader;
+
+use super::nodes::{FRONT, NETWORK, PREFIX, SERVICE, back_address, front_address};
+
+/// The address of order entry, which the leader has.
+pub(crate) const ORDER_ENTRY: SocketAddrV4 = SocketAddrV4::new(SERVICE, 9_001);
+/// The multicast group of the feed, shared by all nodes.
+pub(crate) const FEED: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(239, 9, 9, 9), 9_100);
+/// The port for messages between nodes.
+const CONSENSUS_PORT: u16 = 9_200;
+/// The multicast group for payloads between nodes, and the port used instead without multicast.
+const PAYLOADS: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(239, 9, 8, 1), 9_300);
+const CONTROL_PORT: u16 = 9_301;
+/// Capacity for resting orders.
+const ORDERS: u32 = 131_072;
+
+/// Network backend of order entry and feed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum BackendArg {
+    /// Kernel sockets.
+    Kernel,
+    /// A DPDK port.
+    Dpdk,
+}
+
+/// Transport of the messages between nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum TransportArg {
+    /// UDP, to each node directly.
+    Udp,
+    /// Aeron, payloads by multicast.
+    Aeron,
+    /// Aeron without multicast.
+    AeronUnicast,
+}
+
+/// Settings of the nodes' configurations.
+#[derive(Clone, Copy, Debug)]
+pub struct Setup {
+    /// Number of nodes; a single node runs without a cluster.
+    pub nodes: u32,
+    /// How brokers reach the nodes.
+    pub backend: BackendArg,
+    /// How the nodes reach each other.
+    pub transport: TransportArg,
+    /// Shortest silence of the leader before an election, in milliseconds.
+    pub election_ms: u32,
+    /// Number of brokers, each with its own session.
+    pub brokers: u32,
+}
+
+/// The directories of one node.
+#[derive(Debug)]
+pub struct Site {
+    pub(crate) host: u32,
+    dir: PathBuf,
+    logs: PathBuf,
+}
+
+/// The file of the cluster key, shared by all nodes.
+pub(crate) fn cluster_key(dir: &Path) -> PathBuf {
+    dir.join("cluster.key")
+}
+
+/// The file of the market with which the cluster begins.
+pub(crate) fn market(dir: &Path) -> PathBuf {
+    dir.join("market.toml")
+}
+
+/// The file of the ports' secrets.
+pub fn secrets(dir: &Path) -> PathBuf {
+    dir.join("secrets")
+}
+
+impl Site {
+    pub(crate) fn new(dir: &Path, logs: &Path, host: u32) -> Self {
+        Self { host, dir: dir.to_owned(), logs: logs.join(host.to_string()) }
+    }
+
+    pub(crate) fn config(&self) -> PathBuf {
+        self.dir.join(format!("node{}.toml", self.host))
+    }
+
+    pub(crate) fn events(&self) -> PathBuf {
+        self.logs.join("events")
+    }
+
+    /// The directory of the node's logs.
+    pub(crate) fn logs(&self) -> &Path {
+        &self.logs
+    }
+
+    /// The value of a `replica.` counter of the node; 0 if it has none.
+    pub(crate) fn counter(&self, name: &str) -> u64 {
+        self.value(&format!("replica.{name}"))
+    }
+
+    /// The value of any counter of the node; 0 if it has none.
+    pub(crate) fn value(&self, name: &str) -> u64 {
+        let Ok(reader) = CounterReader::open(&self.logs) else { return 0 };
+        reader.counters().find(|(counter, _)| *counter == name).map_or(0, |(_, value)| value)
+    }
+
+    /// The address at which the node accepts brokers while it leads.
+    pub fn order_entry(&self, setup: &Setup) -> SocketAddrV4 {
+        // A single node has no address that moves.
+        if setup.nodes > 1 {
+            ORDER_ENTRY
+        } else {
+            SocketAddrV4::new(front_address(self.host), ORDER_ENTRY.port())
+        }
+    }
+
+    /// The text of the node's configuration file.
+    pub(crate) fn config_text(&self, setup: &Setup) -> String {
+        let Self { host, dir, logs } = self;
+        let front = front_address(*host);
+        let listen = self.order_entry(setup);
+        let is_cluster = setup.nodes > 1;
+        let entry = match setup.backend {
+            BackendArg::Kernel if is_cluster => {
+                format!("backend = \"kernel\"\ninterface = \"{FRONT}\"\n")
+            }
+            BackendArg::Kernel => "backend = \"kernel\"\n".to_owned(),
+            BackendArg::Dpdk => "backend = \"dpdk\"\n".to_owned(),
+        };
+        let cluster = if is_cluster { self.cluster_text(setup) } else { String::new() };
+        let dpdk = format!(
+            "[dpdk]\neal_args = [\"--no-pci\", \"--no-telemetry\", \"--no-huge\", \"-m\", \"128\", \
+             \"--no-shconf\"]\ndevice = \"net_af_packet0,iface={FRONT}\"\n"
+        );
+        let dpdk = if setup.backend == BackendArg::Dpdk { dpdk.as_str() } else { "" };
+        format!(
+            "[node]\nid = {host}\nname = \"lab-{host}\"\n\
+             [logs]\ndirectory = \"{}\"\ncommand_segment_mib = 16\nevent_segment_mib = 16\n\
+             [snapshots]\nevery_commands = 0\n\
+             [control]\ndirectory = \"{}\"\ncluster_key_file = \"{}\"\n\
+             [order_entry]\n{entry}listen = \"{listen}\"\nprefix = {PREFIX}\n\
+             allow = [\"{NETWORK}/{PREFIX}\"]\n\
+             connections_max = 64\nconnections_per_source_max = 64\n\
+             messages_per_second_max = 1000000\n{dpdk}\
+             [feed]\ngroup = \"{FEED}\"\nsource = \"{front}\"\n\
+             [capacity]\norders = {ORDERS}\nports = 64\naccounts = 64\ninstruments = 64\n{cluster}",
+            logs.display(),
+            dir.join(format!("control{host}")).display(),
+            cluster_key(dir).display(),
+        )
+    }
+
+    fn cluster_text(&self, setup: &Setup) -> String {
+        let mut members = String::new();
+        for host in 1..=setup.nodes {
+            let address = SocketAddrV4::new(back_address(host), CONSENSUS_PORT);
+            let _infallible = write!(members, "{{ host = {host}, address = \"{address}\" }}, ");
+        }
+        let driver = self.logs.with_extension("aeron");
+        let aeron = format!("[cluster.aeron]\ndirectory = \"{}\"\n", driver.display());
+        let (transport, aeron) = match setup.transport {
+            TransportArg::Udp => ("udp", String::new()),
+            TransportArg::Aeron => ("aeron", format!("{aeron}group = \"{PAYLOADS}\"\n")),
+            TransportArg::AeronUnicast => {
+                ("aeron", format!("{aeron}control_port = {CONTROL_PORT}\n"))
+            }
+        };
+        let election_ms = setup.election_ms;
+        format!(
+            "[cluster]\nelection_ms = {election_ms}\ntransport = \"{transport}\"\n\
+             members = [{members}]\n{aeron}"
+        )
+    }
+}
+
+/// The name of a broker's port; brokers are numbered from 1.
+pub(crate) fn port(broker: u32) -> String {
+    format!("BRK{broker:02}")
+}
+
+/// The number of a broker's account.
+pub(crate) const fn account(broker: u32) -> u32 {
+    1_000 + broker
+}
+
+/// A market with one instrument, and brokers with balances that no drill can exhaust.
+pub(crate) fn market_text(brokers: u32) -> String {
+    let mut text = "[[currency]]\ncode = \"USD\"\ncash_decimals = 4\n\
+                    [[firm]]\ncode = \"XRLT\"\nopen_orders_max = 1\n\
+                    [[instrument]]\nsymbol = \"ACME\"\ncurrency = \"USD\"\ntick_size = \"0.01\"\n\
+                    reference_price = \"25.00\"\n\
+                    [[port]]\nname = \"OPER01\"\nfirm = \"XRLT\"\nkind = \"admin\"\n"
+        .to_owned();
+    let open_orders_max = ORDERS / brokers - 1;
+    for broker in 1..=brokers {
+        let _infallible = write!(
+            text,
+            "[[firm]]\ncode = \"BR{broker:02}\"\nopen_orders_max = {open_orders_max}\n\
+             [[account]]\nnumber = {}\nfirm = \"BR{broker:02}\"\nstatus = \"approved\"\n\
+             cash = {{ USD = \"1000000000000.00\" }}\nshares = {{ ACME = 1000000000000 }}\n\
+             [[port]]\nname = \"{}\"\nfirm = \"BR{broker:02}\"\n\
+             kind = \"order_entry\"\n\
+             disconnect = \"keep\"\ndefault_account = {}\n",
+            account(broker),
+            port(broker),
+            account(broker),
+        );
+    }
+    text
+}

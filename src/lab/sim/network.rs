@@ -1,0 +1,74 @@
+//! The simulated network between the nodes: it can delay, lose, duplicate and block messages, also
+//! in one direction only.
+
+use std::collections::BTreeSet;
+
+use rialto_consensus::Transport;
+use rialto_protocol::types::Nanos;
+
+use super::chance::Chance;
+
+/// Offset of the kind byte in an envelope, and its value for a request for frames.
+const FETCH_KIND: (usize, u8) = (5, 33);
+
+/// Faults of the network. Rates are in thousandths of the messages.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Network {
+    /// Rate of lost direct messages.
+    pub(super) loss: u64,
+    /// Rate of messages lost on the payload stream, at each receiver.
+    pub(super) payload_loss: u64,
+    /// Rate of duplicated messages.
+    pub(super) doubled: u64,
+    /// Rate of messages that are delayed by up to 20 ms, so that others overtake them.
+    pub(super) late: u64,
+    /// Pairs of sender and receiver between which no message passes.
+    pub(super) blocked: BTreeSet<(u32, u32)>,
+    /// Hosts that the payload stream does not reach.
+    pub(super) deaf: BTreeSet<u32>,
+    /// Hosts to which all messages are delayed.
+    pub(super) slow: BTreeSet<u32>,
+    /// Whether all requests for frames are lost: a sabotage.
+    pub(super) no_repair: bool,
+}
+
+impl Network {
+    /// The delays after which copies of a message arrive: none, one or two.
+    pub(super) fn delays(
+        &self,
+        (from, to): (u32, u32),
+        is_stream: bool,
+        message: &[u8],
+        chance: &mut Chance,
+    ) -> impl Iterator<Item = Nanos> + use<> {
+        let loss = if is_stream { self.payload_loss } else { self.loss };
+        let is_lost = self.blocked.contains(&(from, to))
+            || (is_stream && self.deaf.contains(&to))
+            || (self.no_repair && message.get(FETCH_KIND.0) == Some(&FETCH_KIND.1))
+            || chance.permille(loss);
+        let copies = if is_lost { 0 } else { 1 + usize::from(chance.permille(self.doubled)) };
+        let delays = [self.delay(to, chance), self.delay(to, chance)];
+        delays.into_iter().take(copies)
+    }
+
+    fn delay(&self, to: u32, chance: &mut Chance) -> Nanos {
+        let base = Nanos::from_micros(chance.between(50, 150));
+        let late = if chance.permille(self.late) { chance.millis(0, 20) } else { Nanos::ZERO };
+        let slow = if self.slow.contains(&to) { chance.millis(2, 30) } else { Nanos::ZERO };
+        base.after(late).after(slow)
+    }
+}
+
+/// The messages that a node sent in a duty cycle.
+#[derive(Debug, Default)]
+pub(super) struct Outbox(pub(super) Vec<(Option<u32>, Vec<u8>)>);
+
+impl Transport for Outbox {
+    fn send(&mut self, host: u32, message: &[u8]) {
+        self.0.push((Some(host), message.to_vec()));
+    }
+
+    fn publish(&mut self, message: &[u8]) {
+        self.0.push((None, message.to_vec()));
+    }
+}

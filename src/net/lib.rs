@@ -1,0 +1,165 @@
+//! The network: TCP connections and UDP datagrams, over a DPDK port or over kernel sockets.
+//!
+//! A [`Transport`] carries bytes for a gateway, which knows the sessions. There are two: `stack`
+//! implements Ethernet, ARP and IPv4 itself and uses smoltcp for TCP, over a [`Device`]; `kernel`
+//! uses non-blocking sockets. Neither ever blocks, and each call does a bounded amount of work.
+//!
+//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
+
+#[cfg(test)]
+mod behaviour;
+mod buffer;
+mod datagram;
+pub mod device;
+#[cfg(feature = "dpdk")]
+#[doc(hidden)]
+pub mod dpdk;
+mod echo;
+mod elapsed;
+mod events;
+mod inbox;
+pub mod kernel;
+mod limits;
+mod packets;
+pub mod stack;
+#[cfg(feature = "tls")]
+pub mod tls;
+mod wheel;
+
+use std::io;
+use std::net::SocketAddrV4;
+use std::time::Instant;
+
+pub use datagram::{DATAGRAM_BYTES_MAX, DATAGRAM_LINES_MAX, Datagram};
+#[cfg(feature = "dpdk")]
+pub use device::dpdk::{DpdkConfig, DpdkDevice};
+pub use device::memory::MemoryDevice;
+#[cfg(feature = "dpdk")]
+#[doc(hidden)]
+pub use device::port_counters::PortCounters;
+pub use device::{Device, steering};
+pub use echo::WithEcho;
+pub use kernel::{KernelConfig, KernelCounters, KernelError, KernelTransport};
+pub use limits::access::{self, AccessList, PortNetworks};
+#[doc(hidden)]
+pub use limits::rate::Rate;
+pub use limits::rate::RateLimit;
+#[doc(hidden)]
+pub use limits::recent::Lasting;
+#[doc(hidden)]
+pub use limits::recent::Recent;
+pub use packets::{arp, ethernet, igmp, ipv4, tcp, udp};
+use rialto_protocol::types::Nanos;
+pub use stack::{
+    ClientConnection, ClientHost, Counters as StackCounters, Stack, StackConfig, StackError,
+};
+#[doc(hidden)]
+pub use wheel::Wheel;
+
+/// Identifies a connection of a transport: its slot, and the slot's generation. So an old value
+/// never refers to a later connection in the same slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct ConnectionId {
+    /// Index of the slot, below the transport's limit of connections.
+    pub slot: u32,
+    /// How many connections had the slot before.
+    pub generation: u32,
+}
+
+/// An event of a transport.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NetEvent {
+    /// A peer connected.
+    Opened {
+        /// The new connection.
+        connection: ConnectionId,
+        /// The peer's address.
+        peer: SocketAddrV4,
+    },
+    /// Bytes are waiting in [`Transport::received`].
+    Readable(ConnectionId),
+    /// Queued bytes were sent, so there is room for more.
+    Writable(ConnectionId),
+    /// The peer has closed its direction: after the bytes in [`Transport::received`] no more will
+    /// come. Reported once. The connection can still send until it is closed.
+    Ended(ConnectionId),
+    /// The connection broke, because the peer reset it or it timed out. Its id is invalid from now
+    /// on.
+    Closed(ConnectionId),
+}
+
+/// TCP connections and UDP datagrams for one gateway.
+pub trait Transport: Send {
+    /// Starts to accept connections, if the transport does not yet.
+    ///
+    /// # Errors
+    /// The operating system's error, if the address cannot be used.
+    fn open(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// Stops accepting connections, drops the existing ones, and no longer answers at the address.
+    fn shut(&mut self) {}
+
+    /// Says that the service is known to run on this host now. An address that moves between hosts
+    /// stays here only while this is called regularly.
+    fn confirm(&mut self) {}
+
+    /// Receives from the device or the sockets, up to a bound, and runs due timers. Packets that
+    /// this causes may wait for the next flush, so that the user's answers can leave with them.
+    /// Returns the amount of work done.
+    fn poll(&mut self, now: Nanos) -> usize;
+
+    /// The next event. Events of a connection come in order. `Readable` is reported after each
+    /// arrival, but not again for bytes left unread. After a refused [`Transport::send`],
+    /// `Writable` or `Closed` always follows.
+    fn next_event(&mut self) -> Option<NetEvent>;
+
+    /// Received bytes that were not consumed, in one piece from the oldest on: all of them, or at
+    /// least 2 KiB. After consuming them, call again for more. Empty if the id is invalid.
+    fn received(&mut self, connection: ConnectionId) -> &[u8];
+
+    /// Removes the `count` oldest received bytes, so that the peer can send more.
+    fn consume(&mut self, connection: ConnectionId, count: usize);
+
+    /// Queues `bytes` completely and returns `true`, or returns `false` if there is no room or the
+    /// id is invalid. Queued bytes leave with the next [`Transport::flush`] or [`Transport::poll`].
+    fn send(&mut self, connection: ConnectionId, bytes: &[u8]) -> bool;
+
+    /// Number of bytes that [`Transport::send`] would take now.
+    fn send_room(&self, connection: ConnectionId) -> usize;
+
+    /// The device's timestamp of the first frame received in the last poll, if the device
+    /// timestamps frames.
+    fn first_stamp(&self) -> Option<u64> {
+        None
+    }
+
+    /// Converts a device's timestamp to the time at which the frame came from the wire; `None` if
+    /// that is not possible now.
+    fn arrival(&mut self, _stamp: u64) -> Option<Instant> {
+        None
+    }
+
+    /// Closes a connection after sending what is queued. The id is invalid at once, and no event
+    /// follows.
+    fn close(&mut self, connection: ConnectionId);
+
+    /// Resets a connection. The id is invalid at once, and no event follows.
+    fn abort(&mut self, connection: ConnectionId);
+
+    /// Sends queued bytes and packets. Returns the amount of work done.
+    fn flush(&mut self, now: Nanos) -> usize;
+
+    /// Publishes the counters if that is due; always at [`Nanos::MAX`].
+    fn publish(&mut self, now: Nanos);
+
+    /// Sends a UDP datagram, multicast or unicast. Returns `false` if the device has no room now,
+    /// or if a unicast neighbour's address is not known yet; it is then requested.
+    fn send_datagram(&mut self, to: SocketAddrV4, payload: &[u8]) -> bool;
+
+    /// Removes the oldest datagram received at the configured port, and returns its sender and its
+    /// payload of at most [`DATAGRAM_BYTES_MAX`] bytes. Only datagrams from allowed networks are
+    /// returned. Datagrams are lost if they are not taken in time.
+    fn next_datagram(&mut self) -> Option<(SocketAddrV4, &[u8])>;
+}

@@ -1,0 +1,572 @@
+//! A node: opens the logs, restores the engine, and connects the stages with rings.
+//!
+//! Stages meet only here. The placement decides on which thread each stage runs; it does not
+//! influence the event log.
+//!
+//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
+
+pub mod sequencer;
+
+mod access;
+mod alone;
+mod books;
+mod boot;
+mod cluster;
+mod companion;
+mod devices;
+mod disk;
+mod durable;
+mod duty;
+mod error;
+#[cfg(test)]
+mod explained;
+mod forgotten;
+mod fronts;
+mod host;
+#[cfg(test)]
+mod idle_tests;
+mod latency;
+mod observing;
+mod past;
+mod present;
+mod progress;
+mod recovery;
+mod rehearsal;
+mod restart;
+mod retention;
+mod threads;
+mod venue;
+#[cfg(test)]
+mod views;
+mod wiring;
+
+use std::ops::RangeInclusive;
+use std::path::PathBuf;
+use std::sync::Once;
+use std::time::{Duration, Instant};
+use std::{fmt, thread};
+
+use access::{AccessCounters, AccessFile};
+#[doc(hidden)]
+pub use boot::has_begun;
+pub use cluster::{Link, LinkCounters, Request};
+use cluster::{Requests, Role};
+#[doc(hidden)]
+pub use companion::Companion;
+use companion::CompanionCounters;
+pub use companion::StartCompanion as StartShadow;
+#[doc(hidden)]
+pub use companion::StartCompanion;
+use devices::Devices;
+use disk::DiskGuard;
+use durable::{Background, DurableCounters, SharedControl};
+use duty::Threads;
+pub use error::NodeError;
+pub use host::{HostCheck, HostChecks};
+use latency::Latency;
+use observing::Observing;
+pub use past::CommandLogPast;
+#[doc(hidden)]
+pub use present::present_state;
+pub use progress::{Progress, per_second};
+use recovery::{ServiceCounters, Services};
+pub use restart::{Restart, Resumed, resume_shadow};
+use retention::Retention;
+pub use retention::{ArchiveSignError, Below, REPORTED_FILE, archived, reported, reported_text};
+use rialto_config as config;
+use rialto_config::{Config, ConfigError};
+#[doc(hidden)]
+pub use rialto_consensus::PeerState;
+use rialto_engine::Engine;
+use rialto_event_store::{BackgroundSync, Control, Durability, FailedSyncs, Reader, Watermark};
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{LINE_BYTES, Line, Nanos, Position};
+use rialto_runtime::agent::{ReadyFlag, StopFlag, steady_time};
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, ErrorsFile};
+use rialto_runtime::log::{error, info};
+use rialto_runtime::ring::Producer;
+use rialto_runtime::sys::file::is_volatile;
+use threads::{Running, in_order_of_stopping, start_threads, stop_in_order};
+pub use venue::{known_limits, venue_limits};
+
+/// Makes the commands that define a market. Called only once the log is known to be empty.
+pub type MakeMarket = Box<dyn FnOnce() -> Result<Vec<Line>, ConfigError>>;
+
+/// Options of one start of a node, besides its configuration.
+#[derive(Default)]
+pub struct Start {
+    /// The market of a new log; only for an empty log.
+    pub market: Option<MakeMarket>,
+    /// File for the order books when the node stops in order.
+    pub books_out: Option<PathBuf>,
+    /// Start although the log or the control file is missing; each normally proves that the other
+    /// is complete.
+    pub new_incarnation: bool,
+    /// Starts the shadow engine, which takes snapshots; none if no snapshots are taken.
+    pub shadow: Option<StartShadow>,
+    /// The checks of the host, whose results the node publishes; none if it is not checked.
+    pub host: Option<HostChecks>,
+    /// Options of a benchmark.
+    pub bench: Option<Bench>,
+    /// The transport to the other nodes, if it is not the configured one.
+    pub link: Option<Box<dyn Link>>,
+}
+
+/// Options of a benchmark. Without them, none of its code runs in the node.
+#[derive(Clone, Debug)]
+pub struct Bench {
+    /// Order entry echoes connections and datagrams from these ports.
+    pub echo_ports: RangeInclusive<u16>,
+}
+
+impl fmt::Debug for Start {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let market = self.market.is_some();
+        f.debug_struct("Start")
+            .field("market", &market)
+            .field("books_out", &self.books_out)
+            .field("new_incarnation", &self.new_incarnation)
+            .field("shadow", &self.shadow.is_some())
+            .field("host", &self.host)
+            .field("bench", &self.bench)
+            .field("link", &self.link.is_some())
+            .finish()
+    }
+}
+
+/// A running node.
+#[derive(Debug)]
+pub struct Node {
+    /// In the order in which the threads are stopped.
+    threads: Vec<Running>,
+    control: SharedControl,
+    /// The access lists of order entry; none for an observer.
+    access: Option<AccessFile>,
+    /// Watches how full the disk is.
+    disk: DiskGuard,
+    /// Latency histograms.
+    latency: Latency,
+    /// Publishes the counters of the network device.
+    devices: Devices,
+    /// Publishes the duty cycles of the threads.
+    duties: Threads,
+    /// Has the errors that were logged.
+    errors: ErrorsFile,
+    /// Publishes that the node is ready.
+    served: CounterBlock,
+    /// Logs the position of an observer; none for other nodes.
+    observing: Option<Observing>,
+    /// Makes the command log durable, if no stage does.
+    background: Option<Background>,
+    /// Supervises the shadow engine, if snapshots are taken.
+    shadow: Option<Companion>,
+    /// Removes old segments, if any may be removed.
+    retention: Option<Retention>,
+    /// Services for subscribers of the feed.
+    services: Services,
+    commands: Reader,
+    events: Reader,
+    ready: Vec<ReadyFlag>,
+    operators: Operators,
+    /// Whether the node leads; none without a cluster.
+    role: Option<Role>,
+    /// Whether the node started with a market file, and no trading day has started yet.
+    founds: bool,
+    /// Commands that the node itself proposes.
+    proposals: Producer,
+    /// When the control file last got the durable position of the log.
+    marked_at: Instant,
+    /// Whether the logs are in memory only.
+    volatile: bool,
+}
+
+/// Operators' requests, which arrive as files next to the control file.
+#[derive(Debug)]
+struct Operators {
+    requests: Requests,
+    /// The directory of the requests' files.
+    directory: PathBuf,
+}
+
+impl Node {
+    /// Starts a node: recovers its state, begins a new term, and serves. In a cluster, it follows
+    /// until it is elected.
+    ///
+    /// On return, the engine is restored. The gateways serve as soon as the event log has the start
+    /// of the new term.
+    ///
+    /// # Errors
+    /// [`NodeError`] says what is wrong and how to repair it. Nothing was sent to participants.
+    pub fn start(config: &Config, start: Start, now: Nanos) -> Result<Self, NodeError> {
+        Self::start_shown(config, start, now, &mut |_| ())
+    }
+
+    /// As [`Node::start`], and passes the recovered engine to `see` before participants are served.
+    ///
+    /// # Errors
+    /// As [`Node::start`].
+    #[doc(hidden)]
+    pub fn start_shown(
+        config: &Config,
+        mut start: Start,
+        now: Nanos,
+        see: &mut dyn FnMut(&Engine),
+    ) -> Result<Self, NodeError> {
+        abort_on_panic();
+        let (bench, shadow, host) = (start.bench.clone(), start.shadow.take(), start.host.take());
+        let founds = start.market.is_some();
+        let (mut booted, control) = match config.cluster() {
+            None => boot::boot(config, start, now)?,
+            Some(cluster) => cluster::boot(config, cluster, start, now)?,
+        };
+        if let Some(checks) = host {
+            checks.publish(&mut booted.counters);
+        }
+        see(booted.engine.engine());
+        let (role, requests) = match &booted.order {
+            boot::Order::Alone(_) => (None, Requests::default()),
+            boot::Order::Replicated(parts) => (Some(parts.role.clone()), parts.requests.clone()),
+        };
+        let operators = Operators { requests, directory: config.control().directory.clone() };
+        let served = booted.counters.block("node", &["ready"]);
+        let placement = config.placement();
+        let placed_threads = in_order_of_stopping(placement);
+        let mut duties = Threads::new(&placed_threads, &mut booted.counters);
+        let synced = booted.counters.block("durable", DurableCounters::NAMES);
+        let shadow = shadow.map(|start| {
+            let published = booted.counters.block("shadow", CompanionCounters::NAMES);
+            (start, published)
+        });
+        let services = config.recovery().map(|recovery| {
+            let published = ServiceCounters::new(&mut booted.counters);
+            (recovery, booted.events.clone(), published)
+        });
+        let follows_reporter =
+            matches!(config.retention(), config::Retention::Needed(kept) if kept.reporter);
+        let reporter = if follows_reporter {
+            booted.counters.block("reporter", &["behind_bytes"])
+        } else {
+            CounterBlock::none()
+        };
+        let held = booted.held.clone();
+        let (commands, mut events) = (booted.commands.clone(), booted.events.clone());
+        events.seek(events.committed())?;
+        let directory = &config.logs().directory;
+        let volatile = is_volatile(directory)
+            .map_err(|source| NodeError::Examine { directory: directory.clone(), source })?;
+        let behind = booted.durability == Durability::Memory && !volatile;
+        let known = control.state();
+        let refuses = booted.engine.refuses_orders();
+        let (mut stages, access) = match config.service() {
+            None => (wiring::wire_observer(booted), None),
+            Some(service) => {
+                let published = booted.counters.block("access", AccessCounters::NAMES);
+                let access = AccessFile::open(&service.order_entry, published)?;
+                (wiring::wire(service, booted, bench.as_ref(), &access)?, Some(access))
+            }
+        };
+        let threads = start_threads(placed_threads, placement.idle, &mut stages, &mut duties)?;
+        let mut node = Self {
+            threads,
+            control,
+            access,
+            disk: DiskGuard::new(config.logs(), refuses),
+            latency: stages.latency,
+            devices: stages.devices,
+            duties,
+            errors: ErrorsFile::new(directory),
+            served,
+            observing: config.service().is_none().then(|| Observing::new(directory.clone())),
+            background: None,
+            shadow: None,
+            retention: None,
+            services: Services::default(),
+            commands,
+            events,
+            ready: stages.ready,
+            operators,
+            role,
+            founds,
+            proposals: stages.proposals,
+            marked_at: Instant::now(),
+            volatile,
+        };
+        if behind && let Err(error) = node.follow_behind(config, &known, synced) {
+            let _ = stop_in_order(std::mem::take(&mut node.threads));
+            return Err(error);
+        }
+        if let config::Retention::Needed(kept) = config.retention() {
+            let control = (node.control.clone(), node.background.is_some());
+            match Retention::start(config, kept.clone(), held, control, reporter) {
+                Ok(retention) => node.retention = Some(retention),
+                Err(error) => {
+                    let _ = stop_in_order(std::mem::take(&mut node.threads));
+                    return Err(error);
+                }
+            }
+        }
+        if let Some((recovery, events, published)) = services {
+            match Services::start(recovery, &events, published) {
+                Ok(services) => node.services = services,
+                Err(error) => {
+                    let _ = stop_in_order(std::mem::take(&mut node.threads));
+                    return Err(error);
+                }
+            }
+        }
+        if let Some((start, published)) = shadow {
+            match Companion::start("shadow engine", start, published) {
+                Ok(shadow) => node.shadow = Some(shadow),
+                Err(error) => {
+                    let _ = stop_in_order(std::mem::take(&mut node.threads));
+                    return Err(NodeError::Thread(error));
+                }
+            }
+        }
+        Ok(node)
+    }
+
+    /// Starts the background sync of the command log, from the `known` durable position.
+    fn follow_behind(
+        &mut self,
+        config: &Config,
+        known: &Control,
+        published: CounterBlock,
+    ) -> Result<(), NodeError> {
+        let durable =
+            Watermark { position: known.durable, sequence: known.durable_sequence.max(1) };
+        // With a reader of its own, as in another process: a stage must never wait for a lock that
+        // this low-priority thread holds.
+        let commands = Reader::open(&config.logs().commands())?;
+        let log = BackgroundSync::new(commands, durable)?;
+        let background =
+            Background::start(log, self.control.clone(), published).map_err(NodeError::Thread)?;
+        self.background = Some(background);
+        Ok(())
+    }
+
+    /// Waits until the gateways serve and the feed is published, after each has read the earlier
+    /// events and the start of this term. A node of a cluster is ready when it leads or follows a
+    /// leader, and the cluster has its market. Returns `false` if the node was told to stop, or if
+    /// a stage failed.
+    ///
+    /// # Errors
+    /// The event log or the control file cannot be used.
+    pub fn wait_ready(&mut self, stop: &StopFlag) -> Result<bool, NodeError> {
+        let patient_until = Instant::now() + QUORUM_PATIENCE;
+        let mut waits = false;
+        while !self.is_ready() {
+            if stop.is_set() || self.has_failed() {
+                return Ok(false);
+            }
+            thread::sleep(READY_POLL_INTERVAL);
+            self.look_after()?;
+            if !waits && self.role.is_some() && Instant::now() > patient_until {
+                waits = true;
+                info!(
+                    "waiting for a quorum: the node is ready once most voters of the cluster are \
+                     connected"
+                );
+            }
+        }
+        self.note_days()?;
+        self.served.is_due(Nanos::MAX);
+        self.served.put(1);
+        Ok(true)
+    }
+
+    fn is_ready(&self) -> bool {
+        match &self.role {
+            None => self.ready.iter().all(ReadyFlag::is_set),
+            Some(role) => role.has_joined() && !self.founds,
+        }
+    }
+
+    /// Waits until `stop` is set or a stage fails, and then stops the stages in order: the
+    /// sequencer first, so that all sequenced commands are still applied, published and answered.
+    ///
+    /// # Errors
+    /// The error of the first stage that failed.
+    pub fn join(mut self, stop: &StopFlag) -> Result<(), NodeError> {
+        let mut noted = Ok(());
+        while noted.is_ok() && !stop.is_set() && !self.has_failed() {
+            thread::sleep(STOP_POLL_INTERVAL);
+            noted = self.look_after();
+        }
+        if !self.has_failed() {
+            self.hand_over();
+        }
+        let stopped = stop_in_order(std::mem::take(&mut self.threads));
+        self.latency.close();
+        self.devices.look(Nanos::MAX);
+        if let Some(retention) = self.retention.take() {
+            retention.stop();
+        }
+        if let Some(shadow) = self.shadow.take() {
+            drop(shadow);
+        }
+        self.services.stop();
+        let followed = self.background.take().map_or(Ok(()), Background::stop);
+        // The operator whose request ended the node still waits for an answer.
+        self.operators.requests.look(&self.operators.directory);
+        let ended = [stopped, followed, noted];
+        if ended.iter().any(|end| end.as_ref().is_err_and(NodeError::is_failed_sync)) {
+            // The kernel reports a failed sync only once, so it is recorded for the next start.
+            let failed = |failed| FailedSyncs { commands: true, ..failed };
+            if let Err(error) = self.control.note_failed_syncs(failed) {
+                error!(%error, "cannot record in the control file that a sync of the command log \
+                                failed");
+            }
+        }
+        ended.into_iter().collect::<Result<(), _>>()?;
+        while self.events.position() < self.events.committed() {
+            self.note_days()?;
+        }
+        let (durable, durable_sequence) = self.durable_end()?;
+        self.control.update(|state| Control { clean: true, durable, durable_sequence, ..state })?;
+        info!("stopped in order");
+        Ok(())
+    }
+
+    /// Does periodic work that belongs to no stage.
+    fn look_after(&mut self) -> Result<(), NodeError> {
+        if let Some(access) = &mut self.access {
+            access.look();
+        }
+        self.latency.look();
+        self.devices.look(steady_time());
+        self.duties.look();
+        self.errors.look();
+        if let Some(observing) = &mut self.observing {
+            observing.look(&self.commands);
+        }
+        self.note_days()?;
+        self.look_at_disk();
+        self.look_at_requests();
+        if self.background.is_none() {
+            self.mark_durable()?;
+        }
+        Ok(())
+    }
+
+    /// Acts on a full disk. A node without a cluster cannot hand over, and continues.
+    fn look_at_disk(&mut self) {
+        let leads = self.role.as_ref().is_none_or(|role| role.term() != 0);
+        if self.disk.look(leads, &mut self.proposals) && self.role.is_some() {
+            self.operators.requests.put(Request::Transfer);
+        }
+    }
+
+    /// Reads operators' requests. Carries them out if the node is in no cluster; otherwise the
+    /// replica does.
+    fn look_at_requests(&mut self) {
+        let Operators { requests, directory } = &self.operators;
+        requests.look(directory);
+        if self.role.is_none()
+            && let Some(request) = requests.take()
+        {
+            info!(?request, "operator's request");
+            requests.answer(alone::carry_out(&request, &mut self.proposals));
+        }
+    }
+
+    /// Hands the leadership over before the node stops, which is faster than an election.
+    fn hand_over(&self) {
+        let Some(role) = &self.role else { return };
+        if role.term() == 0 {
+            return;
+        }
+        self.operators.requests.put(Request::Transfer);
+        let given_up = Instant::now() + HAND_OVER_MAX;
+        while role.term() != 0 && Instant::now() < given_up {
+            thread::sleep(READY_POLL_INTERVAL);
+        }
+    }
+
+    /// Records the session id of each new trading day in the control file, so that the loss of a
+    /// log does not lose it. A new day also ends the state "commits may be lost", because it has a
+    /// new session id.
+    fn note_days(&mut self) -> Result<(), NodeError> {
+        for _ in 0..NOTED_FRAMES_MAX {
+            let Some(frame) = self.events.next_frame()? else { break };
+            for record in frame.records().map_while(Result::ok) {
+                let day = match Event::parse(record.lines) {
+                    Ok(Event::DayStarted(day)) => day,
+                    Ok(Event::EntrySwitched(switched)) => {
+                        self.disk.note(switched);
+                        continue;
+                    }
+                    Ok(Event::StateConfirmed(confirmed)) => {
+                        if let Some(observing) = &mut self.observing {
+                            observing.note(confirmed);
+                        }
+                        continue;
+                    }
+                    _ => continue,
+                };
+                self.founds = false;
+                self.control.update(|state| {
+                    let session = state.session.max(day.session);
+                    Control { cut: false, session, ..state }
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Records regularly how far the command log is committed, if commits wait for the disk. After
+    /// a failure of the machine, the node knows that this part was committed; after a failure of
+    /// the process, it need not write this part again.
+    fn mark_durable(&mut self) -> Result<(), NodeError> {
+        if self.marked_at.elapsed() < MARK_INTERVAL {
+            return Ok(());
+        }
+        self.marked_at = Instant::now();
+        let (durable, durable_sequence) = self.durable_end()?;
+        Ok(self.control.update(|state| Control { durable, durable_sequence, ..state })?)
+    }
+
+    /// The end of the command log, which the sequencer has made durable: its position, and the
+    /// sequence of the next command. A log in memory is never durable.
+    fn durable_end(&mut self) -> Result<(Position, u64), NodeError> {
+        let end = self.commands.committed();
+        if self.volatile || end == Position::FIRST {
+            return Ok((Position::FIRST, 1));
+        }
+        let last = self.commands.frame_containing(Position(end.0 - LINE_BYTES as u64))?.header;
+        Ok((end, last.first_sequence + u64::from(last.count)))
+    }
+
+    fn has_failed(&self) -> bool {
+        self.background.as_ref().is_some_and(Background::has_failed)
+            || self.threads.iter().any(|running| running.thread.is_finished())
+    }
+}
+
+/// If the leadership is not handed over within this time, there is no node to take it.
+const HAND_OVER_MAX: Duration = Duration::from_secs(1);
+/// Commands committed after the last record are checked or written again after a failure.
+const MARK_INTERVAL: Duration = Duration::from_secs(1);
+/// After this time, the log says that the node waits for other nodes.
+const QUORUM_PATIENCE: Duration = Duration::from_secs(1);
+const READY_POLL_INTERVAL: Duration = Duration::from_millis(1);
+/// Longer than the interval before, so as not to disturb the stages' cores. A stop is not urgent.
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Event frames that are read in one call, so that a stop is noticed in between. At an interval of
+/// 20 ms, this allows 800,000 frames per second, more than an engine writes.
+const NOTED_FRAMES_MAX: usize = 16_384;
+
+/// Makes a panic in any thread end the process at once, because the other stages must not continue
+/// without one of them.
+fn abort_on_panic() {
+    static HOOK: Once = Once::new();
+    HOOK.call_once(|| {
+        let default = std::panic::take_hook();
+        std::panic::set_hook(Box::new(move |info| {
+            default(info);
+            error!(%info, "panic: aborting");
+            std::process::abort();
+        }));
+    });
+}

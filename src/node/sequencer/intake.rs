@@ -1,0 +1,127 @@
+//! Merges the commands that wait to be sequenced by receive time, and cuts them into batches. It
+//! only reads and converts the commands' receive time.
+
+use rialto_protocol::types::command::{CommandHeader, Tick};
+use rialto_protocol::types::{
+    FRAME_COMMANDS_MAX, Line, Nanos, RECORD_LINES_MAX, Record, split_record,
+};
+use rialto_runtime::agent::{Step, Tracer};
+use rialto_runtime::ring::Consumer;
+
+/// Commands to be sequenced: records that come first, then those in the rings.
+#[derive(Debug)]
+pub struct Intake {
+    first: Vec<Line>,
+    first_taken: usize,
+    inputs: Vec<Consumer>,
+    batch: Vec<Line>,
+    /// Difference between log time and the steady time in which stages record receive times.
+    ahead: i64,
+}
+
+impl Intake {
+    /// Merges `inputs`. With equal receive times, the earlier ring in the list goes first.
+    #[must_use]
+    pub fn new(inputs: Vec<Consumer>) -> Self {
+        let batch = Vec::with_capacity(FRAME_COMMANDS_MAX * RECORD_LINES_MAX);
+        Self { first: Vec::new(), first_taken: 0, inputs, batch, ahead: 0 }
+    }
+
+    /// Sets the records that are taken before those in the rings.
+    pub fn put_first(&mut self, records: Vec<Line>) {
+        (self.first, self.first_taken) = (records, 0);
+    }
+
+    /// Adds a record after those of [`Intake::put_first`], and before those in the rings.
+    pub fn put_next(&mut self, record: &[Line]) {
+        self.first.drain(..std::mem::take(&mut self.first_taken));
+        self.first.extend_from_slice(record);
+    }
+
+    /// Fills the batch with waiting commands, at most [`FRAME_COMMANDS_MAX`], and returns their
+    /// number.
+    pub fn gather(&mut self) -> usize {
+        self.batch.clear();
+        let mut count = 0;
+        while count < FRAME_COMMANDS_MAX && self.take_next() {
+            count += 1;
+        }
+        count
+    }
+
+    /// Declares that the steady time `now` equals the log time `time`.
+    pub(crate) const fn set_time(&mut self, now: Nanos, time: Nanos) {
+        self.ahead = time.0.wrapping_sub(now.0).cast_signed();
+    }
+
+    /// Converts a receive time from steady time to log time.
+    pub(crate) fn log_time(&self, received: Nanos) -> Nanos {
+        Nanos(received.0.saturating_add_signed(self.ahead))
+    }
+
+    /// Fills the batch with a [`Tick`], which only advances time.
+    pub fn gather_tick(&mut self, now: Nanos) {
+        self.batch.clear();
+        let header = CommandHeader::internal::<Tick>(now);
+        self.batch.extend_from_slice(Tick { header, reserved: [0; 40] }.lines());
+    }
+
+    /// The batch gathered last.
+    #[must_use]
+    pub fn batch(&self) -> &[Line] {
+        &self.batch
+    }
+
+    /// Tells `tracer` if the order that it follows is in the batch.
+    pub(crate) fn tell(&self, tracer: &Tracer) {
+        let Some((port, received)) = tracer.command() else { return };
+        let receive_time = self.log_time(received);
+        let mut rest = self.batch();
+        while let Ok((record, behind)) = split_record(rest) {
+            let header = CommandHeader::view(record);
+            if header.is_some_and(|h| h.port == port && h.receive_time == receive_time) {
+                return tracer.reach(Step::Taken);
+            }
+            rest = behind;
+        }
+    }
+
+    /// Drops all waiting records.
+    pub fn discard(&mut self) {
+        self.put_first(Vec::new());
+        for input in &mut self.inputs {
+            while input.peek().is_some() {
+                input.pop();
+            }
+        }
+    }
+
+    fn take_next(&mut self) -> bool {
+        if let Ok((record, _)) = split_record(&self.first[self.first_taken..]) {
+            self.batch.extend_from_slice(record);
+            self.first_taken += record.len();
+            return true;
+        }
+        let heads = self.inputs.iter_mut().enumerate();
+        let oldest = heads
+            .filter_map(|(ring, input)| Some((receive_time(input.peek()?), ring)))
+            .min()
+            .map(|(_, ring)| ring);
+        let Some(ring) = oldest else { return false };
+        let begins = self.batch.len();
+        self.batch.extend_from_slice(self.inputs[ring].peek().expect("seen a line above"));
+        self.inputs[ring].pop();
+        let received = receive_time(&self.batch[begins..]);
+        let time = self.log_time(received);
+        if received != Nanos::ZERO
+            && let Some(header) = CommandHeader::view_mut(&mut self.batch[begins..])
+        {
+            header.receive_time = time;
+        }
+        true
+    }
+}
+
+fn receive_time(record: &[Line]) -> Nanos {
+    CommandHeader::view(record).map_or(Nanos::ZERO, |header| header.receive_time)
+}

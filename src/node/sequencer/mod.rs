@@ -1,0 +1,197 @@
+//! The sequencer: gives each command its place and time in the command log.
+//!
+//! It merges the commands in its rings by receive time and cuts them into batches. A batch holds
+//! the commands that are waiting, at most [`FRAME_COMMANDS_MAX`](rialto_protocol::types::FRAME_COMMANDS_MAX);
+//! no timer delays it. Each batch becomes a frame with a log time. A node without a cluster commits
+//! the frames of a duty cycle at its end. The sequencer's only state is the end of the log, and the
+//! difference between log time and the other clocks.
+
+mod intake;
+
+pub use intake::Intake;
+use rialto_event_store::{Durability, Writer};
+use rialto_protocol::types::command::TermStart;
+use rialto_protocol::types::{Cause, FRAME_BYTES_MAX, FrameKind, Line, Nanos, Record};
+use rialto_runtime::agent::{Agent, AgentError, Alarm, LogClock, SystemClock, Tracer, WorkResult};
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::ring::Consumer;
+
+/// Shortest time without frames after which a [`Tick`](rialto_protocol::types::command::Tick) may advance log
+/// time.
+pub const TICK_INTERVAL: Nanos = Nanos::from_millis(10);
+
+/// Most frames written in one duty cycle.
+pub const FRAMES_PER_CYCLE_MAX: usize = 4;
+
+/// Most bytes appended to the log but not yet synced with [`Durability::Disk`]: the frames of one
+/// duty cycle, and the space that they may leave unused at the end of a segment.
+pub const UNSYNCED_BYTES_MAX: u64 = (FRAMES_PER_CYCLE_MAX as u64 + 1) * FRAME_BYTES_MAX;
+
+/// The stage that writes the command log.
+#[derive(Debug)]
+pub struct Sequencer {
+    log: Writer,
+    durability: Durability,
+    term: u32,
+    intake: Intake,
+    /// Log time; set in the first duty cycle.
+    clock: Option<LogClock>,
+    /// The clock towards which log time is adjusted; `None` = steady time.
+    system: Option<SystemClock>,
+    alarm: Alarm,
+    tracer: Tracer,
+    counters: SequencerCounters,
+    published: CounterBlock,
+}
+
+counter_set! {
+    /// Counters of the sequencer.
+    pub struct SequencerCounters {
+        /// Commands written, including ticks.
+        commands,
+        /// Ticks written.
+        ticks,
+        /// Frames written.
+        frames,
+        /// Size of the frames written.
+        bytes,
+        /// New segments that were not prepared in time, so that an append had to wait.
+        segments_late,
+        /// The term that this node leads now.
+        term,
+        /// Log time of the last frame, in nanoseconds since the UNIX epoch.
+        log_time_ns,
+        /// The commit position now.
+        commit_position,
+    }
+}
+
+impl Sequencer {
+    /// Creates the sequencer for the term in `start`, which continues at the end of `log`. The
+    /// first command is `start`, then come the records of `proposals`, then those in the rings.
+    ///
+    /// With equal receive times, the earlier ring in `inputs` goes first.
+    #[must_use]
+    pub fn new(
+        log: Writer,
+        durability: Durability,
+        start: &TermStart,
+        proposals: &[Line],
+        inputs: Vec<Consumer>,
+        published: CounterBlock,
+    ) -> Self {
+        let mut intake = Intake::new(inputs);
+        intake.put_first([start.lines(), proposals].concat());
+        Self {
+            log,
+            durability,
+            term: start.term,
+            intake,
+            clock: None,
+            system: None,
+            alarm: Alarm::default(),
+            tracer: Tracer::default(),
+            counters: SequencerCounters { term: start.term.into(), ..SequencerCounters::default() },
+            published,
+        }
+    }
+
+    /// Reports to `tracer` when the traced order passes the sequencer.
+    #[must_use]
+    pub fn traced(self, tracer: Tracer) -> Self {
+        Self { tracer, ..self }
+    }
+
+    /// Adjusts log time towards the system's clock, and advances it when something is due according
+    /// to `alarm`.
+    #[must_use]
+    pub(crate) fn keeping_time(self, system: SystemClock, alarm: Alarm) -> Self {
+        Self { system: Some(system), alarm, ..self }
+    }
+
+    /// Advances log time to its value at `now`.
+    fn time(&mut self, now: Nanos) -> Nanos {
+        let real = self.system.as_mut().map_or(now, |system| system.at(now));
+        let last = self.log.chain().time;
+        let clock = self.clock.get_or_insert_with(|| LogClock::new(now, real, last));
+        let time = clock.at(now, real);
+        self.intake.set_time(now, time);
+        time
+    }
+
+    fn publish(&mut self, now: Nanos) {
+        if self.published.is_due(now) {
+            self.counters.segments_late = self.log.segments_late();
+            self.counters.log_time_ns = self.log.chain().time.0;
+            self.counters.commit_position = self.log.committed().0;
+            self.counters.publish(&mut self.published);
+        }
+    }
+
+    fn append(&mut self, count: usize, time: Nanos) -> WorkResult {
+        let chain = self.log.chain();
+        let time = time.max(chain.time.after(Nanos(1)));
+        let cause = Cause { index: chain.index + 1, term: self.term, time };
+        let count = u16::try_from(count).expect("at most FRAME_COMMANDS_MAX");
+        let batch = self.intake.batch();
+        let header = self.log.seal(FrameKind::Normal, cause, count, batch)?;
+        self.counters.commands += u64::from(count);
+        self.counters.frames += 1;
+        self.counters.bytes += header.frame_bytes();
+        Ok(usize::from(count))
+    }
+
+    /// Commits all frames of this duty cycle at once, because on disk one sync costs as much for
+    /// four frames as for one.
+    fn commit(&mut self) -> Result<(), AgentError> {
+        if self.durability == Durability::Disk {
+            self.log.sync()?;
+        }
+        self.log.commit(self.log.chain().end);
+        Ok(())
+    }
+}
+
+/// Whether to write a tick to a log without new commands, whose last frame has the time `last`.
+/// That is when a timer is due at `alarm`, and once a second. Views need the latter to close their
+/// candles, and readers to see that there is a leader.
+pub(crate) fn is_tick_due(last: Nanos, time: Nanos, alarm: Nanos) -> bool {
+    time.since(last) >= TICK_INTERVAL && (alarm <= time || time.second() != last.second())
+}
+
+impl Agent for Sequencer {
+    fn name(&self) -> &'static str {
+        "sequencer"
+    }
+
+    fn do_work(&mut self, now: Nanos) -> WorkResult {
+        let (mut work, time) = (0, self.time(now));
+        for _ in 0..FRAMES_PER_CYCLE_MAX {
+            let count = self.intake.gather();
+            if count == 0 {
+                break;
+            }
+            self.intake.tell(&self.tracer);
+            work += self.append(count, time)?;
+            self.tracer.sequenced(self.log.chain().index);
+        }
+        if work == 0 && is_tick_due(self.log.chain().time, time, self.alarm.time()) {
+            self.intake.gather_tick(time);
+            self.append(1, time)?;
+            self.counters.ticks += 1;
+        }
+        if self.log.chain().end > self.log.committed() {
+            self.commit()?;
+        }
+        self.publish(now);
+        Ok(work)
+    }
+
+    fn on_close(&mut self) -> Result<(), AgentError> {
+        self.publish(Nanos::MAX);
+        Ok(self.log.sync()?)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,150 @@
+//! The rules of the exchange that depend on the active version of the engine's logic.
+
+use serde::{Deserialize, Serialize};
+
+use super::command::CommandKind;
+
+/// The rules of a version.
+///
+/// For each rule that a version changes there is a predicate here, named after the new rule. Code
+/// that applies the rule asks the predicate and keeps the earlier behaviour too, because old logs
+/// are replayed under the version that was active when they were written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Rules {
+    version: u32,
+}
+
+impl Rules {
+    /// The rules with which every log begins.
+    #[doc(hidden)]
+    pub const FIRST: Self = Self::of(1);
+
+    /// The rules of `version`.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn of(version: u32) -> Self {
+        Self { version }
+    }
+
+    /// The version.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn version(self) -> u32 {
+        self.version
+    }
+
+    /// An order trades only within the price band. Before version 2, an order that would have
+    /// traded outside the band paused trading.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn band_is_a_limit(self) -> bool {
+        self.version >= 2
+    }
+
+    /// A mass cancel, and disabling or enabling order entry, apply to the port that asks, or to all
+    /// ports of its firm if the request says so. Before version 2 they always applied to the firm.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn requests_are_of_the_port(self) -> bool {
+        self.version >= 2
+    }
+
+    /// The new order of a Replace keeps the self-match strategy of the original, unless the Replace
+    /// names another. Before version 2 it had none.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn replace_keeps_self_match(self) -> bool {
+        self.version >= 2
+    }
+
+    /// The first full cancel of an order that is final for its auction is noted and answered.
+    /// Before version 2 every such cancel was rejected.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn late_cancels_are_noted(self) -> bool {
+        self.version >= 2
+    }
+
+    /// The feed sends a trading state for halts and pauses, and an indication when an auction
+    /// begins. Before version 2 it sent a trading state for every phase of the day.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn only_halts_are_told(self) -> bool {
+        self.version >= 2
+    }
+
+    /// A trade is busted only if the day's counts of traded shares cover both of its sides. Before
+    /// version 2, one side's shares were enough if one account was on both sides.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn busts_need_both_sides(self) -> bool {
+        self.version >= 2
+    }
+
+    /// The feed names the firm of an order that asks for attribution (display `A`), and says which
+    /// instruments may not be sold short. Before version 2 every order in the feed was anonymous.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn feed_names_firms_and_bans(self) -> bool {
+        self.version >= 2
+    }
+
+    /// Operators can change instruments, secrets, fees and the time zone, and split shares. The
+    /// snapshot format of earlier versions has no room for the results.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn definitions_change(self) -> bool {
+        self.version >= 2
+    }
+
+    /// Orders may have a client order id, which an account can use once a day. In version 1 no
+    /// command has one, because programs that know only version 1 stop at a command with a third
+    /// line.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn orders_have_ids(self) -> bool {
+        self.version >= 2
+    }
+
+    /// The number of decimals that an instrument's prices have on a feed configured for `feed`
+    /// decimals. Before version 2 the feed had the decimals of each instrument, `own`.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn feed_decimals(self, feed: u8, own: u8) -> u8 {
+        if self.version >= 2 { feed } else { own }
+    }
+
+    /// Whether commands of this kind exist under these rules. Programs that only know earlier
+    /// versions stop at a kind that they do not know, so a log has none before the activation.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn have_command(self, kind: CommandKind) -> bool {
+        match kind {
+            CommandKind::InstrumentUpdate
+            | CommandKind::InstrumentSplit
+            | CommandKind::SecretReplace
+            | CommandKind::TimeZone
+            | CommandKind::FeeRemove => self.definitions_change(),
+            _ => true,
+        }
+    }
+
+    /// The snapshot format of an engine under these rules. Snapshots keep the earlier format until
+    /// the new version is activated, so that a node can go back to the previous program, which
+    /// reads no later format. The earlier format has no room for state that the new version adds.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn snapshot_format(self) -> u16 {
+        match self.version {
+            0 | 1 => 7,
+            _ => 8,
+        }
+    }
+}
+
+impl Default for Rules {
+    fn default() -> Self {
+        Self::FIRST
+    }
+}

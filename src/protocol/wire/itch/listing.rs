@@ -1,0 +1,59 @@
+//! Facts about an instrument or order that its feed messages need, but its event does not contain.
+
+use crate::types::{FirmCode, Price, Rules, Symbol};
+
+/// The default number of price decimals in the feed, which ITCH readers assume.
+pub const PRICE_DECIMALS: u8 = 4;
+
+/// What feed messages need to know besides their event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Listing {
+    /// The instrument's symbol.
+    pub symbol: Symbol,
+    /// Decimals of the instrument's prices in events.
+    pub price_decimals: u8,
+    /// Decimals of prices in the feed.
+    pub feed_decimals: u8,
+    /// The firm that the message names with the order, blank for an anonymous order.
+    pub firm: FirmCode,
+}
+
+impl Listing {
+    /// For messages without an instrument, and for prices that have the feed's decimals already.
+    pub const NONE: Self = Self {
+        symbol: Symbol::BLANK,
+        price_decimals: PRICE_DECIMALS,
+        feed_decimals: PRICE_DECIMALS,
+        firm: FirmCode::BLANK,
+    };
+
+    /// An instrument whose prices have `own` decimals, in a feed configured for `feed` decimals.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn new(rules: Rules, symbol: Symbol, own: u8, feed: u8) -> Self {
+        let feed_decimals = rules.feed_decimals(feed, own);
+        Self { symbol, price_decimals: own, feed_decimals, firm: FirmCode::BLANK }
+    }
+
+    /// Converts a price of the instrument to the decimals of the feed. A price that the feed cannot
+    /// express is rounded down, or limited to the highest price that four bytes hold.
+    #[must_use]
+    pub fn feed_price(&self, price: Price) -> u32 {
+        let power = |exponent: u8| 10_u64.saturating_pow(exponent.into());
+        let (has, shows) = (self.price_decimals, self.feed_decimals);
+        let price = price.0.saturating_mul(power(shows.saturating_sub(has)));
+        u32::try_from(price / power(has.saturating_sub(shows))).unwrap_or(u32::MAX)
+    }
+
+    /// Whether the feed can express this price exactly.
+    #[must_use]
+    pub fn is_exact(&self, price: Price) -> bool {
+        let back = Self {
+            price_decimals: self.feed_decimals,
+            feed_decimals: self.price_decimals,
+            ..*self
+        };
+        let told = self.feed_price(price);
+        u64::from(back.feed_price(Price(told.into()))) == price.0
+    }
+}

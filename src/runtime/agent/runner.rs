@@ -1,0 +1,351 @@
+//! Threads that run agents. They read the clock and pass the time to the agents.
+
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use rialto_protocol::types::Nanos;
+
+use super::clock::steady_time;
+use super::cores::cores;
+use super::{Agent, AgentError, Duty, WorkResult};
+use crate::log::{error, info, warn};
+
+/// The agents of one thread, run in pipeline order.
+pub struct Composite {
+    agents: Vec<Box<dyn Agent>>,
+    /// Indices into `agents`, in the order of a duty cycle.
+    visits: Vec<usize>,
+    duty: Duty,
+    /// The number of duty cycles so far.
+    cycle: u64,
+}
+
+impl Composite {
+    /// Runs `agents` in this order.
+    #[must_use]
+    pub fn new(agents: Vec<Box<dyn Agent>>) -> Self {
+        let visits = (0..agents.len()).collect();
+        let duty = Duty::new(agents.len());
+        Self { agents, visits, duty, cycle: 0 }
+    }
+
+    /// How long the duty cycles take. The numbers change while the agents run on their thread.
+    #[must_use]
+    pub fn duty(&self) -> Duty {
+        self.duty.clone()
+    }
+
+    /// Runs the agent with index `agent` a second time in each duty cycle, right after the one with
+    /// index `behind`. This is for a stage at both ends of the pipeline, so that answers leave in
+    /// the cycle in which their requests arrived.
+    #[must_use]
+    pub fn revisiting(mut self, agent: usize, behind: usize) -> Self {
+        let after = self.visits.iter().position(|&visited| visited == behind);
+        self.visits.insert(after.map_or(self.visits.len(), |at| at + 1), agent);
+        self
+    }
+
+    /// A duty cycle that measures how long each agent works.
+    #[cold]
+    fn do_timed_work(&mut self, now: Nanos) -> WorkResult {
+        let (mut work, mut begun) = (0, steady_time());
+        for &visited in &self.visits {
+            let done = self.agents[visited].do_work(now)?;
+            let ended = steady_time();
+            if done > 0 {
+                self.duty.note_agent(visited, ended.since(begun));
+            }
+            (work, begun) = (work + done, ended);
+        }
+        Ok(work)
+    }
+}
+
+impl fmt::Debug for Composite {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.agents.iter().map(|agent| agent.name())).finish()
+    }
+}
+
+impl Agent for Composite {
+    fn name(&self) -> &'static str {
+        match self.agents.as_slice() {
+            [only] => only.name(),
+            _ => "composite",
+        }
+    }
+
+    fn do_work(&mut self, now: Nanos) -> WorkResult {
+        self.cycle += 1;
+        if self.duty.begin(self.cycle) {
+            return self.do_timed_work(now);
+        }
+        let mut work = 0;
+        for &visited in &self.visits {
+            work += self.agents[visited].do_work(now)?;
+        }
+        Ok(work)
+    }
+
+    fn on_close(&mut self) -> Result<(), AgentError> {
+        // Close all agents even if one fails, then return the first error.
+        let closed: Vec<_> = self.agents.iter_mut().map(|agent| agent.on_close()).collect();
+        closed.into_iter().collect()
+    }
+}
+
+/// What a thread does after a duty cycle without work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Idle {
+    /// Starts the next cycle at once. Only for isolated cores, because it leaves no time to other
+    /// threads.
+    Spin,
+    /// Spins briefly, then yields, then sleeps for `sleep` at a time. The longer there is no work,
+    /// the longer it sleeps: up to a 32nd of the time without work, but at most 5 ms.
+    BackOff {
+        /// Duration of a sleep.
+        sleep: Duration,
+    },
+}
+
+/// What a thread does between two duty cycles.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Pause {
+    Spin,
+    Yield,
+    Sleep(Duration),
+}
+
+/// Most duty cycles after the stop flag is set. They end earlier with the first cycle without work,
+/// but clients may never stop sending.
+const LAST_CYCLES_MAX: u32 = 10_000;
+const SPINS: u32 = 64;
+const YIELDS: u32 = 16;
+/// A sleep may take this part of the time without work, so that occasional messages are hardly
+/// delayed.
+const SLEEP_DIVISOR: u32 = 32;
+/// The longest sleep, unless a longer one is configured. A thread with work once a second runs some
+/// 400 cycles in between, which takes about 1 % of a core.
+const SLEEP_MAX: Duration = Duration::from_millis(5);
+
+impl Idle {
+    /// The pause after `idle_cycles` cycles without work, the first of which was `idle` ago.
+    fn pause(self, idle_cycles: u32, idle: Duration) -> Pause {
+        match self {
+            Self::Spin => Pause::Spin,
+            Self::BackOff { .. } if idle_cycles < SPINS => Pause::Spin,
+            Self::BackOff { .. } if idle_cycles < SPINS + YIELDS => Pause::Yield,
+            Self::BackOff { sleep } => Pause::Sleep(sleep.max(SLEEP_MAX.min(idle / SLEEP_DIVISOR))),
+        }
+    }
+}
+
+impl Pause {
+    fn take(self) {
+        match self {
+            Self::Spin => std::hint::spin_loop(),
+            Self::Yield => thread::yield_now(),
+            Self::Sleep(time) => thread::sleep(time),
+        }
+    }
+}
+
+/// Makes all threads that share it stop after their current duty cycle.
+#[derive(Clone, Debug, Default)]
+pub struct StopFlag(Arc<AtomicBool>);
+
+impl StopFlag {
+    /// Sets the flag.
+    pub fn stop(&self) {
+        self.0.store(true, Ordering::Release);
+    }
+
+    /// Whether the flag is set.
+    #[must_use]
+    pub fn is_set(&self) -> bool {
+        self.0.load(Ordering::Acquire)
+    }
+
+    /// The flag as an atomic, for signal handlers.
+    #[must_use]
+    pub fn shared(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.0)
+    }
+}
+
+/// Set by a stage when it has caught up with the log and serves.
+#[derive(Clone, Debug, Default)]
+pub struct ReadyFlag(Arc<AtomicBool>);
+
+impl ReadyFlag {
+    /// Sets the flag.
+    pub fn set(&self) {
+        self.0.store(true, Ordering::Release);
+    }
+
+    /// Whether the flag is set.
+    #[must_use]
+    pub fn is_set(&self) -> bool {
+        self.0.load(Ordering::Acquire)
+    }
+}
+
+/// A thread that runs agents.
+#[derive(Debug)]
+pub struct AgentThread {
+    name: &'static str,
+    handle: JoinHandle<Result<(), AgentError>>,
+}
+
+impl AgentThread {
+    /// Starts a thread that runs `agents` until `stop` is set or an agent fails. The thread is
+    /// pinned to `core`, if given. A failure sets `stop` for all threads that share it. After
+    /// `stop` is set, the thread finishes pending work if that takes few cycles.
+    ///
+    /// # Errors
+    /// The operating system's error, if the thread cannot be created.
+    pub fn spawn(
+        name: &'static str,
+        core: Option<usize>,
+        idle: Idle,
+        stop: StopFlag,
+        mut agents: Composite,
+    ) -> std::io::Result<Self> {
+        let handle = thread::Builder::new().name(name.to_owned()).spawn(move || {
+            if let Some(core) = core
+                && !pin(core)
+            {
+                warn!(thread = name, core, "cannot pin the thread to its core");
+            }
+            info!(thread = name, ?agents, "thread started");
+            let result = run(&mut agents, idle, &stop);
+            let closed = agents.on_close();
+            let result = result.and(closed);
+            if let Err(error) = &result {
+                error!(thread = name, %error, "thread stopped by an error");
+                stop.stop();
+            }
+            result
+        })?;
+        Ok(Self { name, handle })
+    }
+
+    /// Whether the thread has ended.
+    #[must_use]
+    pub fn is_finished(&self) -> bool {
+        self.handle.is_finished()
+    }
+
+    /// Waits until the thread has ended.
+    ///
+    /// # Errors
+    /// The error with which an agent stopped.
+    ///
+    /// # Panics
+    /// If the thread panicked.
+    pub fn join(self) -> Result<(), AgentError> {
+        match self.handle.join() {
+            Ok(result) => result.map_err(|error| error.of(self.name)),
+            Err(panic) => std::panic::resume_unwind(panic),
+        }
+    }
+}
+
+/// Pins the calling thread to a core; `false` if this process cannot use that core.
+#[must_use]
+pub fn pin(core: usize) -> bool {
+    // `core_affinity` panics for impossible numbers, and its own list of cores lacks isolated ones.
+    cores().contains(&core) && core_affinity::set_for_current(core_affinity::CoreId { id: core })
+}
+
+fn run(agents: &mut Composite, idle: Idle, stop: &StopFlag) -> Result<(), AgentError> {
+    let duty = agents.duty();
+    let (mut idle_cycles, mut worked_at) = (0_u32, steady_time());
+    // When the last cycle began, and whether it did work; none after a pause.
+    let mut last = None;
+    while !stop.is_set() {
+        let now = steady_time();
+        if let Some((begun, worked)) = last {
+            duty.note(now.since(begun), worked);
+        }
+        if agents.do_work(now)? > 0 {
+            (idle_cycles, worked_at) = (0, now);
+            last = Some((now, true));
+        } else {
+            let without_work = Duration::from_nanos(now.since(worked_at).0);
+            let pause = idle.pause(idle_cycles, without_work);
+            pause.take();
+            idle_cycles = idle_cycles.saturating_add(1);
+            last = (pause == Pause::Spin).then_some((now, false));
+        }
+    }
+    for _ in 0..LAST_CYCLES_MAX {
+        if agents.do_work(steady_time())? == 0 {
+            break;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Mutex;
+
+    use super::*;
+
+    struct Named(&'static str, Arc<Mutex<Vec<&'static str>>>);
+
+    impl Agent for Named {
+        fn name(&self) -> &'static str {
+            self.0
+        }
+
+        fn do_work(&mut self, _now: Nanos) -> WorkResult {
+            self.1.lock().unwrap().push(self.0);
+            Ok(1)
+        }
+    }
+
+    /// Number of duty cycles of a thread without work during `time`, if each takes 10 us.
+    fn cycles(sleep: Duration, time: Duration) -> u32 {
+        let (mut count, mut idle) = (0, Duration::ZERO);
+        while idle < time {
+            idle += Duration::from_micros(10);
+            if let Pause::Sleep(time) = (Idle::BackOff { sleep }).pause(count, idle) {
+                idle += time;
+            }
+            count += 1;
+        }
+        count
+    }
+
+    #[test]
+    fn sleeps_get_longer_with_the_time_without_work() {
+        let (sleep, second) = (Duration::from_micros(50), Duration::from_secs(1));
+        // A market without orders has work once a second.
+        let idle = cycles(sleep, second);
+        assert!(idle < 500, "{idle} duty cycles in an idle second");
+        let after =
+            |millis| (Idle::BackOff { sleep }).pause(u32::MAX, Duration::from_millis(millis));
+        assert_eq!(after(1), Pause::Sleep(sleep));
+        assert_eq!(after(32), Pause::Sleep(Duration::from_millis(1)));
+        assert_eq!(after(60_000), Pause::Sleep(SLEEP_MAX));
+        let long = Idle::BackOff { sleep: second };
+        assert_eq!(long.pause(u32::MAX, second), Pause::Sleep(second), "as configured");
+    }
+
+    #[test]
+    fn a_revisited_agent_runs_again_right_after_the_other() {
+        let seen = Arc::default();
+        let agents = ["gateway", "engine", "feed"].map(|name| {
+            let agent: Box<dyn Agent> = Box::new(Named(name, Arc::clone(&seen)));
+            agent
+        });
+        let mut composite = Composite::new(agents.into()).revisiting(0, 1);
+        assert_eq!(composite.do_work(Nanos::ZERO).unwrap(), 4);
+        assert_eq!(*seen.lock().unwrap(), ["gateway", "engine", "gateway", "feed"]);
+    }
+}

@@ -1,0 +1,139 @@
+//! The reading side: the counters of a running or stopped node.
+//!
+//! Reading never affects the node.
+
+use std::fs::{File, TryLockError};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use rialto_protocol::types::Nanos;
+
+use super::{
+    COUNT_WORD, COUNTERS_FILE, LINE, MAGIC, MAGIC_WORD, NAME_BYTES_MAX, NODE_WORD, PROCESS_WORD,
+    START_WORD, VERSION, VERSION_WORD, WORDS, WORDS_LEAST, value_word,
+};
+use crate::sys::words::SharedWords;
+
+/// Reads the counters of a node.
+#[derive(Debug)]
+pub struct CounterReader {
+    file: File,
+    words: SharedWords,
+}
+
+/// Why counters cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum CountersError {
+    /// The directory has no counters file.
+    #[error(
+        "{}: no counters here; give the logs directory of a node, as set in its configuration",
+        path.display()
+    )]
+    Missing {
+        /// The directory.
+        path: PathBuf,
+    },
+    /// The file is not a counters file.
+    #[error("{}: not a file of counters", path.display())]
+    Foreign {
+        /// The file.
+        path: PathBuf,
+    },
+    /// The file was written by another version of Rialto.
+    #[error("{}: format version {found}, this program reads {VERSION}", path.display())]
+    Version {
+        /// The file.
+        path: PathBuf,
+        /// The file's format version.
+        found: u64,
+    },
+    /// The operating system refused to read the file.
+    #[error("cannot read {}: {source}", path.display())]
+    Io {
+        /// The file.
+        path: PathBuf,
+        /// The operating system's error.
+        source: io::Error,
+    },
+}
+
+impl CounterReader {
+    /// Opens the counters in a node's logs directory: those of the running node, or the last ones
+    /// of a stopped node.
+    ///
+    /// # Errors
+    /// [`CountersError`] if there is no usable file.
+    pub fn open(directory: &Path) -> Result<Self, CountersError> {
+        let path = directory.join(COUNTERS_FILE);
+        let opened = File::open(&path).and_then(|file| {
+            let words = file.metadata()?.len() / size_of::<u64>() as u64;
+            let words = usize::try_from(words).unwrap_or(WORDS).clamp(WORDS_LEAST, WORDS);
+            Ok((SharedWords::read(&file, words)?, file))
+        });
+        let (words, file) = match opened {
+            Ok(opened) => opened,
+            Err(source) => {
+                return Err(match source.kind() {
+                    io::ErrorKind::NotFound => {
+                        CountersError::Missing { path: directory.to_owned() }
+                    }
+                    io::ErrorKind::UnexpectedEof => CountersError::Foreign { path },
+                    _ => CountersError::Io { path, source },
+                });
+            }
+        };
+        if words.load(MAGIC_WORD) != MAGIC {
+            return Err(CountersError::Foreign { path });
+        }
+        match words.load(VERSION_WORD) {
+            VERSION => Ok(Self { file, words }),
+            found => Err(CountersError::Version { path, found }),
+        }
+    }
+
+    /// The node's id.
+    #[must_use]
+    pub fn node(&self) -> u64 {
+        self.words.load(NODE_WORD)
+    }
+
+    /// The process id of the node.
+    #[must_use]
+    pub fn process(&self) -> u64 {
+        self.words.load(PROCESS_WORD)
+    }
+
+    /// When the node started.
+    #[must_use]
+    pub fn started(&self) -> Nanos {
+        Nanos(self.words.load(START_WORD))
+    }
+
+    /// Whether the node still runs.
+    #[must_use]
+    pub fn is_running(&self) -> bool {
+        match self.file.try_lock_shared() {
+            Ok(()) => {
+                // If this fails, closing the file unlocks it too.
+                let _ = self.file.unlock();
+                false
+            }
+            Err(TryLockError::WouldBlock) => true,
+            Err(TryLockError::Error(_)) => false,
+        }
+    }
+
+    /// Names and current values of all counters.
+    pub fn counters(&self) -> impl Iterator<Item = (String, u64)> + '_ {
+        let room = self.words.len() / LINE - 1;
+        let count = usize::try_from(self.words.load(COUNT_WORD)).unwrap_or(room);
+        (0..count.min(room)).map(|number| (self.name(number), self.words.load(value_word(number))))
+    }
+
+    fn name(&self, number: usize) -> String {
+        let first = value_word(number) + 1;
+        let words = first..first + NAME_BYTES_MAX / size_of::<u64>();
+        let bytes: Vec<_> = words.flat_map(|word| self.words.load(word).to_le_bytes()).collect();
+        String::from_utf8_lossy(&bytes).trim_end_matches('\0').to_owned()
+    }
+}

@@ -1,0 +1,350 @@
+//! File operations that `std` lacks: preallocation, free space, kinds of file systems, the boot id,
+//! and locks.
+//!
+//! Mapped memory is in [`super::log_memory`].
+
+use std::ffi::CString;
+use std::fs::{File, TryLockError};
+use std::io;
+use std::mem::MaybeUninit;
+use std::ops::Range;
+use std::os::fd::AsRawFd;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+
+use crate::log::warn;
+
+/// A lock on a directory: exclusive for the only writer, or shared while there is no writer.
+///
+/// It is an `flock` on the directory itself, so it leaves no file behind and ends with the process
+/// in any case.
+#[derive(Debug)]
+pub struct DirectoryLock {
+    file: File,
+    path: PathBuf,
+    exclusive: bool,
+}
+
+impl DirectoryLock {
+    /// Locks `path` exclusively; returns `None` if there is any other lock.
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    pub fn exclusive(path: &Path) -> io::Result<Option<Self>> {
+        let file = File::open(path)?;
+        let locked = file.try_lock();
+        Self::from_attempt(file, path, true, locked)
+    }
+
+    /// Locks `path` against exclusive locks; returns `None` if there is one.
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    pub fn shared(path: &Path) -> io::Result<Option<Self>> {
+        let file = File::open(path)?;
+        let locked = file.try_lock_shared();
+        Self::from_attempt(file, path, false, locked)
+    }
+
+    /// The locked directory.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Whether the lock is exclusive.
+    #[must_use]
+    pub const fn is_exclusive(&self) -> bool {
+        self.exclusive
+    }
+
+    fn from_attempt(
+        file: File,
+        path: &Path,
+        exclusive: bool,
+        locked: Result<(), TryLockError>,
+    ) -> io::Result<Option<Self>> {
+        match locked {
+            Ok(()) => Ok(Some(Self { file, path: path.to_owned(), exclusive })),
+            Err(TryLockError::WouldBlock) => Ok(None),
+            Err(TryLockError::Error(error)) => Err(error),
+        }
+    }
+}
+
+impl Drop for DirectoryLock {
+    /// Unlocks explicitly. Closing the file would not unlock it while a child process that another
+    /// thread is starting has inherited it.
+    fn drop(&mut self) {
+        if let Err(error) = self.file.unlock() {
+            warn!(%error, path = %self.path.display(), "cannot unlock");
+        }
+    }
+}
+
+/// Shows that a process is using a file, until it is dropped or the process ends. Others can check
+/// this without taking a lock, so that checks never interfere, which `flock` does not support.
+///
+/// It is an exclusive `fcntl` lock of the open file description on the whole file.
+#[derive(Debug)]
+pub struct Presence(File);
+
+impl Presence {
+    /// Shows presence on a file that is open for writing; `None` if another process does already.
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    pub fn show(file: File) -> io::Result<Option<Self>> {
+        match lock_whole(&file, libc::F_OFD_SETLK, libc::F_WRLCK) {
+            Ok(_) => Ok(Some(Self(file))),
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Whether another handle shows presence on this file, which must have been opened separately.
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    pub fn is_shown(file: &File) -> io::Result<bool> {
+        let in_the_way = lock_whole(file, libc::F_OFD_GETLK, libc::F_RDLCK)?;
+        Ok(in_the_way != libc::F_UNLCK)
+    }
+}
+
+impl Drop for Presence {
+    /// Unlocks explicitly, for the same reason as [`DirectoryLock`].
+    fn drop(&mut self) {
+        if let Err(error) = lock_whole(&self.0, libc::F_OFD_SETLK, libc::F_UNLCK) {
+            warn!(%error, "cannot unlock");
+        }
+    }
+}
+
+/// Performs the lock command `what` on the whole file, and returns the kind of lock that the kernel
+/// answers.
+fn lock_whole(file: &File, what: libc::c_int, kind: libc::c_int) -> io::Result<libc::c_int> {
+    let kind = libc::c_short::try_from(kind).expect("one of three");
+    let whence = libc::c_short::try_from(libc::SEEK_SET).expect("zero");
+    let mut lock = libc::flock { l_type: kind, l_whence: whence, l_start: 0, l_len: 0, l_pid: 0 };
+    // SAFETY: `what` is one of the two commands that take a `flock`, which is valid during the call
+    // and not used after it; the descriptor is open while `file` is borrowed.
+    let status = unsafe { libc::fcntl(file.as_raw_fd(), what, &raw mut lock) };
+    if status == 0 { Ok(lock.l_type.into()) } else { Err(io::Error::last_os_error()) }
+}
+
+/// Whether the error means that the disk or the user's quota is full.
+#[doc(hidden)]
+#[must_use]
+pub fn is_full(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}
+
+/// Allocates at least `bytes` bytes of storage for `file`, so that later writes to them cannot run
+/// out of space.
+///
+/// # Errors
+/// An error of the operating system; [`io::ErrorKind::StorageFull`] if there is not enough space.
+pub fn allocate(file: &File, bytes: u64) -> io::Result<()> {
+    let length = libc::off_t::try_from(bytes).map_err(io::Error::other)?;
+    loop {
+        // SAFETY: `posix_fallocate` takes no pointer; the descriptor is open while `file` is
+        // borrowed.
+        let status = unsafe { libc::posix_fallocate(file.as_raw_fd(), 0, length) };
+        match status {
+            0 => return Ok(()),
+            libc::EINTR => {}
+            status => return Err(io::Error::from_raw_os_error(status)),
+        }
+    }
+}
+
+/// Sets a range of `file` to zero without writing it, and keeps its storage allocated. Does nothing
+/// if the file system does not support this.
+///
+/// # Errors
+/// An error of the operating system.
+pub(super) fn zero(file: &File, range: Range<u64>) -> io::Result<()> {
+    let length = range.end.saturating_sub(range.start);
+    if length == 0 {
+        return Ok(());
+    }
+    let [from, length] = [range.start, length].map(libc::off_t::try_from);
+    let (from, length) = (from.map_err(io::Error::other)?, length.map_err(io::Error::other)?);
+    // SAFETY: `fallocate` takes no pointer; the descriptor is open while `file` is borrowed.
+    let status =
+        unsafe { libc::fallocate(file.as_raw_fd(), libc::FALLOC_FL_ZERO_RANGE, from, length) };
+    match io::Error::last_os_error() {
+        error if status != 0 && error.raw_os_error() != Some(libc::EOPNOTSUPP) => Err(error),
+        _ => Ok(()),
+    }
+}
+
+/// Allocates `bytes` bytes of storage for `file` from offset `end` on, without changing its length.
+///
+/// # Errors
+/// An error of the operating system; `EOPNOTSUPP` if the file system does not support this.
+pub(super) fn allocate_after(file: &File, end: u64, bytes: u64) -> io::Result<()> {
+    let end = libc::off_t::try_from(end).map_err(io::Error::other)?;
+    let bytes = libc::off_t::try_from(bytes).map_err(io::Error::other)?;
+    // SAFETY: `fallocate` takes no pointer; the descriptor is open while `file` is borrowed.
+    let status =
+        unsafe { libc::fallocate(file.as_raw_fd(), libc::FALLOC_FL_KEEP_SIZE, end, bytes) };
+    if status == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+}
+
+/// The number of bytes that this process can still allocate on the file system of `path`.
+///
+/// # Errors
+/// An error of the operating system.
+pub fn free_bytes(path: &Path) -> io::Result<u64> {
+    let answer = statvfs(path)?;
+    Ok(answer.f_bavail.saturating_mul(answer.f_frsize))
+}
+
+/// The used share of the file system of `path`, in percent of the space available to processes,
+/// rounded down.
+///
+/// # Errors
+/// An error of the operating system.
+pub fn used_percent(path: &Path) -> io::Result<u64> {
+    let answer = statvfs(path)?;
+    let used = answer.f_blocks.saturating_sub(answer.f_bfree);
+    let all = used.saturating_add(answer.f_bavail);
+    Ok(used.saturating_mul(100).checked_div(all).unwrap_or(100))
+}
+
+fn statvfs(path: &Path) -> io::Result<libc::statvfs> {
+    let path = c_path(path)?;
+    let mut answer = MaybeUninit::<libc::statvfs>::uninit();
+    // SAFETY: `path` is a NUL-terminated string and `answer` has room for one `statvfs`; both are
+    // valid during the call and not used after it.
+    let status = unsafe { libc::statvfs(path.as_ptr(), answer.as_mut_ptr()) };
+    if status != 0 {
+        return Err(io::Error::last_os_error());
+    }
+    // SAFETY: `statvfs` returned 0, so it has filled the struct.
+    Ok(unsafe { answer.assume_init() })
+}
+
+/// Whether the file system of `path` loses its files at a reboot, as tmpfs and ramfs do.
+///
+/// # Errors
+/// An error of the operating system.
+pub fn is_volatile(path: &Path) -> io::Result<bool> {
+    const RAMFS_MAGIC: i64 = 0x8584_58F6;
+
+    let path = c_path(path)?;
+    let mut answer = MaybeUninit::<libc::statfs>::uninit();
+    // SAFETY: `path` is a NUL-terminated string and `answer` has room for one `statfs`; both are
+    // valid during the call and not used after it.
+    let status = unsafe { libc::statfs(path.as_ptr(), answer.as_mut_ptr()) };
+    if status != 0 {
+        return Err(io::Error::last_os_error());
+    }
+    // SAFETY: `statfs` returned 0, so it has filled the struct.
+    let answer = unsafe { answer.assume_init() };
+    Ok([libc::TMPFS_MAGIC, RAMFS_MAGIC].contains(&answer.f_type))
+}
+
+/// Removes the pages of `file` that are on the disk from the page cache, so that the next read
+/// comes from the disk. Has no effect on file systems in memory.
+///
+/// # Errors
+/// An error of the operating system.
+pub fn drop_cached(file: &File) -> io::Result<()> {
+    // SAFETY: `posix_fadvise` takes no pointer; the descriptor is open while `file` is borrowed.
+    let status = unsafe { libc::posix_fadvise(file.as_raw_fd(), 0, 0, libc::POSIX_FADV_DONTNEED) };
+    if status == 0 { Ok(()) } else { Err(io::Error::from_raw_os_error(status)) }
+}
+
+/// Makes the names in a directory durable, as [`File::sync_all`] does for the contents of a file.
+///
+/// # Errors
+/// An error of the operating system.
+pub fn sync_directory(path: &Path) -> io::Result<()> {
+    File::open(path)?.sync_all()
+}
+
+/// Durably creates a directory with its parents. Without their names, the files in them would be
+/// lost, too.
+///
+/// # Errors
+/// An error of the operating system.
+pub fn create_directory(path: &Path) -> io::Result<()> {
+    if path.as_os_str().is_empty() || path.is_dir() {
+        return Ok(());
+    }
+    let parent = path.parent().unwrap_or(Path::new("/"));
+    create_directory(parent)?;
+    match std::fs::create_dir(path) {
+        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
+        _ => sync_directory(if parent.as_os_str().is_empty() { Path::new(".") } else { parent }),
+    }
+}
+
+/// A random number that the kernel chooses at each boot. If it is unchanged, the page cache was not
+/// lost by a reboot.
+pub type BootId = [u8; 16];
+
+/// The id of the machine's current boot.
+///
+/// # Errors
+/// An error of the operating system, for example if `/proc` is not mounted.
+pub fn boot_id() -> io::Result<BootId> {
+    let text = std::fs::read_to_string("/proc/sys/kernel/random/boot_id")?;
+    let digits: String = text.trim().chars().filter(|&c| c != '-').collect();
+    let number = u128::from_str_radix(&digits, 16).map_err(io::Error::other)?;
+    Ok(number.to_be_bytes())
+}
+
+fn c_path(path: &Path) -> io::Result<CString> {
+    CString::new(path.as_os_str().as_bytes()).map_err(io::Error::other)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_allocated_file_has_storage_behind_every_byte() {
+        use std::os::unix::fs::MetadataExt;
+
+        let file = tempfile::tempfile().unwrap();
+        allocate(&file, 1 << 20).unwrap();
+        let metadata = file.metadata().unwrap();
+        assert_eq!(metadata.len(), 1 << 20);
+        assert!(metadata.blocks() * 512 >= 1 << 20);
+    }
+
+    #[test]
+    fn proc_has_no_free_space() {
+        assert_eq!(free_bytes(Path::new("/proc")).unwrap(), 0);
+        assert!(free_bytes(Path::new("/no/such/place")).is_err());
+    }
+
+    #[test]
+    fn shared_memory_is_volatile_and_a_disk_is_not() {
+        assert!(is_volatile(Path::new("/dev/shm")).unwrap());
+        assert!(!is_volatile(Path::new("/var/tmp")).unwrap());
+    }
+
+    #[test]
+    fn the_boot_id_does_not_change() {
+        assert_eq!(boot_id().unwrap(), boot_id().unwrap());
+        assert_ne!(boot_id().unwrap(), [0; 16]);
+    }
+
+    #[test]
+    fn an_exclusive_lock_excludes_all_others_until_it_is_dropped() {
+        let scratch = tempfile::tempdir().unwrap();
+        let path = scratch.path();
+        let lock = DirectoryLock::exclusive(path).unwrap().unwrap();
+        assert!(DirectoryLock::exclusive(path).unwrap().is_none());
+        assert!(DirectoryLock::shared(path).unwrap().is_none());
+        drop(lock);
+        let first = DirectoryLock::shared(path).unwrap();
+        assert!(first.is_some() && DirectoryLock::shared(path).unwrap().is_some());
+        assert!(DirectoryLock::exclusive(path).unwrap().is_none());
+    }
+}

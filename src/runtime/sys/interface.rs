@@ -1,0 +1,210 @@
+//! A network interface of the kernel: gives it an address for a limited time, and sends raw frames.
+
+use std::ffi::{CStr, CString};
+use std::io::{self, Read as _};
+use std::net::Ipv4Addr;
+
+use socket2::{Domain, Protocol, SockAddr, SockAddrStorage, Socket, Type};
+
+/// A network interface. Changing it requires the capabilities `CAP_NET_ADMIN` and `CAP_NET_RAW`.
+#[derive(Debug)]
+pub struct Interface {
+    index: u32,
+    mac: [u8; 6],
+    /// The socket for requests to the kernel.
+    netlink: Socket,
+    /// The socket for sending frames. It receives none.
+    frames: Socket,
+}
+
+/// Whether the network namespace of the calling thread has an interface with this name.
+#[doc(hidden)]
+#[must_use]
+pub fn exists(name: &str) -> bool {
+    CString::new(name).is_ok_and(|name| index(&name) != 0)
+}
+
+/// Whether this process has the capabilities to change interfaces and to read their frames.
+#[doc(hidden)]
+#[must_use]
+pub fn may_use_interfaces() -> bool {
+    const NET_ADMIN_AND_RAW: u64 = 1 << 12 | 1 << 13;
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let effective = status.lines().find_map(|line| line.strip_prefix("CapEff:"));
+    let effective = effective.and_then(|digits| u64::from_str_radix(digits.trim(), 16).ok());
+    // If the kernel does not tell, assume that the capabilities are present.
+    effective.is_none_or(|bits| bits & NET_ADMIN_AND_RAW == NET_ADMIN_AND_RAW)
+}
+
+/// The index of the interface with this name; 0 if there is none.
+fn index(name: &CStr) -> u32 {
+    // SAFETY: the name is a zero-terminated string that is valid during the call.
+    unsafe { libc::if_nametoindex(name.as_ptr()) }
+}
+
+/// The length of the header of a netlink message.
+const HEAD_BYTES: usize = 16;
+/// The longest request: the header, 8 bytes for an address, and three attributes.
+const REQUEST_BYTES_MAX: usize = HEAD_BYTES + 8 + 2 * 8 + 20;
+/// Larger than any answer, which repeats the request.
+const ANSWER_BYTES_MAX: usize = 1_024;
+
+impl Interface {
+    /// Opens the interface with this name, in the network namespace of the calling thread.
+    ///
+    /// # Errors
+    /// There is no such interface, or this process lacks the capabilities.
+    pub fn open(name: &str) -> io::Result<Self> {
+        let index = index(&CString::new(name)?);
+        if index == 0 {
+            return Err(io::Error::last_os_error());
+        }
+        let frames = Socket::new(Domain::PACKET, Type::RAW, None)?;
+        frames.set_nonblocking(true)?;
+        frames.bind(&link_address(index))?;
+        let mac = mac(frames.local_addr()?);
+        let protocol = Protocol::from(libc::NETLINK_ROUTE);
+        let netlink = Socket::new(Domain::from(libc::AF_NETLINK), Type::RAW, Some(protocol))?;
+        netlink.set_nonblocking(true)?;
+        Ok(Self { index, mac, netlink, frames })
+    }
+
+    /// The interface's Ethernet address.
+    #[must_use]
+    pub const fn mac(&self) -> [u8; 6] {
+        self.mac
+    }
+
+    /// Gives the interface an address. The kernel removes it after `seconds`, unless it is given
+    /// again.
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    pub fn lend(&self, address: Ipv4Addr, prefix: u8, seconds: u32) -> io::Result<()> {
+        // The preferred and the valid lifetime. The kernel fills in the other two values.
+        let lifetime = [seconds, seconds, 0, 0];
+        let again = libc::NLM_F_CREATE | libc::NLM_F_REPLACE;
+        self.change(libc::RTM_NEWADDR, again, (address, prefix), Some(lifetime))
+    }
+
+    /// Removes the address, if the interface has it.
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    pub fn take_back(&self, address: Ipv4Addr, prefix: u8) -> io::Result<()> {
+        match self.change(libc::RTM_DELADDR, 0, (address, prefix), None) {
+            Err(error) if error.raw_os_error() == Some(libc::EADDRNOTAVAIL) => Ok(()),
+            done => done,
+        }
+    }
+
+    /// Sends a frame, including its Ethernet header.
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    pub fn send(&self, frame: &[u8]) -> io::Result<()> {
+        self.frames.send(frame).map(drop)
+    }
+
+    /// Sends a request for a change to the kernel (rtnetlink(7)), and returns its result.
+    fn change(
+        &self,
+        kind: u16,
+        flags: libc::c_int,
+        (address, prefix): (Ipv4Addr, u8),
+        lifetime: Option<[u32; 4]>,
+    ) -> io::Result<()> {
+        const FAMILY: u8 = 2; // AF_INET
+        let flags = u16::try_from(libc::NLM_F_REQUEST | libc::NLM_F_ACK | flags);
+        let mut request = Request::default();
+        // The length is filled in last. Sequence number and port id stay 0, because there is only
+        // one request at a time.
+        request.put(&[0; 4]);
+        request.put(&kind.to_ne_bytes());
+        request.put(&flags.expect("bits of a half word").to_ne_bytes());
+        request.put(&[0; 8]);
+        request.put(&[FAMILY, prefix, 0, 0]);
+        request.put(&self.index.to_ne_bytes());
+        for attribute in [libc::IFA_LOCAL, libc::IFA_ADDRESS] {
+            request.put_attribute(attribute, &[address.octets()]);
+        }
+        if let Some(lifetime) = lifetime {
+            request.put_attribute(libc::IFA_CACHEINFO, &lifetime.map(u32::to_ne_bytes));
+        }
+        self.netlink.send(request.finish())?;
+        let mut answer = [0; ANSWER_BYTES_MAX];
+        let length = (&self.netlink).read(&mut answer)?;
+        let code = answer[..length].get(HEAD_BYTES..HEAD_BYTES + 4);
+        let code = code.and_then(|code| code.try_into().ok()).map(i32::from_ne_bytes);
+        match code {
+            Some(0) => Ok(()),
+            Some(code) => Err(io::Error::from_raw_os_error(-code)),
+            None => Err(io::ErrorKind::UnexpectedEof.into()),
+        }
+    }
+}
+
+/// A request to the kernel (rtnetlink(7)) that is being built.
+struct Request {
+    bytes: [u8; REQUEST_BYTES_MAX],
+    length: usize,
+}
+
+impl Default for Request {
+    fn default() -> Self {
+        Self { bytes: [0; REQUEST_BYTES_MAX], length: 0 }
+    }
+}
+
+impl Request {
+    fn put(&mut self, bytes: &[u8]) {
+        self.bytes[self.length..][..bytes.len()].copy_from_slice(bytes);
+        self.length += bytes.len();
+    }
+
+    fn put_attribute(&mut self, kind: u16, words: &[[u8; 4]]) {
+        let length = u16::try_from(4 + 4 * words.len()).expect("a few words");
+        self.put(&length.to_ne_bytes());
+        self.put(&kind.to_ne_bytes());
+        self.put(words.as_flattened());
+    }
+
+    fn finish(&mut self) -> &[u8] {
+        let length = u32::try_from(self.length).expect("a few bytes");
+        self.bytes[..4].copy_from_slice(&length.to_ne_bytes());
+        &self.bytes[..self.length]
+    }
+}
+
+/// The address of a packet socket on this interface. Without a protocol, the socket receives
+/// nothing.
+fn link_address(index: u32) -> SockAddr {
+    let mut storage = SockAddrStorage::zeroed();
+    let size = libc::socklen_t::try_from(size_of::<libc::sockaddr_ll>()).expect("20 bytes");
+    // SAFETY: the storage has room for an address of any family, including this one, which consists
+    // of integers, for which zeroes are valid.
+    let link = unsafe { storage.view_as::<libc::sockaddr_ll>() };
+    link.sll_family = libc::sa_family_t::try_from(libc::AF_PACKET).expect("a small number");
+    link.sll_ifindex = i32::try_from(index).expect("the kernel numbers interfaces by an int");
+    // SAFETY: the address was initialised above in its whole length.
+    unsafe { SockAddr::new(storage, size) }
+}
+
+/// The Ethernet address of the interface that a socket is bound to.
+fn mac(bound_to: SockAddr) -> [u8; 6] {
+    let mut storage = bound_to.as_storage();
+    // SAFETY: as above: the kernel has written an address of this family, or the rest is zero.
+    let link = unsafe { storage.view_as::<libc::sockaddr_ll>() };
+    *link.sll_addr.first_chunk().expect("eight bytes")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_interface_is_an_error() {
+        assert!(Interface::open("no such one").is_err());
+        assert!(exists("lo") && !exists("no such one"));
+    }
+}

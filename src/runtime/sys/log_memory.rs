@@ -1,0 +1,534 @@
+//! The mapped memory of a log. One writer writes after the commit position, and readers read before
+//! it.
+//!
+//! This module does not know frames. Every `SAFETY` comment here relies on these rules:
+//!
+//! 1. A log's directory has at most one [`LogWriter`], because the writer holds the exclusive lock.
+//! 2. A [`LogWriter`] never writes before the commit position, and never lowers it.
+//! 3. Readers get slices only before the commit position, after an Acquire load of it; the writer
+//!    stores it with Release after the bytes. So the bytes of a slice never change. Only the
+//!    [`LogWriter`] reads after the commit position, and it is borrowed in the meantime.
+//! 4. A *frozen* log may be read anywhere: its lock excludes all writers as long as a slice can
+//!    exist.
+//! 5. Every process that maps a segment holds a shared lock (`flock`) on its file as long as the
+//!    mapping exists. The file of a retired segment is written again only under the exclusive lock,
+//!    which is possible only if no process maps it.
+//!
+//! Between processes this holds only if nothing else writes these files. If another program
+//! truncates a segment, processes that map it die with SIGBUS; if it writes into one, it breaks
+//! rule 3. So only the node's user should have write access to the directory. A full disk is
+//! harmless on file systems that write in place (ext4, XFS, tmpfs), because every byte is allocated
+//! before it is mapped. Copy-on-write file systems (btrfs, ZFS) may need new space for any write,
+//! so a full disk kills the process there: do not use them for logs.
+
+use std::fs::{self, File, TryLockError};
+use std::io;
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+
+use memmap2::{Advice, MmapOptions, MmapRaw};
+use rialto_protocol::types::{LINE_BYTES, Line, Position};
+use zerocopy::FromBytes;
+
+use super::file::{self, DirectoryLock, Presence};
+use super::log_positions::{APPEND_WORD, COMMIT_WORD, Positions, WriterState};
+use super::memory::{is_sparing, prefetch_at};
+
+/// The name of a retired segment's file that will be reused.
+pub const SPARE_FILE: &str = "spare";
+
+/// The path of segment `number` of the log in `directory`.
+#[must_use]
+pub fn segment_path(directory: &Path, number: u64) -> PathBuf {
+    directory.join(format!("{number:08}.seg"))
+}
+
+/// The segments of a log in this process. Each is mapped only once at a time.
+#[derive(Debug)]
+pub struct LogMemory {
+    directory: PathBuf,
+    segment_bytes: u64,
+    bound: Bound,
+    mapped: Mutex<Vec<Weak<Segment>>>,
+}
+
+/// Which part of the log may be read.
+#[derive(Debug)]
+enum Bound {
+    /// The part before the commit position.
+    Live(Positions),
+    /// Everything, because the lock excludes writers.
+    Frozen(DirectoryLock),
+}
+
+impl LogMemory {
+    /// Opens the log in `directory` that a process is writing, or has written since the machine's
+    /// boot. `None` if there was no such process; the commit position is then unknown.
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    pub fn live(directory: &Path, segment_bytes: u64) -> io::Result<Option<Arc<Self>>> {
+        let positions = Positions::of_this_boot(directory)?;
+        Ok(positions.map(|positions| Self::new(directory, segment_bytes, Bound::Live(positions))))
+    }
+
+    /// Opens the log in the locked directory. Its contents do not change while it is locked.
+    #[must_use]
+    pub fn frozen(lock: DirectoryLock, segment_bytes: u64) -> Arc<Self> {
+        let directory = lock.path().to_owned();
+        Self::new(&directory, segment_bytes, Bound::Frozen(lock))
+    }
+
+    /// Returns the lock of a frozen log, if none of its segments is in use.
+    #[must_use]
+    pub fn into_lock(self: Arc<Self>) -> Option<DirectoryLock> {
+        match Arc::into_inner(self)?.bound {
+            Bound::Frozen(lock) => Some(lock),
+            Bound::Live(_) => None,
+        }
+    }
+
+    fn new(directory: &Path, segment_bytes: u64, bound: Bound) -> Arc<Self> {
+        let directory = directory.to_owned();
+        Arc::new(Self { directory, segment_bytes, bound, mapped: Mutex::new(Vec::new()) })
+    }
+
+    /// The directory of the log.
+    #[must_use]
+    pub fn directory(&self) -> &Path {
+        &self.directory
+    }
+
+    /// The size of the log's segments.
+    #[must_use]
+    pub const fn segment_bytes(&self) -> u64 {
+        self.segment_bytes
+    }
+
+    /// The commit position; `None` for a frozen log, where it is unknown.
+    #[must_use]
+    pub fn committed(&self) -> Option<Position> {
+        match &self.bound {
+            Bound::Live(positions) => Some(Position(positions.load(COMMIT_WORD))),
+            Bound::Frozen(_) => None,
+        }
+    }
+
+    /// The append position; `None` for a frozen log.
+    #[must_use]
+    pub fn appended(&self) -> Option<Position> {
+        match &self.bound {
+            Bound::Live(positions) => Some(Position(positions.load(APPEND_WORD))),
+            Bound::Frozen(_) => None,
+        }
+    }
+
+    /// The state of the log's writer. A frozen log has none.
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    pub fn writer(&self) -> io::Result<WriterState> {
+        match &self.bound {
+            Bound::Live(positions) => positions.writer(),
+            Bound::Frozen(_) => Ok(WriterState::Closed),
+        }
+    }
+
+    /// Returns segment `number`: an existing mapping of this process, or a new one for reading. If
+    /// the file is shorter than a segment, it has fewer lines; an incomplete last line is filled
+    /// with zeroes.
+    ///
+    /// # Errors
+    /// An error of the operating system; [`io::ErrorKind::WouldBlock`] if the file is just being
+    /// reused.
+    pub fn segment(self: &Arc<Self>, number: u64) -> io::Result<Arc<Segment>> {
+        if let Some(segment) = self.mapped(number) {
+            return Ok(segment);
+        }
+        let file = File::open(segment_path(&self.directory, number))?;
+        file.try_lock_shared()?;
+        // Whole lines never extend beyond the file's last page, whose rest reads as zeroes.
+        let length = file.metadata()?.len().next_multiple_of(LINE_BYTES as u64);
+        let length = length.min(self.segment_bytes);
+        let map = MmapOptions::new().len(to_usize(length)).map_raw_read_only(&file)?;
+        want_huge_pages(&map);
+        Ok(self.register(Segment::new(self, number, file, map, false)))
+    }
+
+    /// Creates segment `number` with `header`: its storage is allocated, its file is durable, and
+    /// its pages are prefaulted, unless the process saves memory. Reuses the spare file if no
+    /// process maps it. Called by the thread that prepares segments. After an error, no file
+    /// remains.
+    ///
+    /// # Errors
+    /// An error of the operating system: [`io::ErrorKind::StorageFull`] if there is not enough
+    /// space, [`io::ErrorKind::AlreadyExists`] if the file exists.
+    pub fn create_segment(self: &Arc<Self>, number: u64, header: Line) -> io::Result<Arc<Segment>> {
+        let path = segment_path(&self.directory, number);
+        let spare = self.directory.join(SPARE_FILE);
+        let (made, file) = match open_spare(&spare)? {
+            Some(file) if !path.exists() => (&spare, file),
+            _ => (&path, File::options().read(true).write(true).create_new(true).open(&path)?),
+        };
+        let filled = if made == &spare { self.wipe(&file) } else { Ok(()) }
+            .and_then(|()| file::allocate(&file, self.segment_bytes))
+            .and_then(|()| file.write_all_at(&header.0, 0))
+            .and_then(|()| file.sync_all())
+            .and_then(|()| if made == &spare { fs::rename(&spare, &path) } else { Ok(()) })
+            .and_then(|()| file::sync_directory(&self.directory))
+            .and_then(|()| file.lock_shared())
+            .and_then(|()| self.map_to_write(number, file));
+        if filled.is_err() {
+            // If this fails, an empty segment remains, which the next start removes.
+            let _ = fs::remove_file(made);
+            let _ = fs::remove_file(&path);
+        }
+        filled
+    }
+
+    /// Overwrites the file of a retired segment with zeroes.
+    fn wipe(&self, file: &File) -> io::Result<()> {
+        static ZEROES: [u8; 1 << 16] = [0; 1 << 16];
+
+        file.set_len(self.segment_bytes)?;
+        for at in (0..self.segment_bytes).step_by(ZEROES.len()) {
+            file.write_all_at(&ZEROES, at)?;
+        }
+        Ok(())
+    }
+
+    fn map_to_write(self: &Arc<Self>, number: u64, file: File) -> io::Result<Arc<Segment>> {
+        let map = MmapOptions::new().len(to_usize(self.segment_bytes)).map_raw(&file)?;
+        want_huge_pages(&map);
+        let populated = if is_sparing() { Ok(()) } else { map.advise(Advice::PopulateWrite) };
+        match populated {
+            // Linux before 5.14 does not support this. Then pages are mapped when they are first
+            // written.
+            Err(error) if error.raw_os_error() == Some(libc::EINVAL) => {}
+            populated => populated?,
+        }
+        Ok(self.register(Segment::new(self, number, file, map, true)))
+    }
+
+    fn mapped(&self, number: u64) -> Option<Arc<Segment>> {
+        let mapped = self.mapped.lock().unwrap_or_else(PoisonError::into_inner);
+        mapped.iter().filter_map(Weak::upgrade).find(|segment| segment.number == number)
+    }
+
+    fn register(&self, segment: Segment) -> Arc<Segment> {
+        let segment = Arc::new(segment);
+        let mut mapped = self.mapped.lock().unwrap_or_else(PoisonError::into_inner);
+        mapped.retain(|other| other.strong_count() > 0);
+        mapped.push(Arc::downgrade(&segment));
+        segment
+    }
+}
+
+/// Requests huge pages. Not all file systems support them (see `docs/reference/formats/log.md`); they only
+/// affect speed.
+fn want_huge_pages(map: &MmapRaw) {
+    if !is_sparing() {
+        let _ = map.advise(Advice::HugePage);
+    }
+}
+
+/// Opens the file at `path` to reuse it, if no process maps it. Otherwise removes its name; the
+/// file disappears when it is no longer mapped.
+fn open_spare(path: &Path) -> io::Result<Option<File>> {
+    let file = match File::options().read(true).write(true).open(path) {
+        Ok(file) => file,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        Err(error) => return Err(error),
+    };
+    match file.try_lock() {
+        Ok(()) => Ok(Some(file)),
+        Err(TryLockError::WouldBlock) => {
+            fs::remove_file(path)?;
+            Ok(None)
+        }
+        Err(TryLockError::Error(error)) => Err(error),
+    }
+}
+
+/// A mapped segment.
+#[derive(Debug)]
+pub struct Segment {
+    log: Arc<LogMemory>,
+    number: u64,
+    /// The log position of the segment's first byte.
+    start: u64,
+    map: MmapRaw,
+    /// Holds the shared lock. Declared after `map`, so that the mapping is removed first.
+    file: File,
+    writable: bool,
+}
+
+impl Segment {
+    fn new(log: &Arc<LogMemory>, number: u64, file: File, map: MmapRaw, writable: bool) -> Self {
+        let start = number * log.segment_bytes;
+        Self { log: Arc::clone(log), number, start, map, file, writable }
+    }
+
+    /// The segment's number in the log, from 0.
+    #[must_use]
+    pub const fn number(&self) -> u64 {
+        self.number
+    }
+
+    /// Returns `count` lines from position `at`, or `None` if they extend beyond the commit
+    /// position or the segment.
+    ///
+    /// # Panics
+    /// If `at` is not a multiple of the line size.
+    #[must_use]
+    pub fn lines(&self, at: Position, count: usize) -> Option<&[Line]> {
+        let bytes = count.checked_mul(LINE_BYTES)?;
+        let end = at.0.checked_add(bytes as u64)?;
+        let readable = match &self.log.bound {
+            Bound::Live(positions) => end <= positions.load(COMMIT_WORD),
+            Bound::Frozen(_) => true,
+        };
+        if !readable {
+            return None;
+        }
+        let first = self.map.as_ptr().wrapping_add(self.offset(at, bytes)?);
+        // The bytes do not change while the slice exists: before the commit position by rules 2 and
+        // 3 above, in a frozen log by rule 4, because `self` holds the log, which holds the lock.
+        // SAFETY: `offset` is `Some`, so `bytes` bytes from `first` are in the mapping, which lives
+        // as long as `self`. They are initialised, as all bytes of a file, and do not change.
+        let bytes = unsafe { std::slice::from_raw_parts(first, bytes) };
+        Some(<[Line]>::ref_from_bytes(bytes).expect("whole lines, aligned as `offset` asserts"))
+    }
+
+    /// Returns all lines of a frozen log's segment from position `at` on; none if the file ends
+    /// before.
+    ///
+    /// # Panics
+    /// If the log is not frozen, or `at` is not a multiple of the line size.
+    #[must_use]
+    pub fn lines_from(&self, at: Position) -> &[Line] {
+        assert!(
+            matches!(self.log.bound, Bound::Frozen(_)),
+            "only a frozen log can be read to its end"
+        );
+        let end = self.start + self.map.len() as u64;
+        let count = to_usize(end.saturating_sub(at.0)) / LINE_BYTES;
+        self.lines(at, count).unwrap_or_default()
+    }
+
+    /// Makes everything written to this segment durable (`fdatasync`).
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    pub fn sync(&self) -> io::Result<()> {
+        self.file.sync_data()
+    }
+
+    /// The offset of position `at` in the mapping, if `bytes` bytes from there are in it.
+    fn offset(&self, at: Position, bytes: usize) -> Option<usize> {
+        let offset = usize::try_from(at.0.checked_sub(self.start)?).ok()?;
+        assert!(offset.is_multiple_of(LINE_BYTES), "position {at} is not on a line's boundary");
+        (offset.checked_add(bytes)? <= self.map.len()).then_some(offset)
+    }
+}
+
+/// The only writer of a log.
+#[derive(Debug)]
+pub struct LogWriter {
+    log: Arc<LogMemory>,
+    // Both are held until the last write is done. The lock is declared last, so that it is released
+    // last.
+    _presence: Presence,
+    _lock: DirectoryLock,
+}
+
+impl LogWriter {
+    /// Opens the log for writing. Its contents go from `begin` to `end`. An existing commit
+    /// position is kept if it was written since the machine's boot, and otherwise reset.
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    ///
+    /// # Panics
+    /// If the lock is not exclusive, or the log ends before its commit position.
+    pub fn start(
+        lock: DirectoryLock,
+        segment_bytes: u64,
+        begin: Position,
+        end: Position,
+    ) -> io::Result<Self> {
+        assert!(lock.is_exclusive(), "a writer needs an exclusive lock");
+        let (positions, presence) = Positions::start(lock.path(), begin, end)?;
+        Ok(Self {
+            log: LogMemory::new(lock.path(), segment_bytes, Bound::Live(positions)),
+            _presence: presence,
+            _lock: lock,
+        })
+    }
+
+    /// The log, for readers and for preparing segments.
+    #[must_use]
+    pub const fn log(&self) -> &Arc<LogMemory> {
+        &self.log
+    }
+
+    /// Maps an existing segment for further writes. If the file is short or has holes, storage is
+    /// allocated for them.
+    ///
+    /// # Errors
+    /// An error of the operating system; [`io::ErrorKind::StorageFull`] if there is not enough
+    /// space.
+    pub fn open_segment(&mut self, number: u64) -> io::Result<Arc<Segment>> {
+        let path = segment_path(&self.log.directory, number);
+        let file = File::options().read(true).write(true).open(path)?;
+        file.try_lock_shared()?;
+        file::allocate(&file, self.log.segment_bytes)?;
+        self.log.map_to_write(number, file)
+    }
+
+    /// Writes `lines` at position `at`. Readers do not see them before [`LogWriter::commit`].
+    ///
+    /// # Panics
+    /// If the lines would be before the commit position or outside the segment, or if the segment
+    /// belongs to another log or was mapped for reading. This is a defect of the caller.
+    pub fn write(&mut self, segment: &Segment, at: Position, lines: &[Line]) {
+        let bytes = Line::bytes(lines);
+        let first = self.place(segment, at, bytes.len());
+        // `place` checks that the target is at or after the commit position. No other thread or
+        // process writes there (rule 1, and `&mut self`), and no slice of it exists: `lines`
+        // returns none, and the log is not frozen, since it has a writer.
+        // SAFETY: `place` also checks that the target is in the mapping, which is writable and
+        // outlives the call. Nothing else refers to it, so it cannot overlap the source.
+        unsafe { std::ptr::copy_nonoverlapping(bytes.as_ptr(), first, bytes.len()) };
+    }
+
+    /// Returns `count` lines from position `at` to write into. Readers do not see them before
+    /// [`LogWriter::commit`].
+    ///
+    /// # Panics
+    /// As [`LogWriter::write`].
+    #[doc(hidden)]
+    pub fn room<'a>(
+        &'a mut self,
+        segment: &'a Segment,
+        at: Position,
+        count: usize,
+    ) -> &'a mut [Line] {
+        let bytes = count * LINE_BYTES;
+        let first = self.place(segment, at, bytes);
+        // `place` checks that the bytes are at or after the commit position. No other reference to
+        // them exists: no other thread or process writes there (rule 1), `lines` returns none of
+        // them, and `written` and this function need the writer, which the slice borrows
+        // exclusively.
+        // SAFETY: `place` also checks that they are in the mapping, which is writable and lives as
+        // long as `segment`. They are initialised, as all bytes of a file, and only used here.
+        let bytes = unsafe { std::slice::from_raw_parts_mut(first, bytes) };
+        <[Line]>::mut_from_bytes(bytes).expect("whole lines, aligned as `offset` asserts")
+    }
+
+    /// The address of position `at`, from which `bytes` bytes may be written.
+    fn place(&self, segment: &Segment, at: Position, bytes: usize) -> *mut u8 {
+        assert!(Arc::ptr_eq(&segment.log, &self.log), "a segment of another log");
+        assert!(segment.writable, "segment {} is mapped for reading", segment.number);
+        assert!(at >= self.committed(), "write at {at}, before the commit position");
+        let offset = segment.offset(at, bytes).expect("a write stays in its segment");
+        segment.map.as_mut_ptr().wrapping_add(offset)
+    }
+
+    /// See [`LogWriter::prefetch`].
+    #[deprecated(note = "renamed to `prefetch`")]
+    pub fn expect(&self, segment: &Segment, at: Position, count: usize) {
+        self.prefetch(segment, at, count);
+    }
+
+    /// Prefetches up to `count` lines from position `at` on, which will be written soon. Usually
+    /// they are not in the CPU's cache, and a write would have to wait for them.
+    pub fn prefetch(&self, segment: &Segment, at: Position, count: usize) {
+        for line in (at.0..).step_by(LINE_BYTES).take(count) {
+            let Some(offset) = segment.offset(Position(line), LINE_BYTES) else { break };
+            prefetch_at(segment.map.as_ptr().wrapping_add(offset));
+        }
+    }
+
+    /// Returns `count` written lines from position `at`, committed or not; `None` if they extend
+    /// beyond the append position or the segment.
+    ///
+    /// # Panics
+    /// If the segment belongs to another log, or `at` is not a multiple of the line size.
+    #[must_use]
+    pub fn written<'a>(
+        &'a self,
+        segment: &'a Segment,
+        at: Position,
+        count: usize,
+    ) -> Option<&'a [Line]> {
+        assert!(Arc::ptr_eq(&segment.log, &self.log), "a segment of another log");
+        let bytes = count.checked_mul(LINE_BYTES)?;
+        if at.0.checked_add(bytes as u64)? > self.appended().0 {
+            return None;
+        }
+        let first = segment.map.as_ptr().wrapping_add(segment.offset(at, bytes)?);
+        // The bytes do not change while the slice exists: only this writer writes to a segment with
+        // frames (rule 1), and `write` and `room` need it exclusively, while the slice borrows it.
+        // SAFETY: `offset` is `Some`, so `bytes` bytes from `first` are in the mapping, which lives
+        // as long as `segment`. They are initialised, as all bytes of a file, and do not change.
+        let bytes = unsafe { std::slice::from_raw_parts(first, bytes) };
+        Some(<[Line]>::ref_from_bytes(bytes).expect("whole lines, aligned as `offset` asserts"))
+    }
+
+    /// Publishes the append position. It may be lowered again to remove frames that are not
+    /// committed.
+    pub fn append(&mut self, to: Position) {
+        self.positions().store(APPEND_WORD, to.0);
+    }
+
+    /// Makes everything before `to` visible to readers.
+    ///
+    /// # Panics
+    /// If this would lower the commit position or pass the append position, which is a defect of
+    /// the caller.
+    pub fn commit(&mut self, to: Position) {
+        let (committed, appended) = (self.committed(), self.appended());
+        assert!(
+            (committed..=appended).contains(&to),
+            "commit to {to}, not between {committed} committed and {appended} appended"
+        );
+        self.positions().store(COMMIT_WORD, to.0);
+    }
+
+    /// The commit position.
+    #[must_use]
+    pub fn committed(&self) -> Position {
+        Position(self.positions().load(COMMIT_WORD))
+    }
+
+    /// The append position.
+    #[must_use]
+    pub fn appended(&self) -> Position {
+        Position(self.positions().load(APPEND_WORD))
+    }
+
+    fn positions(&self) -> &Positions {
+        match &self.log.bound {
+            Bound::Live(positions) => positions,
+            Bound::Frozen(_) => unreachable!("`start` makes a live log"),
+        }
+    }
+}
+
+impl Drop for LogWriter {
+    /// Marks the log as closed in order, except after a panic.
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            self.positions().close();
+        }
+    }
+}
+
+fn to_usize(bytes: u64) -> usize {
+    usize::try_from(bytes).expect("a 64-bit machine")
+}
+
+#[cfg(test)]
+mod tests;

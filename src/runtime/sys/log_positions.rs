@@ -1,0 +1,166 @@
+//! The positions file of a log: tells readers in all processes how far its writer is.
+//!
+//! It is not needed to recover a log. Contents from before the machine's boot, or from before the
+//! file system was mounted, are ignored, because the pages they refer to may have been only in
+//! memory.
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+
+use rialto_protocol::types::Position;
+
+use super::cache_mark;
+use super::file::{self, BootId, Presence};
+use super::words::SharedWords;
+
+/// The name of the file in a log's directory.
+pub const POSITIONS_FILE: &str = "positions";
+
+/// The commit position of the log in `directory`, if it was written since the machine's boot and
+/// since the file system was mounted.
+///
+/// # Errors
+/// An error of the operating system.
+pub fn committed_in_this_boot(directory: &Path) -> io::Result<Option<Position>> {
+    let positions = Positions::of_this_boot(directory)?;
+    Ok(positions.map(|positions| Position(positions.load(COMMIT_WORD))))
+}
+
+/// The state of a log's writer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WriterState {
+    /// A process has the log open for writing.
+    Lives,
+    /// There is no writer: the last one closed the log in order, or there was none since the
+    /// machine's boot.
+    Closed,
+    /// There is no writer: the last one ended without closing the log.
+    Died,
+}
+
+/// The mapped positions file, as described in `docs/reference/formats/log.md`.
+#[derive(Debug)]
+pub(super) struct Positions {
+    words: SharedWords,
+    /// Used to check whether the writer exists.
+    file: File,
+}
+
+/// The size of the file.
+pub const POSITIONS_BYTES: u64 = 4096;
+const POSITIONS_MAGIC: u64 = u64::from_le_bytes(*b"RLPOSIT1");
+const MAGIC_WORD: usize = 0;
+const BOOT_WORDS: [usize; 2] = [2, 3];
+// In separate cache lines, so that an append does not disturb processes that wait for a commit.
+pub(super) const APPEND_WORD: usize = 8;
+pub(super) const COMMIT_WORD: usize = 16;
+const CLOSED_WORD: usize = 24;
+/// 1 if the file was marked: see [`cache_mark`].
+const MARKED_WORD: usize = 25;
+/// The id of the mount through which the writer opened the file; 0 if the kernel does not tell.
+const MOUNT_WORD: usize = 26;
+const WORDS: usize = 32;
+
+impl Positions {
+    /// Maps the file for reading. `None` if it does not exist, or if it was written before the
+    /// machine's boot or before its file system was mounted.
+    pub(super) fn of_this_boot(directory: &Path) -> io::Result<Option<Self>> {
+        let file = match File::open(directory.join(POSITIONS_FILE)) {
+            Ok(file) => file,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Err(error) => return Err(error),
+        };
+        let words = match SharedWords::read(&file, WORDS) {
+            Ok(words) => words,
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
+            Err(error) => return Err(error),
+        };
+        let positions = Self { words, file };
+        Ok(positions.is_of(file::boot_id()?).then_some(positions))
+    }
+
+    /// Maps the file for writing, records the current boot in it, and sets the append position. The
+    /// writer counts as existing as long as the returned presence lives.
+    pub(super) fn start(
+        directory: &Path,
+        begin: Position,
+        end: Position,
+    ) -> io::Result<(Self, Presence)> {
+        let path = directory.join(POSITIONS_FILE);
+        let file =
+            File::options().read(true).write(true).create(true).truncate(false).open(&path)?;
+        file::allocate(&file, POSITIONS_BYTES)?;
+        let words = SharedWords::write(&file, WORDS)?;
+        // Checked before the file is marked again.
+        let positions = Self { words, file: File::open(&path)? };
+        let is_of_this_boot = positions.is_of(file::boot_id()?);
+        let is_marked = cache_mark::mark(&file);
+        let presence = Presence::show(file)?;
+        let presence = presence.ok_or(io::ErrorKind::WouldBlock)?;
+        let boot = file::boot_id()?;
+        if !is_of_this_boot {
+            positions.store(BOOT_WORDS[0], 0);
+            positions.store(COMMIT_WORD, begin.0);
+        }
+        let committed = Position(positions.load(COMMIT_WORD));
+        assert!(committed <= end, "the log ends at {end}, before its commit position {committed}");
+        positions.store(APPEND_WORD, end.0);
+        // Set after the presence: a reader that finds neither presence nor this flag has found a
+        // writer that died.
+        positions.store(CLOSED_WORD, 0);
+        positions.store(MARKED_WORD, is_marked.into());
+        positions.store(MOUNT_WORD, cache_mark::mount_id(&positions.file).unwrap_or(0));
+        positions.store(MAGIC_WORD, POSITIONS_MAGIC);
+        // The boot id is stored last, so that a reader that sees it also sees the positions.
+        let [first, second] = boot_words(boot);
+        positions.store(BOOT_WORDS[1], second);
+        positions.store(BOOT_WORDS[0], first);
+        Ok((positions, presence))
+    }
+
+    /// Records that the writer closes the log in order.
+    pub(super) fn close(&self) {
+        self.store(CLOSED_WORD, 1);
+    }
+
+    /// The state of the log's writer.
+    pub(super) fn writer(&self) -> io::Result<WriterState> {
+        if Presence::is_shown(&self.file)? {
+            return Ok(WriterState::Lives);
+        }
+        if self.load(CLOSED_WORD) != 0 {
+            return Ok(WriterState::Closed);
+        }
+        // A new writer may have started in the meantime.
+        Ok(if Presence::is_shown(&self.file)? { WriterState::Lives } else { WriterState::Died })
+    }
+
+    fn is_of(&self, boot: BootId) -> bool {
+        BOOT_WORDS.map(|word| self.load(word)) == boot_words(boot)
+            && self.load(MAGIC_WORD) == POSITIONS_MAGIC
+            && self.is_cached()
+    }
+
+    /// Whether the page cache is still the one in which the writer left the log. One of two signs
+    /// is enough: the mark may disappear, and other mount namespaces have other mount ids.
+    fn is_cached(&self) -> bool {
+        self.load(MARKED_WORD) == 0
+            || cache_mark::is_marked(&self.file)
+            || cache_mark::mount_id(&self.file).is_some_and(|id| id == self.load(MOUNT_WORD))
+    }
+
+    pub(super) fn load(&self, word: usize) -> u64 {
+        self.words.load(word)
+    }
+
+    pub(super) fn store(&self, word: usize, value: u64) {
+        self.words.store(word, value);
+    }
+}
+
+fn boot_words(boot: BootId) -> [u64; 2] {
+    let number = u128::from_le_bytes(boot);
+    #[expect(clippy::cast_possible_truncation, reason = "splits the number into its halves")]
+    [number as u64, (number >> 64) as u64]
+}

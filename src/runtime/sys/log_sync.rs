@@ -1,0 +1,225 @@
+//! Makes files durable: ranges of a mapped file, and files for which a sync may have failed.
+//!
+//! The contents never change. Files are nevertheless opened for writing: `msync` of a mapping that
+//! was opened for reading succeeds and does nothing.
+//!
+//! Linux reports a failed sync once. Then it treats the pages that the disk did not take as clean:
+//! they can be read while they stay in memory, and the next sync succeeds without writing them. So
+//! these pages are durable only after they were written again.
+
+use std::fs::File;
+use std::io;
+use std::ops::Range;
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::path::Path;
+use std::time::SystemTime;
+
+use memmap2::{MmapMut, MmapOptions, MmapRaw};
+
+use super::file;
+
+/// A mapped file whose ranges can be made durable.
+#[derive(Debug)]
+pub struct SyncMap {
+    map: MmapRaw,
+}
+
+impl SyncMap {
+    /// Maps the file at `path`.
+    ///
+    /// # Errors
+    /// The operating system's.
+    pub fn open(path: &Path) -> io::Result<Self> {
+        let file = File::options().read(true).write(true).open(path)?;
+        Ok(Self { map: MmapOptions::new().map_raw(&file)? })
+    }
+
+    /// Makes the pages durable that contain bytes of `range`. Ignores bytes after the end that the
+    /// file had when it was mapped.
+    ///
+    /// # Errors
+    /// The operating system's.
+    pub fn sync(&self, range: Range<usize>) -> io::Result<()> {
+        let end = range.end.min(self.map.len());
+        if range.start < end {
+            self.map.flush_range(range.start, end - range.start)?;
+        }
+        Ok(())
+    }
+}
+
+/// Bytes that are read and written at a time. A direct write makes the page cache drop each folio
+/// that it touches, with pages in it that the disk never got. A folio has at most 8 MiB and starts
+/// at a multiple of its size, so no folio crosses a part.
+const PART_BYTES: usize = 8 << 20;
+/// Direct writes start and end at multiples of this, whatever the block size of the disk.
+const BLOCK_BYTES: u64 = 4096;
+
+/// Writes the bytes of the file at `path` from `from` on to the disk again and makes the whole file
+/// durable, including its blank end. No process may have the file open for writing.
+///
+/// # Errors
+/// An error of the system. The page cache then still has the contents.
+#[doc(hidden)]
+pub fn write_rest_again(path: &Path, from: u64) -> io::Result<()> {
+    let file = File::options().read(true).write(true).open(path)?;
+    let length = file.metadata()?.len();
+    let blank = data_end(&file, length)?.next_multiple_of(BLOCK_BYTES).min(length);
+    write_file_again(path, &file, from..blank, blank)?;
+    // This also drops the pages of the blank end, with their stale record of their place on the
+    // disk.
+    file::zero(&file, blank.max(from)..length)?;
+    write_metadata_again(&file)
+}
+
+/// Writes the bytes in `range` of the file at `path` to the disk again and makes the whole file
+/// durable. These bytes must not change meanwhile; bytes outside the range may.
+///
+/// # Errors
+/// Like [`write_rest_again`].
+#[doc(hidden)]
+pub fn write_again(path: &Path, range: Range<u64>) -> io::Result<()> {
+    let file = File::options().read(true).write(true).open(path)?;
+    let end = range.end.min(file.metadata()?.len());
+    // Another writer may be changing the rest of the last folio, which must stay in the cache.
+    let direct_end = end / PART_BYTES as u64 * PART_BYTES as u64;
+    write_file_again(path, &file, range.start..end, direct_end)?;
+    write_metadata_again(&file)
+}
+
+/// Makes a file durable together with its extents and its inode, even if an earlier write of them
+/// failed.
+///
+/// ext4 without a journal writes the inode in the background, and no sync reports an error of that
+/// write. A sync writes the inode only if it has changed. So this function changes it, and the last
+/// block of the extent tree: it allocates a block after the end of the file and frees it.
+#[doc(hidden)]
+pub fn write_metadata_again(file: &File) -> io::Result<()> {
+    let length = file.metadata()?.len();
+    match file::allocate_after(file, length, BLOCK_BYTES) {
+        // Without room for a block, or without this feature, only the inode is written again.
+        Err(error) if !file::is_full(&error) && error.raw_os_error() != Some(libc::EOPNOTSUPP) => {
+            return Err(error);
+        }
+        _ => file.set_len(length)?,
+    }
+    file.set_modified(SystemTime::now())?;
+    file.sync_all()
+}
+
+/// Writes `range` again: directly to the disk below `direct_end`, and through the page cache above
+/// it.
+///
+/// Rewriting through the page cache is not enough after a failed write of the extents. ext4
+/// remembers with each cached page that its block on the disk counts as written, and does not
+/// record that again.
+fn write_file_again(
+    path: &Path,
+    file: &File,
+    range: Range<u64>,
+    direct_end: u64,
+) -> io::Result<()> {
+    let mut bytes = MmapMut::map_anon(PART_BYTES)?;
+    let direct = File::options().write(true).custom_flags(libc::O_DIRECT).open(path).map(Some);
+    let mut direct = direct.or_else(no_direct)?;
+    let blocks_end = direct_end / BLOCK_BYTES * BLOCK_BYTES;
+    let mut at = range.start / PART_BYTES as u64 * PART_BYTES as u64;
+    while at < range.end {
+        let is_direct = at < blocks_end;
+        let end = if is_direct { blocks_end } else { range.end };
+        let part = usize::try_from(end - at).unwrap_or(usize::MAX).min(PART_BYTES);
+        let part = &mut bytes[..part];
+        file.read_exact_at(part, at)?;
+        if let Some(to) = direct.as_ref().filter(|_| is_direct)
+            && let Err(error) = to.write_all_at(part, at)
+        {
+            // The cache may have dropped the pages already: put their bytes back.
+            file.write_all_at(part, at)?;
+            direct = no_direct(error)?;
+        }
+        if direct.is_none() || !is_direct {
+            file.write_all_at(part, at)?;
+        }
+        at += part.len() as u64;
+    }
+    Ok(())
+}
+
+/// `None` for a file system without direct writes.
+fn no_direct(error: io::Error) -> io::Result<Option<File>> {
+    if error.raw_os_error() == Some(libc::EINVAL) { Ok(None) } else { Err(error) }
+}
+
+/// The offset after the last byte that is not zero.
+fn data_end(file: &File, length: u64) -> io::Result<u64> {
+    let mut bytes = vec![0; PART_BYTES];
+    let mut end = length;
+    while end > 0 {
+        let start = end.saturating_sub(PART_BYTES as u64);
+        let part = &mut bytes[..usize::try_from(end - start).expect("a part")];
+        file.read_exact_at(part, start)?;
+        if let Some(last) = part.iter().rposition(|byte| *byte != 0) {
+            return Ok(start + last as u64 + 1);
+        }
+        end = start;
+    }
+    Ok(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::fd::AsRawFd as _;
+
+    use super::*;
+
+    /// Pages of the file's first `bytes` that wait for the disk; `None` where the kernel does not
+    /// tell (`cachestat` came with Linux 6.5).
+    fn dirty_pages(file: &File, bytes: u64) -> Option<u64> {
+        const CACHESTAT: libc::c_long = 451;
+        let range = [0, bytes];
+        let mut counts = [0_u64; 5];
+        let (range, counts_at) = (range.as_ptr(), counts.as_mut_ptr());
+        // SAFETY: the kernel reads two words and writes five, all of which live through the call.
+        let status = unsafe { libc::syscall(CACHESTAT, file.as_raw_fd(), range, counts_at, 0) };
+        (status == 0).then(|| counts[1])
+    }
+
+    #[test]
+    fn what_another_mapping_wrote_is_on_the_disk_behind_a_sync() {
+        let file = tempfile::NamedTempFile::new_in("/var/tmp").unwrap();
+        let (file, path) = file.into_parts();
+        io::Write::write_all(&mut &file, &vec![7; 1 << 16]).unwrap();
+        let before = dirty_pages(&file, 1 << 16);
+        SyncMap::open(&path).unwrap().sync(0..usize::MAX).unwrap();
+        let behind = dirty_pages(&file, 1 << 16);
+        assert_ne!(before, Some(0), "nothing waited, so nothing is shown");
+        assert!(behind.is_none_or(|pages| pages == 0), "{behind:?} pages still wait");
+    }
+
+    #[test]
+    fn what_is_written_again_waits_for_the_disk_no_more_and_is_what_it_was() {
+        let path = tempfile::NamedTempFile::new_in("/var/tmp").unwrap().into_temp_path();
+        let mut bytes = vec![0; 2 * PART_BYTES + 100];
+        bytes[PART_BYTES - 10..PART_BYTES + 10].fill(7);
+        bytes[2 * PART_BYTES + 99] = 8;
+        std::fs::write(&path, &bytes).unwrap();
+        for range in [0..u64::MAX, 5_000..PART_BYTES as u64 + 5, 4..4, 10..20] {
+            write_again(&path, range).unwrap();
+        }
+        for from in [0, 5_000, PART_BYTES as u64 + 50, 2 * PART_BYTES as u64] {
+            write_rest_again(&path, from).unwrap();
+        }
+        let (found, file) = (std::fs::read(&path).unwrap(), File::open(&path).unwrap());
+        let dirty = dirty_pages(&file, bytes.len() as u64);
+        assert!(found == bytes && dirty.is_none_or(|pages| pages == 0), "{dirty:?}");
+    }
+
+    #[test]
+    fn behind_the_end_of_the_file_there_is_nothing_to_do() {
+        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+        std::fs::write(&path, [7; 100]).unwrap();
+        let map = SyncMap::open(&path).unwrap();
+        map.sync(4_096..8_192).unwrap();
+        map.sync(50..8_192).unwrap();
+    }
+}

@@ -1,0 +1,22 @@
+//! Safe types over the operating system and foreign libraries: files, memory, devices.
+//!
+//! Except for `ring` and DPDK, this is the only module with `unsafe`, and each block has its proof. Nothing
+//! here knows orders, sessions or frames.
+#![allow(unsafe_code)]
+
+pub mod alloc_count;
+mod cache_mark;
+pub(crate) mod clock;
+pub mod cpu_time;
+pub mod epoll;
+pub mod file;
+pub mod interface;
+pub mod log_memory;
+pub mod log_positions;
+pub mod log_sync;
+pub mod memory;
+pub mod prefault;
+pub mod process;
+pub mod reuse_port;
+pub mod wait;
+pub mod words;

@@ -1,0 +1,61 @@
+//! Waits for a socket with a precise timeout. A socket's own timeout is rounded to the kernel's
+//! clock ticks.
+
+use std::os::fd::{AsFd, AsRawFd};
+use std::time::Duration;
+use std::{io, ptr};
+
+/// Waits until `socket` can be read, at most `timeout`.
+///
+/// # Errors
+/// An error of the operating system. An interruption by a signal is not an error, but ends the wait
+/// early.
+pub fn readable(socket: impl AsFd, timeout: Duration) -> io::Result<()> {
+    ready(socket, libc::POLLIN, timeout)
+}
+
+/// Waits until `socket` can be written, at most `timeout`.
+///
+/// # Errors
+/// As [`readable`].
+pub fn writable(socket: impl AsFd, timeout: Duration) -> io::Result<()> {
+    ready(socket, libc::POLLOUT, timeout)
+}
+
+fn ready(socket: impl AsFd, events: libc::c_short, timeout: Duration) -> io::Result<()> {
+    let mut polled = libc::pollfd { fd: socket.as_fd().as_raw_fd(), events, revents: 0 };
+    let seconds = libc::time_t::try_from(timeout.as_secs()).unwrap_or(libc::time_t::MAX);
+    let limit = libc::timespec { tv_sec: seconds, tv_nsec: timeout.subsec_nanos().into() };
+    // SAFETY: one descriptor, which is open since it is borrowed, and a time limit; both are valid
+    // during the call. There is no signal mask.
+    let count = unsafe { libc::ppoll(&raw mut polled, 1, &raw const limit, ptr::null()) };
+    if count < 0 {
+        let error = io::Error::last_os_error();
+        if error.kind() != io::ErrorKind::Interrupted {
+            return Err(error);
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+    use std::os::unix::net::UnixStream;
+    use std::time::Instant;
+
+    use super::*;
+
+    #[test]
+    fn bytes_end_the_wait_and_so_does_the_deadline() {
+        let (here, mut there) = UnixStream::pair().unwrap();
+        let start = Instant::now();
+        readable(&here, Duration::from_micros(300)).unwrap();
+        assert!(start.elapsed() >= Duration::from_micros(300));
+        there.write_all(b"x").unwrap();
+        let start = Instant::now();
+        readable(&here, Duration::from_mins(1)).unwrap();
+        writable(&there, Duration::from_mins(1)).unwrap();
+        assert!(start.elapsed() < Duration::from_secs(30));
+    }
+}
