@@ -34,7 +34,7 @@ for (const [name, address, options] of PICTURES) {
     visit(
       server.url + address,
       async (page) => {
-        await sees(page, '#link', /Demo|Disconnected/);
+        await sees(page, '#link', /Simulated|Disconnected/);
         assert.deepEqual(await violations(page), []);
       },
       options,
@@ -97,7 +97,7 @@ const minutes = (time) => Number(time.slice(0, 2)) * 60 + Number(time.slice(3));
  * @param {Page} page
  */
 async function settled(page) {
-  await sees(page, '#link', 'Demo');
+  await sees(page, '#link', 'Simulated');
   await page.evaluate(async () => {
     const frame = () => new Promise(requestAnimationFrame);
     for (let count = 0; count < 20; count += 1) await frame();

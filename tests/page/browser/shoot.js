@@ -1,8 +1,5 @@
 // Takes pictures of `?demo=1`, to look at after a change:   node browser/shoot.js DIRECTORY
 // [NAME...]
-//
-// docs/page.png is `desktop-dark`, taken where the font Inter is installed (Debian: fonts-inter)
-// and made small with `pngquant --nofs 64` and `optipng`.
 
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';

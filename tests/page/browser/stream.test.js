@@ -31,8 +31,8 @@ test('silence and loss are said, then the page connects and subscribes again', (
   visit(address, async (page) => {
     await sees(page, '#link', 'Live');
     exchange.isSilent = true;
-    await sees(page, '#link', 'Silent');
-    await sees(page, '#notice', 'What you see may be old');
+    await sees(page, '#link', 'Stale');
+    await sees(page, '#notice', 'The data may be stale');
     assert.ok(await page.locator('#send').isDisabled());
     exchange.isSilent = false;
     await sees(page, '#link', 'Live');
@@ -52,7 +52,7 @@ test('a server that goes on without its exchange is not taken for it', () =>
   visit(address, async (page) => {
     await sees(page, '#link', 'Live');
     exchange.isStanding = true;
-    await sees(page, '#link', 'Silent');
+    await sees(page, '#link', 'Stale');
     exchange.isStanding = false;
     await sees(page, '#link', 'Live');
   }));

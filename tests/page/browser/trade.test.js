@@ -49,11 +49,11 @@ test('a price between ticks and a wrong lot are explained, and nothing is sent',
     await page.keyboard.press('Tab');
     await page.keyboard.type('25.07');
     await page.keyboard.press('Enter');
-    await sees(page, '#problem', 'Prices move in steps of 0.05.');
+    await sees(page, '#problem', 'The tick size is 0.05.');
     await page.keyboard.press('Shift+Tab');
     await page.keyboard.type('15');
     await page.keyboard.press('Enter');
-    await sees(page, '#problem', 'Shares come in lots of 10.');
+    await sees(page, '#problem', 'Quantity must be a multiple of 10.');
     assert.equal(await page.locator('[name=quantity]').getAttribute('aria-invalid'), 'true');
     assert.deepEqual(exchange.received, []);
   }));
@@ -114,7 +114,7 @@ test('an order whose answers get lost is sent again, and enters once', () =>
 
       exchange.answersToLose = Infinity;
       await page.locator('#send').click();
-      await sees(page, '#problem', 'The exchange did not answer. Look at your open orders.');
+      await sees(page, '#problem', 'No response from the exchange. Check your open orders.');
       assert.equal(exchange.orders.size, 2);
     },
     { mayWrite: /ERR_EMPTY_RESPONSE/ },
@@ -150,12 +150,12 @@ test('the list of keys opens by key and switches single keys off', () =>
   visit(address, async (page) => {
     await sees(page, '#send', 'Buy 100');
     await page.keyboard.press('?');
-    await page.getByLabel('Single letters and digits act').uncheck();
+    await page.getByLabel('Enable single-key shortcuts').uncheck();
     await page.keyboard.press('Escape');
     await page.keyboard.press('2');
     assert.ok(await page.locator('#market').isVisible());
     await page.getByRole('button', { name: 'Keys' }).click();
-    await page.getByLabel('Single letters and digits act').check();
+    await page.getByLabel('Enable single-key shortcuts').check();
     await page.keyboard.press('Escape');
     await page.keyboard.press('2');
     await page.locator('#system').waitFor();

@@ -42,13 +42,13 @@ test('a complaint names the field and the rule', () => {
   };
   assert.equal(complaint('100', '85.05'), 'fine');
   assert.equal(complaint('1,000', '1,085.10'), 'fine');
-  assert.equal(complaint('15', '85.05'), 'quantity Shares come in lots of 10.');
-  assert.equal(complaint('0', '85.05'), 'quantity Shares are a whole number above 0.');
-  assert.equal(complaint('1.5', '85.05'), 'quantity Shares are a whole number above 0.');
+  assert.equal(complaint('15', '85.05'), 'quantity Quantity must be a multiple of 10.');
+  assert.equal(complaint('0', '85.05'), 'quantity Quantity must be a positive integer.');
+  assert.equal(complaint('1.5', '85.05'), 'quantity Quantity must be a positive integer.');
   assert.equal(complaint('100', ''), 'price An order needs a price.');
   assert.equal(complaint('100', '85,05'), 'price Write a price like 85.50.');
-  assert.equal(complaint('100', '85.06'), 'price Prices move in steps of 0.05.');
-  assert.equal(complaint('100', '85.051'), 'price Prices move in steps of 0.05.');
+  assert.equal(complaint('100', '85.06'), 'price The tick size is 0.05.');
+  assert.equal(complaint('100', '85.051'), 'price The tick size is 0.05.');
 });
 
 test('every multiple of a tick is a price, also where floating point is inexact', () => {

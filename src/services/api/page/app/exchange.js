@@ -154,7 +154,7 @@ export class Exchange {
  */
 function errorOf(refusal) {
   if (!refusal?.message || refusal.code === 'ORDER_STATUS_UNKNOWN') {
-    return new NoAnswer('The exchange did not answer. Look at your open orders.');
+    return new NoAnswer('No response from the exchange. Check your open orders.');
   }
   const { message } = refusal;
   const end = message.endsWith('.') ? '' : '.';

@@ -53,9 +53,10 @@ export function complaintAbout(instrument, quantity, price) {
   const { lot, decimals, tick } = instrument;
   const [shares, limit] = [numberIn(quantity), numberIn(price)];
   if (!Number.isInteger(shares) || shares <= 0) {
-    return { field: 'quantity', text: 'Shares are a whole number above 0.' };
+    return { field: 'quantity', text: 'Quantity must be a positive integer.' };
   }
-  if (shares % lot !== 0) return { field: 'quantity', text: `Shares come in lots of ${lot}.` };
+  if (shares % lot !== 0)
+    return { field: 'quantity', text: `Quantity must be a multiple of ${lot}.` };
   if (!price.trim()) return { field: 'price', text: 'An order needs a price.' };
   if (!(limit > 0)) {
     return { field: 'price', text: `Write a price like ${(85.5).toFixed(decimals)}.` };
@@ -63,7 +64,7 @@ export function complaintAbout(instrument, quantity, price) {
   if (!isOnTick(instrument, limit)) {
     return {
       field: 'price',
-      text: `Prices move in steps of ${tick.toFixed(decimals)}.`,
+      text: `The tick size is ${tick.toFixed(decimals)}.`,
     };
   }
   return null;

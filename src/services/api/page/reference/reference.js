@@ -70,10 +70,9 @@ function kind(schema) {
   if (either) return either.flatMap((one, place) => (place ? [' or ', ...kind(one)] : kind(one)));
   const types = [schema.type ?? 'anything'].flat();
   const type = types.find((one) => one !== 'null') ?? 'anything';
-  if (type === 'array' && schema.items) return ['list of ', ...kind(schema.items)];
+  if (type === 'array' && schema.items) return ['array of ', ...kind(schema.items)];
   if (schema.enum) return [schema.enum.join(', ')];
-  const names = { string: 'text', integer: 'whole number', boolean: 'true or false' };
-  return [names[/** @type {keyof typeof names} */ (type)] ?? type];
+  return [type];
 }
 
 /**
