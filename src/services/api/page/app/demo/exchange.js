@@ -4,7 +4,7 @@
 // `&state=` shows one of STATES. `?demo=live` moves.
 
 import { DemoInstrument } from './instrument.js';
-import { CHECKS, DemoMachines } from './machines.js';
+import { CHECKS, DemoMachines } from './stats.js';
 import { Random } from './random.js';
 
 /**
