@@ -17,7 +17,11 @@ const rules = {
 
 export default [
   { ignores: ['**/node_modules/'] },
-  { files: ['src/services/api/page/**/*.js'], languageOptions: { globals: globals.browser }, rules },
+  {
+    files: ['src/services/api/page/**/*.js'],
+    languageOptions: { globals: globals.browser },
+    rules,
+  },
   {
     files: ['tests/page/**/*.js'],
     languageOptions: { globals: { ...globals.node, ...globals.browser } },

@@ -1,4 +1,4 @@
-// What axe-core finds wrong with a page for people who cannot see or point.
+// Accessibility violations, as axe-core reports them.
 
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';

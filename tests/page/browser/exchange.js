@@ -1,13 +1,12 @@
-// A small exchange for the checks: one trader, two symbols that it sends by itself, one that must
-// be looked for. Its messages have the shape of the real ones, and it can lose them, fall silent or
-// go.
+// A mock exchange: one trader, two streamed symbols, and one that only a search finds. Its messages
+// have the real format; it can drop them, stop its heartbeat or disconnect.
 
 import { WebSocketServer } from 'ws';
 import { servePage } from './server.js';
 
 /**
  * @import {
- *   Account, Channel, Complaint, Fill, Instrument, Message, NewOrder, Order, Request, Stats,
+ *   Account, Channel, StreamError, Fill, Instrument, Message, NewOrder, Order, Request, Stats,
  * } from '../../../src/services/api/page/messages'
  */
 /** @import { IncomingMessage, ServerResponse } from 'node:http' */
@@ -144,7 +143,7 @@ export class TestExchange {
     for (const client of this.#sockets.clients) client.terminate();
   }
 
-  /** @param {Message | Complaint} message */
+  /** @param {Message | StreamError} message */
   send(message) {
     if (this.isSilent) return;
     for (const client of this.#sockets.clients) client.send(JSON.stringify(message));

@@ -1,4 +1,4 @@
-// The invented market of `?demo=1`: equal pictures, accessibility, and the chart under fingers.
+// The simulation of `?demo=1`: reproducible screenshots, accessibility and touch gestures.
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';

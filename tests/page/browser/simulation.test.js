@@ -7,7 +7,7 @@ import { sees, useBrowser } from './visitor.js';
 
 /** The parts of each view that show latencies or the state of the cluster. */
 const FIGURES = {
-  market: ['#pulse', '#way', '#answer'],
+  market: ['#pulse', '#pipeline', '#answer'],
   system: ['section.latency', 'section.curve', 'section.cluster', 'section.port', 'section.host'],
 };
 
@@ -47,5 +47,5 @@ test('the page of a real exchange does not mention a simulation', () =>
       await page.locator(`#${view}`).waitFor();
       assert.doesNotMatch(await page.locator('body').innerText(), /simulat/i);
     }
-    assert.equal(await page.title(), 'Rialto');
+    assert.doesNotMatch(await page.title(), /simulat/i);
   }));

@@ -27,7 +27,7 @@ test('a change is applied, and after a gap the page asks for a snapshot', () =>
     assert.equal(exchange.requestsFor('book'), asked + 1);
   }));
 
-test('silence and loss are said, then the page connects and subscribes again', () =>
+test('stale data and a lost connection are shown, then the page reconnects and resubscribes', () =>
   visit(address, async (page) => {
     await sees(page, '#link', 'Live');
     exchange.isSilent = true;
@@ -48,7 +48,7 @@ test('silence and loss are said, then the page connects and subscribes again', (
     assert.equal(exchange.requestsFor('book'), asked + 1);
   }));
 
-test('a server that goes on without its exchange is not taken for it', () =>
+test('the data is stale while the server runs but the exchange does not', () =>
   visit(address, async (page) => {
     await sees(page, '#link', 'Live');
     exchange.isStanding = true;

@@ -78,7 +78,7 @@ test('take a price from the book, walk over the chart', () =>
     await sees(page, '#candle', /^11:50 .* C 25\.00/);
   }));
 
-test('find a symbol that the exchange does not send by itself', () =>
+test('find a symbol that the stream does not cover', () =>
   visit(address, async (page) => {
     await sees(page, '#symbols', 'ACME');
     await page.keyboard.press('/');
@@ -101,7 +101,7 @@ test('a symbol that never traded has dashes, and its name stays text', () =>
     await sees(page, '#head', 'Acme Corp');
   }));
 
-test('an order whose answers get lost is sent again, and enters once', () =>
+test('an order whose responses are lost is retried and entered once', () =>
   visit(
     address,
     async (page) => {
@@ -128,7 +128,7 @@ test('an order that is canceled at once says so', () =>
     await sees(page, '#problem', 'Bought nothing: nobody sells at this price.');
   }));
 
-test('who is not signed in sees the market, and that trading needs an account', async () => {
+test('an anonymous user sees the market, and that trading needs an account', async () => {
   exchange.account = null;
   await visit(address, async (page) => {
     await sees(page, '#send', 'Sign in to trade');
@@ -146,7 +146,7 @@ test('fills have a fee, and nothing to cancel', () =>
     assert.equal(await page.locator('#orders button:visible').count(), 0);
   }));
 
-test('the list of keys opens by key and switches single keys off', () =>
+test('the shortcut list opens by key and can disable the shortcuts', () =>
   visit(address, async (page) => {
     await sees(page, '#send', 'Buy 100');
     await page.keyboard.press('?');

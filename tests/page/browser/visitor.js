@@ -1,5 +1,4 @@
-// A browser for a file of checks, and pages in it that fail their check for whatever they complain
-// about.
+// One browser per test file. A console message or a page error fails the test.
 
 import assert from 'node:assert/strict';
 import { after, before } from 'node:test';

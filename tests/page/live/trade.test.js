@@ -1,7 +1,6 @@
-// The page against a real exchange. `src/services/api/tests/src/services/api/page.rs` starts one and passes, as RIALTO_PAGE,
-// the link that signs a browser in to account 1001 of `hwconfig/market-small.toml`. It has put up
-// 60 shares of ACME for sale at 25.00, and looks for this check's order in the market data feed
-// afterwards.
+// The page against a real exchange. `src/services/api/tests/api/page.rs` starts one and passes, as
+// RIALTO_PAGE, the sign-in link of account 1001 of `hwconfig/market-small.toml`. It has offered 60
+// shares of ACME at 25.00, and afterwards looks for this test's order in the market data feed.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -47,14 +46,14 @@ test('buy from another broker, leave an order in the book, cancel it', () =>
     assert.deepEqual(await bookOf(page), await bookOverRest(page));
   }));
 
-test('who has no session sees the market and cannot trade', () =>
+test('an anonymous user sees the market and cannot trade', () =>
   visit(new URL('/', link).href, async (page) => {
     await sees(page, '#head', 'Acme Corp');
     await sees(page, '#send', 'Sign in to trade');
     assert.deepEqual(await violations(page), []);
   }));
 
-test('people can read what programs can ask for', () =>
+test('the API reference lists every endpoint', () =>
   visit(new URL('/reference.html', link).href, async (page) => {
     await sees(page, 'article#post-v1-order', 'Enters an order');
     await page.getByRole('link', { name: 'NewOrder' }).click();

@@ -138,7 +138,7 @@ test('a channel that the page does not know is ignored', () => {
   assert.equal(newModel().apply(message), true);
 });
 
-test('who is signed out sees no orders and no fills', () => {
+test('a signed-out user sees no orders and no fills', () => {
   const model = newModel();
   model.apply({
     channel: 'account',

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
-  complaintAbout,
+  validateOrder,
   parseDecimal,
   stepPrice,
   stepQuantity,
@@ -35,30 +35,26 @@ test('numbers are read as typed, but a comma for the point is none', () => {
   assert.deepEqual(read, ['1250.5', '7', '0.5', '85', null, null, null, null, null, null]);
 });
 
-test('a complaint names the field and the rule', () => {
-  const complaint = (/** @type {string} */ quantity, /** @type {string} */ price) => {
-    const { field, text } = complaintAbout(GLAS, quantity, price) ?? { text: 'fine' };
+test('a validation error names the field and the rule', () => {
+  const violation = (/** @type {string} */ quantity, /** @type {string} */ price) => {
+    const { field, text } = validateOrder(GLAS, quantity, price) ?? { text: 'fine' };
     return `${field ?? ''} ${text}`.trim();
   };
-  assert.equal(complaint('100', '85.05'), 'fine');
-  assert.equal(complaint('1,000', '1,085.10'), 'fine');
-  assert.equal(complaint('15', '85.05'), 'quantity Quantity must be a multiple of 10.');
-  assert.equal(complaint('0', '85.05'), 'quantity Quantity must be a positive integer.');
-  assert.equal(complaint('1.5', '85.05'), 'quantity Quantity must be a positive integer.');
-  assert.equal(complaint('100', ''), 'price An order needs a price.');
-  assert.equal(complaint('100', '85,05'), 'price Write a price like 85.50.');
-  assert.equal(complaint('100', '85.06'), 'price The tick size is 0.05.');
-  assert.equal(complaint('100', '85.051'), 'price The tick size is 0.05.');
+  assert.equal(violation('100', '85.05'), 'fine');
+  assert.equal(violation('1,000', '1,085.10'), 'fine');
+  assert.equal(violation('15', '85.05'), 'quantity Quantity must be a multiple of 10.');
+  assert.equal(violation('0', '85.05'), 'quantity Quantity must be a positive integer.');
+  assert.equal(violation('1.5', '85.05'), 'quantity Quantity must be a positive integer.');
+  assert.equal(violation('100', ''), 'price An order needs a price.');
+  assert.equal(violation('100', '85,05'), 'price Write a price like 85.50.');
+  assert.equal(violation('100', '85.06'), 'price The tick size is 0.05.');
+  assert.equal(violation('100', '85.051'), 'price The tick size is 0.05.');
 });
 
 test('every multiple of a tick is a price, also where floating point is inexact', () => {
   const instrument = { ...GLAS, tick: 0.0001, decimals: 4 };
   for (let ticks = 1; ticks < 3_000_000; ticks += 997) {
-    assert.equal(
-      complaintAbout(instrument, '10', (ticks / 10_000).toFixed(4)),
-      null,
-      String(ticks),
-    );
+    assert.equal(validateOrder(instrument, '10', (ticks / 10_000).toFixed(4)), null, String(ticks));
   }
 });
 

@@ -1,7 +1,7 @@
-// What the page and the exchange say to each other. Only the type checker reads this file.
+// Types of the messages between the page and the server. Only the type checker reads this file.
 //
-// Times are milliseconds since 1970 in UTC, durations are nanoseconds. Decimals that are compared
-// or sent back are strings; those that are only shown are numbers. `null` is what nobody knows yet.
+// Times are Unix milliseconds, durations are nanoseconds. Decimals that are compared or sent back
+// are strings; those that are only displayed are numbers. `null` means not known yet.
 
 /** Sent by the page over the WebSocket. A channel has one subscription: a new one replaces it. */
 export type Request = { op: 'subscribe' } & Subscription;
@@ -17,39 +17,35 @@ export type Resolution = '1s' | '1m' | '5m' | '15m' | '1h';
 export type Side = 'BUY' | 'SELL';
 
 /**
- * Sent by the exchange. The first message after a subscription is a `snapshot`, which replaces what
- * the page had; those after it are `change`s. `stats` comes each second as long as the exchange
- * runs, also without news: the page takes three seconds without any message for a fault.
+ * Sent by the server. The first message of a subscription is a `snapshot`, which replaces the
+ * page's state; later ones are incremental `change`s. `stats` is the heartbeat: it comes each
+ * second, and the page treats three seconds without one as a fault.
  */
 export type Message = { type: 'snapshot' | 'change' } &
-  /** The 60 most traded ones; a change has what changed. */
+  /** The 60 most traded instruments; a change has only the fields that changed. */
   (
     | { channel: 'instruments'; rows: InstrumentRow[] }
     | BookSnapshot
     | BookChange
-    /**
-     * Oldest first: id, time, price, quantity, side of the order that arrived last (none in
-     * auctions).
-     */
+    /** Oldest first: id, time, price, quantity, taker's side (none in auctions). */
     | { channel: 'trades'; symbol: string; trades: Trade[] }
     /** Oldest first: time, open, high, low, close, volume. */
     | { channel: 'candles'; symbol: string; resolution: Resolution; candles: WireCandle[] }
-    /** Only for readers who are signed in, like the next two. */
+    /** Requires a session, like the next two channels. */
     | { channel: 'account'; account: Account | null }
     /** A change has the orders that changed, also those that have ended. */
     | { channel: 'orders'; orders: Order[] }
     /** Oldest first; a change has the new ones. */
     | { channel: 'fills'; fills: Fill[] }
-    /** Without figures before the exchange has counted anything. */
+    /** Empty until the server has read the node's counters. */
     | ({ channel: 'stats'; time?: number } & Partial<Stats>)
     | { channel: 'host'; checks: Check[] }
   );
 
 /**
- * What was wrong with a request. Without a session, `NOT_SIGNED_IN` answers a subscription to
- * `account`, `orders` or `fills`.
+ * An error. Without a session, subscribing to `account`, `orders` or `fills` gets `NOT_SIGNED_IN`.
  */
-export type Complaint = { type: 'error'; code: string; message: string };
+export type StreamError = { type: 'error'; code: string; message: string };
 
 export type BookSnapshot = {
   type: 'snapshot';
@@ -78,7 +74,7 @@ export type BookChange = {
   a: [string, string][];
 };
 
-/** Without a phase the instrument is known, but not yet what happens in it. */
+/** The phase is absent until the exchange has published one. */
 export type Phase =
   | 'PRE_OPEN'
   | 'OPENING_AUCTION'
@@ -93,32 +89,32 @@ export type Instrument = {
   symbol: string;
   name: string;
   currency: string;
-  /** Digits after the point that prices are written with: those of the tick. */
+  /** Decimal places of prices, which are those of the tick size. */
   decimals: number;
-  /** Prices are multiples of it. */
+  /** The tick size. */
   tick: number;
   lot: number;
   phase: Phase | null;
   /** When the phase ends, if that is known. */
   ends: number | null;
   /**
-   * While an auction collects orders: the price and the shares at which it would trade now, and the
-   * shares that it would leave, above 0 if they are to buy, below 0 if they are to sell.
+   * During an auction: the indicative price, the paired quantity, and the imbalance (positive on
+   * the buy side, negative on the sell side).
    */
   indicative: { price: number; paired: number; imbalance: number } | null;
   last: number | null;
-  /** The last price of the day before. */
+  /** The previous close. */
   previous: number | null;
   high: number | null;
   low: number | null;
   volume: number;
   turnover: number;
   vwap: number | null;
-  /** Up to 40 prices of the day at equal distances, oldest first. */
+  /** Up to 40 evenly spaced prices of the day, oldest first. */
   closes: number[];
 };
 
-/** What a message says of an instrument. */
+/** The fields of an instrument that a message carries. */
 export type InstrumentRow = Partial<Instrument> & { symbol: string };
 
 export type Trade = [id: string, time: number, price: string, quantity: string, side: Side | null];
@@ -160,11 +156,11 @@ export type Fill = {
   fee: string;
 };
 
-/** Median, 99th percentile and longest time; 0 before the first order was timed. */
+/** Median, 99th percentile and maximum; 0 until the first order is measured. */
 export type Times = { p50: number; p99: number; max: number };
 
 export type Stats = {
-  /** For each second. */
+  /** Per second. */
   rates: { orders: number; trades: number };
   latency: {
     /** Orders timed since the start. */
@@ -185,9 +181,9 @@ export type ClusterNode = {
   role: 'leader' | 'follower' | 'learner' | 'candidate' | 'gone';
   term: number;
   committed: number;
-  /** Frames that it has not yet and the leader has. */
+  /** Replication lag behind the leader, in frames. */
   behind: number;
-  /** How long ago it was heard; 0 if nobody measures that. */
+  /** Time since the last contact; 0 if it is not measured. */
   heard: number;
 };
 
@@ -198,7 +194,7 @@ export type Port = {
   /** Frames in the last second. */
   received: number;
   sent: number;
-  /** The same for the last 60 seconds, oldest first. */
+  /** Frame rates of the last 60 seconds, oldest first. */
   history?: { received: number[]; sent: number[] };
   /** Frames dropped since the start, by the names of the counters. */
   drops: Record<string, number>;
@@ -213,8 +209,8 @@ export type Check = {
 };
 
 /**
- * Body of `POST /v1/order`. It also has a `clientOrderId`, so that the exchange enters an order
- * once even if the request is repeated. Browsers do that by themselves when a connection breaks.
+ * Body of `POST /v1/order`. A `clientOrderId` is added to make the request idempotent: browsers
+ * resend requests by themselves when a connection breaks.
  */
 export type NewOrder = {
   symbol: string;
@@ -225,8 +221,8 @@ export type NewOrder = {
   quantity: string;
 };
 
-/** The answer to it: the order, and how long the exchange took, 0 if it had the order already. */
-export type OrderAnswer = Pick<Order, 'orderId' | 'status' | 'executedQuantity'> & {
+/** The response: the order and the exchange's latency, which is 0 for a duplicate. */
+export type OrderResponse = Pick<Order, 'orderId' | 'status' | 'executedQuantity'> & {
   exchangeNs: number;
 };
 
@@ -239,7 +235,7 @@ export type Product = {
   tickSize: string;
 };
 
-/** The answer to `GET /v1/marketdata/ticker?symbol=`. */
+/** The response of `GET /v1/marketdata/ticker?symbol=`. */
 export type Ticker = {
   phase: Phase | null;
   last: string | null;
@@ -249,5 +245,5 @@ export type Ticker = {
   volume: string;
 };
 
-/** The body of every answer that refuses something. `message` is for people. */
-export type Refusal = { code: string; message: string };
+/** The body of every error response. `message` is human-readable. */
+export type Problem = { code: string; message: string };

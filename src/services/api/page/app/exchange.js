@@ -1,29 +1,28 @@
-// The exchange as the page uses it: a stream that tells what happens, and calls that ask for
-// something.
+// The page's API client: the WebSocket stream and the REST calls.
 
 import { Stream } from './stream.js';
 
 /**
  * @import {
- *   InstrumentRow, NewOrder, OrderAnswer, Product, Refusal, Subscription, Ticker,
+ *   InstrumentRow, NewOrder, OrderResponse, Product, Problem, Subscription, Ticker,
  * } from '../messages'
  */
 /** @import { Model } from './model.js' */
 
-/** Longer than the exchange itself waits before it gives up an order. */
-const ANSWER_MAX_MS = 10_000;
-/** An order without an answer is sent so many times. */
+/** Request timeout; longer than the server's own timeout for an order. */
+const REQUEST_TIMEOUT_MS = 10_000;
+/** Attempts for an order that gets no response. Its `clientOrderId` makes retries idempotent. */
 const ORDER_ATTEMPTS = 3;
-/** Between two attempts; long enough for another node to take over. */
+/** Delay between attempts; long enough for a failover. */
 const ATTEMPT_PAUSE_MS = 700;
 
-/** Nobody knows what became of a request. */
-class NoAnswer extends Error {}
+/** The outcome of a request is unknown. */
+class NoResponse extends Error {}
 
 export class Exchange {
   #model;
   #stream;
-  /** What never changes of instruments, by their symbols. @type {Map<string, InstrumentRow>} */
+  /** Cache of reference data, by symbol. @type {Map<string, InstrumentRow>} */
   #products = new Map();
 
   /**
@@ -41,10 +40,10 @@ export class Exchange {
   }
 
   /**
-   * Sends an order. Fails with an error whose message is for the trader, as all calls do.
+   * Submits an order. Like all calls, it throws an error whose message is meant for the trader.
    *
    * @param {NewOrder} order
-   * @returns {Promise<OrderAnswer>}
+   * @returns {Promise<OrderResponse>}
    */
   async enter(order) {
     const body = { ...order, clientOrderId: newId() };
@@ -53,10 +52,10 @@ export class Exchange {
       try {
         const answer = await this.#call('POST', '/v1/order', body);
         const total = (performance.now() - sent) * 1e6;
-        if (answer.exchangeNs > 0) this.#model.addAnswer({ total, inside: answer.exchangeNs });
+        if (answer.exchangeNs > 0) this.#model.addRoundTrip({ total, inside: answer.exchangeNs });
         return answer;
       } catch (error) {
-        if (!(error instanceof NoAnswer) || attempt === ORDER_ATTEMPTS) throw error;
+        if (!(error instanceof NoResponse) || attempt === ORDER_ATTEMPTS) throw error;
       }
       await pause(ATTEMPT_PAUSE_MS);
     }
@@ -71,7 +70,7 @@ export class Exchange {
    * Instruments with `text` in their symbol or name.
    *
    * @param {string} text
-   * @param {number} [limit] the most that are of use
+   * @param {number} [limit] maximum number of results
    * @returns {Promise<Product[]>}
    */
   async find(text, limit = 60) {
@@ -81,7 +80,8 @@ export class Exchange {
   }
 
   /**
-   * What never changes of an instrument: its name, currency, lot and tick. Null if there is none.
+   * An instrument's reference data: name, currency, lot size and tick size. Null for an unknown
+   * symbol.
    *
    * @param {string} symbol
    * @returns {Promise<InstrumentRow | null>}
@@ -89,7 +89,7 @@ export class Exchange {
   async product(symbol) {
     const known = this.#products.get(symbol);
     if (known) return known;
-    // Many others may have a short symbol in theirs.
+    // A short symbol can be a substring of many others.
     const found = (await this.find(symbol, 1_000)).find((product) => product.symbol === symbol);
     if (!found) return null;
     const { displaySymbol: name, settlementCurrency: currency, lotSize: lot, tickSize } = found;
@@ -100,12 +100,12 @@ export class Exchange {
   }
 
   /**
-   * The day of an instrument so far.
+   * An instrument's statistics for today.
    *
    * @param {string} symbol
    * @returns {Promise<InstrumentRow>}
    */
-  async day(symbol) {
+  async ticker(symbol) {
     /** @type {Ticker} */
     const { phase, last, previous, high, low, volume } = await this.#call(
       'GET',
@@ -134,13 +134,13 @@ export class Exchange {
         method,
         headers: body && { 'content-type': 'application/json' },
         body: body && JSON.stringify(body),
-        signal: AbortSignal.timeout(ANSWER_MAX_MS),
+        signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
       }).catch(() => null);
       const answer = await response?.json().catch(() => null);
       if (response?.ok && answer) return answer;
       if (response?.status === 401) this.#model.signOut();
       if (response?.status !== 429) throw errorOf(answer);
-      // Too many requests: nothing was done. Canceling a long list of orders comes here.
+      // Rate-limited, so the request had no effect. Canceling many orders at once gets here.
       const seconds = Number(response.headers.get('retry-after')) || 1;
       await pause(seconds * 1_000);
     }
@@ -148,20 +148,20 @@ export class Exchange {
 }
 
 /**
- * Why something was not done, as a sentence for people.
+ * Turns an error response into an error with a full sentence.
  *
- * @param {Refusal | null | undefined} refusal
+ * @param {Problem | null | undefined} problem
  */
-function errorOf(refusal) {
-  if (!refusal?.message || refusal.code === 'ORDER_STATUS_UNKNOWN') {
-    return new NoAnswer('No response from the exchange. Check your open orders.');
+function errorOf(problem) {
+  if (!problem?.message || problem.code === 'ORDER_STATUS_UNKNOWN') {
+    return new NoResponse('No response from the exchange. Check your open orders.');
   }
-  const { message } = refusal;
+  const { message } = problem;
   const end = message.endsWith('.') ? '' : '.';
   return new Error(`${message[0].toUpperCase()}${message.slice(1)}${end}`);
 }
 
-/** Unlike `crypto.randomUUID` this works without TLS too, as in a laboratory. */
+/** Unlike `crypto.randomUUID`, this also works without TLS. */
 function newId() {
   return crypto.getRandomValues(new Uint32Array(3)).join('-');
 }

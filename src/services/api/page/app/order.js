@@ -1,12 +1,11 @@
-// The rules of an order that the page checks itself, on what somebody typed. The exchange checks
-// all.
+// Client-side validation of the order ticket. The exchange validates every order again.
 
 /** @import { Instrument } from '../messages' */
-/** @typedef {{ field?: 'quantity' | 'price', text: string }} Complaint */
+/** @typedef {{ field?: 'quantity' | 'price', text: string }} ValidationError */
 
 /**
- * A number as somebody types it, without its thousands separators: "1,250.5" is "1250.5". Null if
- * it is none, as "85,06" is: to take that for 8506 would be expensive.
+ * Removes the thousands separators of a typed number: "1,250.5" becomes "1250.5". Null if the text
+ * is not a number, such as "85,06": reading that as 8506 would be expensive.
  *
  * @param {string} text
  */
@@ -20,7 +19,7 @@ export function parseDecimal(text) {
 export const numberIn = (text) => Number(parseDecimal(text) ?? NaN);
 
 /**
- * Moves a price by some ticks, to a multiple of the tick above 0.
+ * Steps a price by ticks, to a positive multiple of the tick size.
  *
  * @param {Instrument} instrument
  * @param {number} price
@@ -31,7 +30,7 @@ export function stepPrice({ tick }, price, ticks) {
 }
 
 /**
- * Moves a quantity by some lots, to a multiple of the lot above 0.
+ * Steps a quantity by lots, to a positive multiple of the lot size.
  *
  * @param {Instrument} instrument
  * @param {number} quantity
@@ -42,21 +41,22 @@ export function stepQuantity({ lot }, quantity, lots) {
 }
 
 /**
- * What is wrong with an order, in words that name the rule; null if nothing is.
+ * The rule that an order violates; null if it is valid.
  *
  * @param {Instrument} instrument
  * @param {string} quantity as typed
  * @param {string} price as typed
- * @returns {Complaint | null}
+ * @returns {ValidationError | null}
  */
-export function complaintAbout(instrument, quantity, price) {
+export function validateOrder(instrument, quantity, price) {
   const { lot, decimals, tick } = instrument;
   const [shares, limit] = [numberIn(quantity), numberIn(price)];
   if (!Number.isInteger(shares) || shares <= 0) {
     return { field: 'quantity', text: 'Quantity must be a positive integer.' };
   }
-  if (shares % lot !== 0)
+  if (shares % lot !== 0) {
     return { field: 'quantity', text: `Quantity must be a multiple of ${lot}.` };
+  }
   if (!price.trim()) return { field: 'price', text: 'An order needs a price.' };
   if (!(limit > 0)) {
     return { field: 'price', text: `Write a price like ${(85.5).toFixed(decimals)}.` };
@@ -71,7 +71,7 @@ export function complaintAbout(instrument, quantity, price) {
 }
 
 /**
- * Compares whole numbers, in units of the last decimal: 0.3 / 0.1 is not 3 in floating point.
+ * Compares integers, in units of the last decimal: 0.3 / 0.1 is not 3 in floating point.
  *
  * @param {Instrument} instrument
  * @param {number} price

@@ -1,13 +1,13 @@
-// The WebSocket to the exchange: subscribes, notices silence and loss, and connects again.
+// The WebSocket client: subscribes, detects stale data and lost connections, and reconnects.
 
-/** @import { Channel, Complaint, Message, Subscription } from '../messages' */
+/** @import { Channel, StreamError, Message, Subscription } from '../messages' */
 /** @import { Model } from './model.js' */
 
-/** The exchange gives a sign of life each second. After this long without one the page says so. */
+/** The exchange sends a heartbeat each second. After this long without one the data is stale. */
 const STALE_MS = 3_000;
-/** After this long without a message the connection is given up: a lost network closes none. */
+/** Idle timeout. A network failure does not close the socket by itself. */
 const SILENCE_MAX_MS = 10_000;
-/** Waits before the first, second, third and every later attempt to connect again. */
+/** Backoff before the first, second, third and every later reconnect. */
 const RETRY_MS = [500, 1_000, 2_000, 5_000];
 
 export class Stream {
@@ -21,11 +21,11 @@ export class Stream {
   #staleTimer;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #lossTimer;
-  /** Frames that the exchange had committed at its last heartbeat. */
+  /** The commit index at the last heartbeat. */
   #committed = 0;
-  /** To be asked for again after a loss. @type {Map<Channel, Subscription>} */
-  #wanted = new Map();
-  /** Channels whose snapshot has been asked for and has not arrived. @type {Set<Channel>} */
+  /** Subscriptions to restore after a reconnect. @type {Map<Channel, Subscription>} */
+  #subscriptions = new Map();
+  /** Channels with a pending snapshot. @type {Set<Channel>} */
   #awaited = new Set();
 
   /**
@@ -40,13 +40,14 @@ export class Stream {
 
   /** @param {Subscription} subscription replaces the one that its channel had */
   subscribe(subscription) {
-    this.#wanted.set(subscription.channel, subscription);
-    this.#ask(subscription);
+    this.#subscriptions.set(subscription.channel, subscription);
+    this.#request(subscription);
   }
 
   #connect() {
     const socket = new WebSocket(this.#url);
-    socket.onopen = () => this.#wanted.forEach((subscription) => this.#ask(subscription));
+    socket.onopen = () =>
+      this.#subscriptions.forEach((subscription) => this.#request(subscription));
     socket.onmessage = ({ data }) => this.#take(JSON.parse(data));
     socket.onclose = () => this.#reconnect();
     this.#awaitMessage();
@@ -77,8 +78,8 @@ export class Stream {
   }
 
   /**
-   * Whether a message shows that the exchange runs. The server also sends messages while the
-   * exchange stands still, but a running exchange commits a frame each second, also without orders.
+   * Whether a message is a heartbeat of the exchange. The server keeps sending while the exchange
+   * is down, but only a running exchange commits a frame each second, even without orders.
    *
    * @param {Message} message
    */
@@ -91,7 +92,7 @@ export class Stream {
     return isNews;
   }
 
-  /** @param {Message | Complaint} message */
+  /** @param {Message | StreamError} message */
   #take(message) {
     this.#attempts = 0;
     this.#awaitMessage();
@@ -104,15 +105,15 @@ export class Stream {
       this.#awaitLife();
       this.#model.setLink('live');
     }
-    const wanted = this.#wanted.get(message.channel);
-    if (!wanted || !isAnswerTo(wanted, message)) return;
+    const subscription = this.#subscriptions.get(message.channel);
+    if (!subscription || !belongsTo(subscription, message)) return;
     if (message.type === 'snapshot') this.#awaited.delete(message.channel);
     if (this.#awaited.has(message.channel)) return;
-    if (!this.#model.apply(message)) this.#ask(wanted);
+    if (!this.#model.apply(message)) this.#request(subscription);
   }
 
   /** @param {Subscription} subscription */
-  #ask(subscription) {
+  #request(subscription) {
     if (this.#socket.readyState !== WebSocket.OPEN) return;
     this.#awaited.add(subscription.channel);
     this.#socket.send(JSON.stringify({ op: 'subscribe', ...subscription }));
@@ -120,14 +121,17 @@ export class Stream {
 }
 
 /**
- * False for a message of the last subscription, which was sent before the server got this one.
+ * False for a message of the previous subscription, sent before the server received this one.
  *
- * @param {Subscription} wanted
+ * @param {Subscription} subscription
  * @param {Message} message
  */
-function isAnswerTo(wanted, message) {
-  if ('symbol' in message && 'symbol' in wanted && message.symbol !== wanted.symbol) return false;
+function belongsTo(subscription, message) {
+  if ('symbol' in message && 'symbol' in subscription && message.symbol !== subscription.symbol) {
+    return false;
+  }
   return (
-    !('resolution' in message && 'resolution' in wanted) || message.resolution === wanted.resolution
+    !('resolution' in message && 'resolution' in subscription) ||
+    message.resolution === subscription.resolution
   );
 }

@@ -1,5 +1,4 @@
-// Shows the exchange's OpenAPI document: each request with what it takes and answers, then the
-// objects that these name.
+// Renders the OpenAPI document: each operation with its parameters and responses, then the schemas.
 
 /**
  * @typedef {{
@@ -26,7 +25,7 @@
  */
 
 /**
- * An element with these children. Text stays text.
+ * Creates an element. Strings become text nodes and are never parsed as HTML.
  *
  * @param {string} name
  * @param {(Node | string)[]} children
@@ -59,7 +58,7 @@ const words = (text) =>
 const nameOf = (reference) => reference.split('/').pop() ?? '';
 
 /**
- * What a value is, in words, with links to the objects that it has.
+ * A schema's type, with links to the schemas that it references.
  *
  * @param {Schema} schema
  * @returns {(Node | string)[]}
@@ -76,7 +75,7 @@ function kind(schema) {
 }
 
 /**
- * A table of names with what is to say about each.
+ * A table of names and their descriptions.
  *
  * @param {string} title
  * @param {[name: string, facts: (Node | string)[]][]} rows
@@ -120,7 +119,7 @@ function fields(schema, schemas) {
 }
 
 /**
- * Rows for the answers of a request. Statuses about which there is nothing more to say share one.
+ * Rows for an operation's responses. Statuses without a description share one row.
  *
  * @param {[string, Answer][]} responses
  */
@@ -206,7 +205,7 @@ function show(api) {
     objects.append(shown);
   }
   main?.append(objects);
-  // What the address names is there only now.
+  // The element that the URL's fragment names exists only now.
   if (location.hash) document.getElementById(location.hash.slice(1))?.scrollIntoView();
 }
 

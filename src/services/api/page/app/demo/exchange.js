@@ -1,15 +1,15 @@
-// An invented exchange with the calls and messages of the real one.
+// A simulated exchange with the interface of the real one.
 //
-// `?demo=1` starts at a fixed time and stands still, so that all pictures of it are equal;
-// `&state=` shows one of STATES. `?demo=live` moves.
+// `?demo=1` is frozen at a fixed time, so that screenshots are reproducible; `&state=` selects one
+// of STATES. `?demo=live` runs in real time.
 
 import { DemoInstrument } from './instrument.js';
-import { CHECKS, DemoMachines } from './stats.js';
+import { CHECKS, DemoStats } from './stats.js';
 import { Random } from './random.js';
 
 /**
  * @import {
- *   Account, Channel, Fill, InstrumentRow, NewOrder, Order, OrderAnswer, Product, Side,
+ *   Account, Channel, Fill, InstrumentRow, NewOrder, Order, OrderResponse, Product, Side,
  *   Subscription,
  * } from '../../messages'
  */
@@ -19,12 +19,12 @@ import { Random } from './random.js';
 const STEP_MS = 120;
 const FIXED_TIME = Date.UTC(2026, 0, 14, 14, 32, 7);
 const SEED = 451_383;
-/** Moments before the first picture, so that there are trades. */
+/** Warm-up steps, so that the first snapshot has trades. */
 const STEPS_BEFORE = 80;
-/** The past has a candle for each minute, so seconds show the same. */
+/** The history has one-minute candles only, which the 1s resolution shows too. */
 const MINUTES = { '1s': 1, '1m': 1, '5m': 5, '15m': 15, '1h': 60 };
 
-/** Symbol, name, price, and how busy it is. @type {[string, string, number, number][]} */
+/** Symbol, name, price and activity level. @type {[string, string, number, number][]} */
 const INSTRUMENTS = [
   ['GLAS', 'Murano Glassworks', 84.2, 9],
   ['SALT', 'Lagoon Salt', 21.35, 14],
@@ -59,11 +59,11 @@ const STATES = {
 export class DemoExchange {
   model;
   #random = new Random(SEED);
-  #machines = new DemoMachines(this.#random);
+  #stats = new DemoStats(this.#random);
   /** Most traded first. @type {Map<string, DemoInstrument>} */
   #instruments;
   /** @type {Map<Channel, Subscription>} */
-  #wanted = new Map();
+  #subscriptions = new Map();
   /** @type {Map<string, Order>} */
   #orders = new Map();
   /** @type {Fill[]} */
@@ -71,7 +71,7 @@ export class DemoExchange {
   #sequence = 1;
   #now;
   #orderId = 70_000;
-  /** The last trade that the page has been told of. */
+  /** The last trade that was published. */
   #toldTrade = 0;
   /** @type {Account} */
   #account = { number: 1001, cash: 984_210, shares: { GLAS: 1_200, SALT: 5_000, SILK: 300 } };
@@ -107,12 +107,12 @@ export class DemoExchange {
 
   /** @param {Subscription} subscription */
   subscribe(subscription) {
-    this.#wanted.set(subscription.channel, subscription);
-    this.#tell(subscription.channel, 'snapshot');
+    this.#subscriptions.set(subscription.channel, subscription);
+    this.#publish(subscription.channel, 'snapshot');
   }
 
   /**
-   * Finds nothing: the page is told of all symbols.
+   * Returns no results: the simulated stream covers all symbols.
    *
    * @returns {Promise<Product[]>}
    */
@@ -129,13 +129,13 @@ export class DemoExchange {
   }
 
   /** @param {string} symbol */
-  async day(symbol) {
+  async ticker(symbol) {
     return this.#instrument(symbol).row();
   }
 
   /**
    * @param {NewOrder} order
-   * @returns {Promise<OrderAnswer>}
+   * @returns {Promise<OrderResponse>}
    */
   async enter({ symbol, side, price, quantity, timeInForce }) {
     const sent = performance.now();
@@ -163,11 +163,11 @@ export class DemoExchange {
     }
     this.#fills.push(...executions.map((execution) => fillOf(order, execution)));
     const inside = this.#insideTime();
-    this.model.addAnswer({ total: (performance.now() - sent) * 1e6, inside });
-    this.#tell('orders', 'snapshot');
-    this.#tell('fills', 'snapshot');
-    this.#tell('book', 'snapshot');
-    this.#tell('trades', 'change');
+    this.model.addRoundTrip({ total: (performance.now() - sent) * 1e6, inside });
+    this.#publish('orders', 'snapshot');
+    this.#publish('fills', 'snapshot');
+    this.#publish('book', 'snapshot');
+    this.#publish('trades', 'change');
     return { ...order, exchangeNs: inside };
   }
 
@@ -178,8 +178,8 @@ export class DemoExchange {
     this.#orders.delete(orderId);
     const open = Number(order.quantity) - Number(order.executedQuantity);
     this.#instrument(order.symbol).offer(order.side, Number(order.price), -open);
-    this.#tell('orders', 'snapshot');
-    this.#tell('book', 'snapshot');
+    this.#publish('orders', 'snapshot');
+    this.#publish('book', 'snapshot');
   }
 
   #step() {
@@ -187,17 +187,19 @@ export class DemoExchange {
     this.#now = Date.now();
     const isNewSecond = Math.floor(before / 1000) !== Math.floor(this.#now / 1000);
     for (const instrument of this.#instruments.values()) {
-      if (instrument.symbol === this.#wantedSymbol || isNewSecond) instrument.step(this.#now);
+      if (instrument.symbol === this.#subscriptionsSymbol || isNewSecond) {
+        instrument.step(this.#now);
+      }
     }
     for (const channel of /** @type {const} */ (['book', 'trades', 'candles'])) {
-      this.#tell(channel, 'change');
+      this.#publish(channel, 'change');
     }
     if (!isNewSecond) return;
-    this.#tell('instruments', 'change');
-    this.#tell('stats', 'change');
+    this.#publish('instruments', 'change');
+    this.#publish('stats', 'change');
   }
 
-  /** Orders, fills and answers that the trader already has in the first picture. */
+  /** Seeds the trader's orders, fills and round-trip times. */
   #tradeBefore() {
     /** @type {(...about: [string, Side, number, number, number, number]) => Order} */
     const order = (symbol, side, offset, quantity, executed, secondsAgo) => ({
@@ -227,26 +229,26 @@ export class DemoExchange {
     );
     for (let count = 0; count < 24; count += 1) {
       const total = 486_000 * (1 + Math.abs(this.#random.bell()) * 0.35);
-      this.model.addAnswer({ total, inside: this.#insideTime() });
+      this.model.addRoundTrip({ total, inside: this.#insideTime() });
     }
   }
 
   /**
-   * Sends the page what a channel has to say. The book is always sent whole.
+   * Publishes a channel's message. The book is always sent as a snapshot.
    *
    * @param {Channel} channel
    * @param {'snapshot' | 'change'} type
    */
-  #tell(channel, type) {
-    const wanted = this.#wanted.get(channel);
-    if (!wanted) return;
-    switch (wanted.channel) {
+  #publish(channel, type) {
+    const subscription = this.#subscriptions.get(channel);
+    if (!subscription) return;
+    switch (subscription.channel) {
       case 'instruments': {
         const rows = [...this.#instruments.values()].map((instrument) => instrument.row());
         return this.model.apply({ channel: 'instruments', type, rows });
       }
       case 'book': {
-        const { symbol } = wanted;
+        const { symbol } = subscription;
         const [bids, asks] = [
           this.#instrument(symbol).levels('BUY'),
           this.#instrument(symbol).levels('SELL'),
@@ -262,7 +264,7 @@ export class DemoExchange {
         });
       }
       case 'trades': {
-        const { symbol } = wanted;
+        const { symbol } = subscription;
         return this.model.apply({
           channel: 'trades',
           type,
@@ -271,7 +273,7 @@ export class DemoExchange {
         });
       }
       case 'candles': {
-        const { symbol, resolution } = wanted;
+        const { symbol, resolution } = subscription;
         const candles = this.#instrument(symbol).candlesOf(MINUTES[resolution]);
         const news = type === 'snapshot' ? candles : candles.slice(-2);
         return this.model.apply({ channel: 'candles', type, symbol, resolution, candles: news });
@@ -283,7 +285,7 @@ export class DemoExchange {
       case 'fills':
         return this.model.apply({ channel: 'fills', type, fills: this.#fills });
       case 'stats': {
-        const stats = this.#machines.stats(type === 'snapshot');
+        const stats = this.#stats.stats(type === 'snapshot');
         return this.model.apply({ channel: 'stats', type, time: this.#now, ...stats });
       }
       default:
@@ -308,8 +310,8 @@ export class DemoExchange {
     return /** @type {DemoInstrument} */ (this.#instruments.get(symbol));
   }
 
-  get #wantedSymbol() {
-    const book = this.#wanted.get('book');
+  get #subscriptionsSymbol() {
+    const book = this.#subscriptions.get('book');
     return book && 'symbol' in book ? book.symbol : undefined;
   }
 

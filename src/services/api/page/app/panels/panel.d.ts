@@ -1,6 +1,6 @@
-// What panels have in common. No panel knows another: they share the model and ask for actions.
+// The panels' interface. Panels do not know each other: they share the model and call actions.
 
-import type { NewOrder, OrderAnswer, Product, Resolution, Side } from '../../messages';
+import type { NewOrder, OrderResponse, Product, Resolution, Side } from '../../messages';
 import type { Model, Part } from '../model';
 
 export type Mount = (model: Model, actions: Actions) => Panel;
@@ -12,14 +12,14 @@ export type Panel = {
 };
 
 export type Actions = {
-  /** Puts another symbol on display. */
-  look(symbol: string): void;
+  /** Selects another symbol. */
+  select(symbol: string): void;
   setResolution(resolution: Resolution): void;
-  /** Finds instruments beyond those that the exchange sends by itself. */
+  /** Searches all instruments, including those that the stream does not cover. */
   find(text: string): Promise<Product[]>;
-  enter(order: NewOrder): Promise<OrderAnswer>;
+  enter(order: NewOrder): Promise<OrderResponse>;
   cancel(orderId: string): Promise<void>;
-  /** Puts a side or a price into the ticket, and the cursor there. */
+  /** Fills a side or a price into the ticket and focuses it. */
   prepare(order: { side?: Side; price?: number }): void;
   open(pane: Pane): void;
 };

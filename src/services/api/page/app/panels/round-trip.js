@@ -1,28 +1,28 @@
-// How long the exchange took to answer the last orders, measured from the click.
+// Round-trip times of the latest orders, measured from the click.
 
 import { byId, cellsOf, setShare, write } from '../dom.js';
 import { duration } from '../format.js';
-import { ANSWERS_MAX } from '../model.js';
+import { ROUND_TRIPS_MAX } from '../model.js';
 
 /** @type {import('./panel').Mount} */
-export function mountAnswer(model) {
+export function mountRoundTrip(model) {
   const panel = byId('answer');
   const cells = cellsOf(panel);
-  const bars = Array.from({ length: ANSWERS_MAX }, () => document.createElement('li'));
+  const bars = Array.from({ length: ROUND_TRIPS_MAX }, () => document.createElement('li'));
   byId('answers').append(...bars);
 
   return {
-    shows: ['answers'],
+    shows: ['roundTrips'],
     draw() {
-      const newest = model.answers.at(-1);
+      const newest = model.roundTrips.at(-1);
       if (!newest) return;
       for (const part of panel.children) /** @type {HTMLElement} */ (part).hidden = false;
       write(cells.time, duration(newest.total));
       write(cells.inside, `${duration(newest.inside)} of it inside the exchange`);
-      const longest = Math.max(...model.answers.map(({ total }) => total));
+      const longest = Math.max(...model.roundTrips.map(({ total }) => total));
       bars.forEach((bar, index) => {
-        setShare(bar, (model.answers[index]?.total ?? 0) / longest);
-        bar.className = index === model.answers.length - 1 ? 'newest' : '';
+        setShare(bar, (model.roundTrips[index]?.total ?? 0) / longest);
+        bar.className = index === model.roundTrips.length - 1 ? 'newest' : '';
       });
     },
   };
