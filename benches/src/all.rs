@@ -11,9 +11,9 @@ use crate::harness::Common;
 use crate::harness::figures::Figures;
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
-use crate::harness::programs::this;
+use crate::harness::programs::{beside, this};
 use crate::harness::scratch::Scratch;
-use crate::others::{API, CLUSTER, FIX, Other, REPORT};
+use crate::others::{API, CLUSTER, Other, REPORT};
 
 /// Arguments of `rialto bench all`.
 #[derive(Clone, Debug, clap::Args)]
@@ -54,7 +54,7 @@ pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
     let is_wanted = |bench: &&str| only.is_empty() || only.iter().any(|name| name == bench);
     for bench in BENCHES.into_iter().filter(is_wanted) {
         text.push(format!("\n== {bench}\n"));
-        if let Some(reason) = other(bench).and_then(Other::lacks) {
+        if let Some(reason) = lacks(bench) {
             eprintln!("bench: {bench} is skipped: {reason}");
             text.push(format!("skipped: {reason}\n"));
             json.insert(bench.to_owned(), json!({ "skipped": reason }));
@@ -87,11 +87,18 @@ pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
     if failed.is_empty() { Ok(()) } else { Err(BenchError::Failed(failed.join(", "))) }
 }
 
+/// Why a bench cannot run on this machine; none if it can.
+fn lacks(bench: &str) -> Option<String> {
+    match bench {
+        "fix" => beside(crate::fix::GATEWAY).err().map(|error| error.to_string()),
+        _ => other(bench)?.lacks(),
+    }
+}
+
 /// The program that has this bench, if it is not this one.
 fn other(bench: &str) -> Option<&'static Other> {
     match bench {
         "api" => Some(&API),
-        "fix" => Some(&FIX),
         "report" => Some(&REPORT),
         "cluster" => Some(&CLUSTER),
         _ => None,

@@ -12,6 +12,7 @@ mod commit;
 mod engine;
 mod error;
 mod feed;
+mod fix;
 mod others;
 mod page;
 mod store;
@@ -78,7 +79,7 @@ enum Bench {
     /// Measure the REST and WebSocket interfaces beside a node of their own.
     Api(others::Args),
     /// Measure orders over FIX next to the same orders over OUCH.
-    Fix(others::Args),
+    Fix(fix::Args),
     /// Measure how fast the reporter stores events in a database, and answers questions.
     Report(others::Args),
     /// Measure how long brokers cannot trade after the leader of a cluster fails.
@@ -124,7 +125,7 @@ fn run(bench: &Bench) -> Result<(), BenchError> {
         #[cfg(feature = "dpdk")]
         Bench::Flood(args) => wire::run_flood(args)?.finish("flood", &args.options),
         Bench::Api(args) => others::API.run(args)?.finish("api", &args.options()),
-        Bench::Fix(args) => others::FIX.run(args)?.finish("fix", &args.options()),
+        Bench::Fix(args) => fix::run(args),
         Bench::Report(args) => others::REPORT.run(args)?.finish("report", &args.options()),
         Bench::Cluster(args) => others::CLUSTER.run(args)?.finish("cluster", &args.options()),
         Bench::All(args) => all::run(args),

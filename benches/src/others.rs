@@ -48,24 +48,6 @@ pub(crate) const API: Other = Other {
     ],
 };
 
-pub(crate) const FIX: Other = Other {
-    program: "rialto-fix",
-    command: &["bench"],
-    quick: &["--seconds", "2"],
-    has_table: true,
-    needs: None,
-    figures: &[
-        ("fix_p50_ns", "/fix/p50_ns", Better::Lower),
-        ("ouch_p50_ns", "/ouch/p50_ns", Better::Lower),
-        ("relay_p50_ns", "/relay/p50_ns", Better::Lower),
-        ("spinning_fix_p50_ns", "/spinning/fix/p50_ns", Better::Lower),
-        ("spinning_ouch_p50_ns", "/spinning/ouch/p50_ns", Better::Lower),
-        ("spinning_orders_per_s", "/spinning/orders_per_second", Better::Higher),
-        ("orders_per_s", "/orders_per_second", Better::Higher),
-        ("session_bytes", "/session_bytes", Better::Lower),
-    ],
-};
-
 pub(crate) const REPORT: Other = Other {
     program: "rialto-reporter",
     command: &["bench"],

@@ -1,68 +1,65 @@
-//! A broker who speaks FIX 4.4 and does nothing else in between.
+//! A minimal blocking FIX 4.4 initiator.
 
 use std::fmt::Write as _;
-use std::io::{Read as _, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::net::TcpStream;
-use std::time::Instant;
 
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use jiff::Timestamp;
 
 use super::site::{self, Site};
-use super::{ANSWER_MAX, wrong};
-use crate::member::now;
-use crate::{Failure, fields};
+use crate::harness::PATIENCE;
 
-pub(super) struct Client<S = TcpStream> {
-    stream: S,
+pub(super) struct Client {
+    stream: TcpStream,
     comp_id: String,
-    /// The number of the next message.
+    /// The next outbound `MsgSeqNum`.
     next: u64,
     read: Vec<u8>,
 }
 
 impl Client {
-    /// Logs on with the session at this place.
-    pub(super) fn log_on(site: &Site, place: u16) -> Result<Self, Failure> {
+    /// Logs on to the session with this index.
+    pub(super) fn log_on(site: &Site, index: u16) -> io::Result<Self> {
         let stream = TcpStream::connect(site.fix)?;
         stream.set_nodelay(true)?;
-        stream.set_read_timeout(Some(ANSWER_MAX))?;
-        let comp_id = site::comp_id(place);
-        let password = site.exchange.secret(&site::port(place))?;
+        stream.set_read_timeout(Some(PATIENCE))?;
+        let comp_id = site::comp_id(index);
+        let password = site.exchange.secret(&site::port(index))?;
         let mut client = Self { stream, comp_id, next: 1, read: Vec::new() };
-        let logon = client.write("A", &format!("98=0|108=30|141=Y|554={password}|"));
+        let logon = client.encode("A", &format!("98=0|108=30|141=Y|554={password}|"));
         client.stream.write_all(logon.as_bytes())?;
         client.await_message(b"\x0135=A\x01")?;
         Ok(client)
     }
 
-    /// Enters an order to buy a share; `time` is its time in force.
-    pub(super) fn enter(&mut self, time: &str) -> Result<(), Failure> {
-        let order = self.order(time);
-        Ok(self.stream.write_all(order.as_bytes())?)
+    /// Sends `count` orders to buy one share, in a single write.
+    pub(super) fn enter(&mut self, count: u32, time_in_force: &str) -> io::Result<()> {
+        let orders: String = (0..count).map(|_| self.order(time_in_force)).collect();
+        self.stream.write_all(orders.as_bytes())
     }
 
     /// Cancels the last order.
-    pub(super) fn cancel(&mut self) -> Result<(), Failure> {
-        let (id, order, now) = (self.next, self.next - 1, fields::time(now()));
+    pub(super) fn cancel(&mut self) -> io::Result<()> {
+        let (id, order, now) = (self.next, self.next - 1, now());
         let comp_id = &self.comp_id;
         let ids = format!("11={comp_id}-{id}|41={comp_id}-{order}");
-        let cancel = self.write("F", &format!("{ids}|55=ACME|54=1|60={now}|"));
-        Ok(self.stream.write_all(cancel.as_bytes())?)
+        let cancel = self.encode("F", &format!("{ids}|55=ACME|54=1|60={now}|"));
+        self.stream.write_all(cancel.as_bytes())
     }
 
-    pub(super) fn await_reports(&mut self, count: usize) -> Result<(), Failure> {
+    pub(super) fn await_reports(&mut self, count: u32) -> io::Result<()> {
         for _ in 0..count {
             self.await_message(b"\x0135=8\x01")?;
         }
         Ok(())
     }
 
-    /// Reads up to a message of this type, and forgets it. A refused order is an error.
-    fn await_message(&mut self, kind: &[u8]) -> Result<(), Failure> {
+    /// Discards messages up to and including the next of this type. An order reject is an error.
+    fn await_message(&mut self, kind: &[u8]) -> io::Result<()> {
         loop {
             while let Some(message) = take(&mut self.read) {
                 if contains(&message, b"\x0139=8\x01") {
-                    return Err(wrong(String::from_utf8_lossy(&message)));
+                    return Err(io::Error::other(String::from_utf8_lossy(&message)));
                 }
                 if contains(&message, kind) {
                     return Ok(());
@@ -70,31 +67,23 @@ impl Client {
             }
             let mut bytes = [0; 4_096];
             match self.stream.read(&mut bytes)? {
-                0 => return Err(wrong("the gateway closed the connection")),
+                0 => return Err(io::Error::other("the gateway closed the connection")),
                 size => self.read.extend(&bytes[..size]),
             }
         }
     }
 
-    pub(super) fn into_async(self) -> Result<Client<tokio::net::TcpStream>, Failure> {
-        let Self { stream, comp_id, next, read } = self;
-        stream.set_nonblocking(true)?;
-        let stream = tokio::net::TcpStream::from_std(stream)?;
-        Ok(Client { stream, comp_id, next, read })
-    }
-}
-
-impl<S> Client<S> {
-    fn order(&mut self, time: &str) -> String {
-        let (id, now, comp_id) = (self.next, fields::time(now()), &self.comp_id);
-        let order =
-            format!("11={comp_id}-{id}|55=ACME|54=1|60={now}|38=1|40=2|44=24.00|59={time}|");
-        self.write("D", &order)
+    fn order(&mut self, time_in_force: &str) -> String {
+        let (id, now, comp_id) = (self.next, now(), &self.comp_id);
+        let order = format!(
+            "11={comp_id}-{id}|55=ACME|54=1|60={now}|38=1|40=2|44=24.00|59={time_in_force}|"
+        );
+        self.encode("D", &order)
     }
 
-    /// A message with these fields, which end with bars.
-    fn write(&mut self, kind: &str, fields: &str) -> String {
-        let (number, now, comp_id) = (self.next, fields::time(now()), &self.comp_id);
+    /// Encodes a message. `|` stands for SOH in `fields`.
+    fn encode(&mut self, kind: &str, fields: &str) -> String {
+        let (number, now, comp_id) = (self.next, now(), &self.comp_id);
         self.next += 1;
         let body = format!("35={kind}|49={comp_id}|56=RIALTO|34={number}|52={now}|{fields}");
         let mut message = format!("8=FIX.4.4|9={}|{body}", body.len()).replace('|', "\x01");
@@ -105,36 +94,12 @@ impl<S> Client<S> {
     }
 }
 
-impl Client<tokio::net::TcpStream> {
-    /// Enters orders that can trade with nothing, `window` at a time, until `end`. Returns how many
-    /// were answered.
-    pub(super) async fn trade(&mut self, end: Instant, window: u32) -> Result<u64, Failure> {
-        let (mut answered, mut orders) = (0, String::new());
-        while Instant::now() < end {
-            orders.clear();
-            for _ in 0..window {
-                orders += &self.order("3");
-            }
-            self.stream.write_all(orders.as_bytes()).await?;
-            let mut open = window;
-            while open > 0 {
-                while let Some(message) = take(&mut self.read) {
-                    if contains(&message, b"\x0139=8\x01") {
-                        return Err(wrong(String::from_utf8_lossy(&message)));
-                    }
-                    open -= u32::from(contains(&message, b"\x0135=8\x01"));
-                }
-                if open > 0 && self.stream.read_buf(&mut self.read).await? == 0 {
-                    return Err(wrong("the gateway closed the connection"));
-                }
-            }
-            answered += u64::from(window);
-        }
-        Ok(answered)
-    }
+/// The current time as a `UTCTimestamp` with microseconds.
+fn now() -> String {
+    Timestamp::now().strftime("%Y%m%d-%H:%M:%S%.6f").to_string()
 }
 
-/// Takes the first whole message.
+/// Removes the first complete message from the buffer.
 fn take(read: &mut Vec<u8>) -> Option<Vec<u8>> {
     const TRAILER: &[u8] = b"\x0110=";
     let trailer = read.windows(TRAILER.len()).position(|bytes| bytes == TRAILER)?;

@@ -1,48 +1,57 @@
-//! `rialto fix bench`: compares an order's way through this program with that over OUCH, beside a
-//! node of its own on the loopback interface.
+//! `rialto bench fix`: order latency through the FIX gateway compared with OUCH, and the gateway's
+//! throughput. It starts its own node on the loopback interface.
 
 mod client;
 mod relay;
 mod site;
 
-use std::io::{self, Write as _};
-use std::thread;
+use std::fmt::Write as _;
 use std::time::{Duration, Instant};
+use std::{io, thread};
 
-use client::Client;
-use rialto_client::{Incoming, SessionClient};
-use rialto_protocol::types::{Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
-use rialto_protocol::wire::ouch::{Cancel, Enter, Options};
+use rialto::client::{Incoming, SessionClient};
+use rialto::types::{Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
+use rialto::wire::ouch::{Cancel, Enter, Options};
 use serde::Serialize;
-use site::Site;
-use tokio::runtime::Builder;
-use tokio::task::JoinSet;
+use serde_json::json;
 
-use crate::Failure;
+use self::client::Client;
+use self::site::Site;
+use crate::error::BenchError;
+use crate::harness::figures::{Better, Figure, Figures, float};
+use crate::harness::host::Host;
+use crate::harness::outcome::Outcome;
+use crate::harness::programs::beside;
+use crate::harness::{Common, PATIENCE, nanos_since};
 
-/// Arguments of `rialto fix bench`.
+/// The program under test.
+pub(crate) const GATEWAY: &str = "rialto-fix";
+
+/// Arguments of `rialto bench fix`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "The program rialto of the same build must lie beside this one. All \
-    connections stay on the loopback interface.")]
+#[command(after_help = "The programs rialto and rialto-fix of the same build must be in this \
+    program's directory. All connections stay on the loopback interface.")]
 pub(crate) struct Args {
-    /// How long each part takes, in seconds: 1 to 60.
+    /// Duration of each measurement, in seconds: 1 to 60.
     #[arg(long, value_name = "S", default_value_t = 10)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=60))]
     seconds: u64,
-    /// Sessions that enter orders as fast as they are answered: 1 to 200.
+    /// Concurrent sessions in the throughput measurement: 1 to 200.
     #[arg(long, value_name = "N", default_value_t = 50)]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=200))]
     sessions: u16,
-    /// Orders of each session that wait for their answers: 1 to 1000.
+    /// Orders in flight per session: 1 to 1000.
     #[arg(long, value_name = "N", default_value_t = 20)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=1_000))]
     window: u32,
-    /// Print the results as a line of JSON.
-    #[arg(long)]
-    json: bool,
+    /// Set by `rialto fix bench`: leave the host and the figures out of the JSON.
+    #[arg(long, hide = true)]
+    bare: bool,
+    #[command(flatten)]
+    options: Common,
 }
 
-/// Times in nanoseconds.
+/// Latency percentiles.
 #[derive(Clone, Copy, Debug, Serialize)]
 struct Times {
     p50_ns: u64,
@@ -50,17 +59,17 @@ struct Times {
     orders: usize,
 }
 
-/// What was measured with one gateway.
+/// The results for one mode of the gateway.
 #[derive(Debug, Serialize)]
 struct Measured {
-    /// From an order to its acceptance, one order at a time, in turns.
+    /// From an order to its acknowledgement, with one order in flight.
     fix: Times,
     ouch: Times,
-    /// Over OUCH through a program that only passes bytes on.
+    /// Over OUCH through a plain TCP relay.
     relay: Times,
-    /// The p50 over FIX in parts of that over OUCH.
+    /// The p50 over FIX divided by the p50 over OUCH.
     ratio: String,
-    /// All sessions together.
+    /// Throughput over all sessions.
     orders_per_second: u64,
     /// Memory of the gateway for each session, in bytes.
     session_bytes: u64,
@@ -76,50 +85,85 @@ struct Report {
     cores: usize,
 }
 
-/// Longest wait for an answer.
-const ANSWER_MAX: Duration = Duration::from_secs(10);
+pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
+    let options = &args.options;
+    if !args.bare && (options.json || options.compare.is_some() || options.outcome.is_some()) {
+        let host = Host::look(&[0])?;
+        let report = report(args)?;
+        let mut json = json!(report);
+        json["host"] = json!(host);
+        return Outcome::new(&host, json, table(&report), &figures(&report)).finish("fix", options);
+    }
+    let report = report(args)?;
+    if options.json {
+        println!("{}", serde_json::to_string(&report).expect("a struct of numbers and strings"));
+    } else {
+        print!("{}", table(&report));
+    }
+    Ok(())
+}
 
-pub(crate) fn run(args: &Args) -> Result<(), Failure> {
-    let report = Report {
-        sleeping: measure(args, false)?,
-        spinning: measure(args, true)?,
+fn report(args: &Args) -> Result<Report, BenchError> {
+    beside(GATEWAY)?;
+    let failed = |error: io::Error| BenchError::Program {
+        program: "the bench".to_owned(),
+        said: error.to_string(),
+    };
+    Ok(Report {
+        sleeping: measure(args, false).map_err(failed)?,
+        spinning: measure(args, true).map_err(failed)?,
         sessions: args.sessions,
         cores: thread::available_parallelism().map_or(1, usize::from),
-    };
-    let mut out = io::stdout();
-    if args.json {
-        let line = serde_json::to_string(&report).map_err(io::Error::from)?;
-        writeln!(out, "{line}")?;
-        return Ok(());
-    }
+    })
+}
+
+fn figures(Report { sleeping, spinning, .. }: &Report) -> Figures {
+    let figures = [
+        ("fix_p50_ns", Better::Lower, sleeping.fix.p50_ns),
+        ("ouch_p50_ns", Better::Lower, sleeping.ouch.p50_ns),
+        ("relay_p50_ns", Better::Lower, sleeping.relay.p50_ns),
+        ("spinning_fix_p50_ns", Better::Lower, spinning.fix.p50_ns),
+        ("spinning_ouch_p50_ns", Better::Lower, spinning.ouch.p50_ns),
+        ("spinning_orders_per_s", Better::Higher, spinning.orders_per_second),
+        ("orders_per_s", Better::Higher, sleeping.orders_per_second),
+        ("session_bytes", Better::Lower, sleeping.session_bytes),
+    ];
+    figures
+        .map(|(name, better, value)| (name.to_owned(), Figure::once(better, float(value))))
+        .into()
+}
+
+fn table(report: &Report) -> String {
+    // Writing to a String cannot fail.
+    let mut out = String::new();
     for (gateway, measured) in
         [("gateway", &report.sleeping), ("gateway with --spin", &report.spinning)]
     {
         let us = |nanos: u64| nanos / 1_000;
-        writeln!(out, "{gateway:<22}{:>8}{:>8}", "p50 us", "p99 us")?;
+        let _ = writeln!(out, "{gateway:<22}{:>8}{:>8}", "p50 us", "p99 us");
         let ways = [
             ("order over FIX", measured.fix),
             ("over OUCH", measured.ouch),
             ("over OUCH and a relay", measured.relay),
         ];
         for (name, times) in ways {
-            writeln!(out, "{name:<22}{:>8}{:>8}", us(times.p50_ns), us(times.p99_ns))?;
+            let _ = writeln!(out, "{name:<22}{:>8}{:>8}", us(times.p50_ns), us(times.p99_ns));
         }
-        writeln!(out, "FIX / OUCH            {:>8}", measured.ratio)?;
-        writeln!(out, "{} sessions: {} orders/s", report.sessions, measured.orders_per_second)?;
-        writeln!(out, "memory of a session: {} KiB\n", measured.session_bytes / 1_024)?;
+        let _ = writeln!(out, "FIX / OUCH            {:>8}", measured.ratio);
+        let _ =
+            writeln!(out, "{} sessions: {} orders/s", report.sessions, measured.orders_per_second);
+        let _ = writeln!(out, "memory of a session: {} KiB\n", measured.session_bytes / 1_024);
     }
-    Ok(())
+    out
 }
 
-/// Measures a gateway that has just started.
-fn measure(args: &Args, spins: bool) -> Result<Measured, Failure> {
+/// Starts a node and a gateway, and measures them.
+fn measure(args: &Args, spins: bool) -> io::Result<Measured> {
     let site = Site::start(args.sessions, spins)?;
-    let time = Duration::from_secs(args.seconds);
+    let time = Duration::from_secs(args.options.at_most(args.seconds, 2));
     let [fix, ouch, relay] = latency(&site, time)?;
     let before = site.gateway.memory()?;
-    let runtime = Builder::new_current_thread().enable_all().build()?;
-    let (orders_per_second, after) = runtime.block_on(throughput(&site, args, time))?;
+    let (orders_per_second, after) = throughput(&site, args, time)?;
     let hundredths = fix.p50_ns * 100 / ouch.p50_ns.max(1);
     Ok(Measured {
         fix,
@@ -131,24 +175,16 @@ fn measure(args: &Args, spins: bool) -> Result<Measured, Failure> {
     })
 }
 
-fn wrong(what: impl std::fmt::Display) -> Failure {
-    Failure::Other(format!("the bench failed: {what}"))
-}
-
 fn times(mut nanos: Vec<u64>) -> Times {
     nanos.sort_unstable();
-    let at = |place: usize| nanos.get(place).copied().unwrap_or(0);
+    let at = |index: usize| nanos.get(index).copied().unwrap_or(0);
     let orders = nanos.len();
     Times { p50_ns: at(orders / 2), p99_ns: at(orders * 99 / 100), orders }
 }
 
-fn since(start: Instant) -> u64 {
-    u64::try_from(start.elapsed().as_nanos()).unwrap_or(u64::MAX)
-}
-
-/// Enters an order over FIX, one over OUCH and one over OUCH and a relay in turns, so that all have
-/// the same machine.
-fn latency(site: &Site, time: Duration) -> Result<[Times; 3], Failure> {
+/// Interleaves orders over FIX, over OUCH and over relayed OUCH, so that all three see the same
+/// load on the host.
+fn latency(site: &Site, time: Duration) -> io::Result<[Times; 3]> {
     let mut fix = Client::log_on(site, 0)?;
     let mut ouch = site.exchange.log_in("BETA01")?;
     let mut relayed = site.relayed()?;
@@ -159,9 +195,9 @@ fn latency(site: &Site, time: Duration) -> Result<[Times; 3], Failure> {
             break;
         }
         let start = Instant::now();
-        fix.enter("0")?;
+        fix.enter(1, "0")?;
         fix.await_reports(1)?;
-        by_fix.push(since(start));
+        by_fix.push(nanos_since(start));
         fix.cancel()?;
         fix.await_reports(1)?;
         by_ouch.push(enter(&mut ouch, number)?);
@@ -171,48 +207,55 @@ fn latency(site: &Site, time: Duration) -> Result<[Times; 3], Failure> {
 }
 
 /// Enters an order over OUCH, and cancels it. Returns the time to its acceptance.
-fn enter(session: &mut SessionClient, number: u32) -> Result<u64, Failure> {
+fn enter(session: &mut SessionClient, number: u32) -> io::Result<u64> {
     let symbol = Symbol::new("ACME").expect("a symbol of the market");
     let number = UserRefNum(number);
     let (quantity, price) = (Quantity(1), Price(240_000));
     let order = Enter::new(number, Side::Buy, quantity, symbol, price, TimeInForce::Day);
     let start = Instant::now();
-    session.enter(&order, &Options::default()).map_err(wrong)?;
-    session.flush().map_err(wrong)?;
+    session.enter(&order, &Options::default()).map_err(io::Error::other)?;
+    session.flush().map_err(io::Error::other)?;
     await_message(session, b'A')?;
-    let took = since(start);
-    session.cancel(&Cancel::new(number, Quantity::ZERO), &Options::default()).map_err(wrong)?;
-    session.flush().map_err(wrong)?;
+    let took = nanos_since(start);
+    session
+        .cancel(&Cancel::new(number, Quantity::ZERO), &Options::default())
+        .map_err(io::Error::other)?;
+    session.flush().map_err(io::Error::other)?;
     await_message(session, b'C')?;
     Ok(took)
 }
 
-fn await_message(session: &mut SessionClient, kind: u8) -> Result<(), Failure> {
+fn await_message(session: &mut SessionClient, kind: u8) -> io::Result<()> {
     loop {
-        match session.receive(ANSWER_MAX).map_err(wrong)? {
+        match session.receive(PATIENCE).map_err(io::Error::other)? {
             Some(Incoming::Message { message, .. }) if message[0] == kind => return Ok(()),
             Some(Incoming::Message { message, .. }) if message[0] != b'J' => {}
-            other => return Err(wrong(format_args!("unexpected answer {other:?}"))),
+            other => return Err(io::Error::other(format!("unexpected answer {other:?}"))),
         }
     }
 }
 
-/// Orders a second that all sessions together get answered, and the gateway's memory with them.
-async fn throughput(site: &Site, args: &Args, time: Duration) -> Result<(u64, u64), Failure> {
-    let mut clients = Vec::new();
-    for place in 1..=args.sessions {
-        clients.push(Client::log_on(site, place)?.into_async()?);
-    }
+/// Orders per second over all sessions, and the gateway's memory once they are logged on. One thread
+/// serves the sessions round-robin: it reads a window's reports, then sends the next window.
+fn throughput(site: &Site, args: &Args, time: Duration) -> io::Result<(u64, u64)> {
+    // The book is empty, so each IOC order gets exactly one report.
+    const IOC: &str = "3";
+    let clients = (1..=args.sessions).map(|index| Client::log_on(site, index));
+    let mut clients = clients.collect::<io::Result<Vec<_>>>()?;
     let memory = site.gateway.memory()?;
-    let (start, window) = (Instant::now(), args.window);
-    let mut running = JoinSet::new();
-    for mut client in clients {
-        running.spawn(async move { client.trade(start + time, window).await });
+    let (start, mut orders) = (Instant::now(), 0);
+    clients.iter_mut().try_for_each(|client| client.enter(args.window, IOC))?;
+    let mut is_running = true;
+    while is_running {
+        is_running = start.elapsed() < time;
+        for client in &mut clients {
+            client.await_reports(args.window)?;
+            orders += u64::from(args.window);
+            if is_running {
+                client.enter(args.window, IOC)?;
+            }
+        }
     }
-    let mut orders = 0;
-    while let Some(done) = running.join_next().await {
-        orders += done.map_err(wrong)??;
-    }
-    let millis = u64::try_from(start.elapsed().as_millis()).unwrap_or(u64::MAX).max(1);
+    let millis = (nanos_since(start) / 1_000_000).max(1);
     Ok((orders * 1_000 / millis, memory))
 }

@@ -1,11 +1,10 @@
-//! Passes the bytes of one connection on. An order that comes this way takes the least time that it
-//! can take through a program between broker and exchange.
+//! A plain TCP relay: the lower bound on the latency of any gateway between broker and exchange.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::thread;
 
-/// Passes the bytes of the next connection to the returned address on to `exchange`, and back.
+/// Listens on the returned address, and relays the first connection to `exchange`.
 pub(super) fn start(exchange: SocketAddr) -> io::Result<SocketAddr> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
     let address = listener.local_addr()?;
@@ -19,12 +18,12 @@ fn relay(listener: &TcpListener, exchange: SocketAddr) -> io::Result<()> {
     broker.set_nodelay(true)?;
     exchange.set_nodelay(true)?;
     thread::scope(|scope| {
-        scope.spawn(|| pass_on(&broker, &exchange));
-        pass_on(&exchange, &broker)
+        scope.spawn(|| forward(&broker, &exchange));
+        forward(&exchange, &broker)
     })
 }
 
-fn pass_on(mut from: &TcpStream, mut to: &TcpStream) -> io::Result<()> {
+fn forward(mut from: &TcpStream, mut to: &TcpStream) -> io::Result<()> {
     let mut bytes = [0; 4_096];
     loop {
         match from.read(&mut bytes)? {

@@ -1,14 +1,14 @@
-//! A node and a gateway beside it, as processes of their own, which end with the bench.
+//! A node and a FIX gateway as child processes, which end with the bench.
 
 use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::{fs, io};
 
-use rialto_client::SessionClient;
+use rialto::client::SessionClient;
 use rialto_site::{Exchange, Plan, Running, beside};
 
-use super::relay;
+use super::{GATEWAY, relay};
 
 pub(super) struct Site {
     pub(super) gateway: Running,
@@ -17,21 +17,21 @@ pub(super) struct Site {
     pub(super) exchange: Exchange,
 }
 
-/// The `CompID` of the session at this place.
-pub(super) fn comp_id(place: u16) -> String {
-    format!("BROKER{place}")
+/// The `CompID` of the session with this index.
+pub(super) fn comp_id(index: u16) -> String {
+    format!("BROKER{index}")
 }
 
-/// The port of the session at this place.
-pub(super) fn port(place: u16) -> String {
-    format!("FIX{place:03}")
+/// The port of the session with this index.
+pub(super) fn port(index: u16) -> String {
+    format!("FIX{index:03}")
 }
 
 /// The port whose connection goes through the relay.
 const RELAYED: &str = "RELAY1";
 
 impl Site {
-    /// With one session more than this number.
+    /// Configures sessions 1 to `sessions` for throughput, and session 0 for latency.
     pub(super) fn start(sessions: u16, spins: bool) -> io::Result<Self> {
         let mut plan = Plan::of_bench();
         // Writing to a String cannot fail.
@@ -41,8 +41,8 @@ impl Site {
              default_account = 2001\n"
         );
         let mut brokers = String::new();
-        for place in 0..=sessions {
-            let (port, comp_id) = (port(place), comp_id(place));
+        for index in 0..=sessions {
+            let (port, comp_id) = (port(index), comp_id(index));
             let _ = write!(
                 plan.market,
                 "\n[[port]]\nname = \"{port}\"\nfirm = \"ALFA\"\nkind = \"order_entry\"\n\
@@ -56,7 +56,7 @@ impl Site {
         }
         let exchange = Exchange::start(&plan)?;
         fs::write(exchange.path("fix.toml"), brokers)?;
-        let mut command = beside("rialto-fix")?;
+        let mut command = beside(GATEWAY)?;
         command.args([
             "serve",
             "--listen",
@@ -71,7 +71,7 @@ impl Site {
         Ok(Self { fix: gateway.address()?, gateway, exchange })
     }
 
-    /// A session over OUCH whose bytes another program passes on.
+    /// An OUCH session through the relay.
     pub(super) fn relayed(&self) -> io::Result<SessionClient> {
         self.exchange.log_in_at(relay::start(self.exchange.order_entry)?, RELAYED)
     }
