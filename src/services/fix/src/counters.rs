@@ -16,7 +16,7 @@ use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::{COUNTERS_FILE, CounterBlock, CounterFile, ErrorsFile};
 
 use crate::journal::lock;
-use crate::member::Member;
+use crate::session::Member;
 use crate::orders::reject;
 
 /// A number that only rises.

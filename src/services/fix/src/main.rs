@@ -3,22 +3,22 @@
 //! It accepts sessions of FIX 4.4 and 5.0 SP2, sends their orders as a broker does, over OUCH, and
 //! writes their execution reports from the event log. `docs/connecting/fix.md` says what brokers see.
 
-mod answer;
+mod encode;
 mod bench;
 mod counters;
-mod dealings;
-mod door;
+mod session_state;
+mod listener;
 mod fields;
-mod floor;
-mod gateway;
+mod log_follower;
+mod application;
 mod journal;
-mod market;
-mod member;
+mod market_data;
+mod session;
 mod orders;
 mod outbox;
 mod report;
 mod rules;
-mod scribe;
+mod execution_reports;
 mod serve;
 mod settings;
 

@@ -13,7 +13,7 @@ use rialto_protocol::types::{
 use rialto_protocol::wire::ouch::{Enter, MassCancel, Options, Replace};
 
 use crate::fields::{text, time_of};
-use crate::floor::State;
+use crate::log_follower::State;
 
 /// Why the gateway does not send a request.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -12,8 +12,8 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Deserializer;
 
-use crate::answer;
-use crate::dealings::{Entry, Key};
+use crate::encode;
+use crate::session_state::{Entry, Key};
 use crate::report::{Told, Written};
 use crate::settings::Version;
 
@@ -141,7 +141,7 @@ impl Outbox {
         };
         let mut bytes = Vec::new();
         for Entry { told, answers } in &self.last {
-            serde_json::to_writer(&mut bytes, &(answers, answer::written(told, version)))?;
+            serde_json::to_writer(&mut bytes, &(answers, encode::written(told, version)))?;
         }
         file.write_all_at(&bytes, self.end)?;
         let part = Part { start: self.end, bytes: bytes.len(), entries: self.last.len() };

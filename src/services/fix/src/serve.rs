@@ -26,11 +26,11 @@ use tokio::time::{sleep, timeout};
 
 use crate::Failure;
 use crate::counters::Files;
-use crate::dealings::{Dealings, Key};
-use crate::door::Door;
-use crate::floor::Floor;
+use crate::session_state::{Dealings, Key};
+use crate::listener::Door;
+use crate::log_follower::Floor;
 use crate::journal::Journal;
-use crate::member::{Line, Member};
+use crate::session::{Line, Member};
 use crate::outbox::Outbox;
 use crate::rules::dictionaries;
 use crate::settings::{self, Settings};

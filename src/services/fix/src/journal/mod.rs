@@ -20,7 +20,7 @@ use ironfix_store::{MessageStore, StoredMessage};
 use self::records::{Day, Found, Kind, Numbers, Records};
 use crate::Failure;
 use crate::counters::COUNTS;
-use crate::dealings::{Dealings, Progress};
+use crate::session_state::{Dealings, Progress};
 
 /// The store of a session for the FIX engine.
 pub(crate) struct Journal {

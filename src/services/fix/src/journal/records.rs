@@ -15,7 +15,7 @@ use bytes::Bytes;
 use ironfix_core::message::MsgType;
 use ironfix_store::StoredMessage;
 
-use crate::dealings::Progress;
+use crate::session_state::Progress;
 
 /// What a record is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

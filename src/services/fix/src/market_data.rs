@@ -16,9 +16,9 @@ use tokio::task::AbortHandle;
 use tokio::time::{MissedTickBehavior, interval};
 
 use crate::fields::{self, text};
-use crate::floor::State;
+use crate::log_follower::State;
 use crate::journal::lock;
-use crate::member::Member;
+use crate::session::Member;
 use crate::settings::Version;
 
 /// Interval between two messages of a subscription.

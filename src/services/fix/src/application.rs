@@ -17,19 +17,22 @@ use ironfix_engine::{
 use rialto_broker::ledger::{Order, Status};
 use rialto_protocol::types::{ClientOrderId, OrderRef, PortKind};
 
-use crate::answer::order_status;
+use crate::encode::order_status;
 use crate::counters::COUNTS;
-use crate::dealings::{Entry, Request};
+use crate::session_state::{Entry, Request};
 use crate::fields::{flag, text, time_of};
-use crate::floor::State;
-use crate::market;
-use crate::member::{Member, now};
+use crate::log_follower::State;
+use crate::market_data;
+use crate::session::{Member, now};
 use crate::orders::{self, ECHOED, Wrong, reject, wrong};
 use crate::report::{
     BusinessReject, CancelReject, ExecId, Execution, MassCancelReport, Refusal, Told, What,
 };
 use crate::rules::{self, Fault};
-use crate::scribe::DAY_OVER;
+use crate::execution_reports::DAY_OVER;
+
+/// The released name, which `RUST_LOG` filters match.
+const LOG_TARGET: &str = "rialto_fix::gateway";
 
 tokio::task_local! {
     /// Where the connection comes from whose logon is checked.
@@ -45,7 +48,7 @@ impl Application for Member {
 
     async fn on_logon(&self, _session: &SessionId) {
         COUNTS.logons.add(1);
-        tracing::info!("{}: logged on", self.settings.comp_id);
+        tracing::info!(target: LOG_TARGET, "{}: logged on", self.settings.comp_id);
     }
 
     async fn on_logout(&self, _session: &SessionId) {}
@@ -109,7 +112,7 @@ impl Application for Member {
             MsgType::OrderStatusRequest => self.show(message),
             _ => {
                 if let Some(connection) = self.connection().await {
-                    market::answer(self, &connection, message).await;
+                    market_data::answer(self, &connection, message).await;
                 }
             }
         }
@@ -129,13 +132,13 @@ impl Member {
         let comp_id = &self.settings.comp_id;
         let peer = PEER.try_with(|peer| *peer).ok();
         if !peer.is_some_and(|peer| self.settings.allows(peer)) {
-            tracing::warn!("{comp_id}: a logon from {peer:?} was refused, which is not allowed");
+            tracing::warn!(target: LOG_TARGET, "{comp_id}: a logon from {peer:?} was refused, which is not allowed");
             return Err(RejectReason::new(99, "not from this address"));
         }
         let password = text(message, 554).unwrap_or_default().to_ascii_uppercase();
         if !is_same(self.secret.reveal().as_bytes(), password.as_bytes()) {
             COUNTS.wrong_passwords.add(1);
-            tracing::warn!("{comp_id}: a logon from {peer:?} was refused: wrong Password(554)");
+            tracing::warn!(target: LOG_TARGET, "{comp_id}: a logon from {peer:?} was refused: wrong Password(554)");
             return Err(RejectReason::new(99, "wrong Password(554)").with_ref_tag(554));
         }
         Ok(())

@@ -15,9 +15,12 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
 use crate::counters::COUNTS;
-use crate::gateway::PEER;
+use crate::application::PEER;
 use crate::journal::lock;
-use crate::member::Member;
+use crate::session::Member;
+
+/// The released name, which `RUST_LOG` filters match.
+const LOG_TARGET: &str = "rialto_fix::door";
 
 /// Connections that may log on at the same time.
 const LOGONS_MAX: usize = 256;
@@ -81,7 +84,7 @@ impl Door {
             let (stream, peer) = match listener.accept().await {
                 Ok(accepted) => accepted,
                 Err(error) => {
-                    tracing::warn!("a connection cannot be accepted: {error}");
+                    tracing::warn!(target: LOG_TARGET, "a connection cannot be accepted: {error}");
                     sleep(NO_ROOM).await;
                     continue;
                 }
@@ -90,7 +93,7 @@ impl Door {
             let is_known = self.members.iter().any(|member| member.settings.allows(address));
             if !is_known || !self.guests.enter(address) {
                 COUNTS.refused_connections.add(1);
-                tracing::debug!("a connection from {address} was closed");
+                tracing::debug!(target: LOG_TARGET, "a connection from {address} was closed");
                 continue;
             }
             tokio::spawn(Arc::clone(&self).serve(stream, address));
@@ -106,7 +109,7 @@ impl Door {
         self.guests.leave(address);
         let connection = match logged_on {
             Ok(connection) => connection,
-            Err(error) => return tracing::info!("no logon from {address}: {error}"),
+            Err(error) => return tracing::info!(target: LOG_TARGET, "no logon from {address}: {error}"),
         };
         let comp_id = &connection.session_id().target_comp_id;
         let is_it = |member: &&Arc<Member>| member.settings.comp_id.as_str() == comp_id;

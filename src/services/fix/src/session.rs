@@ -16,15 +16,18 @@ use rialto_runtime::agent::real_time;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 
-use crate::answer;
+use crate::encode;
 use crate::counters::COUNTS;
-use crate::dealings::{Dealings, Entry, Key, Request};
-use crate::floor::Floor;
+use crate::session_state::{Dealings, Entry, Key, Request};
+use crate::log_follower::Floor;
 use crate::journal::{Journal, lock};
-use crate::market::Subscriptions;
+use crate::market_data::Subscriptions;
 use crate::report::{BusinessReject, Told};
-use crate::scribe::Port;
+use crate::execution_reports::Port;
 use crate::settings::Settings;
+
+/// The released name, which `RUST_LOG` filters match.
+const LOG_TARGET: &str = "rialto_fix::member";
 
 /// Requests of a broker without a report that is filed.
 pub(crate) const WAITING_MAX: usize = 65_536;
@@ -202,7 +205,7 @@ impl Member {
     pub(crate) fn send(&self, key: Key) {
         // Without room the request goes out with the next session, or is refused before.
         if self.jobs.try_send(key).is_err() {
-            tracing::warn!("{}: too many requests wait for the exchange", self.settings.comp_id);
+            tracing::warn!(target: LOG_TARGET, "{}: too many requests wait for the exchange", self.settings.comp_id);
         }
     }
 
@@ -244,7 +247,7 @@ impl Member {
         self.subscriptions.end_all();
         let reason = connection.close_reason().map(|reason| format!("{reason:?}"));
         tracing::info!(
-            "{}: session ended: {}; {} messages were refused",
+            target: LOG_TARGET, "{}: session ended: {}; {} messages were refused",
             self.settings.comp_id,
             reason.unwrap_or_default(),
             self.refused.swap(0, Ordering::Relaxed)
@@ -259,7 +262,7 @@ impl Member {
     }
 
     fn log(&self, error: &io::Error) {
-        tracing::error!("{}: the journal cannot be written: {error}", self.settings.comp_id);
+        tracing::error!(target: LOG_TARGET, "{}: the journal cannot be written: {error}", self.settings.comp_id);
     }
 
     /// Logs the broker out, because the program ends.
@@ -278,7 +281,7 @@ impl Member {
                 let mut dealings = self.dealings();
                 dealings.next().map(|told| {
                     let mut message = connection.acquire(told.kind());
-                    answer::write(told, self.settings.version, &mut message);
+                    encode::write(told, self.settings.version, &mut message);
                     message
                 })
             };
@@ -295,7 +298,7 @@ impl Member {
                 Ok(()) => {}
                 Err(EngineError::Closed) => return,
                 Err(error) => {
-                    tracing::error!("{}: a message is lost: {error}", self.settings.comp_id);
+                    tracing::error!(target: LOG_TARGET, "{}: a message is lost: {error}", self.settings.comp_id);
                     self.dealings().drop_last();
                 }
             }

@@ -18,11 +18,14 @@ use rialto_protocol::types::{
     PortId, PortKind, PortName, RejectReason, Symbol,
 };
 
-use crate::answer::{order_reject_reason, order_status};
-use crate::dealings::{Asked, Entry, Key, Request};
-use crate::member::{Member, now};
+use crate::encode::{order_reject_reason, order_status};
+use crate::session_state::{Asked, Entry, Key, Request};
+use crate::session::{Member, now};
 use crate::orders::echo;
 use crate::report::{CancelReject, ExecId, Execution, MassCancelReport, Refusal, Told, What};
+
+/// The released name, which `RUST_LOG` filters match.
+const LOG_TARGET: &str = "rialto_fix::scribe";
 
 /// A port that a broker of this gateway has.
 #[derive(Clone, Copy, Debug)]
@@ -209,7 +212,7 @@ impl Scribe {
                 self.traders.insert(port.id, place);
             }
             Some(PortKind::DropCopy) => self.copies.push((port.firm, place)),
-            _ => tracing::error!("{name} is no port of a broker; its FIX session gets no reports"),
+            _ => tracing::error!(target: LOG_TARGET, "{name} is no port of a broker; its FIX session gets no reports"),
         }
         // Once all are known, the accounts of other firms are not kept.
         if self.ports.len() == self.members.len() {

@@ -16,8 +16,11 @@ use tokio::task::yield_now;
 use tokio::time::sleep;
 
 use crate::journal::lock;
-use crate::member::Member;
-use crate::scribe::Scribe;
+use crate::session::Member;
+use crate::execution_reports::Scribe;
+
+/// The released name, which `RUST_LOG` filters match.
+const LOG_TARGET: &str = "rialto_fix::floor";
 
 /// Frames that are applied at a time. Others who need the market wait meanwhile.
 const FRAMES_MAX: usize = 64;
@@ -84,7 +87,7 @@ fn catch_up(scribe: &mut Scribe, mut log: Reader, next: &Follower) -> Result<(),
         Ok(()) => log.next_frame()?.map_or(Nanos::MAX, |frame| frame.header.time),
         Err(StoreError::Retired { .. }) => {
             tracing::warn!(
-                "brokers were told of events up to {told}, and the log begins later: reports of \
+                target: LOG_TARGET, "brokers were told of events up to {told}, and the log begins later: reports of \
                  the events between are missing"
             );
             Nanos::ZERO
