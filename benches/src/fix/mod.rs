@@ -235,8 +235,8 @@ fn await_message(session: &mut SessionClient, kind: u8) -> io::Result<()> {
     }
 }
 
-/// Orders per second over all sessions, and the gateway's memory once they are logged on. One thread
-/// serves the sessions round-robin: it reads a window's reports, then sends the next window.
+/// Orders per second over all sessions, and the gateway's memory once they are logged on. One
+/// thread serves the sessions round-robin: it reads a window's reports, then sends the next window.
 fn throughput(site: &Site, args: &Args, time: Duration) -> io::Result<(u64, u64)> {
     // The book is empty, so each IOC order gets exactly one report.
     const IOC: &str = "3";

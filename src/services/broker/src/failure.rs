@@ -1,4 +1,4 @@
-//! Why a program that trades for others fails, in words for its operator.
+//! The fatal errors of a gateway, worded for its operator.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,9 +9,9 @@ use rialto_market_data::views::ViewError;
 use rialto_protocol::types::PortName;
 use rialto_runtime::logging::UnknownFormat;
 
-/// Why the program fails.
+/// An error that stops a gateway.
 #[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the messages say it")]
+#[expect(missing_docs, reason = "the error messages document the variants")]
 pub enum Failure {
     #[error(transparent)]
     Config(#[from] ConfigError),

@@ -1,26 +1,25 @@
-//! The best price levels of an instrument, and what changed among them.
+//! L2 market data: the top price levels of a book, and the deltas between two snapshots.
 
 use rialto_engine::matching::BookSide;
 use rialto_market_data::views::MarketView;
 use rialto_protocol::types::{InstrumentId, Price};
 
-/// One side of a book: price and shares, the best first.
+/// One side of a book as price and quantity, best price first.
 pub type Levels = Vec<(Price, u64)>;
 
-/// The best levels of a side.
+/// The top `depth` levels of a side.
 #[must_use]
 pub fn levels(view: &MarketView, instrument: InstrumentId, side: BookSide, depth: usize) -> Levels {
     let levels = view.books().levels(instrument, side);
     levels.take(depth).map(|level| (level.price, level.quantity)).collect()
 }
 
-/// What turns one side into the other: levels that are new or have another size, and with 0 shares
-/// those that are gone.
+/// The deltas from `before` to `now`: removed levels with quantity 0, then new and changed levels.
 #[must_use]
 pub fn differences(before: &[(Price, u64)], now: &[(Price, u64)]) -> Levels {
-    let gone = before.iter().filter(|(price, _)| !now.iter().any(|(other, _)| other == price));
+    let removed = before.iter().filter(|(price, _)| !now.iter().any(|(other, _)| other == price));
     let changed = now.iter().filter(|level| !before.contains(level));
-    gone.map(|&(price, _)| (price, 0)).chain(changed.copied()).collect()
+    removed.map(|&(price, _)| (price, 0)).chain(changed.copied()).collect()
 }
 
 #[cfg(test)]
@@ -28,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn differences_turn_what_was_into_what_is() {
+    fn deltas_list_removed_new_and_changed_levels() {
         let side = |levels: &[(u64, u64)]| -> Levels {
             levels.iter().map(|&(price, shares)| (Price(price), shares)).collect()
         };

@@ -1,9 +1,9 @@
-//! What the programs share that trade on the exchange for others, as a broker does: the REST
-//! interface and the FIX gateway.
+//! The code shared by the gateways that trade on behalf of clients: the REST API and the FIX
+//! gateway.
 //!
-//! [`session`] keeps a session of a port and numbers what is sent through it. The answers are read
-//! from the event log, because the log has them even if the session breaks off: [`ledger`] folds it
-//! into orders and balances.
+//! [`session`] keeps a port's OUCH session connected and numbers its requests. Responses are read
+//! from the event log, which has them even if the session is lost: [`ledger`] folds the log into
+//! orders and balances.
 
 pub mod failure;
 pub mod ledger;

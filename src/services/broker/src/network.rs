@@ -1,9 +1,9 @@
-//! Networks, by which addresses are allowed.
+//! CIDR ranges for allowlists.
 
 use std::net::IpAddr;
 use std::str::FromStr;
 
-/// A range of addresses with the same first bits.
+/// An IPv4 or IPv6 network in CIDR notation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Network {
     first: u128,
@@ -11,7 +11,7 @@ pub struct Network {
 }
 
 impl Network {
-    /// Whether the address is in it.
+    /// Whether the network contains the address.
     #[must_use]
     pub fn contains(self, address: IpAddr) -> bool {
         let differing = bits(address) ^ self.first;
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_network_has_the_addresses_that_begin_like_it() {
+    fn a_network_contains_the_addresses_with_its_prefix() {
         let contains = |network: &str, address: &str| {
             Network::from_str(network).unwrap().contains(address.parse().unwrap())
         };

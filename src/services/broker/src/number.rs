@@ -1,26 +1,26 @@
-//! Prices, amounts and times as callers write them. Prices and amounts are integers inside and
-//! decimals in text outside, and never floats in between.
+//! Parses and formats prices, amounts and times. Prices and amounts are fixed-point integers
+//! internally and decimal strings externally, never floats.
 
 use rialto_market_data::views::Instrument;
 use rialto_protocol::types::{Nanos, Price};
 
-/// How the prices of an instrument are written.
+/// The decimal format of an instrument's prices.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Scale {
-    /// Decimals of the integer.
+    /// Implied decimal places of the fixed-point integer.
     pub decimals: u8,
-    /// Decimals that are always shown: those of the tick.
+    /// Decimal places that are always printed: those of the tick size.
     pub shown: u8,
 }
 
 impl Scale {
-    /// That of an instrument.
+    /// The scale of an instrument.
     #[must_use]
     pub fn of(instrument: &Instrument) -> Self {
         Self::new(instrument.defined.event.tick_size, instrument.price_decimals())
     }
 
-    /// That of prices with a tick and so many decimals.
+    /// The scale for this tick size and number of implied decimals.
     #[must_use]
     pub const fn new(mut tick: u64, decimals: u8) -> Self {
         let mut shown = decimals;
@@ -31,13 +31,13 @@ impl Scale {
         Self { decimals, shown }
     }
 
-    /// A price with the decimals of the tick, or with more where it lies between two ticks.
+    /// Formats a price with the tick size's decimals, or with more if it is not on a tick.
     #[must_use]
     pub fn price(self, price: Price) -> String {
         decimal(price.0.into(), self.decimals, self.shown)
     }
 
-    /// The price in a text. `None` if the text is no price, or has more decimals than the
+    /// Parses a price. `None` if the text is not a decimal, or has more decimals than the
     /// instrument.
     #[must_use]
     pub fn parse(self, text: &str) -> Option<Price> {
@@ -45,11 +45,11 @@ impl Scale {
     }
 }
 
-/// A value in units of 10^-`decimals`, with at least `shown` decimals and without zeros after
-/// those.
+/// Formats a value in units of 10^-`decimals`, trimming trailing zeros down to `shown` decimals.
 #[must_use]
 pub fn decimal(value: i128, decimals: u8, shown: u8) -> String {
-    // A book has 80 of these. Divisions of 128 bits took half the time of a request for it.
+    // Fast path in 64 bits. A book response has 80 decimals, and 128-bit divisions took half of its
+    // time.
     if let Ok(magnitude) = u64::try_from(value.unsigned_abs())
         && decimals <= SHORT_MAX
     {
@@ -74,7 +74,7 @@ pub fn decimal(value: i128, decimals: u8, shown: u8) -> String {
     text
 }
 
-/// Decimals up to which a value of 64 bits has at most 22 characters.
+/// The most decimals for which a 64-bit value fits in 22 characters.
 const SHORT_MAX: u8 = 18;
 
 fn short_decimal(is_negative: bool, mut magnitude: u64, mut decimals: u8, shown: u8) -> String {
@@ -104,8 +104,7 @@ fn short_decimal(is_negative: bool, mut magnitude: u64, mut decimals: u8, shown:
     text[start..].iter().map(|byte| char::from(*byte)).collect()
 }
 
-/// The value of a text such as `85.05` in units of 10^-`decimals`. More decimals than that must be
-/// zeros.
+/// Parses a decimal such as `85.05` into units of 10^-`decimals`. Further decimals must be zeros.
 #[must_use]
 pub fn parse(text: &str, decimals: u8) -> Option<u64> {
     let (whole, part) = text.split_once('.').unwrap_or((text, "0"));
@@ -119,13 +118,13 @@ pub fn parse(text: &str, decimals: u8) -> Option<u64> {
     digits.parse().ok()
 }
 
-/// Milliseconds since 1970.
+/// Converts to Unix time in milliseconds.
 #[must_use]
 pub const fn millis(time: Nanos) -> u64 {
     time.0 / 1_000_000
 }
 
-/// The time of a caller's milliseconds since 1970.
+/// Converts from Unix time in milliseconds.
 #[must_use]
 pub const fn nanos(millis: u64) -> Nanos {
     Nanos(millis.saturating_mul(1_000_000))
@@ -136,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn decimals_are_those_of_the_tick_or_as_many_as_it_takes() {
+    fn trailing_zeros_are_trimmed_to_the_decimals_of_the_tick() {
         for (value, text) in [
             (850_500, "85.05"),
             (850_000, "85.00"),
@@ -156,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_is_read_exactly_or_not_at_all() {
+    fn parsing_is_exact_and_rejects_anything_else() {
         for (text, value) in
             [("85.05", 850_500), ("85", 850_000), ("0.0001", 1), ("1.50000", 15_000)]
         {

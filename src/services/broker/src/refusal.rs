@@ -1,10 +1,14 @@
-//! The exchange's reasons for refusing an order, each with a stable code and words for people.
+//! The exchange's order reject reasons, each with a stable code and a description.
 
-/// The number of a reason in OUCH, its code, and what it means.
+/// Each reason's OUCH value, code and description.
 pub const REASONS: [(u16, &str, &str); 31] = [
-    (0x03, "INVALID_DISPLAY", "orders for an auction are always shown"),
-    (0x04, "INVALID_MAX_FLOOR", "the shown part of the order is not valid"),
-    (0x07, "HALTED", "the instrument is halted, or takes no such orders during an auction"),
+    (0x03, "INVALID_DISPLAY", "auction orders cannot be hidden"),
+    (0x04, "INVALID_MAX_FLOOR", "the display quantity is not valid"),
+    (
+        0x07,
+        "HALTED",
+        "the instrument is halted, or does not accept this order type during an auction",
+    ),
     (0x08, "SWEEP_NOT_ALLOWED", "intermarket sweep orders are not available"),
     (0x09, "INVALID_SIDE", "the side is not valid"),
     (0x0A, "PROCESSING_ERROR", "the exchange could not process the order"),
@@ -17,28 +21,28 @@ pub const REASONS: [(u16, &str, &str); 31] = [
     (0x0F, "NOT_ACCEPTED", "there are too many open orders, or the options cannot be combined"),
     (0x11, "PEGGING_NOT_ALLOWED", "pegged orders are not available"),
     (0x13, "INVALID_QUANTITY", "the quantity must be in whole lots, from 1 to 999999 shares"),
-    (0x14, "INVALID_CROSS", "the auction takes no such orders now"),
-    (0x15, "ORDER_FINAL", "the order is final until its auction is over"),
+    (0x14, "INVALID_CROSS", "the auction does not accept this order type now"),
+    (0x15, "ORDER_FINAL", "the order cannot be canceled or replaced until its auction ends"),
     (0x16, "ROUTING_NOT_ALLOWED", "orders are not routed elsewhere"),
     (0x17, "UNKNOWN_SYMBOL", "the instrument is not traded"),
     (0x1D, "INVALID_PRICE", "the price must be a multiple of the tick size and within range"),
-    (0x1E, "DAILY_SHARES_EXCEEDED", "the shares of the day would be above the account's limit"),
-    (0x1F, "VALUE_TOO_LARGE", "the value of the order is too large to be counted"),
+    (0x1E, "DAILY_SHARES_EXCEEDED", "the order would exceed the account's daily share limit"),
+    (0x1F, "VALUE_TOO_LARGE", "the order's notional is too large to be represented"),
     (
         0x20,
         "INSUFFICIENT_FUNDS",
-        "the account has not enough cash or shares, or would exceed its exposure",
+        "the account has insufficient cash or shares, or would exceed its exposure limit",
     ),
     (0x22, "RESTRICTED", "the instrument may not be traded by this account"),
     (0x23, "SHORT_SALE_NOT_ALLOWED", "the account may not sell short"),
     (0x26, "PRICE_TOO_FAR", "the price is too far from the last one"),
-    (0x28, "SYMBOL_RATE_EXCEEDED", "too many orders a second for this instrument"),
-    (0x29, "ORDER_RATE_EXCEEDED", "too many orders a second"),
+    (0x28, "SYMBOL_RATE_EXCEEDED", "the order rate limit for this instrument is exceeded"),
+    (0x29, "ORDER_RATE_EXCEEDED", "the order rate limit is exceeded"),
     (0x2A, "DUPLICATE_ORDER", "the same order was sent a moment ago"),
     (
         0x2C,
         "MARKET_ORDER_NOT_ALLOWED",
-        "a market order needs a price to measure from, and must be IOC or FOK",
+        "a market order needs a reference price, and must be IOC or FOK",
     ),
     (0x2D, "NOT_OPEN_YET", "the market has not opened yet"),
     (0x2E, "CLOSED", "the market has closed"),
@@ -47,11 +51,13 @@ pub const REASONS: [(u16, &str, &str); 31] = [
     (0x40, "INVALID_SELF_MATCH", "the self-match strategy is not valid"),
 ];
 
-/// The code and the words of a reason.
+/// The code and description of an OUCH reject reason.
 #[must_use]
 pub fn reason(number: u16) -> (&'static str, &'static str) {
     let known = REASONS.iter().find(|(known, ..)| *known == number);
-    known.map_or(("REFUSED", "the exchange refused the order"), |&(_, code, words)| (code, words))
+    known.map_or(("REFUSED", "the exchange refused the order"), |&(_, code, description)| {
+        (code, description)
+    })
 }
 
 #[cfg(test)]
@@ -61,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_reason_has_a_code_of_its_own() {
+    fn reason_codes_are_unique() {
         let codes: HashSet<_> = REASONS.iter().map(|(_, code, _)| code).collect();
         assert_eq!(codes.len(), REASONS.len());
         assert!(REASONS.is_sorted_by_key(|(number, ..)| *number));

@@ -1,5 +1,5 @@
-//! A session of one port, which is kept: if it ends, another login replaces it. The address of
-//! order entry moves with the leader of a cluster, so the next login finds the new one.
+//! An OUCH session that reconnects whenever it ends. In a cluster the order entry address floats
+//! with the leader, so after a failover the next login reaches the new leader.
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -18,41 +18,46 @@ use tokio::time::sleep;
 
 use crate::ledger::Answer;
 
-/// Longest wait for a login, and for the answer to a request.
+// Released names.
+pub use self::{ReconnectingSession as Keeper, SessionHandler as Trade};
+
+/// Timeout of a login, and of the response to a request.
 pub const ANSWER_MAX: Duration = Duration::from_secs(5);
-/// Pause before another login.
-const RETRY: Duration = Duration::from_secs(1);
-/// Interval at which the session is read and sends its heartbeats, also without requests.
-const LOOK: Duration = Duration::from_millis(500);
-/// Jobs that leave together.
+/// Delay before reconnecting.
+const RECONNECT_DELAY: Duration = Duration::from_secs(1);
+/// Interval at which an idle session is polled, so that it sends its heartbeats.
+const IDLE_POLL: Duration = Duration::from_millis(500);
+/// Jobs sent per flush.
 const BATCH_MAX: usize = 64;
 
-/// What a program sends through its session, and how it learns the answers.
-pub trait Trade: Send + Sync + 'static {
-    /// Something to send.
+/// The application's side of a [`ReconnectingSession`]: encodes its requests and watches the event
+/// log for responses.
+pub trait SessionHandler: Send + Sync + 'static {
+    /// A request to send.
     type Job: Send;
 
-    /// Receives [`Answer::Ready`] when the event log has the answer to the question with which a
-    /// session begins. By then it has the answers to all that the exchange got through earlier
-    /// sessions.
+    /// Called after each login. The receiver gets [`Answer::Ready`] when the event log has the
+    /// response to the session's initial Account Query. By then the log also has the responses to
+    /// all requests that earlier sessions delivered.
     fn begin(&self) -> oneshot::Receiver<Answer>;
 
-    /// The exchange has sent something, so the event log has news.
+    /// Called when the event log may have new events: after receiving from the exchange, and after
+    /// sending to it.
     fn heard(&self);
 
-    /// The session begins; `next` is the number for the next order. What earlier sessions lost can
-    /// be queued again here.
+    /// Called when the session is ready; `next` is the next `UserRefNum`. Requests that earlier
+    /// sessions did not deliver can be resent here.
     ///
     /// # Errors
-    /// Those of the session.
+    /// If sending fails.
     fn resume(&self, _session: &mut SessionClient, _next: &mut u32) -> Result<(), ClientError> {
         Ok(())
     }
 
-    /// Queues a job's message, and raises `next` if the message uses that number.
+    /// Queues a job's message, and increments `next` if the message uses that `UserRefNum`.
     ///
     /// # Errors
-    /// Those of the session.
+    /// If sending fails.
     fn send(
         &self,
         session: &mut SessionClient,
@@ -61,30 +66,30 @@ pub trait Trade: Send + Sync + 'static {
     ) -> Result<(), ClientError>;
 }
 
-/// Keeps a session with the exchange.
+/// An OUCH session that logs in again whenever it is lost.
 #[derive(Debug)]
-pub struct Keeper<T: Trade> {
+pub struct ReconnectingSession<T: SessionHandler> {
     address: SocketAddr,
     credentials: Credentials,
-    trade: T,
+    handler: T,
     jobs: mpsc::Receiver<T::Job>,
     is_up: Arc<AtomicBool>,
 }
 
-impl<T: Trade> Keeper<T> {
-    /// Sends the `jobs` through the port of these credentials. `is_up` is true while they can be
-    /// sent.
+impl<T: SessionHandler> ReconnectingSession<T> {
+    /// A session that sends `jobs` through the port of these credentials. It sets `is_up` while it
+    /// is ready for them.
     pub const fn new(
         address: SocketAddr,
         credentials: Credentials,
-        trade: T,
+        handler: T,
         jobs: mpsc::Receiver<T::Job>,
         is_up: Arc<AtomicBool>,
     ) -> Self {
-        Self { address, credentials, trade, jobs, is_up }
+        Self { address, credentials, handler, jobs, is_up }
     }
 
-    /// Keeps a session open, and never returns.
+    /// Runs the session and its reconnects; never returns.
     pub async fn run(mut self) {
         let port = self.credentials.name;
         let mut last_error = String::new();
@@ -98,20 +103,18 @@ impl<T: Trade> Keeper<T> {
             };
             self.is_up.store(false, Ordering::Relaxed);
             match error {
-                // Between two trading days the same error comes each second.
+                // Log an error only once: between trading days every attempt fails alike.
                 Some(error) if last_error != error.to_string() => {
                     last_error = error.to_string();
-                    tracing::warn!("{port}: no orders can be sent: {last_error}; trying again");
+                    tracing::warn!("{port}: OUCH session down: {last_error}; reconnecting");
                 }
                 Some(_) => {}
                 None => {
                     last_error.clear();
-                    tracing::info!(
-                        "{port}: the exchange has ended the session; logging in to the next"
-                    );
+                    tracing::info!("{port}: the exchange ended the OUCH session; reconnecting");
                 }
             }
-            sleep(RETRY).await;
+            sleep(RECONNECT_DELAY).await;
         }
     }
 
@@ -126,45 +129,45 @@ impl<T: Trade> Keeper<T> {
         tokio::task::spawn_blocking(login).await.map_err(failed)?
     }
 
-    /// Sends what is asked for until the exchange ends the session.
+    /// Sends jobs until the exchange ends the session.
     async fn serve(&mut self, mut session: SessionClient) -> Result<(), ClientError> {
         let io = |source| ClientError::Io { action: "wait for the exchange", source };
         let socket = session_socket(&session).map_err(io)?;
-        let mut begun = self.trade.begin();
+        let mut queried = self.handler.begin();
         session.send(&[AccountQuery::KIND])?;
-        let asked = Instant::now();
+        let queried_at = Instant::now();
         let mut next = 0;
-        let mut due = Vec::with_capacity(BATCH_MAX);
+        let mut batch = Vec::with_capacity(BATCH_MAX);
         loop {
             tokio::select! {
                 ready = socket.readable() => {
                     ready.map_err(io)?;
-                    if read(&socket, &mut session)? {
+                    if drain(&socket, &mut session)? {
                         return Ok(());
                     }
-                    self.trade.heard();
+                    self.handler.heard();
                 }
-                answer = &mut begun, if !begun.is_terminated() => {
+                answer = &mut queried, if !queried.is_terminated() => {
                     if let Ok(Answer::Ready { next: number }) = answer {
                         next = number;
-                        self.trade.resume(&mut session, &mut next)?;
+                        self.handler.resume(&mut session, &mut next)?;
                         session.flush()?;
                         self.is_up.store(true, Ordering::Relaxed);
-                        tracing::info!("{}: orders can be sent", self.credentials.name);
+                        tracing::info!("{}: OUCH session up", self.credentials.name);
                     }
                 }
-                _count = self.jobs.recv_many(&mut due, BATCH_MAX), if next > 0 => {
-                    for job in due.drain(..) {
-                        self.trade.send(&mut session, &mut next, job)?;
+                _count = self.jobs.recv_many(&mut batch, BATCH_MAX), if next > 0 => {
+                    for job in batch.drain(..) {
+                        self.handler.send(&mut session, &mut next, job)?;
                     }
                     session.flush()?;
-                    // While the exchange works on it, the log may have news of others, which the
-                    // answer would have to wait for.
-                    self.trade.heard();
+                    // Catch up on other events while the exchange works, so that the response does
+                    // not queue behind them.
+                    self.handler.heard();
                 }
-                () = sleep(LOOK) => {
-                    if next == 0 && asked.elapsed() > ANSWER_MAX {
-                        let what = "answer in the event log";
+                () = sleep(IDLE_POLL) => {
+                    if next == 0 && queried_at.elapsed() > ANSWER_MAX {
+                        let what = "Account Query response in the event log";
                         return Err(ClientError::Timeout { what, after: ANSWER_MAX });
                     }
                     while session.receive(Duration::ZERO)?.is_some() {}
@@ -174,16 +177,16 @@ impl<T: Trade> Keeper<T> {
     }
 }
 
-/// The session's socket, to wait for.
+/// A duplicate of the session's socket, registered with the runtime for readiness.
 fn session_socket(session: &SessionClient) -> io::Result<TcpStream> {
     TcpStream::from_std(session.as_fd().try_clone_to_owned()?.into())
 }
 
-/// Reads all that has come. Returns whether the exchange has ended the session.
-fn read(socket: &TcpStream, session: &mut SessionClient) -> Result<bool, ClientError> {
+/// Drains the socket. Returns whether the exchange has ended the session.
+fn drain(socket: &TcpStream, session: &mut SessionClient) -> Result<bool, ClientError> {
     let mut outcome = Ok(false);
-    // The socket counts as readable until this says that nothing is left.
-    let _nothing_left = socket.try_io(Interest::READABLE, || -> io::Result<()> {
+    // Returning `WouldBlock` clears the runtime's readiness flag.
+    let _would_block = socket.try_io(Interest::READABLE, || -> io::Result<()> {
         outcome = loop {
             match session.receive(Duration::ZERO) {
                 Ok(Some(Incoming::EndOfSession)) => break Ok(true),

@@ -1,4 +1,4 @@
-//! TLS 1.2 and 1.3, for those who come over networks that others read.
+//! TLS 1.2 and 1.3, for clients on untrusted networks.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,23 +11,25 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::failure::Failure;
 
-/// Proves itself by these certificates, the server's own first. `protocols` are those of ALPN.
+/// Builds a TLS acceptor from a PEM certificate chain, leaf first, and its private key. `protocols`
+/// are the ALPN identifiers to offer.
 ///
 /// # Errors
-/// If one of the files cannot be used.
+/// If a file cannot be read or parsed, or the key does not match the certificate.
 pub fn acceptor(
     certificate: &Path,
     key: &Path,
     protocols: &[&[u8]],
 ) -> Result<TlsAcceptor, Failure> {
-    let wrong = |path: &Path, why: String| Failure::File { path: path.to_owned(), why };
+    let invalid = |path: &Path, why: String| Failure::File { path: path.to_owned(), why };
     let chain = CertificateDer::pem_file_iter(certificate).and_then(Iterator::collect);
-    let chain: Vec<_> = chain.map_err(|error| wrong(certificate, error.to_string()))?;
-    let own = PrivateKeyDer::from_pem_file(key).map_err(|error| wrong(key, error.to_string()))?;
+    let chain: Vec<_> = chain.map_err(|error| invalid(certificate, error.to_string()))?;
+    let private_key =
+        PrivateKeyDer::from_pem_file(key).map_err(|error| invalid(key, error.to_string()))?;
     let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
         .with_safe_default_protocol_versions()
-        .and_then(|config| config.with_no_client_auth().with_single_cert(chain, own));
-    let mut config = config.map_err(|error| wrong(certificate, error.to_string()))?;
+        .and_then(|config| config.with_no_client_auth().with_single_cert(chain, private_key));
+    let mut config = config.map_err(|error| invalid(certificate, error.to_string()))?;
     config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
     Ok(TlsAcceptor::from(Arc::new(config)))
 }

@@ -1,8 +1,9 @@
-//! Takes the messages of brokers from the FIX engine: checks them, and sends their requests to the
-//! exchange.
+//! The FIX engine's application callbacks: authenticates logons, validates inbound messages, and
+//! forwards requests to the exchange.
 //!
-//! A message may come twice: after a gap (`PossDupFlag`), or because its sender does not know what
-//! became of it (`PossResend`). An order that is there already is never entered again.
+//! A message may arrive twice: resent to fill a gap (`PossDupFlag`), or because its sender is
+//! unsure of the outcome (`PossResend`). Order entry is idempotent: a known order is never entered
+//! again.
 
 use std::borrow::Cow;
 use std::net::IpAddr;
@@ -17,33 +18,34 @@ use ironfix_engine::{
 use rialto_broker::ledger::{Order, Status};
 use rialto_protocol::types::{ClientOrderId, OrderRef, PortKind};
 
-use crate::encode::order_status;
 use crate::counters::COUNTS;
-use crate::session_state::{Entry, Request};
+use crate::encode::order_status;
+use crate::execution_reports::{DAY_OVER, TOO_LATE_TEXT};
 use crate::fields::{flag, text, time_of};
 use crate::log_follower::State;
 use crate::market_data;
-use crate::session::{Member, now};
-use crate::orders::{self, ECHOED, Wrong, reject, wrong};
+use crate::orders::{self, ECHOED, Rejection, reject, rejected};
 use crate::report::{
-    BusinessReject, CancelReject, ExecId, Execution, MassCancelReport, Refusal, Told, What,
+    BusinessReject, CancelReject, ExecId, ExecType, Execution, MassCancelReport, OrderReject,
+    Report,
 };
 use crate::rules::{self, Fault};
-use crate::execution_reports::DAY_OVER;
+use crate::session::{Session, now};
+use crate::session_state::{Entry, Request};
 
 /// The released name, which `RUST_LOG` filters match.
 const LOG_TARGET: &str = "rialto_fix::gateway";
 
 tokio::task_local! {
-    /// Where the connection comes from whose logon is checked.
+    /// The source address of the connection whose Logon is being checked.
     pub(crate) static PEER: IpAddr;
 }
 
-/// Longest id that a reject repeats.
+/// `BusinessRejectRefID` is truncated to this length.
 const ID_BYTES_MAX: usize = 64;
 
 #[async_trait]
-impl Application for Member {
+impl Application for Session {
     async fn on_create(&self, _session: &SessionId) {}
 
     async fn on_logon(&self, _session: &SessionId) {
@@ -53,10 +55,11 @@ impl Application for Member {
 
     async fn on_logout(&self, _session: &SessionId) {}
 
-    /// The broker sends those messages again: they do not count as taken.
+    /// Messages that the engine dropped do not count as processed, so the broker is asked to resend
+    /// them.
     async fn on_inbound_lost(&self, _session: &SessionId, loss: &InboundLoss) {
         if loss.cause() == InboundLossCause::DispatcherStopped {
-            self.dealings().lose();
+            self.session_state().mark_inbound_lost();
         }
     }
 
@@ -68,15 +71,15 @@ impl Application for Member {
         _session: &SessionId,
     ) -> Result<(), RejectReason> {
         if *message.msg_type() == MsgType::Logon {
-            self.admit(message)?;
+            self.authenticate(message)?;
         }
-        self.hear(message.msg_type());
+        self.on_inbound(message.msg_type());
         Ok(())
     }
 
     async fn to_app(&self, _message: &mut OutboundMessage, _session: &SessionId) {}
 
-    /// Messages go out as they are. The default would allocate a future for each of them.
+    /// Approves every outbound message. The default would allocate a future for each.
     fn to_app_checked<'a>(
         &'a self,
         _message: &'a mut OutboundMessage,
@@ -90,29 +93,29 @@ impl Application for Member {
         message: &RawMessage<'_>,
         _session: &SessionId,
     ) -> Result<(), RejectReason> {
-        let number = message.get_field_as(34).unwrap_or(0);
-        self.hear(message.msg_type());
-        self.room().await;
+        let seq_num = message.get_field_as(34).unwrap_or(0);
+        self.on_inbound(message.msg_type());
+        self.await_capacity().await;
         match rules::check(message, self.settings.version) {
             Ok(()) => {}
             Err(Fault::Session(reason)) => {
-                self.refused.fetch_add(1, Ordering::Relaxed);
+                self.rejected_count.fetch_add(1, Ordering::Relaxed);
                 return Err(reason);
             }
             Err(Fault::Business { reason, text }) => {
-                self.refuse_message(message, number, reason, text);
+                self.reject_unsupported(message, seq_num, reason, text);
                 return Ok(());
             }
         }
         match message.msg_type() {
-            MsgType::NewOrderSingle => self.enter(message, number),
-            MsgType::OrderCancelRequest => self.cancel(message, number),
-            MsgType::OrderCancelReplaceRequest => self.replace(message, number),
-            MsgType::OrderMassCancelRequest => self.cancel_all(message, number),
-            MsgType::OrderStatusRequest => self.show(message),
+            MsgType::NewOrderSingle => self.on_new_order(message, seq_num),
+            MsgType::OrderCancelRequest => self.on_cancel(message, seq_num),
+            MsgType::OrderCancelReplaceRequest => self.on_replace(message, seq_num),
+            MsgType::OrderMassCancelRequest => self.on_mass_cancel(message, seq_num),
+            MsgType::OrderStatusRequest => self.on_status_request(message),
             _ => {
                 if let Some(connection) = self.connection().await {
-                    market_data::answer(self, &connection, message).await;
+                    market_data::respond(self, &connection, message).await;
                 }
             }
         }
@@ -120,94 +123,116 @@ impl Application for Member {
     }
 }
 
-/// Whether two secrets are equal. Takes the same time wherever they differ.
-fn is_same(secret: &[u8], other: &[u8]) -> bool {
+/// Compares secrets in constant time.
+fn constant_time_eq(secret: &[u8], other: &[u8]) -> bool {
     let differences = secret.iter().zip(other).fold(0, |all, (one, other)| all | (one ^ other));
     secret.len() == other.len() && differences == 0
 }
 
-impl Member {
-    /// Checks a logon: where it comes from, and the password of the port.
-    fn admit(&self, message: &RawMessage<'_>) -> Result<(), RejectReason> {
+impl Session {
+    /// Checks a Logon's source address and its password, which is the port's secret.
+    fn authenticate(&self, message: &RawMessage<'_>) -> Result<(), RejectReason> {
         let comp_id = &self.settings.comp_id;
         let peer = PEER.try_with(|peer| *peer).ok();
+        let from = || peer.map_or_else(|| "an unknown address".to_owned(), |peer| peer.to_string());
         if !peer.is_some_and(|peer| self.settings.allows(peer)) {
-            tracing::warn!(target: LOG_TARGET, "{comp_id}: a logon from {peer:?} was refused, which is not allowed");
-            return Err(RejectReason::new(99, "not from this address"));
+            tracing::warn!(
+                target: LOG_TARGET,
+                "{comp_id}: logon rejected: {} is not in the allowlist",
+                from()
+            );
+            return Err(RejectReason::new(99, "source address is not in the allowlist"));
         }
         let password = text(message, 554).unwrap_or_default().to_ascii_uppercase();
-        if !is_same(self.secret.reveal().as_bytes(), password.as_bytes()) {
+        if !constant_time_eq(self.secret.reveal().as_bytes(), password.as_bytes()) {
             COUNTS.wrong_passwords.add(1);
-            tracing::warn!(target: LOG_TARGET, "{comp_id}: a logon from {peer:?} was refused: wrong Password(554)");
+            tracing::warn!(
+                target: LOG_TARGET,
+                "{comp_id}: logon rejected: wrong Password(554) from {}",
+                from()
+            );
             return Err(RejectReason::new(99, "wrong Password(554)").with_ref_tag(554));
         }
         Ok(())
     }
 
-    fn enter(&self, message: &RawMessage<'_>, number: u64) {
-        let state = self.floor().read();
-        match self.entered(message, &state, number) {
+    fn on_new_order(&self, message: &RawMessage<'_>, seq_num: u64) {
+        let state = self.log_follower().read();
+        match self.new_order_request(message, &state, seq_num) {
             Ok(None) => {}
             Ok(Some(request)) => {
                 let id = orders::id(message, 11).unwrap_or_default();
-                let key = self.dealings().ask(number, request, (id, ClientOrderId::NONE));
+                let key =
+                    self.session_state().add_request(seq_num, request, (id, ClientOrderId::NONE));
                 self.send(key);
             }
-            Err(wrong) => self.refuse_order(message, number, wrong, false),
+            Err(rejection) => self.reject_order(message, seq_num, rejection, false),
         }
     }
 
-    /// The request to enter an order; `None` if it was entered before.
-    fn entered(
+    /// The OUCH request for a `NewOrderSingle`; `None` if it is a resend of a known order.
+    fn new_order_request(
         &self,
         message: &RawMessage<'_>,
         state: &State,
-        number: u64,
-    ) -> Result<Option<Request>, Wrong> {
+        seq_num: u64,
+    ) -> Result<Option<Request>, Rejection> {
         let now = now();
         let (order, options) = orders::enter(message, state, now)?;
-        let Some(port) = state.scribe.port(self) else {
-            return wrong(reject::ACCOUNT, "the market has no port for this session any more");
+        let Some(port) = state.reports.port(self) else {
+            return rejected(reject::ACCOUNT, "the port of this session no longer exists");
         };
         if port.kind != Some(PortKind::OrderEntry) {
-            return wrong(reject::ACCOUNT, "this session only gets drop copies");
+            return rejected(reject::ACCOUNT, "this session only gets drop copies");
         }
         let id = options.client_order_id;
-        let is_repeated = flag(message, 43) || flag(message, 97);
-        if let Some(known) = state.scribe.order(port.id, id) {
-            if !is_repeated {
-                return wrong(reject::DUPLICATE, "another order of today has this ClOrdID(11)");
+        let is_resend = flag(message, 43) || flag(message, 97);
+        if let Some(known) = state.reports.order(port.id, id) {
+            if !is_resend {
+                return rejected(
+                    reject::DUPLICATE,
+                    "duplicate ClOrdID(11): already used for an order today",
+                );
             }
-            // Its reports are on their way, or were sent. Who sends it anew wants to know more.
+            // Its reports are queued or sent. `PossResend` also gets the order's status.
             if flag(message, 97) {
-                self.tell_status(known, state, String::new(), number);
+                self.report_status(known, state, String::new(), seq_num);
             }
             return Ok(None);
         }
-        if self.dealings().awaits(id) {
-            if !is_repeated {
-                return wrong(reject::DUPLICATE, "another request has this ClOrdID(11)");
+        if self.session_state().is_pending(id) {
+            if !is_resend {
+                return rejected(
+                    reject::DUPLICATE,
+                    "duplicate ClOrdID(11): used by a pending request",
+                );
             }
             return Ok(None);
         }
-        if flag(message, 43) && state.scribe.is_of_last_day(port.id, id) {
+        if flag(message, 43) && state.reports.is_from_previous_day(port.id, id) {
             return Ok(None);
         }
-        if is_repeated {
+        if is_resend {
             let sent = text(message, 122).or_else(|| text(message, 60)).and_then(time_of);
             let day = state.view().day().map(|day| day.started.time);
             if sent.zip(day).is_some_and(|(sent, day)| sent < day) {
-                return wrong(reject::OTHER, "the order is of an earlier trading day");
+                return rejected(reject::OTHER, "stale order: it is from an earlier trading day");
             }
         }
         if state.is_day_over() {
-            return wrong(reject::CLOSED, DAY_OVER);
+            return rejected(reject::CLOSED, DAY_OVER);
         }
         Ok(Some(Request::Enter(order, options)))
     }
 
-    /// Refuses an order, or answers a question about one that there is not.
-    fn refuse_order(&self, message: &RawMessage<'_>, number: u64, wrong: Wrong, is_status: bool) {
+    /// Rejects an order, or an `OrderStatusRequest` for an unknown order.
+    fn reject_order(
+        &self,
+        message: &RawMessage<'_>,
+        seq_num: u64,
+        rejection: Rejection,
+        is_status: bool,
+    ) {
         let (time, mut echo) = (now(), Vec::new());
         let order = orders::id(message, 11).unwrap_or_default();
         let own_tags = if order.is_none() { &[11][..] } else { &[] };
@@ -217,125 +242,132 @@ impl Member {
                 echo.push((*tag, value.to_owned()));
             }
         }
-        let Wrong { reason, text } = wrong;
-        let id = ExecId::Gateway(self.unique(time));
-        let refusal = Refusal { id, time, order, echo, reason, text, is_status };
-        self.refuse(number, order, Told::Refusal(Box::new(refusal)));
+        let Rejection { reason, text } = rejection;
+        let id = ExecId::Gateway(self.next_exec_id(time));
+        let order_reject = OrderReject { id, time, order, echo, reason, text, is_status };
+        self.reject_locally(seq_num, order, Report::OrderReject(Box::new(order_reject)));
     }
 
-    /// Answers a request without the exchange.
-    fn refuse(&self, number: u64, id: ClientOrderId, told: Told) {
-        self.refused.fetch_add(1, Ordering::Relaxed);
-        let key = self.dealings().ask(number, Request::Refused, (id, ClientOrderId::NONE));
-        self.tell(Entry { told, answers: Some(key) });
+    /// Rejects a request in the gateway, without forwarding it.
+    fn reject_locally(&self, seq_num: u64, id: ClientOrderId, report: Report) {
+        self.rejected_count.fetch_add(1, Ordering::Relaxed);
+        let key =
+            self.session_state().add_request(seq_num, Request::Local, (id, ClientOrderId::NONE));
+        self.enqueue(Entry { report, answers: Some(key) });
     }
 
-    fn cancel(&self, message: &RawMessage<'_>, number: u64) {
-        let state = self.floor().read();
-        let (id, original) = match self.named(message, &state) {
+    fn on_cancel(&self, message: &RawMessage<'_>, seq_num: u64) {
+        let state = self.log_follower().read();
+        let (id, original) = match self.request_ids(message, &state) {
             Ok(ids) => ids,
-            Err(wrong) => return self.refuse_change(message, number, None, wrong),
+            Err(rejection) => {
+                return self.reject_cancel_or_replace(message, seq_num, None, rejection);
+            }
         };
-        let port = state.scribe.port(self).map(|port| port.id).unwrap_or_default();
-        let Some(order) = state.scribe.order(port, original) else {
-            let is_of_last_day = state.scribe.is_of_last_day(port, original);
-            if self.dealings().awaits(id) || (flag(message, 43) && is_of_last_day) {
+        let port = state.reports.port(self).map(|port| port.id).unwrap_or_default();
+        let Some(order) = state.reports.order(port, original) else {
+            let is_from_previous_day = state.reports.is_from_previous_day(port, original);
+            if self.session_state().is_pending(id) || (flag(message, 43) && is_from_previous_day) {
                 return;
             }
-            let text = "no order of today has this OrigClOrdID(41)".into();
-            let wrong = Wrong { reason: reject::UNKNOWN_ORDER, text };
-            return self.refuse_change(message, number, None, wrong);
+            let text = "unknown order: OrigClOrdID(41) was not used today".into();
+            let rejection = Rejection { reason: reject::UNKNOWN_ORDER, text };
+            return self.reject_cancel_or_replace(message, seq_num, None, rejection);
         };
-        if self.is_known(message, id) {
+        if self.is_pending_resend(message, id) {
             return;
         }
         if order.end.is_some() {
             let is_done = matches!(order.end, Some(Status::Canceled | Status::Expired));
             if is_done && (flag(message, 43) || flag(message, 97)) {
-                return self.tell_status(order, &state, String::new(), number);
+                return self.report_status(order, &state, String::new(), seq_num);
             }
-            let wrong = Wrong { reason: reject::EXCHANGE, text: "the order has ended".into() };
-            return self.refuse_change(message, number, Some(order), wrong);
+            let rejection = Rejection { reason: reject::EXCHANGE, text: TOO_LATE_TEXT.into() };
+            return self.reject_cancel_or_replace(message, seq_num, Some(order), rejection);
         }
-        let request = Request::Cancel { order: order.reference, number: order.number.0 };
-        let key = self.dealings().ask(number, request, (id, original));
+        let request = Request::Cancel { order: order.reference, user_ref_num: order.number.0 };
+        let key = self.session_state().add_request(seq_num, request, (id, original));
         self.send(key);
     }
 
-    fn replace(&self, message: &RawMessage<'_>, number: u64) {
-        let state = self.floor().read();
-        let (id, original) = match self.named(message, &state) {
+    fn on_replace(&self, message: &RawMessage<'_>, seq_num: u64) {
+        let state = self.log_follower().read();
+        let (id, original) = match self.request_ids(message, &state) {
             Ok(ids) => ids,
-            Err(wrong) => return self.refuse_change(message, number, None, wrong),
+            Err(rejection) => {
+                return self.reject_cancel_or_replace(message, seq_num, None, rejection);
+            }
         };
-        let port = state.scribe.port(self).map(|port| port.id).unwrap_or_default();
-        if self.is_known(message, id) {
+        let port = state.reports.port(self).map(|port| port.id).unwrap_or_default();
+        if self.is_pending_resend(message, id) {
             return;
         }
-        if state.scribe.order(port, id).is_some() {
+        if state.reports.order(port, id).is_some() {
             if flag(message, 43) || flag(message, 97) {
                 return;
             }
-            let text = "another order of today has this ClOrdID(11)".into();
-            let wrong = Wrong { reason: reject::DUPLICATE, text };
-            return self.refuse_change(message, number, None, wrong);
+            let text = "duplicate ClOrdID(11): already used for an order today".into();
+            let rejection = Rejection { reason: reject::DUPLICATE, text };
+            return self.reject_cancel_or_replace(message, seq_num, None, rejection);
         }
-        let Some(order) = state.scribe.order(port, original) else {
-            if flag(message, 43) && state.scribe.is_of_last_day(port, original) {
+        let Some(order) = state.reports.order(port, original) else {
+            if flag(message, 43) && state.reports.is_from_previous_day(port, original) {
                 return;
             }
-            let text = "no order of today has this OrigClOrdID(41)".into();
-            let wrong = Wrong { reason: reject::UNKNOWN_ORDER, text };
-            return self.refuse_change(message, number, None, wrong);
+            let text = "unknown order: OrigClOrdID(41) was not used today".into();
+            let rejection = Rejection { reason: reject::UNKNOWN_ORDER, text };
+            return self.reject_cancel_or_replace(message, seq_num, None, rejection);
         };
         if order.end.is_some() {
-            let wrong = Wrong { reason: reject::EXCHANGE, text: "the order has ended".into() };
-            return self.refuse_change(message, number, Some(order), wrong);
+            let rejection = Rejection { reason: reject::EXCHANGE, text: TOO_LATE_TEXT.into() };
+            return self.reject_cancel_or_replace(message, seq_num, Some(order), rejection);
         }
         match orders::replace(message, &state, order, now()) {
             Ok((by, options)) => {
                 let request = Request::Replace { order: order.reference, by, options };
-                let key = self.dealings().ask(number, request, (id, original));
+                let key = self.session_state().add_request(seq_num, request, (id, original));
                 self.send(key);
             }
-            Err(wrong) => self.refuse_change(message, number, Some(order), wrong),
+            Err(rejection) => {
+                self.reject_cancel_or_replace(message, seq_num, Some(order), rejection);
+            }
         }
     }
 
-    /// The ids of a request about an order: its own, and the order's.
-    fn named(
+    /// The `ClOrdID` and `OrigClOrdID` of a cancel or replace, if the session may trade.
+    fn request_ids(
         &self,
         message: &RawMessage<'_>,
         state: &State,
-    ) -> Result<(ClientOrderId, ClientOrderId), Wrong> {
+    ) -> Result<(ClientOrderId, ClientOrderId), Rejection> {
         let ids = (orders::id(message, 11)?, orders::id(message, 41)?);
         self.may_trade(state).map(|()| ids)
     }
 
-    /// Whether the same request waits for its answer, and comes once more.
-    fn is_known(&self, message: &RawMessage<'_>, id: ClientOrderId) -> bool {
-        (flag(message, 43) || flag(message, 97)) && self.dealings().awaits(id)
+    /// Whether the message is a resend of a pending request.
+    fn is_pending_resend(&self, message: &RawMessage<'_>, id: ClientOrderId) -> bool {
+        (flag(message, 43) || flag(message, 97)) && self.session_state().is_pending(id)
     }
 
-    /// Refuses a cancel or a replace.
-    fn refuse_change(
+    /// Rejects a cancel or replace with an `OrderCancelReject`.
+    fn reject_cancel_or_replace(
         &self,
         message: &RawMessage<'_>,
-        number: u64,
+        seq_num: u64,
         order: Option<&Order>,
-        Wrong { reason, text }: Wrong,
+        Rejection { reason, text }: Rejection,
     ) {
         const TOO_LATE: u32 = 0;
         const UNKNOWN: u32 = 1;
-        const REFUSED: u32 = 2;
+        const EXCHANGE_OPTION: u32 = 2;
         const DUPLICATE: u32 = 6;
         let request = orders::id(message, 11).unwrap_or_default();
         let original = orders::id(message, 41).unwrap_or_default();
         if request.is_none() || original.is_none() {
-            // Such a reject must have both.
-            return self.refuse_message(message, number, 0, text);
+            // An `OrderCancelReject` requires both ids.
+            return self.reject_unsupported(message, seq_num, 0, text);
         }
-        let told = CancelReject {
+        let cancel_reject = CancelReject {
             time: now(),
             order: order.map_or(OrderRef::NONE, |order| order.reference),
             status: order.map_or('8', order_status),
@@ -346,37 +378,38 @@ impl Member {
                 reject::EXCHANGE => TOO_LATE,
                 reject::UNKNOWN_ORDER => UNKNOWN,
                 reject::DUPLICATE => DUPLICATE,
-                _ => REFUSED,
+                _ => EXCHANGE_OPTION,
             },
             text,
         };
-        self.refuse(number, request, Told::CancelReject(Box::new(told)));
+        self.reject_locally(seq_num, request, Report::CancelReject(Box::new(cancel_reject)));
     }
 
-    fn cancel_all(&self, message: &RawMessage<'_>, number: u64) {
-        let state = self.floor().read();
+    fn on_mass_cancel(&self, message: &RawMessage<'_>, seq_num: u64) {
+        let state = self.log_follower().read();
         let id = orders::id(message, 11).unwrap_or_default();
-        if self.is_known(message, id) {
+        if self.is_pending_resend(message, id) {
             return;
         }
-        let asked = self.may_trade(&state).and_then(|()| {
+        let parsed = self.may_trade(&state).and_then(|()| {
             if flag(message, 43) || flag(message, 97) {
-                // Meanwhile there may be orders that it was not meant for.
-                let text = "it may have been carried out; send it anew if it is still wanted";
-                return wrong(reject::OTHER, text);
+                // Repeating it could cancel orders that were entered since.
+                let text = "a resent mass cancel is not executed; send a new one if needed";
+                return rejected(reject::OTHER, text);
             }
             if state.is_day_over() {
-                return wrong(reject::CLOSED, DAY_OVER);
+                return rejected(reject::CLOSED, DAY_OVER);
             }
             orders::mass_cancel(message, &state)
         });
-        match asked {
+        match parsed {
             Ok((message, options, kind)) => {
                 let request = Request::MassCancel { message, options, kind };
-                let key = self.dealings().ask(number, request, (id, ClientOrderId::NONE));
+                let key =
+                    self.session_state().add_request(seq_num, request, (id, ClientOrderId::NONE));
                 self.send(key);
             }
-            Err(Wrong { text: words, .. }) if !id.is_none() => {
+            Err(Rejection { text: why, .. }) if !id.is_none() => {
                 let kind = text(message, 530).and_then(|kind| kind.bytes().next()).unwrap_or(b'7');
                 let report = MassCancelReport {
                     event: 0,
@@ -384,77 +417,81 @@ impl Member {
                     request: id,
                     kind,
                     affected: None,
-                    text: words,
+                    text: why,
                 };
-                self.refuse(number, id, Told::MassCancel(Box::new(report)));
+                self.reject_locally(seq_num, id, Report::MassCancel(Box::new(report)));
             }
-            Err(wrong) => self.refuse_message(message, number, 0, wrong.text),
+            Err(rejection) => self.reject_unsupported(message, seq_num, 0, rejection.text),
         }
     }
 
-    fn may_trade(&self, state: &State) -> Result<(), Wrong> {
-        if state.scribe.port(self).is_none_or(|port| port.kind != Some(PortKind::OrderEntry)) {
-            return wrong(reject::OTHER, "this session cannot trade");
+    fn may_trade(&self, state: &State) -> Result<(), Rejection> {
+        if state.reports.port(self).is_none_or(|port| port.kind != Some(PortKind::OrderEntry)) {
+            return rejected(reject::OTHER, "this session cannot trade");
         }
         Ok(())
     }
 
-    /// Tells the broker how an order is.
-    fn show(&self, message: &RawMessage<'_>) {
-        let state = self.floor().read();
-        let port = state.scribe.port(self).map(|port| port.id).unwrap_or_default();
+    /// Answers an `OrderStatusRequest`.
+    fn on_status_request(&self, message: &RawMessage<'_>) {
+        let state = self.log_follower().read();
+        let port = state.reports.port(self).map(|port| port.id).unwrap_or_default();
         let id = orders::id(message, 11).unwrap_or_default();
-        let number = message.get_field_as(34).unwrap_or(0);
-        let question = text(message, 790).unwrap_or_default().to_owned();
-        if let Some(order) = state.scribe.order(port, id) {
-            self.tell_status(order, &state, question, number);
+        let seq_num = message.get_field_as(34).unwrap_or(0);
+        let status_request_id = text(message, 790).unwrap_or_default().to_owned();
+        if let Some(order) = state.reports.order(port, id) {
+            self.report_status(order, &state, status_request_id, seq_num);
         } else {
-            let text = "no order of today has this ClOrdID(11)".into();
-            let wrong = Wrong { reason: reject::UNKNOWN_ORDER, text };
-            self.refuse_order(message, number, wrong, true);
+            let text = "unknown order: ClOrdID(11) was not used today".into();
+            let rejection = Rejection { reason: reject::UNKNOWN_ORDER, text };
+            self.reject_order(message, seq_num, rejection, true);
         }
     }
 
-    fn tell_status(&self, order: &Order, state: &State, question: String, number: u64) {
+    fn report_status(&self, order: &Order, state: &State, status_request_id: String, seq_num: u64) {
         let time = now();
         let execution = Execution {
-            id: ExecId::Gateway(self.unique(time)),
+            id: ExecId::Gateway(self.next_exec_id(time)),
             time,
-            what: What::Status,
+            exec_type: ExecType::Status,
             order: order.clone(),
-            scale: state.scribe.scale(order.instrument),
+            scale: state.reports.scale(order.instrument),
             request: ClientOrderId::NONE,
             original: ClientOrderId::NONE,
             copy_of: None,
             text: "".into(),
-            question,
+            status_request_id,
         };
-        let key =
-            self.dealings().ask(number, Request::Refused, (ClientOrderId::NONE, order.client_id));
-        let told = Told::Execution(Box::new(execution));
-        self.tell(Entry { told, answers: Some(key) });
+        let key = self.session_state().add_request(
+            seq_num,
+            Request::Local,
+            (ClientOrderId::NONE, order.client_id),
+        );
+        let report = Report::Execution(Box::new(execution));
+        self.enqueue(Entry { report, answers: Some(key) });
     }
 
-    /// Refuses a message that is sound, and that the exchange has no use for.
-    fn refuse_message(
+    /// Rejects a valid but unsupported message: an order with an `ExecutionReport`, any other with
+    /// a `BusinessMessageReject`.
+    fn reject_unsupported(
         &self,
         message: &RawMessage<'_>,
-        number: u64,
+        seq_num: u64,
         reason: u32,
         why: impl Into<Cow<'static, str>>,
     ) {
         let why = why.into();
         if *message.msg_type() == MsgType::NewOrderSingle {
-            return self.refuse_order(
+            return self.reject_order(
                 message,
-                number,
-                Wrong { reason: reject::UNSUPPORTED, text: why },
+                seq_num,
+                Rejection { reason: reject::UNSUPPORTED, text: why },
                 false,
             );
         }
         let id = [11, 262, 320, 335].iter().find_map(|tag| text(message, *tag)).unwrap_or_default();
         let id = id.get(..ID_BYTES_MAX.min(id.len())).unwrap_or_default().to_owned();
         let kind = message.msg_type().as_str().to_owned();
-        self.reject(BusinessReject { number, kind, id, reason, text: why });
+        self.reject_business(BusinessReject { ref_seq_num: seq_num, kind, id, reason, text: why });
     }
 }

@@ -1,8 +1,8 @@
-//! What the gateway counts, for `rialto stat` and Prometheus. `docs/reference/counters.md` explains each
-//! value.
+//! The gateway's counters, for `rialto stat` and Prometheus. `docs/reference/counters.md` explains
+//! each.
 //!
-//! All sessions share one set of counters, so that a message costs a few additions and, if it ends
-//! an order's way, one lock.
+//! All sessions share one set, so a message costs a few atomic additions, and an order's first
+//! report also takes the lock of the latency histograms.
 
 use std::io;
 use std::path::Path;
@@ -16,10 +16,10 @@ use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::{COUNTERS_FILE, CounterBlock, CounterFile, ErrorsFile};
 
 use crate::journal::lock;
-use crate::session::Member;
 use crate::orders::reject;
+use crate::session::Session;
 
-/// A number that only rises.
+/// A monotonic counter.
 #[derive(Debug, Default)]
 pub(crate) struct Count(AtomicU64);
 
@@ -33,8 +33,8 @@ impl Count {
     }
 }
 
-/// Defines the counters that have no kinds together with their names, so that both always match.
-macro_rules! plain_counts {
+/// Defines the scalar counters and their names from one list, so that they cannot diverge.
+macro_rules! scalar_counts {
     ($( $(#[$doc:meta])* $name:ident, )*) => {
         #[derive(Debug, Default)]
         pub(crate) struct Counts {
@@ -42,34 +42,34 @@ macro_rules! plain_counts {
             received: [Count; RECEIVED.len()],
             sent: [Count; SENT.len()],
             refused: [Count; REASONS.len()],
-            times: Times,
+            latencies: Latencies,
         }
 
-        const PLAIN: &[&str] = &[$( stringify!($name), )*];
+        const SCALARS: &[&str] = &[$( stringify!($name), )*];
 
         impl Counts {
-            fn plain(&self) -> [&Count; PLAIN.len()] {
+            fn scalars(&self) -> [&Count; SCALARS.len()] {
                 [$( &self.$name, )*]
             }
         }
     };
 }
 
-plain_counts! {
+scalar_counts! {
     logons,
-    /// Also connections that ended before a logon.
+    /// Includes connections that closed before a Logon.
     refused_logons,
     wrong_passwords,
     /// Connections that were closed before anything was read.
     refused_connections,
     exchange_sessions,
-    /// Numbers that a broker left out.
+    /// Inbound sequence gaps: the `ResendRequest` messages sent.
     gaps,
-    /// Reports that a broker got again because he had asked for them.
+    /// Application messages resent on a `ResendRequest`.
     repeated,
 }
 
-/// Messages of brokers: types of FIX, and the name of their counter. The last one has the others.
+/// Inbound `MsgType` values and the names of their counters. The last entry counts all others.
 const RECEIVED: [(&[&str], &str); 10] = [
     (&["D"], "order"),
     (&["G"], "replace"),
@@ -82,7 +82,7 @@ const RECEIVED: [(&[&str], &str); 10] = [
     (&["2"], "resend"),
     (&[], "other"),
 ];
-/// The same for messages to brokers.
+/// Outbound `MsgType` values, in the same form.
 const SENT: [(&[&str], &str); 9] = [
     (&["8"], "execution"),
     (&["9"], "cancel_reject"),
@@ -94,7 +94,7 @@ const SENT: [(&[&str], &str); 9] = [
     (&["h"], "phases"),
     (&[], "other"),
 ];
-/// Values of `OrdRejReason` for which orders are refused. The last one has the others.
+/// `OrdRejReason` values and the names of their counters. The last entry counts all others.
 const REASONS: [(Option<u32>, &str); 10] = [
     (Some(reject::EXCHANGE), "exchange"),
     (Some(reject::SYMBOL), "symbol"),
@@ -113,24 +113,24 @@ pub(crate) static COUNTS: LazyLock<Counts> = LazyLock::new(Counts::default);
 
 impl Counts {
     pub(crate) fn receive(&self, kind: &str) {
-        self.received[place(&RECEIVED, kind)].add(1);
+        self.received[index_of(&RECEIVED, kind)].add(1);
     }
 
     pub(crate) fn send(&self, kind: &str) {
-        self.sent[place(&SENT, kind)].add(1);
+        self.sent[index_of(&SENT, kind)].add(1);
         self.gaps.add(usize::from(kind == "2"));
     }
 
-    /// An order was refused for this `OrdRejReason`.
-    pub(crate) fn refuse(&self, reason: u32) {
-        let place = REASONS.iter().position(|(known, _)| *known == Some(reason));
-        self.refused[place.unwrap_or(REASONS.len() - 1)].add(1);
+    /// Counts an order reject with this `OrdRejReason`.
+    pub(crate) fn reject(&self, reason: u32) {
+        let index = REASONS.iter().position(|(known, _)| *known == Some(reason));
+        self.refused[index.unwrap_or(REASONS.len() - 1)].add(1);
     }
 
-    /// An order took this time to its report, of which it was at the exchange for the other one.
-    pub(crate) fn time(&self, whole: Duration, exchange: Option<Duration>) {
-        let mut times = lock(&self.times.0);
-        for (histogram, time) in times.iter_mut().zip([Some(whole), exchange]) {
+    /// Records an order's latency to its first report, and the part of it spent at the exchange.
+    pub(crate) fn record_latency(&self, total: Duration, exchange: Option<Duration>) {
+        let mut latencies = lock(&self.latencies.0);
+        for (histogram, time) in latencies.iter_mut().zip([Some(total), exchange]) {
             if let Some(time) = time {
                 histogram.saturating_record(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX));
             }
@@ -139,54 +139,53 @@ impl Counts {
 
     fn values(&self) -> impl Iterator<Item = u64> {
         let by_kind = self.received.iter().chain(&self.sent).chain(&self.refused);
-        self.plain().into_iter().chain(by_kind).map(Count::get)
+        self.scalars().into_iter().chain(by_kind).map(Count::get)
     }
 }
 
-fn place(kinds: &[(&[&str], &str)], kind: &str) -> usize {
-    let place = kinds.iter().position(|(types, _)| types.contains(&kind));
-    place.unwrap_or(kinds.len() - 1)
+fn index_of(kinds: &[(&[&str], &str)], kind: &str) -> usize {
+    let index = kinds.iter().position(|(types, _)| types.contains(&kind));
+    index.unwrap_or(kinds.len() - 1)
 }
 
-/// Times of orders, in nanoseconds: from a broker's order to its first report, and the part of it
-/// between the sending over OUCH and the event.
+/// Latency histograms, in nanoseconds: from an inbound order to its first report, and from sending
+/// it over OUCH to its event.
 #[derive(Debug)]
-struct Times(Mutex<[Histogram<u64>; PARTS.len()]>);
+struct Latencies(Mutex<[Histogram<u64>; PARTS.len()]>);
 
 const PARTS: [&str; 2] = ["order", "exchange"];
-/// Longer times are recorded as this.
-const LONGEST_NS: u64 = 60_000_000_000;
+/// Higher latencies are clamped to this.
+const LATENCY_MAX_NS: u64 = 60_000_000_000;
 /// Significant digits: an error of at most 1 %.
 const DIGITS: u8 = 2;
 
-impl Default for Times {
+impl Default for Latencies {
     fn default() -> Self {
-        let new = |_| Histogram::new_with_bounds(1, LONGEST_NS, DIGITS).expect("sound bounds");
+        let new = |_| Histogram::new_with_bounds(1, LATENCY_MAX_NS, DIGITS).expect("valid bounds");
         Self(Mutex::new(PARTS.map(new)))
     }
 }
 
-impl Times {
+impl Latencies {
     fn values(&self) -> Vec<u64> {
-        let times = lock(&self.0);
-        let of = |times: &Histogram<u64>| {
-            [times.value_at_quantile(0.5), times.value_at_quantile(0.99), times.max()]
+        let latencies = lock(&self.0);
+        let of = |latencies: &Histogram<u64>| {
+            [latencies.value_at_quantile(0.5), latencies.value_at_quantile(0.99), latencies.max()]
         };
-        times.iter().flat_map(of).collect()
+        latencies.iter().flat_map(of).collect()
     }
 }
 
-/// Values of the moment: sessions of brokers, ports whose orders the exchange takes, requests
-/// without a report that is filed, and reports that wait for their brokers.
-const NOW: [&str; 4] = ["sessions", "ports_up", "open_requests", "waiting_reports"];
+/// The gauges: sessions logged on, OUCH sessions up, pending requests, queued reports.
+const GAUGES: [&str; 4] = ["sessions", "ports_up", "open_requests", "waiting_reports"];
 
 /// The names of all counters, in the order of publication.
 fn names() -> [Vec<String>; 2] {
     let of = |prefix: &'static str, names: &[&str]| -> Vec<String> {
         names.iter().map(|name| format!("{prefix}{name}")).collect()
     };
-    let mut counts = of("", &NOW);
-    counts.extend(of("", PLAIN));
+    let mut counts = of("", &GAUGES);
+    counts.extend(of("", SCALARS));
     counts.extend(of("in.", &RECEIVED.map(|(_, name)| name)));
     counts.extend(of("out.", &SENT.map(|(_, name)| name)));
     counts.extend(of("refused.", &REASONS.map(|(_, name)| name)));
@@ -199,51 +198,51 @@ fn names() -> [Vec<String>; 2] {
 pub(crate) struct Files {
     started: Instant,
     counts: CounterBlock,
-    times: CounterBlock,
+    latencies: CounterBlock,
     errors: ErrorsFile,
 }
 
 impl Files {
-    /// Creates them in the gateway's own directory. `node` is the one whose log it reads.
+    /// Creates the files in the gateway's state directory. `node` is the node whose log it reads.
     pub(crate) fn create(directory: &Path, node: u32) -> io::Result<Self> {
         let mut file = CounterFile::create(&directory.join(COUNTERS_FILE), node, real_time())?;
         let mut block = |stage, names: &[String]| {
             let names: Vec<_> = names.iter().map(String::as_str).collect();
             file.block(stage, &names)
         };
-        let [counts, times] = names();
+        let [counts, latencies] = names();
         Ok(Self {
             started: Instant::now(),
             counts: block("fix", &counts),
-            times: block("fix.latency", &times).every(Nanos::SECOND),
+            latencies: block("fix.latency", &latencies).every(Nanos::SECOND),
             errors: ErrorsFile::new(directory),
         })
     }
 
-    /// Writes what is due.
-    pub(crate) fn look(&mut self, members: &[Arc<Member>]) {
+    /// Publishes the values whose interval has elapsed.
+    pub(crate) fn publish(&mut self, sessions: &[Arc<Session>]) {
         let since_start = u64::try_from(self.started.elapsed().as_nanos()).unwrap_or(u64::MAX);
-        self.write(members, Nanos(since_start));
+        self.write(sessions, Nanos(since_start));
         self.errors.look();
     }
 
-    /// Writes the last values.
-    pub(crate) fn close(mut self, members: &[Arc<Member>]) {
-        self.write(members, Nanos::MAX);
+    /// Publishes the final values.
+    pub(crate) fn close(mut self, sessions: &[Arc<Session>]) {
+        self.write(sessions, Nanos::MAX);
     }
 
-    fn write(&mut self, members: &[Arc<Member>], now: Nanos) {
+    fn write(&mut self, sessions: &[Arc<Session>], now: Nanos) {
         if self.counts.is_due(now) {
-            let mut sums = [0; NOW.len()];
-            for member in members {
-                for (sum, value) in sums.iter_mut().zip(member.now()) {
+            let mut sums = [0; GAUGES.len()];
+            for session in sessions {
+                for (sum, value) in sums.iter_mut().zip(session.gauges()) {
                     *sum += value;
                 }
             }
             sums.into_iter().chain(COUNTS.values()).for_each(|value| self.counts.put(value));
         }
-        if self.times.is_due(now) {
-            COUNTS.times.values().into_iter().for_each(|value| self.times.put(value));
+        if self.latencies.is_due(now) {
+            COUNTS.latencies.values().into_iter().for_each(|value| self.latencies.put(value));
         }
     }
 }
@@ -257,10 +256,10 @@ mod tests {
     #[test]
     fn every_counter_is_explained_and_every_explanation_has_a_counter() {
         let meanings = Meanings::new();
-        let [counts, times] = names();
+        let [counts, latencies] = names();
         let counts = counts.iter().map(|name| format!("fix.{name}"));
         let names: Vec<_> =
-            counts.chain(times.iter().map(|name| format!("fix.latency.{name}"))).collect();
+            counts.chain(latencies.iter().map(|name| format!("fix.latency.{name}"))).collect();
         let unexplained: Vec<_> = names.iter().filter(|name| meanings.of(name).is_none()).collect();
         assert!(unexplained.is_empty(), "docs/reference/counters.md lacks {unexplained:?}");
         let explained: Vec<_> = names.iter().filter_map(|name| meanings.of(name)).collect();
@@ -274,17 +273,17 @@ mod tests {
     }
 
     #[test]
-    fn messages_and_refusals_are_counted_by_their_kind() {
+    fn messages_are_counted_by_type_and_rejects_by_reason() {
         let counts = Counts::default();
         for kind in ["D", "D", "F", "A"] {
             counts.receive(kind);
         }
         counts.send("X");
         counts.send("2");
-        counts.refuse(reject::DUPLICATE);
-        counts.refuse(77);
+        counts.reject(reject::DUPLICATE);
+        counts.reject(77);
         let [names, _] = names();
-        let values: Vec<_> = names[NOW.len()..]
+        let values: Vec<_> = names[GAUGES.len()..]
             .iter()
             .zip(counts.values())
             .filter(|(_, value)| *value > 0)

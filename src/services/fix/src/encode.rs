@@ -1,4 +1,4 @@
-//! Writes what brokers are told as messages of FIX.
+//! Encodes reports as FIX messages.
 
 use std::fmt::Write as _;
 
@@ -10,20 +10,21 @@ use rialto_protocol::types::{ClientOrderId, Liquidity, Price, RejectReason, Time
 use crate::fields;
 use crate::orders::{reject, side_char};
 use crate::report::{
-    BusinessReject, CancelReject, Execution, MassCancelReport, Refusal, Told, What, Written,
+    BusinessReject, CancelReject, Encoded, ExecType, Execution, MassCancelReport, OrderReject,
+    Report,
 };
 use crate::settings::Version;
 
-/// Writes the fields of the message that says it.
-pub(crate) fn write(told: &Told, version: Version, message: &mut OutboundMessage) {
-    match told {
-        Told::Execution(execution) => write_execution(execution, version, message),
-        Told::Refusal(refusal) => write_refusal(refusal, message),
-        Told::CancelReject(reject) => write_cancel_reject(reject, message),
-        Told::MassCancel(report) => write_mass_cancel(report, version, message),
-        Told::BusinessReject(reject) => write_business_reject(reject, message),
-        Told::Written(written) => {
-            for field in written.fields.split_terminator(SOH) {
+/// Writes the report's body fields into `message`.
+pub(crate) fn write(report: &Report, version: Version, message: &mut OutboundMessage) {
+    match report {
+        Report::Execution(execution) => write_execution(execution, version, message),
+        Report::OrderReject(reject) => write_order_reject(reject, message),
+        Report::CancelReject(reject) => write_cancel_reject(reject, message),
+        Report::MassCancel(report) => write_mass_cancel(report, version, message),
+        Report::BusinessReject(reject) => write_business_reject(reject, message),
+        Report::Encoded(encoded) => {
+            for field in encoded.fields.split_terminator(SOH) {
                 if let Some((tag, value)) = field.split_once('=')
                     && let Ok(tag) = tag.parse()
                 {
@@ -34,14 +35,14 @@ pub(crate) fn write(told: &Told, version: Version, message: &mut OutboundMessage
     }
 }
 
-/// The end of each field.
+/// The field delimiter.
 const SOH: char = '\u{1}';
 
-/// The same as text.
-pub(crate) fn written(told: &Told, version: Version) -> Written {
-    let kind = told.kind();
+/// Encodes the report's body as text, for the outbox's spill file.
+pub(crate) fn encoded(report: &Report, version: Version) -> Encoded {
+    let kind = report.kind();
     let mut message = OutboundMessage::new(kind.clone());
-    write(told, version, &mut message);
+    write(report, version, &mut message);
     let mut fields = String::new();
     for field in message.fields() {
         if let OutboundField::Raw { tag, value } = field {
@@ -49,16 +50,16 @@ pub(crate) fn written(told: &Told, version: Version) -> Written {
             let _ = write!(fields, "{tag}={}{SOH}", String::from_utf8_lossy(value));
         }
     }
-    Written { kind: kind.as_str().to_owned(), event: told.event(), fields }
+    Encoded { kind: kind.as_str().to_owned(), event: report.event(), fields }
 }
 
 fn write_execution(execution: &Execution, version: Version, message: &mut OutboundMessage) {
-    let Execution { what, order, scale, text, .. } = execution;
-    let (leaves, filled) = (order.leaves, filled(order));
+    let Execution { exec_type, order, scale, text, .. } = execution;
+    let (leaves, cum_qty) = (order.leaves, cum_qty(order));
     message.push_uint(37, order.reference.0);
     message.push_str(17, &execution.id.text());
-    message.push_char(150, exec_type(*what, order));
-    let status = if *what == What::PendingCancel { '6' } else { order_status(order) };
+    message.push_char(150, exec_type_char(*exec_type, order));
+    let status = if *exec_type == ExecType::PendingCancel { '6' } else { order_status(order) };
     message.push_char(39, status);
     push_id(
         message,
@@ -66,14 +67,14 @@ fn write_execution(execution: &Execution, version: Version, message: &mut Outbou
         if execution.request.is_none() { order.client_id } else { execution.request },
     );
     push_id(message, 41, execution.original);
-    if !execution.question.is_empty() {
-        message.push_str(790, &execution.question);
+    if !execution.status_request_id.is_empty() {
+        message.push_str(790, &execution.status_request_id);
     }
     message.push_uint(1, order.account.0.into());
     message.push_str(55, &order.symbol.text());
     message.push_char(54, side_char(order.side));
-    // An open order may have lost shares.
-    let quantity = if order.end.is_none() { filled + leaves } else { order.quantity };
+    // An open order's quantity may have been reduced.
+    let quantity = if order.end.is_none() { cum_qty + leaves } else { order.quantity };
     message.push_uint(38, quantity.into());
     if order.price == Price::MARKET {
         message.push_char(40, '1');
@@ -82,32 +83,32 @@ fn write_execution(execution: &Execution, version: Version, message: &mut Outbou
         message.push_str(44, &scale.price(order.price));
     }
     message.push_char(59, time_in_force(order));
-    match *what {
-        What::Trade { match_number, price, quantity, liquidity } => {
+    match *exec_type {
+        ExecType::Trade { match_number, price, quantity, liquidity } => {
             push_trade(message, *scale, price, quantity);
             message.push_uint(527, match_number.0);
             if let Some(liquidity) = liquidity_of(liquidity, version) {
                 message.push_char(851, liquidity);
             }
         }
-        What::Busted { of, match_number, price, quantity }
-        | What::Corrected { of, match_number, price, quantity } => {
+        ExecType::Busted { exec_ref_id, match_number, price, quantity }
+        | ExecType::Corrected { exec_ref_id, match_number, price, quantity } => {
             push_trade(message, *scale, price, quantity);
-            message.push_uint(19, of);
+            message.push_uint(19, exec_ref_id);
             message.push_uint(527, match_number.0);
         }
-        What::Restated => {
+        ExecType::Restated => {
             message.push_uint(378, 8);
         }
         _ => {}
     }
     message.push_uint(151, leaves.into());
-    message.push_uint(14, filled.into());
-    message.push_str(6, &average(order, filled, *scale));
+    message.push_uint(14, cum_qty.into());
+    message.push_str(6, &average_price(order, cum_qty, *scale));
     message.push_str(60, &fields::time(execution.time));
     if let Some(port) = execution.copy_of {
         message.push_bool(797, true);
-        // The port as the trader who entered the order.
+        // The port, as the party with role 36 (entering trader).
         message.push_uint(453, 1);
         message.push_str(448, &port.text());
         message.push_char(447, 'D');
@@ -121,28 +122,34 @@ fn push_trade(message: &mut OutboundMessage, scale: Scale, price: Price, quantit
     message.push_str(31, &scale.price(price));
 }
 
-/// The average price, with at most four places more than prices have.
-fn average(order: &Order, filled: u32, scale: Scale) -> String {
-    const MORE: u8 = 4;
-    let Some(average) = (order.value * 10_u128.pow(MORE.into())).checked_div(filled.into()) else {
+/// `AvgPx`, with up to four more decimals than the instrument's prices.
+fn average_price(order: &Order, cum_qty: u32, scale: Scale) -> String {
+    const EXTRA_DECIMALS: u8 = 4;
+    let Some(average_price) =
+        (order.value * 10_u128.pow(EXTRA_DECIMALS.into())).checked_div(cum_qty.into())
+    else {
         return "0".to_owned();
     };
-    decimal(i128::try_from(average).unwrap_or(i128::MAX), scale.decimals + MORE, scale.shown)
+    decimal(
+        i128::try_from(average_price).unwrap_or(i128::MAX),
+        scale.decimals + EXTRA_DECIMALS,
+        scale.shown,
+    )
 }
 
-fn write_refusal(refusal: &Refusal, message: &mut OutboundMessage) {
+fn write_order_reject(reject: &OrderReject, message: &mut OutboundMessage) {
     message.push_str(37, "NONE");
-    message.push_str(17, &refusal.id.text());
-    message.push_char(150, if refusal.is_status { 'I' } else { '8' });
+    message.push_str(17, &reject.id.text());
+    message.push_char(150, if reject.is_status { 'I' } else { '8' });
     message.push_char(39, '8');
-    push_id(message, 11, refusal.order);
-    for (tag, value) in &refusal.echo {
+    push_id(message, 11, reject.order);
+    for (tag, value) in &reject.echo {
         message.push_str(*tag, value);
     }
-    message.push_uint(103, refusal.reason.into());
+    message.push_uint(103, reject.reason.into());
     message.push_uint(151, 0).push_uint(14, 0).push_uint(6, 0);
-    message.push_str(60, &fields::time(refusal.time));
-    push_text(message, &refusal.text);
+    message.push_str(60, &fields::time(reject.time));
+    push_text(message, &reject.text);
 }
 
 fn write_cancel_reject(reject: &CancelReject, message: &mut OutboundMessage) {
@@ -178,7 +185,7 @@ fn write_mass_cancel(report: &MassCancelReport, version: Version, message: &mut 
 }
 
 fn write_business_reject(reject: &BusinessReject, message: &mut OutboundMessage) {
-    message.push_uint(45, reject.number);
+    message.push_uint(45, reject.ref_seq_num);
     message.push_str(372, &reject.kind);
     if !reject.id.is_empty() {
         message.push_str(379, &reject.id);
@@ -199,32 +206,32 @@ fn push_text(message: &mut OutboundMessage, text: &str) {
     }
 }
 
-fn exec_type(what: What, order: &Order) -> char {
-    match what {
-        What::New => '0',
-        What::Replaced => '5',
-        What::Trade { .. } => 'F',
-        What::Canceled if order.end == Some(Status::Expired) => 'C',
-        What::Canceled => '4',
-        What::PendingCancel => '6',
-        What::Restated => 'D',
-        What::Busted { .. } => 'H',
-        What::Corrected { .. } => 'G',
-        What::Status => 'I',
+fn exec_type_char(exec_type: ExecType, order: &Order) -> char {
+    match exec_type {
+        ExecType::New => '0',
+        ExecType::Replaced => '5',
+        ExecType::Trade { .. } => 'F',
+        ExecType::Canceled if order.end == Some(Status::Expired) => 'C',
+        ExecType::Canceled => '4',
+        ExecType::PendingCancel => '6',
+        ExecType::Restated => 'D',
+        ExecType::Busted { .. } => 'H',
+        ExecType::Corrected { .. } => 'G',
+        ExecType::Status => 'I',
     }
 }
 
-/// The shares that were executed, without those of trades that were undone.
-const fn filled(order: &Order) -> u32 {
+/// `CumQty`: the executed shares, less those of busted trades.
+const fn cum_qty(order: &Order) -> u32 {
     order.executed.saturating_sub(order.busted)
 }
 
 /// An `OrdStatus`.
 pub(crate) fn order_status(order: &Order) -> char {
     match order.status() {
-        // What a trade that was undone had taken from an order does not return to it.
+        // Busted shares do not return to the order, so it counts as canceled.
         Status::Filled if order.busted > 0 => '4',
-        Status::PartiallyFilled if filled(order) == 0 => '0',
+        Status::PartiallyFilled if cum_qty(order) == 0 => '0',
         Status::New => '0',
         Status::PartiallyFilled => '1',
         Status::Filled => '2',
@@ -250,7 +257,7 @@ fn time_in_force(order: &Order) -> char {
     }
 }
 
-/// A `LastLiquidityInd`: added, removed, or in an auction, which FIX 4.4 does not have.
+/// `LastLiquidityInd`: added, removed or auction. FIX 4.4 has no value for auctions.
 fn liquidity_of(liquidity: u8, version: Version) -> Option<char> {
     match Liquidity::from_byte(liquidity) {
         Some(Liquidity::Added | Liquidity::AddedHidden) => Some('1'),
@@ -259,7 +266,7 @@ fn liquidity_of(liquidity: u8, version: Version) -> Option<char> {
     }
 }
 
-/// The `OrdRejReason` of a reason of OUCH.
+/// Maps an OUCH reject reason to an `OrdRejReason`.
 pub(crate) fn order_reject_reason(number: u16) -> u32 {
     const REASONS: [(RejectReason, u32); 17] = [
         (RejectReason::InvalidSymbol, reject::SYMBOL),

@@ -1,7 +1,7 @@
-//! Writes the reports of brokers from the events of the log.
+//! Builds execution reports and cancel rejects from the events of the log.
 //!
-//! The events of one command belong together: the id of an order follows its acceptance, and a mass
-//! cancel is followed by what it canceled. So reports are drafts until the command's last event.
+//! The events of one command belong together: an order's `ClOrdID` follows its acceptance, and a
+//! mass cancel is followed by its cancels. So reports stay drafts until the command's last event.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -19,15 +19,17 @@ use rialto_protocol::types::{
 };
 
 use crate::encode::{order_reject_reason, order_status};
-use crate::session_state::{Asked, Entry, Key, Request};
-use crate::session::{Member, now};
 use crate::orders::echo;
-use crate::report::{CancelReject, ExecId, Execution, MassCancelReport, Refusal, Told, What};
+use crate::report::{
+    CancelReject, ExecId, ExecType, Execution, MassCancelReport, OrderReject, Report,
+};
+use crate::session::{Session, now};
+use crate::session_state::{Entry, PendingRequest, Request, RequestKey};
 
 /// The released name, which `RUST_LOG` filters match.
 const LOG_TARGET: &str = "rialto_fix::scribe";
 
-/// A port that a broker of this gateway has.
+/// The port of one of this gateway's sessions.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Port {
     pub(crate) id: PortId,
@@ -35,97 +37,96 @@ pub(crate) struct Port {
     pub(crate) kind: Option<PortKind>,
 }
 
-/// What the reports are written from.
+/// The order and port state from which reports are built.
 #[derive(Debug)]
-pub(crate) struct Scribe {
-    members: Vec<Arc<Member>>,
+pub(crate) struct ReportBuilder {
+    sessions: Vec<Arc<Session>>,
     pub(crate) ledger: Ledger,
-    /// By the place of their member.
+    /// By session index.
     ports: HashMap<usize, Port>,
-    names: HashMap<PortId, PortName>,
-    /// The members who trade, by their port, and those who get drop copies of a firm.
-    traders: HashMap<PortId, usize>,
-    copies: Vec<(FirmId, usize)>,
+    port_names: HashMap<PortId, PortName>,
+    /// The index of the order entry session of each port.
+    order_entry: HashMap<PortId, usize>,
+    /// The index of each drop copy session, with its firm.
+    drop_copies: Vec<(FirmId, usize)>,
     scales: HashMap<InstrumentId, Scale>,
     scales_by_symbol: HashMap<Symbol, Scale>,
-    /// The orders of today by the port and the id with which they were entered.
+    /// Today's orders by port and `ClOrdID`.
     ids: HashMap<(PortId, ClientOrderId), OrderRef>,
-    /// The ids of the day before. Requests about them may come once more, after a gap.
-    last_ids: HashSet<(PortId, ClientOrderId)>,
+    /// The previous day's ids: requests for them may be resent to fill a gap.
+    previous_day_ids: HashSet<(PortId, ClientOrderId)>,
     drafts: Vec<(usize, Entry)>,
-    /// The last event.
+    /// The sequence of the last event applied.
     pub(crate) sequence: u64,
 }
 
-/// Why a request is refused.
-struct Why {
-    /// The number of the report.
+/// The `ExecID` and reason of a reject.
+struct RejectDetails {
     id: ExecId,
     /// An `OrdRejReason`.
     reason: u32,
     text: &'static str,
 }
 
-const TOO_LATE: &str = "the order has ended";
+pub(crate) const TOO_LATE_TEXT: &str = "too late: the order is no longer open";
 pub(crate) const DAY_OVER: &str = "the trading day has ended";
 
-impl Scribe {
-    pub(crate) fn new(members: Vec<Arc<Member>>) -> Self {
+impl ReportBuilder {
+    pub(crate) fn new(sessions: Vec<Arc<Session>>) -> Self {
         Self {
-            members,
+            sessions,
             ledger: Ledger::new(None, true),
             ports: HashMap::new(),
-            names: HashMap::new(),
-            traders: HashMap::new(),
-            copies: Vec::new(),
+            port_names: HashMap::new(),
+            order_entry: HashMap::new(),
+            drop_copies: Vec::new(),
             scales: HashMap::new(),
             scales_by_symbol: HashMap::new(),
             ids: HashMap::new(),
-            last_ids: HashSet::new(),
+            previous_day_ids: HashSet::new(),
             drafts: Vec::new(),
             sequence: 0,
         }
     }
 
-    /// The last event that all brokers were told of whose journals were there at the start.
-    pub(crate) fn least_told(&self) -> Option<u64> {
-        self.members.iter().filter_map(|member| member.told()).min()
+    /// The lowest last reported event among the sessions that had a journal at startup.
+    pub(crate) fn oldest_reported(&self) -> Option<u64> {
+        self.sessions.iter().filter_map(|session| session.last_reported()).min()
     }
 
-    /// The port of a member, if the market has it.
-    pub(crate) fn port(&self, member: &Member) -> Option<&Port> {
-        self.ports.get(&member.place)
+    /// A session's port, if the market defines it.
+    pub(crate) fn port(&self, session: &Session) -> Option<&Port> {
+        self.ports.get(&session.index)
     }
 
-    /// Whether a member's port is for order entry.
-    pub(crate) fn trades(&self, member: &Member) -> bool {
-        self.port(member).is_some_and(|port| port.kind == Some(PortKind::OrderEntry))
+    /// Whether a session's port is for order entry.
+    pub(crate) fn is_order_entry(&self, session: &Session) -> bool {
+        self.port(session).is_some_and(|port| port.kind == Some(PortKind::OrderEntry))
     }
 
-    /// The order that was entered through the port with this id today.
+    /// Today's order with this port and `ClOrdID`.
     pub(crate) fn order(&self, port: PortId, id: ClientOrderId) -> Option<&Order> {
         self.ledger.order(*self.ids.get(&(port, id))?)
     }
 
-    /// Whether an order was entered with this id on the day before. All that the broker is to be
-    /// told of it was told, or is about to be.
-    pub(crate) fn is_of_last_day(&self, port: PortId, id: ClientOrderId) -> bool {
-        self.last_ids.contains(&(port, id))
+    /// Whether an order had this `ClOrdID` on the previous day. All its reports are sent or queued.
+    pub(crate) fn is_from_previous_day(&self, port: PortId, id: ClientOrderId) -> bool {
+        self.previous_day_ids.contains(&(port, id))
     }
 
     pub(crate) fn scale(&self, instrument: InstrumentId) -> Scale {
         self.scales.get(&instrument).copied().unwrap_or(Scale { decimals: 0, shown: 0 })
     }
 
-    /// Takes the log's next event.
-    pub(crate) fn note(
+    /// Applies the next event of the log.
+    pub(crate) fn apply(
         &mut self,
         event: &Event<'_>,
         header: &EventHeader,
         sequence: u64,
         time: Nanos,
     ) {
-        // The views begin again with the last day if the log no longer has what they need next.
+        // Events can repeat: the follower restarts at the last day if its next segment was retired.
         if sequence <= self.sequence {
             return;
         }
@@ -134,14 +135,14 @@ impl Scribe {
         let at = (sequence, time);
         match event {
             Event::DayStarted(_) => {
-                self.members.iter().for_each(|member| member.begin_day(sequence));
-                self.last_ids = self.ids.drain().map(|(id, _)| id).collect();
+                self.sessions.iter().for_each(|session| session.begin_day(sequence));
+                self.previous_day_ids = self.ids.drain().map(|(id, _)| id).collect();
                 self.ports.clear();
-                self.traders.clear();
-                self.copies.clear();
+                self.order_entry.clear();
+                self.drop_copies.clear();
             }
             Event::DayEnded(_) => self.end_day(time),
-            Event::PortDefined(e) => self.define(e),
+            Event::PortDefined(e) => self.define_port(e),
             Event::InstrumentDefined(e) => {
                 let scale = Scale::new(e.tick_size, e.price_decimals);
                 self.scales.insert(header.instrument, scale);
@@ -151,7 +152,7 @@ impl Scribe {
             Event::OrderIdentified(e) => {
                 self.ids.insert((header.port, e.client_order_id), e.order);
                 for (_, entry) in &mut self.drafts {
-                    if let Told::Execution(execution) = &mut entry.told
+                    if let Report::Execution(execution) = &mut entry.report
                         && execution.order.reference == e.order
                     {
                         execution.order.client_id = e.client_order_id;
@@ -162,79 +163,116 @@ impl Scribe {
             Event::Executed(e) => self.execute(e, header, at),
             Event::Canceled(e) => self.cancel(e, header, at),
             Event::SelfMatchCanceled(e) => {
-                let text = "it would have traded with an order of the same owner";
+                let text = "self-match prevention";
                 self.reduce(e.order, header, at, text);
             }
             Event::Modified(e) => {
-                self.reduce(e.order, header, at, "changed over OUCH");
+                self.reduce(e.order, header, at, "modified over OUCH");
             }
             Event::Restated(e) => {
-                let text = "the next part of the order is shown";
-                self.report(e.order, header, at, What::Restated, text, None);
+                let text = "iceberg order replenished";
+                self.draft(e.order, header, at, ExecType::Restated, text, None);
             }
             Event::Rejected(e) => self.reject(e, header, at),
             Event::CancelRejected(e) => self.reject_cancel(e, header, at),
             Event::MassCanceled(e) => self.mass_cancel(e, header, at),
             Event::AccountAnswered(e) if e.user_ref_idx == 0 => {
-                if let Some(member) = self.trader(header.port) {
-                    member.begun(Answer::Ready { next: e.next_user_ref_num.0 });
+                if let Some(session) = self.order_entry_session(header.port) {
+                    session.on_ouch_ready(Answer::Ready { next: e.next_user_ref_num.0 });
                 }
             }
             Event::FillBusted(e) => self.bust(e, header, at),
             Event::FillCorrected(e) => self.correct(e, header, at),
-            _ => {}
+            // No wildcard: the compiler must name this place when an event is added.
+            Event::TermStarted(_)
+            | Event::TimePassed(_)
+            | Event::SystemMessage(_)
+            | Event::Refused(_)
+            | Event::VenueLimitsSet(_)
+            | Event::StateConfirmed(_)
+            | Event::VersionActivated(_)
+            | Event::CurrencyDefined(_)
+            | Event::FirmDefined(_)
+            | Event::AccountDefined(_)
+            | Event::BalanceChanged(_)
+            | Event::TradingAction(_)
+            | Event::FeeSet(_)
+            | Event::RiskLimitSet(_)
+            | Event::CalendarSet(_)
+            | Event::PriceBandSet(_)
+            | Event::SharesSplit(_)
+            | Event::TimeZoneSet(_)
+            | Event::FeeRemoved(_)
+            | Event::ShortSalesSet(_)
+            | Event::PortWentUp(_)
+            | Event::PortWentDown(_)
+            | Event::EntrySwitched(_)
+            | Event::AccountAnswered(_)
+            | Event::Rested(_)
+            | Event::Reduced(_)
+            | Event::CrossTraded(_)
+            | Event::Indication(_)
+            | Event::TradeBusted(_)
+            | Event::TradeCorrected(_)
+            | Event::Reprinted(_) => {}
         }
         if header.flags & EventHeader::LAST != 0 {
-            self.finish();
+            self.flush_drafts();
         }
     }
 
-    /// Gives the brokers what is written.
-    fn finish(&mut self) {
-        for (place, entry) in self.drafts.drain(..) {
-            self.members[place].tell(entry);
+    /// Moves the drafts to their sessions' outboxes.
+    fn flush_drafts(&mut self) {
+        for (index, entry) in self.drafts.drain(..) {
+            self.sessions[index].enqueue(entry);
         }
     }
 
-    fn define(&mut self, event: &PortDefined) {
-        self.names.insert(event.port, event.name);
+    fn define_port(&mut self, event: &PortDefined) {
+        self.port_names.insert(event.port, event.name);
         let name = event.name.upper();
-        let Some(member) = self.members.iter().find(|member| member.settings.port == name) else {
+        let Some(session) = self.sessions.iter().find(|session| session.settings.port == name)
+        else {
             return;
         };
         let port =
             Port { id: event.port, firm: event.firm_id, kind: PortKind::from_byte(event.kind) };
-        let place = member.place;
-        self.ports.insert(place, port);
-        self.copies.retain(|(_, other)| *other != place);
+        let index = session.index;
+        self.ports.insert(index, port);
+        self.drop_copies.retain(|(_, other)| *other != index);
         match port.kind {
             Some(PortKind::OrderEntry) => {
-                self.traders.insert(port.id, place);
+                self.order_entry.insert(port.id, index);
             }
-            Some(PortKind::DropCopy) => self.copies.push((port.firm, place)),
-            _ => tracing::error!(target: LOG_TARGET, "{name} is no port of a broker; its FIX session gets no reports"),
+            Some(PortKind::DropCopy) => self.drop_copies.push((port.firm, index)),
+            _ => {
+                tracing::error!(
+                    target: LOG_TARGET,
+                    "port {name} is neither order entry nor drop copy; its session gets no reports"
+                );
+            }
         }
-        // Once all are known, the accounts of other firms are not kept.
-        if self.ports.len() == self.members.len() {
+        // Once all ports are known, the ledger can drop the accounts of other firms.
+        if self.ports.len() == self.sessions.len() {
             self.ledger.keep_firms(self.ports.values().map(|port| port.firm).collect());
         }
     }
 
-    /// The member who trades through a port.
-    fn trader(&self, port: PortId) -> Option<&Arc<Member>> {
-        self.members.get(*self.traders.get(&port)?)
+    /// The order entry session of a port.
+    fn order_entry_session(&self, port: PortId) -> Option<&Arc<Session>> {
+        self.sessions.get(*self.order_entry.get(&port)?)
     }
 
     fn accept(&mut self, event: &Accepted, header: &EventHeader, at: (u64, Nanos)) {
         let answered = self.answered(header.port, event.user_ref_idx, event.user_ref_num.0);
         let order = OrderRef(at.0);
         let is_dead = self.ledger.order(order).is_some_and(|order| order.end.is_some());
-        let (what, text) = if is_dead {
-            (What::Canceled, "there was nothing to trade with")
+        let (exec_type, text) = if is_dead {
+            (ExecType::Canceled, "no matching liquidity")
         } else {
-            (What::New, "")
+            (ExecType::New, "")
         };
-        self.report(order, header, at, what, text, answered.map(|(key, _)| key));
+        self.draft(order, header, at, exec_type, text, answered.map(|(key, _)| key));
     }
 
     fn replace(&mut self, event: &Replaced, header: &EventHeader, at: (u64, Nanos)) {
@@ -242,31 +280,31 @@ impl Scribe {
         let key = answered.map(|(key, _)| key);
         let original = self.ledger.order(event.original).map(|order| order.client_id);
         let first = self.drafts.len();
-        self.report(OrderRef(at.0), header, at, What::Replaced, "", key);
+        self.draft(OrderRef(at.0), header, at, ExecType::Replaced, "", key);
         for (_, entry) in &mut self.drafts[first..] {
-            if let Told::Execution(execution) = &mut entry.told {
+            if let Report::Execution(execution) = &mut entry.report {
                 execution.original = original.unwrap_or_default();
             }
         }
-        self.refuse_late(event.original, header.port, at.1);
+        self.reject_late(event.original, header.port, at.1);
     }
 
     fn execute(&mut self, event: &Executed, header: &EventHeader, at: (u64, Nanos)) {
-        let what = What::Trade {
+        let exec_type = ExecType::Trade {
             match_number: event.match_number,
             price: event.price,
             quantity: event.quantity.0,
             liquidity: event.liquidity,
         };
-        self.report(event.order, header, at, what, "", None);
+        self.draft(event.order, header, at, exec_type, "", None);
         if event.leaves.is_zero() {
-            self.refuse_late(event.order, header.port, at.1);
+            self.reject_late(event.order, header.port, at.1);
         }
     }
 
     fn cancel(&mut self, event: &Canceled, header: &EventHeader, at: (u64, Nanos)) {
         for (_, entry) in &mut self.drafts {
-            if let Told::MassCancel(report) = &mut entry.told
+            if let Report::MassCancel(report) = &mut entry.report
                 && let Some(count) = &mut report.affected
             {
                 *count += 1;
@@ -275,32 +313,32 @@ impl Scribe {
         let reason = CancelReason::from_byte(event.reason);
         let text = cancel_text(reason);
         if !event.leaves.is_zero() {
-            return self.report(event.order, header, at, What::Restated, text, None);
+            return self.draft(event.order, header, at, ExecType::Restated, text, None);
         }
-        // The first request about the order is the reason, if a request is.
-        let mut asked = self.ended(event.order, header.port).into_iter();
-        let by_request = if reason == Some(CancelReason::User) { asked.next() } else { None };
+        // A user cancel answers the oldest pending request for the order; the others are too late.
+        let mut pending = self.close_requests(event.order, header.port).into_iter();
+        let by_request = if reason == Some(CancelReason::User) { pending.next() } else { None };
         let text = match &by_request {
-            Some((_, Asked { request: Request::Replace { .. }, .. })) => {
-                "the exchange refused the new terms, and so canceled the order"
+            Some((_, PendingRequest { request: Request::Replace { .. }, .. })) => {
+                "the exchange rejected the replacement and canceled the original order"
             }
             Some(_) => "",
             None => text,
         };
         let first = self.drafts.len();
         let key = by_request.as_ref().map(|(key, _)| *key);
-        self.report(event.order, header, at, What::Canceled, text, key);
-        if let Some((_, asked)) = by_request {
+        self.draft(event.order, header, at, ExecType::Canceled, text, key);
+        if let Some((_, pending)) = by_request {
             for (_, entry) in &mut self.drafts[first..] {
-                if let Told::Execution(execution) = &mut entry.told {
-                    (execution.request, execution.original) = (asked.id, asked.original);
+                if let Report::Execution(execution) = &mut entry.report {
+                    (execution.request, execution.original) = (pending.id, pending.original);
                 }
             }
         }
-        self.refuse(asked.collect(), event.order, header.port, at.1);
+        self.reject_all_late(pending.collect(), event.order, header.port, at.1);
     }
 
-    /// Reports that an order has lost shares without a cancel.
+    /// Reports a reduction of `LeavesQty` other than by a cancel or a fill.
     fn reduce(
         &mut self,
         order: OrderRef,
@@ -308,205 +346,240 @@ impl Scribe {
         at: (u64, Nanos),
         text: &'static str,
     ) {
-        let is_over = self.ledger.order(order).is_some_and(|order| order.end.is_some());
-        let what = if is_over { What::Canceled } else { What::Restated };
-        self.report(order, header, at, what, text, None);
-        if is_over {
-            self.refuse_late(order, header.port, at.1);
+        let is_closed = self.ledger.order(order).is_some_and(|order| order.end.is_some());
+        let exec_type = if is_closed { ExecType::Canceled } else { ExecType::Restated };
+        self.draft(order, header, at, exec_type, text, None);
+        if is_closed {
+            self.reject_late(order, header.port, at.1);
         }
     }
 
     fn reject(&mut self, event: &Rejected, header: &EventHeader, at: (u64, Nanos)) {
         let answered = self.answered(header.port, event.user_ref_idx, event.user_ref_num.0);
-        let Some((key, asked)) = answered else { return };
-        let Some(place) = self.trader(header.port).map(|member| member.place) else { return };
-        let is_used = event.reason == RejectReason::ClientOrderIdUsed.code();
-        if is_used && asked.is_repeated {
-            // The exchange had it already, and has reported it.
-            return self.members[place].forget(key);
+        let Some((key, pending)) = answered else { return };
+        let Some(index) = self.order_entry_session(header.port).map(|session| session.index) else {
+            return;
+        };
+        let is_duplicate = event.reason == RejectReason::ClientOrderIdUsed.code();
+        if is_duplicate && pending.is_resent {
+            // The first transmission did reach the exchange, and has its own report.
+            return self.sessions[index].remove_request(key);
         }
-        let text = if is_used {
-            "another order of the account has this ClOrdID(11) today"
+        let text = if is_duplicate {
+            "duplicate ClOrdID(11): the account already used it today"
         } else {
             refusal::reason(event.reason).1
         };
-        let why = Why { id: ExecId::Event(at.0), reason: order_reject_reason(event.reason), text };
-        if let Some(told) = self.refusal(&asked, at.1, why) {
-            self.drafts.push((place, Entry { told, answers: Some(key) }));
+        let details = RejectDetails {
+            id: ExecId::Event(at.0),
+            reason: order_reject_reason(event.reason),
+            text,
+        };
+        if let Some(report) = self.reject_report(&pending, at.1, details) {
+            self.drafts.push((index, Entry { report, answers: Some(key) }));
         }
     }
 
-    /// The refusal of a request.
-    fn refusal(&self, asked: &Asked, time: Nanos, Why { id, reason, text }: Why) -> Option<Told> {
+    /// The reject message that fits the request; `None` if the gateway has already answered it.
+    fn reject_report(
+        &self,
+        pending: &PendingRequest,
+        time: Nanos,
+        RejectDetails { id, reason, text }: RejectDetails,
+    ) -> Option<Report> {
         let event = if let ExecId::Event(event) = id { event } else { 0 };
-        Some(match &asked.request {
-            Request::Enter(order, options) => Told::Refusal(Box::new(Refusal {
+        Some(match &pending.request {
+            Request::Enter(order, options) => Report::OrderReject(Box::new(OrderReject {
                 id,
                 time,
-                order: asked.id,
+                order: pending.id,
                 echo: echo(order, options, self.scale_of(order.symbol)),
                 reason,
                 text: text.into(),
                 is_status: false,
             })),
-            Request::MassCancel { kind, .. } => Told::MassCancel(Box::new(MassCancelReport {
+            Request::MassCancel { kind, .. } => Report::MassCancel(Box::new(MassCancelReport {
                 event,
                 time,
-                request: asked.id,
+                request: pending.id,
                 kind: *kind,
                 affected: None,
                 text: text.into(),
             })),
             Request::Replace { order, .. } | Request::Cancel { order, .. } => {
-                self.cancel_reject(asked, *order, time, text)
+                self.cancel_reject(pending, *order, time, text)
             }
-            Request::Refused => return None,
+            Request::Local => return None,
         })
     }
 
-    /// Refuses requests that were not sent.
-    pub(crate) fn refuse_unsent(&self, member: &Member, open: Vec<(Key, Asked)>) {
+    /// Rejects requests that never reached the exchange.
+    pub(crate) fn reject_unsent(
+        &self,
+        session: &Session,
+        unanswered: Vec<(RequestKey, PendingRequest)>,
+    ) {
         let time = now();
-        for (key, asked) in open {
-            let text = "the exchange cannot be reached; nothing was sent";
-            let why = Why { id: ExecId::Gateway(member.unique(time)), reason: 0, text };
-            if let Some(told) = self.refusal(&asked, time, why) {
-                member.tell(Entry { told, answers: Some(key) });
+        for (key, pending) in unanswered {
+            let text = "the exchange is unreachable; the request was not forwarded";
+            let details =
+                RejectDetails { id: ExecId::Gateway(session.next_exec_id(time)), reason: 0, text };
+            if let Some(report) = self.reject_report(&pending, time, details) {
+                session.enqueue(Entry { report, answers: Some(key) });
             }
         }
     }
 
     fn reject_cancel(&mut self, event: &CancelRejected, header: &EventHeader, at: (u64, Nanos)) {
-        let Some(member) = self.trader(header.port).cloned() else { return };
-        let answered = member.dealings().cancel_answered(event.user_ref_num.0);
-        let Some((key, asked)) = answered else { return };
-        let (Request::Cancel { order, .. } | Request::Replace { order, .. }) = asked.request else {
+        let Some(session) = self.order_entry_session(header.port).cloned() else { return };
+        let answered = session.session_state().cancel_answered(event.user_ref_num.0);
+        let Some((key, pending)) = answered else { return };
+        let (Request::Cancel { order, .. } | Request::Replace { order, .. }) = pending.request
+        else {
             return;
         };
         if event.is_pending() {
-            let text = "the order takes part in its auction, and is canceled then";
+            let text = "the order takes part in its auction; any remainder is canceled afterwards";
             let first = self.drafts.len();
-            self.report(order, header, at, What::PendingCancel, text, Some(key));
+            self.draft(order, header, at, ExecType::PendingCancel, text, Some(key));
             for (_, entry) in &mut self.drafts[first..] {
-                if let Told::Execution(execution) = &mut entry.told {
-                    (execution.request, execution.original) = (asked.id, asked.original);
+                if let Report::Execution(execution) = &mut entry.report {
+                    (execution.request, execution.original) = (pending.id, pending.original);
                 }
             }
         } else {
-            let text = "the order is final until its auction is over";
-            let told = self.cancel_reject(&asked, order, at.1, text);
-            self.drafts.push((member.place, Entry { told, answers: Some(key) }));
+            let text = "the order cannot be canceled or replaced until its auction ends";
+            let report = self.cancel_reject(&pending, order, at.1, text);
+            self.drafts.push((session.index, Entry { report, answers: Some(key) }));
         }
     }
 
     fn mass_cancel(&mut self, event: &MassCanceled, header: &EventHeader, at: (u64, Nanos)) {
         let answered = self.answered(header.port, event.user_ref_idx, event.user_ref_num.0);
-        let Some((key, asked)) = answered else { return };
-        let Some(place) = self.trader(header.port).map(|member| member.place) else { return };
-        let kind = if let Request::MassCancel { kind, .. } = asked.request { kind } else { b'7' };
-        let report = MassCancelReport {
+        let Some((key, pending)) = answered else { return };
+        let Some(index) = self.order_entry_session(header.port).map(|session| session.index) else {
+            return;
+        };
+        let kind = if let Request::MassCancel { kind, .. } = pending.request { kind } else { b'7' };
+        let mass_cancel = MassCancelReport {
             event: at.0,
             time: at.1,
-            request: asked.id,
+            request: pending.id,
             kind,
             affected: Some(0),
             text: "".into(),
         };
-        let told = Told::MassCancel(Box::new(report));
-        self.drafts.push((place, Entry { told, answers: Some(key) }));
+        let report = Report::MassCancel(Box::new(mass_cancel));
+        self.drafts.push((index, Entry { report, answers: Some(key) }));
     }
 
     fn bust(&mut self, event: &FillBusted, header: &EventHeader, at: (u64, Nanos)) {
-        let what = What::Busted {
-            of: self.report_of(event.account, event.match_number, event.order),
+        let exec_type = ExecType::Busted {
+            exec_ref_id: self.exec_id_of_fill(event.account, event.match_number, event.order),
             match_number: event.match_number,
             price: event.price,
             quantity: event.quantity.0,
         };
         let order = self.last_of(event.order);
-        self.report(order, header, at, what, "an operator undid the trade", None);
+        self.draft(order, header, at, exec_type, "trade busted by an operator", None);
     }
 
     fn correct(&mut self, event: &FillCorrected, header: &EventHeader, at: (u64, Nanos)) {
-        let what = What::Corrected {
-            of: self.report_of(event.account, event.match_number, event.order),
+        let exec_type = ExecType::Corrected {
+            exec_ref_id: self.exec_id_of_fill(event.account, event.match_number, event.order),
             match_number: event.match_number,
             price: event.price,
             quantity: event.quantity.0,
         };
         let order = self.last_of(event.order);
-        self.report(order, header, at, what, "an operator changed the price", None);
+        self.draft(order, header, at, exec_type, "trade price corrected by an operator", None);
     }
 
-    /// The order that a broker knows by now, if others took the place of the one that traded.
+    /// The latest order in the replace chain of the order that traded.
     fn last_of(&self, order: OrderRef) -> OrderRef {
         self.ledger.last_of(order).map_or(order, |last| last.reference)
     }
 
-    /// The event that reported a trade of today.
-    fn report_of(&self, account: AccountId, number: MatchNumber, order: OrderRef) -> u64 {
+    /// The `ExecID` of one of today's fills, for `ExecRefID`.
+    fn exec_id_of_fill(&self, account: AccountId, number: MatchNumber, order: OrderRef) -> u64 {
         let fills = self.ledger.account(account).map(|account| &account.fills[..]);
         let mut fills = fills.unwrap_or_default().iter().rev();
         let fill = fills.find(|fill| fill.match_number == number && fill.order == order);
         fill.map_or(number.0, |fill| fill.sequence)
     }
 
-    /// Nobody answers what is still open: no order goes over to the next day.
+    /// Rejects all pending requests: no order carries over to the next day.
     fn end_day(&mut self, time: Nanos) {
-        for member in self.members.clone() {
-            let open = member.dealings().day_ended();
-            for (key, asked) in open {
-                let why =
-                    Why { id: ExecId::Gateway(member.unique(time)), reason: 4, text: DAY_OVER };
-                if let Some(told) = self.refusal(&asked, time, why) {
-                    self.drafts.push((member.place, Entry { told, answers: Some(key) }));
+        for session in self.sessions.clone() {
+            let unanswered = session.session_state().day_ended();
+            for (key, pending) in unanswered {
+                let details = RejectDetails {
+                    id: ExecId::Gateway(session.next_exec_id(time)),
+                    reason: 4,
+                    text: DAY_OVER,
+                };
+                if let Some(report) = self.reject_report(&pending, time, details) {
+                    self.drafts.push((session.index, Entry { report, answers: Some(key) }));
                 }
             }
         }
     }
 
-    /// The request that the exchange answers with this number.
-    fn answered(&self, port: PortId, channel: u8, number: u32) -> Option<(Key, Asked)> {
-        let member = self.trader(port).filter(|_| channel == 0)?;
-        member.dealings().answered(number)
+    /// Closes the pending request with this `UserRefNum`. The gateway sends only on channel 0.
+    fn answered(
+        &self,
+        port: PortId,
+        channel: u8,
+        number: u32,
+    ) -> Option<(RequestKey, PendingRequest)> {
+        let session = self.order_entry_session(port).filter(|_| channel == 0)?;
+        session.session_state().answered(number)
     }
 
-    /// The requests about an order that has ended.
-    fn ended(&self, order: OrderRef, port: PortId) -> Vec<(Key, Asked)> {
-        let member = self.trader(port);
-        member.map(|member| member.dealings().order_ended(order)).unwrap_or_default()
+    /// Closes the pending cancels and replaces of an order that is no longer open.
+    fn close_requests(&self, order: OrderRef, port: PortId) -> Vec<(RequestKey, PendingRequest)> {
+        let session = self.order_entry_session(port);
+        session.map(|session| session.session_state().order_ended(order)).unwrap_or_default()
     }
 
-    /// Refuses the requests that came too late for an order.
-    fn refuse_late(&mut self, order: OrderRef, port: PortId, time: Nanos) {
-        let asked = self.ended(order, port);
-        self.refuse(asked, order, port, time);
+    /// Rejects an order's pending cancels and replaces as too late.
+    fn reject_late(&mut self, order: OrderRef, port: PortId, time: Nanos) {
+        let pending = self.close_requests(order, port);
+        self.reject_all_late(pending, order, port, time);
     }
 
-    fn refuse(&mut self, asked: Vec<(Key, Asked)>, order: OrderRef, port: PortId, time: Nanos) {
-        let Some(place) = self.trader(port).map(|member| member.place) else { return };
-        for (key, asked) in asked {
-            let told = self.cancel_reject(&asked, order, time, TOO_LATE);
-            self.drafts.push((place, Entry { told, answers: Some(key) }));
+    fn reject_all_late(
+        &mut self,
+        pending: Vec<(RequestKey, PendingRequest)>,
+        order: OrderRef,
+        port: PortId,
+        time: Nanos,
+    ) {
+        let Some(index) = self.order_entry_session(port).map(|session| session.index) else {
+            return;
+        };
+        for (key, pending) in pending {
+            let report = self.cancel_reject(&pending, order, time, TOO_LATE_TEXT);
+            self.drafts.push((index, Entry { report, answers: Some(key) }));
         }
     }
 
     fn cancel_reject(
         &self,
-        asked: &Asked,
+        pending: &PendingRequest,
         order: OrderRef,
         time: Nanos,
         text: &'static str,
-    ) -> Told {
+    ) -> Report {
         let status = self.ledger.order(order).map_or('8', order_status);
-        Told::CancelReject(Box::new(CancelReject {
+        Report::CancelReject(Box::new(CancelReject {
             time,
             order,
             status,
-            request: asked.id,
-            original: asked.original,
-            is_replace: matches!(asked.request, Request::Replace { .. }),
-            reason: if text == TOO_LATE { 0 } else { 2 },
+            request: pending.id,
+            original: pending.original,
+            is_replace: matches!(pending.request, Request::Replace { .. }),
+            reason: if text == TOO_LATE_TEXT { 0 } else { 2 },
             text: text.into(),
         }))
     }
@@ -515,57 +588,61 @@ impl Scribe {
         self.scales_by_symbol.get(&symbol).copied().unwrap_or(Scale { decimals: 0, shown: 0 })
     }
 
-    /// Drafts a report about an order, for the broker who entered it and for the drop copies of its
-    /// firm.
-    fn report(
+    /// Drafts an execution report for the order's session and for its firm's drop copy sessions.
+    fn draft(
         &mut self,
         order: OrderRef,
         header: &EventHeader,
         (sequence, time): (u64, Nanos),
-        what: What,
+        exec_type: ExecType,
         text: &'static str,
-        answers: Option<Key>,
+        answers: Option<RequestKey>,
     ) {
-        let trader = self.traders.get(&header.port).map(|place| (*place, None, answers));
-        let copies = self.copies.iter().filter(|(firm, _)| *firm == header.firm);
-        let copy_of = self.names.get(&header.port).copied();
-        let readers = trader.into_iter().chain(copies.map(|(_, place)| (*place, copy_of, None)));
+        let order_entry_session =
+            self.order_entry.get(&header.port).map(|index| (*index, None, answers));
+        let drop_copies = self.drop_copies.iter().filter(|(firm, _)| *firm == header.firm);
+        let copy_of = self.port_names.get(&header.port).copied();
+        let recipients = order_entry_session
+            .into_iter()
+            .chain(drop_copies.map(|(_, index)| (*index, copy_of, None)));
         let Some(order) = self.ledger.order(order) else { return };
         let scale = self.scale(order.instrument);
         let execution = |copy_of| Execution {
             id: ExecId::Event(sequence),
             time,
-            what,
+            exec_type,
             order: order.clone(),
             scale,
             request: ClientOrderId::NONE,
             original: ClientOrderId::NONE,
             copy_of,
             text: text.into(),
-            question: String::new(),
+            status_request_id: String::new(),
         };
-        self.drafts.extend(readers.map(|(place, copy_of, answers)| {
-            let told = Told::Execution(Box::new(execution(copy_of)));
-            (place, Entry { told, answers })
+        self.drafts.extend(recipients.map(|(index, copy_of, answers)| {
+            let report = Report::Execution(Box::new(execution(copy_of)));
+            (index, Entry { report, answers })
         }));
     }
 }
 
 fn cancel_text(reason: Option<CancelReason>) -> &'static str {
     match reason {
-        Some(CancelReason::User) => "canceled by its owner",
+        Some(CancelReason::User) => "canceled on request",
         Some(CancelReason::ImmediateOrCancel) => "there was no more to trade with at once",
-        Some(CancelReason::Timeout) => "its time was over",
+        Some(CancelReason::Timeout) => "ExpireTime(126) reached",
         Some(CancelReason::Supervisory) => {
-            "its session was lost, or its account lost what it needed"
+            "supervisory cancel: the port disconnected, or the account no longer covers the order"
         }
-        Some(CancelReason::Regulatory) => "the account may not trade so any more",
-        Some(CancelReason::SelfMatch) => "it would have traded with an order of the same owner",
+        Some(CancelReason::Regulatory) => {
+            "regulatory cancel: the account may no longer enter this order"
+        }
+        Some(CancelReason::SelfMatch) => "self-match prevention",
         Some(CancelReason::Closed) => "the market closed",
         Some(CancelReason::Halted) => "the instrument was halted",
-        Some(CancelReason::PostOnly) => "it would have traded at once",
-        Some(CancelReason::Cross) => "its auction is over",
-        Some(CancelReason::Collars) => "the price of its auction was too far from the last one",
+        Some(CancelReason::PostOnly) => "post-only order would have taken liquidity",
+        Some(CancelReason::Cross) => "not filled in its auction",
+        Some(CancelReason::Collars) => "the auction price was outside the collar",
         Some(CancelReason::System) | None => "canceled by the exchange",
     }
 }

@@ -1,4 +1,4 @@
-//! Values in the text of messages.
+//! Parses and formats FIX field values.
 
 use ironfix_core::message::RawMessage;
 use ironfix_core::types::Timestamp;
@@ -6,10 +6,10 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use rialto_protocol::types::Nanos;
 
-/// The end of each field.
+/// The field delimiter.
 const SOH: u8 = 1;
 
-/// The value of the first field with this tag in a whole message.
+/// The value of the first field with this tag in an encoded message.
 pub(crate) fn value_of(message: &[u8], tag: u32) -> Option<&[u8]> {
     message.split(|byte| *byte == SOH).find_map(|field| {
         let equals = field.iter().position(|byte| *byte == b'=')?;
@@ -17,31 +17,31 @@ pub(crate) fn value_of(message: &[u8], tag: u32) -> Option<&[u8]> {
     })
 }
 
-/// A number without a sign.
+/// Parses an unsigned integer.
 pub(crate) fn number_of(text: &[u8]) -> Option<u64> {
     let is_number = !text.is_empty() && text.iter().all(u8::is_ascii_digit);
     if is_number { str::from_utf8(text).ok()?.parse().ok() } else { None }
 }
 
-/// A time as FIX writes it, in UTC with microseconds.
+/// Formats a `UTCTimestamp` with microseconds.
 pub(crate) fn time(time: Nanos) -> String {
     let time = Timestamp::from_nanos(time.0).map(|time| time.format_micros().to_string());
     time.unwrap_or_default()
 }
 
-/// The time in a text such as `20261222-14:30:00` or `20261222-14:30:00.123`.
+/// Parses a `UTCTimestamp` such as `20261222-14:30:00` or `20261222-14:30:00.123`.
 pub(crate) fn time_of(text: &str) -> Option<Nanos> {
     let time = DateTime::strptime("%Y%m%d-%H:%M:%S%.f", text).ok()?;
     let time = TimeZone::UTC.to_timestamp(time).ok()?.as_nanosecond();
     u64::try_from(time).ok().map(Nanos)
 }
 
-/// The text of a field; `None` if it is missing.
+/// The value of a field; `None` if it is absent.
 pub(crate) fn text<'a>(message: &RawMessage<'a>, tag: u32) -> Option<&'a str> {
     message.get_field_str(tag)
 }
 
-/// Whether a flag is set.
+/// Whether a Boolean field is `Y`.
 pub(crate) fn flag(message: &RawMessage<'_>, tag: u32) -> bool {
     text(message, tag) == Some("Y")
 }
@@ -51,20 +51,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_is_read_as_it_is_written() {
+    fn timestamps_round_trip() {
         for time in
             [0, 951_782_400_000_001_000, 1_798_761_599_999_999_000, 4_107_542_399_000_000_000]
         {
             assert_eq!(time_of(&super::time(Nanos(time))), Some(Nanos(time)));
         }
         assert_eq!(time_of("19700102-00:00:01"), Some(Nanos(86_401_000_000_000)));
-        for wrong in ["", "20261222", "20261322-00:00:00", "20261222-24:00:00"] {
-            assert_eq!(time_of(wrong), None, "{wrong}");
+        for invalid in ["", "20261222", "20261322-00:00:00", "20261222-24:00:00"] {
+            assert_eq!(time_of(invalid), None, "{invalid}");
         }
     }
 
     #[test]
-    fn a_value_is_that_of_its_whole_tag() {
+    fn a_tag_does_not_match_part_of_a_longer_tag() {
         let message = b"8=FIX.4.4\x01111=7\x0111=A=B\x0110=000\x01";
         assert_eq!(value_of(message, 11), Some(&b"A=B"[..]));
         assert_eq!((value_of(message, 1), value_of(message, 111)), (None, Some(&b"7"[..])));

@@ -1,7 +1,7 @@
-//! Connections: only from networks of brokers, bounded in number, and over TLS if so configured.
+//! Accepts TCP connections from allowlisted addresses, with TLS if configured.
 //!
-//! Until a logon is accepted, a connection has one of few places, and each address only some of
-//! them, so that a storm of logons delays nobody else.
+//! Pending logons are limited in total and per address, so that a logon storm from one address does
+//! not delay other brokers.
 
 use std::collections::HashMap;
 use std::io;
@@ -14,86 +14,88 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
-use crate::counters::COUNTS;
 use crate::application::PEER;
+use crate::counters::COUNTS;
 use crate::journal::lock;
-use crate::session::Member;
+use crate::session::Session;
 
 /// The released name, which `RUST_LOG` filters match.
 const LOG_TARGET: &str = "rialto_fix::door";
 
-/// Connections that may log on at the same time.
-const LOGONS_MAX: usize = 256;
-/// The same from one address.
-const LOGONS_EACH: usize = 16;
-/// Longest time until a logon.
-const LOGON_MAX: Duration = Duration::from_secs(10);
-/// How long a refused logon keeps its place, which bounds guesses at passwords.
-const PENALTY: Duration = Duration::from_secs(1);
-/// Pause after the system could not accept a connection, mostly for want of file descriptors.
-const NO_ROOM: Duration = Duration::from_millis(50);
+/// Limit on connections whose Logon has not been accepted yet.
+const PENDING_LOGONS_MAX: usize = 256;
+/// Limit on pending logons from one address.
+const PENDING_LOGONS_PER_ADDRESS_MAX: usize = 16;
+/// Time limit for the TLS handshake, and again for the Logon.
+const LOGON_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a rejected logon still counts as pending, which throttles password guessing.
+const REJECT_DELAY: Duration = Duration::from_secs(1);
+/// Pause after a failed `accept`, which usually means that file descriptors have run out.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
-pub(crate) struct Door {
+pub(crate) struct Listener {
     pub(crate) tls: Option<TlsAcceptor>,
-    pub(crate) registry: AcceptorRegistry<Member>,
-    pub(crate) members: Vec<Arc<Member>>,
-    guests: Guests,
+    pub(crate) registry: AcceptorRegistry<Session>,
+    pub(crate) sessions: Vec<Arc<Session>>,
+    pending_logons: PendingLogons,
 }
 
-/// The connections that log on, by address.
+/// The number of pending logons, in total and by address.
 #[derive(Default)]
-struct Guests(Mutex<(usize, HashMap<IpAddr, usize>)>);
+struct PendingLogons(Mutex<(usize, HashMap<IpAddr, usize>)>);
 
-impl Guests {
-    fn enter(&self, address: IpAddr) -> bool {
-        let (all, by_address) = &mut *lock(&self.0);
-        let own = by_address.get(&address).copied().unwrap_or(0);
-        if *all >= LOGONS_MAX || own >= LOGONS_EACH {
+impl PendingLogons {
+    fn try_add(&self, address: IpAddr) -> bool {
+        let (total, by_address) = &mut *lock(&self.0);
+        let count = by_address.get(&address).copied().unwrap_or(0);
+        if *total >= PENDING_LOGONS_MAX || count >= PENDING_LOGONS_PER_ADDRESS_MAX {
             return false;
         }
-        *all += 1;
-        by_address.insert(address, own + 1);
+        *total += 1;
+        by_address.insert(address, count + 1);
         true
     }
 
-    fn leave(&self, address: IpAddr) {
-        let (all, by_address) = &mut *lock(&self.0);
-        *all -= 1;
-        if let Some(own) = by_address.get_mut(&address) {
-            *own -= 1;
-            if *own == 0 {
+    fn remove(&self, address: IpAddr) {
+        let (total, by_address) = &mut *lock(&self.0);
+        *total -= 1;
+        if let Some(count) = by_address.get_mut(&address) {
+            *count -= 1;
+            if *count == 0 {
                 by_address.remove(&address);
             }
         }
     }
 }
 
-impl Door {
+impl Listener {
     pub(crate) fn new(
         tls: Option<TlsAcceptor>,
-        registry: AcceptorRegistry<Member>,
-        members: Vec<Arc<Member>>,
+        registry: AcceptorRegistry<Session>,
+        sessions: Vec<Arc<Session>>,
     ) -> Self {
-        let registry = registry.with_logon_timeout(LOGON_MAX);
-        Self { tls, registry, members, guests: Guests::default() }
+        let registry = registry.with_logon_timeout(LOGON_TIMEOUT);
+        Self { tls, registry, sessions, pending_logons: PendingLogons::default() }
     }
 
     /// Accepts connections, and never returns.
-    pub(crate) async fn run(self: Arc<Self>, listener: TcpListener) {
+    pub(crate) async fn run(self: Arc<Self>, socket: TcpListener) {
         loop {
-            let (stream, peer) = match listener.accept().await {
+            let (stream, peer) = match socket.accept().await {
                 Ok(accepted) => accepted,
                 Err(error) => {
-                    tracing::warn!(target: LOG_TARGET, "a connection cannot be accepted: {error}");
-                    sleep(NO_ROOM).await;
+                    tracing::warn!(target: LOG_TARGET, "cannot accept a connection: {error}");
+                    sleep(ACCEPT_BACKOFF).await;
                     continue;
                 }
             };
             let address = peer.ip().to_canonical();
-            let is_known = self.members.iter().any(|member| member.settings.allows(address));
-            if !is_known || !self.guests.enter(address) {
+            let is_allowed = self.sessions.iter().any(|session| session.settings.allows(address));
+            if !is_allowed || !self.pending_logons.try_add(address) {
                 COUNTS.refused_connections.add(1);
-                tracing::debug!(target: LOG_TARGET, "a connection from {address} was closed");
+                let why =
+                    if is_allowed { "too many pending logons" } else { "not in an allowlist" };
+                tracing::debug!(target: LOG_TARGET, "connection from {address} closed: {why}");
                 continue;
             }
             tokio::spawn(Arc::clone(&self).serve(stream, address));
@@ -104,17 +106,19 @@ impl Door {
         let logged_on = PEER.scope(address, self.log_on(stream)).await;
         if logged_on.is_err() {
             COUNTS.refused_logons.add(1);
-            sleep(PENALTY).await;
+            sleep(REJECT_DELAY).await;
         }
-        self.guests.leave(address);
+        self.pending_logons.remove(address);
         let connection = match logged_on {
             Ok(connection) => connection,
-            Err(error) => return tracing::info!(target: LOG_TARGET, "no logon from {address}: {error}"),
+            Err(error) => {
+                return tracing::info!(target: LOG_TARGET, "logon from {address} failed: {error}");
+            }
         };
         let comp_id = &connection.session_id().target_comp_id;
-        let is_it = |member: &&Arc<Member>| member.settings.comp_id.as_str() == comp_id;
-        if let Some(member) = self.members.iter().find(is_it) {
-            member.serve(connection).await;
+        let matches = |session: &&Arc<Session>| session.settings.comp_id.as_str() == comp_id;
+        if let Some(session) = self.sessions.iter().find(matches) {
+            session.serve(connection).await;
         }
     }
 
@@ -123,7 +127,7 @@ impl Door {
             None => self.registry.serve(stream).await,
             Some(tls) => {
                 stream.set_nodelay(true)?;
-                let stream = timeout(LOGON_MAX, tls.accept(stream)).await;
+                let stream = timeout(LOGON_TIMEOUT, tls.accept(stream)).await;
                 let stream = stream.map_err(io::Error::from).and_then(|stream| stream)?;
                 self.registry.serve_stream(stream).await
             }

@@ -1,7 +1,7 @@
-//! The market as the event log has it, and what follows from it for the brokers.
+//! Follows the event log: keeps the market view current and generates the brokers' reports.
 //!
-//! Whoever hears from the exchange first has the log followed, so that a report waits for no other
-//! thread; a clock does it for the rest.
+//! The first task to get a reply from the exchange polls the log itself, so that a report waits for
+//! no other thread. A timer is the fallback.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,39 +15,40 @@ use rialto_protocol::types::{Nanos, Symbol};
 use tokio::task::yield_now;
 use tokio::time::sleep;
 
+use crate::execution_reports::ReportBuilder;
 use crate::journal::lock;
-use crate::session::Member;
-use crate::execution_reports::Scribe;
+use crate::session::Session;
 
 /// The released name, which `RUST_LOG` filters match.
 const LOG_TARGET: &str = "rialto_fix::floor";
 
-/// Frames that are applied at a time. Others who need the market wait meanwhile.
+/// Log frames applied per acquisition of the state lock, which blocks request handlers.
 const FRAMES_MAX: usize = 64;
-/// Interval between two looks at the log without news from the exchange.
-const IDLE: Duration = Duration::from_millis(10);
-/// The same while a broker waits for an answer.
-const AWAITED: Duration = Duration::from_millis(1);
-/// Pause between two attempts to open the log of a node that has not started yet.
-const RETRY: Duration = Duration::from_secs(1);
-/// Trades that are kept of each instrument.
+/// Polling interval while no request is pending.
+const POLL_IDLE: Duration = Duration::from_millis(10);
+/// Polling interval while a request is pending.
+const POLL_PENDING: Duration = Duration::from_millis(1);
+/// Pause between attempts to open the log while the node has not started.
+const OPEN_RETRY: Duration = Duration::from_secs(1);
+/// Recent trades kept per instrument.
 const TAPE_MAX: usize = 100;
 
 #[derive(Debug)]
-pub(crate) struct Floor {
+pub(crate) struct LogFollower {
     state: Mutex<State>,
-    /// Whether somebody has heard that the log may have news.
-    has_news: AtomicBool,
-    /// Taken by who follows the log. Others need not wait for it: whoever has it looks once more.
-    turn: Mutex<()>,
-    members: Vec<Arc<Member>>,
+    /// Set when the log may have new events.
+    needs_poll: AtomicBool,
+    /// Held by the task that polls the log. Other tasks need not wait for it: they set
+    /// `needs_poll`, and the holder polls again.
+    poller: Mutex<()>,
+    sessions: Vec<Arc<Session>>,
     failure: Mutex<Option<ViewError>>,
 }
 
 #[derive(Debug)]
 pub(crate) struct State {
     follower: Follower,
-    pub(crate) scribe: Scribe,
+    pub(crate) reports: ReportBuilder,
 }
 
 impl State {
@@ -59,63 +60,69 @@ impl State {
         &self.follower
     }
 
-    /// Whether the exchange takes no orders until the next day begins.
+    /// Whether order entry is closed until the next trading day.
     pub(crate) fn is_day_over(&self) -> bool {
         self.view().day().is_none_or(|day| day.is_over)
     }
 
     fn follow(&mut self) -> Result<usize, ViewError> {
-        let Self { follower, scribe } = self;
+        let Self { follower, reports } = self;
         let count = follower.follow_with(FRAMES_MAX, |event, header, sequence, time| {
-            scribe.note(event, header, sequence, time);
+            reports.apply(event, header, sequence, time);
         });
-        // The reports have all that brokers are told.
-        drop((scribe.ledger.take_answers(), scribe.ledger.take_changes()));
+        // Reports are built from the events, so the ledger's own notifications are not needed.
+        drop((reports.ledger.take_answers(), reports.ledger.take_changes()));
         count
     }
 }
 
-/// Writes the reports of earlier days that brokers do not have yet, because the gateway was not
-/// there. `next` is what follows the log from its last day on.
-fn catch_up(scribe: &mut Scribe, mut log: Reader, next: &Follower) -> Result<(), ViewError> {
-    let Some(told) = scribe.least_told() else { return Ok(()) };
+/// Generates the reports of earlier days that brokers missed while the gateway was down. `next` is
+/// the follower that takes over at the start of the log's last day.
+fn catch_up(
+    reports: &mut ReportBuilder,
+    mut log: Reader,
+    next: &Follower,
+) -> Result<(), ViewError> {
+    let Some(last_reported) = reports.oldest_reported() else { return Ok(()) };
     let first = next.events().clone().next_frame()?.map(|frame| frame.header.first_sequence);
-    if first.is_none_or(|first| first <= told + 1) {
+    if first.is_none_or(|first| first <= last_reported + 1) {
         return Ok(());
     }
-    let since = match log.seek_to_sequence(told + 1) {
+    let since = match log.seek_to_sequence(last_reported + 1) {
         Ok(()) => log.next_frame()?.map_or(Nanos::MAX, |frame| frame.header.time),
         Err(StoreError::Retired { .. }) => {
             tracing::warn!(
-                target: LOG_TARGET, "brokers were told of events up to {told}, and the log begins later: reports of \
-                 the events between are missing"
+                target: LOG_TARGET,
+                "reports are missing: the last reported event is {last_reported}, and the log no \
+                 longer has the events that follow it"
             );
             Nanos::ZERO
         }
         Err(error) => return Err(error.into()),
     };
-    // Only its events are of use, so it keeps no trades.
+    // Only this follower's events are needed; the blank symbol makes it keep no trades.
     let settings = TradeSettings { since, symbol: Some(Symbol::BLANK), ..TradeSettings::default() };
     let mut earlier = Follower::of_trades(log, settings)?;
-    let note = |scribe: &mut Scribe, earlier: &mut Follower| {
+    let apply_frame = |reports: &mut ReportBuilder, earlier: &mut Follower| {
         earlier.follow_with(1, |event, header, sequence, time| {
-            scribe.note(event, header, sequence, time);
+            reports.apply(event, header, sequence, time);
         })
     };
-    while first.is_some_and(|first| scribe.sequence + 1 < first) && note(scribe, &mut earlier)? > 0
+    while first.is_some_and(|first| reports.sequence + 1 < first)
+        && apply_frame(reports, &mut earlier)? > 0
     {
-        drop((scribe.ledger.take_answers(), scribe.ledger.take_changes()));
+        drop((reports.ledger.take_answers(), reports.ledger.take_changes()));
     }
     Ok(())
 }
 
-impl Floor {
-    /// Waits until a node writes the log, and follows it up to its end. `None` if `stop` comes
-    /// first.
+impl LogFollower {
+    /// Waits until a node is writing the log, then reads the log to its end. `None` if `stop` is
+    /// set first.
     pub(crate) fn open(
         events: &Path,
         candles: PathBuf,
-        members: Vec<Arc<Member>>,
+        sessions: Vec<Arc<Session>>,
         stop: &AtomicBool,
     ) -> Result<Option<Self>, ViewError> {
         let reader = loop {
@@ -129,7 +136,7 @@ impl Floor {
                     break reader;
                 }
             }
-            thread::sleep(RETRY);
+            thread::sleep(OPEN_RETRY);
         };
         let settings = TradeSettings {
             directory: Some(candles),
@@ -137,36 +144,36 @@ impl Floor {
             ..TradeSettings::default()
         };
         let follower = Follower::with_trades(reader.clone(), settings)?;
-        let mut scribe = Scribe::new(members.clone());
-        catch_up(&mut scribe, reader, &follower)?;
-        let mut state = State { follower, scribe };
+        let mut reports = ReportBuilder::new(sessions.clone());
+        catch_up(&mut reports, reader, &follower)?;
+        let mut state = State { follower, reports };
         while state.follow()? > 0 {}
         let day = state.view().day().map_or(0, |day| day.started.sequence);
-        for member in &members {
-            member.begin_at(state.scribe.sequence, day, state.scribe.port(member));
+        for session in &sessions {
+            session.begin_at(state.reports.sequence, day, state.reports.port(session));
         }
         let (state, failure) = (Mutex::new(state), Mutex::new(None));
-        let (has_news, turn) = (AtomicBool::new(false), Mutex::new(()));
-        Ok(Some(Self { state, has_news, turn, members, failure }))
+        let (needs_poll, poller) = (AtomicBool::new(false), Mutex::new(()));
+        Ok(Some(Self { state, needs_poll, poller, sessions, failure }))
     }
 
-    /// The market as it is now. New events have to wait as long as the caller keeps this.
+    /// Locks the current market state. No events are applied while the caller holds the guard.
     pub(crate) fn read(&self) -> MutexGuard<'_, State> {
         lock(&self.state)
     }
 
-    /// Applies all that the log has, or has whoever does so now do it.
+    /// Applies all new events, or makes the task that is already polling do so.
     pub(crate) fn follow(&self) {
-        self.has_news.store(true, Ordering::SeqCst);
-        while self.has_news.load(Ordering::SeqCst) {
-            let _turn = match self.turn.try_lock() {
+        self.needs_poll.store(true, Ordering::SeqCst);
+        while self.needs_poll.load(Ordering::SeqCst) {
+            let _poller = match self.poller.try_lock() {
                 Err(TryLockError::WouldBlock) => return,
-                Err(TryLockError::Poisoned(turn)) => turn.into_inner(),
-                Ok(turn) => turn,
+                Err(TryLockError::Poisoned(poller)) => poller.into_inner(),
+                Ok(poller) => poller,
             };
-            self.has_news.store(false, Ordering::SeqCst);
+            self.needs_poll.store(false, Ordering::SeqCst);
             loop {
-                // Brokers who need the market have a turn in between.
+                // The state lock is released between batches, for the request handlers.
                 match self.read().follow() {
                     Ok(0) => break,
                     Ok(_) => {}
@@ -179,7 +186,7 @@ impl Floor {
         }
     }
 
-    /// Follows the log without a pause. The runtime looks for messages whenever this yields.
+    /// Busy-polls the log. The runtime polls the sockets whenever this yields.
     pub(crate) async fn spin(&self) {
         loop {
             self.follow();
@@ -187,19 +194,19 @@ impl Floor {
         }
     }
 
-    /// Follows the log by the clock, until it cannot be read.
+    /// Polls the log on a timer. Returns only if the log cannot be read.
     pub(crate) async fn run(&self) -> ViewError {
         loop {
             self.follow();
             if let Some(failure) = lock(&self.failure).take() {
                 return failure;
             }
-            let mut is_awaited = false;
-            for member in &self.members {
-                is_awaited |= member.is_waiting();
-                member.refuse_stale();
+            let mut is_pending = false;
+            for session in &self.sessions {
+                is_pending |= session.awaits_exchange();
+                session.reject_stale();
             }
-            sleep(if is_awaited { AWAITED } else { IDLE }).await;
+            sleep(if is_pending { POLL_PENDING } else { POLL_IDLE }).await;
         }
     }
 }

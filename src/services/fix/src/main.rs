@@ -1,25 +1,30 @@
-//! The `rialto-fix` program, which `rialto fix` runs: a gateway for brokers who speak FIX.
+//! The `rialto-fix` program, which `rialto fix` runs: the FIX gateway.
 //!
-//! It accepts sessions of FIX 4.4 and 5.0 SP2, sends their orders as a broker does, over OUCH, and
-//! writes their execution reports from the event log. `docs/connecting/fix.md` says what brokers see.
+//! It accepts FIX 4.4 and 5.0 SP2 sessions, forwards their orders to the exchange over OUCH, and
+//! builds execution reports from the event log. `docs/connecting/fix.md` is the specification for
+//! brokers.
+//!
+//! An order passes through `listener`, `application` (with `rules` and `orders`) and `session` to
+//! the exchange. Its reports pass through `log_follower`, `execution_reports`, `outbox`, `encode`
+//! and `journal` to the broker.
 
-mod encode;
+mod application;
 mod bench;
 mod counters;
-mod session_state;
-mod listener;
+mod encode;
+mod execution_reports;
 mod fields;
-mod log_follower;
-mod application;
 mod journal;
+mod listener;
+mod log_follower;
 mod market_data;
-mod session;
 mod orders;
 mod outbox;
 mod report;
 mod rules;
-mod execution_reports;
 mod serve;
+mod session;
+mod session_state;
 mod settings;
 
 use std::io::{self, Write as _, stderr};
@@ -29,7 +34,7 @@ use clap::{Parser, Subcommand};
 use rialto_broker::failure::Failure;
 use rialto_runtime::logging::{LogArgs, fail};
 
-/// Accepts FIX sessions of brokers, and trades for them.
+/// The FIX gateway: accepts brokers' FIX sessions and forwards their orders to the exchange.
 #[derive(Debug, Parser)]
 #[command(name = "rialto fix", version, arg_required_else_help = true)]
 struct Arguments {
@@ -43,26 +48,29 @@ struct Arguments {
 enum Command {
     /// Accept sessions until SIGINT or SIGTERM.
     Serve(Box<serve::Args>),
-    /// Print the messages with their tags, as docs/connecting/fix.md has them.
+    /// Print the supported messages and their tags, as in docs/connecting/fix.md.
     Messages,
-    /// Compare an order's way through this program with that over OUCH.
+    /// Compare order latency over FIX with that over OUCH.
     Bench(bench::Args),
 }
 
-/// The engine warns of each session that continues after a gap, which is what sessions are for.
-const LEVELS: &str = "info,ironfix=error";
+/// The FIX engine warns of every sequence gap, although gap recovery is routine.
+const LOG_LEVELS: &str = "info,ironfix=error";
 
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-fix");
     let arguments = Arguments::parse();
-    let done = arguments.log.start_with(LEVELS, stderr).map_err(Failure::from).and_then(|()| {
-        match &arguments.command {
-            Command::Serve(args) => serve::run(args),
-            Command::Messages => writeln!(io::stdout(), "{}", rules::page()).map_err(Failure::from),
-            Command::Bench(args) => bench::run(args),
-        }
-    });
-    match done {
+    let result =
+        arguments.log.start_with(LOG_LEVELS, stderr).map_err(Failure::from).and_then(|()| {
+            match &arguments.command {
+                Command::Serve(args) => serve::run(args),
+                Command::Messages => {
+                    writeln!(io::stdout(), "{}", rules::page()).map_err(Failure::from)
+                }
+                Command::Bench(args) => bench::run(args),
+            }
+        });
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             fail("rialto", error);

@@ -1,4 +1,4 @@
-//! Market data, instruments and phases for brokers who want no ITCH.
+//! Market data, security lists and trading session status over FIX, for brokers without ITCH.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
@@ -16,23 +16,23 @@ use tokio::task::AbortHandle;
 use tokio::time::{MissedTickBehavior, interval};
 
 use crate::fields::{self, text};
-use crate::log_follower::State;
 use crate::journal::lock;
-use crate::session::Member;
+use crate::log_follower::State;
+use crate::session::Session;
 use crate::settings::Version;
 
-/// Interval between two messages of a subscription.
-const TICK: Duration = Duration::from_millis(100);
-/// Subscriptions of a session at a time.
+/// Conflation interval: the minimum time between two updates of a subscription.
+const CONFLATION: Duration = Duration::from_millis(100);
+/// Limit on a session's concurrent subscriptions.
 const SUBSCRIPTIONS_MAX: usize = 100;
-/// Levels of a side if the broker asks for all.
+/// Limit on price levels per side, also for `MarketDepth` 0 (full book).
 const DEPTH_MAX: usize = 500;
-/// Instruments in a message.
+/// Instruments per `SecurityList` fragment.
 const INSTRUMENTS_MAX: usize = 500;
-/// Trades in the first message.
-const TRADES_FIRST: usize = 10;
+/// Recent trades included in a snapshot.
+const SNAPSHOT_TRADES: usize = 10;
 
-/// What a connection has subscribed to, by the ids that it gave.
+/// A connection's subscriptions, by request id.
 #[derive(Debug, Default)]
 pub(crate) struct Subscriptions(Mutex<HashMap<String, AbortHandle>>);
 
@@ -47,92 +47,95 @@ impl Subscriptions {
         lock(&self.0).drain().for_each(|(_, subscription)| subscription.abort());
     }
 
-    /// Whether there is no room for another one with this id.
-    fn refuses(&self, id: &str) -> bool {
+    /// Whether the id is in use or the subscription limit is reached.
+    fn cannot_add(&self, id: &str) -> bool {
         let known = lock(&self.0);
         known.contains_key(id) || known.len() >= SUBSCRIPTIONS_MAX
     }
 }
 
-/// What a broker sees of the market.
+/// A `MarketDataRequest`, with the state last published for it.
 #[derive(Debug)]
-struct View {
+struct MarketDataRequest {
     id: String,
     version: Version,
     depth: usize,
     has_bids: bool,
     has_offers: bool,
     has_trades: bool,
-    /// Whether changes are sent as changes, and not as everything again.
+    /// Whether updates are incremental refreshes instead of full refreshes.
     is_incremental: bool,
     books: Vec<Book>,
 }
 
-/// An instrument as the broker has it.
+/// An instrument's book as last published to the subscriber.
 #[derive(Debug)]
 struct Book {
     symbol: Symbol,
     feed_sequence: u64,
     bids: Levels,
     offers: Levels,
-    /// The last trade that he has.
-    told: MatchNumber,
+    /// The last trade published.
+    last_trade: MatchNumber,
 }
 
-/// Answers a question about the market.
-pub(crate) async fn answer(member: &Member, connection: &Connection, message: &RawMessage<'_>) {
+/// Handles a `MarketDataRequest`, `SecurityListRequest` or `TradingSessionStatusRequest`.
+pub(crate) async fn respond(session: &Session, connection: &Connection, message: &RawMessage<'_>) {
     let replies = match message.msg_type() {
-        MsgType::MarketDataRequest => subscribe(member, connection, message),
-        MsgType::SecurityListRequest => list(member, connection, message),
-        _ => watch_phases(member, connection, message),
+        MsgType::MarketDataRequest => subscribe(session, connection, message),
+        MsgType::SecurityListRequest => security_list(session, connection, message),
+        _ => session_status(session, connection, message),
     };
     for reply in replies {
-        // This fails if the connection has ended, and the questions with it.
-        let _ended = connection.send(reply).await;
+        // Fails if the connection has closed, which also ends its requests.
+        let _closed = connection.send(reply).await;
     }
 }
 
 fn subscribe(
-    member: &Member,
+    session: &Session,
     connection: &Connection,
     message: &RawMessage<'_>,
 ) -> Vec<OutboundMessage> {
     let id = text(message, 262).unwrap_or_default();
-    let how = text(message, 263).unwrap_or_default();
-    if how == "2" {
-        member.subscriptions.end(id);
+    let request_type = text(message, 263).unwrap_or_default();
+    if request_type == "2" {
+        session.subscriptions.end(id);
         return Vec::new();
     }
-    let refuse = |reason: char, words: &str| {
+    let reject_with = |reason: char, why: &str| {
         let mut reject = connection.acquire(MsgType::MarketDataRequestReject);
-        reject.push_str(262, id).push_char(281, reason).push_str(58, words);
+        reject.push_str(262, id).push_char(281, reason).push_str(58, why);
         vec![reject]
     };
-    if how == "1" && member.subscriptions.refuses(id) {
-        return refuse('1', "the id is in use, or there are 100 subscriptions");
+    if request_type == "1" && session.subscriptions.cannot_add(id) {
+        return reject_with(
+            '1',
+            "duplicate MDReqID(262), or the limit of 100 subscriptions is reached",
+        );
     }
     let kinds: Vec<_> =
         message.fields().filter(|field| field.tag == 269).map(FieldRef::as_bytes).collect();
     if kinds.iter().any(|kind| !matches!(*kind, b"0" | b"1" | b"2")) {
-        return refuse('8', "MDEntryType(269) must be 0 (bids), 1 (offers) or 2 (trades)");
+        return reject_with('8', "MDEntryType(269) must be 0 (bids), 1 (offers) or 2 (trades)");
     }
     if text(message, 266) == Some("N") {
-        return refuse('7', "orders are not shown one by one; AggregatedBook(266) must be Y");
+        return reject_with('7', "market by order is not supported; AggregatedBook(266) must be Y");
     }
-    let state = member.floor().read();
+    let state = session.log_follower().read();
     let symbols = message.fields().filter(|field| field.tag == 55);
     let symbols = symbols.map(|field| field.as_str().ok().and_then(Symbol::new));
     let symbols: Option<Vec<_>> = symbols
         .map(|symbol| symbol.filter(|symbol| state.view().find(*symbol).is_some()))
         .collect();
     let Some(symbols) = symbols else {
-        return refuse('0', "no instrument has this Symbol(55)");
+        return reject_with('0', "unknown Symbol(55)");
     };
     let depth = text(message, 264).and_then(|depth| depth.parse().ok()).unwrap_or(0);
     let has = |kind: &[u8]| kinds.contains(&kind);
-    let mut view = View {
+    let mut request = MarketDataRequest {
         id: id.to_owned(),
-        version: member.settings.version,
+        version: session.settings.version,
         depth: if depth == 0 { DEPTH_MAX } else { depth.min(DEPTH_MAX) },
         has_bids: has(b"0"),
         has_offers: has(b"1"),
@@ -140,21 +143,21 @@ fn subscribe(
         is_incremental: text(message, 265) != Some("0"),
         books: Vec::new(),
     };
-    view.books = symbols.into_iter().map(Book::new).collect();
-    let mut books = std::mem::take(&mut view.books);
-    let first = books.iter_mut().filter_map(|book| view.snapshot(book, &state, connection));
+    request.books = symbols.into_iter().map(Book::new).collect();
+    let mut books = std::mem::take(&mut request.books);
+    let first = books.iter_mut().filter_map(|book| request.snapshot(book, &state, connection));
     let first: Vec<_> = first.collect();
-    view.books = books;
-    if how == "1" {
-        let floor = Arc::clone(member.floor());
+    request.books = books;
+    if request_type == "1" {
+        let log_follower = Arc::clone(session.log_follower());
         let (connection, id) = (connection.clone(), id.to_owned());
         let follow = async move {
-            let mut ticks = interval(TICK);
+            let mut ticks = interval(CONFLATION);
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
             loop {
                 ticks.tick().await;
-                let news = view.news(&floor.read(), &connection);
-                for message in news {
+                let updates = request.updates(&log_follower.read(), &connection);
+                for message in updates {
                     if connection.send(message).await.is_err() {
                         return;
                     }
@@ -162,7 +165,7 @@ fn subscribe(
             }
         };
         let subscription = tokio::spawn(follow).abort_handle();
-        lock(&member.subscriptions.0).insert(id, subscription);
+        lock(&session.subscriptions.0).insert(id, subscription);
     }
     first
 }
@@ -174,12 +177,12 @@ impl Book {
             feed_sequence: 0,
             bids: Vec::new(),
             offers: Vec::new(),
-            told: MatchNumber::NONE,
+            last_trade: MatchNumber::NONE,
         }
     }
 }
 
-impl View {
+impl MarketDataRequest {
     fn sides(&self, state: &State, instrument: InstrumentId) -> [Levels; 2] {
         let side = |is_wanted: bool, side| {
             if is_wanted { levels(state.view(), instrument, side, self.depth) } else { Vec::new() }
@@ -187,7 +190,7 @@ impl View {
         [side(self.has_bids, BookSide::Bids), side(self.has_offers, BookSide::Asks)]
     }
 
-    /// Everything that the broker sees of an instrument.
+    /// A full refresh of one instrument.
     fn snapshot(
         &self,
         book: &mut Book,
@@ -199,11 +202,11 @@ impl View {
         book.feed_sequence = instrument.feed_sequence;
         [book.bids, book.offers] = self.sides(state, instrument.id());
         let trades: Vec<_> = if self.has_trades {
-            tape(state, instrument.id()).take(TRADES_FIRST).collect()
+            tape(state, instrument.id()).take(SNAPSHOT_TRADES).collect()
         } else {
             Vec::new()
         };
-        book.told = last_trade(state, instrument.id());
+        book.last_trade = last_trade(state, instrument.id());
         let mut message = connection.acquire(MsgType::MarketDataSnapshotFullRefresh);
         message.push_str(262, &self.id).push_str(55, &book.symbol.text());
         if self.version == Version::Fix50Sp2 {
@@ -212,9 +215,9 @@ impl View {
         let count = book.bids.len() + book.offers.len() + trades.len();
         message.push_uint(268, count as u64);
         for (kind, levels) in [('0', &book.bids), ('1', &book.offers)] {
-            for (place, (price, shares)) in (1..).zip(levels) {
+            for (position, (price, shares)) in (1..).zip(levels) {
                 message.push_char(269, kind).push_str(270, &scale.price(*price));
-                message.push_uint(271, *shares).push_uint(290, place);
+                message.push_uint(271, *shares).push_uint(290, position);
             }
         }
         for trade in trades.iter().rev() {
@@ -224,16 +227,16 @@ impl View {
         Some(message)
     }
 
-    /// What changed since the last call.
-    fn news(&mut self, state: &State, connection: &Connection) -> Vec<OutboundMessage> {
+    /// The updates since the last call.
+    fn updates(&mut self, state: &State, connection: &Connection) -> Vec<OutboundMessage> {
         let mut books = std::mem::take(&mut self.books);
-        let news = books.iter_mut().filter_map(|book| self.news_of(book, state, connection));
-        let news = news.collect();
+        let updates = books.iter_mut().filter_map(|book| self.update_of(book, state, connection));
+        let updates = updates.collect();
         self.books = books;
-        news
+        updates
     }
 
-    fn news_of(
+    fn update_of(
         &self,
         book: &mut Book,
         state: &State,
@@ -249,16 +252,17 @@ impl View {
         book.feed_sequence = instrument.feed_sequence;
         let (scale, symbol) = (Scale::of(instrument), book.symbol.text());
         let sides = self.sides(state, instrument.id());
-        let told = std::mem::replace(&mut book.told, last_trade(state, instrument.id()));
-        let trades = tape(state, instrument.id()).take_while(|trade| trade.match_number > told);
+        let published = std::mem::replace(&mut book.last_trade, last_trade(state, instrument.id()));
+        let trades =
+            tape(state, instrument.id()).take_while(|trade| trade.match_number > published);
         let trades: Vec<_> = trades.filter(|_| self.has_trades).collect();
         let mut entries = Vec::new();
         for (kind, before, now) in [('0', &book.bids, &sides[0]), ('1', &book.offers, &sides[1])] {
             for (price, shares) in differences(before, now) {
-                let was_there = before.iter().any(|(other, _)| *other == price);
+                let existed = before.iter().any(|(other, _)| *other == price);
                 let action = match shares {
                     0 => '2',
-                    _ if was_there => '1',
+                    _ if existed => '1',
                     _ => '0',
                 };
                 entries.push((action, kind, price, shares));
@@ -293,7 +297,7 @@ fn push_trade(message: &mut OutboundMessage, trade: &Trade, scale: Scale) {
     }
 }
 
-/// The last trades that stand, the newest first.
+/// The recent trades that are not busted, newest first.
 fn tape(state: &State, instrument: InstrumentId) -> impl Iterator<Item = &Trade> {
     let trades = state.follower().trades();
     let tape = trades.into_iter().flat_map(move |trades| trades.tape(instrument));
@@ -304,13 +308,13 @@ fn last_trade(state: &State, instrument: InstrumentId) -> MatchNumber {
     tape(state, instrument).next().map_or(MatchNumber::NONE, |trade| trade.match_number)
 }
 
-/// The instruments.
-fn list(
-    member: &Member,
+/// Answers a `SecurityListRequest`.
+fn security_list(
+    session: &Session,
     connection: &Connection,
     message: &RawMessage<'_>,
 ) -> Vec<OutboundMessage> {
-    let state = member.floor().read();
+    let state = session.log_follower().read();
     let id = text(message, 320).unwrap_or_default();
     let wanted = text(message, 55).map(Symbol::new);
     let is_wanted = |instrument: &&Instrument| {
@@ -325,12 +329,12 @@ fn list(
     }
     let end = found.len().div_ceil(INSTRUMENTS_MAX) - 1;
     let chunks = found.chunks(INSTRUMENTS_MAX).enumerate();
-    let replies = chunks.map(|(place, instruments)| {
+    let replies = chunks.map(|(index, instruments)| {
         let mut list = connection.acquire(MsgType::SecurityList);
         list.push_str(320, id).push_str(322, id).push_char(560, '0');
-        list.push_uint(393, found.len() as u64).push_bool(893, place == end);
+        list.push_uint(393, found.len() as u64).push_bool(893, index == end);
         list.push_uint(146, instruments.len() as u64);
-        push_instruments(&mut list, instruments, member.settings.version);
+        push_instruments(&mut list, instruments, session.settings.version);
         list
     });
     replies.collect()
@@ -355,55 +359,56 @@ fn push_instruments(list: &mut OutboundMessage, part: &[&Instrument], version: V
     }
 }
 
-/// The phase of an instrument, or of the market: that of most instruments.
-fn watch_phases(
-    member: &Member,
+/// Answers a `TradingSessionStatusRequest`. The phase of the market is that of most instruments.
+fn session_status(
+    session: &Session,
     connection: &Connection,
     message: &RawMessage<'_>,
 ) -> Vec<OutboundMessage> {
     let id = text(message, 335).unwrap_or_default().to_owned();
-    let how = text(message, 263).unwrap_or_default();
-    if how == "2" {
-        member.subscriptions.end(&id);
+    let request_type = text(message, 263).unwrap_or_default();
+    if request_type == "2" {
+        session.subscriptions.end(&id);
         return Vec::new();
     }
     let symbol = text(message, 336).unwrap_or(MARKET).to_owned();
-    let now = phase_of(&member.floor().read(), &symbol);
-    let first = write_phase(connection, &id, &symbol, now);
-    if how == "1" && !member.subscriptions.refuses(&id) {
-        let (floor, connection) = (Arc::clone(member.floor()), connection.clone());
+    let now = phase_of(&session.log_follower().read(), &symbol);
+    let first = encode_status(connection, &id, &symbol, now);
+    if request_type == "1" && !session.subscriptions.cannot_add(&id) {
+        let (log_follower, connection) = (Arc::clone(session.log_follower()), connection.clone());
         let subscription = id.clone();
         let follow = async move {
-            let (mut told, mut ticks) = (now, interval(TICK));
+            let (mut published, mut ticks) = (now, interval(CONFLATION));
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
             loop {
                 ticks.tick().await;
-                let now = phase_of(&floor.read(), &symbol);
-                if now != told {
-                    told = now;
-                    if connection.send(write_phase(&connection, &id, &symbol, now)).await.is_err() {
+                let now = phase_of(&log_follower.read(), &symbol);
+                if now != published {
+                    published = now;
+                    if connection.send(encode_status(&connection, &id, &symbol, now)).await.is_err()
+                    {
                         return;
                     }
                 }
             }
         };
         let handle = tokio::spawn(follow).abort_handle();
-        lock(&member.subscriptions.0).insert(subscription, handle);
+        lock(&session.subscriptions.0).insert(subscription, handle);
     }
     vec![first]
 }
 
 const MARKET: &str = "MARKET";
 
-/// The phase, and when it began. `None` if there is no such instrument, or no day.
+/// The trading phase and its start time; `None` for an unknown symbol or before the first day.
 fn phase_of(state: &State, symbol: &str) -> Option<(Phase, Nanos)> {
     let day = state.view().day()?;
     if day.is_over {
         return Some((Phase::Closed, day.started.time));
     }
     let of = |instrument: &Instrument| {
-        let told = instrument.action.as_ref()?;
-        Some((Phase::from_byte(told.event.phase)?, told.time))
+        let action = instrument.action.as_ref()?;
+        Some((Phase::from_byte(action.event.phase)?, action.time))
     };
     if symbol != MARKET {
         return of(state.view().find(Symbol::new(symbol)?)?);
@@ -413,7 +418,7 @@ fn phase_of(state: &State, symbol: &str) -> Option<(Phase, Nanos)> {
     phases.iter().max_by_key(|(phase, _)| count(*phase)).copied()
 }
 
-fn write_phase(
+fn encode_status(
     connection: &Connection,
     id: &str,
     symbol: &str,
@@ -421,21 +426,21 @@ fn write_phase(
 ) -> OutboundMessage {
     let mut message = connection.acquire(MsgType::TradingSessionStatus);
     message.push_str(335, id).push_str(336, symbol);
-    let (status, words) = match phase.map(|(phase, _)| phase) {
-        None => ('0', "there is no such instrument, or no trading day"),
-        Some(Phase::PreOpen) => ('4', "orders are collected for the opening auction"),
-        Some(Phase::OpeningAuction) => ('4', "the opening auction is near"),
-        Some(Phase::Continuous) => ('2', "orders trade as they arrive"),
-        Some(Phase::VolatilityAuction) => ('1', "trading is paused for an auction"),
+    let (status, why) = match phase.map(|(phase, _)| phase) {
+        None => ('0', "unknown symbol, or no trading day"),
+        Some(Phase::PreOpen) => ('4', "pre-open: collecting orders for the opening auction"),
+        Some(Phase::OpeningAuction) => ('4', "the opening auction is imminent"),
+        Some(Phase::Continuous) => ('2', "continuous trading"),
+        Some(Phase::VolatilityAuction) => ('1', "volatility auction"),
         Some(Phase::Halted) => ('1', "trading is halted"),
-        Some(Phase::ReopeningAuction) => ('1', "orders are collected for the end of a halt"),
-        Some(Phase::ClosingAuction) => ('5', "orders are collected for the closing auction"),
+        Some(Phase::ReopeningAuction) => ('1', "collecting orders for the reopening auction"),
+        Some(Phase::ClosingAuction) => ('5', "collecting orders for the closing auction"),
         Some(Phase::Closed) => ('3', "the market is closed"),
     };
     message.push_char(340, status);
     if let Some((_, since)) = phase {
         message.push_str(341, &fields::time(since));
     }
-    message.push_str(58, words);
+    message.push_str(58, why);
     message
 }

@@ -1,8 +1,8 @@
-//! What a broker is to be told, in order. A broker who is away for long takes little memory: most
-//! of it waits in a file.
+//! A session's queue of outbound reports. A long backlog, such as that of a disconnected broker,
+//! spills to a file, so memory stays small.
 //!
-//! The file has no name, so it ends with the program. After a start the reports are made again from
-//! the event log.
+//! The file is unlinked and disappears with the process. After a restart the reports are rebuilt
+//! from the event log.
 
 use std::collections::VecDeque;
 use std::fs::{File, OpenOptions, remove_file};
@@ -13,52 +13,52 @@ use std::path::{Path, PathBuf};
 use serde_json::Deserializer;
 
 use crate::encode;
-use crate::session_state::{Entry, Key};
-use crate::report::{Told, Written};
+use crate::report::{Encoded, Report};
+use crate::session_state::{Entry, RequestKey};
 use crate::settings::Version;
 
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
     /// The oldest entries.
-    first: VecDeque<Entry>,
-    /// Then those in the file.
-    parts: VecDeque<Part>,
-    /// The youngest ones.
-    last: VecDeque<Entry>,
-    /// Where the file is made, and the version of FIX in which it has the reports. Without it
-    /// everything stays in memory.
-    place: Option<(PathBuf, Version)>,
+    head: VecDeque<Entry>,
+    /// The entries in the spill file, between `head` and `tail`.
+    batches: VecDeque<Batch>,
+    /// The newest entries.
+    tail: VecDeque<Entry>,
+    /// The path of the spill file and the FIX version to encode its reports in. `None` keeps
+    /// everything in memory.
+    spill_to: Option<(PathBuf, Version)>,
     file: Option<File>,
     end: u64,
 }
 
-/// Entries that lie together in the file.
+/// A batch of entries in the spill file.
 #[derive(Clone, Copy, Debug)]
-struct Part {
+struct Batch {
     start: u64,
     bytes: usize,
     entries: usize,
 }
 
-/// Entries that stay in memory before any is written to the file.
-const FIRST_MAX: usize = 1_024;
-/// Entries that are written together.
-const PART: usize = 256;
+/// Entries kept in memory before spilling begins.
+const HEAD_MAX: usize = 1_024;
+/// Entries per write to the spill file.
+const BATCH_ENTRIES: usize = 256;
 
 impl Outbox {
-    /// Writes what has no room in memory to a file that it makes at this path.
+    /// An outbox that spills to a file created at this path.
     pub(crate) fn spilling(path: PathBuf, version: Version) -> Self {
-        Self { place: Some((path, version)), ..Self::default() }
+        Self { spill_to: Some((path, version)), ..Self::default() }
     }
 
-    /// An empty one with the same place.
-    pub(crate) fn anew(&self) -> Self {
-        Self { place: self.place.clone(), ..Self::default() }
+    /// An empty outbox with the same spill settings.
+    pub(crate) fn empty_copy(&self) -> Self {
+        Self { spill_to: self.spill_to.clone(), ..Self::default() }
     }
 
     pub(crate) fn len(&self) -> usize {
-        let in_file: usize = self.parts.iter().map(|part| part.entries).sum();
-        self.first.len() + in_file + self.last.len()
+        let in_file: usize = self.batches.iter().map(|batch| batch.entries).sum();
+        self.head.len() + in_file + self.tail.len()
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -66,94 +66,97 @@ impl Outbox {
     }
 
     pub(crate) fn push(&mut self, entry: Entry) {
-        if self.parts.is_empty() && self.last.is_empty() && self.first.len() < FIRST_MAX {
-            return self.first.push_back(entry);
+        if self.batches.is_empty() && self.tail.is_empty() && self.head.len() < HEAD_MAX {
+            return self.head.push_back(entry);
         }
-        self.last.push_back(entry);
-        // A part that cannot be written stays in memory until another one can.
-        if self.last.len().is_multiple_of(PART)
-            && let Some((path, version)) = self.place.clone()
+        self.tail.push_back(entry);
+        // After a failed write the entries stay in memory, and go out with the next batch.
+        if self.tail.len().is_multiple_of(BATCH_ENTRIES)
+            && let Some((path, version)) = self.spill_to.clone()
             && let Err(error) = self.spill(&path, version)
         {
-            let count = self.last.len();
-            tracing::error!("{}: {error}; {count} reports wait in memory", path.display());
+            let count = self.tail.len();
+            tracing::error!(
+                "{}: {error}; {count} reports cannot be spilled and stay in memory",
+                path.display()
+            );
         }
     }
 
     /// The first entry.
     pub(crate) fn front(&self) -> Option<&Entry> {
-        self.first.front()
+        self.head.front()
     }
 
-    /// The entry at this place, which is brought to memory.
-    pub(crate) fn get(&mut self, place: usize) -> Option<&Entry> {
-        while place >= self.first.len() {
+    /// The entry at this index, loaded from the spill file if necessary.
+    pub(crate) fn get(&mut self, index: usize) -> Option<&Entry> {
+        while index >= self.head.len() {
             match self.fetch() {
                 Ok(true) => {}
                 Ok(false) => return None,
                 Err(error) => {
                     let count = self.len();
                     tracing::error!(
-                        "{count} reports cannot be read back: {error}; start the gateway again to \
-                         have them written anew"
+                        "cannot read {count} queued reports from the spill file: {error}; restart \
+                         the gateway to rebuild them from the event log"
                     );
                     return None;
                 }
             }
         }
-        self.first.get(place)
+        self.head.get(index)
     }
 
-    /// Removes an entry that was brought to memory.
-    pub(crate) fn remove(&mut self, place: usize) -> Option<Entry> {
-        self.first.remove(place)
+    /// Removes an entry that [`Outbox::get`] has loaded.
+    pub(crate) fn remove(&mut self, index: usize) -> Option<Entry> {
+        self.head.remove(index)
     }
 
-    /// Brings the next entries to memory. Returns whether there were any.
+    /// Moves the next batch to `head`. Returns whether there was one.
     fn fetch(&mut self) -> io::Result<bool> {
-        let Some((part, file)) = self.parts.front().zip(self.file.as_ref()) else {
-            let is_any = !self.last.is_empty();
-            self.first.append(&mut self.last);
+        let Some((batch, file)) = self.batches.front().zip(self.file.as_ref()) else {
+            let is_any = !self.tail.is_empty();
+            self.head.append(&mut self.tail);
             return Ok(is_any);
         };
-        let mut bytes = vec![0; part.bytes];
-        file.read_exact_at(&mut bytes, part.start)?;
-        let entries = Deserializer::from_slice(&bytes).into_iter::<(Option<Key>, Written)>();
+        let mut bytes = vec![0; batch.bytes];
+        file.read_exact_at(&mut bytes, batch.start)?;
+        let entries = Deserializer::from_slice(&bytes).into_iter::<(Option<RequestKey>, Encoded)>();
         let entries: Vec<_> = entries.collect::<Result<_, _>>()?;
-        self.first.extend(entries.into_iter().map(|(answers, written)| {
-            let told = Told::Written(Box::new(written));
-            Entry { told, answers }
+        self.head.extend(entries.into_iter().map(|(answers, encoded)| {
+            let report = Report::Encoded(Box::new(encoded));
+            Entry { report, answers }
         }));
-        self.parts.pop_front();
-        if self.parts.is_empty() {
+        self.batches.pop_front();
+        if self.batches.is_empty() {
             self.end = 0;
-            // If this fails, the file stays long and its beginning is written over.
-            let _stays_long = file.set_len(0);
+            // If truncation fails, the file keeps its size and is overwritten from the start.
+            let _not_truncated = file.set_len(0);
         }
         Ok(true)
     }
 
-    /// Moves the youngest entries to the file.
+    /// Moves `tail` to the spill file.
     fn spill(&mut self, path: &Path, version: Version) -> io::Result<()> {
         let file = match &self.file {
             Some(file) => file,
-            None => self.file.insert(without_name(path)?),
+            None => self.file.insert(create_unlinked(path)?),
         };
         let mut bytes = Vec::new();
-        for Entry { told, answers } in &self.last {
-            serde_json::to_writer(&mut bytes, &(answers, encode::written(told, version)))?;
+        for Entry { report, answers } in &self.tail {
+            serde_json::to_writer(&mut bytes, &(answers, encode::encoded(report, version)))?;
         }
         file.write_all_at(&bytes, self.end)?;
-        let part = Part { start: self.end, bytes: bytes.len(), entries: self.last.len() };
-        self.parts.push_back(part);
+        let batch = Batch { start: self.end, bytes: bytes.len(), entries: self.tail.len() };
+        self.batches.push_back(batch);
         self.end += bytes.len() as u64;
-        self.last.clear();
+        self.tail.clear();
         Ok(())
     }
 }
 
-fn without_name(path: &Path) -> io::Result<File> {
-    // Only the owner may read what a broker did.
+fn create_unlinked(path: &Path) -> io::Result<File> {
+    // Reports are confidential, so only the owner may read the file.
     let mut options = OpenOptions::new();
     let file = options.read(true).write(true).create(true).truncate(true).mode(0o600).open(path)?;
     remove_file(path)?;
@@ -166,10 +169,10 @@ mod tests {
     use tempfile::TempDir;
 
     use super::*;
-    use crate::report::{ExecId, Refusal};
+    use crate::report::{ExecId, OrderReject};
 
     fn entry(event: u64) -> Entry {
-        let told = Told::Refusal(Box::new(Refusal {
+        let report = Report::OrderReject(Box::new(OrderReject {
             id: ExecId::Event(event),
             time: Nanos(1),
             order: ClientOrderId::NONE,
@@ -178,11 +181,11 @@ mod tests {
             text: "\"no\"".into(),
             is_status: false,
         }));
-        Entry { told, answers: event.is_multiple_of(2).then_some(event) }
+        Entry { report, answers: event.is_multiple_of(2).then_some(event) }
     }
 
     #[test]
-    fn many_entries_wait_in_a_file_and_come_back_in_their_order() {
+    fn a_long_backlog_spills_to_a_file_and_keeps_its_order() {
         const ENTRIES: u64 = 10_000;
         let directory = TempDir::new().unwrap();
         let path = directory.path().join("ALFA.waiting");
@@ -192,15 +195,15 @@ mod tests {
                 outbox.push(entry(event));
             }
             assert_eq!(outbox.len(), usize::try_from(ENTRIES).unwrap());
-            assert!(outbox.first.len() + outbox.last.len() <= FIRST_MAX + PART);
+            assert!(outbox.head.len() + outbox.tail.len() <= HEAD_MAX + BATCH_ENTRIES);
             assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0);
-            // Some are handed out before the first is filed.
+            // The connection reads ahead of the first entry that is not journaled.
             for event in 1..=ENTRIES {
                 assert!(outbox.get(usize::from(event < ENTRIES)).is_some(), "{round}");
-                let Entry { told, answers } = outbox.remove(0).unwrap();
-                assert_eq!((told.event(), answers), (Some(event), entry(event).answers));
-                assert!(told.is("8", format!("17={event}\u{1}").as_bytes()));
-                assert_eq!(told.refused_for(), Some(99));
+                let Entry { report, answers } = outbox.remove(0).unwrap();
+                assert_eq!((report.event(), answers), (Some(event), entry(event).answers));
+                assert!(report.is("8", format!("17={event}\u{1}").as_bytes()));
+                assert_eq!(report.reject_reason(), Some(99));
             }
             assert!(outbox.is_empty() && outbox.get(0).is_none());
         }

@@ -1,4 +1,4 @@
-//! `rialto fix serve`: starts the parts of the gateway, and stops them in order.
+//! `rialto fix serve`: starts the gateway's components and shuts them down gracefully.
 
 use std::error::Error;
 use std::fmt::Display;
@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use ironfix_core::types::CompId;
 use ironfix_engine::{Acceptor, AcceptorRegistry, StoreFailurePolicy};
-use rialto_broker::session::Keeper;
+use rialto_broker::session::ReconnectingSession;
 use rialto_broker::tls;
 use rialto_client::Credentials;
 use rialto_config::Config;
@@ -26,13 +26,13 @@ use tokio::time::{sleep, timeout};
 
 use crate::Failure;
 use crate::counters::Files;
-use crate::session_state::{Dealings, Key};
-use crate::listener::Door;
-use crate::log_follower::Floor;
 use crate::journal::Journal;
-use crate::session::{Line, Member};
+use crate::listener::Listener;
+use crate::log_follower::LogFollower;
 use crate::outbox::Outbox;
 use crate::rules::dictionaries;
+use crate::session::{OuchLink, Session};
+use crate::session_state::{RequestKey, SessionState};
 use crate::settings::{self, Settings};
 
 /// Arguments of `rialto fix serve`.
@@ -41,52 +41,52 @@ use crate::settings::{self, Settings};
     rialto fix serve --config node.toml --connect 127.0.0.1:9001 --secrets secrets \
     --sessions fix.toml\n\n\
     It must run on a host that has the node's logs: reports and market data are read from them. \
-    SIGINT and SIGTERM stop it in order.")]
+    SIGINT and SIGTERM log all sessions out and stop it.")]
 pub(crate) struct Args {
-    /// The node's configuration, which says where its logs are.
+    /// The node's configuration file, which locates its logs.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// Where brokers connect.
+    /// The address to accept FIX connections on.
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:9878")]
     listen: SocketAddr,
-    /// The file of sessions.
+    /// The sessions file: each broker's `CompID`, port, FIX version and allowlist.
     #[arg(long, value_name = "FILE")]
     sessions: PathBuf,
-    /// Where the exchange takes orders; in a cluster the address that moves with the leader.
+    /// The exchange's OUCH address; in a cluster, the floating address of the leader.
     #[arg(long, value_name = "ADDRESS:PORT")]
     connect: SocketAddr,
-    /// Secrets of the sessions' ports.
+    /// The secrets file of the sessions' ports.
     #[arg(long, value_name = "FILE")]
     secrets: PathBuf,
     /// The `CompID` of the exchange.
     #[arg(long, value_name = "ID", default_value = "RIALTO")]
     comp_id: String,
-    /// Where the journals of the sessions are kept; by default beside the node's control files.
+    /// The directory of the session journals; by default `fix` in the node's control directory.
     #[arg(long, value_name = "DIRECTORY")]
     state: Option<PathBuf>,
-    /// What the reports of earlier days may take in a session's journal, in MiB. If they take more
-    /// when a day begins, the broker is logged out, and must log on again: 1 to 65536.
+    /// Size limit for messages of earlier days in a session's journal, in MiB: 1 to 65536. A
+    /// session above it is logged out when a trading day begins, and must log on again.
     #[arg(long, value_name = "MIB", default_value_t = 64)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=65_536))]
     journal_mib: u64,
-    /// Look for messages without sleeping. Orders are faster if the gateway has a core of its own,
-    /// and slower if it has to share one.
+    /// Busy-poll instead of sleeping. Lowers latency if the gateway has a core of its own, and
+    /// raises it on a shared core.
     #[arg(long)]
     spin: bool,
-    /// Certificates for TLS, this server's first; without them connections are not encrypted.
+    /// The TLS certificate chain in PEM, leaf first; without it connections are not encrypted.
     #[arg(long, value_name = "FILE", requires = "tls_key")]
     tls_certificate: Option<PathBuf>,
-    /// The key of the first certificate.
+    /// The private key of the leaf certificate, in PEM.
     #[arg(long, value_name = "FILE", requires = "tls_certificate")]
     tls_key: Option<PathBuf>,
 }
 
-/// Longest wait for the exchange's sessions at the start. Then brokers may log on all the same.
-const START_MAX: Duration = Duration::from_secs(5);
-/// Interval at which the program looks whether it is to end, or may begin.
-const LOOK: Duration = Duration::from_millis(20);
-/// How long brokers may take to answer the logout when the program ends.
-const END_MAX: Duration = Duration::from_secs(2);
+/// How long startup waits for the OUCH sessions before it accepts logons without them.
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(5);
+/// Polling interval for the stop signal and, at startup, for the OUCH sessions.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// How long shutdown waits for the remaining tasks.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let stop = Arc::new(AtomicBool::new(false));
@@ -97,132 +97,140 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let config = Config::load(&args.config)?;
     let state = args.state.clone().unwrap_or_else(|| config.control().directory.join("fix"));
     std::fs::create_dir_all(&state)?;
-    let own = CompId::new(&args.comp_id).map_err(|error| of_session(&args.comp_id, &error))?;
+    let exchange_comp_id =
+        CompId::new(&args.comp_id).map_err(|error| session_failure(&args.comp_id, &error))?;
     let secrets = PortSecrets::read(&args.secrets)?;
-    let sessions = settings::read(&args.sessions)?;
+    let configured = settings::read(&args.sessions)?;
     let tls = args.tls_certificate.as_deref().zip(args.tls_key.as_deref());
     let tls = tls.map(|(certificate, key)| tls::acceptor(certificate, key, &[])).transpose()?;
-    // Bound before the market is read, so that an address that is taken is known at once.
+    // Bind before the log is read, so that an address in use is reported at once.
     let listen = |source| Failure::Listen { address: args.listen, source };
-    let listener = std::net::TcpListener::bind(args.listen).map_err(listen)?;
-    listener.set_nonblocking(true)?;
+    let socket = std::net::TcpListener::bind(args.listen).map_err(listen)?;
+    socket.set_nonblocking(true)?;
 
-    let counted = Files::create(&state, config.node().id)?;
-    let (mut members, mut lines) = (Vec::new(), Vec::new());
-    for (place, settings) in sessions.into_iter().enumerate() {
-        let (member, due) = open(place, settings, &secrets, args, &state)?;
-        members.push(Arc::new(member));
-        lines.push(due);
+    let counter_files = Files::create(&state, config.node().id)?;
+    let (mut sessions, mut queues) = (Vec::new(), Vec::new());
+    for (index, settings) in configured.into_iter().enumerate() {
+        let (session, queue) = open_session(index, settings, &secrets, args, &state)?;
+        sessions.push(Arc::new(session));
+        queues.push(queue);
     }
-    // The first wrong message would have to wait for them.
+    // Preload the dictionaries; otherwise the first invalid message would wait for them.
     thread::Builder::new().name("dictionaries".to_owned()).spawn(dictionaries)?;
     let (events, candles) = (config.logs().events(), state.join("candles"));
-    let floor = Floor::open(&events, candles, members.clone(), &stop)?;
-    let Some(floor) = floor.map(Arc::new) else { return Ok(()) };
+    let log_follower = LogFollower::open(&events, candles, sessions.clone(), &stop)?;
+    let Some(log_follower) = log_follower.map(Arc::new) else { return Ok(()) };
     let registry = AcceptorRegistry::new();
-    for member in &members {
-        member.enter_floor(Arc::clone(&floor));
-        let session = member.settings.session(&own);
-        let acceptor = Acceptor::new(session, Arc::clone(member))
-            .with_store(Arc::<Journal>::clone(&member.journal))
+    for session in &sessions {
+        session.set_log_follower(Arc::clone(&log_follower));
+        let engine_config = session.settings.engine_config(&exchange_comp_id);
+        let acceptor = Acceptor::new(engine_config, Arc::clone(session))
+            .with_store(Arc::<Journal>::clone(&session.journal))
             .with_store_failure_policy(StoreFailurePolicy::CloseSession)
             .with_app_queue_capacity(QUEUE_MAX);
-        let comp_id = &member.settings.comp_id;
-        registry.register(acceptor).map_err(|error| of_session(comp_id, &error))?;
+        let comp_id = &session.settings.comp_id;
+        registry.register(acceptor).map_err(|error| session_failure(comp_id, &error))?;
     }
     let mut runtime = Builder::new_multi_thread();
     if args.spin {
-        // The thread that looks must be the only one, because the others would sleep.
+        // Use one worker, the polling one: other workers would sleep and have to be woken.
         runtime.worker_threads(1);
     }
     let runtime = runtime.enable_all().build()?;
     if args.spin {
-        let floor = Arc::clone(&floor);
-        runtime.spawn(async move { floor.spin().await });
+        let log_follower = Arc::clone(&log_follower);
+        runtime.spawn(async move { log_follower.spin().await });
     }
-    let door = Arc::new(Door::new(tls, registry, members));
+    let listener = Arc::new(Listener::new(tls, registry, sessions));
     let exchange = args.connect;
-    let serving = serve_until(&stop, &door, (listener, lines), exchange, &floor, counted);
+    let serving =
+        serve_until(&stop, &listener, (socket, queues), exchange, &log_follower, counter_files);
     let served = runtime.block_on(serving);
-    runtime.shutdown_timeout(END_MAX);
+    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     served
 }
 
-fn of_session(comp_id: impl Display, error: &dyn Error) -> Failure {
-    Failure::Other(format!("session of {comp_id}: {error}"))
+fn session_failure(comp_id: impl Display, error: &dyn Error) -> Failure {
+    Failure::Other(format!("session {comp_id}: {error}"))
 }
 
-/// Messages of a broker that may wait for the gateway.
+/// Capacity of a session's inbound queue between the FIX engine and the application.
 const QUEUE_MAX: usize = 4_096;
 
-/// Opens what is kept of a session.
-fn open(
-    place: usize,
+/// Opens a session's journal and outbox.
+fn open_session(
+    index: usize,
     settings: Settings,
     secrets: &PortSecrets,
     args: &Args,
     state: &Path,
-) -> Result<(Member, mpsc::Receiver<Key>), Failure> {
+) -> Result<(Session, mpsc::Receiver<RequestKey>), Failure> {
     let port = settings.port;
     let no_secret = || Failure::NoSecret { path: args.secrets.clone(), port };
     let secret = secrets.get(port).ok_or_else(no_secret)?.clone();
-    let waiting = state.join(format!("{}.waiting", settings.comp_id));
-    let outbox = Outbox::spilling(waiting, settings.version);
-    let dealings = Arc::new(Mutex::new(Dealings::new(outbox)));
+    let spill_path = state.join(format!("{}.waiting", settings.comp_id));
+    let outbox = Outbox::spilling(spill_path, settings.version);
+    let session_state = Arc::new(Mutex::new(SessionState::new(outbox)));
     let path = state.join(format!("{}.journal", settings.comp_id));
-    let journal = Journal::open(&path, Arc::clone(&dealings), args.journal_mib << 20)?;
-    Ok(Member::new(place, settings, secret, dealings, journal))
+    let journal = Journal::open(&path, Arc::clone(&session_state), args.journal_mib << 20)?;
+    Ok(Session::new(index, settings, secret, session_state, journal))
 }
 
 async fn serve_until(
     stop: &AtomicBool,
-    door: &Arc<Door>,
-    (listener, lines): (std::net::TcpListener, Vec<mpsc::Receiver<Key>>),
+    listener: &Arc<Listener>,
+    (socket, queues): (std::net::TcpListener, Vec<mpsc::Receiver<RequestKey>>),
     exchange: SocketAddr,
-    floor: &Arc<Floor>,
-    mut counted: Files,
+    log_follower: &Arc<LogFollower>,
+    mut counter_files: Files,
 ) -> Result<(), Failure> {
-    let listener = TcpListener::from_std(listener)?;
-    let address = listener.local_addr()?;
-    let mut traders = Vec::new();
-    for (member, due) in door.members.iter().zip(lines) {
-        if !floor.read().scribe.trades(member) {
+    let socket = TcpListener::from_std(socket)?;
+    let address = socket.local_addr()?;
+    let mut order_entry_sessions = Vec::new();
+    for (session, queue) in listener.sessions.iter().zip(queues) {
+        if !log_follower.read().reports.is_order_entry(session) {
             continue;
         }
-        let port = member.settings.port.text();
-        let Some(credentials) = Credentials::new(&port, &member.secret.reveal()) else { continue };
-        let line = Line(Arc::clone(member));
-        let keeper = Keeper::new(exchange, credentials, line, due, Arc::clone(&member.is_up));
-        tokio::spawn(keeper.run());
-        traders.push(Arc::clone(member));
+        let port = session.settings.port.text();
+        let Some(credentials) = Credentials::new(&port, &session.secret.reveal()) else { continue };
+        let link = OuchLink(Arc::clone(session));
+        let ouch = ReconnectingSession::new(
+            exchange,
+            credentials,
+            link,
+            queue,
+            Arc::clone(&session.is_up),
+        );
+        tokio::spawn(ouch.run());
+        order_entry_sessions.push(Arc::clone(session));
     }
     let is_up = async {
-        while !traders.iter().all(|member| member.is_up.load(Ordering::Relaxed)) {
-            sleep(LOOK).await;
+        while !order_entry_sessions.iter().all(|session| session.is_up.load(Ordering::Relaxed)) {
+            sleep(POLL_INTERVAL).await;
         }
     };
-    let floor = Arc::clone(floor);
-    let mut following = tokio::spawn(async move { floor.run().await });
-    // Brokers may log on without the exchange too: they get their reports then.
-    let _is_up = timeout(START_MAX, is_up).await;
-    let accepting = tokio::spawn(Arc::clone(door).run(listener));
-    let scheme = if door.tls.is_some() { "fixs" } else { "fix" };
-    // This fails if nobody reads standard output. Brokers can log on all the same.
+    let log_follower = Arc::clone(log_follower);
+    let mut following = tokio::spawn(async move { log_follower.run().await });
+    // Logons are accepted even if the exchange is unreachable, so that brokers get their reports.
+    let _is_up = timeout(STARTUP_TIMEOUT, is_up).await;
+    let accepting = tokio::spawn(Arc::clone(listener).run(socket));
+    let scheme = if listener.tls.is_some() { "fixs" } else { "fix" };
+    // A closed standard output must not stop the gateway.
     let _ = writeln!(io::stdout(), "ready {scheme}://{address}");
     while !stop.load(Ordering::Relaxed) {
-        counted.look(&door.members);
-        if let Ok(failure) = timeout(LOOK, &mut following).await {
+        counter_files.publish(&listener.sessions);
+        if let Ok(failure) = timeout(POLL_INTERVAL, &mut following).await {
             let failure = failure.map_err(io::Error::from)?;
             return Err(failure.into());
         }
     }
     accepting.abort();
-    let mut leaving = JoinSet::new();
-    for member in &door.members {
-        let member = Arc::clone(member);
-        leaving.spawn(async move { member.log_out().await });
+    let mut logouts = JoinSet::new();
+    for session in &listener.sessions {
+        let session = Arc::clone(session);
+        logouts.spawn(async move { session.log_out().await });
     }
-    leaving.join_all().await;
-    counted.close(&door.members);
+    logouts.join_all().await;
+    counter_files.close(&listener.sessions);
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! A broker's session: what outlives its connections, and the line to the exchange.
+//! A broker's FIX session, which outlives its connections, and its OUCH link to the exchange.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
@@ -8,7 +8,7 @@ use std::{fmt, io};
 use ironfix_core::message::MsgType;
 use ironfix_engine::{Connection, EngineError};
 use rialto_broker::ledger::Answer;
-use rialto_broker::session::Trade;
+use rialto_broker::session::SessionHandler;
 use rialto_client::{ClientError, SessionClient};
 use rialto_protocol::types::{Nanos, PortKind, PortSecret, Quantity, UserRefNum};
 use rialto_protocol::wire::ouch::{Cancel, Enter, MassCancel, Options, REQUEST_BYTES_MAX, Replace};
@@ -16,368 +16,385 @@ use rialto_runtime::agent::real_time;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 
-use crate::encode;
 use crate::counters::COUNTS;
-use crate::session_state::{Dealings, Entry, Key, Request};
-use crate::log_follower::Floor;
-use crate::journal::{Journal, lock};
-use crate::market_data::Subscriptions;
-use crate::report::{BusinessReject, Told};
+use crate::encode;
 use crate::execution_reports::Port;
+use crate::journal::{Journal, lock};
+use crate::log_follower::LogFollower;
+use crate::market_data::Subscriptions;
+use crate::report::{BusinessReject, Report};
+use crate::session_state::{Entry, Request, RequestKey, SessionState};
 use crate::settings::Settings;
 
 /// The released name, which `RUST_LOG` filters match.
 const LOG_TARGET: &str = "rialto_fix::member";
 
-/// Requests of a broker without a report that is filed.
-pub(crate) const WAITING_MAX: usize = 65_536;
-/// How long a request may wait for a session with the exchange before it is refused.
-const HOLD_MAX: Duration = Duration::from_secs(10);
+/// Limit on a session's pending requests. At the limit, its inbound messages are no longer
+/// processed.
+pub(crate) const PENDING_MAX: usize = 65_536;
+/// How long a request may wait for an OUCH session before it is rejected.
+const OUCH_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// Interval at which a broker with too many open requests is looked at.
-const ROOM_LOOK: Duration = Duration::from_millis(10);
+/// Polling interval of a session that is at [`PENDING_MAX`].
+const BACKPRESSURE_POLL: Duration = Duration::from_millis(10);
 
-/// How long the first messages of a connection may wait for its logon to be over.
-const LOGON_MAX: Duration = Duration::from_millis(500);
-/// How long a broker may take to answer a logout.
-const LOGOUT_MAX: Duration = Duration::from_secs(1);
+/// How long a connection's first messages may wait for its logon to complete.
+const LOGON_WAIT_MAX: Duration = Duration::from_millis(500);
+/// How long to wait for the broker's reply to a Logout.
+const LOGOUT_TIMEOUT: Duration = Duration::from_secs(1);
 
-pub(crate) struct Member {
-    /// Its place among all members.
-    pub(crate) place: usize,
+pub(crate) struct Session {
+    /// Its index among all sessions.
+    pub(crate) index: usize,
     pub(crate) settings: Settings,
     pub(crate) secret: PortSecret,
-    dealings: Arc<Mutex<Dealings>>,
+    state: Arc<Mutex<SessionState>>,
     pub(crate) journal: Arc<Journal>,
-    /// Whether the journal was there when the program started.
-    is_known: bool,
-    jobs: mpsc::Sender<Key>,
-    /// Whether the exchange takes requests now.
+    /// Whether the journal existed at startup.
+    had_journal: bool,
+    requests: mpsc::Sender<RequestKey>,
+    /// Whether the OUCH session is ready for requests.
     pub(crate) is_up: Arc<AtomicBool>,
-    begun: Mutex<Option<oneshot::Sender<Answer>>>,
-    news: Notify,
+    ouch_ready: Mutex<Option<oneshot::Sender<Answer>>>,
+    has_reports: Notify,
     connection: watch::Sender<Option<Connection>>,
-    /// Taken by the connection that is served. Another one waits until it has ended.
-    turn: tokio::sync::Mutex<()>,
-    floor: OnceLock<Arc<Floor>>,
-    /// The last time that numbered a report of the gateway itself.
-    last_unique: AtomicU64,
+    /// Held for the active connection. A new connection waits until the previous one has ended.
+    connection_lock: tokio::sync::Mutex<()>,
+    log_follower: OnceLock<Arc<LogFollower>>,
+    /// The last `ExecID` that the gateway generated itself.
+    last_exec_id: AtomicU64,
     pub(crate) subscriptions: Subscriptions,
-    /// Messages that were refused since the session began.
-    pub(crate) refused: AtomicU64,
-    /// Whether the broker is to log on again, once he has been told everything.
-    is_leaving: AtomicBool,
+    /// Inbound messages rejected during the current connection.
+    pub(crate) rejected_count: AtomicU64,
+    /// Whether to send a Logout once the outbox is drained, so that the broker logs on again.
+    is_logout_due: AtomicBool,
 }
 
-impl fmt::Debug for Member {
+impl fmt::Debug for Session {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Member").field("comp_id", &self.settings.comp_id).finish_non_exhaustive()
+        f.debug_struct("Session").field("comp_id", &self.settings.comp_id).finish_non_exhaustive()
     }
 }
 
-impl Member {
-    /// The member, and the end of its line to the exchange.
+impl Session {
+    /// Returns the session and the queue of its requests for the OUCH link.
     pub(crate) fn new(
-        place: usize,
+        index: usize,
         settings: Settings,
         secret: PortSecret,
-        dealings: Arc<Mutex<Dealings>>,
-        (journal, is_known): (Journal, bool),
-    ) -> (Self, mpsc::Receiver<Key>) {
-        let (jobs, due) = mpsc::channel(WAITING_MAX);
-        let member = Self {
-            place,
+        state: Arc<Mutex<SessionState>>,
+        (journal, had_journal): (Journal, bool),
+    ) -> (Self, mpsc::Receiver<RequestKey>) {
+        let (requests, queue) = mpsc::channel(PENDING_MAX);
+        let session = Self {
+            index,
             settings,
             secret,
-            dealings,
+            state,
             journal: Arc::new(journal),
-            is_known,
-            jobs,
+            had_journal,
+            requests,
             is_up: Arc::new(AtomicBool::new(false)),
-            begun: Mutex::new(None),
-            news: Notify::new(),
+            ouch_ready: Mutex::new(None),
+            has_reports: Notify::new(),
             connection: watch::Sender::new(None),
-            turn: tokio::sync::Mutex::new(()),
-            floor: OnceLock::new(),
-            last_unique: AtomicU64::new(0),
+            connection_lock: tokio::sync::Mutex::new(()),
+            log_follower: OnceLock::new(),
+            last_exec_id: AtomicU64::new(0),
             subscriptions: Subscriptions::default(),
-            refused: AtomicU64::new(0),
-            is_leaving: AtomicBool::new(false),
+            rejected_count: AtomicU64::new(0),
+            is_logout_due: AtomicBool::new(false),
         };
-        (member, due)
+        (session, queue)
     }
 
-    pub(crate) fn enter_floor(&self, floor: Arc<Floor>) {
-        let _set_once = self.floor.set(floor);
+    pub(crate) fn set_log_follower(&self, log_follower: Arc<LogFollower>) {
+        let _set_once = self.log_follower.set(log_follower);
     }
 
-    pub(crate) fn floor(&self) -> &Arc<Floor> {
-        self.floor.get().expect("members enter the floor before anybody logs on")
+    pub(crate) fn log_follower(&self) -> &Arc<LogFollower> {
+        self.log_follower.get().expect("the log follower is set before logons are accepted")
     }
 
-    pub(crate) fn dealings(&self) -> MutexGuard<'_, Dealings> {
-        lock(&self.dealings)
+    pub(crate) fn session_state(&self) -> MutexGuard<'_, SessionState> {
+        lock(&self.state)
     }
 
-    /// The last event that the broker was told of when the program started; `None` if his session
-    /// is new.
-    pub(crate) fn told(&self) -> Option<u64> {
-        self.is_known.then(|| self.dealings().progress().told).filter(|told| *told > 0)
+    /// The last event reported to the broker; `None` for a new session.
+    pub(crate) fn last_reported(&self) -> Option<u64> {
+        self.had_journal
+            .then(|| self.session_state().progress().reported_event)
+            .filter(|event| *event > 0)
     }
 
-    /// A session that is new begins after the event `last`: what its port did before was not done
-    /// over FIX. A drop copy begins with the day, which event `day` began.
+    /// Sets where a new session's reports begin. Order entry begins after the event `last`, since
+    /// the port's earlier orders did not come over FIX. A drop copy begins after `day`, the first
+    /// event of the trading day.
     pub(crate) fn begin_at(&self, last: u64, day: u64, port: Option<&Port>) {
-        if !self.is_known {
-            let is_copy = port.is_some_and(|port| port.kind == Some(PortKind::DropCopy));
-            self.dealings().skip(if is_copy { day } else { last });
-            self.note();
+        if !self.had_journal {
+            let is_drop_copy = port.is_some_and(|port| port.kind == Some(PortKind::DropCopy));
+            self.session_state().skip_to(if is_drop_copy { day } else { last });
+            self.checkpoint();
         }
     }
 
-    /// This event has begun a trading day.
+    /// Starts the trading day that begins with this event.
     pub(crate) fn begin_day(&self, event: u64) {
-        self.dealings().begin_day(event);
-        let is_long = self.journal.begin_day(event).unwrap_or_else(|error| {
-            self.log(&error);
+        self.session_state().begin_day(event);
+        let is_oversized = self.journal.begin_day(event).unwrap_or_else(|error| {
+            self.log_journal_error(&error);
             false
         });
-        if is_long {
-            self.is_leaving.store(true, Ordering::Relaxed);
-            self.news.notify_one();
+        if is_oversized {
+            self.is_logout_due.store(true, Ordering::Relaxed);
+            self.has_reports.notify_one();
         }
     }
 
-    /// The broker has sent a message of this type.
-    pub(crate) fn hear(&self, kind: &MsgType) {
+    /// Records an inbound message of this type.
+    pub(crate) fn on_inbound(&self, kind: &MsgType) {
         COUNTS.receive(kind.as_str());
-        if let Err(error) = self.journal.hear(kind) {
-            self.log(&error);
+        if let Err(error) = self.journal.on_inbound(kind) {
+            self.log_journal_error(&error);
         }
     }
 
-    /// Waits until the broker has read enough of his reports to ask for more.
-    pub(crate) async fn room(&self) {
-        while self.dealings().open().0 >= WAITING_MAX {
-            sleep(ROOM_LOOK).await;
+    /// Backpressure: waits until the session is below [`PENDING_MAX`].
+    pub(crate) async fn await_capacity(&self) {
+        while self.session_state().backlog().0 >= PENDING_MAX {
+            sleep(BACKPRESSURE_POLL).await;
         }
     }
 
-    /// Values of the moment for the counters: whether the broker is logged on, whether the exchange
-    /// takes his orders, his open requests, and the reports that wait for him.
-    pub(crate) fn now(&self) -> [u64; 4] {
-        let (requests, reports) = self.dealings().open();
-        let is_here = self.connection.borrow().is_some();
+    /// The session's gauges: logged on, OUCH session up, pending requests, queued reports.
+    pub(crate) fn gauges(&self) -> [u64; 4] {
+        let (requests, reports) = self.session_state().backlog();
+        let is_logged_on = self.connection.borrow().is_some();
         let is_up = self.is_up.load(Ordering::Relaxed);
-        [is_here.into(), is_up.into(), requests as u64, reports as u64]
+        [is_logged_on.into(), is_up.into(), requests as u64, reports as u64]
     }
 
-    /// Has the broker told something.
-    pub(crate) fn tell(&self, entry: Entry) {
-        self.dealings().tell(entry);
-        self.news.notify_one();
+    /// Queues a report for the broker.
+    pub(crate) fn enqueue(&self, entry: Entry) {
+        self.session_state().enqueue(entry);
+        self.has_reports.notify_one();
     }
 
-    pub(crate) fn forget(&self, key: Key) {
-        self.dealings().forget(key);
+    pub(crate) fn remove_request(&self, key: RequestKey) {
+        self.session_state().remove_request(key);
     }
 
-    /// The exchange has answered the question with which a session begins.
-    pub(crate) fn begun(&self, answer: Answer) {
-        if let Some(begun) = lock(&self.begun).take() {
-            // This fails if the session has broken off meanwhile.
-            let _broken_off = begun.send(answer);
+    /// The event log has the answer to the Account Query that starts an OUCH session.
+    pub(crate) fn on_ouch_ready(&self, answer: Answer) {
+        if let Some(ouch_ready) = lock(&self.ouch_ready).take() {
+            // Fails if the OUCH session was lost meanwhile.
+            let _session_lost = ouch_ready.send(answer);
         }
     }
 
-    pub(crate) fn is_waiting(&self) -> bool {
-        lock(&self.begun).is_some() || self.dealings().is_waiting()
+    pub(crate) fn awaits_exchange(&self) -> bool {
+        lock(&self.ouch_ready).is_some() || self.session_state().awaits_exchange()
     }
 
-    /// A number for a report of the gateway itself: the time, but never twice the same.
-    pub(crate) fn unique(&self, time: Nanos) -> u64 {
+    /// A unique `ExecID` for a report without a log event: the time, forced to rise strictly.
+    pub(crate) fn next_exec_id(&self, time: Nanos) -> u64 {
         let next = |last: u64| Some(time.0.max(last + 1));
-        let last = self.last_unique.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next);
+        let last = self.last_exec_id.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next);
         time.0.max(last.unwrap_or(0) + 1)
     }
 
-    /// Sends a request that was noted.
-    pub(crate) fn send(&self, key: Key) {
-        // Without room the request goes out with the next session, or is refused before.
-        if self.jobs.try_send(key).is_err() {
-            tracing::warn!(target: LOG_TARGET, "{}: too many requests wait for the exchange", self.settings.comp_id);
+    /// Forwards a pending request to the exchange.
+    pub(crate) fn send(&self, key: RequestKey) {
+        // If the queue is full, the next OUCH session sends the request, unless it is rejected
+        // first.
+        if self.requests.try_send(key).is_err() {
+            tracing::warn!(
+                target: LOG_TARGET,
+                "{}: the queue of requests to the exchange is full",
+                self.settings.comp_id
+            );
         }
     }
 
-    /// Refuses what has waited too long for a session with the exchange.
-    pub(crate) fn refuse_stale(&self) {
+    /// Rejects the requests that have waited too long for an OUCH session.
+    pub(crate) fn reject_stale(&self) {
         if self.is_up.load(Ordering::Relaxed) {
             return;
         }
-        let stale = self.dealings().stale(HOLD_MAX);
+        let stale = self.session_state().take_stale(OUCH_WAIT_MAX);
         if !stale.is_empty() {
-            self.floor().read().scribe.refuse_unsent(self, stale);
+            self.log_follower().read().reports.reject_unsent(self, stale);
         }
     }
 
-    /// Refuses a message that the exchange has no use for.
-    pub(crate) fn reject(&self, reject: BusinessReject) {
-        self.refused.fetch_add(1, Ordering::Relaxed);
-        self.tell(Entry { told: Told::BusinessReject(Box::new(reject)), answers: None });
+    /// Queues a `BusinessMessageReject`.
+    pub(crate) fn reject_business(&self, reject: BusinessReject) {
+        self.rejected_count.fetch_add(1, Ordering::Relaxed);
+        self.enqueue(Entry { report: Report::BusinessReject(Box::new(reject)), answers: None });
     }
 
-    /// The connection of now. Waits for it while the logon is not over; `None` if it has ended.
+    /// The current connection, once its logon is complete; `None` if it has ended.
     pub(crate) async fn connection(&self) -> Option<Connection> {
         let mut connections = self.connection.subscribe();
-        let found = timeout(LOGON_MAX, connections.wait_for(Option::is_some)).await;
+        let found = timeout(LOGON_WAIT_MAX, connections.wait_for(Option::is_some)).await;
         found.ok()?.ok()?.clone()
     }
 
-    /// Tells the broker all that he is to be told, until his connection ends.
+    /// Sends the queued reports until the connection ends.
     pub(crate) async fn serve(&self, connection: Connection) {
-        let _turn = self.turn.lock().await;
-        self.dealings().begin_again();
-        self.is_leaving.store(false, Ordering::Relaxed);
+        let _active = self.connection_lock.lock().await;
+        self.session_state().rewind();
+        self.is_logout_due.store(false, Ordering::Relaxed);
         self.connection.send_replace(Some(connection.clone()));
         tokio::select! {
-            () = self.talk(&connection) => {}
+            () = self.send_reports(&connection) => {}
             () = connection.wait_closed() => {}
         }
         self.connection.send_replace(None);
         self.subscriptions.end_all();
         let reason = connection.close_reason().map(|reason| format!("{reason:?}"));
         tracing::info!(
-            target: LOG_TARGET, "{}: session ended: {}; {} messages were refused",
+            target: LOG_TARGET,
+            "{}: session ended: {}; {} messages were rejected",
             self.settings.comp_id,
             reason.unwrap_or_default(),
-            self.refused.swap(0, Ordering::Relaxed)
+            self.rejected_count.swap(0, Ordering::Relaxed)
         );
-        self.note();
+        self.checkpoint();
     }
 
-    fn note(&self) {
-        if let Err(error) = self.journal.note() {
-            self.log(&error);
+    fn checkpoint(&self) {
+        if let Err(error) = self.journal.checkpoint() {
+            self.log_journal_error(&error);
         }
     }
 
-    fn log(&self, error: &io::Error) {
-        tracing::error!(target: LOG_TARGET, "{}: the journal cannot be written: {error}", self.settings.comp_id);
+    fn log_journal_error(&self, error: &io::Error) {
+        tracing::error!(
+            target: LOG_TARGET,
+            "{}: cannot write the journal: {error}",
+            self.settings.comp_id
+        );
     }
 
-    /// Logs the broker out, because the program ends.
+    /// Logs the broker out at shutdown.
     pub(crate) async fn log_out(&self) {
         let connection = self.connection.borrow().clone();
         if let Some(connection) = connection {
-            // If this fails, the connection has ended, which is what the logout is for.
-            let _ended = connection.logout_with_text("the gateway ends").await;
-            let _waited = timeout(LOGOUT_MAX, connection.wait_closed()).await;
+            // Fails only if the connection is already closed.
+            let _ended = connection.logout_with_text("the gateway is shutting down").await;
+            let _waited = timeout(LOGOUT_TIMEOUT, connection.wait_closed()).await;
         }
     }
 
-    async fn talk(&self, connection: &Connection) {
+    async fn send_reports(&self, connection: &Connection) {
         loop {
             let message = {
-                let mut dealings = self.dealings();
-                dealings.next().map(|told| {
-                    let mut message = connection.acquire(told.kind());
-                    encode::write(told, self.settings.version, &mut message);
+                let mut state = self.session_state();
+                state.next_report().map(|report| {
+                    let mut message = connection.acquire(report.kind());
+                    encode::write(report, self.settings.version, &mut message);
                     message
                 })
             };
             let Some(message) = message else {
-                if self.is_leaving.swap(false, Ordering::Relaxed) {
-                    let text = "a trading day begins; log on again to continue";
-                    // Both end with the connection.
+                if self.is_logout_due.swap(false, Ordering::Relaxed) {
+                    let text = "new trading day; log on again to continue";
+                    // This loop is canceled when the connection closes.
                     let _ended = connection.logout_with_text(text).await;
                 }
-                self.news.notified().await;
+                self.has_reports.notified().await;
                 continue;
             };
             match connection.send(message).await {
                 Ok(()) => {}
                 Err(EngineError::Closed) => return,
                 Err(error) => {
-                    tracing::error!(target: LOG_TARGET, "{}: a message is lost: {error}", self.settings.comp_id);
-                    self.dealings().drop_last();
+                    tracing::error!(
+                        target: LOG_TARGET,
+                        "{}: outbound message dropped: {error}",
+                        self.settings.comp_id
+                    );
+                    self.session_state().drop_last();
                 }
             }
         }
     }
 }
 
-/// The member's line to the exchange.
+/// Sends a FIX session's requests over its OUCH session.
 #[derive(Debug)]
-pub(crate) struct Line(pub(crate) Arc<Member>);
+pub(crate) struct OuchLink(pub(crate) Arc<Session>);
 
-impl Line {
+impl OuchLink {
     fn send_one(
         &self,
-        session: &mut SessionClient,
+        client: &mut SessionClient,
         next: &mut u32,
-        key: Key,
+        key: RequestKey,
     ) -> Result<(), ClientError> {
-        let mut dealings = self.0.dealings();
-        let Some(asked) = dealings.send(key, *next) else { return Ok(()) };
+        let mut state = self.0.session_state();
+        let Some(pending) = state.mark_sent(key, *next) else { return Ok(()) };
         let number = *next;
-        match &asked.request {
+        match &pending.request {
             Request::Enter(order, options) => {
                 *next += 1;
-                session.enter(&Enter { user_ref_num: number.into(), ..*order }, options)
+                client.enter(&Enter { user_ref_num: number.into(), ..*order }, options)
             }
             Request::Replace { by, options, .. } => {
                 *next += 1;
-                session.replace(&Replace { user_ref_num: number.into(), ..*by }, options)
+                client.replace(&Replace { user_ref_num: number.into(), ..*by }, options)
             }
             Request::MassCancel { message, options, .. } => {
                 *next += 1;
                 let mut bytes = [0; REQUEST_BYTES_MAX];
                 let message = MassCancel { user_ref_num: number.into(), ..*message };
                 let size = message.emit(options, &mut bytes);
-                session.send(&bytes[..size])
+                client.send(&bytes[..size])
             }
-            Request::Cancel { number, .. } => session
-                .cancel(&Cancel::new(UserRefNum(*number), Quantity::ZERO), &Options::default()),
-            Request::Refused => Ok(()),
+            Request::Cancel { user_ref_num, .. } => client.cancel(
+                &Cancel::new(UserRefNum(*user_ref_num), Quantity::ZERO),
+                &Options::default(),
+            ),
+            Request::Local => Ok(()),
         }
     }
 }
 
-impl Trade for Line {
-    type Job = Key;
+impl SessionHandler for OuchLink {
+    type Job = RequestKey;
 
     fn begin(&self) -> oneshot::Receiver<Answer> {
         COUNTS.exchange_sessions.add(1);
         let (sender, receiver) = oneshot::channel();
-        *lock(&self.0.begun) = Some(sender);
+        *lock(&self.0.ouch_ready) = Some(sender);
         receiver
     }
 
     fn heard(&self) {
-        self.0.floor().follow();
+        self.0.log_follower().follow();
     }
 
-    /// Sends again what the exchange never got. The ids of the orders keep it from entering one
-    /// twice.
-    fn resume(&self, session: &mut SessionClient, next: &mut u32) -> Result<(), ClientError> {
-        let lost = self.0.dealings().lost();
-        for key in lost {
-            self.send_one(session, next, key)?;
+    /// Resends the unanswered requests. The exchange detects duplicates by their client order ids.
+    fn resume(&self, client: &mut SessionClient, next: &mut u32) -> Result<(), ClientError> {
+        let unanswered = self.0.session_state().take_unanswered();
+        for key in unanswered {
+            self.send_one(client, next, key)?;
         }
         Ok(())
     }
 
     fn send(
         &self,
-        session: &mut SessionClient,
+        client: &mut SessionClient,
         next: &mut u32,
-        key: Key,
+        key: RequestKey,
     ) -> Result<(), ClientError> {
-        self.send_one(session, next, key)
+        self.send_one(client, next, key)
     }
 }
 
-/// The time of the system.
+/// The wall-clock time.
 pub(crate) fn now() -> Nanos {
     real_time()
 }

@@ -1,9 +1,8 @@
-//! What a broker has asked for, and what he is to be told: the memory of a session that outlives
-//! its connections.
+//! The state of a FIX session that outlives its connections: pending requests and queued reports.
 //!
-//! A request stays here until its answer is filed in the session's journal, and an answer until it
-//! is filed too. So what a lost connection, a killed gateway or a killed leader leaves open is
-//! asked for again or told again, and nothing else is.
+//! A request stays here until its response is journaled, and a report until it is journaled itself.
+//! So after a disconnect, a gateway crash or a failover, exactly the unfinished requests and
+//! reports are sent again.
 
 use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
@@ -13,9 +12,10 @@ use rialto_protocol::wire::ouch::{Enter, MassCancel, Options, Replace};
 
 use crate::counters::COUNTS;
 use crate::outbox::Outbox;
-use crate::report::Told;
+use crate::report::Report;
 
-/// A request of the broker. Orders, replaces and mass cancels get their numbers when they are sent.
+/// A broker's request in OUCH form. Orders, replaces and mass cancels get their `UserRefNum` when
+/// they are sent.
 #[derive(Clone, Debug)]
 pub(crate) enum Request {
     Enter(Enter, Options),
@@ -26,246 +26,259 @@ pub(crate) enum Request {
     },
     Cancel {
         order: OrderRef,
-        number: u32,
+        user_ref_num: u32,
     },
     MassCancel {
         message: MassCancel,
         options: Options,
         kind: u8,
     },
-    /// The gateway has answered it itself.
-    Refused,
+    /// Answered by the gateway; never forwarded.
+    Local,
 }
 
-/// A request whose answer is not filed yet.
+/// A request whose response is not journaled yet.
 #[derive(Clone, Debug)]
-pub(crate) struct Asked {
-    /// The number of its message; 0 after a reset of the numbers.
-    inbound: u64,
+pub(crate) struct PendingRequest {
+    /// The `MsgSeqNum` of the request; 0 after a sequence reset.
+    seq_num: u64,
     pub(crate) request: Request,
-    /// The request's `ClOrdID`, and the one of the order that it is about.
+    /// The request's `ClOrdID` and `OrigClOrdID`.
     pub(crate) id: ClientOrderId,
     pub(crate) original: ClientOrderId,
-    /// The number under which the exchange got it.
-    number: Option<u32>,
-    /// Whether it was sent through an earlier session, which may have lost it.
-    pub(crate) is_repeated: bool,
+    /// The `UserRefNum` under which it was sent in the current OUCH session.
+    user_ref_num: Option<u32>,
+    /// Whether it was also sent in an earlier OUCH session, which may or may not have delivered it.
+    pub(crate) is_resent: bool,
     is_answered: bool,
-    since: Instant,
+    received: Instant,
     sent: Option<Instant>,
-    /// From its sending to its answer in the event log.
-    at_exchange: Option<Duration>,
+    /// Time from sending it over OUCH to its response in the event log.
+    exchange_latency: Option<Duration>,
 }
 
-/// The place of a request.
-pub(crate) type Key = u64;
+/// Identifies a pending request; rises in order of arrival.
+pub(crate) type RequestKey = u64;
 
-/// An answer that is not filed yet.
+/// A report that is not journaled yet.
 #[derive(Debug)]
 pub(crate) struct Entry {
-    pub(crate) told: Told,
+    pub(crate) report: Report,
     /// The request that it answers.
-    pub(crate) answers: Option<Key>,
+    pub(crate) answers: Option<RequestKey>,
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Dealings {
-    asked: BTreeMap<Key, Asked>,
-    next: Key,
-    by_number: HashMap<u32, Key>,
-    by_id: HashMap<ClientOrderId, Key>,
-    /// Requests that the exchange has not answered.
-    waiting: usize,
-    /// Cancels and replaces by the order that they are about.
-    by_order: HashMap<OrderRef, Vec<Key>>,
+pub(crate) struct SessionState {
+    requests: BTreeMap<RequestKey, PendingRequest>,
+    next_key: RequestKey,
+    by_user_ref_num: HashMap<u32, RequestKey>,
+    by_cl_ord_id: HashMap<ClientOrderId, RequestKey>,
+    /// The number of requests that the exchange has not answered.
+    unanswered: usize,
+    /// Pending cancels and replaces by their target order.
+    by_order: HashMap<OrderRef, Vec<RequestKey>>,
     outbox: Outbox,
-    /// How many entries of the outbox the connection of now has got.
-    handed: usize,
-    /// When this connection began.
+    /// The number of outbox entries already passed to the current connection.
+    in_flight: usize,
+    /// When the current connection began.
     connected: Option<Instant>,
-    /// The last event that a filed report has told of.
-    told: u64,
-    /// The number of the last message that was taken from the broker.
-    heard: u64,
-    /// The engine has lost messages that it had received, and is about to count them as taken.
-    is_losing: bool,
+    /// The last event with a journaled report.
+    reported_event: u64,
+    /// The `MsgSeqNum` of the last inbound message processed.
+    last_processed: u64,
+    /// The FIX engine dropped inbound messages, and its next watermark will wrongly cover them.
+    is_inbound_lost: bool,
 }
 
-/// How far the broker and the exchange are in agreement. It is filed with each message.
+/// A session's recovery point, journaled with each outbound message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Progress {
-    /// All messages of the broker up to this one have their answers in the journal.
-    pub(crate) done: u64,
-    /// The event log is told up to this event.
-    pub(crate) told: u64,
+    /// All inbound messages up to this `MsgSeqNum` have journaled responses.
+    pub(crate) answered_seq_num: u64,
+    /// All reports up to this event of the log are journaled.
+    pub(crate) reported_event: u64,
 }
 
-impl Dealings {
-    /// Those of a session whose reports wait here.
+impl SessionState {
+    /// An empty state that queues its reports in `outbox`.
     pub(crate) fn new(outbox: Outbox) -> Self {
         Self { outbox, ..Self::default() }
     }
 
-    /// Continues where the journal ends.
-    pub(crate) fn resume(&mut self, Progress { done, told }: Progress) {
-        (self.heard, self.told) = (done, told);
+    /// Resumes from the journal's recovery point.
+    pub(crate) fn resume(&mut self, Progress { answered_seq_num, reported_event }: Progress) {
+        (self.last_processed, self.reported_event) = (answered_seq_num, reported_event);
     }
 
     pub(crate) fn progress(&self) -> Progress {
-        Progress { done: self.done(None), told: self.told }
-    }
-
-    /// The last message of the broker such that it and all before it have their answers filed, once
-    /// this request has its own.
-    fn done(&self, answered: Option<Key>) -> u64 {
-        let open = self.asked.iter().filter(|(key, _)| Some(**key) != answered);
-        let open = open.map(|(_, asked)| asked.inbound).find(|inbound| *inbound > 0);
-        open.map_or(self.heard, |open| self.heard.min(open - 1))
-    }
-
-    /// All messages up to this one were taken.
-    pub(crate) fn hear(&mut self, inbound: u64) {
-        if !std::mem::take(&mut self.is_losing) {
-            self.heard = self.heard.max(inbound);
+        Progress {
+            answered_seq_num: self.answered_seq_num(None),
+            reported_event: self.reported_event,
         }
     }
 
-    /// The next number that is to be heard covers messages that nobody has taken: the broker must
-    /// send them again.
-    pub(crate) const fn lose(&mut self) {
-        self.is_losing = true;
+    /// The highest `MsgSeqNum` up to which all inbound messages have journaled responses, counting
+    /// the request `answered` as one of them.
+    fn answered_seq_num(&self, answered: Option<RequestKey>) -> u64 {
+        let open = self.requests.iter().filter(|(key, _)| Some(**key) != answered);
+        let open = open.map(|(_, pending)| pending.seq_num).find(|seq_num| *seq_num > 0);
+        open.map_or(self.last_processed, |open| self.last_processed.min(open - 1))
     }
 
-    /// The last message that was taken.
-    pub(crate) const fn heard(&self) -> u64 {
-        self.heard
+    /// Marks all inbound messages up to this `MsgSeqNum` as processed.
+    pub(crate) fn mark_processed(&mut self, seq_num: u64) {
+        if !std::mem::take(&mut self.is_inbound_lost) {
+            self.last_processed = self.last_processed.max(seq_num);
+        }
     }
 
-    /// The broker numbers his messages from 1 again.
-    pub(crate) fn renumber(&mut self) {
-        self.heard = 0;
-        self.asked.values_mut().for_each(|asked| asked.inbound = 0);
+    /// Ignores the next watermark: it covers unprocessed messages, which the broker must resend.
+    pub(crate) const fn mark_inbound_lost(&mut self) {
+        self.is_inbound_lost = true;
     }
 
-    /// Notes a request. `inbound` is the number of its message.
-    pub(crate) fn ask(
+    /// The `MsgSeqNum` of the last inbound message processed.
+    pub(crate) const fn last_processed(&self) -> u64 {
+        self.last_processed
+    }
+
+    /// Handles a sequence reset: inbound numbers restart at 1.
+    pub(crate) fn reset_seq_nums(&mut self) {
+        self.last_processed = 0;
+        self.requests.values_mut().for_each(|pending| pending.seq_num = 0);
+    }
+
+    /// Adds a pending request. `seq_num` is the `MsgSeqNum` of its message.
+    pub(crate) fn add_request(
         &mut self,
-        inbound: u64,
+        seq_num: u64,
         request: Request,
         (id, original): (ClientOrderId, ClientOrderId),
-    ) -> Key {
-        let key = self.next;
-        self.next += 1;
+    ) -> RequestKey {
+        let key = self.next_key;
+        self.next_key += 1;
         if let Request::Replace { order, .. } | Request::Cancel { order, .. } = request {
             self.by_order.entry(order).or_default().push(key);
         }
-        let is_answered = matches!(request, Request::Refused);
-        self.waiting += usize::from(!is_answered);
-        self.by_id.insert(id, key);
-        // Messages are taken in their order.
-        self.heard = self.heard.max(inbound);
-        let asked = Asked {
-            inbound,
+        let is_answered = matches!(request, Request::Local);
+        self.unanswered += usize::from(!is_answered);
+        self.by_cl_ord_id.insert(id, key);
+        // Messages are processed in sequence.
+        self.last_processed = self.last_processed.max(seq_num);
+        let pending = PendingRequest {
+            seq_num,
             request,
             id,
             original,
-            number: None,
-            is_repeated: false,
+            user_ref_num: None,
+            is_resent: false,
             is_answered,
-            since: Instant::now(),
+            received: Instant::now(),
             sent: None,
-            at_exchange: None,
+            exchange_latency: None,
         };
-        self.asked.insert(key, asked);
+        self.requests.insert(key, pending);
         key
     }
 
-    /// Whether a request with this `ClOrdID` waits for its answer.
-    pub(crate) fn awaits(&self, id: ClientOrderId) -> bool {
-        self.by_id.contains_key(&id)
+    /// Whether a request with this `ClOrdID` is pending.
+    pub(crate) fn is_pending(&self, id: ClientOrderId) -> bool {
+        self.by_cl_ord_id.contains_key(&id)
     }
 
     /// Whether any request waits for the exchange.
-    pub(crate) const fn is_waiting(&self) -> bool {
-        self.waiting > 0
+    pub(crate) const fn awaits_exchange(&self) -> bool {
+        self.unanswered > 0
     }
 
-    /// The requests that the exchange never got, because their session broke off.
-    pub(crate) fn lost(&mut self) -> Vec<Key> {
-        self.by_number.clear();
-        let open = self.asked.iter_mut().filter(|(_, asked)| !asked.is_answered);
-        let lost = open.map(|(key, asked)| {
-            asked.is_repeated |= asked.number.take().is_some();
+    /// Marks all unanswered requests as unsent and returns them, for a new OUCH session.
+    pub(crate) fn take_unanswered(&mut self) -> Vec<RequestKey> {
+        self.by_user_ref_num.clear();
+        let open = self.requests.iter_mut().filter(|(_, pending)| !pending.is_answered);
+        let keys = open.map(|(key, pending)| {
+            pending.is_resent |= pending.user_ref_num.take().is_some();
             *key
         });
-        lost.collect()
+        keys.collect()
     }
 
-    /// The request to send under this number; `None` if it was sent already or needs no sending.
-    pub(crate) fn send(&mut self, key: Key, number: u32) -> Option<&Asked> {
-        let asked = self.asked.get_mut(&key)?;
-        if asked.is_answered || asked.number.is_some() {
+    /// Marks a request as sent under this `UserRefNum`; `None` if it is already sent or answered.
+    pub(crate) fn mark_sent(
+        &mut self,
+        key: RequestKey,
+        user_ref_num: u32,
+    ) -> Option<&PendingRequest> {
+        let pending = self.requests.get_mut(&key)?;
+        if pending.is_answered || pending.user_ref_num.is_some() {
             return None;
         }
-        let number = if let Request::Cancel { number, .. } = asked.request {
-            number
+        let user_ref_num = if let Request::Cancel { user_ref_num, .. } = pending.request {
+            user_ref_num
         } else {
-            self.by_number.insert(number, key);
-            number
+            self.by_user_ref_num.insert(user_ref_num, key);
+            user_ref_num
         };
-        (asked.number, asked.sent) = (Some(number), Some(Instant::now()));
-        Some(asked)
+        (pending.user_ref_num, pending.sent) = (Some(user_ref_num), Some(Instant::now()));
+        Some(pending)
     }
 
-    /// The exchange has answered the request with this number.
-    pub(crate) fn answered(&mut self, number: u32) -> Option<(Key, Asked)> {
-        let key = self.by_number.remove(&number)?;
-        self.close(key).map(|asked| (key, asked))
+    /// Closes the request with this `UserRefNum`, which the exchange has answered.
+    pub(crate) fn answered(&mut self, user_ref_num: u32) -> Option<(RequestKey, PendingRequest)> {
+        let key = self.by_user_ref_num.remove(&user_ref_num)?;
+        self.close(key).map(|pending| (key, pending))
     }
 
-    /// The exchange has not taken the cancel of the order with this number.
-    pub(crate) fn cancel_answered(&mut self, number: u32) -> Option<(Key, Asked)> {
-        let is_it = |asked: &Asked| {
-            !asked.is_answered
-                && matches!(asked.request, Request::Cancel { number: of, .. } if of == number)
+    /// Closes the cancel of the order with this `UserRefNum`, which the exchange has rejected or
+    /// deferred.
+    pub(crate) fn cancel_answered(
+        &mut self,
+        user_ref_num: u32,
+    ) -> Option<(RequestKey, PendingRequest)> {
+        let matches = |pending: &PendingRequest| {
+            !pending.is_answered
+                && matches!(pending.request, Request::Cancel { user_ref_num: target, .. }
+                    if target == user_ref_num)
         };
-        let key = self.asked.iter().find(|(_, asked)| is_it(asked)).map(|(key, _)| *key)?;
-        self.close(key).map(|asked| (key, asked))
+        let key =
+            self.requests.iter().find(|(_, pending)| matches(pending)).map(|(key, _)| *key)?;
+        self.close(key).map(|pending| (key, pending))
     }
 
-    /// The requests about an order that has ended: the exchange does not answer them.
-    pub(crate) fn order_ended(&mut self, order: OrderRef) -> Vec<(Key, Asked)> {
+    /// Closes the requests for an order that is no longer open: the exchange does not answer them.
+    pub(crate) fn order_ended(&mut self, order: OrderRef) -> Vec<(RequestKey, PendingRequest)> {
         let keys = self.by_order.remove(&order).unwrap_or_default();
-        keys.into_iter().filter_map(|key| self.close(key).map(|asked| (key, asked))).collect()
+        keys.into_iter().filter_map(|key| self.close(key).map(|pending| (key, pending))).collect()
     }
 
-    /// The requests that nobody will answer, because the trading day has ended.
-    pub(crate) fn day_ended(&mut self) -> Vec<(Key, Asked)> {
-        self.by_number.clear();
+    /// Closes all unanswered requests at the end of the trading day.
+    pub(crate) fn day_ended(&mut self) -> Vec<(RequestKey, PendingRequest)> {
+        self.by_user_ref_num.clear();
         self.by_order.clear();
-        let keys: Vec<_> = self.asked.keys().copied().collect();
-        keys.into_iter().filter_map(|key| self.close(key).map(|asked| (key, asked))).collect()
+        let keys: Vec<_> = self.requests.keys().copied().collect();
+        keys.into_iter().filter_map(|key| self.close(key).map(|pending| (key, pending))).collect()
     }
 
-    /// The requests that were never sent, and have waited longer than this for a session with the
-    /// exchange.
-    pub(crate) fn stale(&mut self, age: Duration) -> Vec<(Key, Asked)> {
-        let is_stale = |asked: &Asked| {
-            asked.number.is_none() && !asked.is_repeated && asked.since.elapsed() > age
+    /// Closes the requests that were never sent and have waited longer than `age` for an OUCH
+    /// session.
+    pub(crate) fn take_stale(&mut self, age: Duration) -> Vec<(RequestKey, PendingRequest)> {
+        let is_stale = |pending: &PendingRequest| {
+            pending.user_ref_num.is_none() && !pending.is_resent && pending.received.elapsed() > age
         };
-        let keys = self.asked.iter().filter(|(_, asked)| is_stale(asked)).map(|(key, _)| *key);
+        let keys =
+            self.requests.iter().filter(|(_, pending)| is_stale(pending)).map(|(key, _)| *key);
         let keys: Vec<_> = keys.collect();
-        keys.into_iter().filter_map(|key| self.close(key).map(|asked| (key, asked))).collect()
+        keys.into_iter().filter_map(|key| self.close(key).map(|pending| (key, pending))).collect()
     }
 
-    /// `None` if the request had its answer.
-    fn close(&mut self, key: Key) -> Option<Asked> {
-        let asked = self.asked.get_mut(&key).filter(|asked| !asked.is_answered)?;
-        asked.is_answered = true;
-        asked.at_exchange = asked.sent.map(|sent| sent.elapsed());
-        self.waiting -= 1;
-        let asked = asked.clone();
-        if let Request::Replace { order, .. } | Request::Cancel { order, .. } = asked.request
+    /// Marks a request as answered; `None` if it already was.
+    fn close(&mut self, key: RequestKey) -> Option<PendingRequest> {
+        let pending = self.requests.get_mut(&key).filter(|pending| !pending.is_answered)?;
+        pending.is_answered = true;
+        pending.exchange_latency = pending.sent.map(|sent| sent.elapsed());
+        self.unanswered -= 1;
+        let pending = pending.clone();
+        if let Request::Replace { order, .. } | Request::Cancel { order, .. } = pending.request
             && let Some(keys) = self.by_order.get_mut(&order)
         {
             keys.retain(|other| *other != key);
@@ -273,111 +286,116 @@ impl Dealings {
                 self.by_order.remove(&order);
             }
         }
-        Some(asked)
+        Some(pending)
     }
 
-    /// Nothing up to this event is to be told.
-    pub(crate) fn skip(&mut self, event: u64) {
-        let mut others = self.outbox.anew();
-        std::mem::swap(&mut self.outbox, &mut others);
-        while others.get(0).is_some()
-            && let Some(entry) = others.remove(0)
+    /// Discards the reports of all events up to this one.
+    pub(crate) fn skip_to(&mut self, event: u64) {
+        let mut old = self.outbox.empty_copy();
+        std::mem::swap(&mut self.outbox, &mut old);
+        while old.get(0).is_some()
+            && let Some(entry) = old.remove(0)
         {
-            if entry.told.event().is_none_or(|told| told > event) {
+            if entry.report.event().is_none_or(|its_event| its_event > event) {
                 self.outbox.push(entry);
             }
         }
-        self.told = event;
+        self.reported_event = event;
     }
 
-    /// A trading day begins with this event. If no report waits, the broker has been told of all
-    /// events before it.
+    /// A trading day begins with this event. If the outbox is empty, all earlier events count as
+    /// reported.
     pub(crate) fn begin_day(&mut self, event: u64) {
         if self.outbox.is_empty() {
-            self.told = self.told.max(event);
+            self.reported_event = self.reported_event.max(event);
         }
     }
 
-    /// Has the broker told something, unless a filed report has told it already.
-    pub(crate) fn tell(&mut self, entry: Entry) {
-        if entry.told.event().is_none_or(|event| event > self.told) {
+    /// Queues a report, unless the journal already has a report of its event.
+    pub(crate) fn enqueue(&mut self, entry: Entry) {
+        if entry.report.event().is_none_or(|event| event > self.reported_event) {
             self.outbox.push(entry);
         } else if let Some(key) = entry.answers {
-            self.forget(key);
+            self.remove_request(key);
         }
     }
 
-    /// The request's answer is filed, or it needs none.
-    pub(crate) fn forget(&mut self, key: Key) {
-        if let Some(asked) = self.asked.remove(&key)
-            && self.by_id.get(&asked.id) == Some(&key)
+    /// Removes a request whose response is journaled, or that needs none.
+    pub(crate) fn remove_request(&mut self, key: RequestKey) {
+        if let Some(pending) = self.requests.remove(&key)
+            && self.by_cl_ord_id.get(&pending.id) == Some(&key)
         {
-            self.by_id.remove(&asked.id);
+            self.by_cl_ord_id.remove(&pending.id);
         }
     }
 
-    /// What the connection is to get next.
-    pub(crate) fn next(&mut self) -> Option<&Told> {
-        let entry = self.outbox.get(self.handed)?;
-        self.handed += 1;
-        Some(&entry.told)
+    /// The next report to pass to the connection.
+    pub(crate) fn next_report(&mut self) -> Option<&Report> {
+        let entry = self.outbox.get(self.in_flight)?;
+        self.in_flight += 1;
+        Some(&entry.report)
     }
 
-    /// Another connection begins: it gets all that is not filed.
-    pub(crate) fn begin_again(&mut self) {
-        (self.handed, self.connected) = (0, Some(Instant::now()));
+    /// Starts a new connection, which gets all reports that are not journaled.
+    pub(crate) fn rewind(&mut self) {
+        (self.in_flight, self.connected) = (0, Some(Instant::now()));
     }
 
-    /// The last message that was handed out cannot be written.
+    /// Discards the report last passed to the connection, which could not send it.
     pub(crate) fn drop_last(&mut self) {
-        if let Some(last) = self.handed.checked_sub(1) {
-            self.handed = last;
+        if let Some(last) = self.in_flight.checked_sub(1) {
+            self.in_flight = last;
             self.remove(last);
         }
     }
 
-    /// The progress when this message is filed, which [`Dealings::filed`] confirms.
-    pub(crate) fn filing(&self, kind: &str, frame: &[u8]) -> (bool, Progress) {
-        let first = self.outbox.front().filter(|_| self.handed > 0);
-        let Some(entry) = first.filter(|first| first.told.is(kind, frame)) else {
+    /// Whether this outbound message is the first report of the outbox, and the recovery point to
+    /// journal with it. [`SessionState::mark_journaled`] confirms the write.
+    pub(crate) fn progress_after(&self, kind: &str, frame: &[u8]) -> (bool, Progress) {
+        let first = self.outbox.front().filter(|_| self.in_flight > 0);
+        let Some(entry) = first.filter(|first| first.report.is(kind, frame)) else {
             return (false, self.progress());
         };
-        let told = entry.told.event().map_or(self.told, |event| event.max(self.told));
-        (true, Progress { done: self.done(entry.answers), told })
+        let reported_event = entry
+            .report
+            .event()
+            .map_or(self.reported_event, |event| event.max(self.reported_event));
+        (true, Progress { answered_seq_num: self.answered_seq_num(entry.answers), reported_event })
     }
 
-    /// The first entry of the outbox was filed.
-    pub(crate) fn filed(&mut self, told: u64) {
-        self.told = told;
-        // Another connection may have begun while this one's last message was written.
-        self.handed = self.handed.saturating_sub(1);
+    /// Removes the first report of the outbox, which is now journaled.
+    pub(crate) fn mark_journaled(&mut self, reported_event: u64) {
+        self.reported_event = reported_event;
+        // A new connection may have begun while the previous one's last message was being
+        // journaled.
+        self.in_flight = self.in_flight.saturating_sub(1);
         self.count_first();
         self.remove(0);
     }
 
-    /// Counts the first entry of the outbox. The times of an order say nothing if its broker was
-    /// away meanwhile.
+    /// Updates the counters for the first report of the outbox. An order's latency is not recorded
+    /// if its broker reconnected meanwhile.
     fn count_first(&self) {
-        let Some(Entry { told, answers }) = self.outbox.front() else { return };
-        if let Some(reason) = told.refused_for() {
-            COUNTS.refuse(reason);
+        let Some(Entry { report, answers }) = self.outbox.front() else { return };
+        if let Some(reason) = report.reject_reason() {
+            COUNTS.reject(reason);
         }
-        let asked = answers.and_then(|key| self.asked.get(&key));
-        if let Some(asked @ Asked { request: Request::Enter(..), .. }) = asked
-            && self.connected.is_some_and(|connected| connected < asked.since)
+        let pending = answers.and_then(|key| self.requests.get(&key));
+        if let Some(pending @ PendingRequest { request: Request::Enter(..), .. }) = pending
+            && self.connected.is_some_and(|connected| connected < pending.received)
         {
-            COUNTS.time(asked.since.elapsed(), asked.at_exchange);
+            COUNTS.record_latency(pending.received.elapsed(), pending.exchange_latency);
         }
     }
 
-    /// Requests without a report that is filed, and reports that wait.
-    pub(crate) fn open(&self) -> (usize, usize) {
-        (self.asked.len(), self.outbox.len())
+    /// The numbers of pending requests and of queued reports.
+    pub(crate) fn backlog(&self) -> (usize, usize) {
+        (self.requests.len(), self.outbox.len())
     }
 
-    fn remove(&mut self, place: usize) {
-        if let Some(Entry { answers: Some(key), .. }) = self.outbox.remove(place) {
-            self.forget(key);
+    fn remove(&mut self, index: usize) {
+        if let Some(Entry { answers: Some(key), .. }) = self.outbox.remove(index) {
+            self.remove_request(key);
         }
     }
 }
@@ -387,14 +405,14 @@ mod tests {
     use rialto_protocol::types::Nanos;
 
     use super::*;
-    use crate::report::{ExecId, Refusal};
+    use crate::report::{ExecId, OrderReject};
 
     fn id(text: &str) -> ClientOrderId {
         ClientOrderId::new(text).unwrap()
     }
 
-    fn report(event: u64) -> Told {
-        Told::Refusal(Box::new(Refusal {
+    fn report(event: u64) -> Report {
+        Report::OrderReject(Box::new(OrderReject {
             id: ExecId::Event(event),
             time: Nanos::ZERO,
             order: id("a"),
@@ -405,50 +423,51 @@ mod tests {
         }))
     }
 
-    fn file(dealings: &mut Dealings, event: u64) -> Progress {
+    fn journal(state: &mut SessionState, event: u64) -> Progress {
         let frame = format!("35=8\u{1}17={event}\u{1}");
-        let (tells, progress) = dealings.filing("8", frame.as_bytes());
-        assert!(tells);
-        dealings.filed(progress.told);
+        let (is_report, progress) = state.progress_after("8", frame.as_bytes());
+        assert!(is_report);
+        state.mark_journaled(progress.reported_event);
         progress
     }
 
-    /// A cancel, which needs no more than the number of its order.
+    /// A cancel, the simplest request to build.
     fn cancel(order: u64) -> Request {
-        Request::Cancel { order: OrderRef(order), number: 7 }
+        Request::Cancel { order: OrderRef(order), user_ref_num: 7 }
     }
 
     #[test]
-    fn a_message_is_done_when_its_answer_is_filed() {
-        let mut dealings = Dealings::default();
-        let first = dealings.ask(5, cancel(1), (id("a"), id("x")));
-        let second = dealings.ask(6, cancel(2), (id("b"), id("y")));
-        dealings.hear(7);
-        assert_eq!(dealings.progress(), Progress { done: 4, told: 0 });
-        dealings.tell(Entry { told: report(40), answers: Some(second) });
-        dealings.tell(Entry { told: report(41), answers: Some(first) });
-        assert!(dealings.next().is_some() && dealings.next().is_some());
-        assert_eq!(file(&mut dealings, 40), Progress { done: 4, told: 40 });
-        // The connection broke off: the other report is handed out again.
-        dealings.begin_again();
-        assert!(dealings.next().is_some() && dealings.next().is_none());
-        assert_eq!(file(&mut dealings, 41), Progress { done: 7, told: 41 });
-        // What is told is not told again.
-        dealings.tell(Entry { told: report(41), answers: None });
-        assert!(dealings.next().is_none());
+    fn the_recovery_point_advances_when_a_response_is_journaled() {
+        let mut state = SessionState::default();
+        let first = state.add_request(5, cancel(1), (id("a"), id("x")));
+        let second = state.add_request(6, cancel(2), (id("b"), id("y")));
+        state.mark_processed(7);
+        assert_eq!(state.progress(), Progress { answered_seq_num: 4, reported_event: 0 });
+        state.enqueue(Entry { report: report(40), answers: Some(second) });
+        state.enqueue(Entry { report: report(41), answers: Some(first) });
+        assert!(state.next_report().is_some() && state.next_report().is_some());
+        assert_eq!(journal(&mut state, 40), Progress { answered_seq_num: 4, reported_event: 40 });
+        // After a reconnect, the report that was not journaled is passed on again.
+        state.rewind();
+        assert!(state.next_report().is_some() && state.next_report().is_none());
+        assert_eq!(journal(&mut state, 41), Progress { answered_seq_num: 7, reported_event: 41 });
+        // An event is reported only once.
+        state.enqueue(Entry { report: report(41), answers: None });
+        assert!(state.next_report().is_none());
     }
 
     #[test]
-    fn what_the_exchange_never_got_is_sent_again_and_nothing_else() {
-        let mut dealings = Dealings::default();
-        let keys = [1, 2, 3].map(|order| dealings.ask(order, cancel(order), (id("a"), id("x"))));
-        assert!(dealings.send(keys[0], 0).is_some() && dealings.send(keys[1], 0).is_some());
-        assert!(dealings.send(keys[0], 0).is_none());
-        assert_eq!(dealings.order_ended(OrderRef(1)).len(), 1);
-        assert_eq!(dealings.lost(), keys[1..]);
-        assert!(dealings.send(keys[1], 0).is_some_and(|asked| asked.is_repeated));
-        assert!(dealings.send(keys[2], 0).is_some_and(|asked| !asked.is_repeated));
-        assert_eq!(dealings.day_ended().len(), 2);
-        assert!(!dealings.is_waiting());
+    fn only_unanswered_requests_are_resent_in_a_new_ouch_session() {
+        let mut state = SessionState::default();
+        let keys =
+            [1, 2, 3].map(|order| state.add_request(order, cancel(order), (id("a"), id("x"))));
+        assert!(state.mark_sent(keys[0], 0).is_some() && state.mark_sent(keys[1], 0).is_some());
+        assert!(state.mark_sent(keys[0], 0).is_none());
+        assert_eq!(state.order_ended(OrderRef(1)).len(), 1);
+        assert_eq!(state.take_unanswered(), keys[1..]);
+        assert!(state.mark_sent(keys[1], 0).is_some_and(|pending| pending.is_resent));
+        assert!(state.mark_sent(keys[2], 0).is_some_and(|pending| !pending.is_resent));
+        assert_eq!(state.day_ended().len(), 2);
+        assert!(!state.awaits_exchange());
     }
 }

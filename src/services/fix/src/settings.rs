@@ -1,5 +1,5 @@
-//! The file of sessions: which broker may log on with which `CompID`, from where, and the port of
-//! the market that he trades through.
+//! The sessions file: each broker's `CompID`, its FIX version, its allowlist, and the port that it
+//! trades through.
 
 use std::collections::HashSet;
 use std::fs;
@@ -14,14 +14,14 @@ use serde::Deserialize;
 
 use crate::Failure;
 
-/// A session as the file has it, checked.
+/// The validated settings of a session.
 #[derive(Clone, Debug)]
 pub(crate) struct Settings {
     /// The broker's `SenderCompID`.
     pub(crate) comp_id: CompId,
     pub(crate) port: PortName,
     pub(crate) version: Version,
-    /// Where the broker may connect from.
+    /// The allowlist of source addresses.
     pub(crate) networks: Vec<Network>,
 }
 
@@ -60,7 +60,7 @@ struct Entry {
     networks: Vec<String>,
 }
 
-/// Longest message of either side, in bytes: a book of 500 levels on each side fits.
+/// Maximum message size in both directions. A snapshot of 500 levels per side fits.
 const MESSAGE_BYTES_MAX: usize = 128 * 1024;
 
 impl Settings {
@@ -69,32 +69,32 @@ impl Settings {
         self.networks.iter().any(|network| network.contains(address))
     }
 
-    /// The session for the engine. `own` is the exchange's `CompID`.
-    pub(crate) fn session(&self, own: &CompId) -> SessionConfig {
+    /// The FIX engine's configuration of this session. `own` is the exchange's `CompID`.
+    pub(crate) fn engine_config(&self, own: &CompId) -> SessionConfig {
         let mut config = SessionConfig::new(own.clone(), self.comp_id.clone(), self.version.name());
         config.max_message_size = MESSAGE_BYTES_MAX;
         config
     }
 }
 
-/// Reads the file.
+/// Reads and validates the sessions file.
 pub(crate) fn read(path: &Path) -> Result<Vec<Settings>, Failure> {
-    let wrong = |why: String| Failure::File { path: path.to_owned(), why };
-    let text = fs::read_to_string(path).map_err(|error| wrong(error.to_string()))?;
-    let File { session } = toml::from_str(&text).map_err(|error| wrong(error.to_string()))?;
+    let invalid = |why: String| Failure::File { path: path.to_owned(), why };
+    let text = fs::read_to_string(path).map_err(|error| invalid(error.to_string()))?;
+    let File { session } = toml::from_str(&text).map_err(|error| invalid(error.to_string()))?;
     if session.is_empty() {
-        return Err(wrong("there is no [[session]]".to_owned()));
+        return Err(invalid("there is no [[session]]".to_owned()));
     }
     let (mut comp_ids, mut ports) = (HashSet::new(), HashSet::new());
     let mut sessions = Vec::new();
     for entry in session {
-        let settings = entry.check().map_err(&wrong)?;
+        let settings = entry.check().map_err(&invalid)?;
         if !comp_ids.insert(settings.comp_id.as_str().to_owned()) {
-            return Err(wrong(format!("two sessions have the comp_id {}", settings.comp_id)));
+            return Err(invalid(format!("two sessions have the comp_id {}", settings.comp_id)));
         }
-        // Two sessions would close each other's session with the exchange again and again.
+        // A port has one OUCH session at a time, so the two would keep disconnecting each other.
         if !ports.insert(settings.port) {
-            return Err(wrong(format!("two sessions have the port {}", settings.port)));
+            return Err(invalid(format!("two sessions have the port {}", settings.port)));
         }
         sessions.push(settings);
     }
@@ -104,24 +104,28 @@ pub(crate) fn read(path: &Path) -> Result<Vec<Settings>, Failure> {
 impl Entry {
     fn check(self) -> Result<Settings, String> {
         let Self { comp_id, port, version, networks } = self;
-        let of = |why: String| format!("session {comp_id}: {why}");
-        let port = PortName::new(&port)
-            .map(PortName::upper)
-            .ok_or_else(|| of(format!("{port} is no port: a name has 1 to 6 characters")))?;
+        let in_session = |why: String| format!("session {comp_id}: {why}");
+        let port = PortName::new(&port).map(PortName::upper).ok_or_else(|| {
+            in_session(format!("invalid port {port}: a name has 1 to 6 characters"))
+        })?;
         if networks.is_empty() {
-            return Err(of("networks is empty, so the broker could connect from nowhere".into()));
+            return Err(in_session(
+                "networks is empty; list the addresses or CIDR ranges to allow".into(),
+            ));
         }
         let networks = networks.iter().map(|network| network.parse()).collect::<Result<_, _>>();
-        // The name becomes that of a file.
-        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
-        if comp_id.starts_with('.') || !comp_id.bytes().all(is_plain) {
-            return Err(of("a comp_id has letters, digits, dots, underscores and hyphens".into()));
+        // The `CompID` is used as a file name.
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+        if comp_id.starts_with('.') || !comp_id.bytes().all(is_allowed) {
+            return Err(in_session(
+                "comp_id allows letters, digits, _, - and dots, but no leading dot".into(),
+            ));
         }
         Ok(Settings {
-            comp_id: CompId::new(&comp_id).map_err(|error| of(error.to_string()))?,
+            comp_id: CompId::new(&comp_id).map_err(|error| in_session(error.to_string()))?,
             port,
             version,
-            networks: networks.map_err(of)?,
+            networks: networks.map_err(in_session)?,
         })
     }
 }
@@ -137,14 +141,14 @@ mod tests {
     }
 
     #[test]
-    fn a_session_says_what_is_wrong_with_it() {
+    fn invalid_settings_are_rejected_with_the_reason() {
         let settings = check("ALFA", "alfa01", &["192.0.2.0/24"]).unwrap();
         assert_eq!(settings.port, PortName::new("ALFA01").unwrap());
         assert!(settings.allows("192.0.2.7".parse().unwrap()));
         assert!(!settings.allows("192.0.3.7".parse().unwrap()));
         for (comp_id, port, networks, word) in [
-            ("ALFA", "ALFA001", &["::/0"][..], "no port"),
-            ("ALFA", "ALFA01", &[], "nowhere"),
+            ("ALFA", "ALFA001", &["::/0"][..], "invalid port"),
+            ("ALFA", "ALFA01", &[], "networks is empty"),
             ("ALFA", "ALFA01", &["here"], "no network"),
             ("../ALFA", "ALFA01", &["::/0"], "letters"),
             ("", "ALFA01", &["::/0"], "empty"),

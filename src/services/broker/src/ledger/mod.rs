@@ -1,8 +1,8 @@
-//! Accounts, orders and executions of the firm that this program trades for, folded from the event
+//! The accounts, orders and fills of the firms that a gateway trades for, folded from the event
 //! log.
 //!
-//! It is empty at the start of each trading day: the day's first events state every account and
-//! balance.
+//! The ledger is cleared at the start of each trading day, whose first events restate every account
+//! and balance.
 
 mod order;
 #[cfg(test)]
@@ -19,40 +19,40 @@ use rialto_protocol::types::{
     InstrumentId, Liquidity, MatchNumber, Nanos, OrderRef, PortId, PortName, Price, Quantity, Side,
 };
 
-/// The orders of a firm on a trading day.
+/// The accounts and orders of the tracked firms on one trading day.
 #[derive(Debug, Default)]
 pub struct Ledger {
     /// The port that orders are sent through.
     port: Option<PortName>,
     port_id: PortId,
-    /// Whether anybody can ask for an account. If not, none is kept.
-    has_readers: bool,
-    /// The firms whose accounts are kept. As long as there are none, all are.
+    /// Whether accounts are tracked at all.
+    tracks_accounts: bool,
+    /// The firms whose accounts are tracked; empty means all.
     firms: Vec<FirmId>,
     currencies: HashMap<CurrencyId, Currency>,
     accounts: HashMap<AccountId, Account>,
     orders: HashMap<OrderRef, Order>,
-    /// The event that began the day, and its time.
+    /// The sequence and time of the day's first event.
     day: (u64, Nanos),
-    /// The orders that have ids of their clients.
+    /// Orders by account and client order id.
     by_client_id: HashMap<(AccountId, ClientOrderId), OrderRef>,
-    /// Answers whose command has more events to come.
-    unfinished: Vec<Answer>,
+    /// Responses held back until the last event of their command.
+    held_back: Vec<Answer>,
     answers: Vec<Answer>,
     changes: Vec<Change>,
     totals: Totals,
 }
 
-/// What happened in the whole market since the program started.
+/// Market-wide counts since the program started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
-    /// Orders and replaces that were accepted or refused.
+    /// Orders and replaces, accepted or rejected.
     pub orders: u64,
     /// Trades.
     pub trades: u64,
 }
 
-/// Whether an execution's order rested; `None` in an auction.
+/// Whether a fill's liquidity flag means maker; `None` for an auction fill.
 #[must_use]
 pub fn is_maker(liquidity: u8) -> Option<bool> {
     let liquidity = Liquidity::from_byte(liquidity);
@@ -72,25 +72,25 @@ pub struct Currency {
 /// An account with its balances, its orders and its executions of the day.
 #[derive(Debug, Default)]
 pub struct Account {
-    /// Whether it may trade.
+    /// Its trading status.
     pub status: Option<AccountStatus>,
     firm: FirmId,
     /// Cash, in units of the currency.
     pub cash: BTreeMap<CurrencyId, i64>,
-    /// Shares.
+    /// Positions, in shares.
     pub shares: BTreeMap<InstrumentId, i64>,
-    /// In the order in which they were entered.
+    /// Today's orders, oldest first.
     pub orders: Vec<OrderRef>,
-    /// In the order in which they happened.
+    /// Today's fills, oldest first.
     pub fills: Vec<Fill>,
 }
 
 /// An execution of an order of the account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fill {
-    /// The event that told of it.
+    /// The sequence of its `Executed` event.
     pub sequence: u64,
-    /// The number of the trade, equal on both sides.
+    /// Identifies the trade; the same on both sides.
     pub match_number: MatchNumber,
     /// The order that traded.
     pub order: OrderRef,
@@ -102,64 +102,64 @@ pub struct Fill {
     pub is_buy: bool,
     /// The price of a share.
     pub price: Price,
-    /// Shares.
+    /// A number of shares.
     pub quantity: Quantity,
-    /// In units of the currency.
+    /// The fee, in units of its currency.
     pub fee: i64,
     /// The currency of the fee.
     pub currency: CurrencyId,
-    /// Whether the order rested; `None` in an auction.
+    /// Whether the order was the maker; `None` in an auction.
     pub is_maker: Option<bool>,
-    /// Whether an operator undid the trade.
+    /// Whether an operator busted the trade.
     pub is_busted: bool,
 }
 
-/// The result of a request that this program's port sent.
+/// The exchange's response to a request of this program's port. `number` is a `UserRefNum`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the variants say what their fields are")]
+#[expect(missing_docs, reason = "the variants document their fields")]
 pub enum Answer {
-    /// An order or a replace with this number was accepted.
+    /// An order or a replace was accepted.
     Accepted { number: u32, order: OrderRef },
-    /// It was refused.
+    /// An order or a replace was rejected.
     Rejected { number: u32, reason: u16 },
-    /// An order has ended.
+    /// An order is no longer open.
     Closed { order: OrderRef },
-    /// An order could not be canceled: it is final until its auction is over.
+    /// A cancel was rejected or deferred: the order is locked in until its auction ends.
     TooLate { number: u32 },
-    /// The exchange has answered all requests that it got before a query. `next` is the number for
-    /// the next order, 0 = none is left.
+    /// The response to an Account Query, which follows those to all earlier requests. `next` is the
+    /// next `UserRefNum`, or 0 if they are exhausted.
     Ready { next: u32 },
 }
 
-/// What changed, for those who watch an account.
+/// A change notification for an account's subscribers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// Its cash or shares.
+    /// The account's cash or positions changed.
     Balances(AccountId),
-    /// One of its orders.
+    /// One of the account's orders changed.
     Order(AccountId, OrderRef),
-    /// The account's fill at this place.
+    /// A new fill, at this index of [`Account::fills`].
     Fill(AccountId, usize),
     /// An earlier fill was busted or corrected.
     Amended(AccountId),
-    /// Everything, because another day began.
+    /// A new trading day began, which resets everything.
     Day,
 }
 
-/// Shares times price.
+/// The notional: price times quantity.
 fn value(price: Price, quantity: Quantity) -> u128 {
     u128::from(price.0) * u128::from(quantity.0)
 }
 
 impl Ledger {
-    /// The ledger of the port's firm, or of all firms without a port. Without readers it keeps no
-    /// accounts.
+    /// A ledger of the port's firm, or of all firms if `port` is `None`. Unless `tracks_accounts`
+    /// is set, it keeps only totals and responses.
     #[must_use]
-    pub fn new(port: Option<PortName>, has_readers: bool) -> Self {
-        Self { port, has_readers, ..Self::default() }
+    pub fn new(port: Option<PortName>, tracks_accounts: bool) -> Self {
+        Self { port, tracks_accounts, ..Self::default() }
     }
 
-    /// Takes the log's next event.
+    /// Applies the next event of the log.
     pub fn apply(&mut self, event: &Event<'_>, header: &EventHeader, sequence: u64, time: Nanos) {
         match event {
             Event::DayStarted(_) => self.begin_day(sequence, time),
@@ -171,7 +171,7 @@ impl Ledger {
                 self.port_id = e.port;
                 self.keep_firms(vec![e.firm_id]);
             }
-            Event::AccountDefined(e) if self.keeps_accounts_of(e.firm_id) => {
+            Event::AccountDefined(e) if self.tracks_accounts_of(e.firm_id) => {
                 let account = self.accounts.entry(e.account).or_default();
                 account.firm = e.firm_id;
                 account.status = AccountStatus::from_byte(e.status);
@@ -226,32 +226,65 @@ impl Ledger {
                     order.value = others + value(e.price, e.quantity);
                 });
             }
-            _ => {}
+            // No wildcard: the compiler must name this place when an event is added.
+            Event::TermStarted(_)
+            | Event::DayEnded(_)
+            | Event::TimePassed(_)
+            | Event::SystemMessage(_)
+            | Event::Refused(_)
+            | Event::VenueLimitsSet(_)
+            | Event::StateConfirmed(_)
+            | Event::VersionActivated(_)
+            | Event::FirmDefined(_)
+            | Event::PortDefined(_)
+            | Event::AccountDefined(_)
+            | Event::InstrumentDefined(_)
+            | Event::TradingAction(_)
+            | Event::FeeSet(_)
+            | Event::RiskLimitSet(_)
+            | Event::CalendarSet(_)
+            | Event::PriceBandSet(_)
+            | Event::SharesSplit(_)
+            | Event::TimeZoneSet(_)
+            | Event::FeeRemoved(_)
+            | Event::ShortSalesSet(_)
+            | Event::PortWentUp(_)
+            | Event::PortWentDown(_)
+            | Event::EntrySwitched(_)
+            | Event::Rested(_)
+            | Event::Reduced(_)
+            | Event::Restated(_)
+            | Event::MassCanceled(_)
+            | Event::CrossTraded(_)
+            | Event::Indication(_)
+            | Event::TradeBusted(_)
+            | Event::TradeCorrected(_)
+            | Event::Reprinted(_) => {}
         }
         if header.flags & EventHeader::LAST != 0 {
-            self.answers.append(&mut self.unfinished);
+            self.answers.append(&mut self.held_back);
         }
     }
 
-    /// Keeps only the accounts of these firms, until the next day begins.
+    /// Tracks only the accounts of these firms, until the next day begins.
     pub fn keep_firms(&mut self, firms: Vec<FirmId>) {
         self.accounts.retain(|_, account| firms.contains(&account.firm));
         self.firms = firms;
     }
 
-    /// An account that is kept.
+    /// A tracked account.
     #[must_use]
     pub fn account(&self, account: AccountId) -> Option<&Account> {
         self.accounts.get(&account)
     }
 
-    /// An order of an account that is kept.
+    /// An order of a tracked account.
     #[must_use]
     pub fn order(&self, order: OrderRef) -> Option<&Order> {
         self.orders.get(&order)
     }
 
-    /// What has become of an order: the last one of those that took its place, or itself.
+    /// The latest order in this order's replace chain; the order itself if it was not replaced.
     #[must_use]
     pub fn last_of(&self, order: OrderRef) -> Option<&Order> {
         let mut last = self.order(order)?;
@@ -261,13 +294,13 @@ impl Ledger {
         Some(last)
     }
 
-    /// The order for which the account has used an id today.
+    /// The account's order with this client order id today.
     #[must_use]
     pub fn order_of_client(&self, account: AccountId, id: ClientOrderId) -> Option<&Order> {
         self.order(*self.by_client_id.get(&(account, id))?)
     }
 
-    /// The event that began the day, and its time; 0 before the first day.
+    /// The sequence and time of the day's first event; 0 before the first day.
     #[must_use]
     pub const fn day(&self) -> (u64, Nanos) {
         self.day
@@ -279,41 +312,41 @@ impl Ledger {
         self.currencies.get(&currency)
     }
 
-    /// Whether orders of this port can be canceled and replaced through this program's.
+    /// Whether this is the program's own port, whose orders it can cancel and replace.
     #[must_use]
     pub fn is_own_port(&self, port: PortId) -> bool {
         port == self.port_id
     }
 
-    /// What happened in the whole market.
+    /// The market-wide counts.
     #[must_use]
     pub const fn totals(&self) -> Totals {
         self.totals
     }
 
-    /// The results of this program's requests since the last call.
+    /// Takes the responses to this program's requests since the last call.
     pub fn take_answers(&mut self) -> Vec<Answer> {
         std::mem::take(&mut self.answers)
     }
 
-    /// What changed since the last call.
+    /// Takes the change notifications since the last call.
     pub fn take_changes(&mut self) -> Vec<Change> {
         std::mem::take(&mut self.changes)
     }
 
     fn begin_day(&mut self, sequence: u64, time: Nanos) {
         let (day, changes, totals) = ((sequence, time), vec![Change::Day], self.totals);
-        *self = Self { day, changes, totals, ..Self::new(self.port, self.has_readers) };
+        *self = Self { day, changes, totals, ..Self::new(self.port, self.tracks_accounts) };
     }
 
-    fn keeps_accounts_of(&self, firm: FirmId) -> bool {
-        self.has_readers && (self.firms.is_empty() || self.firms.contains(&firm))
+    fn tracks_accounts_of(&self, firm: FirmId) -> bool {
+        self.tracks_accounts && (self.firms.is_empty() || self.firms.contains(&firm))
     }
 
-    /// Keeps the answer if it is for the first channel of this program's port.
+    /// Records the response if it is for channel 0 of this program's port.
     fn answer(&mut self, header: &EventHeader, channel: u8, answer: Answer) {
         if !self.port_id.is_none() && header.port == self.port_id && channel == 0 {
-            self.unfinished.push(answer);
+            self.held_back.push(answer);
         }
     }
 
@@ -387,7 +420,7 @@ impl Ledger {
         self.reduce(event.order, event.leaves, Status::Filled);
     }
 
-    /// Notes that an order has changed. If it `leaves` no shares to trade, it ends with `end`.
+    /// Updates an order's open quantity. At zero, the order closes with the status `end`.
     fn reduce(&mut self, order: OrderRef, leaves: Quantity, end: Status) {
         if leaves.is_zero() {
             self.close(order, end);
@@ -402,11 +435,11 @@ impl Ledger {
         (open.end, open.leaves) = (Some(end), 0);
         self.changes.push(Change::Order(open.account, order));
         if open.port == self.port_id {
-            self.unfinished.push(Answer::Closed { order });
+            self.held_back.push(Answer::Closed { order });
         }
     }
 
-    /// Sets the cash and the shares of an account to what an event states.
+    /// Sets an account's cash and position to the balances that an event states.
     fn restate(
         &mut self,
         account: AccountId,
@@ -419,7 +452,7 @@ impl Ledger {
         self.changes.push(Change::Balances(account));
     }
 
-    /// Changes an order, and those that took its place: they count its executions too.
+    /// Amends an order and its replacements, whose totals include its fills.
     fn amend_orders(&mut self, order: OrderRef, change: impl Fn(&mut Order)) {
         let mut next = order;
         while let Some(order) = self.orders.get_mut(&next) {
@@ -428,7 +461,7 @@ impl Ledger {
         }
     }
 
-    /// Changes an earlier execution, which is found by its trade and its order.
+    /// Amends an earlier fill, identified by match number and order.
     fn amend(
         &mut self,
         account: AccountId,

@@ -1,4 +1,4 @@
-//! An order of the day, open or not.
+//! The state of one of the day's orders, open or closed.
 
 use rialto_protocol::types::event::{Accepted, EventHeader, Replaced};
 use rialto_protocol::types::{
@@ -11,13 +11,13 @@ use rialto_protocol::types::{
 pub struct Order {
     /// The sequence of the event that accepted it.
     pub reference: OrderRef,
-    /// The port that it was entered through, with its channel and its number there.
+    /// The port that it was entered through.
     pub port: PortId,
-    /// The channel of the port that its number belongs to.
+    /// Its OUCH `UserRefIdx`.
     pub channel: u8,
-    /// Its number there.
+    /// Its `UserRefNum` on that port and channel.
     pub number: UserRefNum,
-    /// The id that its client gave it, if any.
+    /// Its client order id, if any.
     pub client_id: ClientOrderId,
     /// The account that it is for.
     pub account: AccountId,
@@ -29,48 +29,48 @@ pub struct Order {
     pub is_buy: bool,
     /// A [`Side`].
     pub side: u8,
-    /// The auction that it is for, as OUCH writes it; `N` = continuous trading.
+    /// Its OUCH cross type; `N` = continuous trading.
     pub cross: u8,
-    /// Its limit, or what stands for a market order.
+    /// Its limit price, or [`Price::MARKET`].
     pub price: Price,
     /// The instrument's symbol.
     pub symbol: Symbol,
-    /// The shares of the order as it was entered.
+    /// The quantity as entered.
     pub asked_quantity: u32,
     /// A [`TimeInForce`](rialto_protocol::types::TimeInForce).
     pub time_in_force: u8,
-    /// Shares that must trade at once, 0 = any number.
+    /// The minimum quantity; 0 = none.
     pub min_quantity: u32,
-    /// Shares in all, with those that were executed of the orders it replaced.
+    /// The total quantity, including the fills of the orders it replaced.
     pub quantity: u32,
-    /// Shares that were executed.
+    /// The executed quantity, including busted trades.
     pub executed: u32,
-    /// What the executed shares cost, as shares times price, without those of busted trades.
+    /// The notional of its fills, excluding busted trades.
     pub value: u128,
-    /// Shares of busted trades.
+    /// The quantity of busted trades.
     pub busted: u32,
-    /// Shares that can still trade.
+    /// The open quantity.
     pub leaves: u32,
-    /// How it ended; `None` while it is open.
+    /// Its terminal status; `None` while it is open.
     pub end: Option<Status>,
-    /// The order that took its place, if one did.
+    /// The order that replaced it, if any.
     pub successor: OrderRef,
 }
 
-/// The state of an order.
+/// The status of an order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
-    /// Open, and nothing of it was executed.
+    /// Open, with no fills.
     New,
-    /// Open, and some of it was executed.
+    /// Open, with at least one fill.
     PartiallyFilled,
-    /// All of it was executed.
+    /// Completely filled.
     Filled,
-    /// What was left of it was canceled.
+    /// Its remainder was canceled.
     Canceled,
-    /// Its time was over.
+    /// Its time in force ran out.
     Expired,
-    /// Another order took its place.
+    /// Replaced by another order.
     Replaced,
 }
 
@@ -134,7 +134,7 @@ impl Order {
         }
     }
 
-    /// The state that it is in.
+    /// Its current status.
     #[must_use]
     pub fn status(&self) -> Status {
         match self.end {
@@ -145,18 +145,18 @@ impl Order {
     }
 }
 
-/// Shares that can trade of an order that was accepted in this state.
+/// The open quantity of an order that was accepted in this OUCH order state.
 fn leaves(order_state: u8, quantity: Quantity) -> u32 {
     if order_state == OrderState::Dead.byte() { 0 } else { quantity.0 }
 }
 
 impl Status {
-    /// The end of an order that is canceled as soon as it is accepted; `None` for all others.
+    /// `Canceled` for an order that is dead on acceptance; otherwise `None`.
     fn at_entry(order_state: u8) -> Option<Self> {
         (order_state == OrderState::Dead.byte()).then_some(Self::Canceled)
     }
 
-    /// The end of an order whose last shares were canceled for this reason.
+    /// The terminal status of an order whose remainder was canceled for this OUCH reason.
     #[must_use]
     pub fn after_cancel(reason: u8) -> Self {
         match CancelReason::from_byte(reason) {
@@ -167,7 +167,7 @@ impl Status {
         }
     }
 
-    /// Its name in the public interface.
+    /// Its name in the REST API.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {

@@ -1,9 +1,8 @@
-//! The journal of a session: the numbers of both sides, every message that was sent, and how far
-//! the broker and the event log agree. All three are in one record, so they agree after any
-//! restart.
+//! A session's message store: both sequence numbers, every outbound message, and the last reported
+//! event. All three are written in one record, so they are consistent after any restart.
 //!
-//! It keeps the messages of the trading day, and older ones until the broker has shown that he has
-//! them: so a session that is never reset takes no more room than a day.
+//! It keeps the current trading day's messages, and older ones until the broker has implicitly
+//! acknowledged them. So the journal of a session that is never reset stays about one day long.
 
 mod records;
 
@@ -17,18 +16,18 @@ use ironfix_core::error::StoreError;
 use ironfix_core::message::MsgType;
 use ironfix_store::{MessageStore, StoredMessage};
 
-use self::records::{Day, Found, Kind, Numbers, Records};
+use self::records::{Day, Kind, Numbers, Records, Recovered};
 use crate::Failure;
 use crate::counters::COUNTS;
-use crate::session_state::{Dealings, Progress};
+use crate::session_state::{Progress, SessionState};
 
-/// The store of a session for the FIX engine.
+/// The FIX engine's `MessageStore` for one session.
 pub(crate) struct Journal {
     state: Mutex<State>,
-    dealings: Arc<Mutex<Dealings>>,
-    /// A session whose messages of earlier days take more than this ends with the day, so that the
-    /// next logon shows that the broker has them.
-    long_bytes: u64,
+    session_state: Arc<Mutex<SessionState>>,
+    /// If messages of earlier days exceed this size, the session is logged out when a day begins,
+    /// so that the next logon acknowledges them.
+    earlier_days_bytes_max: u64,
 }
 
 struct State {
@@ -37,51 +36,50 @@ struct State {
     next_target: u64,
     is_reset_owed: bool,
     day: Day,
-    /// The number and the time of the answer to the broker's logon, until he has asked for older
-    /// messages.
+    /// The `MsgSeqNum` and time of the Logon response; cleared by a `ResendRequest`.
     logon: Option<(u64, Instant)>,
-    /// The broker has all messages before this one.
-    has: u64,
+    /// The broker has received all messages below this `MsgSeqNum`.
+    acknowledged: u64,
 }
 
-/// A broker who misses messages when he logs on asks for them at once. One who has asked for none
-/// so long after his logon misses none.
-const SETTLED: Duration = Duration::from_secs(10);
+/// A broker that finds a gap at logon sends a `ResendRequest` at once. If none arrives within this
+/// time, all messages before the Logon count as acknowledged.
+const RESEND_GRACE: Duration = Duration::from_secs(10);
 
 impl Journal {
-    /// Opens the journal at `path`, or creates it. Returns whether it was there.
+    /// Opens or creates the journal at `path`. Also returns whether it existed.
     pub(crate) fn open(
         path: &Path,
-        dealings: Arc<Mutex<Dealings>>,
-        long_bytes: u64,
+        session_state: Arc<Mutex<SessionState>>,
+        earlier_days_bytes_max: u64,
     ) -> Result<(Self, bool), Failure> {
-        let is_known = path.exists();
-        let (records, found) = Records::open(path)
+        let existed = path.exists();
+        let (records, recovered) = Records::open(path)
             .map_err(|error| Failure::File { path: path.to_owned(), why: error.to_string() })?;
-        let Found { numbers: Numbers { next, progress }, is_reset_owed, day } = found;
-        lock(&dealings).resume(progress);
+        let Recovered { numbers: Numbers { next, progress }, is_reset_owed, day } = recovered;
+        lock(&session_state).resume(progress);
         let state = State {
             records,
             next_sender: next,
-            next_target: progress.done + 1,
+            next_target: progress.answered_seq_num + 1,
             is_reset_owed,
             day,
             logon: None,
-            has: 0,
+            acknowledged: 0,
         };
-        Ok((Self { state: Mutex::new(state), dealings, long_bytes }, is_known))
+        Ok((Self { state: Mutex::new(state), session_state, earlier_days_bytes_max }, existed))
     }
 
-    /// Notes the numbers as they are, so that after a restart neither side asks for what it has.
-    pub(crate) fn note(&self) -> io::Result<()> {
-        let progress = lock(&self.dealings).progress();
-        self.state().note(progress)
+    /// Persists the current sequence numbers, so that a restart causes no needless resends.
+    pub(crate) fn checkpoint(&self) -> io::Result<()> {
+        let progress = lock(&self.session_state).progress();
+        self.state().checkpoint(progress)
     }
 
-    /// Notes that an event has begun a trading day. Returns whether the broker should log on again,
-    /// to show that he has the messages of the days before.
+    /// Records the start of a trading day. Returns whether the broker should log on again, to
+    /// acknowledge the messages of earlier days.
     pub(crate) fn begin_day(&self, event: u64) -> io::Result<bool> {
-        let progress = lock(&self.dealings).progress();
+        let progress = lock(&self.session_state).progress();
         let mut state = self.state();
         if event <= state.day.event {
             return Ok(false);
@@ -91,21 +89,21 @@ impl Journal {
         state.records.begin_day(event, numbers)?;
         state.trim(progress)?;
         let first = state.day.first;
-        Ok(state.records.bytes_before(first) > self.long_bytes)
+        Ok(state.records.bytes_before(first) > self.earlier_days_bytes_max)
     }
 
-    /// The broker has sent a message of this type, which may show what he has.
-    pub(crate) fn hear(&self, kind: &MsgType) -> io::Result<()> {
+    /// Handles an inbound message of this type, which may acknowledge earlier messages.
+    pub(crate) fn on_inbound(&self, kind: &MsgType) -> io::Result<()> {
         {
             let mut state = self.state();
             if matches!(kind, MsgType::Logon | MsgType::ResendRequest) {
                 state.logon = None;
             }
-            let settled = state.logon.take_if(|(_, since)| since.elapsed() > SETTLED);
-            let Some((first, _)) = settled else { return Ok(()) };
-            state.has = first;
+            let expired = state.logon.take_if(|(_, since)| since.elapsed() > RESEND_GRACE);
+            let Some((first, _)) = expired else { return Ok(()) };
+            state.acknowledged = first;
         }
-        let progress = lock(&self.dealings).progress();
+        let progress = lock(&self.session_state).progress();
         self.state().trim(progress)
     }
 
@@ -114,61 +112,61 @@ impl Journal {
     }
 }
 
-/// Takes a lock. Its data are whole even if a thread has panicked while it had it.
+/// Locks a mutex, ignoring poisoning: the data stay consistent even if a holder panicked.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl State {
-    fn found(&self, progress: Progress) -> Found {
+    fn recovered(&self, progress: Progress) -> Recovered {
         let numbers = Numbers { next: self.next_sender, progress };
-        Found { numbers, is_reset_owed: self.is_reset_owed, day: self.day }
+        Recovered { numbers, is_reset_owed: self.is_reset_owed, day: self.day }
     }
 
-    fn note(&mut self, progress: Progress) -> io::Result<()> {
+    fn checkpoint(&mut self, progress: Progress) -> io::Result<()> {
         let kind = if self.is_reset_owed { Kind::ResetOwed } else { Kind::Numbers };
-        self.records.note(kind, Numbers { next: self.next_sender, progress })
+        self.records.append_checkpoint(kind, Numbers { next: self.next_sender, progress })
     }
 
-    /// Removes what the broker has of earlier days.
+    /// Removes the acknowledged messages of earlier days.
     fn trim(&mut self, progress: Progress) -> io::Result<()> {
-        let found = self.found(progress);
-        self.records.trim(self.has.min(self.day.first), found)
+        let recovered = self.recovered(progress);
+        self.records.trim(self.acknowledged.min(self.day.first), recovered)
     }
 }
 
-fn failed(number: u64) -> impl Fn(io::Error) -> StoreError {
-    move |error| StoreError::StoreFailed { seq_num: number, reason: error.to_string() }
+fn failed(seq_num: u64) -> impl Fn(io::Error) -> StoreError {
+    move |error| StoreError::StoreFailed { seq_num, reason: error.to_string() }
 }
 
 #[async_trait]
 impl MessageStore for Journal {
-    /// The engine files with [`Journal::file_outbound`].
-    async fn store(&self, number: u64, kind: &MsgType, frame: &[u8]) -> Result<(), StoreError> {
-        self.file_outbound(number, kind, frame, number + 1).await
+    /// The FIX engine calls [`Journal::file_outbound`] instead.
+    async fn store(&self, seq_num: u64, kind: &MsgType, frame: &[u8]) -> Result<(), StoreError> {
+        self.file_outbound(seq_num, kind, frame, seq_num + 1).await
     }
 
     async fn file_outbound(
         &self,
-        number: u64,
+        seq_num: u64,
         kind: &MsgType,
         frame: &[u8],
         next_sender: u64,
     ) -> Result<(), StoreError> {
-        // The log is followed by whoever has the dealings, so they are free while this writes. Only
-        // this session files its reports.
-        let (tells, progress) = lock(&self.dealings).filing(kind.as_str(), frame);
+        // The session state is unlocked during the write, because the log follower needs it. This
+        // is safe because only this session journals its reports.
+        let (is_report, progress) = lock(&self.session_state).progress_after(kind.as_str(), frame);
         let mut state = self.state();
         let numbers = Numbers { next: next_sender, progress };
-        state.records.file(kind, frame, numbers).map_err(failed(number))?;
+        state.records.append_message(kind, frame, numbers).map_err(failed(seq_num))?;
         state.next_sender = next_sender;
         if *kind == MsgType::Logon {
-            state.logon = Some((number, Instant::now()));
+            state.logon = Some((seq_num, Instant::now()));
         }
         drop(state);
         COUNTS.send(kind.as_str());
-        if tells {
-            lock(&self.dealings).filed(progress.told);
+        if is_report {
+            lock(&self.session_state).mark_journaled(progress.reported_event);
         }
         Ok(())
     }
@@ -178,11 +176,11 @@ impl MessageStore for Journal {
         if begin == 0 || begin > last {
             return Err(StoreError::InvalidRange { begin, end });
         }
-        let found = self.get_page(begin, last, usize::MAX).await?;
-        if found.is_empty() {
+        let messages = self.get_page(begin, last, usize::MAX).await?;
+        if messages.is_empty() {
             return Err(StoreError::RangeNotAvailable { begin, end });
         }
-        Ok(found)
+        Ok(messages)
     }
 
     async fn get_page(
@@ -191,12 +189,14 @@ impl MessageStore for Journal {
         end: u64,
         limit: usize,
     ) -> Result<Vec<StoredMessage>, StoreError> {
-        let found = self.state().records.messages(begin, end, limit).map_err(|error| {
+        let messages = self.state().records.messages(begin, end, limit).map_err(|error| {
             StoreError::RetrieveFailed { seq_num: begin, reason: error.to_string() }
         })?;
-        // The engine reads only what a broker has asked for. It leaves out what is of the session.
-        COUNTS.repeated.add(found.iter().filter(|found| !found.msg_type().is_admin()).count());
-        Ok(found)
+        // The FIX engine reads only for a `ResendRequest`, and gap-fills administrative messages.
+        COUNTS
+            .repeated
+            .add(messages.iter().filter(|message| !message.msg_type().is_admin()).count());
+        Ok(messages)
     }
 
     fn next_sender_seq(&self) -> u64 {
@@ -207,17 +207,17 @@ impl MessageStore for Journal {
         self.state().next_target
     }
 
-    async fn set_next_sender_seq(&self, number: u64) -> Result<(), StoreError> {
-        let progress = lock(&self.dealings).progress();
+    async fn set_next_sender_seq(&self, seq_num: u64) -> Result<(), StoreError> {
+        let progress = lock(&self.session_state).progress();
         let mut state = self.state();
-        state.next_sender = number;
-        state.note(progress).map_err(failed(number))
+        state.next_sender = seq_num;
+        state.checkpoint(progress).map_err(failed(seq_num))
     }
 
-    /// Is not written: the next message to the broker has how far his own are answered, and after a
-    /// restart he is asked for all behind that.
-    async fn set_next_target_seq(&self, number: u64) -> Result<(), StoreError> {
-        self.state().next_target = number;
+    /// Not persisted: each outbound record has the last inbound message that is answered, and after
+    /// a restart the gateway requests a resend of all later ones.
+    async fn set_next_target_seq(&self, seq_num: u64) -> Result<(), StoreError> {
+        self.state().next_target = seq_num;
         Ok(())
     }
 
@@ -226,16 +226,16 @@ impl MessageStore for Journal {
     }
 
     async fn reset_to(&self, next_sender: u64, next_target: u64) -> Result<(), StoreError> {
-        let mut dealings = lock(&self.dealings);
-        dealings.renumber();
-        dealings.hear(next_target - 1);
-        let progress = dealings.progress();
+        let mut session_state = lock(&self.session_state);
+        session_state.reset_seq_nums();
+        session_state.mark_processed(next_target - 1);
+        let progress = session_state.progress();
         let mut state = self.state();
         (state.next_sender, state.next_target) = (next_sender, next_target);
         state.day.first = next_sender;
-        (state.logon, state.has) = (None, 0);
-        let found = state.found(progress);
-        state.records.reset(found).map_err(failed(next_sender))
+        (state.logon, state.acknowledged) = (None, 0);
+        let recovered = state.recovered(progress);
+        state.records.reset(recovered).map_err(failed(next_sender))
     }
 
     fn reset_owed(&self) -> bool {
@@ -243,20 +243,20 @@ impl MessageStore for Journal {
     }
 
     async fn set_reset_owed(&self, owed: bool) -> Result<(), StoreError> {
-        let progress = lock(&self.dealings).progress();
+        let progress = lock(&self.session_state).progress();
         let mut state = self.state();
         state.is_reset_owed = owed;
-        let number = state.next_sender;
-        state.note(progress).map_err(failed(number))
+        let seq_num = state.next_sender;
+        state.checkpoint(progress).map_err(failed(seq_num))
     }
 
-    /// Nothing is ever lost on the way to the gateway: see [`Journal::refresh`].
+    /// Never reports a loss between engine and application: [`Journal::refresh`] recovers those.
     fn app_watermark(&self) -> u64 {
         self.state().next_target - 1
     }
 
-    async fn set_app_watermark(&self, number: u64) -> Result<(), StoreError> {
-        lock(&self.dealings).hear(number);
+    async fn set_app_watermark(&self, seq_num: u64) -> Result<(), StoreError> {
+        lock(&self.session_state).mark_processed(seq_num);
         Ok(())
     }
 
@@ -264,12 +264,12 @@ impl MessageStore for Journal {
         self.state().records.created().unwrap_or(SystemTime::UNIX_EPOCH)
     }
 
-    /// Before each logon: has the engine ask for the messages that it had received and not yet
-    /// given to the gateway when the last connection ended.
+    /// Called before each logon. Rewinds the expected `MsgSeqNum`, so that the engine requests the
+    /// messages that it had received but not delivered when the last connection ended.
     async fn refresh(&self) -> Result<(), StoreError> {
-        let heard = lock(&self.dealings).heard();
+        let last_processed = lock(&self.session_state).last_processed();
         let mut state = self.state();
-        state.next_target = state.next_target.min(heard + 1);
+        state.next_target = state.next_target.min(last_processed + 1);
         Ok(())
     }
 }
@@ -280,53 +280,57 @@ mod tests {
 
     use super::*;
 
-    const LONG: u64 = 5_000_000;
+    const EARLIER_DAYS_BYTES_MAX: u64 = 5_000_000;
 
-    fn open(directory: &TempDir) -> (Journal, bool, Arc<Mutex<Dealings>>) {
-        let dealings = Arc::default();
+    fn open(directory: &TempDir) -> (Journal, bool, Arc<Mutex<SessionState>>) {
+        let session_state = Arc::default();
         let path = directory.path().join("ALFA.journal");
-        let (journal, is_known) = Journal::open(&path, Arc::clone(&dealings), LONG).unwrap();
-        (journal, is_known, dealings)
+        let (journal, existed) =
+            Journal::open(&path, Arc::clone(&session_state), EARLIER_DAYS_BYTES_MAX).unwrap();
+        (journal, existed, session_state)
     }
 
-    async fn file(journal: &Journal, number: u64) {
-        let frame = format!("frame {number}");
+    async fn store(journal: &Journal, seq_num: u64) {
+        let frame = format!("frame {seq_num}");
         let kind = MsgType::Heartbeat;
-        journal.file_outbound(number, &kind, frame.as_bytes(), number + 1).await.unwrap();
+        journal.file_outbound(seq_num, &kind, frame.as_bytes(), seq_num + 1).await.unwrap();
     }
 
     async fn numbers(journal: &Journal) -> Vec<u64> {
         let messages = journal.get_page(1, 100, 100).await.unwrap();
-        let is_whole = |message: &StoredMessage| {
+        let is_intact = |message: &StoredMessage| {
             message.payload()[..] == *format!("frame {}", message.seq_num()).as_bytes()
         };
-        assert!(messages.iter().all(is_whole));
+        assert!(messages.iter().all(is_intact));
         messages.iter().map(StoredMessage::seq_num).collect()
     }
 
     #[tokio::test]
-    async fn a_journal_continues_where_it_ended() {
+    async fn a_reopened_journal_resumes_its_sequence_numbers() {
         let directory = TempDir::new().unwrap();
-        let (journal, is_known, _) = open(&directory);
-        assert!(!is_known);
-        file(&journal, 1).await;
+        let (journal, existed, _) = open(&directory);
+        assert!(!existed);
+        store(&journal, 1).await;
         journal.set_next_target_seq(9).await.unwrap();
         journal.set_app_watermark(7).await.unwrap();
-        file(&journal, 2).await;
-        // Another program cannot have it at the same time.
+        store(&journal, 2).await;
+        // The journal is locked against a second gateway.
         let path = directory.path().join("ALFA.journal");
-        assert!(Journal::open(&path, Arc::default(), LONG).is_err());
+        assert!(Journal::open(&path, Arc::default(), EARLIER_DAYS_BYTES_MAX).is_err());
         drop(journal);
 
-        let (journal, is_known, dealings) = open(&directory);
-        assert!(is_known);
+        let (journal, existed, session_state) = open(&directory);
+        assert!(existed);
         assert_eq!((journal.next_sender_seq(), journal.next_target_seq()), (3, 8));
-        assert_eq!(lock(&dealings).progress(), Progress { done: 7, told: 0 });
+        assert_eq!(
+            lock(&session_state).progress(),
+            Progress { answered_seq_num: 7, reported_event: 0 }
+        );
         assert_eq!(numbers(&journal).await, [1, 2]);
         journal.set_reset_owed(true).await.unwrap();
         journal.reset_to(1, 1).await.unwrap();
         assert!(numbers(&journal).await.is_empty());
-        file(&journal, 1).await;
+        store(&journal, 1).await;
         drop(journal);
         let (journal, _, _) = open(&directory);
         assert_eq!((journal.next_sender_seq(), journal.next_target_seq()), (2, 1));
@@ -334,12 +338,12 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn half_a_record_is_cut_off() {
+    async fn a_torn_record_is_truncated() {
         let directory = TempDir::new().unwrap();
         let path = directory.path().join("ALFA.journal");
         let (journal, ..) = open(&directory);
-        for number in 1..=3 {
-            file(&journal, number).await;
+        for seq_num in 1..=3 {
+            store(&journal, seq_num).await;
         }
         drop(journal);
         let whole = std::fs::read(&path).unwrap();
@@ -347,42 +351,42 @@ mod tests {
             std::fs::write(&path, &whole[..whole.len() - cut]).unwrap();
             let (journal, ..) = open(&directory);
             assert_eq!((journal.next_sender_seq(), numbers(&journal).await), (3, vec![1, 2]));
-            file(&journal, 3).await;
+            store(&journal, 3).await;
             assert_eq!(numbers(&journal).await, [1, 2, 3]);
         }
     }
 
     #[tokio::test]
-    async fn messages_of_earlier_days_go_once_the_broker_has_them() {
+    async fn acknowledged_messages_of_earlier_days_are_removed() {
         const MESSAGES: u64 = 3_000;
         let directory = TempDir::new().unwrap();
         let path = directory.path().join("ALFA.journal");
         let size = || std::fs::metadata(&path).unwrap().len();
         let (journal, ..) = open(&directory);
         let long = "x".repeat(1_000);
-        let fill = async |first: u64| {
-            for number in first..first + MESSAGES {
+        let fill_day = async |first: u64| {
+            for seq_num in first..first + MESSAGES {
                 let kind = MsgType::ExecutionReport;
-                let frame = format!("{number} {long}");
-                journal.file_outbound(number, &kind, frame.as_bytes(), number + 1).await.unwrap();
+                let frame = format!("{seq_num} {long}");
+                journal.file_outbound(seq_num, &kind, frame.as_bytes(), seq_num + 1).await.unwrap();
             }
         };
         assert!(!journal.begin_day(7).unwrap());
-        fill(1).await;
+        fill_day(1).await;
         let next = MESSAGES + 1;
         assert!(!journal.begin_day(8).unwrap() && !journal.begin_day(8).unwrap());
-        fill(next).await;
+        fill_day(next).await;
         let numbers = async |journal: &Journal, begin| {
             let page = journal.get_page(begin, u64::MAX, 3).await.unwrap();
             page.iter().map(StoredMessage::seq_num).collect::<Vec<_>>()
         };
         assert_eq!(numbers(&journal, next - 1).await, [next - 1, next, next + 1]);
-        // He does not have the last ones yet, and asks for them.
-        let (had, first) = (size(), next + 100);
-        assert!(had > LONG && journal.begin_day(9).unwrap());
-        journal.state().has = first;
+        // The broker has acknowledged only a part of the earlier days.
+        let (size_before, first) = (size(), next + 100);
+        assert!(size_before > EARLIER_DAYS_BYTES_MAX && journal.begin_day(9).unwrap());
+        journal.state().acknowledged = first;
         assert!(!journal.begin_day(10).unwrap());
-        assert!(size() < had * 6 / 10);
+        assert!(size() < size_before * 6 / 10);
         assert_eq!(numbers(&journal, 1).await, [first, first + 1, first + 2]);
         assert_eq!(numbers(&journal, 2 * MESSAGES).await, [2 * MESSAGES]);
         assert_eq!(journal.next_sender_seq(), 2 * MESSAGES + 1);

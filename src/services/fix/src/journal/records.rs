@@ -1,10 +1,10 @@
-//! The file of a journal: records one after the other, the last one of which has the numbers that
-//! are valid.
+//! The journal's file: an append-only series of records, the last of which has the current sequence
+//! numbers.
 //!
-//! A record is `length | checksum | kind | size of the type | next message to send | done | told`,
-//! the message's type, and the message, as little-endian integers of 4, 4, 1, 1, 8, 8 and 8 bytes.
-//! The length counts what follows the checksum. What a crash of the machine leaves of the last
-//! record is cut off.
+//! A record has these little-endian fields: length (4 bytes), CRC-32C (4), kind (1), size of the
+//! `MsgType` (1), next outbound `MsgSeqNum` (8), last answered inbound `MsgSeqNum` (8), last
+//! reported event (8). The `MsgType` and the message follow. Length and checksum cover everything
+//! after the checksum. A torn last record, left by a crash of the host, is truncated on opening.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufReader, ErrorKind, Read as _, Seek as _, SeekFrom};
@@ -17,31 +17,31 @@ use ironfix_store::StoredMessage;
 
 use crate::session_state::Progress;
 
-/// What a record is for.
+/// The kind of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     /// A message that was sent.
     Message = 1,
-    /// The numbers alone.
+    /// A checkpoint: only the sequence numbers.
     Numbers = 2,
-    /// The numbers, and the next logon must begin both at 1.
+    /// A checkpoint that also requires the next logon to reset both sequence numbers to 1.
     ResetOwed = 3,
-    /// The numbers with which a trading day begins. Instead of a message it has the day's first
-    /// event, in 8 bytes.
+    /// The start of a trading day. Its payload is the sequence of the day's first event, in 8
+    /// bytes.
     Day = 4,
 }
 
-/// What each record says.
+/// The sequence numbers that every record carries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Numbers {
-    /// The number of the next message to send.
+    /// The next outbound `MsgSeqNum`.
     pub(super) next: u64,
     pub(super) progress: Progress,
 }
 
-/// What the records say together.
+/// The state recovered from all records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Found {
+pub(super) struct Recovered {
     pub(super) numbers: Numbers,
     pub(super) is_reset_owed: bool,
     pub(super) day: Day,
@@ -50,9 +50,9 @@ pub(super) struct Found {
 /// A trading day.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Day {
-    /// The event that began it.
+    /// The sequence of the day's first event.
     pub(super) event: u64,
-    /// The number of the first message that was sent on it.
+    /// The `MsgSeqNum` of the day's first outbound message.
     pub(super) first: u64,
 }
 
@@ -60,89 +60,89 @@ pub(super) struct Records {
     path: PathBuf,
     file: File,
     end: u64,
-    /// Where some of the messages are: the first one, and others at least [`MARK_BYTES`] apart.
-    marks: Vec<Mark>,
-    /// The number of the last message that is here, or 0.
+    /// A sparse index: the first message, and others at least [`INDEX_STRIDE_BYTES`] apart.
+    index: Vec<IndexEntry>,
+    /// The `MsgSeqNum` of the last stored message, or 0.
     last: u64,
-    /// The record that is written, to use its memory again.
+    /// A reusable buffer for the record being written.
     record: Vec<u8>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Mark {
+struct IndexEntry {
     number: u64,
     start: u64,
 }
 
-/// What is read at most to find a message. A mark takes 16 bytes of memory.
-const MARK_BYTES: u64 = 16 * 1_024;
+/// Bounds the scan for a message. An index entry takes 16 bytes of memory.
+const INDEX_STRIDE_BYTES: u64 = 16 * 1_024;
 /// Length and checksum.
 const PREFIX_BYTES: usize = 8;
-/// The fields after them that each record has.
-const HEAD_BYTES: usize = 26;
-/// No record is longer: a message has at most some kilobytes.
+/// The fixed fields after the checksum.
+const HEADER_BYTES: usize = 26;
+/// A larger length is corruption: messages are limited to 128 KiB.
 const RECORD_BYTES_MAX: usize = 1 << 20;
-/// Only the owner may read what a broker did.
+/// A broker's messages are confidential.
 const OWNER_ONLY: u32 = 0o600;
-/// Fewer bytes are not removed: copying the rest of the file would cost more than they take.
+/// The least that compaction must free to be worth copying the rest of the file.
 pub(super) const TRIM_BYTES: u64 = 1 << 20;
 
 impl Records {
     /// Opens the file at `path`, or creates it.
-    pub(super) fn open(path: &Path) -> io::Result<(Self, Found)> {
+    pub(super) fn open(path: &Path) -> io::Result<(Self, Recovered)> {
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(OWNER_ONLY);
         let file = options.open(path)?;
         file.try_lock().map_err(|_| {
-            let why = "another rialto fix has this session; each needs a --state of its own";
+            let why = "the journal is locked by another rialto fix; give each its own --state";
             io::Error::new(ErrorKind::ResourceBusy, why)
         })?;
-        let (marks, record) = (Vec::new(), Vec::new());
-        let mut records = Self { path: path.to_owned(), file, end: 0, marks, last: 0, record };
-        let found = records.load()?;
-        Ok((records, found))
+        let (index, record) = (Vec::new(), Vec::new());
+        let mut records = Self { path: path.to_owned(), file, end: 0, index, last: 0, record };
+        let recovered = records.load()?;
+        Ok((records, recovered))
     }
 
-    fn load(&mut self) -> io::Result<Found> {
-        let mut found = Found::default();
-        found.numbers.next = 1;
-        let mut walk = Walk::new(&self.file, 0)?;
-        let (mut marks, mut last) = (Vec::new(), 0);
-        while let Some(record) = walk.next()? {
-            found.numbers = record.numbers();
-            found.is_reset_owed = record.is(Kind::ResetOwed);
+    fn load(&mut self) -> io::Result<Recovered> {
+        let mut recovered = Recovered::default();
+        recovered.numbers.next = 1;
+        let mut reader = RecordReader::new(&self.file, 0)?;
+        let (mut index, mut last) = (Vec::new(), 0);
+        while let Some(record) = reader.next()? {
+            recovered.numbers = record.numbers();
+            recovered.is_reset_owed = record.is(Kind::ResetOwed);
             if record.is(Kind::Message) {
-                last = found.numbers.next - 1;
-                mark(&mut marks, last, record.start);
+                last = recovered.numbers.next - 1;
+                add_to_index(&mut index, last, record.start);
             } else if record.is(Kind::Day) {
                 let event =
                     record.message().first_chunk().map_or(0, |event| u64::from_le_bytes(*event));
-                found.day = Day { event, first: found.numbers.next };
+                recovered.day = Day { event, first: recovered.numbers.next };
             }
         }
-        let end = walk.start;
+        let end = reader.start;
         if end < self.file.metadata()?.len() {
             let path = self.path.display();
-            tracing::warn!("{path}: cut off after {end} bytes, where a crash left half a record");
+            tracing::warn!("{path}: truncated to {end} bytes at an incomplete or corrupt record");
             self.file.set_len(end)?;
         }
-        (self.end, self.marks, self.last) = (end, marks, last);
-        Ok(found)
+        (self.end, self.index, self.last) = (end, index, last);
+        Ok(recovered)
     }
 
-    /// Adds a record without a message.
-    pub(super) fn note(&mut self, kind: Kind, numbers: Numbers) -> io::Result<()> {
+    /// Appends a record without a message.
+    pub(super) fn append_checkpoint(&mut self, kind: Kind, numbers: Numbers) -> io::Result<()> {
         self.append(kind, "", &[], numbers)
     }
 
-    /// Adds the beginning of a trading day.
+    /// Appends the start of a trading day.
     pub(super) fn begin_day(&mut self, event: u64, numbers: Numbers) -> io::Result<()> {
         self.append(Kind::Day, "", &event.to_le_bytes(), numbers)
     }
 
-    /// Adds a message, whose number is the one before the next. One with the same number was never
-    /// sent, and is removed.
-    pub(super) fn file(
+    /// Appends the message with `MsgSeqNum` `numbers.next - 1`. Stored messages with that number or
+    /// a higher one were never sent, and are removed.
+    pub(super) fn append_message(
         &mut self,
         kind: &MsgType,
         message: &[u8],
@@ -152,43 +152,43 @@ impl Records {
         if number <= self.last {
             self.end = self.find(number)?;
             self.file.set_len(self.end)?;
-            self.marks.retain(|mark| mark.number < number);
+            self.index.retain(|entry| entry.number < number);
         }
         let start = self.end;
         self.append(Kind::Message, kind.as_str(), message, numbers)?;
         self.last = number;
-        mark(&mut self.marks, number, start);
+        add_to_index(&mut self.index, number, start);
         Ok(())
     }
 
     fn append(
         &mut self,
         kind: Kind,
-        message_kind: &str,
+        msg_type: &str,
         message: &[u8],
         Numbers { next, progress }: Numbers,
     ) -> io::Result<()> {
         let record = &mut self.record;
         record.clear();
         record.extend([0; PREFIX_BYTES]);
-        record.extend([kind as u8, u8::try_from(message_kind.len()).unwrap_or(0)]);
-        for number in [next, progress.done, progress.told] {
+        record.extend([kind as u8, u8::try_from(msg_type.len()).unwrap_or(0)]);
+        for number in [next, progress.answered_seq_num, progress.reported_event] {
             record.extend(number.to_le_bytes());
         }
-        record.extend(message_kind.as_bytes());
+        record.extend(msg_type.as_bytes());
         record.extend(message);
         let length = u32::try_from(record.len() - PREFIX_BYTES).map_err(io::Error::other)?;
         let checksum = crc32c::crc32c(&record[PREFIX_BYTES..]);
         record[..4].copy_from_slice(&length.to_le_bytes());
         record[4..PREFIX_BYTES].copy_from_slice(&checksum.to_le_bytes());
-        // If only half of it is written, the next record is written over it: half a record would
-        // hide all later ones.
+        // `end` advances only on success, so the next record overwrites a partial write, which
+        // would otherwise hide all later records.
         self.file.write_all_at(record, self.end)?;
         self.end += record.len() as u64;
         Ok(())
     }
 
-    /// At most `limit` messages with these numbers, in their order.
+    /// At most `limit` messages with a `MsgSeqNum` from `begin` to `end`, in sequence.
     pub(super) fn messages(
         &self,
         begin: u64,
@@ -196,10 +196,10 @@ impl Records {
         limit: usize,
     ) -> io::Result<Vec<StoredMessage>> {
         let mut messages = Vec::new();
-        let mut walk = Walk::new(&self.file, self.mark_before(begin))?;
+        let mut reader = RecordReader::new(&self.file, self.indexed_offset(begin))?;
         while messages.len() < limit
-            && walk.start < self.end
-            && let Some(record) = walk.next()?
+            && reader.start < self.end
+            && let Some(record) = reader.next()?
         {
             let number = record.numbers().next - 1;
             if !record.is(Kind::Message) {
@@ -209,7 +209,7 @@ impl Records {
                 break;
             }
             if number >= begin {
-                let kind = MsgType::new(record.message_kind()).map_err(io::Error::other)?;
+                let kind = MsgType::new(record.msg_type()).map_err(io::Error::other)?;
                 let message = Bytes::copy_from_slice(record.message());
                 messages.push(StoredMessage::new(number, kind, message));
             }
@@ -217,11 +217,11 @@ impl Records {
         Ok(messages)
     }
 
-    /// Where the first message with this number or a higher one is, or else the end.
+    /// The offset of the first message with at least this `MsgSeqNum`, or the end of the file.
     fn find(&self, number: u64) -> io::Result<u64> {
-        let mut walk = Walk::new(&self.file, self.mark_before(number))?;
-        while walk.start < self.end
-            && let Some(record) = walk.next()?
+        let mut reader = RecordReader::new(&self.file, self.indexed_offset(number))?;
+        while reader.start < self.end
+            && let Some(record) = reader.next()?
         {
             if record.is(Kind::Message) && record.numbers().next > number {
                 return Ok(record.start);
@@ -230,14 +230,14 @@ impl Records {
         Ok(self.end)
     }
 
-    fn mark_before(&self, number: u64) -> u64 {
-        let behind = self.marks.partition_point(|mark| mark.number <= number);
-        self.marks.get(behind.saturating_sub(1)).map_or(self.end, |mark| mark.start)
+    fn indexed_offset(&self, number: u64) -> u64 {
+        let after = self.index.partition_point(|entry| entry.number <= number);
+        self.index.get(after.saturating_sub(1)).map_or(self.end, |entry| entry.start)
     }
 
-    /// Removes the messages before this one if they are most of the file. The old file is there
-    /// until the new one is whole.
-    pub(super) fn trim(&mut self, before: u64, found: Found) -> io::Result<()> {
+    /// Compaction: removes the messages below this `MsgSeqNum` if they are at least half of the
+    /// file. The new file replaces the old one atomically.
+    pub(super) fn trim(&mut self, before: u64, recovered: Recovered) -> io::Result<()> {
         if self.end < TRIM_BYTES {
             return Ok(());
         }
@@ -245,50 +245,50 @@ impl Records {
         if start < TRIM_BYTES || start < self.end / 2 {
             return Ok(());
         }
-        let mut anew = self.anew()?;
-        let first = Numbers { next: found.day.first, ..found.numbers };
-        anew.begin_day(found.day.event, first)?;
+        let mut new = self.create_replacement()?;
+        let first = Numbers { next: recovered.day.first, ..recovered.numbers };
+        new.begin_day(recovered.day.event, first)?;
         let mut rest = &self.file;
         rest.seek(SeekFrom::Start(start))?;
-        let mut copy = &anew.file;
-        copy.seek(SeekFrom::Start(anew.end))?;
+        let mut copy = &new.file;
+        copy.seek(SeekFrom::Start(new.end))?;
         io::copy(&mut rest.take(self.end - start), &mut copy)?;
-        anew.end += self.end - start;
-        anew.replace(self, found)?;
+        new.end += self.end - start;
+        new.replace(self, recovered)?;
         self.load()?;
         Ok(())
     }
 
-    /// Removes all messages, and continues with these numbers.
-    pub(super) fn reset(&mut self, found: Found) -> io::Result<()> {
-        let mut anew = self.anew()?;
-        anew.begin_day(found.day.event, found.numbers)?;
-        anew.replace(self, found)
+    /// Removes all messages, and continues from this state.
+    pub(super) fn reset(&mut self, recovered: Recovered) -> io::Result<()> {
+        let mut new = self.create_replacement()?;
+        new.begin_day(recovered.day.event, recovered.numbers)?;
+        new.replace(self, recovered)
     }
 
-    fn anew(&self) -> io::Result<Self> {
+    fn create_replacement(&self) -> io::Result<Self> {
         let path = self.path.with_extension("new");
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(true).mode(OWNER_ONLY);
         let file = options.open(path)?;
         file.try_lock().map_err(io::Error::from)?;
-        let (marks, record) = (Vec::new(), Vec::new());
-        Ok(Self { path: self.path.clone(), file, end: 0, marks, last: 0, record })
+        let (index, record) = (Vec::new(), Vec::new());
+        Ok(Self { path: self.path.clone(), file, end: 0, index, last: 0, record })
     }
 
-    /// Ends the new file with the numbers that are valid, and takes the place of the old one.
-    fn replace(mut self, old: &mut Self, found: Found) -> io::Result<()> {
-        let kind = if found.is_reset_owed { Kind::ResetOwed } else { Kind::Numbers };
-        self.note(kind, found.numbers)?;
+    /// Appends a checkpoint to the new file, syncs it, and renames it over the old one.
+    fn replace(mut self, old: &mut Self, recovered: Recovered) -> io::Result<()> {
+        let kind = if recovered.is_reset_owed { Kind::ResetOwed } else { Kind::Numbers };
+        self.append_checkpoint(kind, recovered.numbers)?;
         self.file.sync_all()?;
         std::fs::rename(self.path.with_extension("new"), &self.path)?;
         *old = self;
         Ok(())
     }
 
-    /// Bytes of the messages before this one.
+    /// Approximate size of the messages below this `MsgSeqNum`.
     pub(super) fn bytes_before(&self, number: u64) -> u64 {
-        self.mark_before(number).min(self.end)
+        self.indexed_offset(number).min(self.end)
     }
 
     pub(super) fn created(&self) -> io::Result<std::time::SystemTime> {
@@ -296,17 +296,17 @@ impl Records {
     }
 }
 
-/// Notes where a message is if the last mark is far enough away.
-fn mark(marks: &mut Vec<Mark>, number: u64, start: u64) {
-    if marks.last().is_none_or(|last| start - last.start >= MARK_BYTES) {
-        marks.push(Mark { number, start });
+/// Adds an index entry if the previous one is far enough back.
+fn add_to_index(index: &mut Vec<IndexEntry>, number: u64, start: u64) {
+    if index.last().is_none_or(|last| start - last.start >= INDEX_STRIDE_BYTES) {
+        index.push(IndexEntry { number, start });
     }
 }
 
-/// Reads records one after the other.
-struct Walk<'a> {
+/// Reads records sequentially.
+struct RecordReader<'a> {
     file: BufReader<&'a File>,
-    /// Where the next record is.
+    /// The offset of the next record.
     start: u64,
     bytes: Vec<u8>,
 }
@@ -317,31 +317,31 @@ struct Record<'a> {
     bytes: &'a [u8],
 }
 
-impl<'a> Walk<'a> {
+impl<'a> RecordReader<'a> {
     fn new(mut file: &'a File, start: u64) -> io::Result<Self> {
         file.seek(SeekFrom::Start(start))?;
         Ok(Self { file: BufReader::with_capacity(64 * 1_024, file), start, bytes: Vec::new() })
     }
 
-    /// The next record; `None` if there is no whole one.
+    /// The next record; `None` at the end of the file, or at a torn or corrupt record.
     fn next(&mut self) -> io::Result<Option<Record<'_>>> {
         let mut prefix = [0; PREFIX_BYTES];
-        if !self.fills(&mut prefix)? {
+        if !self.try_fill(&mut prefix)? {
             return Ok(None);
         }
         let [length, checksum] = [&prefix[..4], &prefix[4..]]
             .map(|number| u32::from_le_bytes(number.try_into().unwrap_or_default()));
         let length = length as usize;
-        if !(HEAD_BYTES..=RECORD_BYTES_MAX).contains(&length) {
+        if !(HEADER_BYTES..=RECORD_BYTES_MAX).contains(&length) {
             return Ok(None);
         }
         let mut bytes = std::mem::take(&mut self.bytes);
         bytes.resize(length, 0);
-        let is_whole = self.fills(&mut bytes)?;
+        let is_complete = self.try_fill(&mut bytes)?;
         self.bytes = bytes;
         let bytes = &self.bytes[..];
-        if !is_whole
-            || HEAD_BYTES + usize::from(bytes[1]) > length
+        if !is_complete
+            || HEADER_BYTES + usize::from(bytes[1]) > length
             || crc32c::crc32c(bytes) != checksum
         {
             return Ok(None);
@@ -351,8 +351,8 @@ impl<'a> Walk<'a> {
         Ok(Some(Record { start, bytes }))
     }
 
-    /// Whether the file has so many more bytes, which it reads.
-    fn fills(&mut self, bytes: &mut [u8]) -> io::Result<bool> {
+    /// Fills `bytes`. Returns `false` if the file ends first.
+    fn try_fill(&mut self, bytes: &mut [u8]) -> io::Result<bool> {
         match self.file.read_exact(bytes) {
             Ok(()) => Ok(true),
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => Ok(false),
@@ -367,17 +367,20 @@ impl Record<'_> {
     }
 
     fn numbers(&self) -> Numbers {
-        let number = |place: usize| {
-            u64::from_le_bytes(self.bytes[place..place + 8].try_into().unwrap_or_default())
+        let number = |offset: usize| {
+            u64::from_le_bytes(self.bytes[offset..offset + 8].try_into().unwrap_or_default())
         };
-        Numbers { next: number(2), progress: Progress { done: number(10), told: number(18) } }
+        Numbers {
+            next: number(2),
+            progress: Progress { answered_seq_num: number(10), reported_event: number(18) },
+        }
     }
 
-    fn message_kind(&self) -> &str {
-        str::from_utf8(&self.bytes[HEAD_BYTES..][..self.bytes[1].into()]).unwrap_or_default()
+    fn msg_type(&self) -> &str {
+        str::from_utf8(&self.bytes[HEADER_BYTES..][..self.bytes[1].into()]).unwrap_or_default()
     }
 
     fn message(&self) -> &[u8] {
-        &self.bytes[HEAD_BYTES + usize::from(self.bytes[1])..]
+        &self.bytes[HEADER_BYTES + usize::from(self.bytes[1])..]
     }
 }

@@ -1,5 +1,5 @@
-//! The rules of engagement: every message and every tag that brokers and the gateway send each
-//! other. `docs/connecting/fix.md` has them from here, and messages with other tags are refused by them.
+//! The rules of engagement: every supported message and tag, in both directions. Inbound messages
+//! are validated against them, and the tables of `docs/connecting/fix.md` are generated from them.
 
 mod messages;
 
@@ -13,17 +13,16 @@ use ironfix_dictionary::{
 };
 use ironfix_engine::RejectReason;
 
-use self::messages::Need::{Always, Fix44, Fix50Sp2, Repeated, Sometimes};
+use self::messages::Presence::{Fix44, Fix50Sp2, InGroup, Optional, Required};
 use self::messages::{RULES, Rule, Tag};
 use crate::orders::SELF_MATCH;
 use crate::settings::Version;
 
-/// Tags that all messages of a broker may have besides their own. The engine uses them, or they
-/// say nothing to the exchange.
+/// Standard header tags allowed in every inbound message. The FIX engine handles them, or they are
+/// ignored.
 const HEADER: [u32; 16] = [8, 9, 34, 35, 43, 49, 50, 52, 56, 57, 97, 122, 142, 143, 369, 1128];
 
-/// The dictionaries by which messages are judged: those of FIX Orchestra, with the tag that is
-/// ours.
+/// The FIX Orchestra data dictionaries, extended with the user-defined self-match tag.
 #[derive(Debug)]
 pub(crate) struct Dictionaries {
     pub(crate) fix44: Dictionary,
@@ -31,7 +30,7 @@ pub(crate) struct Dictionaries {
     pub(crate) fix50sp2: Dictionary,
 }
 
-/// Read once, which takes a moment.
+/// Parsed once, on first use, because parsing is slow.
 static DICTIONARIES: LazyLock<Dictionaries> =
     LazyLock::new(|| Dictionaries::new().expect("the engine's own dictionaries are valid"));
 
@@ -42,9 +41,9 @@ pub(crate) fn dictionaries() -> &'static Dictionaries {
 impl Dictionaries {
     fn new() -> Result<Self, DictionaryError> {
         Ok(Self {
-            fix44: with_own_tag(Dictionary::fix44()?.clone()),
+            fix44: with_self_match_tag(Dictionary::fix44()?.clone()),
             fixt11: Dictionary::fixt11()?.clone(),
-            fix50sp2: with_own_tag(Dictionary::fix50sp2()?.clone()),
+            fix50sp2: with_self_match_tag(Dictionary::fix50sp2()?.clone()),
         })
     }
 
@@ -55,11 +54,11 @@ impl Dictionaries {
         }
     }
 
-    fn judge(&self, message: &RawMessage<'_>, version: Version) -> Result<(), InboundRejection> {
+    fn validate(&self, message: &RawMessage<'_>, version: Version) -> Result<(), InboundRejection> {
         match version {
             Version::Fix44 => self.fix44.validate(message),
             Version::Fix50Sp2 => {
-                // The two were read from the engine's own files, which fit each other.
+                // Both dictionaries ship with the FIX engine, so they are compatible.
                 SessionDictionary::new(&self.fixt11, &self.fix50sp2)
                     .map_or(Ok(()), |dictionary| dictionary.validate(message))
             }
@@ -67,15 +66,15 @@ impl Dictionaries {
     }
 }
 
-const OWN_TAG: &str = "SelfMatchPreventionInstruction";
+const SELF_MATCH_NAME: &str = "SelfMatchPreventionInstruction";
 
-fn with_own_tag(mut dictionary: Dictionary) -> Dictionary {
-    dictionary.add_field(FieldDef::new(SELF_MATCH, OWN_TAG, FieldType::Char));
+fn with_self_match_tag(mut dictionary: Dictionary) -> Dictionary {
+    dictionary.add_field(FieldDef::new(SELF_MATCH, SELF_MATCH_NAME, FieldType::Char));
     for kind in ["D", "G"] {
         if let Some(mut message) = dictionary.get_message(kind).cloned() {
             message.push(Member::Field(FieldRef {
                 tag: SELF_MATCH,
-                name: OWN_TAG.to_owned(),
+                name: SELF_MATCH_NAME.to_owned(),
                 required: false,
             }));
             dictionary.add_message(message);
@@ -84,91 +83,95 @@ fn with_own_tag(mut dictionary: Dictionary) -> Dictionary {
     dictionary
 }
 
-/// What is wrong with a message.
+/// Why an inbound message is rejected.
 #[derive(Debug)]
 pub(crate) enum Fault {
-    /// It breaks the rules of the session: the engine answers with a Reject.
+    /// A session-level violation: the FIX engine answers with a Reject.
     Session(RejectReason),
-    /// It is sound, and the exchange has no use for it.
+    /// Valid FIX that the exchange does not support.
     Business { reason: u32, text: String },
 }
 
-/// Checks a message of a broker. A sound one costs little: the dictionary is asked only about
-/// others.
+/// Validates an inbound message. Fast path: a message that conforms to its rule and has no
+/// repeating groups skips dictionary validation.
 pub(crate) fn check(message: &RawMessage<'_>, version: Version) -> Result<(), Fault> {
     let kind = message.msg_type().as_str();
     let rule = RULES.iter().find(|rule| rule.is_from_broker && rule.kind == kind);
-    let foreign = match rule {
+    let unsupported = match rule {
         Some(rule) => {
-            let has_groups = rule.tags.iter().any(|tag| tag.need == Repeated);
-            match first_odd(message, rule, version) {
+            let has_groups = rule.tags.iter().any(|tag| tag.presence == InGroup);
+            match first_violation(message, rule, version) {
                 None if !has_groups => return Ok(()),
-                Some((tag, Odd::Value(code, text))) => {
+                Some((tag, Violation::Value(code, text))) => {
                     let reason = RejectReason::new(code, text).with_ref_tag(tag);
                     return Err(Fault::Session(reason));
                 }
-                odd => odd.map(|(tag, _)| tag),
+                violation => violation.map(|(tag, _)| tag),
             }
         }
         None => None,
     };
     let dictionaries = dictionaries();
-    if let Err(fault) = dictionaries.judge(message, version) {
-        return Err(Fault::Session(of_session(&fault)));
+    if let Err(fault) = dictionaries.validate(message, version) {
+        return Err(Fault::Session(session_reject(&fault)));
     }
     let Some(rule) = rule else {
-        let text = "the exchange has no use for messages of this type".to_owned();
+        let text = "unsupported MsgType(35)".to_owned();
         return Err(Fault::Business { reason: 3, text });
     };
-    let Some(number) = foreign else { return Ok(()) };
+    let Some(number) = unsupported else { return Ok(()) };
     let field = dictionaries.of(version).get_field(number);
     let name = field.map_or_else(|| "tag".to_owned(), |field| field.name.clone());
     let text = format!("{name}({number}) is not supported in {}", rule.name);
     Err(Fault::Business { reason: 0, text })
 }
 
-/// What is odd about a tag.
+/// How a tag violates its rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Odd {
-    /// Its value, with the `SessionRejectReason` for it.
+enum Violation {
+    /// An invalid value, with its `SessionRejectReason`.
     Value(u32, &'static str),
-    /// That it is there, is there twice, or is not there.
-    Place,
+    /// The tag is unsupported, repeated or missing.
+    Presence,
 }
 
-/// The first odd tag of a message.
-fn first_odd(message: &RawMessage<'_>, rule: &Rule, version: Version) -> Option<(u32, Odd)> {
-    let is_known = |tag: &Tag| match tag.need {
+/// The first tag of a message that violates its rule.
+fn first_violation(
+    message: &RawMessage<'_>,
+    rule: &Rule,
+    version: Version,
+) -> Option<(u32, Violation)> {
+    let is_known = |tag: &Tag| match tag.presence {
         Fix44 => version == Version::Fix44,
         Fix50Sp2 => version == Version::Fix50Sp2,
-        Always | Sometimes | Repeated => true,
+        Required | Optional | InGroup => true,
     };
     let mut seen = 0_u64;
     for field in message.fields() {
         let (number, value) = (field.tag, field.as_bytes());
         if value.is_empty() {
-            return Some((number, Odd::Value(4, "the tag has no value")));
+            return Some((number, Violation::Value(4, "the tag has no value")));
         }
         if !value.iter().all(|byte| (b' '..=b'~').contains(byte)) {
-            return Some((number, Odd::Value(6, "the value is not printable ASCII")));
+            return Some((number, Violation::Value(6, "the value is not printable ASCII")));
         }
         if HEADER.contains(&number) {
             continue;
         }
-        let place = rule.tags.iter().position(|tag| tag.number == number && is_known(tag));
-        let Some(place) = place else { return Some((number, Odd::Place)) };
-        let bit = 1 << place;
-        if seen & bit != 0 && rule.tags[place].need != Repeated {
-            return Some((number, Odd::Place));
+        let index = rule.tags.iter().position(|tag| tag.number == number && is_known(tag));
+        let Some(index) = index else { return Some((number, Violation::Presence)) };
+        let bit = 1 << index;
+        if seen & bit != 0 && rule.tags[index].presence != InGroup {
+            return Some((number, Violation::Presence));
         }
         seen |= bit;
     }
-    let mut needed = rule.tags.iter().enumerate().filter(|(_, tag)| tag.need == Always);
-    let missing = needed.find(|(place, _)| seen & (1 << place) == 0);
-    missing.map(|(_, tag)| (tag.number, Odd::Place))
+    let mut required = rule.tags.iter().enumerate().filter(|(_, tag)| tag.presence == Required);
+    let missing = required.find(|(index, _)| seen & (1 << index) == 0);
+    missing.map(|(_, tag)| (tag.number, Violation::Presence))
 }
 
-fn of_session(fault: &InboundRejection) -> RejectReason {
+fn session_reject(fault: &InboundRejection) -> RejectReason {
     let code = match fault.defect() {
         InboundDefect::InvalidTagNumber => 0,
         InboundDefect::RequiredTagMissing => 1,
@@ -185,7 +188,7 @@ fn of_session(fault: &InboundRejection) -> RejectReason {
     fault.ref_tag().into_iter().fold(reason, RejectReason::with_ref_tag)
 }
 
-/// The messages with their tags, in Markdown.
+/// The messages and their tags as Markdown tables.
 pub(crate) fn page() -> String {
     let names = dictionaries();
     let mut page = String::new();
@@ -200,18 +203,18 @@ pub(crate) fn page() -> String {
                 "### {} ({})\n\n| tag | | | |\n|---:|---|---|---|",
                 rule.name, rule.kind
             );
-            for Tag { number, need, what } in rule.tags {
+            for Tag { number, presence, description } in rule.tags {
                 let field = names.fix50sp2.get_field(*number);
                 let field = field.or_else(|| names.fix44.get_field(*number));
                 let name = field.map_or("", |field| field.name.as_str());
-                let need = match need {
-                    Always => "always",
-                    Repeated => "in each entry",
-                    Sometimes => "",
+                let presence = match presence {
+                    Required => "always",
+                    InGroup => "in each entry",
+                    Optional => "",
                     Fix44 => "FIX 4.4",
                     Fix50Sp2 => "FIX 5.0 SP2",
                 };
-                let _ = writeln!(page, "| {number} | {name} | {need} | {what} |");
+                let _ = writeln!(page, "| {number} | {name} | {presence} | {description} |");
             }
             page.push('\n');
         }
@@ -226,7 +229,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_tag_is_one_of_its_message_in_the_dictionary() {
+    fn the_dictionary_defines_every_tag_for_its_message() {
         let dictionaries = dictionaries();
         for version in [Version::Fix44, Version::Fix50Sp2] {
             let dictionary = dictionaries.of(version);
@@ -235,16 +238,17 @@ mod tests {
                 assert_eq!(message.name, rule.name);
                 let known = tags_of(dictionary, message.members());
                 let is_missing = |tag: &&Tag| {
-                    let is_here = match tag.need {
+                    let is_in_version = match tag.presence {
                         Fix44 => version == Version::Fix44,
                         Fix50Sp2 => version == Version::Fix50Sp2,
                         _ => true,
                     };
-                    is_here && !known.contains(&tag.number)
+                    is_in_version && !known.contains(&tag.number)
                 };
                 let mut missing: Vec<_> =
                     rule.tags.iter().filter(is_missing).map(|tag| tag.number).collect();
-                // FIX Latest has dropped the tag, which FIX 5.0 SP2 requires.
+                // FIX 5.0 SP2 requires this tag, but the dictionary follows FIX Latest, which
+                // dropped it.
                 missing.retain(|tag| (rule.kind, *tag) != ("r", 37));
                 assert!(missing.is_empty(), "{version:?} {}: {missing:?}", rule.name);
             }
