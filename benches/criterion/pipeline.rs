@@ -7,7 +7,8 @@
 #![allow(clippy::unwrap_used, reason = "a bench is a test")]
 #![allow(missing_docs, reason = "criterion's macros document nothing")]
 
-#[path = "../../tests/pipeline/mod.rs"]
+#[allow(dead_code, reason = "the tests use more of it")]
+#[path = "../../tests/pipeline/agents.rs"]
 mod pipeline;
 
 use std::hint::black_box;

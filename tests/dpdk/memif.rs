@@ -1,16 +1,11 @@
 //! Tests the network stack over memory that two DPDK ports share. The far end builds its frames
 //! itself and sees all frames of the stack: there is no kernel between them that could answer, add
 //! or drop anything.
-#![cfg(feature = "dpdk")]
-#![allow(clippy::unwrap_used, reason = "helpers of tests are tests")]
-
-mod lab;
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::process::Command;
 use std::time::Instant;
 
-use rialto::counters::CounterBlock;
 use rialto::net::arp::{ArpOperation, ArpPacket};
 use rialto::net::ethernet::{ETHER_TYPE_ARP, ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
 use rialto::net::igmp::{ALL_HOSTS, Report};
@@ -19,12 +14,11 @@ use rialto::net::ipv4::{
 };
 use rialto::net::stack::Counters;
 use rialto::net::udp::UdpHeader;
-use rialto::net::{
-    ClientHost, DATAGRAM_BYTES_MAX, Device as _, DpdkConfig, DpdkDevice, NetEvent, Stack,
-    StackConfig, Transport as _,
-};
+use rialto::net::{ClientHost, DATAGRAM_BYTES_MAX, Device as _, DpdkDevice, Transport as _};
 
-use lab::{LAB, OURS, PATIENCE, PORT, ROLE, THEIRS, eal, echo, now, role, runs};
+use crate::lab::{
+    BESIDE_THE_SERVER, OURS, PATIENCE, PORT, THEIRS, both_ends, device, echo, now, serve, stack,
+};
 
 const GROUP: Ipv4Addr = Ipv4Addr::new(239, 9, 0, 7);
 /// A second host that the far end simulates, which never sends first.
@@ -43,60 +37,30 @@ const BULK: usize = 200_000;
 
 #[test]
 fn memif_carries_arp_pings_group_reports_and_the_longest_frames() {
-    const TEST: &str = "memif_carries_arp_pings_group_reports_and_the_longest_frames";
-    match std::env::var(ROLE).as_deref() {
-        Err(_) => {
-            runs(role(&[LAB], TEST, "server"));
-        }
-        Ok("server") => {
-            // The client runs in the same namespace, because the shared memory belongs to it.
-            let counters = serve(role(&[], TEST, "client"));
-            let Counters { opened, echo_replies, malformed, impostors, .. } = counters;
-            // One damaged datagram, and one ARP packet with another host's address.
-            assert_eq!((opened, echo_replies, malformed, impostors), (1, 3, 1, 1), "{counters:?}");
-        }
-        Ok("client") => {
-            let mut far = Far { device: memif("client"), start: Instant::now(), mac: None };
-            far.sees_the_groups_reported();
-            far.asks_for_their_address();
-            far.pings();
-            far.is_known_without_being_asked_for();
-            far.answers_for_the_quiet_host();
-            far.is_no_host_whose_address_is_given();
-            far.echoes_over_tcp();
-        }
-        Ok(other) => panic!("no role {other}"),
-    }
-}
-
-fn memif(end: &str) -> DpdkDevice {
-    let arguments = eal(&format!("--vdev=net_memif0,role={end},socket=rialto-lab"));
-    DpdkDevice::open(&DpdkConfig::new(arguments), CounterBlock::none()).unwrap()
+    // The client runs in the same namespace, because the shared memory belongs to it.
+    both_ends(BESIDE_THE_SERVER, be_the_server, || {
+        let device = device("net_memif0,role=client,socket=rialto-lab");
+        let mut far = Far { device, start: Instant::now(), mac: None };
+        far.sees_the_groups_reported();
+        far.asks_for_their_address();
+        far.pings();
+        far.is_known_without_being_asked_for();
+        far.answers_for_the_quiet_host();
+        far.is_no_host_whose_address_is_given();
+        far.echoes_over_tcp();
+    });
 }
 
 /// Echoes until the client is done.
-fn serve(mut client: Command) -> Counters {
-    let device = memif("server");
-    assert_eq!(device.mtu(), MTU);
-    let config = StackConfig {
-        receive_port: Some(PORT),
-        groups: vec![GROUP],
-        neighbours: vec![(GIVEN, GIVEN_MAC)],
-        ..StackConfig::new(OURS, 24, PORT)
-    };
-    let mut stack = Stack::new(config, device, CounterBlock::none()).unwrap();
-    let mut client = client.spawn().unwrap();
-    let (start, mut answers) = (Instant::now(), Vec::new());
-    let status = loop {
-        assert!(start.elapsed() < PATIENCE, "the client takes too long: {:?}", stack.counters());
-        stack.poll(now());
-        while let Some(event) = stack.next_event() {
-            match event {
-                NetEvent::Readable(id) | NetEvent::Writable(id) => echo(&mut stack, id),
-                NetEvent::Ended(id) => stack.close(id),
-                NetEvent::Opened { .. } | NetEvent::Closed(_) => {}
-            }
-        }
+fn be_the_server(client: Command) {
+    let mut stack = stack("net_memif0,role=server,socket=rialto-lab", |config| {
+        (config.receive_port, config.groups) = (Some(PORT), vec![GROUP]);
+        config.neighbours = vec![(GIVEN, GIVEN_MAC)];
+    });
+    assert_eq!(stack.device().mtu(), MTU);
+    let mut answers = Vec::new();
+    serve(&mut stack, client, |stack| {
+        echo(stack);
         while let Some((from, payload)) = stack.next_datagram() {
             let to = match payload {
                 TELL_QUIET => QUIET,
@@ -108,12 +72,11 @@ fn serve(mut client: Command) -> Counters {
         // Tries again until the Ethernet address of the receiver is known.
         answers.retain(|(to, payload)| !stack.send_datagram(*to, payload));
         stack.flush(now());
-        if let Some(status) = client.try_wait().unwrap() {
-            break status;
-        }
-    };
-    assert!(status.success(), "the client failed: {status}, {:?}", stack.counters());
-    *stack.counters()
+        true
+    });
+    let Counters { opened, echo_replies, malformed, impostors, .. } = *stack.counters();
+    // One damaged datagram, and one ARP packet with another host's address.
+    assert_eq!((opened, echo_replies, malformed, impostors), (1, 3, 1, 1), "{stack:?}");
 }
 
 /// The far end of the memory.

@@ -1,14 +1,9 @@
 //! A node runs without root: over kernel sockets without any capability, over DPDK with the two
 //! that the systemd unit states.
-#![expect(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
-use std::fs;
 use std::process::Command;
 
-const LAB: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/hwconfig/lab.sh");
-const MARKET: &str = include_str!("../hwconfig/market-small.toml");
-#[cfg(feature = "dpdk")]
-const UNIT: &str = include_str!("../hwconfig/systemd/rialto.service");
+use crate::{LAB, node_directory};
 
 /// Arguments: the program, a directory for the node, capabilities such as `,+net_raw`. Runs the
 /// node until it is ready or fails. As root on this machine it becomes another user; in the
@@ -34,42 +29,32 @@ const STORY: &str = r#"
 "#;
 
 /// What a node with the capabilities says.
-fn run(name: &str, order_entry: &str, capabilities: &str) -> String {
-    let name = format!("rialto-unprivileged-{}-{name}", std::process::id());
-    let directory = std::env::temp_dir().join(name);
-    fs::create_dir(&directory).unwrap();
-    let node = format!(
-        "node = {{ id = 1, name = \"node\", host_checks = \"off\" }}\n\
-         logs = {{ directory = \"logs\", command_segment_mib = 4, event_segment_mib = 4 }}\n\
-         control = {{ directory = \"control\" }}\nfeed = {{ group = \"239.9.9.9:9100\" }}\n\
-         order_entry = {{ {order_entry}, allow = [\"0.0.0.0/0\"] }}\n"
-    );
-    fs::write(directory.join("node.toml"), node).unwrap();
-    fs::write(directory.join("market.toml"), MARKET).unwrap();
+fn run(order_entry: &str, capabilities: &str) -> String {
+    let directory = node_directory(std::env::temp_dir(), "", order_entry);
     let mut command = Command::new(LAB);
     command.args(["sh", "-c", STORY, "sh", env!("CARGO_BIN_EXE_rialto")]);
-    let output = command.arg(&directory).arg(capabilities).output().unwrap();
-    fs::remove_dir_all(directory).unwrap();
+    let output = command.arg(directory.path()).arg(capabilities).output().unwrap();
     String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
 }
 
 #[test]
 fn a_node_over_kernel_sockets_needs_no_capability() {
-    let said = run("kernel", "backend = \"kernel\", listen = \"127.0.0.1:9001\"", "");
+    let said = run("backend = \"kernel\"\nlisten = \"127.0.0.1:9001\"", "");
     assert!(said.starts_with("CapEff:\t0000000000000000\nready\n"), "{said}");
 }
 
 #[test]
 #[cfg(feature = "dpdk")]
 fn a_node_over_dpdk_needs_two_capabilities() {
-    let port = "backend = \"dpdk\", listen = \"10.9.0.1:9001\"";
-    let said = run("with", port, ",+net_raw,+net_admin");
+    let said = run(crate::OVER_DPDK, ",+net_raw,+net_admin");
     assert!(said.starts_with("CapEff:\t0000000000003000\nready\n"), "{said}");
-    let said = run("without", port, "");
+    let said = run(crate::OVER_DPDK, "");
     assert!(said.contains("it needs the capabilities CAP_NET_ADMIN and CAP_NET_RAW"), "{said}");
+    let unit = concat!(env!("CARGO_MANIFEST_DIR"), "/hwconfig/systemd/rialto.service");
+    let unit = std::fs::read_to_string(unit).unwrap();
     for capability in ["CAP_NET_ADMIN", "CAP_NET_RAW"] {
         let is_stated =
             |line: &str| line.contains("AmbientCapabilities=") && line.contains(capability);
-        assert!(UNIT.lines().any(is_stated), "{capability}");
+        assert!(unit.lines().any(is_stated), "{capability}");
     }
 }

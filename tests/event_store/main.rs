@@ -17,15 +17,15 @@ mod venue;
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use rialto::event_store::{LogKind, Options, Recovered, StoreError, Writer};
 use rialto::types::{Cause, FrameHeader, FrameKind, Line, Nanos, Position};
+use tempfile::TempDir;
 
 const SEGMENT: u64 = 1 << 20;
 
 /// A temporary directory for a test.
-struct Scratch(PathBuf);
+struct Scratch(PathBuf, #[expect(dead_code, reason = "removes the directory")] TempDir);
 
 impl Scratch {
     /// Creates the directory in memory, where syncing costs nothing. For logs only.
@@ -38,11 +38,8 @@ impl Scratch {
     }
 
     fn within(parent: &Path) -> Self {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let path = parent.join(format!("rialto-store-{}-{number}", std::process::id()));
-        fs::create_dir_all(&path).unwrap();
-        Self(path)
+        let directory = TempDir::with_prefix_in("rialto-store-", parent).unwrap();
+        Self(directory.path().to_owned(), directory)
     }
 
     fn segment(&self, number: u64) -> PathBuf {
@@ -70,12 +67,6 @@ impl Scratch {
         for (path, bytes) in contents {
             fs::write(path, bytes).unwrap();
         }
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
     }
 }
 

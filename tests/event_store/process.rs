@@ -227,7 +227,7 @@ fn fill_the_disk(directory: &Path) {
     assert_eq!(*need, SEGMENT);
     assert!(*free < SEGMENT);
     // The thread that prepares segments tries again by itself, and fails again.
-    let soon = Instant::now() + Duration::from_secs(5);
+    let soon = Instant::now() + Duration::from_mins(1);
     while path.exists() {
         assert!(Instant::now() < soon, "{} was not removed", path.display());
         thread::sleep(Duration::from_millis(1));

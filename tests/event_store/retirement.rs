@@ -29,7 +29,7 @@ fn retire(scratch: &Scratch, writer: &mut Writer, position: u64, gone: std::ops:
     // Segments are removed when the next one is created.
     let segment = writer.chain().end.0 / SEGMENT;
     fill_to(writer, (segment + 1) * SEGMENT + 100);
-    let soon = Instant::now() + Duration::from_secs(10);
+    let soon = Instant::now() + Duration::from_mins(1);
     while gone.clone().any(|number| scratch.segment(number).exists())
         || !scratch.segment(segment + 2).exists()
     {

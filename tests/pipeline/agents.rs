@@ -1,12 +1,8 @@
 //! The agents of a node on one thread, with a transport that the test provides, logs in `/dev/shm`,
 //! and simulated time. Tests and benchmarks of the whole path run it cycle by cycle.
-#![allow(dead_code, reason = "tests and benches use different functions")]
-
-pub(crate) mod uncounted;
 
 use std::fmt::Write as _;
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::path::Path;
 
 use rialto::agent::{Agent, ReadyFlag, Watch};
 use rialto::config::market::Market;
@@ -21,9 +17,10 @@ use rialto::ring::{Producer, ring};
 use rialto::sequencer::{Sequencer, SequencerCounters};
 use rialto::types::command::{CommandHeader, DayStart, TermStart};
 use rialto::types::{
-    ClusterKey, Date, Line, Nanos, PortKind, PortName, RECORD_LINES_MAX, Record, SessionId,
+    ClusterKey, Date, Nanos, PortKind, PortName, RECORD_LINES_MAX, Record, SessionId,
 };
 use rialto::wire::soup::{LOGIN_REQUEST_BYTES_MAX, LoginRequest};
+use tempfile::TempDir;
 use zerocopy::FromZeros;
 
 /// 2026-03-02 14:30 UTC.
@@ -45,7 +42,7 @@ pub(crate) struct Core {
     pub(crate) now: Nanos,
     secrets: PortSecrets,
     key: ClusterKey,
-    _directory: Directory,
+    _directory: TempDir,
 }
 
 /// The whole path from the transport to the feed.
@@ -55,32 +52,12 @@ pub(crate) struct Pipeline<T: Transport> {
     pub(crate) core: Core,
 }
 
-/// The directory of the logs, which is removed with the pipeline.
-struct Directory(PathBuf);
-
-impl Directory {
-    fn make() -> Self {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let name = format!("rialto-pipeline-{}-{number}", std::process::id());
-        let path = Path::new("/dev/shm").join(name);
-        std::fs::create_dir_all(&path).unwrap();
-        Self(path)
-    }
-}
-
-impl Drop for Directory {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
-    }
-}
-
 impl Core {
     /// Opens a market and starts its day: two firms, ALFA and BETA, with a port each, the
     /// instrument ACME, and the additional definitions in `rules`.
     pub(crate) fn open(segment_bytes: u64, rules: &str) -> Self {
-        let directory = Directory::make();
-        let key = load_or_create_cluster_key(&directory.0.join("cluster.key")).unwrap();
+        let directory = TempDir::with_prefix_in("rialto-pipeline-", "/dev/shm").unwrap();
+        let key = load_or_create_cluster_key(&directory.path().join("cluster.key")).unwrap();
         let market = Market::parse(Path::new("market"), &(market_text() + rules)).unwrap();
         let secrets = PortSecrets::generate(market.port_names()).unwrap();
         let definitions = market.commands(&key, &secrets, OPENING).concat();
@@ -94,7 +71,7 @@ impl Core {
         };
         let log = |name: &str, kind| {
             let options = Options::new(kind, segment_bytes);
-            Writer::open(&directory.0.join(name), options).unwrap().0
+            Writer::open(&directory.path().join(name), options).unwrap().0
         };
         let commands = log("commands", LogKind::Commands);
         let events = log("events", LogKind::Events);
@@ -105,7 +82,7 @@ impl Core {
         let capacity = Capacity { orders: 8_192, ports, ..Capacity::SMALL };
         let limits = capacity.limits(segment_bytes);
         let engine = Engine::new(&limits, IndexSeed::new([0; IndexSeed::BYTES]));
-        let path = directory.0.join(COUNTERS_FILE);
+        let path = directory.path().join(COUNTERS_FILE);
         let mut counters = CounterFile::create(&path, 1, OPENING).unwrap();
         let published =
             counters.block("engine", &[EngineCounters::NAMES, EngineGauges::NAMES].concat());
@@ -217,6 +194,11 @@ impl<T: Transport + std::fmt::Debug> Pipeline<T> {
         run(market_data, core.now);
     }
 
+    /// Advances time without running a cycle.
+    pub(crate) fn wait(&mut self, span: Nanos) {
+        self.core.now = self.core.now.after(span);
+    }
+
     /// The login packet of a port that requests new messages only.
     pub(crate) fn login(&self, port: &str) -> Vec<u8> {
         self.login_from(port, 0)
@@ -237,11 +219,6 @@ impl<T: Transport + std::fmt::Debug> Pipeline<T> {
         let size = request.emit(&mut packet);
         packet[..size].to_vec()
     }
-}
-
-/// The lines of a record, for a ring.
-pub(crate) fn lines(record: &impl Record) -> &[Line] {
-    record.lines()
 }
 
 /// Definitions of `count` additional ports of ALFA.

@@ -1,37 +1,28 @@
 //! Tests UFO on the whole path, over our own network stack on a wire in memory: floods, spoofed
 //! addresses and guessed secrets are counted, and other participants are answered as on an idle
 //! exchange. No memory is allocated.
-#![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
-
-mod pipeline;
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use rialto::agent::Agent;
-use rialto::counters::CounterBlock;
 use rialto::net::device::{Device, FrameBurst};
-use rialto::net::ethernet::{ETHER_TYPE_ARP, ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
-use rialto::net::ipv4::{Ipv4Header, PROTOCOL_UDP};
+use rialto::net::ethernet::{ETHER_TYPE_ARP, EthernetHeader};
+use rialto::net::ipv4::Ipv4Header;
 use rialto::net::udp::UdpHeader;
 use rialto::net::{MemoryDevice, Stack, StackConfig};
-use rialto::sys::alloc_count::{CountingAllocator, counted};
-use rialto::types::{Nanos, Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
-use rialto::wire::ouch::{CANCEL_BYTES_MAX, Cancel, ENTER_BYTES_MAX, Enter, Options};
+use rialto::sys::alloc_count::counted;
+use rialto::types::{Nanos, Side};
 use rialto::wire::soup::{self, Packet};
 use rialto::wire::ufo::{Downstream, LoginRequest, RetransmissionRequest, Upstream};
 
-use pipeline::Pipeline;
-use pipeline::uncounted::Uncounted;
+use crate::agents::Pipeline;
+use crate::network::{THEIR_MAC, THEIRS, send_datagram, send_frame, stack, tcp_and_udp};
+use crate::orders::{cancel, enter};
+use crate::uncounted::Uncounted;
 
-#[global_allocator]
-static ALLOCATOR: CountingAllocator = CountingAllocator;
-
-const OURS: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(10, 9, 0, 1), 7_001);
-/// The address of the near end of a wire in memory.
-const OUR_MAC: MacAddress = MacAddress([2, 0, 0, 0, 0, 1]);
 /// The brokers' host, whose Ethernet address is configured.
-const ALFA: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(10, 9, 0, 2), 5_001);
-const BETA: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(10, 9, 0, 2), 5_002);
+const ALFA: SocketAddrV4 = SocketAddrV4::new(THEIRS, 5_001);
+const BETA: SocketAddrV4 = SocketAddrV4::new(THEIRS, 5_002);
 /// A host whose address others use as a false source, and which answers nothing.
 const VICTIM: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(10, 9, 0, 99), 5_001);
 /// The multicast group of the feed.
@@ -60,14 +51,8 @@ struct Heard {
 
 impl World {
     fn new(messages_per_second_max: Option<u32>) -> Self {
-        let (near, far) = MemoryDevice::pair(4_096);
-        let config = StackConfig {
-            receive_port: Some(OURS.port()),
-            neighbours: vec![(*ALFA.ip(), far.mac())],
-            ..StackConfig::new(*OURS.ip(), 24, OURS.port())
-        };
-        let device = Uncounted::new(near);
-        let stack = Stack::new(config, device, CounterBlock::none()).unwrap();
+        let config = StackConfig { neighbours: vec![(THEIRS, THEIR_MAC)], ..tcp_and_udp() };
+        let (stack, far) = stack(config, 4_096);
         let pipeline = Pipeline::open_throttled(stack, SEGMENT_BYTES, messages_per_second_max);
         let mut world = Self { pipeline, far, tells_victim: false };
         world.cycle();
@@ -91,39 +76,14 @@ impl World {
         }
     }
 
-    /// Advances time without running a cycle.
-    fn wait(&mut self, span: Nanos) {
-        let now = &mut self.pipeline.core.now;
-        *now = now.after(span);
-    }
-
     /// Sends a datagram with this source address.
     fn sends(&mut self, from: SocketAddrV4, messages: &[Upstream<'_>]) -> usize {
         let (mut datagram, mut end) = ([0; 1_472], 0);
         for message in messages {
             end = message.emit(&mut datagram, end).unwrap();
         }
-        self.sends_bytes(from, &datagram[..end])
-    }
-
-    fn sends_bytes(&mut self, from: SocketAddrV4, payload: &[u8]) -> usize {
-        let ethernet = EthernetHeader {
-            destination: OUR_MAC,
-            source: self.far.mac(),
-            ether_type: ETHER_TYPE_IPV4,
-        };
-        let ip = Ipv4Header {
-            source: *from.ip(),
-            destination: *OURS.ip(),
-            protocol: PROTOCOL_UDP,
-            ttl: 64,
-            payload_len: u16::try_from(UdpHeader::LEN + payload.len()).unwrap(),
-        };
-        let udp = UdpHeader { source_port: from.port(), destination_port: OURS.port() };
-        let frame = [&ethernet.emit()[..], &ip.emit(), &udp.emit(&ip, payload), payload].concat();
-        self.far.transmit(frame.len(), |out| out.copy_from_slice(&frame)).unwrap();
-        self.far.flush();
-        payload.len()
+        send_datagram(&mut self.far, from, &datagram[..end]);
+        end
     }
 
     /// Returns what was sent to an address, and drops everything sent to others.
@@ -156,17 +116,12 @@ impl World {
 
     /// The far end answers an ARP request as the owner of the address.
     fn answers(&mut self, question: &[u8]) {
-        let mac = self.far.mac();
         let mut packet = question[..28].to_vec();
         packet[7] = 2;
         packet.copy_within(24..28, 14);
-        packet[8..14].copy_from_slice(&mac.0);
+        packet[8..14].copy_from_slice(&THEIR_MAC.0);
         packet[18..28].copy_from_slice(&question[8..18]);
-        let header =
-            EthernetHeader { destination: OUR_MAC, source: mac, ether_type: ETHER_TYPE_ARP };
-        let frame = [&header.emit()[..], &packet].concat();
-        self.far.transmit(frame.len(), |out| out.copy_from_slice(&frame)).unwrap();
-        self.far.flush();
+        send_frame(&mut self.far, ETHER_TYPE_ARP, &packet);
     }
 
     fn login_of(&self, port: &str) -> LoginRequest {
@@ -208,22 +163,6 @@ impl Heard {
     }
 }
 
-fn enter(number: u32, side: Side) -> Vec<u8> {
-    let (symbol, price) = (Symbol::new("ACME").unwrap(), Price(250_000));
-    let number = UserRefNum(number);
-    let order = Enter::new(number, side, Quantity(100), symbol, price, TimeInForce::Day);
-    let mut message = [0; ENTER_BYTES_MAX];
-    let length = order.emit(&Options::default(), &mut message);
-    message[..length].to_vec()
-}
-
-fn cancel(number: u32) -> Vec<u8> {
-    let mut message = [0; CANCEL_BYTES_MAX];
-    let cancel = Cancel::new(UserRefNum(number), Quantity::ZERO);
-    let size = cancel.emit(&Options::default(), &mut message);
-    message[..size].to_vec()
-}
-
 fn again(sequence: u32, count: u16) -> Upstream<'static> {
     Upstream::Retransmission(RetransmissionRequest { sequence, count })
 }
@@ -248,7 +187,7 @@ fn session_over_its_limit_is_throttled_and_others_do_not_wait() {
     assert!((95..=110).contains(&heard), "{heard}");
     assert!(world.counters().datagrams_throttled >= 890);
     // The other messages are lost, but the session continues and can send again.
-    world.wait(Nanos::SECOND);
+    world.pipeline.wait(Nanos::SECOND);
     world.is_served(ALFA, 2_000);
     assert_eq!((world.counters().floods, world.counters().violations), (0, 0));
 }
@@ -353,7 +292,7 @@ fn flood_from_unknown_peers_is_not_answered_and_sessions_do_not_wait() {
             let from = SocketAddrV4::new(*VICTIM.ip(), 1_000 * round + port);
             let stranger = SocketAddrV4::new(*ALFA.ip(), 1_000 * round + port);
             world.sends(from, &[Upstream::Unsequenced(&order), Upstream::Logoff]);
-            world.sends_bytes(stranger, &[0xFF; 300]);
+            send_datagram(&mut world.far, stranger, &[0xFF; 300]);
         }
         world.is_served(ALFA, round.into());
     }
@@ -400,7 +339,7 @@ fn spoofed_login_sends_the_victim_a_bounded_stream_for_a_bounded_time() {
         world.cycle();
         world.heard_by(ALFA);
     }
-    world.wait(Nanos::SECOND);
+    world.pipeline.wait(Nanos::SECOND);
     // Whoever knows a port's secret can direct its stream to another host, but only at the stated
     // rate.
     world.tells_victim = true;
@@ -419,11 +358,11 @@ fn spoofed_login_sends_the_victim_a_bounded_stream_for_a_bounded_time() {
     // A burst, the last request that exceeds it, and the messages allowed for 24 ms.
     assert!((10_000..=16_384 + 512 + 1_300).contains(&heard), "{heard}");
     assert!(world.counters().retransmissions_refused > 30, "{:?}", world.counters());
-    world.wait(Nanos::from_secs(25));
+    world.pipeline.wait(Nanos::from_secs(25));
     world.cycles(CYCLES_MAX);
     assert_eq!(world.heard_by(VICTIM).rejected, 1);
     for _ in 0..5 {
-        world.wait(Nanos::SECOND);
+        world.pipeline.wait(Nanos::SECOND);
         world.cycles(CYCLES_MAX);
         assert_eq!(world.heard_by(VICTIM).bytes, 0);
     }
@@ -446,7 +385,7 @@ fn unreachable_peer_delays_no_others_and_gets_its_messages_later() {
     world.tells_victim = true;
     let mut heard = 0;
     for _ in 0..200 {
-        world.wait(Nanos::from_millis(20));
+        world.pipeline.wait(Nanos::from_millis(20));
         world.cycle();
         heard += world.heard_by(VICTIM).messages;
     }
@@ -490,8 +429,8 @@ fn nothing_is_allocated_for_orders_and_retransmissions() {
         world.sends(ALFA, &[Upstream::Unsequenced(&one), Upstream::Heartbeat]);
         world.sends(BETA, &[Upstream::Unsequenced(&other)]);
         world.sends(ALFA, &[again(2 * step + 1, 20)]);
-        world.sends_bytes(ALFA, &nonsense[1..]);
-        world.sends_bytes(VICTIM, &nonsense);
+        send_datagram(&mut world.far, ALFA, &nonsense[1..]);
+        send_datagram(&mut world.far, VICTIM, &nonsense);
         for _ in 0..6 {
             let count = world.cycle();
             allocated += if step < 600 { 0 } else { count };

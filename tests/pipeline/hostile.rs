@@ -1,28 +1,24 @@
 //! Tests participants that read no messages or send without end, on the whole path over our own TCP
 //! stack on a wire in memory. The cost of each is counted, and others are answered as on an idle
 //! exchange.
-#![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
-mod pipeline;
-
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::Ipv4Addr;
 
 use rialto::agent::{Agent, Publisher};
-use rialto::counters::CounterBlock;
 use rialto::net::device::{Device, FrameBurst};
 use rialto::net::ipv4::Ipv4Network;
 use rialto::net::{
     AccessList, ClientConnection, ClientHost, MemoryDevice, PortNetworks, Stack, StackConfig,
 };
 use rialto::sys::cpu_time::thread_cpu_time;
-use rialto::types::{Nanos, PortName, Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
-use rialto::wire::ouch::{ENTER_BYTES_MAX, Enter, Options};
+use rialto::types::{Nanos, PortName, Side};
 use rialto::wire::soup::{self, Packet};
 
-use pipeline::{Pipeline, port_name, ports};
+use crate::agents::{Pipeline, port_name, ports};
+use crate::network::{OURS, host, stack, tcp};
+use crate::orders::{enter, packet};
+use crate::uncounted::Uncounted;
 
-const OURS: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(10, 9, 0, 1), 7_001);
-const THEIRS: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 2);
 /// Messages that a gateway reads of one session before the next one has its turn.
 const MESSAGES_PER_TURN: u64 = 16;
 /// Cycles in which an idle exchange answers an order, with a margin.
@@ -32,7 +28,7 @@ const SEGMENT_BYTES: u64 = 16 << 20;
 
 /// An exchange and the host of its participants.
 struct World {
-    pipeline: Pipeline<Stack<MemoryDevice>>,
+    pipeline: Pipeline<Stack<Uncounted>>,
     host: ClientHost<MemoryDevice>,
 }
 
@@ -54,27 +50,20 @@ impl World {
 
     /// Creates an exchange with ports for this many additional sessions.
     fn with_ports(count: usize) -> Self {
-        let mut config = StackConfig::new(*OURS.ip(), 24, OURS.port());
-        config.connections_per_source_max = config.connections_max;
-        let (near, far) = MemoryDevice::pair(1_024);
-        let stack = Stack::new(config, near, CounterBlock::none()).unwrap();
+        let config = StackConfig { connections_per_source_max: tcp().connections_max, ..tcp() };
+        let (stack, far) = stack(config, 1_024);
         Self::over(Pipeline::open(stack, SEGMENT_BYTES, &ports(count)), far)
     }
 
     /// Creates an exchange with a limit of messages a second for each session.
     fn throttled(messages_per_second_max: Option<u32>) -> Self {
-        let (near, far) = MemoryDevice::pair(1_024);
-        let stack =
-            Stack::new(StackConfig::new(*OURS.ip(), 24, OURS.port()), near, CounterBlock::none())
-                .unwrap();
+        let (stack, far) = stack(tcp(), 1_024);
         let pipeline = Pipeline::open_throttled(stack, SEGMENT_BYTES, messages_per_second_max);
         Self::over(pipeline, far)
     }
 
-    fn over(pipeline: Pipeline<Stack<MemoryDevice>>, far: MemoryDevice) -> Self {
-        let network = Ipv4Network::new(THEIRS, 24).unwrap();
-        let host = ClientHost::new(far, network, OURS, pipeline.core.now);
-        Self { pipeline, host }
+    fn over(pipeline: Pipeline<Stack<Uncounted>>, far: MemoryDevice) -> Self {
+        Self { host: host(far, pipeline.core.now), pipeline }
     }
 
     fn login(&mut self, port: &str, source_port: u16) -> Client {
@@ -101,12 +90,6 @@ impl World {
         self.host.poll(self.pipeline.core.now);
     }
 
-    /// Advances time without running a cycle.
-    fn wait(&mut self, span: Nanos) {
-        let now = &mut self.pipeline.core.now;
-        *now = now.after(span);
-    }
-
     /// Runs cycles until the client has received `count` more messages, and returns the number of
     /// cycles.
     fn hears(&mut self, client: &mut Client, count: usize) -> usize {
@@ -127,14 +110,8 @@ impl World {
 impl Client {
     /// Queues an order of 100 ACME at 25.00.
     fn enters(&mut self, side: Side) {
-        let (symbol, price) = (Symbol::new("ACME").unwrap(), Price(250_000));
-        let number = UserRefNum(self.next);
+        self.unsent.extend(packet(&enter(self.next, side)));
         self.next += 1;
-        let order = Enter::new(number, side, Quantity(100), symbol, price, TimeInForce::Day);
-        let mut message = [0; ENTER_BYTES_MAX];
-        let length = order.emit(&Options::default(), &mut message);
-        self.unsent.extend(soup::unsequenced_header(length).unwrap());
-        self.unsent.extend(&message[..length]);
     }
 
     /// Sends as many bytes as the connection accepts.
@@ -293,11 +270,11 @@ fn unfinished_logins_are_disconnected_and_cost_only_what_they_send() {
         for _ in 0..20 {
             world.cycle();
         }
-        world.wait(Nanos::from_millis(500));
+        world.pipeline.wait(Nanos::from_millis(500));
         honest.enters(Side::Buy);
         let cycles = world.hears(&mut honest, 1);
         assert!(cycles <= CYCLES_MAX, "an order took {cycles} cycles in second {second}");
-        world.wait(Nanos::from_millis(499));
+        world.pipeline.wait(Nanos::from_millis(499));
         world.cycle();
     }
     // The timers of the honest client fire each second, those of the others once per turn of the
@@ -308,7 +285,7 @@ fn unfinished_logins_are_disconnected_and_cost_only_what_they_send() {
     assert_eq!((counters.silent, counters.logins, counters.violations), (0, 1, 0));
 
     for _ in 0..4_000 {
-        world.wait(Nanos::from_millis(1));
+        world.pipeline.wait(Nanos::from_millis(1));
         world.cycle();
         honest.unsent.clear();
     }
@@ -327,7 +304,7 @@ fn idle_seconds_get_heartbeats_and_a_silent_client_is_disconnected() {
     let mut last = world.pipeline.core.now;
     let (start, mut heartbeats) = (last, silent.heartbeats);
     while world.pipeline.gateway.counters().silent == 0 {
-        world.wait(Nanos::from_millis(1));
+        world.pipeline.wait(Nanos::from_millis(1));
         world.cycle();
         silent.takes(&mut world.host);
         if silent.heartbeats > heartbeats {
@@ -392,11 +369,10 @@ fn logins_among_ten_thousand_sessions_cost_at_most_twice_the_first_ones() {
     /// The highest allowed ratio between the cost of a login among all sessions and of one among
     /// few. It should be equal; the rest allows for a busy machine.
     const RATIO_MAX: u64 = 2;
-    let (near, mut far) = MemoryDevice::pair(8_192);
     let mut config = StackConfig::new(*OURS.ip(), 16, OURS.port());
     (config.connections_max, config.connections_per_source_max) = (SESSIONS, PER_HOST);
     (config.rx_buffer_bytes, config.tx_buffer_bytes) = (4_096, 4_096);
-    let stack = Stack::new(config, near, CounterBlock::none()).unwrap();
+    let (stack, mut far) = stack(config, 8_192);
     let mut pipeline = Pipeline::open(stack, 4 * SEGMENT_BYTES, &ports(SESSIONS));
     let start = pipeline.core.now;
     // CPU time for the logins of each host.
@@ -435,7 +411,7 @@ fn logins_among_ten_thousand_sessions_cost_at_most_twice_the_first_ones() {
         }
         costs.push(cost);
         // Lets the host acknowledge what it has received.
-        pipeline.core.now = pipeline.core.now.after(Nanos::from_millis(11));
+        pipeline.wait(Nanos::from_millis(11));
         host.poll(pipeline.core.now);
         relay(&mut wire, &mut far);
     }
@@ -477,7 +453,7 @@ fn session_over_its_limit_waits_without_loss_and_others_are_not_delayed() {
         let cycles = world.hears(&mut honest, 1);
         assert!(cycles <= CYCLES_MAX, "an order took {cycles} cycles");
         noisy.takes(&mut world.host);
-        world.wait(Nanos::from_millis(5));
+        world.pipeline.wait(Nanos::from_millis(5));
         let elapsed = world.pipeline.core.now.since(start);
         seconds = elapsed.0 / Nanos::SECOND.0;
         // The messages allowed for the first second come at once.
@@ -506,7 +482,7 @@ fn session_that_stays_over_its_limit_is_disconnected() {
         honest.enters(Side::Buy);
         world.hears(&mut honest, 1);
         noisy.takes(&mut world.host);
-        world.wait(Nanos::from_millis(10));
+        world.pipeline.wait(Nanos::from_millis(10));
         let elapsed = world.pipeline.core.now.since(start);
         assert!(elapsed < Nanos::from_secs(40), "{:?}", world.pipeline.gateway.counters());
     }
@@ -521,9 +497,7 @@ fn session_that_stays_over_its_limit_is_disconnected() {
 #[test]
 fn login_in_progress_ends_when_its_port_is_restricted_to_other_networks() {
     let told = Publisher::new(PortNetworks::default());
-    let (near, far) = MemoryDevice::pair(1_024);
-    let config = StackConfig::new(*OURS.ip(), 24, OURS.port());
-    let stack = Stack::new(config, near, CounterBlock::none()).unwrap();
+    let (stack, far) = stack(tcp(), 1_024);
     let mut world = World::over(Pipeline::open_told(stack, SEGMENT_BYTES, told.watch()), far);
     let mut honest = world.login("ALFA01", 40_002);
     let connection = world.host.connect(40_001);

@@ -1,9 +1,6 @@
 //! Checks which sessions have a turn in a duty cycle of the gateway, and how long each turn is. The
 //! transport accepts and delivers everything at once, so that only the gateway's turns limit a
 //! session.
-#![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
-
-mod pipeline;
 
 use std::collections::VecDeque;
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -11,11 +8,11 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use rialto::agent::Agent;
 use rialto::net::{ConnectionId, NetEvent, Transport};
-use rialto::types::{Nanos, Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
-use rialto::wire::ouch::{ENTER_BYTES_MAX, Enter, Options};
+use rialto::types::{Nanos, Side, TimeInForce};
 use rialto::wire::soup::{self, Packet};
 
-use pipeline::{Pipeline, port_name, ports};
+use crate::agents::{Pipeline, port_name, ports};
+use crate::orders;
 
 /// Sessions that have a turn in a duty cycle, in each direction.
 const TURNS: usize = 64;
@@ -260,12 +257,8 @@ fn heard(lines: &[Line], count: usize) -> Vec<usize> {
 
 /// An order in an unknown symbol, which gets exactly one message as its answer.
 fn order(number: usize) -> Vec<u8> {
-    let (symbol, price) = (Symbol::new("NOSUCH").unwrap(), Price(250_000));
-    let number = UserRefNum(u32::try_from(number).unwrap());
-    let order = Enter::new(number, Side::Buy, Quantity(100), symbol, price, TimeInForce::Day);
-    let mut message = [0; ENTER_BYTES_MAX];
-    let length = order.emit(&Options::default(), &mut message);
-    [&soup::unsequenced_header(length).unwrap(), &message[..length]].concat()
+    let number = u32::try_from(number).unwrap();
+    orders::packet(&orders::order(number, Side::Buy, "NOSUCH", 250_000, TimeInForce::Day))
 }
 
 #[test]

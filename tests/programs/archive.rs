@@ -1,41 +1,39 @@
 //! Tests `rialto archive` and `rialto report` as far as this program does them: it starts the
 //! programs `rialto-archive` and `rialto-reporter` beside it.
 
-#![allow(clippy::unwrap_used)]
-
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-/// A directory with `rialto` in it and nothing else, removed at the end.
-struct Installed(PathBuf);
+use tempfile::TempDir;
+
+/// A directory with `rialto` in it and nothing else.
+struct Installed(TempDir);
 
 impl Installed {
-    fn new(name: &str) -> Self {
-        let name = format!("rialto-installed-{}-{name}", std::process::id());
-        let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
-        fs::create_dir_all(&path).unwrap();
-        fs::hard_link(env!("CARGO_BIN_EXE_rialto"), path.join("rialto")).unwrap();
-        Self(path)
+    fn new() -> Self {
+        let directory = crate::scratch();
+        fs::hard_link(env!("CARGO_BIN_EXE_rialto"), directory.path().join("rialto")).unwrap();
+        Self(directory)
     }
 
-    fn archive(&self, arguments: &[&str]) -> Output {
-        Command::new(self.0.join("rialto")).arg("archive").args(arguments).output().unwrap()
+    /// Adds a program that prints its arguments and ends with this status.
+    fn add(&self, program: &str, status: u8) {
+        let path = self.0.path().join(program);
+        fs::write(&path, format!("#!/bin/sh\necho \"$#: $*\"\nexit {status}\n")).unwrap();
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
     }
-}
 
-impl Drop for Installed {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
+    fn run(&self, command: &str, arguments: &[&str]) -> Output {
+        Command::new(self.0.path().join("rialto")).arg(command).args(arguments).output().unwrap()
     }
 }
 
 #[test]
 fn missing_archiver_is_reported_with_the_command_to_build_it() {
-    let installed = Installed::new("alone");
+    let installed = Installed::new();
     for arguments in [&["eod", "/nowhere", "--logs", "/nowhere"][..], &["--help"], &[]] {
-        let Output { status, stderr, .. } = installed.archive(arguments);
+        let Output { status, stderr, .. } = installed.run("archive", arguments);
         let said = String::from_utf8(stderr).unwrap();
         assert_eq!(status.code(), Some(1), "{said}");
         assert!(said.contains("/rialto-archive: not found"), "{said}");
@@ -45,17 +43,15 @@ fn missing_archiver_is_reported_with_the_command_to_build_it() {
 
 #[test]
 fn archiver_runs_with_the_same_arguments_and_exit_status() {
-    let installed = Installed::new("beside");
-    let archiver = installed.0.join("rialto-archive");
-    fs::write(&archiver, "#!/bin/sh\necho \"$#: $*\"\nexit 7\n").unwrap();
-    fs::set_permissions(&archiver, fs::Permissions::from_mode(0o755)).unwrap();
+    let installed = Installed::new();
+    installed.add("rialto-archive", 7);
     for (arguments, said) in [
         (&["eod", "/a b", "--logs", "/c"][..], "4: eod /a b --logs /c\n"),
         (&["--help"], "1: --help\n"),
         (&["verify", "-x", "--", "y"], "4: verify -x -- y\n"),
         (&[], "0: \n"),
     ] {
-        let Output { status, stdout, .. } = installed.archive(arguments);
+        let Output { status, stdout, .. } = installed.run("archive", arguments);
         assert_eq!(String::from_utf8(stdout).unwrap(), said);
         assert_eq!(status.code(), Some(7));
     }
@@ -63,18 +59,14 @@ fn archiver_runs_with_the_same_arguments_and_exit_status() {
 
 #[test]
 fn the_reporter_is_found_beside_this_program_too() {
-    let installed = Installed::new("reporter");
-    let report = |arguments: &[&str]| {
-        Command::new(installed.0.join("rialto")).arg("report").args(arguments).output().unwrap()
-    };
+    let installed = Installed::new();
+    let report = |arguments: &[&str]| installed.run("report", arguments);
     let Output { status, stderr, .. } = report(&["trades", "--database", "/nowhere"]);
     let said = String::from_utf8(stderr).unwrap();
     assert_eq!(status.code(), Some(1), "{said}");
     assert!(said.contains("/rialto-reporter: not there"), "{said}");
     assert!(said.contains("cargo build --release --package rialto-reporter"), "{said}");
-    let reporter = installed.0.join("rialto-reporter");
-    fs::write(&reporter, "#!/bin/sh\necho \"$#: $*\"\nexit 2\n").unwrap();
-    fs::set_permissions(&reporter, fs::Permissions::from_mode(0o755)).unwrap();
+    installed.add("rialto-reporter", 2);
     let Output { status, stdout, .. } = report(&["reconcile", "--logs", "/a b"]);
     assert_eq!(String::from_utf8(stdout).unwrap(), "3: reconcile --logs /a b\n");
     assert_eq!(status.code(), Some(2));

@@ -1,20 +1,28 @@
 //! Runs the demo as a user does: a node, brokers and a subscriber as processes on a private
 //! network. Its statements about the feed must be true without losses and with a lost datagram.
-#![expect(clippy::unwrap_used, reason = "this is a test, its helpers too")]
+//!
+//! Brokers skip orders when a busy host delays them. So a test that needs many orders waits until
+//! the demo has reported them, and then stops it.
 
-use std::io::{BufRead as _, BufReader};
-use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::io::{BufRead as _, BufReader, Lines};
+use std::path::Path;
+use std::process::{Child, ChildStdout, Command, Output, Stdio};
 
 use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::scratch;
 
 const BACKEND: &str = if cfg!(feature = "dpdk") { "dpdk" } else { "kernel" };
 
 #[test]
 fn orders_trade_and_the_feed_alone_gives_equal_books() {
-    let (result, stdout) = demo("well", &["--duration", "3", "--rate", "400"]);
+    let mut demo = Demo::start(&[]);
+    demo.await_orders(1_200);
+    let result = demo.stop();
     let number = |key: &str| result[key].as_u64().unwrap();
-    assert_eq!((number("orders"), number("accepted"), number("rejected")), (1_200, 1_200, 0));
+    assert!(number("orders") >= 1_200, "{result}");
+    assert_eq!((number("accepted"), number("rejected")), (number("orders"), 0));
     assert!(number("executions") >= 60, "{result}");
     assert!(number("symbols_traded") >= 18, "{result}");
     assert!(number("feed_messages") > 1_000, "{result}");
@@ -22,70 +30,102 @@ fn orders_trade_and_the_feed_alone_gives_equal_books() {
     assert_eq!((number("broker_processes"), number("feed_gaps")), (4, 0));
     assert_eq!(result["books_equal"], true, "{result}");
     assert_eq!(result["backend"], BACKEND);
-    assert!(stdout.lines().filter(|line| line.contains("orders/s")).count() >= 2, "{stdout}");
+}
+
+/// That the schedules of the brokers add up to exactly this number is a unit test of the demo.
+#[test]
+fn demo_ends_by_itself_after_at_most_its_rate_times_its_duration_in_orders() {
+    let output = command(scratch().path(), "2").output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let said = String::from_utf8(output.stdout).unwrap();
+    let result: Value = serde_json::from_str(said.lines().last().unwrap()).unwrap();
+    assert!(result["orders"].as_u64().unwrap() <= 800, "{result}");
+    assert!(result["accepted"] == result["orders"] && result["books_equal"] == true, "{result}");
 }
 
 #[test]
 fn client_in_another_terminal_can_trade() {
-    let directory = directory("guest");
-    let mut demo = command(&directory, &["--duration", "30", "--rate", "400"]);
-    let mut demo = demo.stdout(Stdio::piped()).spawn().unwrap();
-    let mut said = BufReader::new(demo.stdout.take().unwrap()).lines().map(Result::unwrap);
-    let way = said.find(|line| line.contains(" client ")).expect("a command to trade by");
-    // From the first such line on, brokers are trading.
-    said.find(|line| line.contains("orders/s")).expect("a line each second");
-    let Output { status, stdout, stderr } = Command::new("sh").args(["-c", &way]).output().unwrap();
-    let [stdout, stderr] = [stdout, stderr].map(|bytes| String::from_utf8(bytes).unwrap());
-    assert!(status.success() && stdout.contains("executed"), "{way}\n{stdout}\n{stderr}");
-    let told = Command::new("kill").arg(demo.id().to_string()).status().unwrap();
-    let last = said.last().unwrap();
-    assert!(told.success() && demo.wait().unwrap().success(), "{last}");
-    assert!(last.contains("\"books_equal\":true"), "{last}");
-    std::fs::remove_dir_all(directory).unwrap();
+    let mut demo = Demo::start(&[]);
+    let way = demo.await_line(" client ");
+    // The guest's market order needs offers in its book.
+    demo.await_orders(400);
+    let output = Command::new("sh").args(["-c", &way]).output().unwrap();
+    let said = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success() && said.contains("executed"), "{way}\n{output:?}");
+    assert_eq!(demo.stop()["books_equal"], true);
 }
 
 #[test]
 fn lost_datagram_is_reported_as_a_gap_and_unequal_books() {
-    let (result, _) = demo("gap", &["--duration", "2", "--rate", "400", "--drop", "100"]);
+    let mut demo = Demo::start(&["--drop", "100"]);
+    while demo.await_line("orders/s").ends_with("feed gaps 0") {}
+    let result = demo.stop();
     assert!(result["feed_gaps"].as_u64().unwrap() > 0, "{result}");
     assert_eq!(result["books_equal"], false, "{result}");
 }
 
 #[test]
 fn failed_process_is_reported_with_its_error() {
-    let directory = directory("failure");
+    let directory = scratch();
     // The node cannot write its file, because a directory has the name.
-    std::fs::create_dir_all(directory.join("secrets.unconfirmed.new")).unwrap();
-    let Output { status, stderr, .. } = run(&directory, &["--duration", "1", "--rate", "10"]);
+    std::fs::create_dir(directory.path().join("secrets.unconfirmed.new")).unwrap();
+    let Output { status, stderr, .. } = command(directory.path(), "1").output().unwrap();
     let stderr = String::from_utf8(stderr).unwrap();
     assert!(!status.success());
     assert!(stderr.contains("node ended with exit status: 1"), "{stderr}");
     assert!(stderr.contains("secrets.unconfirmed: cannot be written"), "{stderr}");
-    std::fs::remove_dir_all(directory).unwrap();
 }
 
-/// Runs the demo in a directory of its own and returns its result and what it printed.
-fn demo(name: &str, arguments: &[&str]) -> (Value, String) {
-    let directory = directory(name);
-    let Output { status, stdout, stderr } = run(&directory, arguments);
-    let [stdout, stderr] = [stdout, stderr].map(|bytes| String::from_utf8(bytes).unwrap());
-    assert!(status.success(), "{status}\n{stdout}\n{stderr}");
-    let result = serde_json::from_str(stdout.lines().last().unwrap()).unwrap();
-    std::fs::remove_dir_all(directory).unwrap();
-    (result, stdout)
+/// A demo that runs until it is stopped. Its duration only bounds a failure.
+struct Demo {
+    process: Child,
+    said: Lines<BufReader<ChildStdout>>,
+    _directory: TempDir,
 }
 
-fn run(directory: &Path, arguments: &[&str]) -> Output {
-    command(directory, arguments).output().unwrap()
+impl Demo {
+    fn start(arguments: &[&str]) -> Self {
+        let directory = scratch();
+        let mut command = command(directory.path(), "90");
+        let mut process = command.args(arguments).stdout(Stdio::piped()).spawn().unwrap();
+        let said = BufReader::new(process.stdout.take().unwrap()).lines();
+        Self { process, said, _directory: directory }
+    }
+
+    fn await_line(&mut self, words: &str) -> String {
+        let line = self.said.by_ref().map(Result::unwrap).find(|line| line.contains(words));
+        line.unwrap_or_else(|| panic!("the demo ended before a line with {words:?}"))
+    }
+
+    /// Reads the lines of each second until they add up to this many orders.
+    fn await_orders(&mut self, mut orders: u64) {
+        while orders > 0 {
+            let line = self.await_line("orders/s");
+            let entered = line.split_whitespace().nth(2).unwrap();
+            orders = orders.saturating_sub(entered.parse().unwrap());
+        }
+    }
+
+    /// Stops the demo by SIGTERM and returns its result.
+    fn stop(mut self) -> Value {
+        rialto::sys::process::terminate(&mut self.process).unwrap();
+        let last = self.said.by_ref().last().unwrap().unwrap();
+        assert!(self.process.wait().unwrap().success(), "{last}");
+        serde_json::from_str(&last).unwrap()
+    }
 }
 
-fn command(directory: &Path, arguments: &[&str]) -> Command {
+impl Drop for Demo {
+    fn drop(&mut self) {
+        // After a failure: a demo that is asked to stop removes its logs.
+        let _ended = rialto::sys::process::terminate(&mut self.process);
+        let _ended = self.process.wait();
+    }
+}
+
+fn command(directory: &Path, seconds: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rialto"));
-    command.args(["demo", "--symbols", "20", "--brokers", "4", "--dir"]).arg(directory);
-    command.args(arguments);
+    command.args(["demo", "--symbols", "20", "--brokers", "4", "--rate", "400"]);
+    command.args(["--duration", seconds, "--dir"]).arg(directory);
     command
-}
-
-fn directory(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("demo-{name}-{}", std::process::id()))
 }

@@ -1,6 +1,5 @@
 //! Runs the commands of the README's section "A first order" in their order, each in a terminal of
 //! its own.
-#![expect(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 use std::fs::{self, File};
 use std::os::unix::fs::symlink;
@@ -9,23 +8,25 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-const README: &str = include_str!("../README.md");
+use tempfile::TempDir;
+
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
-/// Timeout, longer than any step needs.
-const SOON: Duration = Duration::from_secs(30);
+/// Time-out of each step. It only bounds a failure.
+const SOON: Duration = Duration::from_mins(1);
 
 /// A checkout that contains the program under test, in a network namespace of its own, because the
 /// page uses fixed addresses.
 struct Checkout {
-    directory: PathBuf,
+    directory: TempDir,
     terminals: Vec<Child>,
     network: Child,
 }
 
 #[test]
 fn commands_of_the_readme_lead_to_a_trade() {
+    let readme = fs::read_to_string(Path::new(ROOT).join("README.md")).unwrap();
     let section =
-        README.split("\n## ").find(|section| section.starts_with("A first order")).unwrap();
+        readme.split("\n## ").find(|section| section.starts_with("A first order")).unwrap();
     let blocks = section.split("```sh\n").skip(1).map(|rest| rest.split("```").next().unwrap());
     let text = blocks.collect::<String>().replace("\\\n", " ");
     let [build, run, feed, sell, buy] = text.lines().collect::<Vec<_>>().try_into().unwrap();
@@ -43,8 +44,8 @@ fn commands_of_the_readme_lead_to_a_trade() {
 
 impl Checkout {
     fn new() -> Self {
-        let name = format!("readme-{}", std::process::id());
-        let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+        let scratch = crate::scratch();
+        let directory = scratch.path();
         fs::create_dir_all(directory.join("target/release")).unwrap();
         symlink(Path::new(ROOT).join("hwconfig"), directory.join("hwconfig")).unwrap();
         let program = directory.join("target/release/rialto");
@@ -55,15 +56,15 @@ impl Checkout {
         network.stdout(File::create(directory.join("network")).unwrap());
         let network = network.spawn().unwrap();
         wait_for(&directory.join("network"), "\n");
-        Self { directory, terminals: Vec::new(), network }
+        Self { directory: scratch, terminals: Vec::new(), network }
     }
 
     /// A command in a terminal of its own.
     fn types(&self, command: &str) -> Command {
-        let enter = fs::read_to_string(self.directory.join("network")).unwrap();
+        let enter = fs::read_to_string(self.directory.path().join("network")).unwrap();
         let mut words = enter.split_whitespace();
         let mut terminal = Command::new(words.next().unwrap());
-        let inside = format!("cd {} && exec {command}", self.directory.display());
+        let inside = format!("cd {} && exec {command}", self.directory.path().display());
         terminal.args(words).args(["sh", "-c", &inside]).stdin(Stdio::null());
         terminal
     }
@@ -71,7 +72,7 @@ impl Checkout {
     /// Starts a command that keeps running, and waits until it prints `ready`. Returns the file
     /// with its output.
     fn stays(&mut self, command: &str, ready: &str) -> PathBuf {
-        let out = self.directory.join(format!("out{}", self.terminals.len()));
+        let out = self.directory.path().join(format!("out{}", self.terminals.len()));
         let mut terminal = self.types(command);
         let terminal = terminal.stdout(File::create(&out).unwrap()).spawn().unwrap();
         self.terminals.push(terminal);
@@ -91,12 +92,11 @@ impl Checkout {
 impl Drop for Checkout {
     fn drop(&mut self) {
         for terminal in self.terminals.iter_mut().rev() {
-            let _ended_by_itself = Command::new("kill").arg(terminal.id().to_string()).status();
+            let _ended_by_itself = rialto::sys::process::terminate(terminal);
             let _ = terminal.wait();
         }
         drop(self.network.stdin.take());
         let _ = self.network.wait();
-        let _ = fs::remove_dir_all(&self.directory);
     }
 }
 

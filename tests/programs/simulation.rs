@@ -1,47 +1,65 @@
-//! Simulates three hundred clusters, each with its own seed, for a minute of faults. None may
-//! violate a guarantee, and all must converge again. `RIALTO_SEED=n` sets the first seed.
-#![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
-#![allow(clippy::print_stdout, reason = "the rate")]
+//! Simulates clusters, each with its own seed, for a minute of faults. None may violate a
+//! guarantee, and all must converge again. A failure prints the command that repeats it.
 
-use std::num::NonZero;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::thread;
-use std::time::Instant;
+use std::ops::Range;
 
 use rialto::sim::{Plan, run};
 
-const SEEDS: u64 = 300;
 const SECONDS: u64 = 60;
+/// Seeds outside the long tier, and in both tiers together.
+const FEW: u64 = 20;
+const MANY: u64 = 300;
 
 #[test]
-fn three_hundred_clusters_keep_their_guarantees_and_converge() {
-    let first = std::env::var("RIALTO_SEED").map_or(1, |text| text.parse().unwrap());
-    let next = AtomicU64::new(first);
-    let start = Instant::now();
-    let threads = thread::available_parallelism().map_or(1, NonZero::get);
-    let failed = thread::scope(|scope| {
-        let workers = (0..threads).map(|_| scope.spawn(|| failures(&next, first + SEEDS)));
-        let workers: Vec<_> = workers.collect();
-        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect::<Vec<_>>()
-    });
-    let rate = u128::from(SEEDS * SECONDS) * 1000 / start.elapsed().as_millis();
-    println!("{rate} simulated seconds a second on {threads} threads");
-    assert!(failed.is_empty(), "\n{}", failed.join("\n"));
+fn twenty_clusters_keep_their_guarantees_and_converge() {
+    let first = seed_or(1);
+    simulate(first..first + FEW);
 }
 
-/// Runs seeds until `end` is reached, and returns descriptions of the failed ones.
-fn failures(next: &AtomicU64, end: u64) -> Vec<String> {
+mod long {
+    use std::num::NonZero;
+    use std::thread;
+
+    use super::*;
+
+    #[test]
+    fn three_hundred_clusters_keep_their_guarantees_and_converge() {
+        on_all_cores(1..1 + MANY);
+    }
+
+    #[test]
+    fn clusters_with_new_seeds_keep_their_guarantees_and_converge() {
+        let first = seed_or(1 + MANY);
+        on_all_cores(first..first + MANY / 3);
+    }
+
+    fn on_all_cores(seeds: Range<u64>) {
+        let threads = thread::available_parallelism().map_or(1, NonZero::get);
+        thread::scope(|scope| {
+            for thread in 0..threads {
+                let seeds = seeds.clone().skip(thread).step_by(threads);
+                scope.spawn(|| simulate(seeds));
+            }
+        });
+    }
+}
+
+/// The first seed: that of `RIALTO_SEED`, if it is set.
+fn seed_or(usual: u64) -> u64 {
+    std::env::var("RIALTO_SEED")
+        .map_or(usual, |text| text.parse().expect("RIALTO_SEED is a number"))
+}
+
+fn simulate(seeds: impl Iterator<Item = u64>) {
     let mut failed = Vec::new();
-    loop {
-        let seed = next.fetch_add(1, Ordering::Relaxed);
-        if seed >= end {
-            return failed;
-        }
-        let outcome = run(&Plan::new(seed, SECONDS));
-        assert!(outcome.acknowledged > 0, "seed {seed} did nothing");
+    for seed in seeds {
+        let replay = format!("rialto sim --first {seed} --seeds 1 --seconds {SECONDS}");
+        let outcome = std::panic::catch_unwind(|| run(&Plan::new(seed, SECONDS)));
+        let outcome = outcome.unwrap_or_else(|_| panic!("{replay}: panicked"));
+        assert!(outcome.acknowledged > 0, "{replay}: nothing was acknowledged");
         if !outcome.violations.is_empty() || !outcome.converged {
-            let replay = format!("rialto sim --first {seed} --seeds 1 --seconds {SECONDS}");
             failed.push(format!("{replay}: {:?} {:#?}", outcome.violations, outcome.nodes));
         }
     }
+    assert!(failed.is_empty(), "\n{}", failed.join("\n"));
 }

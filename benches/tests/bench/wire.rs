@@ -1,19 +1,12 @@
-//! Runs `rialto bench wire` and its relatives as a user does, with the program `rialto` beside
-//! `rialto-bench`, which `cargo build` makes. This also tests the whole path of an
-//! order over each kind of device, between a real node and a client. Checks that all figures are
-//! there, not their values.
-#![cfg(feature = "dpdk")]
-#![allow(clippy::unwrap_used, reason = "helpers of tests are tests")]
+//! `rialto bench wire` and its relatives, with the program `rialto` beside `rialto-bench`. This
+//! also tests the whole path of an order over each kind of device, between a real node and a client.
 
-use std::fs;
-use std::io::Write as _;
-use std::process::Command;
-use std::sync::{Mutex, PoisonError};
+use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt as _;
 
 use serde_json::Value;
 
-/// Runs one after the other, because each one spins on both cores.
-static ALONE: Mutex<()> = Mutex::new(());
+use crate::{figures, positive};
 
 /// Few samples are enough, because the figures need not be precise.
 fn bench(arguments: &[&str]) -> Value {
@@ -22,29 +15,29 @@ fn bench(arguments: &[&str]) -> Value {
 
 const FEW: [&str; 4] = ["--rounds", "3", "--samples", "100"];
 
+/// Runs one benchmark at a time across all test processes, because each spins on two cores.
 fn run(bench: &str, arguments: &[&str]) -> Value {
-    let _alone = ALONE.lock().unwrap_or_else(PoisonError::into_inner);
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-bench"));
-    command.args([bench, "--json"]).args(arguments);
-    let output = command.output().unwrap();
-    let [stdout, stderr] =
-        [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
-    assert!(output.status.success(), "{}\n{stdout}\n{stderr}", output.status);
-    serde_json::from_str(&stdout).unwrap()
+    let alone = File::create(concat!(env!("CARGO_TARGET_TMPDIR"), "/wire.lock")).unwrap();
+    alone.lock().unwrap();
+    figures(bench, arguments).0
+}
+
+/// Checks the percentiles of echoes and orders, and their ratios.
+fn assert_latencies(figures: &Value) {
+    for kind in ["echo", "order"] {
+        assert!(positive(&figures[kind]["p50_us"]), "{kind} in {figures}");
+        assert!(positive(&figures[kind]["p99_us"]), "{kind} in {figures}");
+    }
+    assert!(positive(&figures["ratio_p50"]) && positive(&figures["ratio_p99"]), "{figures}");
 }
 
 /// Checks that all figures of a backend are there.
 fn assert_measured(result: &Value, backend: &str, pmd: Option<&str>) {
     let figures = &result[backend];
     assert_eq!(figures["pmd"].as_str(), pmd, "{figures}");
-    let positive = |value: &Value| value.as_f64().is_some_and(|number| number > 0.0);
-    for kind in ["echo", "order"] {
-        assert!(positive(&figures[kind]["p50_us"]), "{kind} in {figures}");
-        assert!(positive(&figures[kind]["p99_us"]), "{kind} in {figures}");
-    }
+    assert_latencies(figures);
     // A memif client has no UDP.
     assert_eq!(positive(&figures["datagram_echo"]["p50_us"]), backend != "memif", "{figures}");
-    assert!(positive(&figures["ratio_p50"]) && positive(&figures["ratio_p99"]), "{figures}");
     assert!(figures["added_ns_per_order"].is_i64(), "{figures}");
     let steps = figures["steps_ns"].as_object().unwrap();
     assert!(steps.len() == 8 && steps.values().all(Value::is_u64), "{figures}");
@@ -65,8 +58,8 @@ fn every_backend_is_measured_and_the_host_is_described() {
 
 #[test]
 fn a_result_of_all_benches_can_be_compared_with_and_its_distributions_are_files() {
-    let name = format!("rialto-bench-compared-{}", std::process::id());
-    let directory = std::env::temp_dir().join(name);
+    let scratch = tempfile::tempdir().unwrap();
+    let directory = scratch.path();
     let path = directory.to_str().unwrap();
     let before = run("all", &["--quick", "--only", "wire", "--histograms", path]);
     assert!(before["seconds"]["wire"].is_u64() && before["host"]["floors"].is_object(), "{before}");
@@ -80,7 +73,6 @@ fn a_result_of_all_benches_can_be_compared_with_and_its_distributions_are_files(
     let file = directory.join("before.json");
     fs::write(&file, before.to_string()).unwrap();
     let now = bench(&["--backends", "dpdk", "--compare", file.to_str().unwrap()]);
-    fs::remove_dir_all(&directory).unwrap();
     let comparison = &now["comparison"];
     assert_eq!(comparison["same_host"], true, "{comparison}");
     let order = &comparison["figures"]["dpdk.order_p50_us"];
@@ -94,12 +86,7 @@ fn orders_are_measured_with_one_session_and_with_many() {
     let result = run("sessions", &[&FEW[..], &["--sessions", "1,40"]].concat());
     for sessions in ["1", "40"] {
         let figures = &result[sessions];
-        let positive = |value: &Value| value.as_f64().is_some_and(|number| number > 0.0);
-        for kind in ["echo", "order"] {
-            assert!(positive(&figures[kind]["p50_us"]), "{kind} in {figures}");
-            assert!(positive(&figures[kind]["p99_us"]), "{kind} in {figures}");
-        }
-        assert!(positive(&figures["ratio_p50"]) && positive(&figures["ratio_p99"]), "{figures}");
+        assert_latencies(figures);
         assert!(positive(&figures["cpu_ns_per_order"]), "{figures}");
         assert!(figures["login_ms"].is_u64(), "{figures}");
         let beside = &figures["beside_greedy"];
@@ -114,62 +101,28 @@ fn orders_are_measured_with_one_session_and_with_many() {
 
 #[test]
 fn orders_are_measured_over_af_xdp() {
-    if !is_root() {
-        return is_not_tested("net_af_xdp needs root");
-    }
+    let user = fs::metadata("/proc/self").unwrap().uid();
+    assert_eq!(user, 0, "net_af_xdp loads a program into the kernel: run this test as root");
     let result = bench(&["--backends", "dpdk", "--device", "net_af_xdp0,iface=rialto0"]);
     assert_measured(&result, "dpdk", Some("net_af_xdp"));
 }
 
-#[test]
+/// Only the host's operator can reserve huge pages, so this is a test only with its feature.
+#[cfg_attr(feature = "test-hugepages", test)]
+#[cfg_attr(not(feature = "test-hugepages"), expect(dead_code, reason = "it must still compile"))]
 fn orders_are_measured_with_packet_buffers_in_huge_pages() {
-    if !is_root() {
-        return is_not_tested("only root can reserve huge pages");
-    }
-    let _pages = HugePages::reserve(80);
+    let free = fs::read_to_string("/sys/kernel/mm/hugepages/hugepages-2048kB/free_hugepages");
+    let free: u64 = free.unwrap().trim().parse().unwrap();
+    assert!(free >= 80, "{free} of 80 huge pages are free: sysctl vm.nr_hugepages=80");
     let result = bench(&["--backends", "dpdk,memif", "--hugepages"]);
     assert_measured(&result, "dpdk", Some("net_af_packet"));
     assert_measured(&result, "memif", Some("net_memif"));
 }
 
-/// Prints the reason directly, because the test harness hides the output of tests that pass.
-fn is_not_tested(why: &str) {
-    std::io::stderr().write_all(format!("not tested: {why}\n").as_bytes()).unwrap();
-}
-
-fn is_root() -> bool {
-    fs::read_to_string("/proc/self/status").unwrap().lines().any(|line| line == "Uid:\t0\t0\t0\t0")
-}
-
-/// Additional huge pages, released when this is dropped.
-struct HugePages(u64);
-
-const RESERVED: &str = "/proc/sys/vm/nr_hugepages";
-
-impl HugePages {
-    fn reserve(count: u64) -> Self {
-        let before = reserved();
-        fs::write(RESERVED, (before + count).to_string()).unwrap();
-        let got = reserved() - before;
-        let pages = Self(got);
-        assert_eq!(got, count, "the machine has too little contiguous memory for huge pages");
-        pages
-    }
-}
-
-impl Drop for HugePages {
-    fn drop(&mut self) {
-        let _ = fs::write(RESERVED, reserved().saturating_sub(self.0).to_string());
-    }
-}
-
-fn reserved() -> u64 {
-    fs::read_to_string(RESERVED).unwrap().trim().parse().unwrap()
-}
-
 #[test]
 fn orders_at_fixed_rates_are_all_answered_and_plotted() {
-    let plot = std::env::temp_dir().join(format!("rialto-rate-{}.svg", std::process::id()));
+    let scratch = tempfile::tempdir().unwrap();
+    let plot = scratch.path().join("rate.svg");
     let path = plot.to_str().unwrap();
     let result = run(
         "rate",
@@ -191,7 +144,6 @@ fn orders_at_fixed_rates_are_all_answered_and_plotted() {
         assert!(result.get(key).is_some(), "{key} in {result}");
     }
     let drawn = fs::read_to_string(&plot).unwrap();
-    fs::remove_file(&plot).unwrap();
     assert!(drawn.starts_with("<svg ") && drawn.contains("2k</text>"), "{drawn}");
 }
 
@@ -199,7 +151,6 @@ fn orders_at_fixed_rates_are_all_answered_and_plotted() {
 fn flood_is_dropped_and_counted_while_orders_are_answered() {
     let result =
         run("flood", &["--rate", "5000", "--rounds", "1", "--samples", "100", "--bursts", "200"]);
-    let positive = |value: &Value| value.as_f64().is_some_and(|number| number > 0.0);
     assert!(positive(&result["p99_ratio"]) && positive(&result["p50_ratio"]), "{result}");
     for side in ["baseline", "flooded"] {
         assert!(positive(&result[side]["p50_us"]) && positive(&result[side]["p99_us"]), "{result}");

@@ -1,53 +1,45 @@
 //! Checks that a connection over kernel sockets or TLS takes no more of the node's memory than its
 //! documented maximum, whatever the peer does. Here all peers send as much as is accepted and read
 //! nothing, and so does the transport's user.
-#![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 use std::io::{ErrorKind, Write as _};
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpStream};
-use std::time::{Duration, Instant};
+use std::net::TcpStream;
+use std::time::Instant;
 
-use rialto::counters::CounterBlock;
-use rialto::net::{ConnectionId, KernelConfig, KernelTransport, NetEvent, Transport};
-use rialto::sys::alloc_count::{CountingAllocator, counted, counted_bytes};
+use rialto::net::{ConnectionId, KernelConfig, NetEvent, Transport};
+use rialto::sys::alloc_count::{counted, counted_bytes};
 use rialto::types::Nanos;
 
-#[global_allocator]
-static ALLOCATOR: CountingAllocator = CountingAllocator;
+use super::exchange::PATIENCE;
+use crate::network::{connect, kernel, loopback};
 
 const CONNECTIONS: usize = 16;
-/// Timeout of a test, longer than any needs.
-const PATIENCE: Duration = Duration::from_secs(20);
 /// After this many duty cycles without progress, all buffers are full.
 const IDLE_CYCLES: u32 = 1_000;
 
 #[test]
 fn kernel_connection_takes_its_documented_memory_at_the_start() {
     let transport = |connections_max| {
-        let listen = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
-        let config = KernelConfig { connections_max, ..KernelConfig::new(listen) };
-        let make = || KernelTransport::new(&config, CounterBlock::none()).unwrap();
-        let (transport, bytes) = counted_bytes(make);
+        let config = KernelConfig { connections_max, ..loopback() };
+        let (transport, bytes) = counted_bytes(|| kernel(&config));
         (transport, bytes, config.bytes_per_connection())
     };
     let (_, none, stated) = transport(1);
-    let (mut transport, bytes, _) = transport(1 + CONNECTIONS);
+    let ((mut transport, address), bytes, _) = transport(1 + CONNECTIONS);
     let each = (bytes - none) / CONNECTIONS;
     assert!(each <= stated, "{each} bytes each, {stated} stated");
     assert!(stated <= each + 1_024, "{each} bytes each, {stated} stated");
 
-    let address = transport.local_address().unwrap();
-    let mut peers: Vec<_> = (0..CONNECTIONS).map(|_| Greedy::connect(address)).collect();
+    let mut peers: Vec<_> = (0..CONNECTIONS).map(|_| connect(address)).collect();
     let mut user = User::new();
     let mut allocated = 0;
     until_all_is_full(|now| {
         let (moved, count) = counted(|| user.cycle(&mut transport, now));
         allocated += count;
-        peers.iter_mut().fold(moved, |any, peer| peer.send() | any)
+        peers.iter_mut().fold(moved, |any, peer| flood(peer) | any)
     });
     assert_eq!((user.open.len(), allocated), (CONNECTIONS, 0));
     // The session's buffer, and the bytes that the kernel has accepted.
-
     assert!(user.sent > CONNECTIONS * 64 * 1024, "{} bytes sent", user.sent);
 }
 
@@ -61,26 +53,10 @@ fn until_all_is_full(mut cycle: impl FnMut(Nanos) -> bool) {
     }
 }
 
-/// A peer that sends as much as is accepted and reads nothing.
-struct Greedy(TcpStream);
-
-impl Greedy {
-    fn connect(address: SocketAddr) -> Self {
-        let stream = TcpStream::connect(address).unwrap();
-        stream.set_nonblocking(true).unwrap();
-        Self(stream)
-    }
-
-    /// Whether any bytes were accepted.
-    fn send(&mut self) -> bool {
-        match self.0.write(&[7; 16 * 1024]) {
-            Ok(count) => count > 0,
-            Err(error) => {
-                assert_eq!(error.kind(), ErrorKind::WouldBlock);
-                false
-            }
-        }
-    }
+/// Sends as much as is accepted. Returns whether any bytes were.
+fn flood(peer: &mut TcpStream) -> bool {
+    let sent = peer.write(&[7; 16 * 1024]);
+    sent.inspect_err(|error| assert_eq!(error.kind(), ErrorKind::WouldBlock)).is_ok_and(|n| n > 0)
 }
 
 /// A user of a transport that also sends as much as is accepted and reads nothing.
@@ -120,9 +96,12 @@ impl User {
 #[cfg(feature = "tls")]
 mod over_tls {
     use std::io::Read as _;
+    use std::net::SocketAddr;
     use std::path::Path;
     use std::sync::Arc;
 
+    use rialto::counters::CounterBlock;
+    use rialto::net::KernelTransport;
     use rialto::net::tls::{BYTES_PER_CONNECTION_MAX, BYTES_PER_HANDSHAKE_MAX, Tls, identity};
     use rialto::sys::alloc_count::counted_held;
     use rustls::pki_types::pem::PemObject as _;
@@ -146,13 +125,9 @@ mod over_tls {
 
     impl Front {
         fn new() -> Self {
-            let listen = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
-            let transport = KernelTransport::new(&KernelConfig::new(listen), CounterBlock::none());
-            let transport = transport.unwrap();
-            let address = transport.local_address().unwrap();
+            let (transport, address) = kernel(&loopback());
             let config = identity(Path::new(CERTIFICATE), Path::new(KEY)).unwrap();
-            let slots = KernelConfig::new(listen).connections_max;
-            let tls = Tls::new(transport, slots, config, CounterBlock::none());
+            let tls = Tls::new(transport, loopback().connections_max, config, CounterBlock::none());
             Self { tls, address, user: User::new(), held: 0, most: 0 }
         }
 
@@ -178,7 +153,7 @@ mod over_tls {
 
     impl Peer {
         fn connect(address: SocketAddr, config: &Arc<ClientConfig>) -> Self {
-            let Greedy(stream) = Greedy::connect(address);
+            let stream = connect(address);
             let name = ServerName::try_from("localhost").unwrap();
             Self { tls: ClientConnection::new(Arc::clone(config), name).unwrap(), stream }
         }
@@ -235,11 +210,11 @@ mod over_tls {
             [&[22, 3, 1][..], &length, part].concat()
         });
         let records: Vec<u8> = records.collect();
-        let stranger = |_| (Greedy::connect(front.address), 0);
+        let stranger = |_| (connect(front.address), 0);
         let mut strangers: Vec<_> = (0..CONNECTIONS).map(stranger).collect();
         until_all_is_full(|now| {
             let mut moved = front.cycle(now);
-            for (Greedy(stream), sent) in &mut strangers {
+            for (stream, sent) in &mut strangers {
                 let count = stream.write(&records[*sent..]).unwrap_or(0);
                 *sent += count;
                 moved |= count > 0;
@@ -247,7 +222,7 @@ mod over_tls {
             moved
         });
         assert!(strangers.iter().all(|(_, sent)| *sent == records.len()));
-        for (Greedy(stream), _) in &mut strangers {
+        for (stream, _) in &mut strangers {
             let nothing = stream.read(&mut [0]).map_err(|error| error.kind());
             assert_eq!(
                 nothing,

@@ -1,11 +1,10 @@
 //! Checks that the engine allocates all its memory when it is created: later commands, on any
 //! channel and up to its limits, allocate nothing.
-#![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 use std::convert::Infallible;
 
 use rialto::engine::{Capacity, CommandFrames, Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
-use rialto::sys::alloc_count::{CountingAllocator, counted};
+use rialto::sys::alloc_count::counted;
 use rialto::types::command::{
     AccountOpen, AccountUpdate, ActivateVersion, BustTrade, CommandHeader, CurrencyDefine, DayEnd,
     DayStart, FirmDefine, Identity, InstrumentDefine, NewOrder, PortDefine, PortDown, PortUp,
@@ -19,9 +18,6 @@ use rialto::types::{
     SessionId, Side, Symbol, TimeInForce, TradeSide, TradeTerms, UserRefNum, split_record,
 };
 use zerocopy::FromZeros;
-
-#[global_allocator]
-static ALLOCATOR: CountingAllocator = CountingAllocator;
 
 const CAPACITY: Capacity = Capacity {
     orders: 2_048,
@@ -38,10 +34,7 @@ const OPENING: Nanos = Nanos::from_secs(1_772_461_800);
 #[test]
 fn nothing_is_allocated_after_the_market_is_defined() {
     let mut venue = Venue::open();
-    let epoch = Epoch(venue.give(&PortUp {
-        header: CommandHeader::new::<PortUp>(ORDER_ENTRY, Epoch::NONE, OPENING),
-        ..PortUp::new_zeroed()
-    }));
+    let epoch = venue.log_in();
     for reference in 1..=600_u32 {
         venue.transfer(reference.into(), 1 + reference % 4);
     }
@@ -70,9 +63,7 @@ fn nothing_is_allocated_after_the_market_is_defined() {
     let header = CommandHeader::internal::<Tick>(OPENING);
     venue.give(&Tick { header, ..Tick::new_zeroed() });
     assert_eq!(venue.engine.books().order_count(), 0);
-    let header = CommandHeader::internal::<DayEnd>(OPENING);
-    venue.give(&DayEnd { header, ..DayEnd::new_zeroed() });
-    venue.give(&day(20_260_303));
+    venue.next_day(20_260_303);
     assert!(venue.engine.day().is_some());
     assert_eq!(venue.allocations, 0);
 }
@@ -80,10 +71,7 @@ fn nothing_is_allocated_after_the_market_is_defined() {
 #[test]
 fn busts_and_corrections_allocate_nothing() {
     let mut venue = Venue::open();
-    let epoch = Epoch(venue.give(&PortUp {
-        header: CommandHeader::new::<PortUp>(ORDER_ENTRY, Epoch::NONE, OPENING),
-        ..PortUp::new_zeroed()
-    }));
+    let epoch = venue.log_in();
     venue.transfer(1, 2);
     for number in [1, 3, 5] {
         venue.give(&order(epoch, 0, number, 1, 0));
@@ -108,10 +96,7 @@ fn busts_and_corrections_allocate_nothing() {
 #[test]
 fn risk_limits_and_auctions_allocate_nothing() {
     let mut venue = Venue::open();
-    let epoch = Epoch(venue.give(&PortUp {
-        header: CommandHeader::new::<PortUp>(ORDER_ENTRY, Epoch::NONE, OPENING),
-        ..PortUp::new_zeroed()
-    }));
+    let epoch = venue.log_in();
     for key in (0..=u8::MAX).filter_map(RiskKey::from_byte) {
         venue.limit(key);
     }
@@ -143,13 +128,8 @@ fn client_order_ids_and_their_removal_at_the_start_of_a_day_allocate_nothing() {
     let header = CommandHeader::internal::<ActivateVersion>(OPENING);
     venue.give(&ActivateVersion { header, version: 2, ..ActivateVersion::new_zeroed() });
     for (date, orders) in [(20_260_303, 10), (20_260_304, 10_000), (20_260_305, 1)] {
-        let header = CommandHeader::internal::<DayEnd>(OPENING);
-        venue.give(&DayEnd { header, ..DayEnd::new_zeroed() });
-        venue.give(&day(date));
-        let epoch = Epoch(venue.give(&PortUp {
-            header: CommandHeader::new::<PortUp>(ORDER_ENTRY, Epoch::NONE, OPENING),
-            ..PortUp::new_zeroed()
-        }));
+        venue.next_day(date);
+        let epoch = venue.log_in();
         for number in 1..=orders {
             let order = NewOrder {
                 time_in_force: TimeInForce::ImmediateOrCancel.byte(),
@@ -310,6 +290,17 @@ impl Venue {
         applied.unwrap();
         self.allocations += allocations;
         sequence
+    }
+
+    fn log_in(&mut self) -> Epoch {
+        let header = CommandHeader::new::<PortUp>(ORDER_ENTRY, Epoch::NONE, OPENING);
+        Epoch(self.give(&PortUp { header, ..PortUp::new_zeroed() }))
+    }
+
+    fn next_day(&mut self, date: u32) {
+        let header = CommandHeader::internal::<DayEnd>(OPENING);
+        self.give(&DayEnd { header, ..DayEnd::new_zeroed() });
+        self.give(&day(date));
     }
 
     /// Sets a limit for the venue and for its firm, so high that it refuses nothing.

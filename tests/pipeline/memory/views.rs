@@ -1,21 +1,15 @@
 //! Checks that the views of the market allocate memory only when there are more orders than ever
 //! before, and that their memory is in proportion to what they hold.
-#![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
-
-use std::path::{Path, PathBuf};
 
 use rialto::cli::bench::engine::{Crowd, Log, Workload};
 use rialto::engine::{Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto::event_store::{LogKind, Options, Writer};
 use rialto::market_data::views::{Follower, MarketView, TradeSettings};
 use rialto::matching::BookSide;
-use rialto::sys::alloc_count::{CountingAllocator, counted, counted_held};
+use rialto::sys::alloc_count::{counted, counted_held};
 use rialto::types::event::{Accepted, DayStarted, Event, EventHeader, InstrumentDefined};
 use rialto::types::{InstrumentId, Nanos, Price, Quantity, Symbol};
 use zerocopy::FromZeros as _;
-
-#[global_allocator]
-static ALLOCATOR: CountingAllocator = CountingAllocator;
 
 const OPERATIONS: usize = 40_000;
 /// Frames during which the numbers of orders and prices do not exceed those before them.
@@ -23,31 +17,23 @@ const COUNTED: usize = 200;
 const INSTRUMENTS: u16 = 10_000;
 const ORDERS: u64 = 1_000_000;
 
-/// A directory that is removed at the end of the test.
-struct Directory(PathBuf);
-
-impl Drop for Directory {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
-    }
-}
-
 #[test]
 fn views_that_follow_a_busy_market_allocate_nothing() {
-    let name = format!("rialto-no-alloc-views-{}", std::process::id());
-    let directory = Directory(Path::new("/dev/shm").join(name));
+    let directory = tempfile::tempdir_in("/dev/shm").unwrap();
     let crowd = Crowd { firms: 10, ports: 20, accounts: 100 };
     let log = Log::new(&Workload::one_book(OPERATIONS), crowd, 64);
     let options = Options::new(LogKind::Events, MEMORY_SEGMENT_BYTES);
-    let (mut events, _) = Writer::open(&directory.0.join("events"), options).unwrap();
+    let (mut events, _) = Writer::open(&directory.path().join("events"), options).unwrap();
     let mut engine = Engine::new(&log.limits(), IndexSeed::new([7; IndexSeed::BYTES]));
     for (header, payload) in log.frames() {
         engine.apply(header, payload, &mut events).unwrap();
     }
     events.commit(engine.chain().end);
 
-    let settings =
-        TradeSettings { directory: Some(directory.0.join("candles")), ..TradeSettings::default() };
+    let settings = TradeSettings {
+        directory: Some(directory.path().join("candles")),
+        ..TradeSettings::default()
+    };
     let mut follower = Follower::with_trades(events.reader(), settings).unwrap();
     let warm_up = log.filled_frames() + log.timed.len() / 2;
     assert_eq!(follower.follow(warm_up).unwrap(), warm_up);

@@ -4,10 +4,7 @@
 use rialto::cli::bench::engine::{
     Appender, Crowd, Log, Matcher, OurBooks, TradeHash, Workload, apply,
 };
-use rialto::sys::alloc_count::{CountingAllocator, counted};
-
-#[global_allocator]
-static ALLOCATOR: CountingAllocator = CountingAllocator;
+use rialto::sys::alloc_count::counted;
 
 const OPERATIONS: usize = 40_000;
 

@@ -1,12 +1,11 @@
 //! The tables of `hwconfig/cores` and the kernel parameters of `hwconfig/grub.d` are what
 //! `rialto hw topo` and `plan` print for hosts of these sizes. `RIALTO_GOLDEN=write cargo test -p
 //! rialto-hw` writes the files; review the difference.
-#![expect(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 use std::fmt::Write as _;
 use std::fs;
 use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 /// A host without hyperthreads, whose sockets have `cores` each and a cache for all of them.
@@ -104,7 +103,7 @@ fn same(path: &Path, text: &str) {
 
 #[test]
 fn files_of_hwconfig_are_what_the_program_prints() {
-    let hwconfig = PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../hwconfig"));
+    let hwconfig = crate::repository("hwconfig");
     for size in SIZES {
         same(&hwconfig.join(format!("cores/{}.toml", size.name)), &size.placement());
         // The only core of a host cannot be isolated.

@@ -3,7 +3,6 @@
 use std::path::Path;
 use std::process::Command;
 
-const LAB: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../hwconfig/lab.sh");
 /// Runs in the network namespace of `lab0`, with the /sys of the namespace. Prints the settings of
 /// the interface before `apply`, after it, and after `revert`.
 const STORY: &str = r#"
@@ -25,7 +24,7 @@ const STORY: &str = r#"
 #[test]
 fn offloads_and_reverse_path_filter_are_changed_and_restored() {
     let journal = Path::new(env!("CARGO_TARGET_TMPDIR")).join("interface");
-    let mut command = Command::new(LAB);
+    let mut command = Command::new(crate::repository("hwconfig/lab.sh"));
     command.args(["ip", "netns", "exec", "brokers", "sh", "-c", STORY, "sh"]);
     let output = command.arg(env!("CARGO_BIN_EXE_rialto-hw")).arg(journal).output().unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);

@@ -1,10 +1,11 @@
 //! systemd accepts the services of `hwconfig/systemd` and the unit that `rialto hw apply
 //! --emit-systemd` prints, and rates them as well protected.
-#![expect(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
+
+use crate::{fixtures, repository};
 
 /// The exposure that `systemd-analyze security` reports at most, from 0 (protected) to 100. The
 /// node opens network cards, and `rialto-hw` changes the kernel's settings.
@@ -18,20 +19,17 @@ const EXPOSURE_MAX: &[(&str, u32)] = &[
     ("rialto.service", 30),
 ];
 
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")
-}
-
 fn analyze(arguments: &[&str], unit: &Path) -> (bool, String) {
-    let output = Command::new("systemd-analyze").args(arguments).arg(unit).output().unwrap();
+    let output = Command::new("systemd-analyze").args(arguments).arg(unit).output();
+    let output = output.expect("systemd-analyze is missing: run make setup-test");
     let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     (output.status.success(), said)
 }
 
 #[test]
 fn systemd_accepts_every_unit() {
-    let units = fs::read_dir(root().join("hwconfig/systemd")).unwrap();
-    let printed = root().join("hosts/tests/fixtures/expected/apply.service");
+    let units = fs::read_dir(repository("hwconfig/systemd")).unwrap();
+    let printed = fixtures().join("expected/apply.service");
     for unit in units.map(|unit| unit.unwrap().path()).chain([printed]) {
         let (_, said) = analyze(&["verify", "--man=no"], &unit);
         // The programs are not installed here.
@@ -45,7 +43,7 @@ fn systemd_accepts_every_unit() {
 
 #[test]
 fn services_have_no_more_rights_than_they_need() {
-    let directory = root().join("hwconfig/systemd");
+    let directory = repository("hwconfig/systemd");
     assert_eq!(fs::read_dir(&directory).unwrap().count(), EXPOSURE_MAX.len());
     for (unit, max) in EXPOSURE_MAX {
         let threshold = format!("--threshold={max}");

@@ -1,14 +1,15 @@
 //! Runs commands with the snapshots in `fixtures/hosts` and compares their output with
 //! `fixtures/expected`. `RIALTO_GOLDEN=write cargo test -p rialto-hw` rewrites the expected output;
 //! review the difference.
-#![expect(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
+
+use crate::{fixtures, repository};
 
 /// File with the expected output, snapshot, command, exit status.
 const CASES: &[(&str, &str, &str, i32)] = &[
@@ -54,10 +55,6 @@ const CASES: &[(&str, &str, &str, i32)] = &[
     ("probe.txt", "82599-rhel", "nic probe enp3s0f0", 2),
     ("probe-good.txt", "e810-tuned", "nic probe 0000:ca:00.0", 0),
 ];
-
-fn fixtures() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures")
-}
 
 /// Runs a command. Returns its output with errors, and its exit status.
 fn hw(host: &str, arguments: &str) -> (String, i32) {
@@ -118,10 +115,9 @@ fn every_check_has_a_host_that_passes_and_one_that_does_not() {
 /// nothing.
 #[test]
 fn documented_commands_are_valid() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
     let mut count = 0;
     for file in ["docs/operating/hosts.md", "README.md", "hwconfig/systemd/rialto-hw.service"] {
-        let text = fs::read_to_string(root.join(file)).unwrap();
+        let text = fs::read_to_string(repository(file)).unwrap();
         for line in text.lines() {
             let commands = ["=rialto-hw ", "rialto hw "];
             let line = line.trim_start();
@@ -143,8 +139,7 @@ fn documented_commands_are_valid() {
 
 #[test]
 fn the_documentation_lists_every_check() {
-    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/operating/hosts.md");
-    let page = fs::read_to_string(page).unwrap();
+    let page = fs::read_to_string(repository("docs/operating/hosts.md")).unwrap();
     let (list, _) = hw("e810-fresh", "explain");
     let ids = list.lines().filter_map(|line| line.split(' ').next());
     let missing: Vec<_> = ids.filter(|id| !page.contains(&format!("`{id}`"))).collect();

@@ -1,6 +1,5 @@
 //! Tests with a directory that contains the files of a host: changes and their reversal, drivers of
 //! network cards, and snapshots.
-#![expect(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 mod change;
 mod driver;
@@ -28,8 +27,7 @@ impl Copy {
         let root = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
         let _ = fs::remove_dir_all(&root);
         let copy = Self { root };
-        let fixture =
-            Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/hosts/e810-fresh.txt");
+        let fixture = crate::fixtures().join("hosts/e810-fresh.txt");
         let text = change(&fs::read_to_string(fixture).unwrap());
         for entry in text.split("\n=== ").skip(1) {
             let (header, content) = entry.split_once('\n').unwrap_or((entry, ""));

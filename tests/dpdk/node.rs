@@ -1,0 +1,220 @@
+//! Whole nodes over a DPDK port, with brokers that use the kernel's TCP.
+
+use std::fs;
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::process::Command;
+
+use rialto::client::{ClientError, Credentials, Incoming, SessionClient};
+use rialto::config::secrets::PortSecrets;
+use rialto::counters::CounterReader;
+use rialto::net::steering::{PLACES, Spread};
+use rialto::types::{PortName, Price, Quantity, SessionId, Side, Symbol, TimeInForce, UserRefNum};
+use rialto::wire::ouch::{Enter, Options, Outbound};
+use rialto_site::Running;
+use tempfile::TempDir;
+
+use crate::lab::{
+    BESIDE_THE_SERVER, BEYOND_THE_WIRE, OURS, PATIENCE, PORT, apart, both_ends, repeated_syns,
+    require_taps, run, wait_until,
+};
+use crate::{LAB, OVER_DPDK, node_directory};
+
+const SMALL: &str = "[capacity]\norders = 1024\nports = 16\naccounts = 16\ninstruments = 16\n";
+
+#[test]
+fn node_with_too_small_an_mtu_does_not_start_and_names_the_remedy() {
+    apart(&[LAB], || {
+        run("ip link set rialto0 mtu 1499");
+        let files = Files::new("");
+        // If the node starts, the time-out ends it with another status.
+        let output = files.command(&["timeout", "60"]).output().unwrap();
+        let why = "the device's MTU of 1499 is below 1500, which the feed's datagrams need: \
+                   use ip link set dev INTERFACE mtu 1500";
+        assert!(output.stdout.is_empty() && output.status.code() == Some(1), "{output:?}");
+        assert!(String::from_utf8_lossy(&output.stderr).contains(why), "{output:?}");
+    });
+}
+
+/// The client's kernel does not notice the node's death, so only the new node can tell it. No timer
+/// of that kernel may be needed: the node announces its address, resets the old connection and
+/// accepts the first SYN.
+#[test]
+fn client_reconnects_to_a_restarted_node_without_waiting_for_a_timer() {
+    as_brokers(BEYOND_THE_WIRE, || {
+        let files = Files::new("");
+        let mut node = files.start();
+        let mut session = files.log_in("ALFA01", 0);
+        // From now on the kernel repeats an ARP request only after an hour.
+        fs::write("/proc/sys/net/ipv4/neigh/lab0/retrans_time_ms", "3600000").unwrap();
+        let repeated = [1, 2, 3].map(|number| {
+            node.kill();
+            // After some seconds without an answer the kernel does this itself: it forgets the
+            // Ethernet address and holds its segments until a host announces the address.
+            run("ip neigh del 10.9.0.1 dev lab0");
+            enter(&mut session, number, Side::Buy);
+            assert!(run("ip neigh show 10.9.0.1").contains("INCOMPLETE"));
+            node = files.start();
+            let lost = session.receive(PATIENCE).map(drop);
+            assert!(matches!(lost, Err(ClientError::Closed | ClientError::Io { .. })), "{lost:?}");
+            let repeated;
+            (session, repeated) = repeated_syns(|| files.log_in("ALFA01", 0));
+            repeated
+        });
+        // A node that gets no core for a second also causes a repetition.
+        assert!(repeated.contains(&0), "repeated SYNs: {repeated:?}");
+    });
+}
+
+#[test]
+fn hosts_trade_over_two_queues_of_af_packet() {
+    as_brokers(BEYOND_THE_WIRE, || trade_over_two_shards("net_af_packet0,iface=rialto0", "lab0"));
+}
+
+#[test]
+fn hosts_trade_over_two_queues_of_a_tap() {
+    require_taps();
+    as_brokers(BESIDE_THE_SERVER, || trade_over_two_shards("net_tap0,iface=tap0", "tap0"));
+}
+
+/// Hosts of both shards take over a port from each other again and again, then two hosts trade. The
+/// device chooses the queue of each frame, and this must make no difference to them.
+fn trade_over_two_shards(device: &str, interface: &str) {
+    let files = Files::new(&format!(
+        r#"shards = 2
+        [dpdk]
+        device = "{device}"
+        [placement]
+        threads = [
+            {{ agents = ["order_entry"] }},
+            {{ agents = ["order_entry", "sequencer", "engine", "market_data", "admin"] }},
+        ]
+        "#
+    ));
+    let _node = files.start();
+    let hosts: Vec<_> = (2..12).map(|host| Ipv4Addr::new(10, 9, 0, host)).collect();
+    for host in &hosts {
+        run(&format!("ip addr replace {host}/24 dev {interface}"));
+    }
+    run(&format!("ip link set {interface} up"));
+    let connect_from = |host| run(&format!("ip route replace {OURS} dev {interface} src {host}"));
+    let spread = Spread::new(2, OURS, PLACES);
+    let log_in = |shard, port| {
+        connect_from(*hosts.iter().find(|&&host| spread.shard_of(host) == shard).unwrap());
+        files.log_in(port, 1)
+    };
+
+    let mut expected = vec!["system".to_owned()];
+    let mut seller: Option<SessionClient> = None;
+    for number in 1..=8_u8 {
+        let mut newer = log_in(number % 2, "ALFA01");
+        must_hear(&mut newer, &expected);
+        if let Some(mut older) = seller.take() {
+            let end = older.receive(PATIENCE).map(drop);
+            assert!(matches!(end, Err(ClientError::Closed)), "the older session must end: {end:?}");
+        }
+        enter(&mut newer, number, Side::Sell);
+        expected.push(format!("accepted {number}"));
+        must_hear(&mut newer, &expected[expected.len() - 1..]);
+        seller = Some(newer);
+    }
+    // The last session is on the first shard, the buyer's on the second.
+    let mut buyer = log_in(1, "BETA01");
+    enter(&mut buyer, 1, Side::Buy);
+    must_hear(&mut buyer, &["system", "accepted 1", "executed 1"]);
+    must_hear(&mut seller.unwrap(), &["executed 1"]);
+
+    // Many connections at once, from all hosts: each is served by its own shard.
+    let (logins, mut open) = ([4, 5], Vec::new());
+    let mut due = logins;
+    for &host in &hosts {
+        connect_from(host);
+        open.push(TcpStream::connect((OURS, PORT)).unwrap());
+        due[usize::from(spread.shard_of(host))] += 1;
+    }
+    wait_until(&format!("connections {due:?}"), || files.of_shards("connections") == due);
+    drop(open);
+    assert_eq!(files.of_shards("logins"), logins);
+    assert_eq!(files.of_shards("stack.passed_lost"), [0, 0]);
+    assert_eq!(files.of_shards("stack.rst_sent"), [0, 0], "a segment reached the wrong shard");
+}
+
+/// Runs `story` at `place` in a new lab, whose first process stays at the node's end of the wire.
+fn as_brokers(place: &[&str], story: impl FnOnce()) {
+    both_ends(place, |mut brokers| assert!(brokers.status().unwrap().success()), story);
+}
+
+/// The files of a node.
+struct Files(TempDir);
+
+impl Files {
+    /// `more` continues the section `[order_entry]`.
+    fn new(more: &str) -> Self {
+        Self(node_directory(env!("CARGO_TARGET_TMPDIR"), "", &[OVER_DPDK, more, SMALL].concat()))
+    }
+
+    /// The command of the node, after `prefix`. The first start creates the market.
+    fn command(&self, prefix: &[&str]) -> Command {
+        let mut command = Command::new(prefix[0]);
+        command.args(&prefix[1..]).arg(env!("CARGO_BIN_EXE_rialto")).current_dir(&self.0);
+        command.args(["run", "--config", "node.toml"]);
+        if !self.0.path().join("secrets").exists() {
+            command.args(["--market", "market.toml", "--secrets", "secrets"]);
+        }
+        command
+    }
+
+    /// Starts the node in the network of the lab's first process.
+    fn start(&self) -> Running {
+        let mut command = self.command(&["nsenter", "--target", "1", "--net"]);
+        Running::start(&mut command, &self.0.path().join("log")).unwrap()
+    }
+
+    fn log_in(&self, port: &str, sequence: u64) -> SessionClient {
+        let secrets = PortSecrets::read(&self.0.path().join("secrets")).unwrap();
+        let secret = secrets.get(PortName::new(port).unwrap()).unwrap().reveal();
+        let (node, credentials) = (SocketAddr::from((OURS, PORT)), Credentials::new(port, &secret));
+        SessionClient::login(node, credentials.unwrap(), SessionId::BLANK, sequence, PATIENCE)
+            .unwrap()
+    }
+
+    /// The value of a counter for each shard.
+    fn of_shards(&self, name: &str) -> [u64; 2] {
+        let reader = CounterReader::open(&self.0.path().join("logs")).unwrap();
+        [0, 1].map(|shard| {
+            let name = format!("order_entry.{shard}.{name}");
+            reader.counters().find(|(known, _)| *known == name).expect("it is counted").1
+        })
+    }
+}
+
+impl Drop for Files {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            eprintln!("{}", fs::read_to_string(self.0.path().join("log")).unwrap_or_default());
+        }
+    }
+}
+
+/// Enters an order for 100 ACME at 25.00.
+fn enter(session: &mut SessionClient, number: u8, side: Side) {
+    let (number, symbol) = (UserRefNum(number.into()), Symbol::new("ACME").unwrap());
+    let order = Enter::new(number, side, Quantity(100), symbol, Price(250_000), TimeInForce::Day);
+    session.enter(&order, &Options::default()).unwrap();
+    session.flush().unwrap();
+}
+
+#[track_caller]
+fn must_hear(session: &mut SessionClient, expected: &[impl AsRef<str>]) {
+    for expected in expected.iter().map(AsRef::as_ref) {
+        let Some(Incoming::Message { message, .. }) = session.receive(PATIENCE).unwrap() else {
+            panic!("not received: {expected}")
+        };
+        let heard = match Outbound::parse(message).unwrap() {
+            Outbound::SystemEvent(_) => "system".to_owned(),
+            Outbound::Accepted(m, _) => format!("accepted {}", m.user_ref_num),
+            Outbound::Executed(m, _) => format!("executed {}", m.user_ref_num),
+            other => panic!("{other:?}"),
+        };
+        assert_eq!(heard, expected);
+    }
+}

@@ -1,0 +1,27 @@
+//! The agents of a node on one thread, run cycle by cycle in simulated time: fairness between
+//! sessions, hostile participants, and the memory that each stage takes.
+#![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
+
+mod agents;
+mod datagrams;
+mod hostile;
+mod network;
+mod orders;
+mod turns;
+mod uncounted;
+
+mod memory {
+    mod cluster;
+    mod connections;
+    mod engine;
+    mod exchange;
+    mod gateway;
+    mod order_path;
+    mod views;
+    mod workloads;
+}
+
+use rialto::sys::alloc_count::CountingAllocator;
+
+#[global_allocator]
+static ALLOCATOR: CountingAllocator = CountingAllocator;
