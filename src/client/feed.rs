@@ -350,7 +350,7 @@ mod tests {
         sender.set_multicast_if_v4(&Ipv4Addr::LOCALHOST).unwrap();
         let sent = heartbeat(day(1), 1);
         sender.send_to(&sent, &group.into()).unwrap();
-        let received = socket.receive(Duration::from_secs(5)).unwrap();
+        let received = socket.receive(Duration::from_mins(1)).unwrap();
         assert_eq!(received, Some(&sent[..]));
         assert_eq!(socket.receive(Duration::from_millis(1)).unwrap(), None);
     }

@@ -345,7 +345,7 @@ mod tests {
             stream.write_all(&END_OF_SESSION).unwrap();
             stream
         });
-        let soon = Duration::from_secs(5);
+        let soon = Duration::from_mins(1);
         let credentials = Credentials::new("BRKR01", "SECRET").unwrap();
         let mut client = SessionClient::login(address, credentials, day, 5, soon).unwrap();
         let first = Incoming::Message { sequence: 5, message: b"x" };

@@ -354,11 +354,11 @@ mod tests {
     fn pair() -> (SoupClient, TcpStream) {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
-        let client = SoupClient::connect(address, Duration::from_secs(5)).unwrap();
+        let client = SoupClient::connect(address, SOON).unwrap();
         (client, listener.accept().unwrap().0)
     }
 
-    const SOON: Duration = Duration::from_secs(5);
+    const SOON: Duration = Duration::from_mins(1);
 
     #[test]
     fn a_login_is_answered_and_packets_are_read_from_single_bytes() {

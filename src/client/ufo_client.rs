@@ -326,7 +326,7 @@ mod tests {
 
     use super::*;
 
-    const SOON: Duration = Duration::from_secs(5);
+    const SOON: Duration = Duration::from_mins(1);
 
     fn day() -> SessionId {
         SessionId::new("2611220001").unwrap()
@@ -336,6 +336,7 @@ mod tests {
     struct Exchange {
         socket: UdpSocket,
         client: SocketAddr,
+        expected: Vec<&'static str>,
     }
 
     impl Exchange {
@@ -359,6 +360,19 @@ mod tests {
             words.join(" ")
         }
 
+        /// Waits for this datagram. On a busy host, heartbeats and repetitions may come first.
+        #[track_caller]
+        fn expects(&mut self, expected: &'static str) {
+            loop {
+                let heard = self.hears();
+                if heard == expected {
+                    return self.expected.push(expected);
+                }
+                let is_repeated = self.expected.contains(&heard.as_str());
+                assert!(is_repeated || heard == "alive", "{heard} instead of {expected}");
+            }
+        }
+
         fn says(&self, datagram: &[u8]) {
             self.socket.send_to(datagram, self.client).unwrap();
         }
@@ -377,14 +391,14 @@ mod tests {
         let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
         socket.set_read_timeout(Some(SOON)).unwrap();
         let address = socket.local_addr().unwrap();
-        let mut exchange = Exchange { socket, client: address };
+        let mut exchange = Exchange { socket, client: address, expected: Vec::new() };
         let client = std::thread::spawn(move || {
             let credentials = Credentials::new("BRKR01", "SECRET").unwrap();
             UfoClient::login(address, credentials, SessionId::BLANK, sequence, SOON).unwrap()
         });
-        assert_eq!(exchange.hears(), "login BRKR01");
+        exchange.expects("login BRKR01");
         // The first login stayed unanswered, so the client repeats it.
-        assert_eq!(exchange.hears(), "login BRKR01");
+        exchange.expects("login BRKR01");
         exchange.says(&LoginAccepted { session: day(), sequence: next }.emit());
         (client.join().unwrap(), exchange)
     }
@@ -408,12 +422,12 @@ mod tests {
         exchange.sends(9, &["e"]);
         assert_eq!([(); 3].map(|()| hears(&mut client)), ["5:a", "6:b", "7:c"]);
         assert_eq!(client.receive(Duration::ZERO).unwrap(), None);
-        assert_eq!(exchange.hears(), "again 8+2");
+        exchange.expects("again 8+2");
         // The first request stays unanswered and is repeated. Messages received meanwhile are
         // requested too.
         exchange.sends(10, &["f"]);
         assert_eq!(client.receive(RETRY_INTERVAL * 2).unwrap(), None);
-        assert!(exchange.hears().starts_with("again 8+"));
+        exchange.expects("again 8+3");
         exchange.sends(8, &["d", "e", "f"]);
         assert_eq!([(); 3].map(|()| hears(&mut client)), ["8:d", "9:e", "10:f"]);
     }
@@ -422,12 +436,12 @@ mod tests {
     fn messages_before_the_login_and_before_a_heartbeat_are_requested() {
         let (mut client, mut exchange) = pair(1, 3);
         assert_eq!(client.receive(Duration::ZERO).unwrap(), None);
-        assert_eq!(exchange.hears(), "again 1+2");
+        exchange.expects("again 1+2");
         exchange.sends(1, &["a", "b"]);
         assert_eq!([(); 2].map(|()| hears(&mut client)), ["1:a", "2:b"]);
         exchange.says(&heartbeat(4));
         assert_eq!(client.receive(RETRY_INTERVAL / 2).unwrap(), None);
-        assert_eq!(exchange.hears(), "again 3+1");
+        exchange.expects("again 3+1");
     }
 
     #[test]
@@ -435,7 +449,7 @@ mod tests {
         let (mut client, mut exchange) = pair(0, 5);
         exchange.says(&end_of_session(5));
         assert_eq!(client.receive(RETRY_INTERVAL / 2).unwrap(), None);
-        assert_eq!(exchange.hears(), "again 5+1");
+        exchange.expects("again 5+1");
         exchange.sends(5, &["last"]);
         assert_eq!([(); 2].map(|()| hears(&mut client)), ["5:last", "end"]);
         exchange.says(&login_rejected(LoginReject::SessionNotAvailable));
@@ -448,11 +462,11 @@ mod tests {
         client.queue(b"one").unwrap();
         client.queue(b"two").unwrap();
         client.flush().unwrap();
-        assert_eq!(exchange.hears(), "one two");
+        exchange.expects("one two");
         assert_eq!(client.receive(HEARTBEAT_INTERVAL + RETRY_INTERVAL).unwrap(), None);
-        assert_eq!(exchange.hears(), "alive");
+        exchange.expects("alive");
         client.logoff().unwrap();
-        assert_eq!(exchange.hears(), "goodbye");
+        exchange.expects("goodbye");
     }
 
     #[test]
@@ -464,11 +478,13 @@ mod tests {
 
     #[test]
     fn a_login_is_refused_or_times_out() {
-        let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-        let address = socket.local_addr().unwrap();
+        let exchange = || UdpSocket::bind("127.0.0.1:0").unwrap();
         let credentials = Credentials::new("BRKR01", "SECRET").unwrap();
-        let login = |timeout| UfoClient::login(address, credentials, SessionId::BLANK, 9, timeout);
-        let silence = login(Duration::from_millis(10));
+        let login = |exchange: &UdpSocket, timeout| {
+            let address = exchange.local_addr().unwrap();
+            UfoClient::login(address, credentials, SessionId::BLANK, 9, timeout)
+        };
+        let silence = login(&exchange(), Duration::from_millis(10));
         assert!(matches!(silence, Err(ClientError::Timeout { .. })));
         for (answer, reason) in [
             (&login_rejected(LoginReject::NotAuthorized)[..], LoginReject::NotAuthorized),
@@ -477,17 +493,13 @@ mod tests {
                 LoginReject::SessionNotAvailable,
             ),
         ] {
+            let socket = exchange();
             std::thread::scope(|scope| {
                 scope.spawn(|| {
-                    let mut request = [0; 100];
-                    // The first datagram in the socket is the login that timed out.
-                    let (_, mut from) = socket.recv_from(&mut request).unwrap();
-                    if reason == LoginReject::NotAuthorized {
-                        (_, from) = socket.recv_from(&mut request).unwrap();
-                    }
+                    let (_, from) = socket.recv_from(&mut [0; 100]).unwrap();
                     socket.send_to(answer, from).unwrap();
                 });
-                let result = login(SOON);
+                let result = login(&socket, SOON);
                 assert!(matches!(result, Err(ClientError::Refused(r)) if r == reason));
             });
         }

@@ -1,8 +1,5 @@
 //! Tests how much a node without orders writes, in an hour of log time, which passes in a second.
 
-use std::fs;
-use std::path::{Path, PathBuf};
-
 use rialto_engine::{Capacity, Engine, EngineAgent, IndexSeed};
 use rialto_event_store::{Durability, LogKind, Options, Writer};
 use rialto_protocol::types::command::{CommandHeader, DayStart, TermStart};
@@ -18,20 +15,12 @@ const SEGMENT_BYTES: u64 = 1 << 20;
 const START: Nanos = Nanos::from_secs(1_772_461_800);
 const SECONDS: u64 = 3_600;
 
-struct Scratch(PathBuf);
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
-}
-
 #[test]
 fn an_idle_hour_writes_a_frame_per_second_and_less_than_a_megabyte() {
-    let scratch =
-        Scratch(Path::new("/dev/shm").join(format!("rialto-idle-{}", std::process::id())));
-    let open =
-        |kind, of| Writer::open(&scratch.0.join(of), Options::new(kind, SEGMENT_BYTES)).unwrap().0;
+    let scratch = tempfile::tempdir_in("/dev/shm").unwrap();
+    let open = |kind, of| {
+        Writer::open(&scratch.path().join(of), Options::new(kind, SEGMENT_BYTES)).unwrap().0
+    };
     let (commands, events) = (open(LogKind::Commands, "commands"), open(LogKind::Events, "events"));
     let (mut written, mut said) = (commands.reader(), events.reader());
     let limits = Capacity::SMALL.limits(SEGMENT_BYTES);

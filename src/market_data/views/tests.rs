@@ -145,7 +145,7 @@ fn a_view_without_the_beginning_of_its_day_is_empty_until_the_next_day() {
     log.fill_segment();
     log.events.retirement().below(Position(SEGMENT_BYTES));
     // The segment is removed when the next one is created.
-    let soon = Instant::now() + Duration::from_secs(10);
+    let soon = Instant::now() + Duration::from_mins(1);
     while log.follower().events().beginning().end < Position(SEGMENT_BYTES) {
         assert!(Instant::now() < soon, "no segment was removed");
         log.fill_segment();

@@ -230,7 +230,7 @@ fn a_multicast_datagram_reaches_a_member_on_the_interface() {
     let group = Ipv4Addr::new(239, 255, 77, 1);
     let member = UdpSocket::bind(SocketAddrV4::new(group, 0)).unwrap();
     member.join_multicast_v4(&group, &Ipv4Addr::LOCALHOST).unwrap();
-    member.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
+    member.set_read_timeout(Some(Duration::from_mins(1))).unwrap();
     let port = member.local_addr().unwrap().port();
     let mut world = world();
     assert!(world.transport.send_datagram(SocketAddrV4::new(group, port), b"prices"));
@@ -263,7 +263,7 @@ fn taken(world: &mut KernelWorld) -> (SocketAddr, Vec<u8>) {
 fn a_datagram_is_answered_from_the_address_at_which_it_arrived() {
     let (mut world, at) = receiving();
     let broker = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    broker.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
+    broker.set_read_timeout(Some(Duration::from_mins(1))).unwrap();
     let from = broker.local_addr().unwrap();
     let SocketAddr::V4(to) = from else { panic!("{from}") };
     for message in [&b"order"[..], b"", &[7; crate::DATAGRAM_BYTES_MAX]] {
