@@ -154,11 +154,10 @@ mod tests {
     /// `rialto` hands all arguments on, so its own command line knows nothing of them.
     #[test]
     fn the_command_lines_of_the_documentation_are_valid() {
-        let pages = [
-            include_str!("../../docs/reference/performance.md"),
-            include_str!("../../docs/operating/getting-started.md"),
-            include_str!("../../README.md"),
-        ];
+        let pages =
+            ["docs/reference/performance.md", "docs/operating/getting-started.md", "README.md"];
+        let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
+        let pages = pages.map(|page| fs::read_to_string(root.join(page)).unwrap());
         // The results that some of them read.
         let name = format!("rialto-bench-before-{}.json", std::process::id());
         let before = std::env::temp_dir().join(name);

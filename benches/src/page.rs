@@ -232,7 +232,8 @@ mod tests {
 
     #[test]
     fn the_keys_of_the_documentation_name_benches() {
-        let page = include_str!("../../docs/reference/performance.md");
+        let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/performance.md");
+        let page = fs::read_to_string(page).unwrap();
         let keys = page.lines().filter_map(|line| line.strip_prefix('|')?.split('|').nth(1));
         let keys = keys.filter_map(|key| key.trim().strip_prefix('`')?.split_once('.'));
         let (known, unknown): (Vec<_>, Vec<_>) =

@@ -19,7 +19,8 @@ mod tests {
 
     #[test]
     fn every_reason_is_documented() {
-        let page = include_str!("../../../../docs/connecting/api.md");
+        let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/connecting/api.md");
+        let page = std::fs::read_to_string(page).unwrap();
         for (number, code, _) in REASONS {
             let row = format!("| `{code}` | 0x{number:02X} |\n");
             assert!(page.contains(&row), "docs/connecting/api.md has no row {row}");

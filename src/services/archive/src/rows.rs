@@ -403,8 +403,9 @@ mod tests {
             lines::<PositionMovementRow>(),
             lines::<BalanceRow>(),
         ];
-        let (_, tables) =
-            include_str!("../../../../docs/operating/archive.md").split_once("\n## `").unwrap();
+        let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/operating/archive.md");
+        let page = std::fs::read_to_string(page).unwrap();
+        let (_, tables) = page.split_once("\n## `").unwrap();
         let mut page = Vec::new();
         for line in format!("## `{tables}").lines() {
             let cells: Vec<_> = line.split('|').map(str::trim).collect();

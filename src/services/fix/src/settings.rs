@@ -160,7 +160,8 @@ mod tests {
 
     #[test]
     fn the_example_of_the_documentation_is_valid() {
-        let page = include_str!("../../../../docs/connecting/fix.md");
+        let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/connecting/fix.md");
+        let page = fs::read_to_string(page).unwrap();
         let example = page.split("```text\n").nth(1).unwrap().split("```").next().unwrap();
         let File { session } = toml::from_str(example).unwrap();
         assert_eq!(session.len(), 1);
