@@ -4,7 +4,7 @@
 use rialto_protocol::types::{BustReason, Phase};
 use serde::{Deserialize, Serialize};
 
-use crate::applicants::subject;
+use crate::onboarding::subject;
 
 /// What a person on the staff is responsible for.
 #[derive(

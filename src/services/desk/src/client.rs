@@ -14,10 +14,10 @@ use serde_json::Value;
 use ureq::http::Request;
 
 use crate::action::Action;
-use crate::applicants::Applicant;
 use crate::case::Case;
 use crate::desk::{Shown, Told, Wish};
 use crate::error::DeskError;
+use crate::onboarding::Applicant;
 use crate::serve::Opinion;
 
 /// How to reach the desk, and as whom.

@@ -11,11 +11,11 @@ use rialto_runtime::agent::real_time;
 use serde::{Deserialize, Serialize};
 
 use crate::action::{Action, Scope};
+use crate::audit_log::Journal;
 use crate::case::{Case, Event, Proposal};
 use crate::error::DeskError;
-use crate::journal::Journal;
 use crate::staff::Person;
-use crate::{blocked, keys};
+use crate::{api_keys, blocklist};
 
 /// What the desk works with.
 #[derive(Debug)]
@@ -112,7 +112,7 @@ impl Desk {
     }
 
     fn new_key(&self, account: u32, may_trade: bool) -> Result<Shown, DeskError> {
-        let keys::Key { id, secret } = keys::renew(self.api_keys()?, account, may_trade)?;
+        let api_keys::Key { id, secret } = keys::renew(self.api_keys()?, account, may_trade)?;
         Ok(Shown { id, secret })
     }
 
@@ -233,15 +233,15 @@ impl Desk {
             &Action::Suspend { account } | &Action::Reinstate { account } => {
                 let is_suspended = matches!(case.action, Action::Suspend { .. });
                 if let Some(path) = &self.api_keys {
-                    keys::suspend(path, account, is_suspended)?;
+                    api_keys::suspend(path, account, is_suspended)?;
                 }
                 let application = self.journal().admitted(account)?;
                 let application = application.filter(|_| self.applicants.is_some());
                 let decision = if is_suspended { "suspended" } else { "approved" };
                 application.map_or(Ok(()), |application| decide(application, decision, account))
             }
-            Action::Block { network } => blocked::change(&self.node, network, true),
-            Action::Unblock { network } => blocked::change(&self.node, network, false),
+            Action::Block { network } => blocklist::change(&self.node, network, true),
+            Action::Unblock { network } => blocklist::change(&self.node, network, false),
             _ => Ok(()),
         }
     }

@@ -6,15 +6,15 @@
 //! is the manual.
 
 mod action;
-mod applicants;
-mod blocked;
+mod api_keys;
+mod audit_log;
+mod blocklist;
 mod case;
 mod client;
 mod desk;
 mod error;
 mod files;
-mod journal;
-mod keys;
+mod onboarding;
 mod prepare;
 mod serve;
 mod staff;

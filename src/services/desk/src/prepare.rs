@@ -13,7 +13,7 @@ use rialto_protocol::types::{
 use zerocopy::FromZeros as _;
 
 use crate::action::{Action, PhaseName, Transfer};
-use crate::blocked;
+use crate::blocklist;
 use crate::case::Step;
 use crate::desk::{Desk, Shown};
 use crate::error::DeskError;
@@ -84,7 +84,7 @@ impl Desk {
                 return Ok((vec![prepared.into()], Some(shown)));
             }
             Action::Block { network } | Action::Unblock { network } => {
-                blocked::check(&self.node, network)?;
+                blocklist::check(&self.node, network)?;
                 Vec::new()
             }
         };

@@ -20,11 +20,11 @@ use rialto_reporter::Location;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::applicants::{self, Applicant};
+use crate::audit_log::Journal;
 use crate::case::Case;
 use crate::desk::{Desk, Told, Wish};
 use crate::error::DeskError;
-use crate::journal::Journal;
+use crate::onboarding::{self, Applicant};
 use crate::staff::{self, Person};
 
 /// Arguments of `rialto desk serve`.
@@ -81,7 +81,7 @@ pub(crate) fn run(args: &Args) -> Result<(), DeskError> {
         return Err(DeskError::Invalid(message.to_owned()));
     }
     staff::read(&args.staff)?;
-    let key = args.applications_key.as_deref().map(applicants::read_key).transpose()?;
+    let key = args.applications_key.as_deref().map(onboarding::read_key).transpose()?;
     let desk = Arc::new(Desk {
         node: Administration::new(&args.config, args.port, &args.secrets)?,
         staff: args.staff.clone(),

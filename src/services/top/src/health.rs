@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use crate::format::{bytes, count};
 use crate::reading::{Reading, Span};
-use crate::words::{bytes, count};
 
 /// A thread without a new duty cycle for this long hangs, and a log without a new command stands
 /// still: the leader writes one a second at least.

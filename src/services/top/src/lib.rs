@@ -4,13 +4,13 @@
 //! `rialto top` shows them in a terminal, and `rialto metrics` serves them to Prometheus. Both read
 //! files of the node and never slow it.
 
+mod format;
 pub mod health;
 pub mod market;
 pub mod metrics;
 pub mod reading;
 pub mod screen;
 pub mod serve;
-mod words;
 
 use std::path::PathBuf;
 

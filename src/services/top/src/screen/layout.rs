@@ -6,9 +6,9 @@ use ratatui::text::{Line, Span as Words};
 use ratatui::widgets::Paragraph;
 use rialto_runtime::agent::real_time;
 
-use super::parts::Grid;
+use super::table::Grid;
 use super::{Look, Picture, Theme, View, panels};
-use crate::words::span;
+use crate::format::span;
 
 /// From this size on the first view has every part of the node.
 const LARGE: (u16, u16) = (150, 40);

@@ -2,7 +2,7 @@
 
 mod layout;
 mod panels;
-mod parts;
+mod table;
 mod theme;
 
 use std::path::PathBuf;

@@ -2,15 +2,15 @@
 
 mod market;
 mod network;
-mod work;
+mod pipeline;
 
 pub(super) use market::{books, sessions};
 pub(super) use network::{cluster, network};
-pub(super) use work::{latency, queues, threads, traffic};
+pub(super) use pipeline::{latency, queues, threads, traffic};
 
 use super::Picture;
-use super::parts::{Grid, Side};
-use crate::words::{clock, count};
+use super::table::{Grid, Side};
+use crate::format::{clock, count};
 
 /// What the node has logged as errors and warnings, the last ones first.
 pub(super) fn errors(picture: &Picture) -> Grid {

@@ -7,10 +7,10 @@ use rialto_engine::matching::{BookSide, LevelView};
 use rialto_market_data::views::{Follower, Instrument, MarketView};
 use rialto_protocol::types::{DownReason, Phase, PortKind, Price};
 
+use crate::format::{clock, count};
 use crate::market::{Activity, Session, State};
 use crate::screen::Picture;
-use crate::screen::parts::{Grid, Side};
-use crate::words::{clock, count};
+use crate::screen::table::{Grid, Side};
 
 /// The instruments, busy ones first or by symbol.
 pub(in crate::screen) fn books(picture: &Picture, by_traffic: bool) -> Grid {

@@ -1,8 +1,8 @@
 //! The other nodes, and what comes and goes over the network.
 
+use crate::format::count;
 use crate::screen::Picture;
-use crate::screen::parts::{Grid, Side};
-use crate::words::count;
+use crate::screen::table::{Grid, Side};
 
 /// The node's place in its cluster, and what it has lost on the way. In half of a small terminal
 /// there may be no room for the last column.

@@ -2,10 +2,10 @@
 
 use rialto_runtime::agent::STAGES;
 
+use crate::format::{bytes, count, percent, time};
 use crate::reading::{Reading, Span};
 use crate::screen::Picture;
-use crate::screen::parts::{Grid, Side};
-use crate::words::{bytes, count, percent, time};
+use crate::screen::table::{Grid, Side};
 
 /// Lines that a ring between two agents holds.
 const RING_LINES: u64 = 16_384;
