@@ -1,29 +1,29 @@
-//! What the staff can do: each action with the scope it needs, and whether a second person must
-//! approve it. The command line and the interface over HTTP have the same actions.
+//! The staff's actions, each with the scope it requires and whether it needs four-eyes approval.
+//! The command line and the HTTP API have the same actions.
 
 use rialto_protocol::types::{BustReason, Phase};
 use serde::{Deserialize, Serialize};
 
 use crate::onboarding::subject;
 
-/// What a person on the staff is responsible for.
+/// A permission of a staff member.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, clap::ValueEnum,
 )]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Scope {
-    /// Applicants, accounts and their keys.
+    /// KYC onboarding, accounts and their API keys.
     Compliance,
-    /// Halts, phases, secrets of ports, blocked networks.
+    /// Halts, trading phases, rotation of port secrets, the blocklist.
     Operations,
     /// Deposits and withdrawals.
     Treasury,
-    /// Trades, limits, and the kill switch of a firm.
+    /// Trade busts and corrections, risk limits, and a firm's kill switch.
     Supervision,
 }
 
 impl Scope {
-    pub(crate) const fn word(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Compliance => "compliance",
             Self::Operations => "operations",
@@ -38,7 +38,7 @@ impl Scope {
 #[serde(tag = "kind", rename_all = "kebab-case", rename_all_fields = "camelCase")]
 #[serde(deny_unknown_fields)]
 pub(crate) enum Action {
-    /// Approve an application: opens the account, and prints a key for it.
+    /// Approve a KYC application: opens the account and prints its API key.
     Admit {
         /// The application's number.
         application: u64,
@@ -49,55 +49,55 @@ pub(crate) enum Action {
         #[arg(long, value_name = "CODE")]
         firm: String,
     },
-    /// Refuse an application. The applicant learns the result, not the reason.
+    /// Reject a KYC application. The applicant sees the result, not the reason.
     Reject {
         /// The application's number.
         application: u64,
     },
-    /// Make a new key for an account, in place of those that it has.
+    /// Create an API key for an account and revoke its other keys.
     Key {
         /// The account.
         account: u32,
-        /// The key may see the account, but not trade.
+        /// The key can read the account, but not trade.
         #[arg(long)]
         #[serde(default)]
         read_only: bool,
     },
-    /// Suspend an account: its orders are canceled, new ones refused, its keys rejected.
+    /// Suspend an account: cancels its orders, and rejects new orders and its API keys.
     Suspend {
         /// The account.
         account: u32,
     },
-    /// Let a suspended account trade again, with the keys that it had.
+    /// Lift the suspension of an account and its API keys.
     Reinstate {
         /// The account.
         account: u32,
     },
-    /// Pay cash or shares into an account.
+    /// Deposit cash or shares into an account; needs four-eyes approval.
     Deposit(Transfer),
-    /// Pay cash or shares out of an account.
+    /// Withdraw cash or shares from an account; needs four-eyes approval.
     Withdraw(Transfer),
-    /// Undo a trade of the day.
+    /// Bust a trade of the current day; needs four-eyes approval.
     Bust {
         /// The trade's match number.
         #[arg(value_name = "MATCH")]
         match_number: u64,
-        /// The reason that both sides receive.
+        /// The reason code that both sides receive.
         #[arg(long, value_enum, default_value = "supervisory")]
         code: BustCode,
     },
-    /// Give a trade of the day another price.
+    /// Correct the price of a trade of the current day; needs four-eyes approval.
     Correct {
         /// The trade's match number.
         #[arg(value_name = "MATCH")]
         match_number: u64,
-        /// The price that the trade should have had.
+        /// The corrected price.
         price: String,
-        /// The reason that both sides receive.
+        /// The reason code that both sides receive.
         #[arg(long, value_enum, default_value = "supervisory")]
         code: BustCode,
     },
-    /// Set limits: the keys of a table `[[limit]]` of the market file.
+    /// Set risk limits: the keys of a table `[[limit]]` of the market file.
     #[command(after_help = "Example:\n  \
         rialto desk limit 'firm = \"BETA\"' 'open_orders_max = 500' --reason \"as agreed\"")]
     Limit {
@@ -110,7 +110,7 @@ pub(crate) enum Action {
         /// The firm.
         firm: String,
     },
-    /// End a firm's stop: lets the accounts trade again that it suspended.
+    /// Release a firm's kill switch: reinstates the accounts that it suspended.
     StartFirm {
         /// The firm.
         firm: String,
@@ -120,49 +120,49 @@ pub(crate) enum Action {
         /// The instrument.
         #[arg(long)]
         symbol: Option<String>,
-        /// The reason that the feed publishes, up to four characters.
+        /// The reason code that the feed publishes, up to four characters.
         #[arg(long)]
         code: Option<String>,
     },
-    /// End a halt with an auction.
+    /// End a halt with a reopening auction.
     Resume {
         /// The instrument.
         #[arg(long)]
         symbol: Option<String>,
-        /// How long orders are collected; 0 = as long as after a volatility pause.
+        /// Duration of the auction's call period; 0 = as long as after a volatility pause.
         #[arg(long, value_name = "MILLISECONDS", default_value_t = 0)]
         #[serde(default)]
         auction_ms: u32,
     },
-    /// Put an instrument, or all of them, into a phase.
+    /// Put an instrument, or all of them, into a trading phase.
     Phase {
         /// The phase.
         phase: PhaseName,
         /// The instrument.
         #[arg(long)]
         symbol: Option<String>,
-        /// Duration of a phase that ends by itself; 0 = as long as after a volatility pause.
+        /// Duration of a timed phase; 0 = as long as after a volatility pause.
         #[arg(long, value_name = "MILLISECONDS", default_value_t = 0)]
         #[serde(default)]
         auction_ms: u32,
     },
-    /// Give a port a new secret, and print it.
+    /// Rotate the secret of a port (a login), and print the new secret.
     Secret {
         /// The port.
         port: String,
-        /// Also end the port's session, for a secret that others may know.
+        /// Also end the port's session, if the old secret may be compromised.
         #[arg(long)]
         #[serde(default)]
         end_session: bool,
     },
-    /// Keep a network from connecting to order entry.
+    /// Add a network to the blocklist of order entry.
     Block {
-        /// The network, such as 192.0.2.0/24.
+        /// The network in CIDR notation, such as 192.0.2.0/24.
         network: String,
     },
-    /// Let a blocked network connect again.
+    /// Remove a network from the blocklist.
     Unblock {
-        /// The network, as it was blocked.
+        /// The network, exactly as it is on the blocklist.
         network: String,
     },
 }
@@ -178,7 +178,7 @@ pub(crate) struct Transfer {
     /// A currency or a symbol.
     #[arg(value_name = "CURRENCY|SYMBOL")]
     pub(crate) asset: String,
-    /// Your number for this transfer, above 0 and unique.
+    /// Idempotency key of this transfer: a unique number above 0.
     #[arg(long, value_name = "NUMBER")]
     pub(crate) reference: u64,
 }
@@ -193,7 +193,7 @@ pub(crate) enum BustCode {
     Consent,
     /// The exchange's supervision decided it.
     Supervisory,
-    /// Somebody outside the exchange decided it.
+    /// An external party decided it.
     External,
 }
 
@@ -262,7 +262,7 @@ impl Action {
         }
     }
 
-    /// Whether a second person must approve the action: those that change money or trades.
+    /// Whether the action needs four-eyes approval, as all changes to money or trades do.
     #[must_use]
     pub(crate) const fn needs_approval(&self) -> bool {
         matches!(
@@ -271,7 +271,8 @@ impl Action {
         )
     }
 
-    /// What only one unfinished or successful action may be about; empty if there may be several.
+    /// The action's uniqueness key: at most one pending or successful action has it. Empty if the
+    /// action may be repeated.
     pub(crate) fn subject(&self) -> String {
         match self {
             Self::Admit { application, .. } | Self::Reject { application } => subject(*application),

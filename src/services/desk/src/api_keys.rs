@@ -1,26 +1,26 @@
-//! The keys of the public interface, in the file that `rialto api serve --keys` reads.
+//! API keys of accounts, in the file that `rialto api serve --keys` reads.
 
 use std::path::Path;
 
 use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Table, value};
 
 use crate::error::DeskError;
-use crate::files::{GROUP_READS, read_private, replace};
-use crate::staff::random_digits;
+use crate::files::{DENY_ALL_BUT_GROUP_READ, read_private, replace};
+use crate::staff::random_hex;
 
-/// A new key, as its owner gets it.
+/// A new API key with its secret.
 #[derive(Clone, Debug)]
 pub(crate) struct Key {
     pub(crate) id: String,
     pub(crate) secret: String,
 }
 
-/// Makes a key for an account, and removes those that it has.
-pub(crate) fn renew(path: &Path, account: u32, may_trade: bool) -> Result<Key, DeskError> {
-    let mut file = read_private(path, GROUP_READS)?;
-    let key = Key { id: random_digits::<8>()?, secret: random_digits::<32>()? };
+/// Creates a key for an account, and revokes the account's other keys.
+pub(crate) fn rotate(path: &Path, account: u32, may_trade: bool) -> Result<Key, DeskError> {
+    let mut file = read_private(path, DENY_ALL_BUT_GROUP_READ)?;
+    let key = Key { id: random_hex::<8>()?, secret: random_hex::<32>()? };
     let keys = keys(&mut file, path)?;
-    keys.retain(|key| !is_of(key, account));
+    keys.retain(|key| !belongs_to(key, account));
     let mut entry = Table::new();
     entry["id"] = value(&key.id);
     entry["secret"] = value(&key.secret);
@@ -32,11 +32,11 @@ pub(crate) fn renew(path: &Path, account: u32, may_trade: bool) -> Result<Key, D
     Ok(key)
 }
 
-/// Lets the public interface reject the keys of an account, or accept them again.
+/// Suspends or reinstates the keys of an account.
 pub(crate) fn suspend(path: &Path, account: u32, is_suspended: bool) -> Result<(), DeskError> {
-    let mut file = read_private(path, GROUP_READS)?;
+    let mut file = read_private(path, DENY_ALL_BUT_GROUP_READ)?;
     let mut count = 0;
-    for key in keys(&mut file, path)?.iter_mut().filter(|key| is_of(key, account)) {
+    for key in keys(&mut file, path)?.iter_mut().filter(|key| belongs_to(key, account)) {
         count += 1;
         if is_suspended {
             key["suspended"] = value(true);
@@ -55,6 +55,6 @@ fn keys<'a>(file: &'a mut DocumentMut, path: &Path) -> Result<&'a mut ArrayOfTab
     })
 }
 
-fn is_of(key: &Table, account: u32) -> bool {
+fn belongs_to(key: &Table, account: u32) -> bool {
     key.get("account").and_then(Item::as_integer) == Some(i64::from(account))
 }

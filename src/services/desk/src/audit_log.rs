@@ -1,5 +1,5 @@
-//! The audit table: every step of every action, in a database to which rows are only added. The
-//! state of an action follows from its rows.
+//! The audit log: every step of every action, in an append-only SQLite table. The state of an
+//! action is derived from its rows.
 
 use std::collections::HashSet;
 use std::fs::File;
@@ -9,11 +9,11 @@ use rialto_runtime::agent::real_time;
 use rusqlite::{Connection, OptionalExtension as _, params};
 
 use crate::action::Action;
-use crate::case::{Case, Event, Proposal, Step, tell};
+use crate::case::{Case, Event, Proposal, Step, apply_row};
 use crate::error::DeskError;
 
 /// `event` is one of the names of [`Event`]. `step` counts the commands of an action from 1.
-/// `request` is the number by which the logs know the command.
+/// `request` is the command's request number in the node's logs.
 const SCHEMA: &str = "
 CREATE TABLE IF NOT EXISTS audit (
     entry INTEGER PRIMARY KEY,
@@ -43,26 +43,26 @@ CREATE TRIGGER IF NOT EXISTS audit_is_not_shortened BEFORE DELETE ON audit
 
 /// The open database.
 #[derive(Debug)]
-pub(crate) struct Journal {
+pub(crate) struct AuditLog {
     connection: Connection,
     path: PathBuf,
-    /// Locked, so that one desk at a time carries actions out.
+    /// Locked, so that only one desk at a time executes actions.
     _lock: File,
 }
 
-impl Journal {
+impl AuditLog {
     pub(crate) fn open(path: &Path) -> Result<Self, DeskError> {
         let failed = |source| DeskError::File { path: path.to_owned(), source };
         let mut options = File::options();
         std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
         let lock = options.read(true).append(true).create(true).open(path).map_err(failed)?;
         if lock.try_lock().is_err() {
-            let why = "another desk uses this database; one is enough".to_owned();
+            let why = "another desk uses this database; stop that desk first".to_owned();
             return Err(DeskError::Content { path: path.to_owned(), why });
         }
         let open = || {
             let connection = Connection::open(path)?;
-            // Each row is on the disk before the command that it announces is sent.
+            // Write-ahead: each row is durable before its command is sent.
             connection.pragma_update(None, "synchronous", "EXTRA")?;
             connection.execute_batch(SCHEMA)?;
             Ok(connection)
@@ -80,7 +80,7 @@ impl Journal {
         move |source| Self::error(&path, source)
     }
 
-    /// Adds an action, approved already if it needs no second person. Returns its number.
+    /// Adds an action, already approved unless it needs four-eyes approval. Returns its number.
     ///
     /// # Errors
     /// [`DeskError::Conflict`] if another action has the same subject.
@@ -91,11 +91,11 @@ impl Journal {
         reason: &str,
     ) -> Result<u64, DeskError> {
         let subject = proposal.action.subject();
-        self.check_free(&subject)?;
+        self.check_unique(&subject)?;
         let sql = "SELECT COALESCE(MAX(action), 0) + 1 FROM audit";
         let number = self.connection.query_row(sql, [], |row| row.get::<_, i64>(0));
         let number = number.map_err(self.failed())?.cast_unsigned();
-        let data = serde_json::to_string(proposal).expect("it has only texts and numbers");
+        let data = serde_json::to_string(proposal).expect("strings and numbers serialise");
         let transaction = self.connection.unchecked_transaction().map_err(self.failed())?;
         self.insert((number, Event::Proposed, person), (0, 0), (&subject, reason, &data))?;
         if !proposal.action.needs_approval() {
@@ -109,14 +109,14 @@ impl Journal {
     ///
     /// # Errors
     /// [`DeskError::Conflict`].
-    pub(crate) fn check_free(&self, subject: &str) -> Result<(), DeskError> {
-        let Some(Case { number, state, .. }) = self.about(subject)? else { return Ok(()) };
-        let message = format!("{subject}: action {number} is about it already, and is {state}");
+    pub(crate) fn check_unique(&self, subject: &str) -> Result<(), DeskError> {
+        let Some(Case { number, state, .. }) = self.by_subject(subject)? else { return Ok(()) };
+        let message = format!("{subject}: duplicate of action {number}, which is {state}");
         Err(DeskError::Conflict(message))
     }
 
-    /// The action about a subject that was not given up.
-    pub(crate) fn about(&self, subject: &str) -> Result<Option<Case>, DeskError> {
+    /// The action with this subject that was not declined and did not fail.
+    pub(crate) fn by_subject(&self, subject: &str) -> Result<Option<Case>, DeskError> {
         if subject.is_empty() {
             return Ok(None);
         }
@@ -128,8 +128,8 @@ impl Journal {
         number.map(|number| self.case(number.cast_unsigned())).transpose()
     }
 
-    /// Adds a row about an action.
-    pub(crate) fn note(
+    /// Appends a row to an action.
+    pub(crate) fn append(
         &mut self,
         (action, event, person): (u64, Event, &str),
         (step, request): (usize, u64),
@@ -176,7 +176,7 @@ impl Journal {
         last.map(i64::cast_unsigned).map_err(self.failed())
     }
 
-    /// The actions that were approved and are not done, in their order.
+    /// The actions that were approved and are not done, oldest first.
     pub(crate) fn unfinished(&self) -> Result<Vec<u64>, DeskError> {
         self.numbers(
             "SELECT action FROM audit a WHERE event = 'approved' AND NOT EXISTS (SELECT 1 FROM \
@@ -184,7 +184,7 @@ impl Journal {
         )
     }
 
-    /// The actions that wait for a second person, in their order.
+    /// The actions that await four-eyes approval, oldest first.
     pub(crate) fn waiting(&self) -> Result<Vec<u64>, DeskError> {
         self.numbers(
             "SELECT action FROM audit a WHERE event = 'proposed' AND NOT EXISTS (SELECT 1 FROM \
@@ -193,7 +193,7 @@ impl Journal {
         )
     }
 
-    /// The last actions, the youngest first.
+    /// The latest actions, newest first.
     pub(crate) fn latest(&self, count: u16) -> Result<Vec<u64>, DeskError> {
         self.numbers(&format!(
             "SELECT action FROM audit WHERE event = 'proposed' ORDER BY entry DESC LIMIT {count}"
@@ -214,9 +214,9 @@ impl Journal {
         }
     }
 
-    /// The subjects of all actions that were not given up.
+    /// The subjects of all actions that were not declined and did not fail.
     pub(crate) fn subjects(&self) -> Result<HashSet<String>, DeskError> {
-        let ask = || {
+        let query = || {
             let sql = "SELECT a.subject FROM audit a WHERE a.subject <> '' AND NOT EXISTS \
                        (SELECT 1 FROM audit b WHERE b.action = a.action AND b.event IN \
                        ('declined', 'failed'))";
@@ -224,11 +224,11 @@ impl Journal {
             let subjects = statement.query_map([], |row| row.get(0))?;
             subjects.collect::<Result<_, _>>()
         };
-        ask().map_err(self.failed())
+        query().map_err(self.failed())
     }
 
-    /// The accounts that the last stop of a firm suspended, without those that were suspended by
-    /// themselves since.
+    /// The accounts that a firm's kill switch suspended, except those that were suspended
+    /// individually since.
     pub(crate) fn stopped(&self, firm: &str) -> Result<Vec<u32>, DeskError> {
         let done = self.numbers(
             "SELECT action FROM audit WHERE event IN ('done', 'failed') AND action IN (SELECT \
@@ -253,12 +253,12 @@ impl Journal {
     }
 
     fn numbers(&self, sql: &str) -> Result<Vec<u64>, DeskError> {
-        let ask = || {
+        let query = || {
             let mut statement = self.connection.prepare(sql)?;
             let numbers = statement.query_map([], |row| row.get::<_, i64>(0))?;
             numbers.map(|number| number.map(i64::cast_unsigned)).collect::<Result<Vec<_>, _>>()
         };
-        ask().map_err(self.failed())
+        query().map_err(self.failed())
     }
 
     /// An action.
@@ -267,17 +267,17 @@ impl Journal {
     /// [`DeskError::Unknown`].
     pub(crate) fn case(&self, number: u64) -> Result<Case, DeskError> {
         let mut case = None;
-        let mut ask = || {
+        let mut query = || {
             let sql = "SELECT time, event, person, step, request, text, data FROM audit WHERE \
                        action = ?1 ORDER BY entry";
             let mut statement = self.connection.prepare_cached(sql)?;
             let mut rows = statement.query([number.cast_signed()])?;
             while let Some(row) = rows.next()? {
-                tell(&mut case, number, row)?;
+                apply_row(&mut case, number, row)?;
             }
             Ok(())
         };
-        ask().map_err(self.failed())?;
+        query().map_err(self.failed())?;
         case.ok_or_else(|| DeskError::Unknown(format!("there is no action {number}")))
     }
 }

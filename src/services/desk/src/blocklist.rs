@@ -1,4 +1,4 @@
-//! Networks that may not connect to order entry: the list `block` in the node's access file.
+//! The blocklist of order entry: the list `block` in the node's access file.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -13,27 +13,27 @@ use crate::error::DeskError;
 use crate::files::{parse, replace};
 
 /// The node's access file.
-fn file(config: &Config) -> Result<PathBuf, DeskError> {
+fn access_file(config: &Config) -> Result<PathBuf, DeskError> {
     let path = config.service().and_then(|service| service.order_entry.access_file.clone());
-    let needed = "networks are blocked in the node's access file: name one in its configuration, \
-                  at order_entry.access_file";
-    path.ok_or_else(|| DeskError::Invalid(needed.to_owned()))
+    let message = "the blocklist is kept in the node's access file: set order_entry.access_file \
+                   in the node's configuration";
+    path.ok_or_else(|| DeskError::Invalid(message.to_owned()))
 }
 
 /// Checks that a network can be blocked.
 pub(crate) fn check(node: &Administration, network: &str) -> Result<(), DeskError> {
-    file(node.config())?;
-    let wrong = |error| DeskError::Invalid(format!("{network:?}: {error}"));
-    network.parse::<Ipv4Network>().map(drop).map_err(wrong)
+    access_file(node.config())?;
+    let invalid = |error| DeskError::Invalid(format!("{network:?}: {error}"));
+    network.parse::<Ipv4Network>().map(drop).map_err(invalid)
 }
 
-/// Adds a network to the list, or removes it. The node reads the file by itself.
+/// Adds a network to the blocklist, or removes it. The node reloads the file when it changes.
 pub(crate) fn change(
     node: &Administration,
     network: &str,
     is_blocked: bool,
 ) -> Result<(), DeskError> {
-    let path = file(node.config())?;
+    let path = access_file(node.config())?;
     let text = match fs::read_to_string(&path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
         read => read.map_err(|source| DeskError::File { path: path.clone(), source })?,
@@ -44,14 +44,14 @@ pub(crate) fn change(
         path: path.clone(),
         why: "block must be a list of networks".to_owned(),
     })?;
-    let is_there = list.iter().any(|there| there.as_str() == Some(network));
-    if is_there == is_blocked {
+    let is_listed = list.iter().any(|entry| entry.as_str() == Some(network));
+    if is_listed == is_blocked {
         return Ok(());
     }
     if is_blocked {
         list.push(network);
     } else {
-        list.retain(|there| there.as_str() != Some(network));
+        list.retain(|entry| entry.as_str() != Some(network));
     }
     let allow = node.config().service().map(|service| service.order_entry.allow.clone());
     replace(&path, &access.to_string(), |written: &Path| {

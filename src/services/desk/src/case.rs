@@ -1,4 +1,4 @@
-//! An action with its state, which follows from its rows in the audit table.
+//! A case: an action with its state, derived from its rows in the audit log.
 
 use rialto_admin::market::Prepared;
 use rialto_config::secrets::{from_hex, to_hex};
@@ -12,19 +12,19 @@ use crate::action::Action;
 /// What a row records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Event {
-    /// Somebody proposed an action.
+    /// A staff member proposed an action.
     Proposed,
-    /// Somebody approved it. From then on the desk carries it out.
+    /// The action was approved. From then on the desk executes it.
     Approved,
-    /// Somebody declined it.
+    /// The action was declined.
     Declined,
     /// The desk is about to send a command with this request number.
     Sent,
-    /// The node carried the command out.
+    /// The node executed the command.
     CarriedOut,
     /// The node refused the command.
     Refused,
-    /// Everything that the action needs has happened.
+    /// All commands and follow-ups of the action are complete.
     Done,
     /// As `Done`, but the node refused at least one command.
     Failed,
@@ -47,7 +47,7 @@ impl Event {
         found.map(|(_, name)| *name).expect("the list has all events")
     }
 
-    fn named(name: &str) -> Option<Self> {
+    fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().find(|(_, known)| *known == name).map(|(event, _)| *event)
     }
 }
@@ -56,9 +56,9 @@ impl Event {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Step {
-    /// What it does.
+    /// Description for the approver.
     pub(crate) text: String,
-    /// The number by which the logs know it; 0 = not sent yet.
+    /// The request number, which is its idempotency key in the node's logs; 0 = not sent yet.
     #[serde(default)]
     pub(crate) request: u64,
     /// `waiting`, `sent`, `carried out`, or `refused` with the reason.
@@ -97,14 +97,14 @@ impl Step {
 
 const WAITING: &str = "waiting";
 
-/// What the first row of an action has in `data`.
+/// The column `data` of an action's first row.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Proposal {
     pub(crate) action: Action,
     pub(crate) steps: Vec<Step>,
 }
 
-/// An action with all that has happened to it.
+/// An action with its history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Case {
@@ -116,33 +116,33 @@ pub(crate) struct Case {
     pub(crate) state: String,
     /// The action.
     pub(crate) action: Action,
-    /// Who proposed it.
+    /// The proposer's name.
     pub(crate) proposed_by: String,
-    /// Why.
+    /// The proposer's reason.
     pub(crate) reason: String,
-    /// Who approved or declined it.
+    /// The name of the staff member who approved or declined it.
     pub(crate) decided_by: Option<String>,
-    /// What the second person said.
+    /// The reason given with the approval or the refusal.
     pub(crate) decision: String,
     /// The commands that it consists of.
     pub(crate) steps: Vec<Step>,
-    /// What the desk says about it.
+    /// The desk's note on a failure or a retry.
     #[serde(default)]
     pub(crate) note: String,
 }
 
 /// Applies a row to the state of its action.
-pub(crate) fn tell(
+pub(crate) fn apply_row(
     case: &mut Option<Case>,
     number: u64,
     row: &Row<'_>,
 ) -> Result<(), rusqlite::Error> {
     let name: String = row.get("event")?;
     let (person, text): (String, String) = (row.get("person")?, row.get("text")?);
-    let Some(event) = Event::named(&name) else { return Ok(()) };
+    let Some(event) = Event::from_name(&name) else { return Ok(()) };
     if event == Event::Proposed {
         let data: String = row.get("data")?;
-        // An action of a later version stays as it is.
+        // An action written by a later version is skipped.
         let Ok(Proposal { action, mut steps }) = serde_json::from_str(&data) else {
             return Ok(());
         };
@@ -165,8 +165,8 @@ pub(crate) fn tell(
         return Ok(());
     }
     let Some(case) = case else { return Ok(()) };
-    let place = usize::try_from(row.get::<_, i64>("step")?).unwrap_or_default();
-    let step = place.checked_sub(1).and_then(|place| case.steps.get_mut(place));
+    let position = usize::try_from(row.get::<_, i64>("step")?).unwrap_or_default();
+    let step = position.checked_sub(1).and_then(|position| case.steps.get_mut(position));
     match (event, step) {
         (Event::Approved | Event::Declined, _) => {
             (case.state, case.decided_by, case.decision) = (name, Some(person), text);

@@ -1,5 +1,5 @@
-//! The desk itself: who may do what, and how an approved action is carried out once, whatever is
-//! interrupted in between.
+//! Authorisation, four-eyes approval, and exactly-once execution of approved actions across
+//! crashes.
 
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,66 +11,66 @@ use rialto_runtime::agent::real_time;
 use serde::{Deserialize, Serialize};
 
 use crate::action::{Action, Scope};
-use crate::audit_log::Journal;
+use crate::audit_log::AuditLog;
 use crate::case::{Case, Event, Proposal};
 use crate::error::DeskError;
 use crate::staff::Person;
 use crate::{api_keys, blocklist};
 
-/// What the desk works with.
+/// The state of the desk's server.
 #[derive(Debug)]
 pub(crate) struct Desk {
     pub(crate) node: Administration,
     pub(crate) staff: PathBuf,
-    pub(crate) journal: Mutex<Journal>,
-    /// Held while a command is sent, so that request numbers reach the node in their order.
+    pub(crate) audit_log: Mutex<AuditLog>,
+    /// Held while a command is sent, so that request numbers reach the node in order.
     pub(crate) sending: Mutex<()>,
     pub(crate) applicants: Option<(Location, OpenKey)>,
     pub(crate) api_keys: Option<PathBuf>,
 }
 
-/// What a person asks for.
+/// The body of a request that proposes an action.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Wish {
+pub(crate) struct ActionRequest {
     pub(crate) action: Action,
     pub(crate) reason: String,
 }
 
 /// A secret that is shown once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Shown {
+pub(crate) struct Credential {
     /// The id of a key, or the name of a port.
     pub(crate) id: String,
     /// The secret.
     pub(crate) secret: String,
 }
 
-/// The answer to a person who proposed or decided something.
+/// The response to a proposal, an approval or a refusal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Told {
-    /// The action as it is now.
+pub(crate) struct ActionResponse {
+    /// The action's current state.
     #[serde(flatten)]
     pub(crate) case: Case,
-    /// The secret that the action made, if any. The desk does not keep it.
+    /// The credential that the action created, if any. The desk does not store it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) shown: Option<Shown>,
+    pub(crate) shown: Option<Credential>,
 }
 
-/// How far ahead of the clock the first request number is after one that was overtaken, in
-/// microseconds. Each attempt doubles the distance.
-const AHEAD: u64 = 1 << 20;
-const ATTEMPTS: u32 = 32;
+/// How far the request number skips ahead of the clock after another client used a higher number,
+/// in microseconds. Each attempt doubles the distance.
+const SKIP_US: u64 = 1 << 20;
+const ATTEMPTS_MAX: u32 = 32;
 const REASON_MAX: usize = 1_000;
-/// How long an action can be approved, in milliseconds. The exchange has changed since it was
-/// prepared.
-const VALID_MS: u64 = 24 * 3_600_000;
-/// The name of the desk in the audit table.
+/// How long an action can be approved, in milliseconds. After that its prepared commands are too
+/// stale.
+const PROPOSAL_TTL_MS: u64 = 24 * 3_600_000;
+/// The name of the desk in the audit log.
 const DESK: &str = "desk";
 
 impl Desk {
-    pub(crate) fn journal(&self) -> MutexGuard<'_, Journal> {
-        self.journal.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn audit_log(&self) -> MutexGuard<'_, AuditLog> {
+        self.audit_log.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn people(&self) -> Result<(People, &OpenKey), DeskError> {
@@ -83,20 +83,24 @@ impl Desk {
         self.api_keys.as_ref().ok_or(DeskError::Without("--api-keys"))
     }
 
-    /// Records an action, and carries it out unless a second person must approve it.
-    pub(crate) fn propose(&self, person: &Person, wish: Wish) -> Result<Told, DeskError> {
-        let Wish { action, reason } = wish;
+    /// Records an action, and executes it unless it needs four-eyes approval.
+    pub(crate) fn propose(
+        &self,
+        person: &Person,
+        request: ActionRequest,
+    ) -> Result<ActionResponse, DeskError> {
+        let ActionRequest { action, reason } = request;
         person.check(action.scope())?;
         let reason = checked_reason(&reason)?;
         let needs_approval = action.needs_approval();
-        self.journal().check_free(&action.subject())?;
+        self.audit_log().check_unique(&action.subject())?;
         let (steps, secret) = self.prepare(&action)?;
         let proposal = Proposal { action, steps };
-        let number = self.journal().propose(&proposal, &person.name, reason)?;
+        let number = self.audit_log().propose(&proposal, &person.name, reason)?;
         if needs_approval {
-            return Ok(Told { case: self.journal().case(number)?, shown: None });
+            return Ok(ActionResponse { case: self.audit_log().case(number)?, shown: None });
         }
-        let case = self.carry_out(number)?;
+        let case = self.execute(number)?;
         let shown = match (&case.action, &*case.state) {
             (_, "failed") => None,
             (&Action::Admit { account, .. }, "done") if self.api_keys.is_some() => {
@@ -105,35 +109,38 @@ impl Desk {
             (&Action::Key { account, read_only }, "done") => {
                 Some(self.new_key(account, !read_only)?)
             }
-            // Also if the answer of the node is still missing: the port may have it.
+            // Even without the node's response: the new secret may already be in force.
             _ => secret,
         };
-        Ok(Told { case, shown })
+        Ok(ActionResponse { case, shown })
     }
 
-    fn new_key(&self, account: u32, may_trade: bool) -> Result<Shown, DeskError> {
-        let api_keys::Key { id, secret } = keys::renew(self.api_keys()?, account, may_trade)?;
-        Ok(Shown { id, secret })
+    fn new_key(&self, account: u32, may_trade: bool) -> Result<Credential, DeskError> {
+        let api_keys::Key { id, secret } = api_keys::rotate(self.api_keys()?, account, may_trade)?;
+        Ok(Credential { id, secret })
     }
 
-    /// Approves or declines what somebody else proposed.
+    /// Approves or declines a proposed action. The proposer cannot approve it.
     pub(crate) fn decide(
         &self,
         person: &Person,
         number: u64,
         (is_approved, reason): (bool, &str),
-    ) -> Result<Told, DeskError> {
-        let case = self.journal().case(number)?;
+    ) -> Result<ActionResponse, DeskError> {
+        let case = self.audit_log().case(number)?;
         person.check(case.action.scope())?;
         if case.state != "proposed" {
-            let message = format!("action {number} does not wait for a decision: {}", case.state);
+            let message = format!("action {number} is not pending approval: {}", case.state);
             return Err(DeskError::Conflict(message));
         }
         if is_approved && case.proposed_by.to_lowercase() == person.name.to_lowercase() {
-            let message = format!("{} proposed this: another person must approve it", person.name);
+            let name = &person.name;
+            let message = format!(
+                "four-eyes approval: {name} is the proposer; another person must approve it"
+            );
             return Err(DeskError::Forbidden(message));
         }
-        if is_approved && real_time().0 / 1_000_000 > case.time + VALID_MS {
+        if is_approved && real_time().0 / 1_000_000 > case.time + PROPOSAL_TTL_MS {
             let message = format!("action {number} is too old: decline it, and propose it again");
             return Err(DeskError::Conflict(message));
         }
@@ -141,33 +148,34 @@ impl Desk {
             return Err(DeskError::Invalid(format!("a reason has at most {REASON_MAX} bytes")));
         }
         let event = if is_approved { Event::Approved } else { Event::Declined };
-        self.journal().note((number, event, &person.name), (0, 0), reason)?;
+        self.audit_log().append((number, event, &person.name), (0, 0), reason)?;
         let case =
-            if is_approved { self.carry_out(number)? } else { self.journal().case(number)? };
-        Ok(Told { case, shown: None })
+            if is_approved { self.execute(number)? } else { self.audit_log().case(number)? };
+        Ok(ActionResponse { case, shown: None })
     }
 
-    /// Carries out what is left of an approved action. If the node does not answer, the action
-    /// stays approved, and this is repeated later.
-    pub(crate) fn carry_out(&self, number: u64) -> Result<Case, DeskError> {
-        let _alone = self.sending.lock().unwrap_or_else(PoisonError::into_inner);
-        let case = self.journal().case(number)?;
+    /// Executes the remaining commands of an approved action. If the node does not respond, the
+    /// action stays approved and is retried later.
+    pub(crate) fn execute(&self, number: u64) -> Result<Case, DeskError> {
+        let _sending = self.sending.lock().unwrap_or_else(PoisonError::into_inner);
+        let case = self.audit_log().case(number)?;
         if case.state != "approved" {
             return Ok(case);
         }
-        for place in 1..=case.steps.len() {
-            if let Err(error) = self.send(number, place) {
+        for position in 1..=case.steps.len() {
+            if let Err(error) = self.send(number, position) {
                 tracing::warn!("action {number}: {error}");
-                let note = format!("not carried out yet, the desk tries again: {error}");
-                return Ok(Case { note, ..self.journal().case(number)? });
+                let note = format!("not executed yet, the desk will retry: {error}");
+                return Ok(Case { note, ..self.audit_log().case(number)? });
             }
         }
-        let case = self.journal().case(number)?;
+        let case = self.audit_log().case(number)?;
         let refused = case.steps.iter().filter(|step| step.state != "carried out").count();
         let (event, text) = if refused == 0 {
             if let Err(error) = self.follow_up(&case) {
                 tracing::error!("action {number}: {error}");
-                let note = format!("the node has done its part, the desk tries the rest: {error}");
+                let note =
+                    format!("executed by the node; the desk will retry its follow-up: {error}");
                 return Ok(Case { note, ..case });
             }
             (Event::Done, String::new())
@@ -175,27 +183,27 @@ impl Desk {
             let count = case.steps.len();
             (Event::Failed, format!("the node refused {refused} of {count} commands"))
         };
-        let mut journal = self.journal();
-        journal.note((number, event, DESK), (0, 0), &text)?;
-        journal.case(number)
+        let mut audit_log = self.audit_log();
+        audit_log.append((number, event, DESK), (0, 0), &text)?;
+        audit_log.case(number)
     }
 
     /// Sends a command until its result is known.
-    fn send(&self, number: u64, place: usize) -> Result<(), DeskError> {
+    fn send(&self, number: u64, position: usize) -> Result<(), DeskError> {
         let mut ahead = 0;
-        for _ in 0..ATTEMPTS {
-            let case = self.journal().case(number)?;
-            let step = &case.steps[place - 1];
+        for _ in 0..ATTEMPTS_MAX {
+            let case = self.audit_log().case(number)?;
+            let step = &case.steps[position - 1];
             if step.is_answered() {
                 return Ok(());
             }
-            let damaged = || DeskError::Invalid(format!("command {place} is damaged"));
+            let damaged = || DeskError::Invalid(format!("command {position} is damaged"));
             let command = step.command().ok_or_else(damaged)?;
             let request = if step.request == 0 || ahead > 0 {
-                let mut journal = self.journal();
+                let mut audit_log = self.audit_log();
                 let clock = real_time().0 / 1_000 + ahead;
-                let request = clock.max(journal.last_request()? + 1);
-                journal.note((number, Event::Sent, DESK), (place, request), "")?;
+                let request = clock.max(audit_log.last_request()? + 1);
+                audit_log.append((number, Event::Sent, DESK), (position, request), "")?;
                 request
             } else {
                 step.request
@@ -203,19 +211,21 @@ impl Desk {
             let (event, text) = match self.node.send(&command, request)? {
                 Outcome::Done => (Event::CarriedOut, String::new()),
                 Outcome::Refused(why) => (Event::Refused, CliError::Refused(why).to_string()),
-                // Another program used a higher number of this port: the command was not carried
-                // out and gets a new number.
+                // Another client of this port used a higher request number: the command was not
+                // executed and gets a new number.
                 Outcome::Overtaken => {
-                    ahead = if ahead == 0 { AHEAD } else { ahead * 2 };
+                    ahead = if ahead == 0 { SKIP_US } else { ahead * 2 };
                     continue;
                 }
             };
-            return self.journal().note((number, event, DESK), (place, request), &text);
+            return self.audit_log().append((number, event, DESK), (position, request), &text);
         }
-        Err(DeskError::Invalid("the node takes no request number of this port".to_owned()))
+        let message = "every request number was stale: stop other clients of the desk's port";
+        Err(DeskError::Invalid(message.to_owned()))
     }
 
-    /// What the desk itself does after the node has carried out an action. It may be repeated.
+    /// Updates the desk's own files and databases after the node has executed an action.
+    /// Idempotent.
     fn follow_up(&self, case: &Case) -> Result<(), DeskError> {
         let decide = |application, decision, account| {
             let (mut people, _) = self.people()?;
@@ -235,7 +245,7 @@ impl Desk {
                 if let Some(path) = &self.api_keys {
                     api_keys::suspend(path, account, is_suspended)?;
                 }
-                let application = self.journal().admitted(account)?;
+                let application = self.audit_log().admitted(account)?;
                 let application = application.filter(|_| self.applicants.is_some());
                 let decision = if is_suspended { "suspended" } else { "approved" };
                 application.map_or(Ok(()), |application| decide(application, decision, account))
@@ -246,11 +256,11 @@ impl Desk {
         }
     }
 
-    /// Continues what was interrupted.
-    pub(crate) fn settle(&self) -> Result<(), DeskError> {
-        let unfinished = self.journal().unfinished()?;
+    /// Retries the actions that are approved but unfinished.
+    pub(crate) fn retry_unfinished(&self) -> Result<(), DeskError> {
+        let unfinished = self.audit_log().unfinished()?;
         for number in unfinished {
-            self.carry_out(number)?;
+            self.execute(number)?;
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Errors, in words for the staff.
+//! The desk's errors and their HTTP status codes.
 
 use std::io;
 use std::path::PathBuf;
@@ -7,26 +7,26 @@ use axum::http::StatusCode;
 use rialto_admin::CliError;
 use rialto_reporter::ReportError;
 
-/// Why the desk does not do what it was asked.
+/// Why a request or a command of the desk failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum DeskError {
-    /// The request is wrong, whoever sends it.
+    /// The request is invalid.
     #[error("{0}")]
     Invalid(String),
     /// The request names something that does not exist.
     #[error("{0}")]
     Unknown(String),
-    /// The person may not do this.
+    /// The staff member is not authorised for the request.
     #[error("{0}")]
     Forbidden(String),
-    /// The action is not possible in its present state.
+    /// The action is not possible in its current state.
     #[error("{0}")]
     Conflict(String),
-    /// The request has no secret, or one that nobody on the staff has.
-    #[error("nobody on the staff has this secret; `rialto desk person` adds people")]
+    /// Authentication failed: the secret is missing or unknown.
+    #[error("authentication failed: no staff member has this secret; see `rialto desk person`")]
     Stranger,
-    /// The desk was started without what this needs.
+    /// The desk was started without an option that the request needs.
     #[error("the desk was started without {0}")]
     Without(&'static str),
     /// The node, its logs or its configuration.
@@ -35,31 +35,31 @@ pub enum DeskError {
     /// The database of applicants.
     #[error(transparent)]
     People(#[from] ReportError),
-    /// The database of actions.
+    /// The database of the audit log.
     #[error("{}: {source}", path.display())]
     Journal {
         /// The database.
         path: PathBuf,
-        /// What is wrong.
+        /// The cause.
         source: rusqlite::Error,
     },
-    /// A file.
+    /// A file cannot be read or written.
     #[error("{}: {source}", path.display())]
     File {
         /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// The cause.
         source: io::Error,
     },
-    /// The contents of a file.
+    /// The contents of a file are invalid.
     #[error("{}: {why}", path.display())]
     Content {
         /// The file.
         path: PathBuf,
-        /// What is wrong.
+        /// The cause.
         why: String,
     },
-    /// The desk did not answer a command, or refused it.
+    /// The desk's server did not respond, or rejected the request.
     #[error("{0}")]
     Desk(String),
     /// The operating system.
@@ -68,7 +68,7 @@ pub enum DeskError {
 }
 
 impl DeskError {
-    /// The status of an answer with this error.
+    /// The HTTP status of a response with this error.
     pub(crate) const fn status(&self) -> StatusCode {
         match self {
             Self::Invalid(_) => StatusCode::BAD_REQUEST,

@@ -1,9 +1,9 @@
-//! The desk of the exchange's staff: people with names and scopes decide on applications for
-//! accounts and administer a node, with a second person where money or trades change.
+//! The exchange's back office: named staff with scopes onboard customers (KYC) and administer a
+//! node. Changes to money or trades need four-eyes approval, and an audit log records every action.
 //!
-//! `rialto desk` runs this package's program, `rialto-desk`. One process, `rialto desk serve`, has
-//! the secrets and listens on the loopback interface; every other command asks it. `docs/operating/desk.md`
-//! is the manual.
+//! `rialto desk` runs this package's program, `rialto-desk`. One process, `rialto desk serve`,
+//! holds the credentials and listens on loopback; the other commands are its HTTP clients.
+//! `docs/operating/desk.md` is the manual.
 
 mod action;
 mod api_keys;
@@ -26,7 +26,7 @@ use clap::{Parser, Subcommand};
 pub use error::DeskError;
 use rialto_runtime::logging::LogArgs;
 
-/// Opens accounts and administers a node, as the exchange's staff.
+/// The back office: KYC onboarding and administration of a node, with four-eyes approval.
 #[derive(Debug, Parser)]
 #[command(name = "rialto desk", version, arg_required_else_help = true)]
 #[command(after_help = "Example:\n  \
@@ -34,25 +34,25 @@ use rialto_runtime::logging::LogArgs;
     rialto desk approve 12\n\n\
     docs/operating/desk.md is the manual.")]
 pub struct Arguments {
-    /// The form of the log.
+    /// The log format.
     #[command(flatten)]
     pub log: LogArgs,
     #[command(subcommand)]
     command: Command,
     #[command(flatten)]
-    caller: client::Caller,
+    client: client::Client,
 }
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run the desk: the process that has the secrets.
+    /// Run the desk's server, which holds the administrative credentials.
     Serve(Box<serve::Args>),
-    /// Add a person to the staff, or give one new scopes; prints the person's new secret.
+    /// Add a staff member, or replace a member's scopes; prints the member's new secret.
     Person(staff::Args),
     #[command(flatten)]
-    Ask(client::Question),
+    Query(client::Query),
     #[command(flatten)]
-    Do(Action),
+    Propose(Action),
 }
 
 /// Runs a command.
@@ -63,7 +63,7 @@ pub fn run(arguments: &Arguments) -> Result<(), DeskError> {
     match &arguments.command {
         Command::Serve(args) => serve::run(args),
         Command::Person(args) => Ok(writeln!(io::stdout(), "secret {}", staff::add(args)?)?),
-        Command::Ask(question) => arguments.caller.ask(question),
-        Command::Do(action) => arguments.caller.propose(action),
+        Command::Query(query) => arguments.client.query(query),
+        Command::Propose(action) => arguments.client.propose(action),
     }
 }

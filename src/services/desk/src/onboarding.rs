@@ -1,4 +1,4 @@
-//! Applicants, as the staff sees them.
+//! KYC onboarding: lists applications, and decrypts an applicant's personal data.
 
 use std::fs;
 use std::path::Path;
@@ -18,17 +18,17 @@ use crate::staff::Person;
 pub(crate) struct Applicant {
     /// The application's number.
     pub(crate) application: u64,
-    /// When it came, in milliseconds since 1970.
+    /// When it was submitted, in milliseconds since 1970.
     pub(crate) time: u64,
-    /// `pending`, or what became of the action about it.
+    /// `pending`, or the outcome of the action that decides it.
     pub(crate) state: String,
-    /// What the applicant said; only in an answer about one applicant, and `None` after it was
-    /// erased.
+    /// The applicant's personal data; only in the response for a single application, and `None`
+    /// after erasure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) personal: Option<Map<String, Value>>,
 }
 
-/// Reads the key that opens applications.
+/// Reads the private key that decrypts applications.
 pub(crate) fn read_key(path: &Path) -> Result<OpenKey, DeskError> {
     let text = fs::read_to_string(path);
     let text = text.map_err(|source| DeskError::File { path: path.to_owned(), source })?;
@@ -36,11 +36,11 @@ pub(crate) fn read_key(path: &Path) -> Result<OpenKey, DeskError> {
 }
 
 impl Desk {
-    /// The state of an application. The audit table decides it: the database of applicants can also
-    /// be written by the public interface.
+    /// The state of an application. The audit log is authoritative, because the public API server
+    /// can also write the database of applicants.
     fn state(&self, application: u64) -> Result<String, DeskError> {
-        let about = self.journal().about(&subject(application))?;
-        Ok(match about {
+        let case = self.audit_log().by_subject(&subject(application))?;
+        Ok(match case {
             None => "pending".to_owned(),
             Some(Case { action, state, .. }) => match (action, &*state) {
                 (crate::Action::Admit { account, .. }, "done") => format!("account {account}"),
@@ -50,13 +50,13 @@ impl Desk {
         })
     }
 
-    /// The applicants, or only those about whom nobody has decided.
+    /// All applications, or only the pending ones.
     pub(crate) fn list_applicants(
         &self,
         person: &Person,
-        are_all: bool,
+        includes_decided: bool,
     ) -> Result<Vec<Applicant>, DeskError> {
-        let taken = self.journal().subjects()?;
+        let taken = self.audit_log().subjects()?;
         let mut applicants = Vec::new();
         self.applications(person)?.list(&mut |row| {
             let [application, time] = ["applicant", "time"].map(|name| match row.value(name) {
@@ -64,7 +64,7 @@ impl Desk {
                 _ => 0,
             });
             let is_pending = !taken.contains(&subject(application));
-            if are_all || is_pending {
+            if includes_decided || is_pending {
                 let state = if is_pending { "pending".to_owned() } else { String::new() };
                 let time = time / 1_000_000;
                 applicants.push(Applicant { application, time, state, personal: None });
@@ -91,7 +91,7 @@ impl Desk {
     }
 }
 
-/// What an action about an application has as its subject.
+/// The uniqueness key of an action that decides an application.
 pub(crate) fn subject(application: u64) -> String {
     format!("application {application}")
 }

@@ -1,4 +1,4 @@
-//! Turns an action into the commands that it consists of. Whoever approves it sees exactly these.
+//! Translates an action into node commands. The approver sees exactly these commands.
 
 use rialto_admin::CliError;
 use rialto_admin::market::Prepared;
@@ -15,12 +15,15 @@ use zerocopy::FromZeros as _;
 use crate::action::{Action, PhaseName, Transfer};
 use crate::blocklist;
 use crate::case::Step;
-use crate::desk::{Desk, Shown};
+use crate::desk::{Credential, Desk};
 use crate::error::DeskError;
 
 impl Desk {
-    /// The commands of an action, and the secret that it makes.
-    pub(crate) fn prepare(&self, action: &Action) -> Result<(Vec<Step>, Option<Shown>), DeskError> {
+    /// The commands of an action, and the credential that it creates.
+    pub(crate) fn prepare(
+        &self,
+        action: &Action,
+    ) -> Result<(Vec<Step>, Option<Credential>), DeskError> {
         let prepared = match action {
             Action::Admit { application, account, firm } => {
                 vec![self.admission(*application, *account, firm)?]
@@ -53,20 +56,20 @@ impl Desk {
                 vec![self.node.correct(*match_number, price, (*code).into())?]
             }
             Action::Limit { table } => self.node.limits(&table.join("\n"))?,
-            Action::StopFirm { firm } => self.stop(firm)?,
-            Action::StartFirm { firm } => self.start(firm)?,
+            Action::StopFirm { firm } => self.stop_firm(firm)?,
+            Action::StartFirm { firm } => self.start_firm(firm)?,
             Action::Halt { symbol, code } => {
-                let (symbol, on) = instruments(symbol.as_deref())?;
+                let (symbol, target) = instruments(symbol.as_deref())?;
                 let halt = Halt {
                     header: header::<Halt>(),
                     symbol,
                     reason: feed_code(code.as_deref().unwrap_or_default())?,
                     ..Halt::new_zeroed()
                 };
-                vec![Prepared::new(format!("halt {on}"), &halt)]
+                vec![Prepared::new(format!("halt {target}"), &halt)]
             }
             Action::Resume { symbol, auction_ms } => {
-                let (symbol, on) = instruments(symbol.as_deref())?;
+                let (symbol, target) = instruments(symbol.as_deref())?;
                 let resume = Resume {
                     header: header::<Resume>(),
                     symbol,
@@ -74,14 +77,14 @@ impl Desk {
                     auction_ms: *auction_ms,
                     ..Resume::new_zeroed()
                 };
-                vec![Prepared::new(format!("resume {on}"), &resume)]
+                vec![Prepared::new(format!("resume {target}"), &resume)]
             }
             Action::Phase { phase, symbol, auction_ms } => {
                 vec![set_phase(*phase, symbol.as_deref(), *auction_ms)?]
             }
             Action::Secret { port, end_session } => {
-                let (prepared, shown) = self.new_secret(port, *end_session)?;
-                return Ok((vec![prepared.into()], Some(shown)));
+                let (prepared, credential) = self.rotate_secret(port, *end_session)?;
+                return Ok((vec![prepared.into()], Some(credential)));
             }
             Action::Block { network } | Action::Unblock { network } => {
                 blocklist::check(&self.node, network)?;
@@ -95,7 +98,7 @@ impl Desk {
         self.people()?.0.decided(application)?;
         let defined = self.node.defined()?;
         let code = known_firm(&defined, firm)?;
-        if account == 0 || defined.accounts().any(|there| there.account.0 == account) {
+        if account == 0 || defined.accounts().any(|known| known.account.0 == account) {
             let message =
                 format!("account {account} cannot be opened: choose a number that is free");
             return Err(DeskError::Conflict(message));
@@ -110,34 +113,39 @@ impl Desk {
         Ok(Prepared::new(format!("open account {account} of {code}, approved"), &open))
     }
 
-    fn transfer(&self, transfer: &Transfer, is_out: bool) -> Result<Prepared, DeskError> {
+    fn transfer(&self, transfer: &Transfer, is_withdrawal: bool) -> Result<Prepared, DeskError> {
         let Transfer { account, amount, asset, reference } = transfer;
-        Ok(self.node.transfer(is_out, *account, (amount, asset), *reference)?)
+        Ok(self.node.transfer(is_withdrawal, *account, (amount, asset), *reference)?)
     }
 
-    /// Suspends the accounts of a firm that may trade.
-    fn stop(&self, firm: &str) -> Result<Vec<Prepared>, DeskError> {
+    /// The kill switch: suspends every approved account of a firm.
+    fn stop_firm(&self, firm: &str) -> Result<Vec<Prepared>, DeskError> {
         let defined = self.node.defined()?;
         let code = known_firm(&defined, firm)?;
-        let trades = AccountStatus::Approved.byte();
+        let approved = AccountStatus::Approved.byte();
         let accounts = defined.accounts();
-        let own = accounts.filter(|there| there.firm == code && there.status == trades);
-        own.map(|there| update(&defined, there.account.0, AccountStatus::Suspended)).collect()
+        let own = accounts.filter(|known| known.firm == code && known.status == approved);
+        own.map(|known| update(&defined, known.account.0, AccountStatus::Suspended)).collect()
     }
 
-    /// Reinstates the accounts that the last stop of a firm suspended, except those that somebody
-    /// suspended by themselves since.
-    fn start(&self, firm: &str) -> Result<Vec<Prepared>, DeskError> {
+    /// Reinstates the accounts that a firm's kill switch suspended, except those that were
+    /// suspended individually since.
+    fn start_firm(&self, firm: &str) -> Result<Vec<Prepared>, DeskError> {
         let defined = self.node.defined()?;
         let code = known_firm(&defined, firm)?;
-        let accounts = self.journal().stopped(&code.text())?;
+        let accounts = self.audit_log().stopped(&code.text())?;
         let suspended = AccountStatus::Suspended.byte();
-        let still = |account: &u32| status_of(&defined, *account).is_ok_and(|is| is == suspended);
-        let accounts = accounts.into_iter().filter(still);
+        let is_suspended =
+            |account: &u32| status_of(&defined, *account).is_ok_and(|is| is == suspended);
+        let accounts = accounts.into_iter().filter(is_suspended);
         accounts.map(|account| update(&defined, account, AccountStatus::Approved)).collect()
     }
 
-    fn new_secret(&self, port: &str, ends_session: bool) -> Result<(Prepared, Shown), DeskError> {
+    fn rotate_secret(
+        &self,
+        port: &str,
+        ends_session: bool,
+    ) -> Result<(Prepared, Credential), DeskError> {
         let name = PortName::new(port).map(PortName::upper);
         let defined = self.node.defined()?;
         let name = name.filter(|name| defined.has_port(*name));
@@ -145,7 +153,7 @@ impl Desk {
         let key = load_cluster_key(&self.node.config().control().cluster_key_file);
         let key = key.map_err(CliError::from)?;
         let secrets = PortSecrets::generate([name]).map_err(CliError::from)?;
-        let secret = secrets.get(name).expect("made for it");
+        let secret = secrets.get(name).expect("generated for this port");
         let command = SecretReplace {
             header: header::<SecretReplace>(),
             verifier: key.verifier(name, secret),
@@ -154,9 +162,9 @@ impl Desk {
             ..SecretReplace::new_zeroed()
         };
         let end = if ends_session { ", and end its session" } else { "" };
-        let text = format!("give port {name} a new secret{end}");
-        let shown = Shown { id: name.text(), secret: secret.reveal() };
-        Ok((Prepared::new(text, &command), shown))
+        let text = format!("rotate the secret of port {name}{end}");
+        let credential = Credential { id: name.text(), secret: secret.reveal() };
+        Ok((Prepared::new(text, &command), credential))
     }
 }
 
@@ -170,26 +178,26 @@ fn known_firm(defined: &Defined, firm: &str) -> Result<FirmCode, DeskError> {
 }
 
 fn status_of(defined: &Defined, account: u32) -> Result<u8, DeskError> {
-    let there = defined.accounts().find(|there| there.account.0 == account);
+    let known = defined.accounts().find(|known| known.account.0 == account);
     let unknown = || DeskError::Unknown(format!("there is no account {account}"));
-    there.map(|there| there.status).ok_or_else(unknown)
+    known.map(|known| known.status).ok_or_else(unknown)
 }
 
 /// Changes the status of an account, and nothing else.
 fn update(defined: &Defined, account: u32, to: AccountStatus) -> Result<Prepared, DeskError> {
-    let there = defined.accounts().find(|there| there.account.0 == account);
+    let known = defined.accounts().find(|known| known.account.0 == account);
     let unknown = || DeskError::Unknown(format!("there is no account {account}"));
-    let there = there.ok_or_else(unknown)?;
+    let known = known.ok_or_else(unknown)?;
     let command = AccountUpdate {
         header: header::<AccountUpdate>(),
         account: AccountId(account),
         status: to.byte(),
-        short_allowed: there.short_allowed,
+        short_allowed: known.short_allowed,
         ..AccountUpdate::new_zeroed()
     };
-    let firm = there.firm;
+    let firm = known.firm;
     let text = match to {
-        AccountStatus::Approved => format!("let account {account} of {firm} trade"),
+        AccountStatus::Approved => format!("reinstate account {account} of {firm}"),
         _ => format!("suspend account {account} of {firm}, and cancel its orders"),
     };
     Ok(Prepared::new(text, &command))
@@ -200,7 +208,7 @@ fn set_phase(
     symbol: Option<&str>,
     auction_ms: u32,
 ) -> Result<Prepared, DeskError> {
-    let (symbol, on) = instruments(symbol)?;
+    let (symbol, target) = instruments(symbol)?;
     let phase = Phase::from(phase);
     let set = SetPhase {
         header: header::<SetPhase>(),
@@ -210,21 +218,21 @@ fn set_phase(
         phase: phase.byte(),
         ..SetPhase::new_zeroed()
     };
-    Ok(Prepared::new(format!("put {on} into the phase {phase:?}"), &set))
+    Ok(Prepared::new(format!("put {target} into the phase {phase:?}"), &set))
 }
 
-/// The instrument as a command has it, and in words; blank means all.
+/// The symbol for a command, and its description; blank means all instruments.
 fn instruments(symbol: Option<&str>) -> Result<(Symbol, String), DeskError> {
     let Some(text) = symbol else { return Ok((Symbol::BLANK, "all instruments".to_owned())) };
     let symbol = Symbol::new(text).filter(|symbol| *symbol != Symbol::BLANK);
-    let wrong = || DeskError::Invalid("a symbol has up to eight characters".to_owned());
-    symbol.map(|symbol| (symbol, symbol.text())).ok_or_else(wrong)
+    let invalid = || DeskError::Invalid("a symbol has up to eight characters".to_owned());
+    symbol.map(|symbol| (symbol, symbol.text())).ok_or_else(invalid)
 }
 
 fn feed_code(text: &str) -> Result<[u8; 4], DeskError> {
     let mut code = [b' '; 4];
     if text.len() > code.len() || !text.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
-        let message = "a reason in the feed has up to four ASCII characters";
+        let message = "a reason code for the feed has up to four ASCII characters";
         return Err(DeskError::Invalid(message.to_owned()));
     }
     code[..text.len()].copy_from_slice(text.as_bytes());

@@ -1,4 +1,4 @@
-//! `rialto desk serve`: the process that has the secrets, and its interface for the staff.
+//! `rialto desk serve`: the server that holds the administrative credentials, and its HTTP API.
 
 use std::io::{self, Write as _};
 use std::net::SocketAddr;
@@ -20,9 +20,9 @@ use rialto_reporter::Location;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::audit_log::Journal;
+use crate::audit_log::AuditLog;
 use crate::case::Case;
-use crate::desk::{Desk, Told, Wish};
+use crate::desk::{ActionRequest, ActionResponse, Desk};
 use crate::error::DeskError;
 use crate::onboarding::{self, Applicant};
 use crate::staff::{self, Person};
@@ -34,34 +34,34 @@ use crate::staff::{self, Person};
     \\\n      \
     --journal desk.db --applications applications.db --applications-key people.key --api-keys \
     keys.toml\n\n\
-    Run it on the host of the node that leads, as the user of the node. It can be stopped at any \
-    moment: what was approved is carried out after the next start.")]
+    Run it on the host of the leader, as the node's user. It can be stopped at any moment: \
+    approved actions are executed after the next start.")]
 pub(crate) struct Args {
     /// The node's configuration.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// The desk's administrative port, which no other program uses.
+    /// The desk's administrative port (a login), which no other program may use.
     #[arg(long, value_name = "NAME", value_parser = port)]
     port: PortName,
     /// The file with the port's secret.
     #[arg(long, value_name = "FILE")]
     secrets: PathBuf,
-    /// The file of staff, which `rialto desk person` writes.
+    /// The staff file, which `rialto desk person` writes.
     #[arg(long, value_name = "FILE")]
     staff: PathBuf,
-    /// The database with the audit table. A missing file is created.
+    /// The SQLite database of the audit log. A missing file is created.
     #[arg(long, value_name = "FILE")]
     journal: PathBuf,
     /// The database that `rialto api serve --applications` writes.
     #[arg(long, value_name = "DATABASE", requires = "applications_key")]
     applications: Option<Location>,
-    /// The file with the secret key that opens applications.
+    /// The file with the private key that decrypts KYC applications.
     #[arg(long, value_name = "FILE", requires = "applications")]
     applications_key: Option<PathBuf>,
-    /// The file of keys that `rialto api serve --keys` reads.
+    /// The file of API keys that `rialto api serve --keys` reads.
     #[arg(long, value_name = "FILE")]
     api_keys: Option<PathBuf>,
-    /// Where staff reaches the desk: an address of this host's loopback interface.
+    /// Address to listen on; must be a loopback address.
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:8090")]
     listen: SocketAddr,
 }
@@ -70,14 +70,14 @@ fn port(text: &str) -> Result<PortName, &'static str> {
     PortName::new(text).ok_or("a port's name has at most 6 characters")
 }
 
-/// How often the desk tries again what the node did not answer.
+/// Interval between retries of unfinished actions.
 const RETRY: Duration = Duration::from_secs(2);
 const BODY_MAX: usize = 64 * 1024;
 
 pub(crate) fn run(args: &Args) -> Result<(), DeskError> {
     if !args.listen.ip().is_loopback() {
         let message = "--listen must be an address of the loopback interface; staff on other hosts \
-                       comes by ssh";
+                       connects through ssh";
         return Err(DeskError::Invalid(message.to_owned()));
     }
     staff::read(&args.staff)?;
@@ -85,7 +85,7 @@ pub(crate) fn run(args: &Args) -> Result<(), DeskError> {
     let desk = Arc::new(Desk {
         node: Administration::new(&args.config, args.port, &args.secrets)?,
         staff: args.staff.clone(),
-        journal: Mutex::new(Journal::open(&args.journal)?),
+        audit_log: Mutex::new(AuditLog::open(&args.journal)?),
         sending: Mutex::default(),
         applicants: args.applications.clone().zip(key),
         api_keys: args.api_keys.clone(),
@@ -93,10 +93,10 @@ pub(crate) fn run(args: &Args) -> Result<(), DeskError> {
     let listener = std::net::TcpListener::bind(args.listen)?;
     listener.set_nonblocking(true)?;
     let address = listener.local_addr()?;
-    let settler = Arc::clone(&desk);
-    thread::Builder::new().name("settler".to_owned()).spawn(move || {
+    let retrier = Arc::clone(&desk);
+    thread::Builder::new().name("retry".to_owned()).spawn(move || {
         loop {
-            if let Err(error) = settler.settle() {
+            if let Err(error) = retrier.retry_unfinished() {
                 tracing::error!("{error}");
             }
             thread::sleep(RETRY);
@@ -105,7 +105,7 @@ pub(crate) fn run(args: &Args) -> Result<(), DeskError> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
         let listener = tokio::net::TcpListener::from_std(listener)?;
-        // This fails if nobody reads standard output. The desk serves all the same.
+        // This fails if nobody reads standard output. The desk serves anyway.
         let _ = writeln!(io::stdout(), "ready http://{address}");
         axum::serve(listener, router(desk)).await
     })?;
@@ -134,7 +134,7 @@ impl IntoResponse for DeskError {
     }
 }
 
-/// Does the work of a request for the person whose secret it has, on a thread that may wait.
+/// Authenticates a request, and runs its handler on a thread that may block.
 async fn serve<T: Serialize + Send + 'static>(
     desk: Arc<Desk>,
     headers: HeaderMap,
@@ -143,11 +143,11 @@ async fn serve<T: Serialize + Send + 'static>(
     let work = move || {
         let secret = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
         let secret = secret.and_then(|value| value.strip_prefix("Bearer "));
-        let person = staff::find(&desk.staff, secret.ok_or(DeskError::Stranger)?)?;
+        let person = staff::authenticate(&desk.staff, secret.ok_or(DeskError::Stranger)?)?;
         work(&desk, &person)
     };
     let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|error| DeskError::Desk(format!("the desk failed: {error}")))?.map(Json)
+    done.map_err(|error| DeskError::Desk(format!("internal error of the desk: {error}")))?.map(Json)
 }
 
 async fn applications(
@@ -180,8 +180,8 @@ async fn actions(
     headers: HeaderMap,
 ) -> Result<Json<Vec<Case>>, DeskError> {
     let list = |desk: &Desk, _: &Person| {
-        let journal = desk.journal();
-        journal.latest(LATEST)?.into_iter().map(|number| journal.case(number)).collect()
+        let audit_log = desk.audit_log();
+        audit_log.latest(LATEST)?.into_iter().map(|number| audit_log.case(number)).collect()
     };
     serve(desk, headers, list).await
 }
@@ -191,8 +191,8 @@ async fn waiting(
     headers: HeaderMap,
 ) -> Result<Json<Vec<Case>>, DeskError> {
     let list = |desk: &Desk, _: &Person| {
-        let journal = desk.journal();
-        journal.waiting()?.into_iter().map(|number| journal.case(number)).collect()
+        let audit_log = desk.audit_log();
+        audit_log.waiting()?.into_iter().map(|number| audit_log.case(number)).collect()
     };
     serve(desk, headers, list).await
 }
@@ -202,7 +202,7 @@ async fn action(
     Path(number): Path<u64>,
     headers: HeaderMap,
 ) -> Result<Json<Case>, DeskError> {
-    serve(desk, headers, move |desk, _| desk.journal().case(number)).await
+    serve(desk, headers, move |desk, _| desk.audit_log().case(number)).await
 }
 
 fn parse<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, DeskError> {
@@ -213,14 +213,15 @@ async fn propose(
     State(desk): State<Arc<Desk>>,
     headers: HeaderMap,
     body: Bytes,
-) -> Result<Json<Told>, DeskError> {
-    serve(desk, headers, move |desk, person| desk.propose(person, parse::<Wish>(&body)?)).await
+) -> Result<Json<ActionResponse>, DeskError> {
+    serve(desk, headers, move |desk, person| desk.propose(person, parse::<ActionRequest>(&body)?))
+        .await
 }
 
-/// What a person says with a decision.
+/// The body of an approval or a refusal.
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Opinion {
+pub(crate) struct DecisionRequest {
     #[serde(default)]
     pub(crate) reason: String,
 }
@@ -230,7 +231,7 @@ async fn approve(
     Path(number): Path<u64>,
     headers: HeaderMap,
     body: Bytes,
-) -> Result<Json<Told>, DeskError> {
+) -> Result<Json<ActionResponse>, DeskError> {
     decide(desk, headers, number, true, body).await
 }
 
@@ -239,7 +240,7 @@ async fn decline(
     Path(number): Path<u64>,
     headers: HeaderMap,
     body: Bytes,
-) -> Result<Json<Told>, DeskError> {
+) -> Result<Json<ActionResponse>, DeskError> {
     decide(desk, headers, number, false, body).await
 }
 
@@ -249,10 +250,11 @@ async fn decide(
     number: u64,
     is_approved: bool,
     body: Bytes,
-) -> Result<Json<Told>, DeskError> {
+) -> Result<Json<ActionResponse>, DeskError> {
     let work = move |desk: &Desk, person: &Person| {
-        let opinion: Opinion = if body.is_empty() { Opinion::default() } else { parse(&body)? };
-        desk.decide(person, number, (is_approved, &opinion.reason))
+        let decision: DecisionRequest =
+            if body.is_empty() { DecisionRequest::default() } else { parse(&body)? };
+        desk.decide(person, number, (is_approved, &decision.reason))
     };
     serve(desk, headers, work).await
 }

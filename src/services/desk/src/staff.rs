@@ -13,7 +13,7 @@ use crate::action::Scope;
 use crate::error::DeskError;
 use crate::files;
 
-/// A person on the staff.
+/// A staff member.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Person {
@@ -26,8 +26,8 @@ pub(crate) struct Person {
 impl Person {
     /// Checks that the person has this scope.
     pub(crate) fn check(&self, scope: Scope) -> Result<(), DeskError> {
-        let lacks = || format!("{} does not have the scope {}", self.name, scope.word());
-        self.scopes.contains(&scope).then_some(()).ok_or_else(|| DeskError::Forbidden(lacks()))
+        let message = || format!("{} does not have the scope {}", self.name, scope.name());
+        self.scopes.contains(&scope).then_some(()).ok_or_else(|| DeskError::Forbidden(message()))
     }
 }
 
@@ -40,20 +40,20 @@ struct File {
 
 /// Reads the file. The desk reads it for each request, so a change applies at once.
 pub(crate) fn read(path: &Path) -> Result<Vec<Person>, DeskError> {
-    let text = files::read_private(path, files::NOTHING)?.to_string();
-    let wrong = |why: String| DeskError::Content { path: path.to_owned(), why };
-    let file: File = toml::from_str(&text).map_err(|error| wrong(error.to_string()))?;
+    let text = files::read_private(path, files::DENY_ALL_BUT_OWNER)?.to_string();
+    let invalid = |why: String| DeskError::Content { path: path.to_owned(), why };
+    let file: File = toml::from_str(&text).map_err(|error| invalid(error.to_string()))?;
     let mut names = HashSet::new();
     for Person { name, .. } in &file.person {
         if !names.insert(name.to_lowercase()) {
-            return Err(wrong(format!("two people are called {name:?}")));
+            return Err(invalid(format!("duplicate staff name {name:?}")));
         }
     }
     Ok(file.person)
 }
 
-/// The person with this secret.
-pub(crate) fn find(path: &Path, secret: &str) -> Result<Person, DeskError> {
+/// Authenticates a staff member by secret.
+pub(crate) fn authenticate(path: &Path, secret: &str) -> Result<Person, DeskError> {
     let hash = hash(secret);
     read(path)?.into_iter().find(|person| person.sha256 == hash).ok_or(DeskError::Stranger)
 }
@@ -63,7 +63,7 @@ fn hash(secret: &str) -> String {
 }
 
 /// Random bytes as hexadecimal digits.
-pub(crate) fn random_digits<const N: usize>() -> Result<String, DeskError> {
+pub(crate) fn random_hex<const N: usize>() -> Result<String, DeskError> {
     let mut bytes = [0; N];
     random(&mut bytes).map_err(CliError::from)?;
     Ok(to_hex(&bytes))
@@ -75,10 +75,10 @@ pub(crate) struct Args {
     /// The person's name.
     #[arg(value_parser = name)]
     name: String,
-    /// The file of staff. A missing file is created.
+    /// The staff file. A missing file is created.
     #[arg(long, value_name = "FILE")]
     staff: PathBuf,
-    /// What the person is responsible for; may be given several times.
+    /// A scope to grant; may be repeated.
     #[arg(long, value_enum, required = true)]
     scope: Vec<Scope>,
 }
@@ -88,15 +88,15 @@ fn name(text: &str) -> Result<String, String> {
     if is_name && !text.chars().any(char::is_control) {
         Ok(text.trim().to_owned())
     } else {
-        Err("a name has up to 100 bytes of text".to_owned())
+        Err("a name must have 1 to 100 bytes and no control characters".to_owned())
     }
 }
 
-/// Adds a person, or gives one that is there new scopes and a new secret. Returns the secret.
+/// Adds a staff member, or replaces a member's scopes and secret. Returns the secret.
 pub(crate) fn add(args: &Args) -> Result<String, DeskError> {
     read(&args.staff)?;
-    let mut file = files::read_private(&args.staff, files::NOTHING)?;
-    let secret = random_digits::<32>()?;
+    let mut file = files::read_private(&args.staff, files::DENY_ALL_BUT_OWNER)?;
+    let secret = random_hex::<32>()?;
     let people = file.entry("person").or_insert(Item::ArrayOfTables(ArrayOfTables::new()));
     let people = people.as_array_of_tables_mut().ok_or_else(|| DeskError::Content {
         path: args.staff.clone(),
@@ -109,7 +109,7 @@ pub(crate) fn add(args: &Args) -> Result<String, DeskError> {
     people.retain(is_other);
     let mut person = Table::new();
     person["name"] = value(&args.name);
-    person["scopes"] = value(args.scope.iter().map(|scope| scope.word()).collect::<Array>());
+    person["scopes"] = value(args.scope.iter().map(|scope| scope.name()).collect::<Array>());
     person["sha256"] = value(hash(&secret));
     people.push(person);
     files::replace(&args.staff, &file.to_string(), |_| Ok(()))?;

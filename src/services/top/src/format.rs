@@ -1,13 +1,13 @@
-//! Numbers and times as text, in few columns.
+//! Compact formatting of numbers, sizes and times.
 
 use rialto_protocol::types::Nanos;
 
-/// An integer with a comma between groups of three digits.
+/// An integer with thousands separators.
 pub(crate) fn count(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::with_capacity(digits.len() * 4 / 3);
-    for (place, digit) in digits.chars().enumerate() {
-        if place > 0 && (digits.len() - place).is_multiple_of(3) {
+    for (index, digit) in digits.chars().enumerate() {
+        if index > 0 && (digits.len() - index).is_multiple_of(3) {
             text.push(',');
         }
         text.push(digit);
@@ -15,7 +15,7 @@ pub(crate) fn count(number: u64) -> String {
     text
 }
 
-/// A time in a unit that suits it, with a decimal where it is short: `8.1 us`, `754 us`.
+/// A latency in a suitable unit, with one decimal below 100: `8.1 us`, `754 us`.
 pub(crate) fn time(nanos: u64) -> String {
     let (unit, name) = match nanos {
         0..1_000 => return format!("{nanos} ns"),
@@ -27,22 +27,22 @@ pub(crate) fn time(nanos: u64) -> String {
     if whole < 100 { format!("{whole}.{tenth} {name}") } else { format!("{} {name}", count(whole)) }
 }
 
-/// A number of bytes in a unit that suits it.
+/// A size in a suitable binary unit.
 pub(crate) fn bytes(number: u64) -> String {
     let units = ["B", "KiB", "MiB", "GiB", "TiB"];
-    let place = units.len().min(1 + (number.max(1).ilog2() / 10) as usize) - 1;
-    let unit = 1_u64 << (10 * place);
+    let index = units.len().min(1 + (number.max(1).ilog2() / 10) as usize) - 1;
+    let unit = 1_u64 << (10 * index);
     let (whole, tenth) = (number / unit, number % unit * 10 / unit);
-    if place > 0 && whole < 100 {
-        format!("{whole}.{tenth} {}", units[place])
+    if index > 0 && whole < 100 {
+        format!("{whole}.{tenth} {}", units[index])
     } else {
-        format!("{whole} {}", units[place])
+        format!("{whole} {}", units[index])
     }
 }
 
-/// A span as days, hours, minutes and seconds.
-pub(crate) fn span(span: Nanos) -> String {
-    let seconds = span.second();
+/// A duration as days, hours, minutes and seconds.
+pub(crate) fn duration(duration: Nanos) -> String {
+    let seconds = duration.second();
     let clock = format!("{:02}:{:02}:{:02}", seconds / 3_600 % 24, seconds / 60 % 60, seconds % 60);
     match seconds / 86_400 {
         0 => clock,
@@ -50,9 +50,9 @@ pub(crate) fn span(span: Nanos) -> String {
     }
 }
 
-/// The time of day of a moment, UTC.
-pub(crate) fn clock(moment: Nanos) -> String {
-    span(Nanos::from_secs(moment.second() % 86_400))
+/// The time of day of a timestamp, in UTC.
+pub(crate) fn clock(timestamp: Nanos) -> String {
+    duration(Nanos::from_secs(timestamp.second() % 86_400))
 }
 
 /// `part` of `whole` in percent.
@@ -71,8 +71,8 @@ mod tests {
         assert_eq!(times, ["812 ns", "8.0 us", "86.0 us", "754 us", "1.2 ms", "12.0 s"]);
         let sizes = [0, 1_023, 1_536, 300 << 20, 5 << 40].map(bytes);
         assert_eq!(sizes, ["0 B", "1023 B", "1.5 KiB", "300 MiB", "5.0 TiB"]);
-        assert_eq!(span(Nanos::from_secs(3_661)), "01:01:01");
-        assert_eq!(span(Nanos::from_secs(2 * 86_400 + 59)), "2 d 00:00:59");
+        assert_eq!(duration(Nanos::from_secs(3_661)), "01:01:01");
+        assert_eq!(duration(Nanos::from_secs(2 * 86_400 + 59)), "2 d 00:00:59");
         assert_eq!([percent(1, 4), percent(5, 0)], [25, 500]);
     }
 }

@@ -1,13 +1,14 @@
-//! What a node does: its counters, the errors that it has logged, and the market and the sessions
-//! as its event log has them.
+//! Monitoring of a node: its counters, its logged errors, and the market and the sessions from its
+//! event log.
 //!
-//! `rialto top` shows them in a terminal, and `rialto metrics` serves them to Prometheus. Both read
-//! files of the node and never slow it.
+//! `rialto top` shows them in a terminal, and `rialto metrics` serves them to Prometheus. Both only
+//! read the node's files and never block it.
 
 mod format;
 pub mod health;
 pub mod market;
 pub mod metrics;
+mod old_names;
 pub mod reading;
 pub mod screen;
 pub mod serve;
@@ -16,13 +17,13 @@ use std::path::PathBuf;
 
 use rialto_config::{Config, ConfigError};
 
-/// The node to look at.
+/// The node to monitor.
 #[derive(Clone, Debug, clap::Args)]
 #[group(required = true, multiple = false)]
 pub struct NodeArgs {
-    /// The node's logs directory, as its configuration has it.
+    /// The node's logs directory, as set in its configuration.
     logs: Option<PathBuf>,
-    /// The node's configuration, which says where its logs are.
+    /// The node's configuration file, which names its logs directory.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
 }

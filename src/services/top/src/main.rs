@@ -10,32 +10,32 @@ use rialto_runtime::logging::{LogArgs, fail};
 use rialto_top::NodeArgs;
 use rialto_top::health::Watcher;
 use rialto_top::market::Market;
-use rialto_top::screen::{Look, Picture, Theme, as_text, draw};
+use rialto_top::screen::{Model, Theme, ViewState, as_text, draw};
 
-/// Shows what a node does: latency, queues, books, sessions, cluster, network.
+/// Live dashboard of a node: latency, queues, books, sessions, cluster, network.
 #[derive(Debug, Parser)]
 #[command(name = "rialto top", version, arg_required_else_help = true)]
 #[command(after_help = "Examples:\n  \
     rialto top /dev/shm/rialto\n  \
     rialto top --config node.toml\n  \
     rialto top /dev/shm/rialto | less\n\n\
-    Reads the node's counters and its event log, and does not connect to it. The last line shows the \
-    keys. Without a terminal it prints everything once, as text. With the variable NO_COLOR there are \
-    no colours.")]
+    Reads the node's counters and its event log, and does not connect to it. The last line shows \
+    the keys. Without a terminal it prints all panels once, as text. NO_COLOR in the environment \
+    disables colours.")]
 struct Arguments {
     #[command(flatten)]
     log: LogArgs,
     #[command(flatten)]
     node: NodeArgs,
-    /// Seconds between two readings.
+    /// Refresh interval.
     #[arg(long, value_name = "SECONDS", default_value_t = 1,
         value_parser = clap::value_parser!(u64).range(1..=60))]
     interval: u64,
 }
 
-/// How long the text without a terminal waits for the events of the day.
-const COMPLETE_MAX: Duration = Duration::from_secs(10);
-const LOOK: Duration = Duration::from_millis(50);
+/// How long text output waits to catch up with the event log.
+const CATCH_UP_MAX: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-top");
@@ -53,56 +53,56 @@ fn main() -> ExitCode {
 fn run(arguments: &Arguments) -> io::Result<()> {
     let logs = arguments.node.logs().map_err(io::Error::other)?;
     let watcher = Watcher::new(logs.clone());
-    if let Err(error) = watcher.seen() {
+    if let Err(error) = watcher.readings() {
         return Err(io::Error::other(error.to_owned()));
     }
     let market = Market::follow(&logs)?;
-    let picture = Picture::new(logs, watcher, market);
+    let model = Model::new(logs, watcher, market);
     let interval = Duration::from_secs(arguments.interval);
     if io::stdout().is_terminal() && io::stdin().is_terminal() {
         let mut terminal = ratatui::try_init()?;
-        let shown = show(&mut terminal, picture, interval);
+        let shown = show(&mut terminal, model, interval);
         ratatui::try_restore()?;
         shown
     } else {
-        once(picture, interval)
+        print_once(model, interval)
     }
 }
 
-/// Shows the node until the user leaves.
+/// Shows the node until the user quits.
 fn show(
     terminal: &mut ratatui::DefaultTerminal,
-    mut picture: Picture,
+    mut model: Model,
     interval: Duration,
 ) -> io::Result<()> {
-    let mut look = Look::new(Theme::of_environment());
+    let mut ui = ViewState::new(Theme::from_environment());
     let mut due_at = Instant::now() + interval;
     loop {
-        terminal.draw(|frame| draw(frame, &picture, &mut look))?;
+        terminal.draw(|frame| draw(frame, &model, &mut ui))?;
         let wait = due_at.saturating_duration_since(Instant::now());
         if event::poll(wait)? {
             if let Event::Key(key) = event::read()?
                 && key.kind != KeyEventKind::Release
-                && look.press(key)
+                && ui.press(key)
             {
                 return Ok(());
             }
         } else {
             due_at = Instant::now() + interval;
-            if !look.is_paused() {
-                picture.renew();
+            if !ui.is_paused() {
+                model.refresh();
             }
         }
     }
 }
 
-/// Prints everything once, with the rates of one interval.
-fn once(mut picture: Picture, interval: Duration) -> io::Result<()> {
+/// Prints all panels once, with the rates of one interval.
+fn print_once(mut model: Model, interval: Duration) -> io::Result<()> {
     std::thread::sleep(interval);
-    let given_up = Instant::now() + COMPLETE_MAX;
-    while picture.is_reading() && Instant::now() < given_up {
-        std::thread::sleep(LOOK);
+    let deadline = Instant::now() + CATCH_UP_MAX;
+    while model.is_reading() && Instant::now() < deadline {
+        std::thread::sleep(POLL_INTERVAL);
     }
-    picture.renew();
-    io::stdout().write_all(as_text(&picture).as_bytes())
+    model.refresh();
+    io::stdout().write_all(as_text(&model).as_bytes())
 }

@@ -1,5 +1,5 @@
-//! The market and the sessions of the trading day, followed in a node's event log by a thread of
-//! its own. What is counted here costs the node nothing.
+//! Statistics of the trading day by instrument and session. A background thread tails the node's
+//! event log, so the node does no work for them.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,9 +14,9 @@ use rialto_protocol::types::{
     DownReason, FirmCode, InstrumentId, Nanos, PortId, PortKind, PortName, Price,
 };
 
-/// Frames that are applied while others wait for the market.
+/// Frames applied per acquisition of the lock.
 const FRAMES_MAX: usize = 64;
-/// Pause between two looks at a log without news, and at one that cannot be followed.
+/// Poll interval of an idle log, and retry interval of an unreadable log.
 const IDLE: Duration = Duration::from_millis(50);
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -27,29 +27,29 @@ pub struct Market {
     stop: Arc<AtomicBool>,
 }
 
-/// What is known of the market.
+/// The market state derived from the event log.
 #[derive(Debug, Default)]
 pub struct State {
-    /// Why the market is not or not yet complete; none if it is.
+    /// Why the state is unavailable or incomplete; `None` if it is complete.
     pub lacks: Option<String>,
-    /// Whether events of earlier hours are still being read.
+    /// Whether the thread is still catching up with the log.
     pub is_reading: bool,
-    /// The instruments and their books; none while the log cannot be read.
+    /// The instruments and their books; `None` while the log cannot be read.
     pub follower: Option<Follower>,
-    /// What happened since the beginning of the day.
+    /// Statistics since the start of the trading day.
     pub activity: Activity,
 }
 
-/// What happened since the beginning of the trading day, by session and by instrument.
+/// Statistics since the start of the trading day, by session and by instrument.
 #[derive(Debug, Default)]
 pub struct Activity {
-    /// By the number of the port.
+    /// Indexed by port id.
     sessions: Vec<Session>,
-    /// By the number of the instrument.
+    /// Indexed by instrument id.
     symbols: Vec<Traffic>,
 }
 
-/// The port of a participant.
+/// Session state and statistics of a port (a login).
 #[derive(Clone, Debug, Default)]
 pub struct Session {
     /// The login name.
@@ -64,7 +64,7 @@ pub struct Session {
     pub since: Nanos,
     /// Why the last session ended.
     pub ended: Option<DownReason>,
-    /// Logins of the day. More than one means that the participant had to come back.
+    /// Logins of the day. More than one means that the participant reconnected.
     pub logins: u64,
     /// Sequence number of the last message for the participant.
     pub messages: u64,
@@ -72,12 +72,12 @@ pub struct Session {
     pub traffic: Traffic,
 }
 
-/// What became of orders.
+/// Order flow statistics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Traffic {
     /// Orders and replaces that were accepted.
     pub orders: u64,
-    /// Orders and replaces that were refused.
+    /// Orders and replaces that were rejected.
     pub rejected: u64,
     /// Cancels that took effect, those of the exchange included.
     pub canceled: u64,
@@ -85,7 +85,7 @@ pub struct Traffic {
     pub executed: u64,
     /// Executed shares.
     pub shares: u64,
-    /// The price of the last one.
+    /// The price of the last execution.
     pub last: Option<Price>,
 }
 
@@ -106,13 +106,13 @@ impl Market {
         Ok(market)
     }
 
-    /// The market now. New events wait as long as the caller keeps this.
+    /// Locks the current state. No events are applied while the caller holds the guard.
     pub fn now(&self) -> MutexGuard<'_, State> {
         lock(&self.state)
     }
 }
 
-/// The thread ends by itself at its next look.
+/// The thread exits at its next poll.
 impl Drop for Market {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
@@ -144,9 +144,9 @@ fn follow(
         return Ok(Some("there is no event log"));
     }
     let log = Reader::open(events)?;
-    // Such a log must be left alone: a node could not open it as long as a reader has it.
+    // Release a log that is not live: a reader's lock would keep a node from opening it.
     if !log.is_live() {
-        return Ok(Some("the node has not run since this machine was started"));
+        return Ok(Some("the node has not run since the last boot"));
     }
     lock(state).follower = Some(Follower::new(log)?);
     while !stop.load(Ordering::Relaxed) {
@@ -162,7 +162,7 @@ fn follow(
             *is_reading = false;
             *lacks = follower.view().day().is_none().then(|| "no trading day has begun".to_owned());
         } else if *is_reading {
-            *lacks = Some(format!("reading the day's events: {} MiB left", (end - at) >> 20));
+            *lacks = Some(format!("catching up with the event log: {} MiB left", (end - at) >> 20));
         }
         drop(state);
         if applied == 0 {
@@ -173,12 +173,12 @@ fn follow(
 }
 
 impl Activity {
-    /// All ports, in the order of their numbers.
+    /// All ports, in the order of their ids.
     pub fn sessions(&self) -> impl Iterator<Item = &Session> {
         self.sessions.iter().filter(|session| session.kind.is_some())
     }
 
-    /// What happened with an instrument.
+    /// The statistics of an instrument.
     #[must_use]
     pub fn of(&self, instrument: InstrumentId) -> Traffic {
         self.symbols.get(usize::from(instrument.0)).copied().unwrap_or_default()
@@ -203,11 +203,11 @@ impl Activity {
                 session.ended = DownReason::from_byte(e.reason);
             }
             Event::Accepted(_) | Event::Replaced(_) => {
-                self.each(header, |traffic| traffic.orders += 1);
+                self.count(header, |traffic| traffic.orders += 1);
             }
-            Event::Rejected(_) => self.each(header, |traffic| traffic.rejected += 1),
+            Event::Rejected(_) => self.count(header, |traffic| traffic.rejected += 1),
             Event::Canceled(_) | Event::SelfMatchCanceled(_) => {
-                self.each(header, |traffic| traffic.canceled += 1);
+                self.count(header, |traffic| traffic.canceled += 1);
             }
             Event::Executed(e) => {
                 let fill = |traffic: &mut Traffic| {
@@ -228,7 +228,7 @@ impl Activity {
         }
     }
 
-    /// Forgets the day before. Sessions of operators go on.
+    /// Resets the statistics. Operators' sessions stay logged in.
     fn begin_day(&mut self) {
         self.symbols.clear();
         for session in &mut self.sessions {
@@ -236,25 +236,25 @@ impl Activity {
         }
     }
 
-    fn each(&mut self, header: &EventHeader, change: impl Fn(&mut Traffic)) {
+    fn count(&mut self, header: &EventHeader, change: impl Fn(&mut Traffic)) {
         change(&mut self.session(header.port).traffic);
         change(self.symbol(header.instrument));
     }
 
     fn session(&mut self, port: PortId) -> &mut Session {
-        at(&mut self.sessions, port.0 as usize)
+        row(&mut self.sessions, port.0 as usize)
     }
 
     fn symbol(&mut self, instrument: InstrumentId) -> &mut Traffic {
-        at(&mut self.symbols, instrument.0.into())
+        row(&mut self.symbols, instrument.0.into())
     }
 }
 
-/// The row with this number, which the first call makes. Numbers are dense and begin with 1; row 0
-/// takes what belongs to none.
-fn at<T: Default + Clone>(rows: &mut Vec<T>, number: usize) -> &mut T {
-    if rows.len() <= number {
-        rows.resize(number + 1, T::default());
+/// The row with this id, created on first use. Ids are dense and start at 1; row 0 collects events
+/// without a port or an instrument.
+fn row<T: Default + Clone>(rows: &mut Vec<T>, id: usize) -> &mut T {
+    if rows.len() <= id {
+        rows.resize(id + 1, T::default());
     }
-    &mut rows[number]
+    &mut rows[id]
 }

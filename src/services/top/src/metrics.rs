@@ -1,5 +1,5 @@
-//! The counters of a node as text for Prometheus, in its text format. Names and
-//! explanations come from the documentation of the counters.
+//! Renders a node's counters and gauges in the Prometheus text format. Names and help texts come
+//! from the documentation of the counters.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,13 +16,13 @@ use rialto_runtime::counters::{Kind, LoggedError, Meaning, Meanings};
 use crate::market::{Activity, Market, Session, State, Traffic};
 use crate::reading::Reading;
 
-/// The beginning of every name.
+/// The prefix of every metric name.
 pub const PREFIX: &str = "rialto";
 
 /// Labels with their values.
 type Labels = Vec<(&'static str, String)>;
 
-/// All values of one name.
+/// A metric family: all samples with one name.
 #[derive(Clone, Debug)]
 struct Family {
     help: String,
@@ -30,12 +30,12 @@ struct Family {
     values: Vec<(Labels, u64)>,
 }
 
-/// The values of a moment, by name.
+/// The metric families of one scrape, by name.
 #[derive(Clone, Debug, Default)]
 pub struct Families(BTreeMap<String, Family>);
 
-/// The name under which Prometheus has a counter, without [`PREFIX`] and without the `_total` that
-/// it appends to those that rise. A word in capitals is in the name once, and becomes a label.
+/// The metric name, without [`PREFIX`] and without the suffix `_total` of counters. A placeholder
+/// in capitals appears in the name once, and becomes a label.
 #[must_use]
 pub fn metric_name(meaning: &Meaning) -> String {
     let mut words: Vec<_> = meaning.name.split('.').map(str::to_lowercase).collect();
@@ -43,25 +43,25 @@ pub fn metric_name(meaning: &Meaning) -> String {
     words.join("_")
 }
 
-/// A name, its explanation, and where its value comes from.
-type Figure<T> = (&'static str, &'static str, fn(&T) -> u64);
+/// A metric's name, help text and accessor.
+type Metric<T> = (&'static str, &'static str, fn(&T) -> u64);
 
-/// Values by session and by instrument that [`Families::add_market`] adds.
-const OF_TRAFFIC: [Figure<Traffic>; 5] = [
-    ("orders", "orders and replaces accepted since the beginning of the day", |t| t.orders),
-    ("rejected", "orders and replaces refused since the beginning of the day", |t| t.rejected),
-    ("canceled", "cancels that took effect since the beginning of the day", |t| t.canceled),
-    ("executed", "executions since the beginning of the day", |t| t.executed),
-    ("shares", "shares executed since the beginning of the day", |t| t.shares),
+/// Gauges by session and by instrument that [`Families::add_market`] adds.
+const TRAFFIC_METRICS: [Metric<Traffic>; 5] = [
+    ("orders", "orders and replaces accepted in the trading day", |t| t.orders),
+    ("rejected", "orders and replaces rejected in the trading day", |t| t.rejected),
+    ("canceled", "cancels that took effect in the trading day", |t| t.canceled),
+    ("executed", "executions in the trading day", |t| t.executed),
+    ("shares", "shares executed in the trading day", |t| t.shares),
 ];
-const OF_SESSIONS: [Figure<Session>; 3] = [
+const SESSION_METRICS: [Metric<Session>; 3] = [
     ("up", "whether the port is logged in", |s| s.is_up.into()),
-    ("logins", "logins since the beginning of the day", |s| s.logins),
+    ("logins", "logins in the trading day", |s| s.logins),
     ("messages", "sequence number of the last message for the port", |s| s.messages),
 ];
 
 impl Families {
-    /// The names of all values that there can be, as queries write them.
+    /// All metric names that can be served, as they appear in queries.
     #[must_use]
     pub fn names(meanings: &Meanings) -> Vec<String> {
         let of_counters = meanings.all().iter().map(|meaning| {
@@ -70,14 +70,14 @@ impl Families {
         });
         let traffic = ["session", "symbol"]
             .into_iter()
-            .flat_map(|of| OF_TRAFFIC.map(|(name, _, _)| format!("{PREFIX}_{of}_{name}")));
-        let sessions = OF_SESSIONS.map(|(name, _, _)| format!("{PREFIX}_session_{name}"));
+            .flat_map(|of| TRAFFIC_METRICS.map(|(name, _, _)| format!("{PREFIX}_{of}_{name}")));
+        let sessions = SESSION_METRICS.map(|(name, _, _)| format!("{PREFIX}_session_{name}"));
         let own = ["up", "fix_up", "errors_total"].map(|name| format!("{PREFIX}_{name}"));
         of_counters.chain(traffic).chain(sessions).chain(own).collect()
     }
 
-    /// Adds the counters of a node. Those that the documentation lacks are left out: they are of a
-    /// later release.
+    /// Adds the counters of a node. Undocumented counters are skipped: they belong to a later
+    /// release.
     pub fn add_counters(&mut self, reading: &Reading, meanings: &Meanings) {
         for (name, value) in reading.own() {
             let Some(explained) = meanings.of(name) else { continue };
@@ -89,15 +89,15 @@ impl Families {
         }
     }
 
-    /// Adds whether the node runs.
+    /// Adds whether the node is running.
     pub fn add_state(&mut self, is_running: bool) {
-        let text = "whether the node runs";
+        let text = "whether the node is running";
         self.add("up".to_owned(), Kind::Now, text, Vec::new(), is_running.into());
     }
 
-    /// Adds whether the FIX gateway runs.
+    /// Adds whether the FIX gateway is running.
     pub fn add_fix_state(&mut self, is_running: bool) {
-        let text = "whether the FIX gateway runs";
+        let text = "whether the FIX gateway is running";
         self.add("fix_up".to_owned(), Kind::Now, text, Vec::new(), is_running.into());
     }
 
@@ -114,13 +114,13 @@ impl Families {
         }
     }
 
-    /// Adds what happened by session and by instrument.
+    /// Adds the statistics by session and by instrument.
     pub fn add_market(&mut self, market: &Market) {
         let State { follower, activity, .. } = &*market.now();
         for session in activity.sessions() {
             let labels = vec![("port", session.port.text()), ("firm", session.firm.text())];
             self.add_traffic("session", &session.traffic, &labels);
-            for (name, text, value) in OF_SESSIONS {
+            for (name, text, value) in SESSION_METRICS {
                 let name = format!("session_{name}");
                 self.add(name, Kind::Now, text, labels.clone(), value(session));
             }
@@ -132,9 +132,9 @@ impl Families {
         }
     }
 
-    /// These values fall at the beginning of a day, so none of them is a counter for Prometheus.
+    /// These values are reset at the start of a day, so they are gauges.
     fn add_traffic(&mut self, of: &str, traffic: &Traffic, labels: &Labels) {
-        for (name, text, value) in OF_TRAFFIC {
+        for (name, text, value) in TRAFFIC_METRICS {
             self.add(format!("{of}_{name}"), Kind::Now, text, labels.clone(), value(traffic));
         }
     }
@@ -144,11 +144,11 @@ impl Families {
         self.0.entry(name).or_insert_with(new).values.push((labels, value));
     }
 
-    /// The text that Prometheus reads.
+    /// The body of a scrape response.
     #[must_use]
     pub fn text(self) -> String {
         let mut registry = Registry::with_prefix(PREFIX);
-        registry.register_collector(Box::new(Values(Mutex::new(self))));
+        registry.register_collector(Box::new(FamilyCollector(Mutex::new(self))));
         let mut text = String::new();
         // Writing to a string does not fail.
         let _ = prometheus_text::encode(&mut text, &registry);
@@ -156,25 +156,25 @@ impl Families {
     }
 }
 
-/// A word in capitals as the name of a label.
+/// The label name of a placeholder.
 fn label(word: &str) -> &'static str {
     let labels = ["gateway", "agent", "thread", "feed", "step", "message", "reason", "part"];
     labels.into_iter().find(|label| word.eq_ignore_ascii_case(label)).unwrap_or("name")
 }
 
-/// Hands the values to the encoder.
+/// Passes the metric families to the encoder.
 #[derive(Debug)]
-struct Values(Mutex<Families>);
+struct FamilyCollector(Mutex<Families>);
 
-impl Collector for Values {
+impl Collector for FamilyCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
         let families = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for (name, Family { help, kind, values }) in &families.0 {
-            let kind_of = match kind {
+            let metric_type = match kind {
                 Kind::Rises => ConstCounter::new(0_u64).metric_type(),
                 Kind::Now => ConstGauge::new(0_u64).metric_type(),
             };
-            let mut family = encoder.encode_descriptor(name, help, None, kind_of)?;
+            let mut family = encoder.encode_descriptor(name, help, None, metric_type)?;
             for (labels, value) in values {
                 let metric = family.encode_family(labels)?;
                 match kind {

@@ -1,4 +1,4 @@
-//! The counters of a node at a moment, and how fast they rise.
+//! Readings of a node's counters and gauges, and rates from two readings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -7,14 +7,14 @@ use std::time::Instant;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterReader, CountersError, sums};
 
-/// All counters of a node at a moment. Counters of shards are there by themselves and as sums.
+/// All counters of a node at one time. Sharded counters appear per shard and as sums.
 #[derive(Clone, Debug)]
 pub struct Reading {
     /// The node's id.
     pub node: u64,
     /// When the node started.
     pub started: Nanos,
-    /// Whether the node runs.
+    /// Whether the node is running.
     pub is_running: bool,
     process: u64,
     values: BTreeMap<String, u64>,
@@ -24,8 +24,8 @@ pub struct Reading {
 }
 
 impl Reading {
-    /// Reads the counters in a node's logs directory. A node that starts again has a new file, so
-    /// each reading opens it.
+    /// Reads the counters in a node's logs directory. A restarted node has a new file, so each
+    /// reading reopens it.
     ///
     /// # Errors
     /// There are no counters.
@@ -56,13 +56,13 @@ impl Reading {
         self.values.contains_key(name)
     }
 
-    /// The counters that the node itself has, without sums.
+    /// The counters as the node publishes them, without the sums over shards.
     pub fn own(&self) -> impl Iterator<Item = (&str, u64)> {
         let own = self.values.iter().filter(|(name, _)| !self.sums.contains(*name));
         own.map(|(name, value)| (name.as_str(), *value))
     }
 
-    /// The counters whose names begin with `prefix`, without it.
+    /// The counters whose names begin with `prefix`, with the prefix stripped.
     pub fn below<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a str, u64)> {
         let from = self.values.range(prefix.to_owned()..);
         from.map_while(move |(name, value)| Some((name.strip_prefix(prefix)?, *value)))
@@ -78,7 +78,7 @@ pub struct Span {
 }
 
 impl Span {
-    /// Begins with a first reading, which has no rates yet.
+    /// Starts with the first reading, which has no rates yet.
     #[must_use]
     pub const fn new(now: Reading) -> Self {
         Self { now, before: None }
@@ -91,13 +91,13 @@ impl Span {
         self.before = is_same.then_some(before);
     }
 
-    /// How much a counter rose in a second between the two readings; 0 before there are two, and
+    /// A counter's increase per second between the two readings; 0 before there are two, and
     /// after a restart of the node.
     #[must_use]
     pub fn rate(&self, name: &str) -> u64 {
         let Some(before) = &self.before else { return 0 };
-        let rose = u128::from(self.now.get(name).saturating_sub(before.get(name)));
+        let increase = u128::from(self.now.get(name).saturating_sub(before.get(name)));
         let nanos = self.now.taken.duration_since(before.taken).as_nanos().max(1);
-        u64::try_from(rose * 1_000_000_000 / nanos).unwrap_or(u64::MAX)
+        u64::try_from(increase * 1_000_000_000 / nanos).unwrap_or(u64::MAX)
     }
 }

@@ -1,5 +1,5 @@
-//! `rialto metrics`: a small HTTP server for Prometheus and for whoever asks whether a node works.
-//! It needs no other program than the node, and no request costs the node anything.
+//! `rialto metrics`: an HTTP server for Prometheus scrapes and for liveness and readiness probes.
+//! It depends only on the node's files, so a request causes no work in the node.
 
 use std::convert::Infallible;
 use std::io::{self, Write as _};
@@ -35,28 +35,27 @@ use crate::reading::Reading;
 pub struct Args {
     #[command(flatten)]
     node: NodeArgs,
-    /// Where to serve.
+    /// Address to listen on.
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:9464")]
     listen: SocketAddr,
-    /// A network whose hosts may ask; may be given several times. This host always may.
+    /// Add a network (CIDR) to the allowlist; may be repeated. Loopback is always allowed.
     #[arg(long, value_name = "NETWORK")]
     allow: Vec<Ipv4Network>,
-    /// Also follow the event log, for figures of each session and each instrument.
+    /// Also follow the event log, for metrics per session and per instrument.
     #[arg(long)]
     market: bool,
-    /// Also serve the counters of a FIX gateway: the directory that `rialto fix serve` has as its
-    /// `--state`.
+    /// Also serve the counters of a FIX gateway: the `--state` directory of `rialto fix serve`.
     #[arg(long, value_name = "DIRECTORY")]
     fix: Option<PathBuf>,
 }
 
-/// Why the server cannot serve.
+/// Why the server cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum ServeError {
     /// The node's configuration.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// The address is taken, or does not belong to this host.
+    /// The address is in use, or does not belong to this host.
     #[error("cannot listen on {address}: {source}")]
     Listen {
         /// The address.
@@ -69,26 +68,26 @@ pub enum ServeError {
     Io(#[from] io::Error),
 }
 
-/// Connections at a time. Further ones wait.
+/// Concurrent connections. Further connections wait in the listen backlog.
 const CONNECTIONS_MAX: usize = 32;
-/// Longest wait for the head of a request, and for a whole connection.
-const HEAD_MAX: Duration = Duration::from_secs(5);
-const CONNECTION_MAX: Duration = Duration::from_mins(1);
-/// Pause after the system could not accept a connection.
-const NO_ROOM: Duration = Duration::from_millis(50);
+/// Timeouts for a request's header and for a whole connection.
+const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
+const CONNECTION_TIMEOUT: Duration = Duration::from_mins(1);
+/// Backoff after `accept` fails.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 /// Interval between two readings of the counters, and between two checks whether to stop.
-const LOOK: Duration = Duration::from_secs(1);
-const STOP_LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const STOP_INTERVAL: Duration = Duration::from_millis(100);
 
-/// What the requests are answered from.
+/// The state that request handlers share.
 #[derive(Debug)]
-struct Site {
+struct Exporter {
     logs: PathBuf,
     allow: Vec<Ipv4Network>,
     meanings: Meanings,
     watcher: Mutex<Watcher>,
     market: Option<Market>,
-    /// Where the counters of the FIX gateway are.
+    /// The directory with the FIX gateway's counters.
     fix: Option<PathBuf>,
 }
 
@@ -103,7 +102,7 @@ pub fn run(args: &Args) -> Result<(), ServeError> {
     }
     let logs = args.node.logs()?;
     let market = args.market.then(|| Market::follow(&logs)).transpose()?;
-    let site = Arc::new(Site {
+    let exporter = Arc::new(Exporter {
         allow: args.allow.clone(),
         meanings: Meanings::new(),
         watcher: Mutex::new(Watcher::new(logs.clone())),
@@ -115,11 +114,11 @@ pub fn run(args: &Args) -> Result<(), ServeError> {
         let address = args.listen;
         let listen = |source| ServeError::Listen { address, source };
         let listener = TcpListener::bind(address).await.map_err(listen)?;
-        // Fails if nobody reads standard output; the metrics are served all the same.
+        // Fails if nobody reads standard output; the metrics are served anyway.
         let _ = writeln!(io::stdout(), "ready http://{}/metrics", listener.local_addr()?);
         tokio::select! {
-            () = accept(&listener, &site) => {}
-            () = look(&site) => {}
+            () = accept(&listener, &exporter) => {}
+            () = poll(&exporter) => {}
             () = stopped(&stop) => {}
         }
         Ok(())
@@ -128,57 +127,57 @@ pub fn run(args: &Args) -> Result<(), ServeError> {
 
 async fn stopped(stop: &AtomicBool) {
     while !stop.load(Ordering::Relaxed) {
-        sleep(STOP_LOOK).await;
+        sleep(STOP_INTERVAL).await;
     }
 }
 
-/// Reads the counters each second, so that it is known whether they move.
-async fn look(site: &Site) {
-    let mut ticks = interval(LOOK);
+/// Polls the counters once per second, to detect stalls between requests.
+async fn poll(exporter: &Exporter) {
+    let mut ticks = interval(POLL_INTERVAL);
     loop {
         ticks.tick().await;
-        site.watcher().look();
+        exporter.watcher().poll();
     }
 }
 
-async fn accept(listener: &TcpListener, site: &Arc<Site>) {
-    let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+async fn accept(listener: &TcpListener, exporter: &Arc<Exporter>) {
+    let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     loop {
-        let place = Arc::clone(&places).acquire_owned().await;
+        let permit = Arc::clone(&permits).acquire_owned().await;
         match listener.accept().await {
             Ok((stream, peer)) => {
-                let site = Arc::clone(site);
+                let exporter = Arc::clone(exporter);
                 tokio::spawn(async move {
-                    answer_on(stream, peer, site).await;
-                    drop(place);
+                    serve_connection(stream, peer, exporter).await;
+                    drop(permit);
                 });
             }
             Err(error) => {
-                tracing::warn!(%error, "a connection cannot be accepted");
-                sleep(NO_ROOM).await;
+                tracing::warn!(%error, "cannot accept a connection");
+                sleep(ACCEPT_BACKOFF).await;
             }
         }
     }
 }
 
-async fn answer_on(stream: TcpStream, peer: SocketAddr, site: Arc<Site>) {
+async fn serve_connection(stream: TcpStream, peer: SocketAddr, exporter: Arc<Exporter>) {
     let service = service_fn(move |request: Request<Incoming>| {
-        let answer = site.answer(peer.ip(), request.method(), request.uri().path());
-        async move { Ok::<_, Infallible>(answer) }
+        let response = exporter.respond(peer.ip(), request.method(), request.uri().path());
+        async move { Ok::<_, Infallible>(response) }
     });
     let mut server = http1::Builder::new();
-    server.timer(TokioTimer::new()).header_read_timeout(HEAD_MAX);
-    let answered = server.serve_connection(TokioIo::new(stream), service);
-    // An error is that of a peer that left.
-    let _ = tokio::time::timeout(CONNECTION_MAX, answered).await;
+    server.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT);
+    let connection = server.serve_connection(TokioIo::new(stream), service);
+    // An error only means that the peer disconnected.
+    let _ = tokio::time::timeout(CONNECTION_TIMEOUT, connection).await;
 }
 
-impl Site {
+impl Exporter {
     fn watcher(&self) -> MutexGuard<'_, Watcher> {
         self.watcher.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn may_ask(&self, address: IpAddr) -> bool {
+    fn is_allowed(&self, address: IpAddr) -> bool {
         match address.to_canonical() {
             address if address.is_loopback() => true,
             IpAddr::V4(address) => self.allow.iter().any(|network| network.contains(address)),
@@ -186,24 +185,25 @@ impl Site {
         }
     }
 
-    fn answer(&self, from: IpAddr, method: &Method, path: &str) -> Response<Full<Bytes>> {
-        if !self.may_ask(from) {
-            let text = format!("{from} is in no network that --allow names\n");
+    fn respond(&self, from: IpAddr, method: &Method, path: &str) -> Response<Full<Bytes>> {
+        if !self.is_allowed(from) {
+            let text = format!("{from} is not in the allowlist: see --allow\n");
             return response(StatusCode::FORBIDDEN, TEXT, text);
         }
         if method != Method::GET && method != Method::HEAD {
-            let text = "only GET is answered here\n".to_owned();
+            let text = "method not allowed: use GET or HEAD\n".to_owned();
             return response(StatusCode::METHOD_NOT_ALLOWED, TEXT, text);
         }
         match path {
             "/metrics" => response(StatusCode::OK, metrics::CONTENT_TYPE, self.metrics()),
-            "/healthz" => judged(&self.watcher().findings().broken, "the node runs"),
+            // Monitors may match the bodies of these two probes.
+            "/healthz" => probe_response(&self.watcher().findings().broken, "the node runs"),
             "/readyz" => {
                 let Findings { broken, missing } = self.watcher().findings();
-                judged(&[broken, missing].concat(), "the node does its part")
+                probe_response(&[broken, missing].concat(), "the node does its part")
             }
             _ => {
-                let text = "there are /metrics, /healthz and /readyz\n".to_owned();
+                let text = "not found: use /metrics, /healthz or /readyz\n".to_owned();
                 response(StatusCode::NOT_FOUND, TEXT, text)
             }
         }
@@ -213,18 +213,18 @@ impl Site {
         let mut families = Families::default();
         {
             let mut watcher = self.watcher();
-            watcher.look();
-            let seen = watcher.seen();
-            families.add_state(seen.is_ok_and(|span| span.now.is_running));
-            if let Ok(span) = seen {
+            watcher.poll();
+            let readings = watcher.readings();
+            families.add_state(readings.is_ok_and(|span| span.now.is_running));
+            if let Ok(span) = readings {
                 families.add_counters(&span.now, &self.meanings);
             }
         }
         if let Some(directory) = &self.fix {
-            let seen = Reading::take(directory);
-            families.add_fix_state(seen.as_ref().is_ok_and(|seen| seen.is_running));
-            if let Ok(seen) = &seen {
-                families.add_counters(seen, &self.meanings);
+            let reading = Reading::take(directory);
+            families.add_fix_state(reading.as_ref().is_ok_and(|reading| reading.is_running));
+            if let Ok(reading) = &reading {
+                families.add_counters(reading, &self.meanings);
             }
         }
         families.add_errors(&logged_errors(&self.logs));
@@ -237,10 +237,10 @@ impl Site {
 
 const TEXT: &str = "text/plain; charset=utf-8";
 
-/// 200 if nothing was found, else 503 with a line for each finding.
-fn judged(findings: &[String], well: &str) -> Response<Full<Bytes>> {
+/// The response to a probe: 200 without findings, else 503 with one line per finding.
+fn probe_response(findings: &[String], success: &str) -> Response<Full<Bytes>> {
     if findings.is_empty() {
-        return response(StatusCode::OK, TEXT, format!("{well}\n"));
+        return response(StatusCode::OK, TEXT, format!("{success}\n"));
     }
     response(StatusCode::SERVICE_UNAVAILABLE, TEXT, findings.join("\n") + "\n")
 }

@@ -50,7 +50,7 @@ fn a_desk_that_was_killed_between_approval_and_answer_deposits_once() {
     assert_eq!(site.cash(1001), "1000100.0000");
     assert_eq!(state(&site)["steps"][0]["request"], request);
     let told = site.say("Ann", &["approve", &number]).unwrap_err();
-    assert!(told.contains("does not wait for a decision: done"), "{told}");
+    assert!(told.contains("is not pending approval: done"), "{told}");
 
     // The auditors' table has the same request.
     let audit = site.report(Question::Audit, None);

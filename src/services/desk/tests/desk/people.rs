@@ -27,11 +27,11 @@ fn money_moves_once_when_two_people_agree() {
         assert!(told.contains(why), "{name} {arguments:?}: {told}");
     };
     refused("Cy", &deposit, "Cy does not have the scope treasury");
-    refused("Eve", &deposit, "nobody on the staff has this secret");
+    refused("Eve", &deposit, "no staff member has this secret");
     refused("Ann", &["deposit", "1001", "1.00001", "USD", "--reference", "7"], "1.00001");
     refused("Ann", &["deposit", "7", "1", "USD", "--reference", "7"], "there is no account 7");
     let number = site.proposed("Ann", &deposit);
-    refused("Bob", &deposit, "transfer 7: action 1 is about it already, and is proposed");
+    refused("Bob", &deposit, "transfer 7: duplicate of action 1, which is proposed");
     refused("Ann", &["approve", &number], "another person must approve it");
     refused("Cy", &["approve", &number], "Cy does not have the scope treasury");
     let waiting = site.say("Bob", &["actions"]).unwrap();
@@ -39,8 +39,8 @@ fn money_moves_once_when_two_people_agree() {
     assert_eq!(waiting[0]["steps"][0]["text"], text, "{waiting:#}");
     assert_eq!(site.cash(1001), "1000000.0000");
     site.done("Bob", &["approve", &number]);
-    refused("Bob", &["approve", &number], "does not wait for a decision: done");
-    refused("Bob", &["decline", &number], "does not wait for a decision: done");
+    refused("Bob", &["approve", &number], "is not pending approval: done");
+    refused("Bob", &["decline", &number], "is not pending approval: done");
     refused("Bob", &deposit, "is done");
     assert_eq!(site.cash(1001), "1000100.0000");
 

@@ -7,16 +7,15 @@ use clap::Parser;
 use rialto_runtime::logging::{LogArgs, fail};
 use rialto_top::serve::{Args, run};
 
-/// Serves the counters of a node to Prometheus, and says whether the node works.
+/// Prometheus exporter of a node's counters, with liveness and readiness probes.
 #[derive(Debug, Parser)]
 #[command(name = "rialto metrics", version, arg_required_else_help = true)]
 #[command(after_help = "Examples:\n  \
     rialto metrics /dev/shm/rialto\n  \
     rialto metrics --config node.toml --listen 10.9.1.1:9464 --allow 10.9.1.0/24\n  \
     curl http://127.0.0.1:9464/readyz\n\n\
-    /metrics has the counters, which `rialto stat --describe` explains. /healthz answers 200 if the \
-    node's process works, /readyz if the node does its part in the exchange; else they answer 503 \
-    and say what is missing.")]
+    /metrics has the counters, which `rialto stat --describe` explains. /healthz is the liveness \
+    probe and /readyz the readiness probe: each returns 200, or 503 with one line per problem.")]
 struct Arguments {
     #[command(flatten)]
     log: LogArgs,

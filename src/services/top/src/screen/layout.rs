@@ -1,22 +1,22 @@
-//! Where the parts of the screen are, and how they become text where there is no terminal.
+//! Lays out the panels on a terminal, or as plain text without a terminal.
 
 use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Rect};
-use ratatui::text::{Line, Span as Words};
+use ratatui::text::{Line, Span as TextSpan};
 use ratatui::widgets::Paragraph;
 use rialto_runtime::agent::real_time;
 
-use super::table::Grid;
-use super::{Look, Picture, Theme, View, panels};
-use crate::format::span;
+use super::table::Table;
+use super::{Model, Theme, View, ViewState, panels};
+use crate::format::duration;
 
-/// From this size on the first view has every part of the node.
+/// The smallest size, in columns and rows, at which the overview shows every panel.
 const LARGE: (u16, u16) = (150, 40);
-/// Lines of the errors below the other parts.
+/// Rows of the errors panel at the bottom.
 const ERRORS_HEIGHT: u16 = 7;
 
-/// Draws a picture of the node.
-pub fn draw(frame: &mut Frame<'_>, picture: &Picture, look: &mut Look) {
+/// Draws the screen.
+pub fn draw(frame: &mut Frame<'_>, model: &Model, ui: &mut ViewState) {
     let areas = Layout::vertical([
         Constraint::Length(1),
         Constraint::Length(1),
@@ -24,111 +24,115 @@ pub fn draw(frame: &mut Frame<'_>, picture: &Picture, look: &mut Look) {
         Constraint::Length(1),
     ]);
     let [head, tabs, body, keys] = areas.areas(frame.area());
-    frame.render_widget(Paragraph::new(state(picture, look.theme)), head);
-    frame.render_widget(Paragraph::new(views(look)), tabs);
-    let (theme, by_traffic) = (look.theme, look.by_traffic);
-    match look.view {
+    frame.render_widget(Paragraph::new(status_line(model, ui.theme)), head);
+    frame.render_widget(Paragraph::new(tab_bar(ui)), tabs);
+    let (theme, by_traffic) = (ui.theme, ui.by_traffic);
+    match ui.view {
         View::All if body.width >= LARGE.0 && body.height >= LARGE.1 => {
-            draw_large(frame, picture, (theme, by_traffic), body);
+            draw_large(frame, model, (theme, by_traffic), body);
         }
-        View::All => draw_small(frame, picture, theme, body),
+        View::All => draw_small(frame, model, theme, body),
         View::Queues => {
-            let (threads, queues) = (panels::threads(picture), panels::queues(picture));
+            let (threads, queues) = (panels::threads(model), panels::queues(model));
             let height = threads.height().min(body.height / 2);
             let areas = Layout::vertical([Constraint::Length(height), Constraint::Fill(1)]);
             let [above, below] = areas.areas(body);
             threads.draw(frame, above, theme, &mut 0);
-            queues.draw(frame, below, theme, &mut look.first);
+            queues.draw(frame, below, theme, &mut ui.offset);
         }
-        view => panel(view, picture, by_traffic).draw(frame, body, theme, &mut look.first),
+        view => panel(view, model, by_traffic).draw(frame, body, theme, &mut ui.offset),
     }
-    frame.render_widget(Paragraph::new(Line::styled(KEYS, Theme::faint())), keys);
+    frame.render_widget(Paragraph::new(Line::styled(KEYS, Theme::dim())), keys);
 }
 
 const KEYS: &str = "q quit  1-8 Tab view  arrows PgUp PgDn scroll  s sort  p pause";
 
-fn panel(view: View, picture: &Picture, by_traffic: bool) -> Grid {
+fn panel(view: View, model: &Model, by_traffic: bool) -> Table {
     match view {
-        View::All => panels::traffic(picture),
-        View::Latency => panels::latency(picture),
-        View::Queues => panels::queues(picture),
-        View::Books => panels::books(picture, by_traffic),
-        View::Sessions => panels::sessions(picture, by_traffic),
-        View::Cluster => panels::cluster(picture),
-        View::Network => panels::network(picture),
-        View::Errors => panels::errors(picture),
+        View::All => panels::traffic(model),
+        View::Latency => panels::latency(model),
+        View::Queues => panels::queues(model),
+        View::Books => panels::books(model, by_traffic),
+        View::Sessions => panels::sessions(model, by_traffic),
+        View::Cluster => panels::cluster(model),
+        View::Network => panels::network(model),
+        View::Errors => panels::errors(model),
     }
 }
 
-/// The state of the node: who it is, what it does, and what is missing.
-fn state(picture: &Picture, theme: Theme) -> Line<'static> {
-    let Some(seen) = &picture.span else { return Line::styled("no counters", theme.alarm()) };
-    let now = &seen.now;
+/// The status line: the node's id, role, uptime and health.
+fn status_line(model: &Model, theme: Theme) -> Line<'static> {
+    let Some(span) = &model.span else { return Line::styled("no counters", theme.alarm()) };
+    let now = &span.now;
     let role = match (now.has("replica.term"), now.get("replica.leads"), now.get("replica.leader"))
     {
-        (false, ..) => "alone".to_owned(),
-        (true, 0, 0) => "without a leader".to_owned(),
-        (true, 0, leader) => format!("follows host {leader}"),
-        (true, term, _) => format!("leads term {term}"),
+        (false, ..) => "standalone".to_owned(),
+        (true, 0, 0) => "no leader".to_owned(),
+        (true, 0, leader) => format!("follower of host {leader}"),
+        (true, term, _) => format!("leader in term {term}"),
     };
-    let age = span(real_time().since(now.started));
-    let mut words = vec![Words::raw(format!("node {}  {role}  up {age}  ", now.node))];
-    let findings = [&picture.findings.broken[..], &picture.findings.missing].concat();
-    words.push(match &findings[..] {
-        [] => Words::raw("ready"),
-        [finding] => Words::styled(format!("! {finding}"), theme.alarm()),
+    let uptime = duration(real_time().since(now.started));
+    let mut spans = vec![TextSpan::raw(format!("node {}  {role}  up {uptime}  ", now.node))];
+    let findings = [&model.findings.broken[..], &model.findings.missing].concat();
+    spans.push(match &findings[..] {
+        [] => TextSpan::raw("ready"),
+        [finding] => TextSpan::styled(format!("! {finding}"), theme.alarm()),
         [finding, more @ ..] => {
-            Words::styled(format!("! {finding} (and {} more)", more.len()), theme.alarm())
+            TextSpan::styled(format!("! {finding} (and {} more)", more.len()), theme.alarm())
         }
     });
-    Line::from(words)
+    Line::from(spans)
 }
 
-fn views(look: &Look) -> Line<'static> {
-    let mut words = Vec::new();
-    for (place, view) in View::ALL.iter().enumerate() {
-        let name = format!("{} {}", place + 1, view.name());
-        let is_chosen = *view == look.view;
-        words.push(if is_chosen { Words::styled(name, Theme::chosen()) } else { Words::raw(name) });
-        words.push(Words::raw("  "));
+fn tab_bar(ui: &ViewState) -> Line<'static> {
+    let mut spans = Vec::new();
+    for (index, view) in View::ALL.iter().enumerate() {
+        let name = format!("{} {}", index + 1, view.name());
+        let is_selected = *view == ui.view;
+        spans.push(if is_selected {
+            TextSpan::styled(name, Theme::selected())
+        } else {
+            TextSpan::raw(name)
+        });
+        spans.push(TextSpan::raw("  "));
     }
-    if look.is_paused {
-        words.push(Words::styled("paused", look.theme.alarm()));
+    if ui.is_paused {
+        spans.push(TextSpan::styled("paused", ui.theme.alarm()));
     }
-    Line::from(words)
+    Line::from(spans)
 }
 
 /// Two columns and the errors.
-fn draw_small(frame: &mut Frame<'_>, picture: &Picture, theme: Theme, body: Rect) {
-    let (traffic, latency) = (panels::traffic(picture), panels::latency(picture));
+fn draw_small(frame: &mut Frame<'_>, model: &Model, theme: Theme, body: Rect) {
+    let (traffic, latency) = (panels::traffic(model), panels::latency(model));
     let upper = Constraint::Length(traffic.height().max(latency.height()));
     let areas = Layout::vertical([upper, Constraint::Fill(2), Constraint::Fill(1)]);
     let [above, middle, below] = areas.areas(body);
     let halves = Layout::horizontal([Constraint::Fill(1); 2]).spacing(2);
     let [[left, right], [queues, other]] = [above, middle].map(|area| halves.areas(area));
-    let is_in_cluster = picture.span.as_ref().is_some_and(|span| span.now.has("replica.term"));
-    let last = if is_in_cluster { panels::cluster(picture) } else { panels::network(picture) };
-    for (grid, area) in [
+    let is_in_cluster = model.span.as_ref().is_some_and(|span| span.now.has("replica.term"));
+    let last = if is_in_cluster { panels::cluster(model) } else { panels::network(model) };
+    for (table, area) in [
         (traffic, left),
         (latency, right),
-        (panels::queues(picture), queues),
+        (panels::queues(model), queues),
         (last, other),
-        (panels::errors(picture), below),
+        (panels::errors(model), below),
     ] {
-        grid.draw(frame, area, theme, &mut 0);
+        table.draw(frame, area, theme, &mut 0);
     }
 }
 
-/// Every part of the node.
+/// Every panel.
 fn draw_large(
     frame: &mut Frame<'_>,
-    picture: &Picture,
+    model: &Model,
     (theme, by_traffic): (Theme, bool),
     body: Rect,
 ) {
-    let first = [panels::traffic(picture), panels::latency(picture), panels::cluster(picture)];
-    let second = [panels::threads(picture), panels::queues(picture), panels::network(picture)];
-    let height = |grids: &[Grid]| grids.iter().map(Grid::height).max().unwrap_or(0);
+    let first = [panels::traffic(model), panels::latency(model), panels::cluster(model)];
+    let second = [panels::threads(model), panels::queues(model), panels::network(model)];
+    let height = |tables: &[Table]| tables.iter().map(Table::height).max().unwrap_or(0);
     let areas = Layout::vertical([
         Constraint::Length(height(&first)),
         Constraint::Length(height(&second).min(body.height / 4)),
@@ -137,37 +141,37 @@ fn draw_large(
     ]);
     let [above, middle, market, below] = areas.areas(body);
     let thirds = Layout::horizontal([Constraint::Fill(1); 3]).spacing(3);
-    for (grids, area) in [(first, above), (second, middle)] {
-        for (grid, area) in grids.iter().zip(thirds.areas::<3>(area)) {
-            grid.draw(frame, area, theme, &mut 0);
+    for (tables, area) in [(first, above), (second, middle)] {
+        for (table, area) in tables.iter().zip(thirds.areas::<3>(area)) {
+            table.draw(frame, area, theme, &mut 0);
         }
     }
     let halves = Layout::horizontal([Constraint::Fill(1); 2]).spacing(3);
     let [books, sessions] = halves.areas(market);
-    panels::books(picture, by_traffic).draw(frame, books, theme, &mut 0);
-    panels::sessions(picture, by_traffic).draw(frame, sessions, theme, &mut 0);
-    panels::errors(picture).draw(frame, below, theme, &mut 0);
+    panels::books(model, by_traffic).draw(frame, books, theme, &mut 0);
+    panels::sessions(model, by_traffic).draw(frame, sessions, theme, &mut 0);
+    panels::errors(model).draw(frame, below, theme, &mut 0);
 }
 
-/// Everything as text, for a file or another program.
+/// All panels as text, for a file or another program.
 #[must_use]
-pub fn as_text(picture: &Picture) -> String {
-    let mut text = state(picture, Theme::TEXT).to_string();
+pub fn as_text(model: &Model) -> String {
+    let mut text = status_line(model, Theme::TEXT).to_string();
     text.push('\n');
-    let grids = [
-        panels::traffic(picture),
-        panels::latency(picture),
-        panels::threads(picture),
-        panels::queues(picture),
-        panels::books(picture, true),
-        panels::sessions(picture, true),
-        panels::cluster(picture),
-        panels::network(picture),
-        panels::errors(picture),
+    let tables = [
+        panels::traffic(model),
+        panels::latency(model),
+        panels::threads(model),
+        panels::queues(model),
+        panels::books(model, true),
+        panels::sessions(model, true),
+        panels::cluster(model),
+        panels::network(model),
+        panels::errors(model),
     ];
-    for grid in grids {
+    for table in tables {
         text.push('\n');
-        text.push_str(&grid.text());
+        text.push_str(&table.text());
     }
     text
 }

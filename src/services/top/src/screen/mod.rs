@@ -1,4 +1,4 @@
-//! The screen of `rialto top`: one view at a time on a small terminal, all together on a large one.
+//! The screen of `rialto top`: one view at a time on a small terminal, all panels on a large one.
 
 mod layout;
 mod panels;
@@ -12,46 +12,48 @@ use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use rialto_runtime::counters::{LoggedError, logged_errors};
 pub use theme::Theme;
 
+#[doc(hidden)]
+pub use self::{Model as Picture, ViewState as Look};
 use crate::health::{Findings, Watcher};
 use crate::market::Market;
 use crate::reading::Span;
 
-/// All that is known of a node at a moment.
+/// The data that the screen shows: a node's counters, health, errors and market.
 #[derive(Debug)]
-pub struct Picture {
+pub struct Model {
     logs: PathBuf,
     watcher: Watcher,
     market: Market,
-    /// The last readings; those of a node that is gone stay.
+    /// The last readings, which are kept after the node has stopped.
     span: Option<Span>,
     findings: Findings,
     errors: Vec<LoggedError>,
 }
 
-impl Picture {
+impl Model {
     /// The node with this logs directory, which `watcher` and `market` watch.
     #[must_use]
     pub fn new(logs: PathBuf, watcher: Watcher, market: Market) -> Self {
         let (findings, errors) = (Findings::default(), Vec::new());
-        let mut picture = Self { logs, watcher, market, span: None, findings, errors };
-        picture.take_over();
-        picture
+        let mut model = Self { logs, watcher, market, span: None, findings, errors };
+        model.update();
+        model
     }
 
     /// Reads the counters and the errors again.
-    pub fn renew(&mut self) {
-        self.watcher.look();
-        self.take_over();
+    pub fn refresh(&mut self) {
+        self.watcher.poll();
+        self.update();
     }
 
-    /// Whether the events of the day are still being read.
+    /// Whether the market is still catching up with the event log.
     #[must_use]
     pub fn is_reading(&self) -> bool {
         self.market.now().is_reading
     }
 
-    fn take_over(&mut self) {
-        if let Ok(span) = self.watcher.seen() {
+    fn update(&mut self) {
+        if let Ok(span) = self.watcher.readings() {
             self.span = Some(span.clone());
         }
         self.findings = self.watcher.findings();
@@ -59,7 +61,7 @@ impl Picture {
     }
 }
 
-/// A part of the node that has a view of its own.
+/// A tab of the screen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum View {
     All,
@@ -98,49 +100,49 @@ impl View {
     }
 }
 
-/// What the user looks at.
+/// The state of the user interface: tab, scroll position, sort order.
 #[derive(Debug)]
-pub struct Look {
+pub struct ViewState {
     view: View,
-    /// The first row that is shown of a long table.
-    first: usize,
-    /// Whether busy rows come first.
+    /// The scroll offset of a long table, in rows.
+    offset: usize,
+    /// Whether rows are sorted by activity rather than by name.
     by_traffic: bool,
     is_paused: bool,
     theme: Theme,
 }
 
-impl Look {
-    /// Begins with everything.
+impl ViewState {
+    /// Starts on the overview tab.
     #[must_use]
     pub const fn new(theme: Theme) -> Self {
-        Self { view: View::All, first: 0, by_traffic: true, is_paused: false, theme }
+        Self { view: View::All, offset: 0, by_traffic: true, is_paused: false, theme }
     }
 
-    /// Whether the picture stays as it is.
+    /// Whether refreshing is paused.
     #[must_use]
     pub const fn is_paused(&self) -> bool {
         self.is_paused
     }
 
-    /// Does what the key says. Returns whether the user wants to leave.
+    /// Handles a key press. Returns whether to quit.
     pub fn press(&mut self, key: KeyEvent) -> bool {
-        let place = View::ALL.iter().position(|view| *view == self.view).unwrap_or(0);
+        let index = View::ALL.iter().position(|view| *view == self.view).unwrap_or(0);
         let count = View::ALL.len();
         let page = 10;
         match key.code {
             KeyCode::Char('c') if key.modifiers.contains(KeyModifiers::CONTROL) => return true,
             KeyCode::Char('q') | KeyCode::Esc => return true,
             KeyCode::Char(digit @ '1'..='8') => {
-                self.turn_to(usize::from(digit as u8 - b'1'));
+                self.select(usize::from(digit as u8 - b'1'));
             }
-            KeyCode::Tab | KeyCode::Right => self.turn_to((place + 1) % count),
-            KeyCode::BackTab | KeyCode::Left => self.turn_to((place + count - 1) % count),
-            KeyCode::Down => self.first += 1,
-            KeyCode::Up => self.first = self.first.saturating_sub(1),
-            KeyCode::PageDown => self.first += page,
-            KeyCode::PageUp => self.first = self.first.saturating_sub(page),
-            KeyCode::Home => self.first = 0,
+            KeyCode::Tab | KeyCode::Right => self.select((index + 1) % count),
+            KeyCode::BackTab | KeyCode::Left => self.select((index + count - 1) % count),
+            KeyCode::Down => self.offset += 1,
+            KeyCode::Up => self.offset = self.offset.saturating_sub(1),
+            KeyCode::PageDown => self.offset += page,
+            KeyCode::PageUp => self.offset = self.offset.saturating_sub(page),
+            KeyCode::Home => self.offset = 0,
             KeyCode::Char('s') => self.by_traffic = !self.by_traffic,
             KeyCode::Char('p' | ' ') => self.is_paused = !self.is_paused,
             _ => {}
@@ -148,7 +150,7 @@ impl Look {
         false
     }
 
-    fn turn_to(&mut self, view: usize) {
-        (self.view, self.first) = (View::ALL[view], 0);
+    fn select(&mut self, view: usize) {
+        (self.view, self.offset) = (View::ALL[view], 0);
     }
 }

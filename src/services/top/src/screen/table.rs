@@ -1,4 +1,4 @@
-//! A table with a title, as a part of the screen and as text.
+//! A table with a title, rendered as a panel or as plain text.
 
 use std::fmt::Write as _;
 
@@ -9,24 +9,24 @@ use ratatui::widgets::{Block, Borders, Paragraph};
 
 use super::Theme;
 
-/// On which side the text of a column begins.
+/// The alignment of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Side {
-    /// For words.
+pub(super) enum Align {
+    /// For names.
     Left,
-    /// For a text that is cut if it is too long.
+    /// Left-aligned, and truncated if too long.
     Text,
     /// For numbers.
     Right,
 }
 
-/// A table. Columns that do not fit are left out, the last ones first.
+/// A table. Columns that do not fit are dropped from the right.
 #[derive(Clone, Debug)]
-pub(super) struct Grid {
+pub(super) struct Table {
     title: String,
-    columns: Vec<(&'static str, Side)>,
+    columns: Vec<(&'static str, Align)>,
     rows: Vec<Row>,
-    /// Stands in place of the names of the columns if there are no rows.
+    /// Replaces the header if there are no rows.
     empty: String,
 }
 
@@ -36,18 +36,18 @@ struct Row {
     is_alarm: bool,
 }
 
-/// Columns between two cells.
+/// Spaces between two cells.
 const GAP: usize = 2;
-/// A text is cut rather than left out, if this much of it is left.
-const CUT_MIN: usize = 12;
+/// A text column is truncated rather than dropped if this many characters fit.
+const TRUNCATED_MIN: usize = 12;
 
-impl Grid {
-    pub(super) fn new(title: impl Into<String>, columns: &[(&'static str, Side)]) -> Self {
+impl Table {
+    pub(super) fn new(title: impl Into<String>, columns: &[(&'static str, Align)]) -> Self {
         let (columns, rows) = (columns.to_vec(), Vec::new());
         Self { title: title.into(), columns, rows, empty: String::new() }
     }
 
-    /// Says why there are no rows.
+    /// Sets the placeholder for an empty table.
     pub(super) fn or(mut self, empty: impl Into<String>) -> Self {
         self.empty = empty.into();
         self
@@ -68,31 +68,31 @@ impl Grid {
         if is_alarm { self.alarm(cells) } else { self.row(cells) }
     }
 
-    /// Lines with the title and the names of the columns.
+    /// The height in lines, including the title and the header.
     pub(super) fn height(&self) -> u16 {
         u16::try_from(2 + self.rows.len().max(1)).unwrap_or(u16::MAX)
     }
 
-    /// Draws the table from row `first` on, which is lowered if the last rows would not fill the
+    /// Draws the table from row `offset` on, which is lowered if the last rows would not fill the
     /// area.
-    pub(super) fn draw(&self, frame: &mut Frame<'_>, area: Rect, theme: Theme, first: &mut usize) {
-        let room = usize::from(area.height).saturating_sub(2);
-        *first = (*first).min(self.rows.len().saturating_sub(room));
-        let shown = &self.rows[*first..self.rows.len().min(*first + room)];
+    pub(super) fn draw(&self, frame: &mut Frame<'_>, area: Rect, theme: Theme, offset: &mut usize) {
+        let space = usize::from(area.height).saturating_sub(2);
+        *offset = (*offset).min(self.rows.len().saturating_sub(space));
+        let shown = &self.rows[*offset..self.rows.len().min(*offset + space)];
         let mut title = self.title.clone();
         if shown.len() < self.rows.len() {
-            let last = *first + shown.len();
-            let _ = write!(title, ", {} to {last} of {}", *first + 1, self.rows.len());
+            let last = *offset + shown.len();
+            let _ = write!(title, ", {} to {last} of {}", *offset + 1, self.rows.len());
         }
-        let lines = theme.lines();
-        let block = Block::new().borders(Borders::TOP).border_set(lines);
-        let block = block.border_style(Theme::faint());
+        let borders = theme.borders();
+        let block = Block::new().borders(Borders::TOP).border_set(borders);
+        let block = block.border_style(Theme::dim());
         let block = block.title(Line::styled(format!(" {title} "), theme.title()));
         let widths = self.widths(area.width.into());
         let mut text = vec![if self.rows.is_empty() {
             Line::raw(self.empty.clone())
         } else {
-            Line::styled(self.names(&widths), Theme::faint())
+            Line::styled(self.header(&widths), Theme::dim())
         }];
         text.extend(shown.iter().map(|row| {
             let line = self.line(&row.cells, &widths);
@@ -104,8 +104,8 @@ impl Grid {
     /// The whole table as text.
     pub(super) fn text(&self) -> String {
         let widths = self.widths(usize::MAX);
-        let names = if self.rows.is_empty() { self.empty.clone() } else { self.names(&widths) };
-        let mut text = format!("{}\n{names}\n", self.title);
+        let header = if self.rows.is_empty() { self.empty.clone() } else { self.header(&widths) };
+        let mut text = format!("{}\n{header}\n", self.title);
         for row in &self.rows {
             text.push_str(&self.line(&row.cells, &widths));
             text.push('\n');
@@ -113,40 +113,40 @@ impl Grid {
         text
     }
 
-    fn names(&self, widths: &[usize]) -> String {
-        let names: Vec<_> = self.columns.iter().map(|(name, _)| (*name).to_owned()).collect();
-        self.line(&names, widths)
+    fn header(&self, widths: &[usize]) -> String {
+        let header: Vec<_> = self.columns.iter().map(|(name, _)| (*name).to_owned()).collect();
+        self.line(&header, widths)
     }
 
-    /// The widths of the columns that fit into `room`.
-    fn widths(&self, room: usize) -> Vec<usize> {
+    /// The widths of the columns that fit into `space`.
+    fn widths(&self, space: usize) -> Vec<usize> {
         let mut widths: Vec<usize> = Vec::new();
         let mut used = 0;
-        for (place, (name, side)) in self.columns.iter().enumerate() {
-            let cells = self.rows.iter().filter_map(|row| row.cells.get(place));
+        for (index, (name, align)) in self.columns.iter().enumerate() {
+            let cells = self.rows.iter().filter_map(|row| row.cells.get(index));
             let widest = cells.map(|cell| cell.chars().count()).max().unwrap_or(0);
             let wanted = widest.max(name.len());
-            let left = room.saturating_sub(used + if place == 0 { 0 } else { GAP });
-            let may_be_cut = *side == Side::Text && left >= CUT_MIN;
-            if wanted > left && !may_be_cut {
+            let left = space.saturating_sub(used + if index == 0 { 0 } else { GAP });
+            let may_truncate = *align == Align::Text && left >= TRUNCATED_MIN;
+            if wanted > left && !may_truncate {
                 break;
             }
             widths.push(wanted.min(left));
-            used = room - left + wanted.min(left);
+            used = space - left + wanted.min(left);
         }
         widths
     }
 
     fn line(&self, cells: &[String], widths: &[usize]) -> String {
         let mut line = String::new();
-        for ((cell, width), (_, side)) in cells.iter().zip(widths).zip(&self.columns) {
+        for ((cell, width), (_, align)) in cells.iter().zip(widths).zip(&self.columns) {
             if !line.is_empty() {
                 line.push_str(&" ".repeat(GAP));
             }
             let cell: String = cell.chars().take(*width).collect();
-            let _ = match side {
-                Side::Left | Side::Text => write!(line, "{cell:<width$}"),
-                Side::Right => write!(line, "{cell:>width$}"),
+            let _ = match align {
+                Align::Left | Align::Text => write!(line, "{cell:<width$}"),
+                Align::Right => write!(line, "{cell:>width$}"),
             };
         }
         line.trim_end().to_owned()
@@ -158,16 +158,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_that_do_not_fit_are_left_out_and_words_are_cut() {
-        let mut grid = Grid::new(
+    fn columns_that_do_not_fit_are_dropped_and_text_is_truncated() {
+        let mut table = Table::new(
             "Rings",
-            &[("name", Side::Left), ("lines", Side::Right), ("what it is for", Side::Text)],
+            &[("name", Align::Left), ("lines", Align::Right), ("what it is for", Align::Text)],
         );
-        grid.row(["orders".to_owned(), "7".to_owned(), "commands of brokers".to_owned()]);
-        let line = |room| grid.line(&grid.rows[0].cells, &grid.widths(room));
+        table.row(["orders".to_owned(), "7".to_owned(), "commands of brokers".to_owned()]);
+        let line = |space| table.line(&table.rows[0].cells, &table.widths(space));
         assert_eq!(line(80), "orders      7  commands of brokers");
         assert_eq!(line(28), "orders      7  commands of b");
         assert_eq!(line(20), "orders      7");
-        assert!(grid.text().starts_with("Rings\nname    lines  what it is for\n"));
+        assert!(table.text().starts_with("Rings\nname    lines  what it is for\n"));
     }
 }

@@ -1,4 +1,4 @@
-//! Colours and lines. Everything that a colour says is also in the text.
+//! Colours and borders. No information is conveyed by colour alone.
 
 use std::env;
 
@@ -9,12 +9,12 @@ use ratatui::symbols::border;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Theme {
     has_colours: bool,
-    /// Whether lines are drawn with ASCII, for terminals without Unicode.
+    /// Whether borders are drawn with ASCII, for terminals without Unicode.
     is_ascii: bool,
 }
 
-/// Lines of ASCII.
-const PLAIN: border::Set<'static> = border::Set {
+/// ASCII borders.
+const ASCII: border::Set<'static> = border::Set {
     top_left: "-",
     top_right: "-",
     bottom_left: "-",
@@ -26,12 +26,12 @@ const PLAIN: border::Set<'static> = border::Set {
 };
 
 impl Theme {
-    /// Text that any terminal and any file can have.
+    /// ASCII without colours, for any terminal or file.
     pub const TEXT: Self = Self { has_colours: false, is_ascii: true };
 
-    /// What the terminal can show, as far as the environment says so.
+    /// The theme that `NO_COLOR` and the locale select.
     #[must_use]
-    pub fn of_environment() -> Self {
+    pub fn from_environment() -> Self {
         let is_set = |name: &str| env::var_os(name).is_some_and(|value| !value.is_empty());
         let locale = ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().find(|name| is_set(name));
         let locale = locale.and_then(|name| env::var(name).ok()).unwrap_or_default();
@@ -39,26 +39,26 @@ impl Theme {
         Self { has_colours: !is_set("NO_COLOR"), is_ascii: !is_unicode }
     }
 
-    pub(super) const fn lines(self) -> border::Set<'static> {
-        if self.is_ascii { PLAIN } else { border::PLAIN }
+    pub(super) const fn borders(self) -> border::Set<'static> {
+        if self.is_ascii { ASCII } else { border::PLAIN }
     }
 
     pub(super) const fn title(self) -> Style {
         self.coloured(Color::Cyan).add_modifier(Modifier::BOLD)
     }
 
-    /// For what the reader only needs to find his way.
-    pub(super) const fn faint() -> Style {
+    /// For borders, headers and key hints.
+    pub(super) const fn dim() -> Style {
         Style::new().add_modifier(Modifier::DIM)
     }
 
-    /// For what needs attention.
+    /// For alarms.
     pub(super) const fn alarm(self) -> Style {
         self.coloured(Color::Red).add_modifier(Modifier::BOLD)
     }
 
-    /// For the chosen one of several.
-    pub(super) const fn chosen() -> Style {
+    /// For the selected tab.
+    pub(super) const fn selected() -> Style {
         Style::new().add_modifier(Modifier::REVERSED)
     }
 

@@ -50,7 +50,11 @@ fn a_small_terminal_shows_one_view_at_a_time() {
     let mut look = Look::new(Theme::TEXT);
     let press = |look: &mut Look, key| assert!(!look.press(KeyEvent::from(key)));
     let all = lines(&picture, &mut look, (80, 24));
-    assert!(all[0].starts_with("node 1  alone  up ") && all[0].ends_with("  ready"), "{}", all[0]);
+    assert!(
+        all[0].starts_with("node 1  standalone  up ") && all[0].ends_with("  ready"),
+        "{}",
+        all[0]
+    );
     assert_eq!(row(&all, "sessions")[..5], ["sessions", "up", "2", "of", "3"]);
     assert!(all[23].contains("q quit"), "{}", all[23]);
 
@@ -103,7 +107,7 @@ fn without_a_terminal_everything_is_printed_once() {
     let mut top = Command::new(env!("CARGO_BIN_EXE_rialto-top"));
     let output = top.arg(&site.logs).output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
-    assert!(output.status.success() && text.starts_with("node 1  alone"), "{text}");
+    assert!(output.status.success() && text.starts_with("node 1  standalone"), "{text}");
     assert!(text.contains("ACME") && text.is_ascii(), "{text}");
 
     let mut top = Command::new(env!("CARGO_BIN_EXE_rialto-top"));

@@ -9,29 +9,29 @@ use rialto_protocol::types::{DownReason, Phase, PortKind, Price};
 
 use crate::format::{clock, count};
 use crate::market::{Activity, Session, State};
-use crate::screen::Picture;
-use crate::screen::table::{Grid, Side};
+use crate::screen::Model;
+use crate::screen::table::{Align, Table};
 
-/// The instruments, busy ones first or by symbol.
-pub(in crate::screen) fn books(picture: &Picture, by_traffic: bool) -> Grid {
+/// The instruments, sorted by activity or by symbol.
+pub(in crate::screen) fn books(model: &Model, by_traffic: bool) -> Table {
     let columns = [
-        ("symbol", Side::Left),
-        ("bid", Side::Right),
-        ("ask", Side::Right),
-        ("last", Side::Right),
-        ("trades", Side::Right),
-        ("shares", Side::Right),
-        ("orders", Side::Right),
-        ("refused", Side::Right),
-        ("shares bid", Side::Right),
-        ("shares asked", Side::Right),
-        ("phase", Side::Left),
+        ("symbol", Align::Left),
+        ("bid", Align::Right),
+        ("ask", Align::Right),
+        ("last", Align::Right),
+        ("trades", Align::Right),
+        ("volume", Align::Right),
+        ("orders", Align::Right),
+        ("rejected", Align::Right),
+        ("bid size", Align::Right),
+        ("ask size", Align::Right),
+        ("phase", Align::Left),
     ];
-    let market = picture.market.now();
+    let market = model.market.now();
     let State { lacks, follower, activity, .. } = &*market;
-    let mut grid = Grid::new(title("Books", lacks.as_deref()), &columns).or("no instruments");
+    let mut table = Table::new(title("Books", lacks.as_deref()), &columns).or("no instruments");
     let Some(view) = follower.as_ref().map(Follower::view) else {
-        return grid;
+        return table;
     };
     let mut instruments: Vec<_> = view.instruments().iter().collect();
     instruments.sort_by_key(|instrument| {
@@ -39,9 +39,9 @@ pub(in crate::screen) fn books(picture: &Picture, by_traffic: bool) -> Grid {
         (Reverse(orders), instrument.symbol())
     });
     for instrument in instruments {
-        grid.row(book(view, activity, instrument));
+        table.row(book(view, activity, instrument));
     }
-    grid
+    table
 }
 
 fn book(view: &MarketView, activity: &Activity, instrument: &Instrument) -> [String; 11] {
@@ -53,7 +53,7 @@ fn book(view: &MarketView, activity: &Activity, instrument: &Instrument) -> [Str
     let (bid, ask): (Option<LevelView>, Option<LevelView>) =
         (best(BookSide::Bids), best(BookSide::Asks));
     let shares = |level: Option<LevelView>| count(level.map_or(0, |level| level.quantity));
-    let phase = instrument.action.and_then(|told| Phase::from_byte(told.event.phase));
+    let phase = instrument.action.and_then(|action| Phase::from_byte(action.event.phase));
     [
         instrument.symbol().text(),
         price(bid.map(|level| level.price)),
@@ -65,15 +65,15 @@ fn book(view: &MarketView, activity: &Activity, instrument: &Instrument) -> [Str
         count(traffic.rejected),
         shares(bid),
         shares(ask),
-        phase.map_or("", phase_words).to_owned(),
+        phase.map_or("", phase_name).to_owned(),
     ]
 }
 
-const fn phase_words(phase: Phase) -> &'static str {
+const fn phase_name(phase: Phase) -> &'static str {
     match phase {
-        Phase::PreOpen => "before the opening",
+        Phase::PreOpen => "pre-open",
         Phase::OpeningAuction => "opening auction",
-        Phase::Continuous => "trading",
+        Phase::Continuous => "continuous",
         Phase::VolatilityAuction => "volatility auction",
         Phase::Halted => "halted",
         Phase::ReopeningAuction => "reopening auction",
@@ -82,22 +82,22 @@ const fn phase_words(phase: Phase) -> &'static str {
     }
 }
 
-/// The ports, busy ones first or by name.
-pub(in crate::screen) fn sessions(picture: &Picture, by_traffic: bool) -> Grid {
+/// The ports, sorted by activity or by name.
+pub(in crate::screen) fn sessions(model: &Model, by_traffic: bool) -> Table {
     let columns = [
-        ("port", Side::Left),
-        ("firm", Side::Left),
-        ("state", Side::Left),
-        ("orders", Side::Right),
-        ("refused", Side::Right),
-        ("executed", Side::Right),
-        ("canceled", Side::Right),
-        ("messages", Side::Right),
-        ("logins", Side::Right),
+        ("port", Align::Left),
+        ("firm", Align::Left),
+        ("state", Align::Left),
+        ("orders", Align::Right),
+        ("rejected", Align::Right),
+        ("executed", Align::Right),
+        ("canceled", Align::Right),
+        ("messages", Align::Right),
+        ("logins", Align::Right),
     ];
-    let market = picture.market.now();
+    let market = model.market.now();
     let title = title("Sessions", market.lacks.as_deref());
-    let mut grid = Grid::new(title, &columns).or("no ports");
+    let mut table = Table::new(title, &columns).or("no ports");
     let mut sessions: Vec<_> = market.activity.sessions().collect();
     sessions.sort_by_key(|session| {
         let busy = if by_traffic { (session.is_up, session.traffic.orders) } else { (true, 0) };
@@ -119,9 +119,9 @@ pub(in crate::screen) fn sessions(picture: &Picture, by_traffic: bool) -> Grid {
             count(*messages),
             count(*logins),
         ];
-        grid.row_or_alarm(is_alarm, cells);
+        table.row_or_alarm(is_alarm, cells);
     }
-    grid
+    table
 }
 
 fn state(session: &Session) -> String {
@@ -131,16 +131,16 @@ fn state(session: &Session) -> String {
         Some(PortKind::DropCopy) => ", drop copy",
         _ => "",
     };
-    let words = match (session.is_up, session.ended) {
+    let status = match (session.is_up, session.ended) {
         (true, _) => format!("up since {since}"),
         (false, None) => "not logged in".to_owned(),
-        (false, Some(DownReason::Logout)) => format!("left {since}"),
-        (false, Some(DownReason::Lost)) => format!("lost {since}"),
-        (false, Some(DownReason::Violation)) => format!("broke the protocol {since}"),
+        (false, Some(DownReason::Logout)) => format!("logged out {since}"),
+        (false, Some(DownReason::Lost)) => format!("disconnected {since}"),
+        (false, Some(DownReason::Violation)) => format!("protocol violation {since}"),
         (false, Some(DownReason::Replaced)) => format!("replaced {since}"),
         (false, Some(DownReason::EndOfSession)) => format!("day ended {since}"),
     };
-    words + kind
+    status + kind
 }
 
 fn title(name: &str, lacks: Option<&str>) -> String {

@@ -1,49 +1,49 @@
-//! The other nodes, and what comes and goes over the network.
+//! The panels of the cluster and of network traffic.
 
 use crate::format::count;
-use crate::screen::Picture;
-use crate::screen::table::{Grid, Side};
+use crate::screen::Model;
+use crate::screen::table::{Align, Table};
 
-/// The node's place in its cluster, and what it has lost on the way. In half of a small terminal
-/// there may be no room for the last column.
-pub(in crate::screen) fn cluster(picture: &Picture) -> Grid {
-    let columns = [("", Side::Left), ("in all", Side::Right), ("a second", Side::Right)];
-    let mut grid = Grid::new("Cluster", &columns).or("the node is in no cluster");
-    let Some(span) = &picture.span else { return grid };
+/// The node's role in its cluster, its replication lag, and losses on the link. The last column may
+/// not fit into half of a small terminal.
+pub(in crate::screen) fn cluster(model: &Model) -> Table {
+    let columns = [("", Align::Left), ("total", Align::Right), ("rate/s", Align::Right)];
+    let mut table = Table::new("Cluster", &columns).or("standalone node");
+    let Some(span) = &model.span else { return table };
     let now = &span.now;
     if !now.has("replica.term") {
-        return grid;
+        return table;
     }
     let get = |name: &str| now.get(&format!("replica.{name}"));
     let leader = match get("leader") {
         0 => "none".to_owned(),
         host => format!("host {host}"),
     };
-    grid.row_or_alarm(get("leader") == 0, ["leader".to_owned(), leader, String::new()]);
+    table.row_or_alarm(get("leader") == 0, ["leader".to_owned(), leader, String::new()]);
     let members = format!("{}, {}", get("voters"), get("learners"));
-    grid.row(["voters, learners".to_owned(), members, String::new()]);
+    table.row(["voters, learners".to_owned(), members, String::new()]);
     let frames = "replica.committed_index";
-    grid.row(["committed frames".to_owned(), count(now.get(frames)), count(span.rate(frames))]);
-    grid.row(["this node lacks".to_owned(), count(get("behind_frames")), String::new()]);
+    table.row(["committed frames".to_owned(), count(now.get(frames)), count(span.rate(frames))]);
+    table.row(["lag in frames".to_owned(), count(get("behind_frames")), String::new()]);
     if get("leads") > 0 {
-        let lacks = count(get("slowest_behind_frames"));
-        grid.row(["slowest lacks".to_owned(), lacks, String::new()]);
+        let lag = count(get("slowest_behind_frames"));
+        table.row(["max follower lag".to_owned(), lag, String::new()]);
     }
     for (text, name, is_loss) in [
         ("messages sent", "link.sent", false),
         ("received", "link.received", false),
         ("not sent", "link.unsent", true),
-        ("lost on the way", "link.abandoned", true),
-        ("asked again", "replica.fetches", true),
+        ("lost in transit", "link.abandoned", true),
+        ("repair requests", "replica.fetches", true),
     ] {
         let rate = span.rate(name);
         let cells = [text.to_owned(), count(now.get(name)), count(rate)];
-        grid.row_or_alarm(is_loss && rate > 0, cells);
+        table.row_or_alarm(is_loss && rate > 0, cells);
     }
-    grid
+    table
 }
 
-/// Counters that show how much comes and goes.
+/// Throughput counters.
 const TRAFFIC: &[&str] = &[
     "order_entry.port.rx_packets",
     "order_entry.port.tx_packets",
@@ -51,8 +51,8 @@ const TRAFFIC: &[&str] = &[
     "market_data.datagrams",
 ];
 
-/// Current values, which have no rate.
-const LEVELS: &[&str] = &[
+/// Gauges, which have no rate.
+const GAUGES: &[&str] = &[
     "order_entry.port.mbufs_in_use",
     "order_entry.port.mbufs_free",
     "order_entry.stack.connections",
@@ -60,7 +60,7 @@ const LEVELS: &[&str] = &[
     "order_entry_tls.kernel.connections",
 ];
 
-/// Ends of the names of counters that show losses, refusals and repetitions.
+/// Name suffixes of the counters of drops, rejects and retransmissions.
 const LOSSES: &[&str] = &[
     ".rx_missed",
     ".rx_no_mbuf",
@@ -100,29 +100,29 @@ const LOSSES: &[&str] = &[
     "recovery.snapshots.slow",
 ];
 
-/// What comes and goes, and every loss there was. Losses of this moment are first, because a small
+/// Throughput, and every loss counter above zero. Rising loss counters come first, because a small
 /// terminal shows only the first rows. `rialto stat --describe` explains the names.
-pub(in crate::screen) fn network(picture: &Picture) -> Grid {
-    let columns = [("", Side::Left), ("in all", Side::Right), ("a second", Side::Right)];
-    let mut grid = Grid::new("Network", &columns).or("no counters");
-    let Some(span) = &picture.span else { return grid };
+pub(in crate::screen) fn network(model: &Model) -> Table {
+    let columns = [("", Align::Left), ("total", Align::Right), ("rate/s", Align::Right)];
+    let mut table = Table::new("Network", &columns).or("no counters");
+    let Some(span) = &model.span else { return table };
     let short = |name: &str| name.trim_start_matches("order_entry.").replace("market_data", "feed");
     let row = |name: &str| [short(name), count(span.now.get(name)), count(span.rate(name))];
     let is_loss = |name: &str| LOSSES.iter().any(|loss| name.ends_with(loss));
-    let own = span.now.own().filter(|(name, value)| *value > 0 && !name.starts_with("admin."));
-    let losses = own.map(|(name, _)| name).filter(|name| is_loss(name));
-    let (rising, past): (Vec<_>, Vec<_>) = losses.partition(|name| span.rate(name) > 0);
+    let nonzero = span.now.own().filter(|(name, value)| *value > 0 && !name.starts_with("admin."));
+    let losses = nonzero.map(|(name, _)| name).filter(|name| is_loss(name));
+    let (rising, steady): (Vec<_>, Vec<_>) = losses.partition(|name| span.rate(name) > 0);
     for name in rising {
-        grid.alarm(row(name));
+        table.alarm(row(name));
     }
     for name in TRAFFIC.iter().filter(|name| span.now.has(name)) {
-        grid.row(row(name));
+        table.row(row(name));
     }
-    for name in LEVELS.iter().filter(|name| span.now.has(name)) {
-        grid.row([short(name), count(span.now.get(name)), String::new()]);
+    for name in GAUGES.iter().filter(|name| span.now.has(name)) {
+        table.row([short(name), count(span.now.get(name)), String::new()]);
     }
-    for name in past {
-        grid.row(row(name));
+    for name in steady {
+        table.row(row(name));
     }
-    grid
+    table
 }

@@ -1,102 +1,102 @@
-//! What the node does, how long an order takes, and where work waits.
+//! The panels of the pipeline: throughput, latency, duty cycles and queue depths.
 
 use rialto_runtime::agent::STAGES;
 
 use crate::format::{bytes, count, percent, time};
 use crate::reading::{Reading, Span};
-use crate::screen::Picture;
-use crate::screen::table::{Grid, Side};
+use crate::screen::Model;
+use crate::screen::table::{Align, Table};
 
-/// Lines that a ring between two agents holds.
+/// Capacity of a ring between two agents, in lines.
 const RING_LINES: u64 = 16_384;
 const SECOND_NS: u64 = 1_000_000_000;
 
-/// How much goes through the node.
-pub(in crate::screen) fn traffic(picture: &Picture) -> Grid {
-    let columns = [("", Side::Left), ("a second", Side::Right), ("in all", Side::Right)];
-    let mut grid = Grid::new("Traffic", &columns).or("no counters");
-    let Some(span) = &picture.span else { return grid };
+/// The node's throughput.
+pub(in crate::screen) fn traffic(model: &Model) -> Table {
+    let columns = [("", Align::Left), ("rate/s", Align::Right), ("total", Align::Right)];
+    let mut table = Table::new("Traffic", &columns).or("no counters");
+    let Some(span) = &model.span else { return table };
     let gateways = ["order_entry", "order_entry_tls"];
     for (text, names) in [
         ("requests", gateways.map(|gateway| format!("{gateway}.messages_in"))),
-        ("answers", gateways.map(|gateway| format!("{gateway}.messages_out"))),
+        ("responses", gateways.map(|gateway| format!("{gateway}.messages_out"))),
         ("commands", ["engine.commands".to_owned(), String::new()]),
         ("events", ["engine.events".to_owned(), String::new()]),
         ("feed messages", ["market_data.messages".to_owned(), String::new()]),
     ] {
         let rate = names.iter().map(|name| span.rate(name)).sum();
         let all = names.iter().map(|name| span.now.get(name)).sum();
-        grid.row([text.to_owned(), count(rate), count(all)]);
+        table.row([text.to_owned(), count(rate), count(all)]);
     }
-    let market = picture.market.now();
+    let market = model.market.now();
     let (up, ports) = market
         .activity
         .sessions()
         .fold((0, 0), |(up, ports), session| (up + u64::from(session.is_up), ports + 1));
     let resting = span.now.get("engine.resting_orders");
-    grid.row(["orders in books".to_owned(), String::new(), count(resting)]);
+    table.row(["resting orders".to_owned(), String::new(), count(resting)]);
     let sessions = if market.lacks.is_some() { "?".to_owned() } else { format!("{up} of {ports}") };
-    grid.row(["sessions up".to_owned(), String::new(), sessions]);
-    grid
+    table.row(["sessions up".to_owned(), String::new(), sessions]);
+    table
 }
 
-/// The steps of an order.
-pub(in crate::screen) fn latency(picture: &Picture) -> Grid {
+/// Order latency by stage.
+pub(in crate::screen) fn latency(model: &Model) -> Table {
     let columns = [
-        ("step", Side::Left),
-        ("median", Side::Right),
-        ("99 %", Side::Right),
-        ("longest", Side::Right),
-        ("", Side::Left),
+        ("step", Align::Left),
+        ("p50", Align::Right),
+        ("p99", Align::Right),
+        ("max", Align::Right),
+        ("", Align::Left),
     ];
-    let reading = picture.span.as_ref().map(|span| &span.now);
+    let reading = model.span.as_ref().map(|span| &span.now);
     let get = |name: &str| reading.map_or(0, |reading| reading.get(name));
     let orders = get("latency.software.orders");
     let title = format!("Latency of {} orders", count(orders));
-    let mut grid = Grid::new(title, &columns).or("no order was timed yet");
+    let mut table = Table::new(title, &columns).or("no latency samples yet");
     let mut add = |clock: &str, step: &str, what: &str| {
         let figures = ["p50", "p99", "max"];
         let [p50, p99, max] =
             figures.map(|figure| time(get(&format!("latency.{clock}.{step}_{figure}_ns"))));
-        grid.row([step.to_owned(), p50, p99, max, what.to_owned()]);
+        table.row([step.to_owned(), p50, p99, max, what.to_owned()]);
     };
     if orders > 0 {
         for (step, what) in STAGES.into_iter().zip(STEPS) {
             add("software", step, what);
         }
-        add("software", "whole", "from the transport and back to it");
+        add("software", "whole", "from receipt to response");
     }
     if get("latency.hardware.orders") > 0 {
         add("hardware", "wire_to_rx", "from the wire to the node");
-        add("hardware", "wire_to_tx", "from the wire until the answer is sent");
+        add("hardware", "wire_to_tx", "from the wire until the response is sent");
     }
-    grid
+    table
 }
 
 /// What happens in each of [`STAGES`].
 const STEPS: [&str; STAGES.len()] = [
-    "read and checked for form",
-    "waits for the sequencer",
+    "read and parsed",
+    "queued for the sequencer",
     "written to the log",
-    "agreed on by the nodes, or by the disk",
+    "committed by a quorum, or synced",
     "checked, matched, events written",
-    "answer written to the connection",
-    "answer handed to the network",
+    "response written to the connection",
+    "response handed to the network",
 ];
 
-/// The threads and how busy their agents are.
-pub(in crate::screen) fn threads(picture: &Picture) -> Grid {
+/// Utilisation and cycle times of the threads and their agents.
+pub(in crate::screen) fn threads(model: &Model) -> Table {
     let columns = [
-        ("thread", Side::Left),
-        ("busy", Side::Right),
-        ("longest in 10 s", Side::Right),
-        ("longest", Side::Right),
-        ("1 ms or more", Side::Right),
-        ("below 10 us", Side::Right),
-        ("below 1 ms", Side::Right),
+        ("thread", Align::Left),
+        ("busy", Align::Right),
+        ("max in 10 s", Align::Right),
+        ("max", Align::Right),
+        ("1 ms or more", Align::Right),
+        ("below 10 us", Align::Right),
+        ("below 1 ms", Align::Right),
     ];
-    let mut grid = Grid::new("Duty cycles", &columns).or("this release of the node has no figures");
-    let Some(span) = &picture.span else { return grid };
+    let mut table = Table::new("Duty cycles", &columns).or("not published by this node's release");
+    let Some(span) = &model.span else { return table };
     let names: Vec<_> = span.now.below("thread.").map(|(name, _)| name).collect();
     let names = names.into_iter().filter_map(|name| name.strip_suffix(".busy_ns"));
     for name in names {
@@ -108,21 +108,29 @@ pub(in crate::screen) fn threads(picture: &Picture) -> Grid {
         let [below_10, below_ms] =
             [below_10, below_ms].map(|part| format!("{} %", percent(part, all)));
         let [recent, longest] = ["recent_ns", "longest_ns"].map(|figure| time(get(figure)));
-        grid.row([name.to_owned(), share, recent, longest, count(get("late")), below_10, below_ms]);
+        table.row([
+            name.to_owned(),
+            share,
+            recent,
+            longest,
+            count(get("late")),
+            below_10,
+            below_ms,
+        ]);
     }
-    // An agent alone on its thread is there already.
+    // An agent with its own thread is already shown by the thread's row.
     if shares_thread(&span.now) {
         let agents: Vec<_> = span.now.below("agent.").map(|(name, _)| name).collect();
         for name in agents.into_iter().filter_map(|name| name.strip_suffix(".busy_ns")) {
             let none = || String::new();
             let share = busy(span, &format!("agent.{name}"));
-            grid.row([format!("  {name}"), share, none(), none(), none(), none(), none()]);
+            table.row([format!("  {name}"), share, none(), none(), none(), none(), none()]);
         }
     }
-    grid
+    table
 }
 
-/// The share of the last second in which something worked.
+/// Utilisation of a thread or an agent between the last two readings.
 fn busy(span: &Span, name: &str) -> String {
     format!("{} %", percent(span.rate(&format!("{name}.busy_ns")), SECOND_NS))
 }
@@ -134,16 +142,16 @@ fn shares_thread(reading: &Reading) -> bool {
     busy("agent.") > busy("thread.")
 }
 
-/// Where work waits: rings between agents, and readers of the logs.
-pub(in crate::screen) fn queues(picture: &Picture) -> Grid {
+/// Queue depths: the rings between agents, and the lag of the logs' readers.
+pub(in crate::screen) fn queues(model: &Model) -> Table {
     let columns = [
-        ("queue", Side::Left),
-        ("waiting", Side::Right),
-        ("full", Side::Right),
-        ("stalls", Side::Right),
+        ("queue", Align::Left),
+        ("depth", Align::Right),
+        ("full", Align::Right),
+        ("stalls", Align::Right),
     ];
-    let mut grid = Grid::new("Queues", &columns).or("no counters");
-    let Some(span) = &picture.span else { return grid };
+    let mut table = Table::new("Queues", &columns).or("no counters");
+    let Some(span) = &model.span else { return table };
     let now = &span.now;
     for (name, lines) in now.own() {
         let Some(ring) = name.strip_suffix(".ring_lines") else { continue };
@@ -154,7 +162,7 @@ pub(in crate::screen) fn queues(picture: &Picture) -> Grid {
             format!("{} %", percent(lines, RING_LINES)),
             count(now.get(&stalls)),
         ];
-        grid.row_or_alarm(span.rate(&stalls) > 0, cells);
+        table.row_or_alarm(span.rate(&stalls) > 0, cells);
     }
     let on_disk = now.get("durable.position");
     let unsynced = now.get("sequencer.commit_position").max(on_disk) - on_disk;
@@ -164,8 +172,8 @@ pub(in crate::screen) fn queues(picture: &Picture) -> Grid {
         ("reporter", now.has("reporter.behind_bytes").then(|| now.get("reporter.behind_bytes"))),
     ] {
         if let Some(waiting) = waiting {
-            grid.row([name.to_owned(), bytes(waiting), String::new(), String::new()]);
+            table.row([name.to_owned(), bytes(waiting), String::new(), String::new()]);
         }
     }
-    grid
+    table
 }
