@@ -12,7 +12,7 @@ use super::codec::Body;
 use super::failure::NodeFailure;
 use super::log::{Control, ControlState, FrameLog};
 use super::node::Node;
-use super::stand::{NotGivenUp, judge};
+use super::status::{NotGivenUp, judge};
 use super::{Change, Members, Moment, NodeId, Place, Stand, Transport};
 
 /// Number of election timeouts after which a silent node counts as unreachable.

@@ -26,13 +26,13 @@ use rialto_runtime::sys::log_memory::segment_path;
 use zerocopy::FromZeros as _;
 
 use super::cluster::ReplicaParts;
+use super::data_loss::{Evidence, Past, judge, unsynced};
 use super::durable::SharedControl;
-use super::forgotten::{has_forgotten, open_written_again};
-use super::past::{Evidence, Past, judge, unsynced};
 use super::progress::Progress;
 use super::rehearsal::rehearse;
 use super::restart::{Restart, Resumed, resume};
 use super::retention::Held;
+use super::unsynced::{has_forgotten, open_written_again};
 use super::venue::is_late;
 use super::{NodeError, Start, books, known_limits};
 

@@ -14,7 +14,7 @@ use rialto_event_store::{ControlError, Reader, SnapshotFileError, Snapshots, Sto
 use rialto_protocol::types::Position;
 use rialto_runtime::agent::AgentError;
 
-use super::past::Gone;
+use super::data_loss::Gone;
 use super::restart::Useless;
 
 /// Why a node does not start, or stopped.

@@ -13,6 +13,8 @@ mod books;
 mod boot;
 mod cluster;
 mod companion;
+mod current_state;
+mod data_loss;
 mod devices;
 mod disk;
 mod durable;
@@ -20,21 +22,19 @@ mod duty;
 mod error;
 #[cfg(test)]
 mod explained;
-mod forgotten;
 mod fronts;
 mod host;
 #[cfg(test)]
 mod idle_tests;
 mod latency;
 mod observing;
-mod past;
-mod present;
 mod progress;
 mod recovery;
 mod rehearsal;
 mod restart;
 mod retention;
 mod threads;
+mod unsynced;
 mod venue;
 #[cfg(test)]
 mod views;
@@ -57,6 +57,9 @@ use companion::CompanionCounters;
 pub use companion::StartCompanion as StartShadow;
 #[doc(hidden)]
 pub use companion::StartCompanion;
+#[doc(hidden)]
+pub use current_state::present_state;
+pub use data_loss::CommandLogPast;
 use devices::Devices;
 use disk::DiskGuard;
 use durable::{Background, DurableCounters, SharedControl};
@@ -65,9 +68,6 @@ pub use error::NodeError;
 pub use host::{HostCheck, HostChecks};
 use latency::Latency;
 use observing::Observing;
-pub use past::CommandLogPast;
-#[doc(hidden)]
-pub use present::present_state;
 pub use progress::{Progress, per_second};
 use recovery::{ServiceCounters, Services};
 pub use restart::{Restart, Resumed, resume_shadow};

@@ -8,7 +8,7 @@
 
 use rialto_protocol::types::{FirmId, Quantity, Side, notional};
 
-use super::plain::Need;
+use super::fast_path::Need;
 use super::wallet::Activity;
 use super::{Admission, Asset, Balance, BalanceId, OpenOrder, OrderManager, Settlement};
 

@@ -16,6 +16,8 @@ pub mod days;
 #[cfg(test)]
 mod every_field;
 #[cfg(test)]
+mod fast_path;
+#[cfg(test)]
 mod feed;
 #[cfg(test)]
 mod fuzz;
@@ -29,8 +31,6 @@ mod log;
 mod naive;
 mod oracle;
 mod phases;
-#[cfg(test)]
-mod plain;
 mod render;
 mod render_orders;
 #[cfg(test)]

@@ -27,13 +27,13 @@ use crate::boot::{
     Booted, Order, TERM_GRACE_MS, books_to, check_place, day_again, first_commands, first_day,
     index_seed, is_near, landmarks, open_events, open_kept_events, open_log, say_opened, set_aside,
 };
+use crate::data_loss::Past;
 use crate::durable::SharedControl;
-use crate::forgotten::{forget_positions, has_forgotten, open_written_again};
-use crate::past::Past;
 use crate::progress::Progress;
 use crate::rehearsal::rehearse;
 use crate::restart::{Restart, Resumed};
 use crate::retention::Held;
+use crate::unsynced::{forget_positions, has_forgotten, open_written_again};
 use crate::venue::is_late;
 use crate::{NodeError, Start, known_limits};
 

@@ -5,7 +5,7 @@
 use rialto_event_store::{Control, Durability};
 use rialto_protocol::types::{Nanos, Position};
 
-use crate::past::Gone;
+use crate::data_loss::Gone;
 
 /// What is known when a node of a cluster starts.
 #[derive(Clone, Copy, Debug)]
