@@ -221,7 +221,45 @@ impl Activity {
                     fill(self.symbol(header.instrument));
                 }
             }
-            _ => {}
+            // No wildcard: the compiler must name this place for a new kind of event.
+            Event::TermStarted(_)
+            | Event::DayEnded(_)
+            | Event::TimePassed(_)
+            | Event::SystemMessage(_)
+            | Event::Refused(_)
+            | Event::VenueLimitsSet(_)
+            | Event::StateConfirmed(_)
+            | Event::VersionActivated(_)
+            | Event::CurrencyDefined(_)
+            | Event::FirmDefined(_)
+            | Event::AccountDefined(_)
+            | Event::BalanceChanged(_)
+            | Event::InstrumentDefined(_)
+            | Event::TradingAction(_)
+            | Event::FeeSet(_)
+            | Event::RiskLimitSet(_)
+            | Event::CalendarSet(_)
+            | Event::PriceBandSet(_)
+            | Event::SharesSplit(_)
+            | Event::TimeZoneSet(_)
+            | Event::FeeRemoved(_)
+            | Event::ShortSalesSet(_)
+            | Event::EntrySwitched(_)
+            | Event::AccountAnswered(_)
+            | Event::Modified(_)
+            | Event::Rested(_)
+            | Event::Reduced(_)
+            | Event::Restated(_)
+            | Event::MassCanceled(_)
+            | Event::CrossTraded(_)
+            | Event::Indication(_)
+            | Event::TradeBusted(_)
+            | Event::TradeCorrected(_)
+            | Event::CancelRejected(_)
+            | Event::FillBusted(_)
+            | Event::FillCorrected(_)
+            | Event::Reprinted(_)
+            | Event::OrderIdentified(_) => {}
         }
         if header.port_sequence != 0 {
             self.session(header.port).messages = header.port_sequence.into();
