@@ -189,7 +189,7 @@ impl FeedSocket {
         }
         let io = |action| move |source| ClientError::Io { action, source };
         let socket = Socket::new(Domain::IPV4, Type::DGRAM, Some(Protocol::UDP))
-            .map_err(io("make a UDP socket"))?;
+            .map_err(io("create a UDP socket"))?;
         socket.set_reuse_address(true).map_err(io("share the feed's port"))?;
         socket.set_recv_buffer_size(RECEIVE_BUFFER_BYTES).map_err(io("size the receive buffer"))?;
         let receive_buffer_bytes =

@@ -347,8 +347,8 @@ mod tests {
             self.client = from;
             let (mut rest, mut words) = (&datagram[..size], Vec::new());
             while !rest.is_empty() {
-                let (message, behind) = Upstream::parse(rest).unwrap();
-                rest = behind;
+                let (message, remainder) = Upstream::parse(rest).unwrap();
+                rest = remainder;
                 words.push(match message {
                     Upstream::Login(login) => format!("login {}", login.name),
                     Upstream::Retransmission(r) => format!("again {}+{}", r.sequence, r.count),

@@ -475,7 +475,7 @@ fn read_entries(message: &Message, descriptors: &[u8]) -> Option<Vec<Entry>> {
 
 fn kind_of(kind: MessageType) -> u8 {
     let found = RAFT_KINDS.iter().find(|(_, known)| *known == kind);
-    found.unwrap_or_else(|| panic!("{kind:?} does not travel")).0
+    found.unwrap_or_else(|| panic!("{kind:?} is never sent between nodes")).0
 }
 
 #[cfg(test)]

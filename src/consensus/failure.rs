@@ -6,7 +6,7 @@ use super::{NodeId, StoreFailure};
 #[derive(Debug, thiserror::Error)]
 pub enum NodeFailure {
     /// The log or the control file failed.
-    #[error("{0}: the node cannot store what it must not forget, and stops")]
+    #[error("{0}: the node cannot persist its Raft state or log, and stops")]
     Store(#[from] StoreFailure),
     /// The leader knows that this node acknowledged a frame, but the frame is not in its log.
     #[error(
@@ -29,11 +29,11 @@ pub enum NodeFailure {
         /// Index of the last frame in the image.
         index: u64,
     },
-    /// Most nodes reached another state with the same commands.
+    /// The node has diverged: most nodes reached another state with the same commands.
     #[error(
         "at sequence {at} the state hash of most nodes is {theirs:016x}, but {ours:016x} on this \
-         node: its files are kept; find out whether program, memory or disk is to blame before you \
-         start it again as a new incarnation"
+         node: its files are kept, because its state has diverged; find the cause (program, memory \
+         or disk) before you start it again as a new incarnation"
     )]
     Astray {
         /// Sequence number of the command at which the states were compared.

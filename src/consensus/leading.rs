@@ -114,7 +114,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Begins to hand leadership to `to`. The attempt is abandoned if it takes longer than an
     /// election.
     pub fn transfer(&mut self, to: NodeId) {
-        if (self.is_serving() || self.astray.is_some()) && self.saved.members.voters.contains(&to) {
+        if (self.is_serving() || self.divergence.is_some())
+            && self.saved.members.voters.contains(&to)
+        {
             self.raft.transfer_leader(to.raft());
         }
     }
@@ -183,7 +185,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         match self.samples.decide(self.settings.id, &self.saved.members.voters)? {
             Verdict::Agrees(sample) => Some(sample),
             Verdict::Differs { ours, theirs } => {
-                self.astray = Some((ours, theirs));
+                self.divergence = Some((ours, theirs));
                 None
             }
         }
@@ -198,8 +200,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// A leader whose state differs from that of most nodes hands over. It stops once it no longer
     /// leads, or if nobody takes over.
-    pub(super) fn leave_if_astray(&mut self) -> Result<(), NodeFailure> {
-        let Some((Sample { at, hash: ours }, theirs)) = self.astray else { return Ok(()) };
+    pub(super) fn leave_if_diverged(&mut self) -> Result<(), NodeFailure> {
+        let Some((Sample { at, hash: ours }, theirs)) = self.divergence else { return Ok(()) };
         let is_given_up = self.left_ticks > 4 * self.settings.timing.election_ticks;
         if !self.is_leader() || is_given_up {
             return Err(NodeFailure::Astray { at, ours, theirs });
@@ -263,7 +265,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let members = &self.saved.members;
         let ready = members.learners.iter().find(|learner| {
             let progress = self.raft.raft.prs().get(learner.raft());
-            let said = self.stands.get(&learner.host).filter(|said| said.0 == **learner);
+            let said = self.statuses.get(&learner.host).filter(|said| said.0 == **learner);
             self.settings.voters.contains(&learner.host)
                 && said.is_some_and(|said| !said.1.observes)
                 && progress.is_some_and(|progress| {

@@ -41,7 +41,7 @@ pub struct Node<L: FrameLog, C> {
     pub(super) sampled: Option<Sample>,
     /// The hash of this node's state and the different hash of most nodes, if they differ. Such a
     /// leader hands over.
-    pub(super) astray: Option<(Sample, u64)>,
+    pub(super) divergence: Option<(Sample, u64)>,
     /// Ticks since this difference was found.
     pub(super) left_ticks: usize,
     /// Proposed payloads that have no frame yet: index of the future frame, number of commands,
@@ -60,7 +60,7 @@ pub struct Node<L: FrameLog, C> {
     /// Hosts that were admitted since the last call of [`Node::newcomers`], with their addresses.
     pub(super) newcomers: Vec<(u32, SocketAddrV4)>,
     /// The last reported status of each other host.
-    pub(super) stands: BTreeMap<u32, (NodeId, Stand)>,
+    pub(super) statuses: BTreeMap<u32, (NodeId, Stand)>,
     /// Time of the last message of each node.
     pub(super) heard_of: BTreeMap<NodeId, Nanos>,
     pub(super) next_tick: Nanos,
@@ -152,7 +152,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             catch_up: CatchUp::new(timing.patience),
             samples: Samples::default(),
             sampled: None,
-            astray: None,
+            divergence: None,
             left_ticks: 0,
             raft: RawNode::new(&config, storage, &logger)?,
             settings,
@@ -165,7 +165,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             joining: BTreeMap::new(),
             expected: BTreeMap::new(),
             newcomers: Vec::new(),
-            stands: BTreeMap::new(),
+            statuses: BTreeMap::new(),
             heard_of: BTreeMap::new(),
             next_tick: now.monotonic.after(timing.tick),
             log_clock,
@@ -228,7 +228,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 self.send(Some(from), Body::Stand(stand), transport);
             }
             Body::Stand(stand) => {
-                self.stands.insert(from.host, (from, stand));
+                self.statuses.insert(from.host, (from, stand));
             }
             Body::Sample(sample) => self.samples.note(from, sample),
             body => self.exchange(now, from, &body, transport)?,
@@ -275,7 +275,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             self.images().rest(now.monotonic);
             self.say_what_it_came_to(transport);
             self.say_where_it_stands(now, transport);
-            self.leave_if_astray()?;
+            self.leave_if_diverged()?;
         }
         self.drive(now, transport)?;
         self.fetch(now, transport);
@@ -322,7 +322,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     pub fn is_serving(&self) -> bool {
         self.raft.raft.state == StateRole::Leader
             && self.raft.raft.lead_transferee.is_none()
-            && self.astray.is_none()
+            && self.divergence.is_none()
             && self.log().header(self.committed).is_some_and(|h| u64::from(h.term) == self.term())
     }
 

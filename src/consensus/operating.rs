@@ -104,7 +104,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     pub fn peers(&self, now: Moment) -> Vec<PeerState> {
         let members = &self.saved.members;
         let state = |host: u32| {
-            let said = self.stands.get(&host).filter(|said| self.is_there(now.monotonic, said.0));
+            let said = self.statuses.get(&host).filter(|said| self.is_there(now.monotonic, said.0));
             let stand = said.map(|said| said.1).unwrap_or_default();
             let is_host = |member: &NodeId| member.host == host;
             let heard = self.heard_of.keys().find(|node| node.host == host);
@@ -190,7 +190,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
         let knows = |node: &NodeId| {
             let own = *node == self.settings.id;
-            let said = self.stands.get(&node.host).filter(|said| said.0 == *node);
+            let said = self.statuses.get(&node.host).filter(|said| said.0 == *node);
             let supports = said.map_or(0, |said| said.1.supports);
             (own && self.settings.supports >= version)
                 || (self.is_there(now.monotonic, *node) && supports >= version)
@@ -227,19 +227,19 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             return Ok(Refused::Observes);
         }
         let own = self.settings.id;
-        let stands: BTreeMap<_, _> = self
-            .stands
+        let statuses: BTreeMap<_, _> = self
+            .statuses
             .iter()
             .filter(|(host, said)| **host != own.host && self.is_there(now.monotonic, said.0))
             .map(|(host, said)| (*host, *said))
             .chain([(own.host, (own, self.stand(now.monotonic)))])
             .collect();
         let hosts: BTreeSet<_> = self.others().into_iter().chain([own.host]).collect();
-        if let Err(refused) = judge(own, &self.saved.members, &hosts, lost, &stands) {
+        if let Err(refused) = judge(own, &self.saved.members, &hosts, lost, &statuses) {
             return Ok(refused.into());
         }
         let next = own.next();
-        let term = stands.values().map(|said| said.1.term).fold(self.term(), u64::max) + 1;
+        let term = statuses.values().map(|said| said.1.term).fold(self.term(), u64::max) + 1;
         // Nodes that receive this log later learn the new membership from this frame, whatever
         // members there were before.
         self.append_change(term, now.wall, &Change::payload(&[Change::Found(next)]))?;

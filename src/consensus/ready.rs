@@ -45,10 +45,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             for message in ready.take_messages() {
                 self.send_raft(message, transport);
             }
-            let behind = self.unpersisted.back().map_or(0, |earlier| earlier.index);
+            let previous = self.unpersisted.back().map_or(0, |earlier| earlier.index);
             self.unpersisted.push_back(Unpersisted {
                 number: ready.number(),
-                index: entries.last().map_or(behind, |entry| entry.index),
+                index: entries.last().map_or(previous, |entry| entry.index),
                 messages: ready.take_persisted_messages(),
             });
             let committed = ready.take_committed_entries();

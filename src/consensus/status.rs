@@ -27,7 +27,7 @@ pub struct Stand {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotGivenUp {
     /// A node still hears a leader.
-    #[error("node {node} hears leader {leader}: the quorum is not lost")]
+    #[error("node {node} is in contact with leader {leader}: the quorum is not lost")]
     Led {
         /// The node that hears it.
         node: NodeId,
@@ -47,7 +47,7 @@ pub enum NotGivenUp {
     },
     /// Some hosts did not answer, and may have the longest log.
     #[error(
-        "hosts {hosts:?} do not answer: start their nodes, or name those that are lost for good \
+        "hosts {hosts:?} do not answer: start their nodes, or name those that are permanently lost \
          with --lost HOST; frames that only they have are then lost"
     )]
     Silent {
@@ -85,34 +85,35 @@ pub(super) fn judge(
     members: &Members,
     hosts: &BTreeSet<u32>,
     lost: &BTreeSet<u32>,
-    stands: &BTreeMap<u32, (NodeId, Stand)>,
+    statuses: &BTreeMap<u32, (NodeId, Stand)>,
 ) -> Result<Vec<NodeId>, NotGivenUp> {
-    let led = stands.values().find_map(|(node, stand)| Some((*node, stand.hears?)));
+    let led = statuses.values().find_map(|(node, status)| Some((*node, status.hears?)));
     if let Some((node, leader)) = led {
         return Err(NotGivenUp::Led { node, leader });
     }
-    let is_there = |voter: &&NodeId| stands.get(&voter.host).is_some_and(|said| said.0 == **voter);
+    let is_there =
+        |voter: &&NodeId| statuses.get(&voter.host).is_some_and(|said| said.0 == **voter);
     let voters = members.voters.len();
     let there = members.voters.iter().filter(is_there).count();
     if there > voters / 2 {
         return Err(NotGivenUp::Quorum { there, voters });
     }
-    let there: Vec<_> = lost.iter().copied().filter(|host| stands.contains_key(host)).collect();
+    let there: Vec<_> = lost.iter().copied().filter(|host| statuses.contains_key(host)).collect();
     if !there.is_empty() {
         return Err(NotGivenUp::NotLost { hosts: there });
     }
-    let is_silent = |host: &u32| !stands.contains_key(host) && !lost.contains(host);
+    let is_silent = |host: &u32| !statuses.contains_key(host) && !lost.contains(host);
     let silent: Vec<_> = hosts.iter().copied().filter(is_silent).collect();
     if !silent.is_empty() {
         return Err(NotGivenUp::Silent { hosts: silent });
     }
-    let end_of = |host: u32| stands.get(&host).map(|said| said.1.last);
-    let longest = stands.keys().copied().max_by_key(|host| (end_of(*host), *host == own.host));
+    let end_of = |host: u32| statuses.get(&host).map(|said| said.1.last);
+    let longest = statuses.keys().copied().max_by_key(|host| (end_of(*host), *host == own.host));
     if let Some(host) = longest.filter(|host| *host != own.host) {
         let (term, index) = end_of(host).unwrap_or_default();
         return Err(NotGivenUp::Longer { host, index, term });
     }
-    Ok(stands.values().map(|said| said.0).collect())
+    Ok(statuses.values().map(|said| said.0).collect())
 }
 
 #[cfg(test)]
@@ -123,14 +124,18 @@ mod tests {
         Members::first(&[1, 2, 3], &[])
     }
 
-    /// The decision of host 1. `stands` has hosts, their incarnations, and the ends of their logs.
-    fn judged(stands: &[(u32, u32, (u64, u64))], lost: &[u32]) -> Result<Vec<NodeId>, NotGivenUp> {
-        let stands = stands.iter().map(|&(host, incarnation, last)| {
-            let stand = Stand { last, ..Stand::default() };
-            (host, (NodeId { host, incarnation }, stand))
+    /// The decision of host 1. `statuses` has hosts, their incarnations, and the ends of their
+    /// logs.
+    fn judged(
+        statuses: &[(u32, u32, (u64, u64))],
+        lost: &[u32],
+    ) -> Result<Vec<NodeId>, NotGivenUp> {
+        let statuses = statuses.iter().map(|&(host, incarnation, last)| {
+            let status = Stand { last, ..Stand::default() };
+            (host, (NodeId { host, incarnation }, status))
         });
         let (hosts, lost) = (BTreeSet::from([1, 2, 3]), lost.iter().copied().collect());
-        judge(NodeId::first(1), &members(), &hosts, &lost, &stands.collect())
+        judge(NodeId::first(1), &members(), &hosts, &lost, &statuses.collect())
     }
 
     #[test]
@@ -147,10 +152,10 @@ mod tests {
         let there = [(1, 1, (3, 50)), (2, 1, (3, 40)), (3, 2, (3, 0))];
         assert_eq!(judged(&there, &[]), Err(NotGivenUp::Quorum { there: 2, voters: 3 }));
         let leader = NodeId::first(2);
-        let stand = Stand { hears: Some(leader), ..Stand::default() };
-        let stands = BTreeMap::from([(3, (NodeId::first(3), stand))]);
+        let status = Stand { hears: Some(leader), ..Stand::default() };
+        let statuses = BTreeMap::from([(3, (NodeId::first(3), status))]);
         let (hosts, none) = (BTreeSet::from([1, 2, 3]), BTreeSet::new());
-        let judged = judge(NodeId::first(1), &members(), &hosts, &none, &stands);
+        let judged = judge(NodeId::first(1), &members(), &hosts, &none, &statuses);
         assert_eq!(judged, Err(NotGivenUp::Led { node: NodeId::first(3), leader }));
     }
 

@@ -1,9 +1,9 @@
 //! Display: how much of an order the feed shows, and the events when that changes.
 //!
-//! A hidden order is in no message of the feed until it trades. Of a reserve order the feed shows
-//! one part at a time: the first under the order's own reference, each later one under the
-//! reference of the event that showed it. Shares removed from a reserve order are taken from the
-//! part that is not shown first. This includes fills of an auction, so that an order keeps its
+//! A hidden order is in no message of the feed until it trades. Of a reserve (iceberg) order the
+//! feed shows one part at a time: the first under the order's own reference, each later one under
+//! the reference of the event that showed it. Shares removed from a reserve order are taken from
+//! the part that is not shown first. This includes fills of an auction, so that an order keeps its
 //! place until the auction is over. Orders that wait for an auction are hidden.
 
 use rialto_protocol::types::command::NewOrder;

@@ -1,14 +1,14 @@
-//! The short way of the most frequent commands: a plain order, and the cancel or the replacement of
-//! one.
+//! The fast path of the most frequent commands: entering, canceling and replacing a simple limit
+//! order.
 //!
-//! [`OrderManager::enter_plain`] says which orders are plain. The short way only saves time: any
+//! [`OrderManager::enter_fast`] says which orders are eligible. The fast path only saves time: any
 //! other command, and any that might be refused, goes through the full checks, with the same result
-//! as if this module did not exist. A test compares both ways.
+//! as if this module did not exist. A test compares both paths.
 //!
 //! All of it is compiled as one function, so what it calls has the attribute `#[inline(always)]`.
 //! Calls took up to a tenth of the time.
 //!
-//! [`OrderManager::enter_plain`]: crate::order_manager::OrderManager::enter_plain
+//! [`OrderManager::enter_fast`]: crate::order_manager::OrderManager::enter_fast
 
 use rialto_protocol::types::command::{Cancel, CommandHeader, NewOrder, Replace};
 use rialto_protocol::types::{
@@ -24,9 +24,9 @@ use crate::matching::{BookSide, Incoming, Section};
 use crate::order_manager::{Admitted, OpenOrder, Touch};
 
 impl Engine {
-    /// Carries out the command that begins at `lines[0]`, if it can go the short way. Returns the
+    /// Carries out the command that begins at `lines[0]`, if it can take the fast path. Returns the
     /// lines after it, or `None` if nothing has changed.
-    pub(super) fn apply_plain<'a>(
+    pub(super) fn apply_fast<'a>(
         &mut self,
         lines: &'a [Line],
         out: &mut dyn Outlet,
@@ -37,25 +37,25 @@ impl Engine {
         }
         let &[kind, size, ..] = &lines.first()?.0;
         let is_done = match (kind, size) {
-            (NewOrder::KIND, NewOrder::LINES) => self.enter_plain(NewOrder::view(lines)?, out),
-            (Cancel::KIND, Cancel::LINES) => self.cancel_plain(Cancel::view(lines)?, out),
-            (Replace::KIND, Replace::LINES) => self.replace_plain(Replace::view(lines)?, out),
+            (NewOrder::KIND, NewOrder::LINES) => self.enter_fast(NewOrder::view(lines)?, out),
+            (Cancel::KIND, Cancel::LINES) => self.cancel_fast(Cancel::view(lines)?, out),
+            (Replace::KIND, Replace::LINES) => self.replace_fast(Replace::view(lines)?, out),
             _ => false,
         };
         #[cfg(test)]
         {
-            self.plain_commands += u64::from(is_done);
+            self.fast_path_commands += u64::from(is_done);
         }
         is_done.then(|| &lines[usize::from(size)..])
     }
 
-    fn enter_plain(&mut self, order: &NewOrder, out: &mut dyn Outlet) -> bool {
+    fn enter_fast(&mut self, order: &NewOrder, out: &mut dyn Outlet) -> bool {
         if self.manager.guess.instrument.is_none() {
             // Nothing is prefetched for a command that is alone in its frame. The order's index
             // entry is needed last, so it has time to arrive.
             self.manager.orders.prefetch_number(order.header.port, 0, order.user_ref_num);
         }
-        let Some(admitted) = self.admit_plain(order, false) else { return false };
+        let Some(admitted) = self.admit_fast(order, false) else { return false };
         if admitted.trades {
             let admission = self.manager.admission(order, &admitted);
             self.enter(order, &admission, None, out);
@@ -65,20 +65,20 @@ impl Engine {
         let accepted = || accepted(order, terms, OrderState::Live, order.quantity);
         let route = Route::order_entry(order.header.port, admitted.firm).and_feed(true);
         let shown_as = OrderRef(self.emit_new(route, accepted, out));
-        self.rest_plain(order, admitted, (shown_as, Quantity::ZERO));
+        self.rest_fast(order, admitted, (shown_as, Quantity::ZERO));
         true
     }
 
-    fn cancel_plain(&mut self, cancel: &Cancel, out: &mut dyn Outlet) -> bool {
+    fn cancel_fast(&mut self, cancel: &Cancel, out: &mut dyn Outlet) -> bool {
         let &Cancel { ref header, user_ref_num, quantity, user_ref_idx, .. } = cancel;
         // Only ports for order entry have orders, so the port's kind need not be checked.
         let has_session = self.manager.session(header.port, header.epoch).is_some();
         if !(has_session && header.form_error == 0 && quantity.is_zero()) {
             return false;
         }
-        let found = self.find_plain(header, user_ref_idx, user_ref_num);
+        let found = self.find_fast(header, user_ref_idx, user_ref_num);
         let Some((handle, order, open)) = found else { return false };
-        self.manager.release_plain(&order, open);
+        self.manager.release_fast(&order, open);
         self.manager.close_order(handle);
         self.books.remove(handle);
         let canceled = || canceled(&order, (open, Quantity::ZERO), CancelReason::User);
@@ -87,17 +87,17 @@ impl Engine {
         true
     }
 
-    fn replace_plain(&mut self, replace: &Replace, out: &mut dyn Outlet) -> bool {
+    fn replace_fast(&mut self, replace: &Replace, out: &mut dyn Outlet) -> bool {
         let number = replace.orig_user_ref_num;
-        let found = self.find_plain(&replace.header, replace.user_ref_idx, number);
+        let found = self.find_fast(&replace.header, replace.user_ref_idx, number);
         let Some((handle, original, open)) = found else { return false };
-        let is_plain = replace.self_match() == 0 && original.attribution().is_none();
-        let order = if is_plain { self.manager.successor(replace, &original) } else { None };
+        let is_eligible = replace.self_match() == 0 && original.attribution().is_none();
+        let order = if is_eligible { self.manager.successor(replace, &original) } else { None };
         let Some(order) = order else { return false };
         // The successor can use what the original held.
-        let held = self.manager.release_plain(&original, open);
-        let Some(admitted) = self.admit_plain(&order, true) else {
-            self.manager.hold_plain(&original, &held);
+        let held = self.manager.release_fast(&original, open);
+        let Some(admitted) = self.admit_fast(&order, true) else {
+            self.manager.hold_fast(&original, &held);
             return false;
         };
         self.manager.close_order(handle);
@@ -107,21 +107,21 @@ impl Engine {
         let replaced = || replaced(replace, (&original, shown_as), &order, terms, Arrival::Rests);
         let route = Route::order_entry(original.port, original.firm).and_feed(true);
         let shown_as = OrderRef(self.emit_new(route, replaced, out));
-        self.rest_plain(&order, admitted, (shown_as, original.executed));
+        self.rest_fast(&order, admitted, (shown_as, original.executed));
         true
     }
 
     #[inline(always)]
-    fn admit_plain(&mut self, order: &NewOrder, replaces: bool) -> Option<Admitted> {
+    fn admit_fast(&mut self, order: &NewOrder, replaces: bool) -> Option<Admitted> {
         let Self { manager, books, now, .. } = self;
-        manager.enter_plain(order, *now, replaces, |id, side: Side| Touch {
+        manager.enter_fast(order, *now, replaces, |id, side: Side| Touch {
             bid: books.best_bid(id),
             crosses: books.crosses(id, BookSide::from(side), order.price),
         })
     }
 
     #[inline(always)]
-    fn rest_plain(
+    fn rest_fast(
         &mut self,
         order: &NewOrder,
         admitted: Admitted,
@@ -135,13 +135,13 @@ impl Engine {
             display: Quantity::MAX,
         };
         let handle = self.books.collect(admitted.instrument, Section::Continuous, &incoming);
-        self.manager.open_plain(handle, order, admitted, (shown_as, executed));
+        self.manager.open_fast(handle, order, admitted, (shown_as, executed));
     }
 
     /// Finds an order and its open shares, if its owner and the feed get the same event when all
     /// these shares are removed, and nothing else follows from that.
     #[inline(always)]
-    fn find_plain(
+    fn find_fast(
         &self,
         header: &CommandHeader,
         channel: u8,
@@ -150,9 +150,9 @@ impl Engine {
         let handle = self.manager.find_order(header.port, channel, number)?;
         let order = self.manager.orders.get(handle);
         let open = self.books.all_shown(handle)?;
-        let is_plain = order.cross_type == b'N'
+        let is_eligible = order.cross_type == b'N'
             && !order.expires
             && self.trading_of(order.instrument).band_bps == 0;
-        is_plain.then_some((handle, *order, open))
+        is_eligible.then_some((handle, *order, open))
     }
 }

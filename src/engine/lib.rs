@@ -223,17 +223,17 @@ pub struct Engine {
     /// The latest samples of the state hash.
     samples: Samples,
     /// Working memory for lists of orders to cancel, with room for every order that may rest.
-    behind: Vec<(OrderRef, OrderHandle)>,
+    to_cancel: Vec<(OrderRef, OrderHandle)>,
     /// Replaces guesses about commands with random ones, to test that no outcome depends on them.
     #[cfg(any(test, feature = "stories"))]
     #[doc(hidden)]
     pub guesses_wildly: bool,
-    /// Lets no command go the short way, to test that no outcome depends on it.
+    /// Disables the fast path, to test that no outcome depends on it.
     #[cfg(test)]
     pub(crate) checks_fully: bool,
-    /// The number of commands that went the short way.
+    /// The number of commands that took the fast path.
     #[cfg(test)]
-    plain_commands: u64,
+    fast_path_commands: u64,
 }
 
 /// The trading day that is open.
@@ -299,13 +299,13 @@ impl Engine {
             sequence: 0,
             now: Nanos::ZERO,
             samples: Samples::default(),
-            behind: Vec::with_capacity(orders as usize),
+            to_cancel: Vec::with_capacity(orders as usize),
             #[cfg(any(test, feature = "stories"))]
             guesses_wildly: false,
             #[cfg(test)]
             checks_fully: false,
             #[cfg(test)]
-            plain_commands: 0,
+            fast_path_commands: 0,
         }
     }
 
@@ -349,9 +349,9 @@ impl Engine {
                 self.advance_clock(header.time, &mut out);
             }
             let is_due = self.next_due() <= self.now;
-            let plain = if is_due { None } else { self.apply_plain(rest, &mut out) };
-            rest = match plain {
-                Some(behind) => behind,
+            let fast = if is_due { None } else { self.apply_fast(rest, &mut out) };
+            rest = match fast {
+                Some(after) => after,
                 None => self.apply_next(rest, &mut out)?,
             };
             if self.events.has_full() {
@@ -441,7 +441,7 @@ impl Engine {
         lines: &'a [Line],
         out: &mut dyn Outlet,
     ) -> Result<&'a [Line], CommandError> {
-        let (command, identity, behind) = self.read(lines)?;
+        let (command, identity, after) = self.read(lines)?;
         if let Command::TermStart(start) = command
             && start.header.port.is_none()
         {
@@ -453,7 +453,7 @@ impl Engine {
             Command::ActivateVersion(c) => self.activate_version(c, out)?,
             command => self.apply_command(command, identity, out),
         }
-        Ok(behind)
+        Ok(after)
     }
 
     /// Reads the first command of `lines` and returns it with the client order id, if it has one,
@@ -465,7 +465,7 @@ impl Engine {
     ) -> Result<(Command<'a>, Option<&'a Identity>, &'a [Line]), CommandError> {
         let sequence = self.sequence;
         let unreadable = |why| CommandError::Unreadable { sequence, why };
-        let (record, behind) = split_record(lines).map_err(unreadable)?;
+        let (record, after) = split_record(lines).map_err(unreadable)?;
         let command = Command::parse(record).map_err(unreadable)?;
         let (kind, size) = (record[0].0[0], record[0].0[1]);
         let mut identity = None;
@@ -478,7 +478,7 @@ impl Engine {
         if !self.limits_set && !matches!(command, Command::TermStart(_) | Command::VenueLimits(_)) {
             return Err(CommandError::BeforeLimits { sequence });
         }
-        Ok((command, identity, behind))
+        Ok((command, identity, after))
     }
 
     /// Sets log time to that of a later frame, and emits an event if a new second has begun.

@@ -73,8 +73,8 @@ impl FrameList {
         self.0.iter().flat_map(|(header, payload)| {
             let mut rest = payload.as_slice();
             (header.first_sequence..).map_while(move |sequence| {
-                let (record, behind) = split_record(rest).ok()?;
-                rest = behind;
+                let (record, remainder) = split_record(rest).ok()?;
+                rest = remainder;
                 Some((sequence, record))
             })
         })

@@ -408,7 +408,7 @@ impl Engine {
     /// Carries out the cancels that were noted while orders were final, if the orders are no longer
     /// final.
     fn cancel_what_waited(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
-        let mut waited = std::mem::take(&mut self.behind);
+        let mut waited = std::mem::take(&mut self.to_cancel);
         waited.clear();
         for section in [Section::Opening, Section::Closing] {
             for side in [BookSide::Bids, BookSide::Asks] {
@@ -423,7 +423,7 @@ impl Engine {
                 self.cancel_rest(handle, CancelReason::User, out);
             }
         }
-        self.behind = waited;
+        self.to_cancel = waited;
     }
 
     /// Records the price of a trade.

@@ -212,25 +212,25 @@ impl Engine {
         if is_covered(self) {
             return;
         }
-        let mut behind = std::mem::take(&mut self.behind);
-        behind.clear();
+        let mut to_cancel = std::mem::take(&mut self.to_cancel);
+        to_cancel.clear();
         for port in self.manager.ports.rows().iter().filter(|port| port.firm == firm) {
             let mut next = port.youngest;
             while !next.is_none() {
                 let order = self.manager.orders.get(next);
                 if order.side == side && [order.cash, order.shares].contains(&balance) {
-                    behind.push((order.order, next));
+                    to_cancel.push((order.order, next));
                 }
                 next = order.older;
             }
         }
-        behind.sort_unstable();
+        to_cancel.sort_unstable();
         while !is_covered(self)
-            && let Some((_, youngest)) = behind.pop()
+            && let Some((_, youngest)) = to_cancel.pop()
         {
             self.cancel_rest(youngest, reason, out);
         }
-        self.behind = behind;
+        self.to_cancel = to_cancel;
     }
 
     /// Ends a port's session; false if it has none.

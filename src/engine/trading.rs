@@ -267,7 +267,7 @@ impl Engine {
     }
 
     /// Cancels the remaining shares of an order that may not rest. The feed has never shown them
-    /// and is not told.
+    /// and gets no message.
     fn drop_rest(
         &mut self,
         order: &NewOrder,

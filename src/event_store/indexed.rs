@@ -51,7 +51,7 @@ impl IndexedWriter {
             found.push(start);
             progress(start, all);
         })?;
-        let mut starts = FrameStarts::behind(&writer.log.beginning());
+        let mut starts = FrameStarts::after(&writer.log.beginning());
         // The walk also reads a frame after the last valid index, which is not in the log.
         let frames = usize::try_from(recovered.frames).expect("a 64-bit machine");
         found.truncate(frames);
@@ -61,7 +61,7 @@ impl IndexedWriter {
         if first > begins {
             // The walk skipped these segments, which are committed. Only their first frames are
             // recorded.
-            let header = |number| log.first_header(number).expect("a landmark lies behind it");
+            let header = |number| log.first_header(number).expect("a landmark follows the segment");
             for number in begins..first {
                 let FrameHeader { index, start, .. } = header(number);
                 starts.pass_over(index, start);
@@ -138,7 +138,7 @@ impl IndexedWriter {
     /// # Panics
     /// If the frame does not continue the log, or leaves out an index.
     pub fn append(&mut self, header: &FrameHeader, payload: &[Line]) -> Result<(), StoreError> {
-        assert_eq!(header.index, self.starts.last + 1, "a frame behind a gap");
+        assert_eq!(header.index, self.starts.last + 1, "a frame after a gap");
         self.writer.append(header, payload)?;
         self.starts.note(header.start);
         self.make_room_for_segments();
@@ -278,7 +278,7 @@ const MARKS_MAX: usize = 4 << 20;
 const RECENT_MAX: usize = 4_096;
 
 impl FrameStarts {
-    fn behind(beginning: &FrameChain) -> Self {
+    fn after(beginning: &FrameChain) -> Self {
         let &FrameChain { segment_bytes, index: base, .. } = beginning;
         let (marks, recent) = (VecDeque::new(), VecDeque::new());
         Self { segment_bytes, base, last: base, spacing: SPACING, marks, recent }
@@ -343,15 +343,15 @@ impl FrameStarts {
         if let Some(recent) = self.recent.len().checked_sub(from_end + 1) {
             return Some((self.recent[recent], 0));
         }
-        let behind = self.marks.partition_point(|mark| mark.0 <= index);
-        let (marked, start) = *self.marks.get(behind.checked_sub(1)?)?;
+        let after = self.marks.partition_point(|mark| mark.0 <= index);
+        let (marked, start) = *self.marks.get(after.checked_sub(1)?)?;
         Some((start, index - marked))
     }
 
     /// The index before the last marked frame that starts before `position`.
     fn marked_before(&self, position: Position) -> u64 {
-        let behind = self.marks.partition_point(|mark| mark.1 < position);
-        behind.checked_sub(1).map_or(self.base, |place| self.marks[place].0 - 1)
+        let after = self.marks.partition_point(|mark| mark.1 < position);
+        after.checked_sub(1).map_or(self.base, |place| self.marks[place].0 - 1)
     }
 }
 
@@ -384,7 +384,7 @@ mod tests {
     }
 
     fn starts(last: u64) -> FrameStarts {
-        let mut starts = FrameStarts::behind(&FrameChain::empty(SEGMENT));
+        let mut starts = FrameStarts::after(&FrameChain::empty(SEGMENT));
         (1..=last).for_each(|index| starts.note(start(index)));
         starts
     }

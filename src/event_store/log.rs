@@ -82,7 +82,7 @@ impl Log {
     }
 
     /// Sets the beginning of the log to the end of `chain`.
-    pub(super) fn begin_behind(&self, chain: FrameChain) {
+    pub(super) fn begin_after(&self, chain: FrameChain) {
         *self.beginning.lock().unwrap_or_else(PoisonError::into_inner) = chain;
     }
 
@@ -90,7 +90,7 @@ impl Log {
     fn is_retired(&self, number: u64) -> bool {
         let segment_bytes = self.memory.segment_bytes();
         if let Ok(beginning) = beginning::load(self.memory.directory(), segment_bytes) {
-            self.begin_behind(beginning);
+            self.begin_after(beginning);
         }
         number < self.segment_number(self.beginning().end)
     }

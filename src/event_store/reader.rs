@@ -133,7 +133,7 @@ impl Reader {
             return Ok(());
         }
         let segment = hold(&self.log, &mut self.following, to)?;
-        self.end = match first_behind(&self.log, segment, to)? {
+        self.end = match first_after(&self.log, segment, to)? {
             Some(frame) => frame.header.start,
             // `to` is in the unused space at the end of the segment.
             None => Position((segment.memory.number() + 1) * self.log.memory.segment_bytes()),
@@ -151,13 +151,13 @@ impl Reader {
     /// its end, or as [`Reader::next_frame`].
     pub fn seek_to_sequence(&mut self, sequence: u64) -> Result<(), StoreError> {
         let committed = self.committed();
-        let behind = self.first_segment_where(|header| header.first_sequence > sequence)?;
+        let after = self.first_segment_where(|header| header.first_sequence > sequence)?;
         let beginning = self.log.beginning();
         if sequence < beginning.next_sequence {
             return Err(self.log.retired(Position(0)));
         }
         self.proven = None;
-        let number = behind.saturating_sub(1).max(self.log.segment_number(beginning.end));
+        let number = after.saturating_sub(1).max(self.log.segment_number(beginning.end));
         let mut next = beginning.next_sequence;
         let mut start = Position(number * self.segment_bytes()).plus(SEGMENT_HEADER_BYTES);
         while start < committed {
@@ -292,7 +292,7 @@ impl Reader {
             return Err(StoreError::NotCommitted { position, committed });
         }
         let segment = hold(&self.log, &mut self.looked_up, position)?;
-        let frame = first_behind(&self.log, segment, position)?
+        let frame = first_after(&self.log, segment, position)?
             .filter(|frame| frame.header.start <= position)
             .ok_or(StoreError::NoRecord { position })?;
         if self.log.memory.committed().is_none() {
@@ -434,7 +434,7 @@ fn prove(
 }
 
 /// The first frame of this segment that ends after `at`, which must be before the commit position.
-fn first_behind<'a>(
+fn first_after<'a>(
     log: &Log,
     segment: &'a LogSegment,
     at: Position,

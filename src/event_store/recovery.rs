@@ -115,7 +115,7 @@ fn walk_past<'a>(
 ) -> Option<Walk<'a>> {
     let back = Position(landmark.end.0.checked_sub(CHECKED_AGAIN_BYTES)?);
     let chain = before_segment(log, log.segment_number(back))?;
-    let mut walk = Walk { last_index, ..Walk::behind(log, chain) };
+    let mut walk = Walk { last_index, ..Walk::after(log, chain) };
     while walk.chain.end < landmark.end {
         see(&walk.step().ok()?);
     }
@@ -136,7 +136,7 @@ pub(super) fn find_end(
     let mut see = |header: &FrameHeader| progress(header.start, extent);
     let last = log.segment_number(extent).checked_sub(1);
     if let Some(chain) = last.and_then(|last| before_segment(log, last)) {
-        let mut walk = Walk::behind(log, chain);
+        let mut walk = Walk::after(log, chain);
         let stopped = walk.walk_on(&mut see)?;
         if walk.frames > 0 {
             judge_end(&walk, stopped, Position::FIRST, 0)?;
@@ -180,16 +180,16 @@ pub(super) fn judge_end(
     unsynced: u64,
 ) -> Result<Option<Torn>, StoreError> {
     let chain = &walk.chain;
-    let behind = look_behind(walk.log, chain)?;
+    let after = scan_after(walk.log, chain)?;
     let window = chain.next_start().0.saturating_add(unsynced);
-    if behind.farthest.is_some_and(|at| at.0 >= window) || chain.end < acknowledged {
+    if after.farthest.is_some_and(|at| at.0 >= window) || chain.end < acknowledged {
         return Err(walk.error(SegmentError::Damage(stopped)));
     }
-    Ok((behind.bytes > 0).then(|| Torn {
+    Ok((after.bytes > 0).then(|| Torn {
         path: walk.path(),
         position: chain.next_start(),
-        bytes: behind.bytes,
-        frames: behind.frames,
+        bytes: after.bytes,
+        frames: after.frames,
         kept: None,
         damage: stopped,
     }))
@@ -229,11 +229,11 @@ pub(super) struct Walk<'a> {
 impl<'a> Walk<'a> {
     /// Starts at the beginning of the log.
     pub(super) fn new(log: &'a Log) -> Self {
-        Self::behind(log, log.beginning())
+        Self::after(log, log.beginning())
     }
 
     /// Starts after the frames of `chain`, which are not checked.
-    pub(super) const fn behind(log: &'a Log, chain: FrameChain) -> Self {
+    pub(super) const fn after(log: &'a Log, chain: FrameChain) -> Self {
         Self { log, segment: None, last_index: u64::MAX, chain, frames: 0 }
     }
 
@@ -305,7 +305,7 @@ fn check(header: &FrameHeader, payload: &[Line], chain: &mut FrameChain) -> Resu
 
 /// What follows the last sound frame.
 #[derive(Default)]
-struct Behind {
+struct Remains {
     /// Number of complete frames of this log.
     frames: u64,
     /// The position of the last completely written frame.
@@ -316,9 +316,9 @@ struct Behind {
 
 /// Examines every line after the end of `chain`, in all segment files. Usually the lines are blank,
 /// because segments are prepared ahead of time.
-fn look_behind(log: &Log, chain: &FrameChain) -> Result<Behind, StoreError> {
-    let mut behind = Behind::default();
-    for number in segments_behind(log, chain.end)? {
+fn scan_after(log: &Log, chain: &FrameChain) -> Result<Remains, StoreError> {
+    let mut after = Remains::default();
+    for number in segments_after(log, chain.end)? {
         let path = log.segment_path(number);
         let memory = log.memory.segment(number).map_err(StoreError::io("map", &path))?;
         let segment_start = Position(number.saturating_mul(log.memory.segment_bytes()));
@@ -326,27 +326,27 @@ fn look_behind(log: &Log, chain: &FrameChain) -> Result<Behind, StoreError> {
             && SegmentHeader::parse(line).is_some_and(|(header, _)| header.number != number)
         {
             // The file belongs to another segment, which an unfinished write cannot cause.
-            behind.farthest = Some(Position(u64::MAX));
+            after.farthest = Some(Position(u64::MAX));
         }
         let first = chain.end.max(segment_start.plus(SEGMENT_HEADER_BYTES));
         let mut at = first;
         let lines = memory.lines_from(first);
         for (place, line) in lines.iter().enumerate() {
             if *line != Line::ZERO {
-                behind.bytes += LINE_BYTES as u64;
+                after.bytes += LINE_BYTES as u64;
                 if begins_with_frame(&lines[place..], at, chain) {
-                    behind.frames += 1;
-                    behind.farthest = behind.farthest.max(Some(at));
+                    after.frames += 1;
+                    after.farthest = after.farthest.max(Some(at));
                 }
             }
             at = at.plus(LINE_BYTES as u64);
         }
     }
-    Ok(behind)
+    Ok(after)
 }
 
 /// The numbers of the existing segments that extend beyond `end`.
-fn segments_behind(log: &Log, end: Position) -> Result<Vec<u64>, StoreError> {
+fn segments_after(log: &Log, end: Position) -> Result<Vec<u64>, StoreError> {
     let segment_bytes = log.memory.segment_bytes();
     let mut numbers = segment_numbers(log.memory.directory())?;
     numbers.retain(|number| number.saturating_add(1).saturating_mul(segment_bytes) > end.0);
@@ -375,11 +375,11 @@ pub(super) fn begins_with_frame(lines: &[Line], at: Position, chain: &FrameChain
 ///
 /// # Errors
 /// An error of the operating system, for example if the disk is full.
-pub(super) fn keep_behind(log: &Log, end: Position) -> Result<PathBuf, StoreError> {
+pub(super) fn keep_after(log: &Log, end: Position) -> Result<PathBuf, StoreError> {
     let directory = log.memory.directory();
     let name = |copy: u32| directory.join(format!("cut-at-{end}.{copy}"));
     let kept = (1..=u32::MAX).map(name).find(|path| !path.exists()).expect("few have such a name");
-    let numbers = segments_behind(log, end)?;
+    let numbers = segments_after(log, end)?;
     let copied = File::create_new(&kept).and_then(|file| {
         for &number in &numbers {
             let first = number.saturating_mul(log.memory.segment_bytes()) + SEGMENT_HEADER_BYTES;
@@ -417,7 +417,7 @@ pub fn is_blank_log(directory: &Path) -> Result<bool, StoreError> {
     }
     for number in segment_numbers(directory)? {
         let path = segment_path(directory, number);
-        let blank = File::open(&path).and_then(|file| is_blank_behind_header(&file));
+        let blank = File::open(&path).and_then(|file| is_blank_after_header(&file));
         if !blank.map_err(StoreError::io("read", &path))? {
             return Ok(false);
         }
@@ -425,7 +425,7 @@ pub fn is_blank_log(directory: &Path) -> Result<bool, StoreError> {
     Ok(true)
 }
 
-fn is_blank_behind_header(file: &File) -> io::Result<bool> {
+fn is_blank_after_header(file: &File) -> io::Result<bool> {
     let mut bytes = vec![0; 1 << 16];
     let mut at = SEGMENT_HEADER_BYTES;
     loop {

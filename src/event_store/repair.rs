@@ -184,7 +184,7 @@ impl Plan {
         plan.frames = walk.frames;
 
         // The log may continue after the end of the copy; this part must be undamaged.
-        let mut rest = Walk::behind(own, copied);
+        let mut rest = Walk::after(own, copied);
         let stopped = loop {
             match rest.step() {
                 Ok(_) => {}

@@ -109,7 +109,7 @@ pub(super) fn retire(log: &Log, below: Position, sync: &mut SegmentSync) -> Resu
     let chain = chain_before(log, first)?;
     sync.sync(log, first)?;
     beginning::store(log.memory.directory(), &chain)?;
-    log.begin_behind(chain);
+    log.begin_after(chain);
     discard(log)
 }
 

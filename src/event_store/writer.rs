@@ -18,7 +18,7 @@ use zerocopy::{FromBytes, IntoBytes};
 
 use super::log::{Log, LogSegment, extent, segment_numbers, stored_header};
 use super::preparer::{Preparer, prepare};
-use super::recovery::{Landmark, Recovered, keep_behind, recover};
+use super::recovery::{Landmark, Recovered, keep_after, recover};
 use super::retirement::{Retirement, discard_left};
 use super::segment::is_segment_size;
 use super::{LogKind, Reader, StoreError};
@@ -140,7 +140,7 @@ impl Writer {
         let mut recovered =
             recover(&frozen, acknowledged, unsynced, last_index, landmark, &mut see)?;
         if let Some(torn) = recovered.torn.as_mut().filter(|torn| torn.frames > 0) {
-            torn.kept = Some(keep_behind(&frozen, recovered.chain.end)?);
+            torn.kept = Some(keep_after(&frozen, recovered.chain.end)?);
         }
         discard_left(&frozen)?;
         let end = recovered.chain.end;

@@ -125,12 +125,12 @@ impl Core {
                 unread.leave(0);
                 continue;
             }
-            let Ok((message, behind)) = Upstream::parse(datagram) else {
+            let Ok((message, remainder)) = Upstream::parse(datagram) else {
                 self.counters.datagrams_refused += 1;
                 unread.leave(0);
                 continue;
             };
-            let (size, left) = (datagram.len() - behind.len(), behind.len());
+            let (size, left) = (datagram.len() - remainder.len(), remainder.len());
             if size > bytes_left {
                 break;
             }

@@ -7,7 +7,7 @@ use rialto_runtime::log::warn;
 
 use super::connection::{ClientConnection, LoginState};
 
-/// One limit for each kind of line, so that one kind never suppresses another.
+/// One token bucket for each kind of line, so that one kind never suppresses another.
 #[derive(Debug)]
 pub(super) struct Lines {
     /// Lines about connections without a login.

@@ -63,8 +63,8 @@ impl Link {
         match self {
             Self::Tcp(id) => {
                 transport.send(id, &refusal.letter().emit());
-                let behind = soup::parse(transport.received(id), PACKET_LENGTH_MAX);
-                if let Ok(Some((soup::Packet::Debug(text), _))) = behind
+                let after = soup::parse(transport.received(id), PACKET_LENGTH_MAX);
+                if let Ok(Some((soup::Packet::Debug(text), _))) = after
                     && Question::parse(text) == Some(Question::Refusal)
                 {
                     self.tell(&refusal.for_participant(), transport);

@@ -1,9 +1,9 @@
 //! The gateway's throttle: limits the packets read from each session, so that one participant's
 //! flood does not delay others.
 //!
-//! It loses no data over TCP: a session over its limit is left unread, and TCP makes the
-//! participant wait. The message rate that rejects orders is a separate and lower limit in the
-//! engine.
+//! It loses no data over TCP: a session over its limit is left unread, and TCP's backpressure
+//! makes the participant wait. The message rate that rejects orders is a separate and lower limit
+//! in the engine.
 
 use rialto_net::RateLimit;
 use rialto_protocol::types::Nanos;
@@ -12,7 +12,7 @@ use rialto_protocol::types::Nanos;
 /// its client ignores the flow control.
 pub(super) const OVER_TIME_MAX: Nanos = Nanos::from_secs(30);
 
-/// Limit of one session. A second's worth of packets may be read at once.
+/// Token bucket of one session, with a burst of one second's packets.
 #[derive(Debug)]
 pub(super) struct Throttle {
     limit: Option<RateLimit>,

@@ -26,13 +26,13 @@ use rialto_runtime::sys::log_memory::segment_path;
 use zerocopy::FromZeros as _;
 
 use super::cluster::ReplicaParts;
-use super::data_loss::{Evidence, Past, judge, unsynced};
+use super::data_loss::{Evidence, LogState, judge, unsynced};
 use super::durable::SharedControl;
 use super::progress::Progress;
 use super::rehearsal::rehearse;
 use super::restart::{Restart, Resumed, resume};
 use super::retention::Held;
-use super::unsynced::{has_forgotten, open_written_again};
+use super::unsynced::{is_cache_lost, open_written_again};
 use super::venue::is_late;
 use super::{NodeError, Start, books, known_limits};
 
@@ -90,14 +90,14 @@ pub(super) fn boot(
         return Err(NodeError::ClusterGone { directory: directory.clone() });
     }
     let boot_id = boot_id().map_err(NodeError::BootId)?;
-    let forgotten = has_forgotten(config, control.state(), boot_id)?;
+    let cache_lost = is_cache_lost(config, control.state(), boot_id)?;
     let snapshots = Snapshots::new(&config.snapshots().directory);
     let (landmark, events_landmark) = landmarks(&snapshots)?.unzip();
     let configured = config.capacity().tables().limits(config.logs().event_segment_bytes);
     let seed = index_seed()?;
     let restart = Restart::begin(&snapshots, (&configured, seed))?;
-    let (past, known, mut commands, recovered) =
-        open_commands(config, &start, &control, forgotten, landmark)?;
+    let (log_state, known, mut commands, recovered) =
+        open_commands(config, &start, &control, cache_lost, landmark)?;
 
     let term = known.term.max(recovered.chain.term) + 1;
     let is_empty = recovered.frames == 0;
@@ -140,11 +140,12 @@ pub(super) fn boot(
     let (mut events, existing) = if is_late(&commands.reader()) {
         // An event log that has events of lost commands must end with the events of the remaining
         // commands.
-        let last_index = if past == Past::Whole { u64::MAX } else { recovered.chain.index };
+        let last_index =
+            if log_state == LogState::Whole { u64::MAX } else { recovered.chain.index };
         let segment_bytes = limits.event_segment_bytes;
         open_kept_events(config, segment_bytes, &snapshots, last_index, events_landmark)?
     } else {
-        open_events(config, limits.event_segment_bytes, past, now, events_landmark)?
+        open_events(config, limits.event_segment_bytes, log_state, now, events_landmark)?
     };
     if durability == Durability::Disk {
         // A new term implies that everything before it is on disk, even if the previous durability
@@ -152,9 +153,9 @@ pub(super) fn boot(
         commands.sync()?;
     }
     let node = config.node().id;
-    let cut = past == Past::MaybeCut;
+    let cut = log_state == LogState::MaybeCut;
     let leading = Control { term, node, boot_id, clean: false, cut, durability, session, ..known };
-    control.begin(&leading, forgotten)?;
+    control.begin(&leading, cache_lost)?;
 
     // The logs belong to this process now, so it may replace the counters file.
     let path = config.logs().counters();
@@ -170,7 +171,7 @@ pub(super) fn boot(
         warn!("the event log lacks its beginning and is derived again from the command log");
         drop((resumed, events));
         set_aside(&config.logs().events(), now)?;
-        (events, _) = open_events(config, limits.event_segment_bytes, past, now, None)?;
+        (events, _) = open_events(config, limits.event_segment_bytes, log_state, now, None)?;
         resumed = resume(&snapshots, (&limits, seed), commands.reader(), events.reader())?;
     }
     let (reader, held) = (events.reader(), Held::new(&commands, &events));
@@ -184,7 +185,7 @@ pub(super) fn boot(
         })?;
     drop(progress);
     info!(?replayed, term, "recovered");
-    if let (Past::MaybeCut, Some(day)) = (past, engine.engine().day()) {
+    if let (LogState::MaybeCut, Some(day)) = (log_state, engine.engine().day()) {
         let (again, session) = day_again(engine.engine(), day, known.session, now);
         warn!(from = %day.session, to = %session, "committed commands may be lost: the trading day \
                                                    continues under a new session id");
@@ -234,7 +235,7 @@ pub(super) fn books_to(path: PathBuf, config: &Config) -> OnClose {
     let decimals = config.service().map_or(PRICE_DECIMALS, |service| service.feed.price_decimals);
     Box::new(move |engine| {
         if let Err(error) = books::write(engine, decimals, &path) {
-            error!(path = %path.display(), %error, "cannot write the books");
+            error!(path = %path.display(), %error, "cannot write the order books to their file");
         }
     })
 }
@@ -272,22 +273,22 @@ fn open_commands(
     config: &Config,
     start: &Start,
     control: &ControlFile,
-    forgotten: bool,
+    cache_lost: bool,
     landmark: Option<Landmark>,
-) -> Result<(Past, Control, Writer, Recovered), NodeError> {
+) -> Result<(LogState, Control, Writer, Recovered), NodeError> {
     let known = control.state().copied();
-    let evidence = |log_is_empty, forgotten| Evidence {
+    let evidence = |log_is_empty, cache_lost| Evidence {
         control: known.as_ref(),
         log_is_empty,
-        forgotten,
+        cache_lost,
         new_incarnation: start.new_incarnation,
     };
-    let judged = |is_empty, forgotten| {
-        judge(evidence(is_empty, forgotten)).map_err(|gone| NodeError::gone(gone, config))
+    let judged = |is_empty, cache_lost| {
+        judge(evidence(is_empty, cache_lost)).map_err(|gone| NodeError::gone(gone, config))
     };
     if is_blank_log(&config.logs().commands())? {
         // For a durable log that is missing, this error is more precise than that of opening it.
-        judged(true, forgotten)?;
+        judged(true, cache_lost)?;
     }
     let was = known.unwrap_or_default();
     let durable = if start.new_incarnation { Position::FIRST } else { was.durable };
@@ -296,16 +297,16 @@ fn open_commands(
     // With `--new-incarnation` the log is in doubt, so all of it is checked.
     let landmark = landmark.filter(|_| !start.new_incarnation);
     let options = Options::new(LogKind::Commands, segment_bytes);
-    let open = |forgotten| {
-        let unsynced = unsynced(evidence(false, forgotten));
+    let open = |cache_lost| {
+        let unsynced = unsynced(evidence(false, cache_lost));
         open_log(config, Options { durable, unsynced, landmark, ..options })
     };
-    let ((writer, recovered), forgotten) =
-        open_written_again(config, (known.as_ref(), control.failed_syncs(), forgotten), open)?;
-    let past = judged(recovered.frames == 0, forgotten)?;
+    let ((writer, recovered), cache_lost) =
+        open_written_again(config, (known.as_ref(), control.failed_syncs(), cache_lost), open)?;
+    let log_state = judged(recovered.frames == 0, cache_lost)?;
     let durable_sequence = if start.new_incarnation { 1 } else { was.durable_sequence };
     let control = Control { incarnation, durable, durable_sequence, ..was };
-    Ok((past, control, writer, recovered))
+    Ok((log_state, control, writer, recovered))
 }
 
 /// Whether the command log of a stopped node has the start of a trading day, and therefore its
@@ -340,11 +341,11 @@ fn holds_a_day(commands: &mut Reader) -> Result<bool, NodeError> {
 pub(super) fn open_events(
     config: &Config,
     segment_bytes: u64,
-    past: Past,
+    log_state: LogState,
     now: Nanos,
     landmark: Option<Landmark>,
 ) -> Result<(Writer, Recovered), NodeError> {
-    if past != Past::Whole {
+    if log_state != LogState::Whole {
         // The event log may have events of lost commands.
         set_aside(&config.logs().events(), now)?;
     }

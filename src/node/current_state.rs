@@ -18,7 +18,7 @@ use super::{NodeError, known_limits};
 /// An error of the log, or [`NodeError::CommandsRetired`] if the log lacks its beginning and there
 /// is no usable snapshot.
 #[doc(hidden)]
-pub fn present_state(config: &Config) -> Result<Engine, NodeError> {
+pub fn current_state(config: &Config) -> Result<Engine, NodeError> {
     let commands = Reader::open(&config.logs().commands())?;
     let snapshots = Snapshots::new(&config.snapshots().directory);
     let limits = known_limits(&commands, &snapshots)?;

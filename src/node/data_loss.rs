@@ -24,12 +24,12 @@ impl CommandLogPast {
         let evidence = Evidence {
             control: Some(control),
             log_is_empty: false,
-            forgotten: control.boot_id != boot,
+            cache_lost: control.boot_id != boot,
             new_incarnation: false,
         };
         Self {
             known: Known { durable: control.durable, unsynced: unsynced(evidence) },
-            may_be_cut: judge(evidence) == Ok(Past::MaybeCut),
+            may_be_cut: judge(evidence) == Ok(LogState::MaybeCut),
         }
     }
 }
@@ -43,14 +43,14 @@ pub(super) struct Evidence<'a> {
     pub(super) log_is_empty: bool,
     /// Whether data was lost that was only in memory when the control file was written: the machine
     /// was restarted since, or the logs' file system was mounted again.
-    pub(super) forgotten: bool,
+    pub(super) cache_lost: bool,
     /// Whether the operator passed `--new-incarnation`.
     pub(super) new_incarnation: bool,
 }
 
 /// The state of a node's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Past {
+pub(super) enum LogState {
     /// There is no log: the node applies a market and starts its first day.
     None,
     /// The log has everything that was ever committed.
@@ -71,29 +71,29 @@ pub(super) enum Gone {
 }
 
 /// Determines the state of the log.
-pub(super) fn judge(evidence: Evidence<'_>) -> Result<Past, Gone> {
-    let Evidence { control, log_is_empty, forgotten, new_incarnation } = evidence;
+pub(super) fn judge(evidence: Evidence<'_>) -> Result<LogState, Gone> {
+    let Evidence { control, log_is_empty, cache_lost, new_incarnation } = evidence;
     match control {
-        None if log_is_empty => Ok(Past::None),
-        None if new_incarnation => Ok(Past::MaybeCut),
+        None if log_is_empty => Ok(LogState::None),
+        None if new_incarnation => Ok(LogState::MaybeCut),
         None => Err(Gone::Control),
         Some(known) if log_is_empty => {
             let was_durable = known.durable > Position::FIRST;
             if was_durable && !new_incarnation {
                 Err(Gone::Log(known.durable))
             } else {
-                Ok(Past::None)
+                Ok(LogState::None)
             }
         }
         // A loss counts until the trading day continues under a new session id, even if starts fail
         // in between.
-        Some(known) if new_incarnation || known.cut => Ok(Past::MaybeCut),
+        Some(known) if new_incarnation || known.cut => Ok(LogState::MaybeCut),
         // An orderly stop makes the log durable; with durability "disk" it is durable before each
         // commit. If only the process was killed, the kernel still has all written pages.
-        Some(known) if known.clean || !forgotten || known.durability == Durability::Disk => {
-            Ok(Past::Whole)
+        Some(known) if known.clean || !cache_lost || known.durability == Durability::Disk => {
+            Ok(LogState::Whole)
         }
-        Some(_) => Ok(Past::MaybeCut),
+        Some(_) => Ok(LogState::MaybeCut),
     }
 }
 
@@ -105,7 +105,7 @@ pub(super) fn unsynced(evidence: Evidence<'_>) -> u64 {
         return u64::MAX;
     }
     match evidence.control {
-        Some(known) if evidence.forgotten && !known.clean => match known.durability {
+        Some(known) if evidence.cache_lost && !known.clean => match known.durability {
             Durability::Memory => u64::MAX,
             Durability::Disk => UNSYNCED_BYTES_MAX,
         },
@@ -139,25 +139,25 @@ mod tests {
     };
 
     fn evidence(control: Option<&Control>) -> Evidence<'_> {
-        Evidence { control, log_is_empty: false, forgotten: false, new_incarnation: false }
+        Evidence { control, log_is_empty: false, cache_lost: false, new_incarnation: false }
     }
 
     #[test]
     fn a_killed_process_loses_nothing() {
-        assert_eq!(judge(evidence(Some(&DURABLE))), Ok(Past::Whole));
+        assert_eq!(judge(evidence(Some(&DURABLE))), Ok(LogState::Whole));
     }
 
     #[test]
     fn a_failed_machine_may_lose_commits_in_memory() {
-        let down = Evidence { forgotten: true, ..evidence(Some(&DURABLE)) };
-        assert_eq!(judge(down), Ok(Past::MaybeCut));
+        let down = Evidence { cache_lost: true, ..evidence(Some(&DURABLE)) };
+        assert_eq!(judge(down), Ok(LogState::MaybeCut));
         // The durability of the previous run counts, not that of the new one.
         let on_disk = Control { durability: Durability::Disk, ..DURABLE };
         let on_disk = Evidence { control: Some(&on_disk), ..down };
-        assert_eq!(judge(on_disk), Ok(Past::Whole));
+        assert_eq!(judge(on_disk), Ok(LogState::Whole));
         let stopped = Control { clean: true, ..DURABLE };
         let stopped = Evidence { control: Some(&stopped), ..down };
-        assert_eq!(judge(stopped), Ok(Past::Whole));
+        assert_eq!(judge(stopped), Ok(LogState::Whole));
 
         // The length of the end that may have gaps.
         assert_eq!(unsynced(down), u64::MAX);
@@ -170,28 +170,28 @@ mod tests {
     #[test]
     fn a_loss_counts_until_a_new_session_starts() {
         let cut = Control { cut: true, ..DURABLE };
-        assert_eq!(judge(evidence(Some(&cut))), Ok(Past::MaybeCut));
+        assert_eq!(judge(evidence(Some(&cut))), Ok(LogState::MaybeCut));
         let stopped = Control { clean: true, ..cut };
-        assert_eq!(judge(evidence(Some(&stopped))), Ok(Past::MaybeCut));
+        assert_eq!(judge(evidence(Some(&stopped))), Ok(LogState::MaybeCut));
         let empty = Control { durable: Position::FIRST, ..cut };
         let empty = Evidence { log_is_empty: true, ..evidence(Some(&empty)) };
-        assert_eq!(judge(empty), Ok(Past::None));
+        assert_eq!(judge(empty), Ok(LogState::None));
     }
 
     #[test]
     fn a_missing_durable_log_needs_the_operators_consent() {
         let gone = Evidence { log_is_empty: true, ..evidence(Some(&DURABLE)) };
         assert_eq!(judge(gone), Err(Gone::Log(Position(4_096))));
-        assert_eq!(judge(Evidence { new_incarnation: true, ..gone }), Ok(Past::None));
+        assert_eq!(judge(Evidence { new_incarnation: true, ..gone }), Ok(LogState::None));
         let in_memory = Control { durable: Position::FIRST, ..DURABLE };
-        assert_eq!(judge(Evidence { control: Some(&in_memory), ..gone }), Ok(Past::None));
+        assert_eq!(judge(Evidence { control: Some(&in_memory), ..gone }), Ok(LogState::None));
     }
 
     #[test]
     fn a_log_without_its_control_file_needs_the_operators_consent() {
         assert_eq!(judge(evidence(None)), Err(Gone::Control));
         let known = Evidence { new_incarnation: true, ..evidence(None) };
-        assert_eq!(judge(known), Ok(Past::MaybeCut));
-        assert_eq!(judge(Evidence { log_is_empty: true, ..evidence(None) }), Ok(Past::None));
+        assert_eq!(judge(known), Ok(LogState::MaybeCut));
+        assert_eq!(judge(Evidence { log_is_empty: true, ..evidence(None) }), Ok(LogState::None));
     }
 }

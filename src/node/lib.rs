@@ -58,7 +58,7 @@ pub use companion::StartCompanion as StartShadow;
 #[doc(hidden)]
 pub use companion::StartCompanion;
 #[doc(hidden)]
-pub use current_state::present_state;
+pub use current_state::current_state;
 pub use data_loss::CommandLogPast;
 use devices::Devices;
 use disk::DiskGuard;

@@ -120,7 +120,7 @@ impl Services {
         let thread = thread::Builder::new().name(name.to_owned()).spawn(move || {
             if let Err(error) = serve(&stop) {
                 error!(%error, service = name, "a service for subscribers failed: restart the node \
-                                                to get it back");
+                                                to restore it");
             }
         });
         self.threads.push(thread.map_err(NodeError::Thread)?);

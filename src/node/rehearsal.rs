@@ -32,12 +32,12 @@ pub(super) fn rehearse(
     let mut rest = commands;
     while !rest.is_empty() {
         let mut batch = Vec::new();
-        while let Ok((command, behind)) = split_record(rest)
+        while let Ok((command, remainder)) = split_record(rest)
             && batch.len() < FRAME_COMMANDS_MAX
         {
             frames.push_lines(command);
             batch.push(command);
-            rest = behind;
+            rest = remainder;
         }
         let (header, payload) = frames.seal(now);
         let mut events = FrameList::default();

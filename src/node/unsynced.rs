@@ -7,16 +7,19 @@ use std::{fs, io};
 use rialto_config::Config;
 use rialto_event_store::{Control, FailedSyncs, StoreError, is_blank_log, write_again};
 use rialto_protocol::types::Position;
-use rialto_runtime::log::{error, info, warn};
+use rialto_runtime::log::tracing::{error, info, warn};
 use rialto_runtime::sys::file::{BootId, is_volatile};
 use rialto_runtime::sys::log_positions::{POSITIONS_FILE, committed_in_this_boot};
 
 use super::NodeError;
 
+/// The log target that operators' filters name.
+const TARGET: &str = "rialto::node::forgotten";
+
 /// Whether the page cache of the logs was lost since the control file was written: the machine was
 /// restarted, or the file system of the logs was unmounted. The writer of a log keeps its positions
 /// file in memory; if that file is missing, so may commands be.
-pub(super) fn has_forgotten(
+pub(super) fn is_cache_lost(
     config: &Config,
     known: Option<&Control>,
     boot_id: BootId,
@@ -32,20 +35,23 @@ pub(super) fn has_forgotten(
 
 /// Writes the command log to the disk again if necessary, and then calls `open`, which receives
 /// whether the page cache was lost. Returns the log and the same answer. It can be `true` although
-/// `forgotten` is `false`: after a failed sync the kernel may have dropped single pages.
+/// `cache_lost` is `false`: after a failed sync the kernel may have dropped single pages.
 pub(super) fn open_written_again<T>(
     config: &Config,
-    (known, failed, forgotten): (Option<&Control>, FailedSyncs, bool),
+    (known, failed, cache_lost): (Option<&Control>, FailedSyncs, bool),
     open: impl Fn(bool) -> Result<T, NodeError>,
 ) -> Result<(T, bool), NodeError> {
-    if !forgotten {
+    if !cache_lost {
         if let Some(known) = known.filter(|known| !known.clean) {
             write_commands_again(config, known.durable, failed)?;
         }
         match open(false) {
             Err(NodeError::Store(damage @ StoreError::Damaged { .. })) if failed.commands => {
-                error!(%damage, "a sync had failed, and some commands are lost from memory too");
-                forget_positions(config)?;
+                error!(
+                    target: TARGET, %damage,
+                    "a sync had failed, and some commands are lost from memory too"
+                );
+                remove_positions(config)?;
             }
             opened => return Ok((opened?, false)),
         }
@@ -71,15 +77,21 @@ fn write_commands_again(
     let mut from = durable.0;
     if failed.commands {
         from = from.saturating_sub(DOUBTED_BYTES);
-        warn!(from, "a sync of the command log had failed: writing its end to the disk again");
+        warn!(
+            target: TARGET, from,
+            "a sync of the command log had failed: writing its end to the disk again"
+        );
     } else {
-        info!(from, "unclean end of the last process: writing the last commands to the disk again");
+        info!(
+            target: TARGET, from,
+            "unclean end of the last process: writing the last commands to the disk again"
+        );
     }
     Ok(write_again(&directory, Position(from))?)
 }
 
 /// Removes the file that tells how far the command log was committed in this boot.
-pub(super) fn forget_positions(config: &Config) -> Result<(), NodeError> {
+pub(super) fn remove_positions(config: &Config) -> Result<(), NodeError> {
     let positions = config.logs().commands().join(POSITIONS_FILE);
     match fs::remove_file(&positions) {
         Err(source) if source.kind() != io::ErrorKind::NotFound => {

@@ -10,7 +10,7 @@ use rialto_engine::Engine;
 use rialto_engine::matching::BookSide;
 use rialto_engine::order_manager::{Asset, Balance, Instrument, Port};
 use rialto_event_store::Reader;
-use rialto_node::present_state;
+use rialto_node::current_state;
 use rialto_protocol::types::command::{Command, PortUp};
 use rialto_protocol::types::{Date, InstrumentId, Nanos, PortKind, Price};
 use serde_json::{Value, json};
@@ -31,7 +31,7 @@ pub(super) struct Args {
 
 pub(super) fn show(args: &Args) -> Result<(), CliError> {
     let config = Config::load(&args.config)?;
-    let engine = present_state(&config)?;
+    let engine = current_state(&config)?;
     let mut commands = Reader::open(&config.logs().commands())?;
     let mut out = io::stdout().lock();
     let shown = if args.json {

@@ -1,7 +1,8 @@
 //! The order books: resting orders by instrument, side, price, visibility and time.
 //!
-//! At one price, shown orders trade before hidden ones. A reserve order shows a part at a time.
-//! When that part has traded, the next part is shown, with a new place after all shown orders.
+//! At one price, shown orders trade before hidden ones. A reserve (iceberg) order shows a part at a
+//! time. When that part has traded, the next part is shown, with a new place after all shown
+//! orders.
 //!
 //! Finding an order by its handle, the best price, or the first order at that price takes constant
 //! time. Adding a price takes time logarithmic in the number of prices. Nothing allocates after

@@ -42,23 +42,23 @@ impl OrderManager {
         self.count_open(firm, cash, side, notional);
     }
 
-    /// Releases what a plain order held for its last `open` shares, and no longer counts them.
-    /// Returns what [`OrderManager::hold_plain`] needs to undo this.
+    /// Releases what a fast-path order held for its last `open` shares, and no longer counts them.
+    /// Returns what [`OrderManager::hold_fast`] needs to undo this.
     #[inline(always)]
-    pub(crate) fn release_plain(&mut self, order: &OpenOrder, open: Quantity) -> Need {
+    pub(crate) fn release_fast(&mut self, order: &OpenOrder, open: Quantity) -> Need {
         let instrument = self.instruments.get(order.instrument.0.into()).expect("it trades");
         let notional = notional(order.worth(), open, instrument.scale);
         let notional = notional.expect("as when it was entered");
         let fee = if order.side.is_buy() { order.fee.hold(notional) } else { 0 };
         let shares = i64::from(open.0);
-        self.hold_plain(order, &Need { shares: -shares, notional: -notional, fee: -fee });
+        self.hold_fast(order, &Need { shares: -shares, notional: -notional, fee: -fee });
         Need { shares, notional, fee }
     }
 
-    /// Holds what a plain order needs while it rests, and counts its shares and value; less of each
-    /// if the numbers are negative. Enough must be available, unless the order held it before.
+    /// Holds what a fast-path order needs while it rests, and counts its shares and value; less of
+    /// each if the numbers are negative. Enough must be available, unless the order held it before.
     #[inline(always)]
-    pub(crate) fn hold_plain(&mut self, order: &OpenOrder, need: &Need) {
+    pub(crate) fn hold_fast(&mut self, order: &OpenOrder, need: &Need) {
         let &OpenOrder { side, firm, cash, shares, instrument, .. } = order;
         let row = self.firms.get_mut(firm.0.into()).expect("it has accounts");
         let traded = self.instruments.get(instrument.0.into()).expect("it trades");

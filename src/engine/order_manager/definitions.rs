@@ -162,7 +162,7 @@ pub struct Account {
     /// account's.
     #[serde(skip)]
     pub(crate) cash: BalanceId,
-    /// The balance of shares that its last plain order used. It, too, may be another account's.
+    /// The balance of shares that its last fast-path order used. It, too, may be another account's.
     #[serde(skip)]
     pub(super) shares: BalanceId,
     /// Short hashes of the account's recent orders.

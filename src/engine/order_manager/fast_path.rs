@@ -1,9 +1,9 @@
-//! Plain orders: limit orders for the day in continuous trading that show all their shares.
+//! The fast path for fully displayed day limit orders in continuous trading.
 //!
-//! Most orders are plain, so they have a short way: it reads only rows that the order changes
-//! anyway, and leaves out the checks of terms that a plain order does not have. It never rejects an
-//! order. If a check fails, or something has to be looked up or opened first, nothing has changed,
-//! and the order takes the way through [`checks`](super::checks), which decides.
+//! Most orders are of this kind. The fast path reads only rows that the order changes anyway, and
+//! leaves out the checks of terms that such an order does not have. It never rejects an order. If a
+//! check fails, or something has to be looked up or opened first, nothing has changed, and the
+//! order goes through the full [`checks`](super::checks), which decide.
 //!
 //! The rows of its port and its firm each have a number, `room`: so many more orders are certainly
 //! within their limits. An account has none, because its balances and counts change with each of
@@ -24,7 +24,7 @@ use super::{
     OrderManager, Port, Rates,
 };
 
-/// The other orders in the book when a plain order arrives.
+/// The other orders in the book when a fast-path order arrives.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Touch {
     /// The highest bid.
@@ -33,7 +33,7 @@ pub(crate) struct Touch {
     pub(crate) crosses: bool,
 }
 
-/// The rows and terms of a plain order that passed the checks.
+/// The rows and terms of a fast-path order that passed the checks.
 #[derive(Clone, Copy)]
 pub(crate) struct Admitted {
     /// Whether the order trades on arrival.
@@ -53,7 +53,7 @@ pub(crate) struct Admitted {
     rates: Rates,
 }
 
-/// What a plain order holds and counts while it rests.
+/// What a fast-path order holds and counts while it rests.
 #[derive(Clone, Copy)]
 pub(crate) struct Need {
     /// The order's shares, which a sale holds.
@@ -65,19 +65,19 @@ pub(crate) struct Need {
 }
 
 impl OrderManager {
-    /// Checks a plain order and counts its message, as [`OrderManager::admit`] does. If the order
-    /// rests, also holds and counts what it needs, as [`OrderManager::commit`] does. `None` if the
-    /// order needs the full checks; then nothing has changed. `touch` looks at the book. An order
-    /// that replaces another one is never a duplicate.
+    /// Checks a fast-path order and counts its message, as [`OrderManager::admit`] does. If the
+    /// order rests, also holds and counts what it needs, as [`OrderManager::commit`] does. `None`
+    /// if the order needs the full checks; then nothing has changed. `touch` looks at the book. An
+    /// order that replaces another one is never a duplicate.
     #[inline(always)]
-    pub(crate) fn enter_plain(
+    pub(crate) fn enter_fast(
         &mut self,
         order: &NewOrder,
         now: Nanos,
         replaces: bool,
         touch: impl FnOnce(InstrumentId, Side) -> Touch,
     ) -> Option<Admitted> {
-        let side = plain_side(order)?;
+        let side = eligible_side(order)?;
         let port_id = order.header.port;
         let port = self.ports.get(port_id.0)?;
         let named = if order.account.is_none() { port.default_account } else { order.account };
@@ -169,7 +169,7 @@ impl OrderManager {
         })
     }
 
-    /// The admission of a plain order that trades on arrival.
+    /// The admission of a fast-path order that trades on arrival.
     pub(crate) fn admission(&self, order: &NewOrder, admitted: &Admitted) -> Admission {
         let &Admitted { instrument, side, firm, account, notional, rates, .. } = admitted;
         let row = self.instruments.get(instrument.0.into()).expect("it was found before");
@@ -193,10 +193,10 @@ impl OrderManager {
         }
     }
 
-    /// Adds a plain order that began to rest, and updates the counts of open orders. The feed knows
-    /// it as `shown_as`; the orders that it replaced in turn have `executed` these shares.
+    /// Adds a fast-path order that began to rest, and updates the counts of open orders. The feed
+    /// knows it as `shown_as`; the orders that it replaced in turn have `executed` these shares.
     #[inline(always)]
-    pub(crate) fn open_plain(
+    pub(crate) fn open_fast(
         &mut self,
         handle: OrderHandle,
         order: &NewOrder,
@@ -259,8 +259,8 @@ impl Need {
     }
 }
 
-/// The side of an order, if its terms are plain.
-fn plain_side(order: &NewOrder) -> Option<Side> {
+/// The side of an order, if its terms are eligible for the fast path.
+fn eligible_side(order: &NewOrder) -> Option<Side> {
     let side = match order.side {
         b'B' => Side::Buy,
         b'S' => Side::Sell,

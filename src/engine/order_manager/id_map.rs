@@ -163,7 +163,7 @@ impl IdMap {
     /// If the key is in use or the number is 0. Callers check this first.
     #[doc(hidden)]
     pub fn insert(&mut self, key: u64, id: u32, is_key: impl Fn(u32) -> bool) {
-        assert_ne!(id, 0, "0 is no number");
+        assert_ne!(id, 0, "row numbers begin at 1");
         if (self.len + 1) * 5 > self.slots() * 3 {
             self.grow();
         }

@@ -1,4 +1,4 @@
-//! The references of transfers, which make sure that each transfer is carried out once.
+//! The references of transfers, which make transfers idempotent: each is carried out once.
 //!
 //! A reference is remembered on the day it was used and on the next. So a deposit that is retried
 //! over night is not carried out twice; a later retry must first check the outcome. A day has room

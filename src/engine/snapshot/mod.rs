@@ -103,14 +103,14 @@ impl Engine {
             now,
             samples,
             // Working memory.
-            behind: _,
+            to_cancel: _,
             // For tests only.
             #[cfg(any(test, feature = "stories"))]
                 guesses_wildly: _,
             #[cfg(test)]
                 checks_fully: _,
             #[cfg(test)]
-                plain_commands: _,
+                fast_path_commands: _,
         } = self;
         let version = self.version();
         let format = manager.rules.snapshot_format();

@@ -1,5 +1,4 @@
-//! Compares the short way of plain commands with the full checks: both must give the same events
-//! and the same state.
+//! Compares the fast path with the full checks: both must give the same events and the same state.
 
 use proptest::prelude::*;
 
@@ -10,7 +9,7 @@ use super::script;
 use super::world::{SEED, SEGMENT_BYTES, World};
 
 /// Applies the commands of a world again, all with the full checks. Returns how many of them had
-/// gone the short way.
+/// taken the fast path.
 fn compare(world: &World) -> u64 {
     let mut twin = Engine::new(&Capacity::SMALL.limits(SEGMENT_BYTES), SEED);
     twin.checks_fully = true;
@@ -18,14 +17,14 @@ fn compare(world: &World) -> u64 {
     for (header, payload) in &world.command_log.0 {
         twin.apply(header, payload, &mut events).unwrap();
     }
-    assert!(events == world.events, "the short way gives other events");
-    assert!(twin.snapshot() == world.engine.snapshot(), "the short way gives another state");
-    assert_eq!((twin.counters, twin.plain_commands), (world.engine.counters, 0));
-    world.engine.plain_commands
+    assert!(events == world.events, "the fast path gives other events");
+    assert!(twin.snapshot() == world.engine.snapshot(), "the fast path gives another state");
+    assert_eq!((twin.counters, twin.fast_path_commands), (world.engine.counters, 0));
+    world.engine.fast_path_commands
 }
 
 #[test]
-fn plain_orders_and_their_cancels_go_the_short_way() {
+fn simple_limit_orders_and_their_cancels_take_the_fast_path() {
     let mut world = World::open();
     for line in [
         // The first order opens balances.

@@ -107,9 +107,9 @@ impl Follower {
         self.follow_with(frames_max, |_, _, _, _| ())
     }
 
-    /// The same, and hands each event on behind the views: with its header, its sequence and its
-    /// log time. So somebody who keeps more than the market reads the log only once. Whenever the
-    /// views begin again, so do the events, with the beginning of a day.
+    /// Like `follow`, and passes each event on after the views: with its header, its sequence and
+    /// its log time. So a caller that keeps more than the market reads the log only once. Whenever
+    /// the views begin again, so do the events, with the beginning of a day.
     ///
     /// # Errors
     /// As [`Follower::follow`].

@@ -246,7 +246,7 @@ mod tests {
         frame(MacAddress([2, 0, 0, 0, 0, 1]), ETHER_TYPE_IPV4, &packet)
     }
 
-    fn question_of(sender: Ipv4Addr) -> Vec<u8> {
+    fn arp_request_of(sender: Ipv4Addr) -> Vec<u8> {
         let arp = ArpPacket {
             operation: ArpOperation::Request,
             sender_mac: MacAddress([2, 0, 0, 0, 0, 9]),
@@ -295,11 +295,11 @@ mod tests {
                 let shard = spread.shard_of(host);
                 let way = if shard == own { Way::Here } else { Way::To(shard) };
                 assert_eq!(part.way_of(&packet_of(host)), (way, Some(host)));
-                assert_eq!(part.way_of(&question_of(host)), (way, None));
+                assert_eq!(part.way_of(&arp_request_of(host)), (way, None));
             }
         }
         let part = &parts[3];
-        assert_eq!(part.way_of(&question_of(router)), (Way::All, None));
+        assert_eq!(part.way_of(&arp_request_of(router)), (Way::All, None));
         let group = frame(MacAddress([1, 0, 0x5e, 0, 0, 1]), ETHER_TYPE_IPV4, &[0; 20]);
         assert_eq!(part.way_of(&group).0, Way::To(0));
         for nobodys in [vec![], vec![0; 13], packet_of(router)[..29].to_vec(), vec![7; 60]] {

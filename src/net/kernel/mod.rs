@@ -287,7 +287,7 @@ impl KernelTransport {
 
     /// Whether `source` may open another connection now.
     fn may_ask(&mut self, source: Ipv4Addr) -> bool {
-        self.source_limit.take_question(MacAddress::default(), source, self.clock.now())
+        self.source_limit.take_request(MacAddress::default(), source, self.clock.now())
     }
 
     /// Takes over a change of the allowed addresses, and resets the connections that it excludes.

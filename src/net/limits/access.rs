@@ -52,8 +52,8 @@ impl AccessList {
     #[must_use]
     pub fn permits(&self, address: Ipv4Addr) -> bool {
         let address = address.to_bits();
-        let behind = self.ranges.partition_point(|&(first, _)| first <= address);
-        behind.checked_sub(1).is_some_and(|at| address <= self.ranges[at].1)
+        let after = self.ranges.partition_point(|&(first, _)| first <= address);
+        after.checked_sub(1).is_some_and(|at| address <= self.ranges[at].1)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Rate limits with bursts.
+//! Token buckets: rate limits with bursts.
 //!
 //! A limit stores a single time (generic cell rate algorithm), and a refusal does not change it.
 

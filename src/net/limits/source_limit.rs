@@ -17,20 +17,20 @@ use crate::ethernet::MacAddress;
 #[derive(Debug)]
 pub(crate) struct SourceLimit {
     frames: Rate,
-    questions: Rate,
+    requests: Rate,
     senders: Recent<Buckets>,
 }
 
-/// State of one sender's two limits: the time at which each is full again.
+/// One sender's two token buckets: the time at which each is full again.
 #[derive(Clone, Copy, Debug, Default)]
 struct Buckets {
     frames: Nanos,
-    questions: Nanos,
+    requests: Nanos,
 }
 
 impl Lasting for Buckets {
     fn until(&self) -> Nanos {
-        self.frames.max(self.questions)
+        self.frames.max(self.requests)
     }
 }
 
@@ -40,8 +40,8 @@ const SENDERS_MAX: usize = 8_192;
 const FRAMES_BURST_DIVISOR: u64 = 10;
 /// Requests per second from one sender. A broker that has lost all its sessions opens them again at
 /// once, so the burst is the number of connections that one address may have.
-const QUESTIONS_PER_SECOND_MAX: u64 = 2_000;
-const QUESTIONS_BURST_MIN: u64 = 64;
+const REQUESTS_PER_SECOND_MAX: u64 = 2_000;
+const REQUESTS_BURST_MIN: u64 = 64;
 
 impl SourceLimit {
     /// Limits each sender to `frames_per_second` frames. The burst for requests is
@@ -49,10 +49,10 @@ impl SourceLimit {
     pub(crate) fn new(frames_per_second: u32, connections_per_source_max: usize) -> Self {
         let frames = u64::from(frames_per_second);
         let burst = (frames / FRAMES_BURST_DIVISOR).max(1);
-        let questions = QUESTIONS_BURST_MIN.max(connections_per_source_max as u64);
+        let requests = REQUESTS_BURST_MIN.max(connections_per_source_max as u64);
         Self {
             frames: Rate::new(frames, burst),
-            questions: Rate::new(QUESTIONS_PER_SECOND_MAX, questions),
+            requests: Rate::new(REQUESTS_PER_SECOND_MAX, requests),
             senders: Recent::new(SENDERS_MAX),
         }
     }
@@ -64,9 +64,9 @@ impl SourceLimit {
     }
 
     /// Whether a connection request or an ARP request of this sender is answered.
-    pub(crate) fn take_question(&mut self, mac: MacAddress, host: Ipv4Addr, now: Nanos) -> bool {
+    pub(crate) fn take_request(&mut self, mac: MacAddress, host: Ipv4Addr, now: Nanos) -> bool {
         let buckets = self.senders.entry(key(mac, host));
-        self.questions.take(&mut buckets.questions, now)
+        self.requests.take(&mut buckets.requests, now)
     }
 }
 
@@ -105,7 +105,7 @@ mod tests {
     fn a_sender_may_open_all_its_connections_at_once() {
         for (share, at_once) in [(8, 64), (500, 500)] {
             let mut limit = SourceLimit::new(1_000_000, share);
-            let asked = (0..2_000).filter(|_| limit.take_question(MAC, host(2), NOW));
+            let asked = (0..2_000).filter(|_| limit.take_request(MAC, host(2), NOW));
             assert_eq!(asked.count(), at_once);
         }
     }

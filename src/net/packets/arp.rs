@@ -300,15 +300,15 @@ mod tests {
     fn an_unknown_host_is_requested_once_a_second_until_it_answers() {
         let mut neighbours = neighbours();
         let at = |millis| Nanos::from_millis(millis);
-        let (mac, question) = neighbours.find(THEIRS, at(0));
-        assert_eq!((mac, question.unwrap().target), (None, THEIRS));
+        let (mac, arp_request) = neighbours.find(THEIRS, at(0));
+        assert_eq!((mac, arp_request.unwrap().target), (None, THEIRS));
         assert_eq!(neighbours.find(THEIRS, at(999)), (None, None));
         assert!(neighbours.find(THEIRS, at(1000)).1.is_some());
         neighbours.take(&packet(ArpOperation::Reply, THEIRS, OURS), at(1001));
         assert_eq!(neighbours.find(THEIRS, at(1002)), (Some(THEIR_MAC), None));
-        let (mac, question) = neighbours.find(THEIRS, at(61_001));
+        let (mac, arp_request) = neighbours.find(THEIRS, at(61_001));
         assert!(
-            mac.is_some() && question.is_some(),
+            mac.is_some() && arp_request.is_some(),
             "the old answer is used until the new one arrives"
         );
     }

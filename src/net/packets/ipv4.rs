@@ -131,7 +131,7 @@ pub fn checksum(sum: u32) -> u16 {
     !(folded as u16)
 }
 
-/// An address with the length of its network prefix, such as `10.9.0.0/24`.
+/// An address with the length of its network prefix in CIDR notation, such as `10.9.0.0/24`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ipv4Network {
     address: Ipv4Addr,

@@ -108,9 +108,9 @@ impl<D: Device> ClientHost<D> {
     }
 
     fn egress(&mut self) {
-        let (known, question) = self.neighbours.find(*self.server.ip(), self.now);
-        if let Some(question) = question {
-            send_arp(&mut self.device, MacAddress::BROADCAST, &question);
+        let (known, arp_request) = self.neighbours.find(*self.server.ip(), self.now);
+        if let Some(arp_request) = arp_request {
+            send_arp(&mut self.device, MacAddress::BROADCAST, &arp_request);
         }
         if let Some(server) = known {
             let mut link = Link::to(&mut self.device, server);

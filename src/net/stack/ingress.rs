@@ -136,7 +136,7 @@ impl<D: Device> Stack<D> {
             packet.operation == ArpOperation::Request && packet.target == self.config.address;
         // Limited by the Ethernet address alone, because the IPv4 address may be forged.
         let now = self.clock.now();
-        if asks && !self.source_limit.take_question(from, Ipv4Addr::UNSPECIFIED, now) {
+        if asks && !self.source_limit.take_request(from, Ipv4Addr::UNSPECIFIED, now) {
             self.counters.source_questions += 1;
             return;
         }
@@ -300,7 +300,7 @@ impl<D: Device> Stack<D> {
     /// genuine peers repeat them.
     fn accept(&mut self, from: MacAddress, peer: SocketAddrV4, packet: &[u8]) {
         let now = self.clock.now();
-        if !self.source_limit.take_question(from, *peer.ip(), now) {
+        if !self.source_limit.take_request(from, *peer.ip(), now) {
             self.counters.source_questions += 1;
             return;
         }

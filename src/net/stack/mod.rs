@@ -431,9 +431,9 @@ impl<D: Device> Stack<D> {
         }
         let on_link = self.neighbours.network().contains(host);
         let hop = if on_link { host } else { self.config.gateway? };
-        let (known, question) = self.neighbours.find(hop, self.clock.now());
-        if let Some(question) = question {
-            send_arp(&mut self.device, MacAddress::BROADCAST, &question);
+        let (known, arp_request) = self.neighbours.find(hop, self.clock.now());
+        if let Some(arp_request) = arp_request {
+            send_arp(&mut self.device, MacAddress::BROADCAST, &arp_request);
         }
         known
     }

@@ -27,13 +27,13 @@ use crate::boot::{
     Booted, Order, TERM_GRACE_MS, books_to, check_place, day_again, first_commands, first_day,
     index_seed, is_near, landmarks, open_events, open_kept_events, open_log, say_opened, set_aside,
 };
-use crate::data_loss::Past;
+use crate::data_loss::LogState;
 use crate::durable::SharedControl;
 use crate::progress::Progress;
 use crate::rehearsal::rehearse;
 use crate::restart::{Restart, Resumed};
 use crate::retention::Held;
-use crate::unsynced::{forget_positions, has_forgotten, open_written_again};
+use crate::unsynced::{is_cache_lost, open_written_again, remove_positions};
 use crate::venue::is_late;
 use crate::{NodeError, Start, known_limits};
 
@@ -53,19 +53,19 @@ pub(crate) fn boot(
     let is_whole = |known: Control| Control { clean: known.clean || image.is_some(), ..known };
     let known = file.state().copied().map(is_whole);
     let boot_id = boot_id().map_err(NodeError::BootId)?;
-    let forgotten = has_forgotten(config, known.as_ref(), boot_id)?;
+    let cache_lost = is_cache_lost(config, known.as_ref(), boot_id)?;
     let log_is_empty = is_blank_log(&logs.commands())?;
     if !log_is_empty {
         check_past(config, known.as_ref(), &start)?;
     }
-    let life = |forgotten| {
+    let life = |cache_lost| {
         let control = known.as_ref();
         let new_incarnation = start.new_incarnation;
-        let evidence = Evidence { control, log_is_empty, forgotten, new_incarnation, now };
+        let evidence = Evidence { control, log_is_empty, cache_lost, new_incarnation, now };
         life(evidence).map_err(|gone| NodeError::gone(gone, config))
     };
     // For missing files, this error is more precise than that of opening a damaged log.
-    life(forgotten)?;
+    life(cache_lost)?;
     let mut was = known.unwrap_or_default();
     if let Some(image) = image.filter(|image| image.members_index > was.members_index) {
         (was.members, was.members_index) = (image.members.to_records(), image.members_index);
@@ -77,10 +77,10 @@ pub(crate) fn boot(
     let restart = Restart::begin(&snapshots, (&configured, seed))?;
     // With `--new-incarnation` the log is in doubt, so all of it is checked.
     let landmark = landmark.filter(|_| !start.new_incarnation);
-    let open = |forgotten| open_commands(config, &was, &start, (forgotten, landmark));
-    let past = (known.as_ref(), file.failed_syncs(), forgotten);
-    let (commands, forgotten) = open_written_again(config, past, open)?;
-    let life = life(forgotten)?;
+    let open = |cache_lost| open_commands(config, &was, &start, (cache_lost, landmark));
+    let last_run = (known.as_ref(), file.failed_syncs(), cache_lost);
+    let (commands, cache_lost) = open_written_again(config, last_run, open)?;
+    let life = life(cache_lost)?;
     let commands = committed_as_snapshots_know(commands, &snapshots)?;
 
     let id = NodeId { host: config.node().id, incarnation: life.incarnation() };
@@ -103,7 +103,7 @@ pub(crate) fn boot(
         durable if durable <= commands.reader().committed() => (durable, was.durable_sequence),
         _ => (Position::FIRST, 1),
     };
-    let may_lack = forgotten || matches!(life, Life::Begins(_));
+    let may_lack = cache_lost || matches!(life, Life::Begins(_));
     let events = if is_late(&commands.reader()) {
         open_late_events(config, (&limits, &commands, &snapshots), may_lack, events_landmark)?
     } else {
@@ -124,7 +124,7 @@ pub(crate) fn boot(
         session,
         ..was
     };
-    file.begin(&begins, forgotten)?;
+    file.begin(&begins, cache_lost)?;
     let members = Members::from_records(&members);
     info!(%id, ?life, ?members, "starting as a node of the cluster");
     name_missing(&members, cluster);
@@ -257,13 +257,13 @@ fn open_commands(
     config: &Config,
     was: &Control,
     start: &Start,
-    (forgotten, landmark): (bool, Option<Landmark>),
+    (cache_lost, landmark): (bool, Option<Landmark>),
 ) -> Result<CommandLog, NodeError> {
     let logs = config.logs();
     let durable = if start.new_incarnation { Position::FIRST } else { was.durable };
     let unsynced = if start.new_incarnation {
         u64::MAX
-    } else if !forgotten || was.clean {
+    } else if !cache_lost || was.clean {
         0
     } else {
         match was.durability {
@@ -274,7 +274,7 @@ fn open_commands(
     if start.new_incarnation {
         // Removes positions that an earlier incarnation knew to be committed, because those frames
         // may be lost.
-        forget_positions(config)?;
+        remove_positions(config)?;
     }
     let kind = LogKind::Commands;
     let options = Options::new(kind, logs.command_segment_bytes);
@@ -319,7 +319,7 @@ fn open_derived(
     let bytes = limits.event_segment_bytes;
     let committed = commands.committed();
     let mut events = if committed == 0 {
-        open_events(config, bytes, Past::None, now, None)?.0
+        open_events(config, bytes, LogState::None, now, None)?.0
     } else if may_lack {
         let options = Options::new(LogKind::Events, bytes);
         let options = Options { unsynced: u64::MAX, last_index: committed, ..options };
@@ -334,7 +334,7 @@ fn open_derived(
             opened => opened?.0,
         }
     } else {
-        open_events(config, bytes, Past::Whole, now, landmark)?.0
+        open_events(config, bytes, LogState::Whole, now, landmark)?.0
     };
     // The engine compares the existing events before any session is served from them.
     events.commit(events.chain().end);

@@ -15,7 +15,7 @@ pub(super) struct Evidence<'a> {
     /// Whether the command log has no frame.
     pub(super) log_is_empty: bool,
     /// Whether data was lost that was only in memory when the control file was written.
-    pub(super) forgotten: bool,
+    pub(super) cache_lost: bool,
     /// Whether the operator passed `--new-incarnation`.
     pub(super) new_incarnation: bool,
     /// The current time.
@@ -46,7 +46,7 @@ impl Life {
 /// # Errors
 /// The missing part, if the operator should look for it first.
 pub(super) fn life(evidence: Evidence<'_>) -> Result<Life, Gone> {
-    let Evidence { control, log_is_empty, forgotten, new_incarnation, now } = evidence;
+    let Evidence { control, log_is_empty, cache_lost, new_incarnation, now } = evidence;
     let Some(known) = control else {
         let first = u32::try_from(now.second()).unwrap_or(u32::MAX);
         return if log_is_empty || new_incarnation {
@@ -64,7 +64,7 @@ pub(super) fn life(evidence: Evidence<'_>) -> Result<Life, Gone> {
         let was_durable = known.durable > Position::FIRST;
         return if was_durable { Err(Gone::Log(known.durable)) } else { Ok(Life::Begins(next)) };
     }
-    let lost = forgotten && !known.clean && known.durability == Durability::Memory;
+    let lost = cache_lost && !known.clean && known.durability == Durability::Memory;
     Ok(if lost { Life::Begins(next) } else { Life::Goes(known.incarnation) })
 }
 
@@ -78,7 +78,7 @@ mod tests {
 
     fn evidence(control: Option<&Control>) -> Evidence<'_> {
         let now = Nanos::from_secs(1_800_000_000);
-        Evidence { control, log_is_empty: false, forgotten: false, new_incarnation: false, now }
+        Evidence { control, log_is_empty: false, cache_lost: false, new_incarnation: false, now }
     }
 
     #[test]
@@ -89,7 +89,7 @@ mod tests {
     #[test]
     fn a_node_that_lost_memory_gets_a_new_incarnation() {
         let known = known();
-        let down = Evidence { forgotten: true, ..evidence(Some(&known)) };
+        let down = Evidence { cache_lost: true, ..evidence(Some(&known)) };
         assert_eq!(life(down), Ok(Life::Begins(8)));
         let on_disk = Control { durability: Durability::Disk, ..known };
         assert_eq!(life(Evidence { control: Some(&on_disk), ..down }), Ok(Life::Goes(7)));

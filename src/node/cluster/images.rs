@@ -177,13 +177,13 @@ impl OpenImage {
         bytes.resize(length, 0);
         let mut rest = bytes.as_mut_slice();
         for (which, at, count) in self.description.pieces(offset, length) {
-            let (piece, behind) = rest.split_at_mut(count);
+            let (piece, remainder) = rest.split_at_mut(count);
             match which {
                 0 => self.snapshot.read_exact_at(piece, at)?,
                 1 => self.commands.read_at(at, piece)?,
                 _ => self.events.read_at(at, piece)?,
             }
-            rest = behind;
+            rest = remainder;
         }
         Ok(())
     }
@@ -206,7 +206,7 @@ impl Images for NodeImages {
             Err(error) => {
                 let why = Some(error.to_string());
                 if self.said != why {
-                    warn!(%error, "cannot make an image for another node");
+                    warn!(%error, "cannot create an image for another node");
                     self.said = why;
                 }
                 return None;
@@ -277,13 +277,13 @@ impl Images for NodeImages {
             return Err(format!("part {part} of an image has {} bytes", bytes.len()).into());
         }
         for (which, at, count) in taking.description.pieces(offset, length) {
-            let (piece, behind) = bytes.split_at(count);
+            let (piece, remainder) = bytes.split_at(count);
             match which {
                 0 => taking.snapshot.write_all_at(piece, at)?,
                 1 => taking.commands.write_at(at, piece)?,
                 _ => taking.events.write_at(at, piece)?,
             }
-            bytes = behind;
+            bytes = remainder;
         }
         Ok(())
     }

@@ -77,12 +77,12 @@ impl Intake {
         let Some((port, received)) = tracer.command() else { return };
         let receive_time = self.log_time(received);
         let mut rest = self.batch();
-        while let Ok((record, behind)) = split_record(rest) {
+        while let Ok((record, remainder)) = split_record(rest) {
             let header = CommandHeader::view(record);
             if header.is_some_and(|h| h.port == port && h.receive_time == receive_time) {
                 return tracer.reach(Step::Taken);
             }
-            rest = behind;
+            rest = remainder;
         }
     }
 

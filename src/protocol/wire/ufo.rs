@@ -281,7 +281,7 @@ impl<'a> Upstream<'a> {
     /// # Errors
     /// [`UfoError`]: the bytes after the message cannot be read either.
     pub fn parse(datagram: &'a [u8]) -> Result<(Self, &'a [u8]), UfoError> {
-        let (message, behind) = split_block(datagram).ok_or(UfoError::Short)?;
+        let (message, remainder) = split_block(datagram).ok_or(UfoError::Short)?;
         let (&kind, rest) = message.split_first().ok_or(UfoError::Short)?;
         let (message, rest) = match kind {
             kind::LOGIN_REQUEST => {
@@ -303,7 +303,7 @@ impl<'a> Upstream<'a> {
             kind::LOGOFF => (Self::Logoff, rest),
             unknown => return Err(UfoError::UnknownType(unknown)),
         };
-        if rest.is_empty() { Ok((message, behind)) } else { Err(UfoError::Long(kind)) }
+        if rest.is_empty() { Ok((message, remainder)) } else { Err(UfoError::Long(kind)) }
     }
 
     /// Writes the length of the message and then the message at `at` of a datagram, and returns the
@@ -401,9 +401,9 @@ mod tests {
         }
         let mut rest = &datagram[..end];
         for (message, _) in golden {
-            let (found, behind) = Upstream::parse(rest).unwrap();
+            let (found, remainder) = Upstream::parse(rest).unwrap();
             assert_eq!(found, message);
-            rest = behind;
+            rest = remainder;
         }
         assert!(rest.is_empty());
     }
@@ -502,9 +502,9 @@ mod tests {
             }
             let mut rest = &datagram[..end];
             for message in sent {
-                let (found, behind) = Upstream::parse(rest).unwrap();
+                let (found, remainder) = Upstream::parse(rest).unwrap();
                 prop_assert_eq!(found, message);
-                rest = behind;
+                rest = remainder;
             }
             prop_assert!(rest.is_empty());
         }
@@ -522,9 +522,9 @@ mod tests {
                 assert_eq!(messages.count(), count);
             }
             let mut rest = bytes;
-            while let Ok((_, behind)) = Upstream::parse(rest) {
-                assert!(behind.len() < rest.len());
-                rest = behind;
+            while let Ok((_, remainder)) = Upstream::parse(rest) {
+                assert!(remainder.len() < rest.len());
+                rest = remainder;
             }
         });
     }

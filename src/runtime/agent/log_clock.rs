@@ -1,8 +1,8 @@
 //! Log time, the clock of the command log, computed from steady time and the system's clock.
 //!
 //! Log time continues from the end of the log as fast as steady time. While it differs from the
-//! system's clock, it runs up to a tenth faster or slower. So when a clock is set, a node restarts
-//! or the leader changes, the market's timers are neither held up nor fired all at once.
+//! system's clock, it runs up to 10 % faster or slower. So when a clock is set, a node restarts or
+//! the leader changes, the market's timers are neither held up nor fired all at once.
 
 use std::fmt;
 
@@ -77,12 +77,12 @@ impl LogClock {
         if ahead > behind {
             warn!(
                 %by, %until,
-                "log time is ahead of the system's clock, and runs a tenth slower until they agree"
+                "log time is ahead of the system's clock, and runs 10 % slower until they agree"
             );
         } else {
             warn!(
                 %by, %until,
-                "log time is behind the system's clock, and runs a tenth faster until they agree; \
+                "log time is behind the system's clock, and runs 10 % faster until they agree; \
                  a restart sets it at once"
             );
         }

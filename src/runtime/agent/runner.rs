@@ -39,11 +39,11 @@ impl Composite {
     }
 
     /// Runs the agent with index `agent` a second time in each duty cycle, right after the one with
-    /// index `behind`. This is for a stage at both ends of the pipeline, so that answers leave in
-    /// the cycle in which their requests arrived.
+    /// index `predecessor`. This is for a stage at both ends of the pipeline, so that answers leave
+    /// in the cycle in which their requests arrived.
     #[must_use]
-    pub fn revisiting(mut self, agent: usize, behind: usize) -> Self {
-        let after = self.visits.iter().position(|&visited| visited == behind);
+    pub fn revisiting(mut self, agent: usize, predecessor: usize) -> Self {
+        let after = self.visits.iter().position(|&visited| visited == predecessor);
         self.visits.insert(after.map_or(self.visits.len(), |at| at + 1), agent);
         self
     }

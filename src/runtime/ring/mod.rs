@@ -1,7 +1,7 @@
 //! Rings between stages: lock-free queues of 64-byte lines with one producer and one consumer.
 //!
 //! A message consists of whole lines, and its second byte is their number, as in records of the
-//! logs. A full ring is reported to the caller; nothing waits.
+//! logs. Backpressure is a returned value: a full ring is reported, and nothing waits.
 
 use rialto_protocol::types::Line;
 use rtrb::chunks::ChunkError;

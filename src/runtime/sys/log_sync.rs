@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn what_another_mapping_wrote_is_on_the_disk_behind_a_sync() {
+    fn a_sync_writes_the_pages_of_another_mapping() {
         let file = tempfile::NamedTempFile::new_in("/var/tmp").unwrap();
         let (file, path) = file.into_parts();
         io::Write::write_all(&mut &file, &vec![7; 1 << 16]).unwrap();
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn behind_the_end_of_the_file_there_is_nothing_to_do() {
+    fn a_range_after_the_end_of_the_file_is_ignored() {
         let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
         std::fs::write(&path, [7; 100]).unwrap();
         let map = SyncMap::open(&path).unwrap();

@@ -70,8 +70,8 @@ mod tests {
     /// The number of page faults of this thread that needed no disk.
     fn faults() -> u64 {
         let stat = fs::read_to_string("/proc/thread-self/stat").unwrap();
-        let (_, behind_the_name) = stat.rsplit_once(") ").unwrap();
-        behind_the_name.split(' ').nth(7).unwrap().parse().unwrap()
+        let (_, after_the_name) = stat.rsplit_once(") ").unwrap();
+        after_the_name.split(' ').nth(7).unwrap().parse().unwrap()
     }
 
     #[test]

@@ -132,12 +132,12 @@ pub fn inherited(number: RawFd) -> io::Result<OwnedFd> {
 /// # Errors
 /// An error of the operating system.
 pub fn die_with(parent: u32) -> io::Result<bool> {
-    const BEHIND_STANDARD_ERROR: libc::c_uint = 3;
+    const AFTER_STANDARD_ERROR: libc::c_uint = 3;
     // SAFETY: takes only numbers.
     let bound = unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) };
     // SAFETY: takes only numbers. This process has not opened any file yet, so none of these is in
     // use.
-    let closed = unsafe { libc::close_range(BEHIND_STANDARD_ERROR, libc::c_uint::MAX, 0) };
+    let closed = unsafe { libc::close_range(AFTER_STANDARD_ERROR, libc::c_uint::MAX, 0) };
     if (bound, closed) == (0, 0) {
         Ok(std::os::unix::process::parent_id() == parent)
     } else {

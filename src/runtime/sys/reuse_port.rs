@@ -26,7 +26,7 @@ const SHIFT: u32 = 16;
 /// # Panics
 /// If `count` is 0.
 pub fn choose_by_source(socket: impl AsFd, count: u32) -> io::Result<()> {
-    assert!(count > 0, "a port has a socket");
+    assert!(count > 0, "a shared port needs at least one socket");
     let mut instructions: [libc::sock_filter; INSTRUCTIONS] = [
         instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, SOURCE_ADDRESS),
         instruction(libc::BPF_ALU | libc::BPF_MUL | libc::BPF_K, MULTIPLIER),

@@ -18,7 +18,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 pub use self::attributed::AttributedOrder;
 pub use self::broken::BrokenTrade;
 pub use self::cross::{CrossTrade, Imbalance, OrderExecutedWithPrice};
-#[expect(deprecated, reason = "programs of others may use it")]
+#[expect(deprecated, reason = "third-party programs may use it")]
 pub use self::emit::emit;
 pub use self::emit::emit_listed;
 pub use self::listing::{Listing, PRICE_DECIMALS};

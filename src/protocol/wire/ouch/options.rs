@@ -55,7 +55,7 @@ pub struct Options {
     pub min_quantity: u32,
     /// OUCH customer type.
     pub customer_type: u8,
-    /// The displayed part of a reserve order.
+    /// The displayed part of a reserve (iceberg) order.
     pub max_floor: u32,
     /// OUCH price type.
     pub price_type: u8,
@@ -252,11 +252,11 @@ pub(crate) const fn price_decimals_element(decimals: u8) -> [u8; PRICE_DECIMALS_
 #[must_use]
 pub fn taken_price_decimals(mut elements: &[u8]) -> Option<u8> {
     while let Some((&length, rest)) = elements.split_first() {
-        let (element, behind) = rest.split_at_checked(usize::from(length))?;
+        let (element, remainder) = rest.split_at_checked(usize::from(length))?;
         if let &[tag::PRICE_DECIMALS, decimals] = element {
             return Some(decimals);
         }
-        elements = behind;
+        elements = remainder;
     }
     None
 }

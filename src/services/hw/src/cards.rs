@@ -108,7 +108,7 @@ fn list(host: &Host) -> Result<u8, HwError> {
     }
     for card in cards {
         let driver = card.driver.as_deref().unwrap_or("no driver");
-        let node = card.node.map(|node| format!(", memory node {node}")).unwrap_or_default();
+        let node = card.node.map(|node| format!(", NUMA node {node}")).unwrap_or_default();
         let carries =
             card.guard.as_ref().map(|what| format!(", carries {what}")).unwrap_or_default();
         say(format_args!("{card}: {driver}{node}{carries}; {}", card.profile.title));

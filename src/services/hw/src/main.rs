@@ -76,7 +76,7 @@ enum Command {
     Revert(commands::RevertArgs),
     /// List changed settings, later changes by others, and missing kernel parameters
     Status(commands::JournalArgs),
-    /// Show memory nodes, caches and network cards, and propose the node's placement
+    /// Show NUMA nodes, caches and network cards, and propose the node's placement
     Topo(topo::TopoArgs),
     /// List network cards, find what DPDK lacks to use one, bind cards to DPDK and back
     #[command(subcommand)]

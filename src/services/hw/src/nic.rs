@@ -22,7 +22,7 @@ pub(crate) struct Nic {
     /// The PCI address; `None` for virtual interfaces.
     pub(crate) pci: Option<String>,
     pub(crate) driver: Option<String>,
-    /// The memory node, if known.
+    /// The NUMA node, if known.
     pub(crate) node: Option<u32>,
     pub(crate) profile: Profile,
     /// The default route or SSH session that the card carries.

@@ -1,4 +1,4 @@
-//! `rialto hw topo`: shows memory nodes with their caches and network cards, and proposes the
+//! `rialto hw topo`: shows NUMA nodes with their caches and network cards, and proposes the
 //! node's placement.
 
 use std::collections::BTreeSet;
@@ -30,7 +30,7 @@ enum Format {
     Toml,
 }
 
-/// A memory node.
+/// A NUMA node.
 #[derive(Debug, Serialize)]
 struct Node {
     number: u32,
@@ -86,11 +86,11 @@ pub(crate) fn text(host: &Host, target: &Target) -> Result<String, HwError> {
     let cards = Nic::all(host)?;
     let nodes = nodes(host, target, &cards);
     let mut text: String = nodes.iter().map(|node| node.text(target)).collect();
-    // In many virtual machines the memory node of a card is unknown.
+    // In many virtual machines the NUMA node of a card is unknown.
     let is_known =
         |card: &&Nic| card.node.is_some_and(|node| target.topology.nodes.contains_key(&node));
     for card in cards.iter().filter(|card| !is_known(card)) {
-        let _ = writeln!(text, "memory node unknown: {}", Card::new(card).text());
+        let _ = writeln!(text, "NUMA node unknown: {}", Card::new(card).text());
     }
     Ok(text + "\n" + &toml(target))
 }
@@ -119,7 +119,7 @@ impl Node {
     }
 
     fn text(&self, target: &Target) -> String {
-        let mut text = format!("memory node {}: processors {}", self.number, self.processors);
+        let mut text = format!("NUMA node {}: processors {}", self.number, self.processors);
         if let Some(mib) = self.memory_mib {
             let _ = write!(text, ", {} GiB", mib / 1024);
         }

@@ -1,4 +1,4 @@
-//! Processors, cores, caches and memory nodes of a host, and the choice of cores for the node.
+//! Processors, cores, caches and NUMA nodes of a host, and the choice of cores for the node.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ const NODE: &str = "/sys/devices/system/node";
 pub(crate) struct Topology {
     /// Online processors.
     pub(crate) online: Cpus,
-    /// Processors by memory node.
+    /// Processors by NUMA node.
     pub(crate) nodes: BTreeMap<u32, Cpus>,
     /// Processors (hyperthreads) by core. The key of a core is its lowest processor.
     pub(crate) cores: BTreeMap<u32, Cpus>,
@@ -83,7 +83,7 @@ impl Topology {
         cores.flat_map(Cpus::iter).collect::<Cpus>().without(cpus)
     }
 
-    /// The first processor in `cpus` of each core, optionally only of cores at memory node `node`.
+    /// The first processor in `cpus` of each core, optionally only of cores on NUMA node `node`.
     pub(crate) fn first_of_cores(&self, cpus: &Cpus, node: Option<u32>) -> Cpus {
         let is_here = |cpu: &u32| node.is_none() || self.node_of(*cpu) == node;
         let firsts = self.cores.values().filter_map(|core| core.common(cpus).first());
@@ -101,7 +101,7 @@ impl Topology {
         caches
     }
 
-    /// Proposes up to `count` cores for a node whose network card is at memory node `node`. Prefers
+    /// Proposes up to `count` cores for a node whose network card is on NUMA node `node`. Prefers
     /// cores that share a cache. Leaves the first core, which runs most of the kernel's work, and
     /// half of all cores to other processes. Empty on a host with one core.
     pub(crate) fn proposal(&self, node: Option<u32>, count: usize) -> Cpus {

@@ -98,8 +98,8 @@ pub(super) const CHECKS: &[Check] = &[
         id: "numa",
         weight: Weight::Fail,
         reads: "/sys/bus/pci/devices/*/numa_node /sys/devices/system/node/node*/cpulist",
-        wants: "the node's cores and its network card at the same memory node",
-        why: "Each access across memory nodes takes about 100 ns longer and varies with other \
+        wants: "the node's cores and its network card on the same NUMA node",
+        why: "Each access across NUMA nodes takes about 100 ns longer and varies with other \
               traffic.",
         cost: "None.",
         judge: numa,
@@ -242,11 +242,11 @@ fn hyperthreads(host: &Host, target: &Target) -> Result<Finding, Skip> {
 fn numa(_: &Host, target: &Target) -> Result<Finding, Skip> {
     let cores = trading(target)?;
     if target.topology.nodes.len() == 1 {
-        return Ok(Finding::good("one memory node"));
+        return Ok(Finding::good("one NUMA node"));
     }
     let card = target.nics.iter().find_map(|card| Some((card, card.node?)));
     let (card, node) =
-        card.ok_or_else(|| Skip("the memory node of the network card is unknown".to_owned()))?;
+        card.ok_or_else(|| Skip("the NUMA node of the network card is unknown".to_owned()))?;
     let is_far = |cpu: &u32| target.topology.node_of(*cpu) != Some(node);
     let far: Cpus = cores.iter().filter(is_far).collect();
     let now = if far.is_empty() {

@@ -91,7 +91,7 @@ fn interrupts(host: &Host, target: &Target) -> Result<Finding, Skip> {
 }
 
 /// Processors for an interrupt that has to leave the node's cores: others in its mask, else others
-/// at the same memory node, else any other.
+/// on the same NUMA node, else any other.
 fn elsewhere(target: &Target, allowed: &Cpus) -> Cpus {
     let others = target.others();
     let node = allowed.first().and_then(|cpu| target.topology.node_of(cpu));

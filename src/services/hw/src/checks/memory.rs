@@ -15,7 +15,7 @@ pub(super) const CHECKS: &[Check] = &[
         id: "hugepages",
         weight: Weight::Fail,
         reads: "/sys/devices/system/node/node*/hugepages/hugepages-2048kB/{nr,free}_hugepages",
-        wants: "enough huge pages of 2 MiB for dpdk.eal_args, at the memory node of the network \
+        wants: "enough huge pages of 2 MiB for dpdk.eal_args, on the NUMA node of the network \
               card",
         why: "DPDK keeps its packet buffers in huge pages and does not start without them. Its \
               error is \"No free 2048 kB hugepages reported\".",
@@ -120,7 +120,7 @@ pub(super) const CHECKS: &[Check] = &[
         weight: Weight::Warn,
         reads: "/proc/sys/kernel/numa_balancing",
         wants: "0",
-        why: "The kernel unmaps pages to find out which memory node uses them, and moves them. \
+        why: "The kernel unmaps pages to find out which NUMA node uses them, and moves them. \
               Threads that access such a page wait.",
         cost: "Programs without their own NUMA placement can become slower.",
         judge: |host, _| super::file(host, "/proc/sys/kernel/numa_balancing", "0"),
@@ -131,7 +131,7 @@ fn hugepages(host: &Host, target: &Target) -> Result<Finding, Skip> {
     let card = target.dpdk_card()?;
     let (place, directory) = match card.node {
         Some(node) => {
-            (format!(" at memory node {node}"), format!("/sys/devices/system/node/node{node}"))
+            (format!(" on NUMA node {node}"), format!("/sys/devices/system/node/node{node}"))
         }
         None => (String::new(), "/sys/kernel/mm".to_owned()),
     };

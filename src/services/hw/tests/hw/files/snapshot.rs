@@ -63,6 +63,6 @@ fn a_snapshot_gives_the_same_results_without_identifying_data() {
         assert!(copy == itself, "{command}: {differ:?}");
     }
     assert!(
-        hw(&path, "nic list").contains("ens3f0 (0000:ca:00.0): ice, memory node 1, carries an SSH")
+        hw(&path, "nic list").contains("ens3f0 (0000:ca:00.0): ice, NUMA node 1, carries an SSH")
     );
 }
