@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 /// The crates in `src`, from bottom to top. A crate may depend on those in lower layers only.
 const LAYERS: &[&[&str]] = &[
-    &["protocol"],
+    &["protocol", "text"],
     &["runtime"],
     &["net", "event-store"],
     &["engine", "gateway", "consensus", "client"],

@@ -10,7 +10,7 @@ use rialto_protocol::types::PortName;
 use serde::Deserialize;
 
 use super::error::{ConfigError, Source};
-use super::text;
+use super::read;
 
 /// The contents of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,7 +54,7 @@ impl Access {
     /// # Errors
     /// The first problem: file, key, value and the rule that the value breaks.
     pub fn load(path: &Path, allow: &[Ipv4Network]) -> Result<Self, ConfigError> {
-        let text = text::read(path)?;
+        let text = read(path)?;
         Self::parse(path, &text, allow)
     }
 

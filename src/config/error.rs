@@ -68,6 +68,16 @@ pub enum ConfigError {
     },
 }
 
+/// Reads a text file in any encoding that users' files may have.
+pub(super) fn read(path: &Path) -> Result<String, ConfigError> {
+    rialto_text::file::read(path).map_err(|source| match (source.kind(), path.to_owned()) {
+        (io::ErrorKind::InvalidData, path) => {
+            ConfigError::Syntax { path, message: source.to_string() }
+        }
+        (_, path) => ConfigError::Read { path, source },
+    })
+}
+
 /// The file being checked, which its errors name.
 #[derive(Debug)]
 pub(super) struct Source<'a> {
@@ -80,10 +90,8 @@ impl<'a> Source<'a> {
     }
 
     pub(super) fn parse<T: DeserializeOwned>(&self, text: &str) -> Result<T, ConfigError> {
-        toml::from_str(text).map_err(|error| ConfigError::Syntax {
-            path: self.path.to_owned(),
-            message: error.to_string().trim_end().to_owned(),
-        })
+        rialto_text::toml::parse(text)
+            .map_err(|message| ConfigError::Syntax { path: self.path.to_owned(), message })
     }
 
     /// The error that the `value` of `key` breaks `rule`.

@@ -10,7 +10,6 @@ mod access;
 mod aeron;
 mod cluster;
 mod companions;
-pub mod decimal;
 mod dpdk;
 mod error;
 mod logs;
@@ -21,7 +20,6 @@ mod purpose;
 mod recovery;
 pub mod secrets;
 mod table;
-mod text;
 mod zone;
 
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -33,7 +31,7 @@ pub use cluster::{Cluster, Failover, Peer};
 pub use companions::{Companions, Reporter};
 pub use dpdk::Dpdk;
 pub use error::ConfigError;
-use error::Source;
+use error::{Source, read};
 pub use placement::{Placement, Stage, ThreadPlacement};
 pub use recovery::Recovery;
 use rialto_engine::order_manager;
@@ -42,6 +40,8 @@ use rialto_net::ethernet::MacAddress;
 use rialto_net::ipv4::Ipv4Network;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::COUNTERS_FILE;
+#[doc(inline)]
+pub use rialto_text::decimal;
 pub use zone::Zone;
 
 /// Settings of a node, checked by [`Config::load`].
@@ -314,7 +314,7 @@ impl Config {
     /// # Errors
     /// The first problem: file, key, value and the rule that the value breaks.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
-        let text = text::read(path)?;
+        let text = read(path)?;
         Self::parse(path, &text)
     }
 

@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 
 use rialto_protocol::types::{ClusterKey, PortName, PortSecret};
 use rialto_runtime::sys::file;
+pub use rialto_text::hex::{decode_array as from_hex, encode as to_hex};
 
-use super::error::{ConfigError, Source};
-use super::text;
+use super::error::{ConfigError, Source, read};
 
 const RANDOM: &str = "/dev/urandom";
 const OWNER_ONLY: u32 = 0o600;
@@ -25,7 +25,7 @@ const UNBIASED: u8 = 252;
 /// # Errors
 /// If the file cannot be read, contains no key, or is readable by other users.
 pub fn load_cluster_key(path: &Path) -> Result<ClusterKey, ConfigError> {
-    let text = text::read(path).map_err(|error| match error {
+    let text = read(path).map_err(|error| match error {
         ConfigError::Read { path, source } if source.kind() == io::ErrorKind::NotFound => {
             ConfigError::NoClusterKey { path }
         }
@@ -78,7 +78,7 @@ impl PortSecrets {
     /// # Errors
     /// If the file cannot be read, or a line is not a port's name and its secret.
     pub fn read(path: &Path) -> Result<Self, ConfigError> {
-        let text = text::read(path)?;
+        let text = read(path)?;
         let lines = text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty());
         let entries = lines.map(|(index, line)| {
             let entry = line.trim().split_once(char::is_whitespace).and_then(|(name, secret)| {
@@ -266,26 +266,6 @@ fn unreadable(path: &Path, source: io::Error) -> ConfigError {
 
 fn unwritable(path: &Path, source: io::Error) -> ConfigError {
     ConfigError::Write { path: path.to_owned(), source }
-}
-
-/// The bytes as hexadecimal digits.
-#[must_use]
-pub fn to_hex(bytes: &[u8]) -> String {
-    let digit = |value: u8| char::from(b"0123456789abcdef"[usize::from(value)]);
-    bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]).collect()
-}
-
-/// The `N` bytes of a text with that many pairs of hexadecimal digits, or `None`.
-#[must_use]
-pub fn from_hex<const N: usize>(text: &str) -> Option<[u8; N]> {
-    let mut bytes = [0; N];
-    if text.len() != 2 * bytes.len() || !text.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-        return None;
-    }
-    for (index, byte) in bytes.iter_mut().enumerate() {
-        *byte = u8::from_str_radix(&text[2 * index..2 * index + 2], 16).ok()?;
-    }
-    Some(bytes)
 }
 
 #[cfg(test)]

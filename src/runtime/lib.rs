@@ -7,5 +7,6 @@ pub mod agent;
 pub mod counters;
 pub mod log;
 pub mod logging;
+pub mod quantile;
 pub mod ring;
 pub mod sys;

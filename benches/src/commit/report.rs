@@ -1,5 +1,6 @@
 //! The results of the commit bench, as JSON or as text.
 
+use rialto_runtime::quantile::{median, quantiles};
 use serde_json::{Value, json};
 
 use super::in_process::Round;
@@ -11,7 +12,6 @@ use crate::harness::figures::{Figure, Figures, each, float};
 use crate::harness::host::Host;
 use crate::harness::nanos;
 use crate::harness::outcome::Outcome;
-use crate::harness::quantiles::{middle, p50_p99};
 
 /// All results.
 pub(super) struct Report {
@@ -50,7 +50,7 @@ impl Report {
         figures.insert("leader_ns_per_batch".to_owned(), Figure::lower(leader));
         for (setting, times) in &self.over_udp {
             let name = format!("udp.{}", key(*setting));
-            figures.insert(format!("{name}_commit_ns"), Figure::lower([float(middle(times))]));
+            figures.insert(format!("{name}_commit_ns"), Figure::lower([float(median(times))]));
             distributions.push((name, Distribution::back_to_back(times)));
         }
         for (setting, rates) in &self.rates {
@@ -59,7 +59,7 @@ impl Report {
         }
         for (nodes, served) in &self.over_wires {
             let name = format!("exchange.{nodes}_nodes");
-            let medians = served.iter().map(|served| float(middle(&served.latencies)));
+            let medians = served.iter().map(|served| float(median(&served.latencies)));
             let rates = served.iter().map(|served| float(served.per_second));
             figures.insert(format!("{name}_order_ns"), Figure::lower(medians));
             figures.insert(format!("{name}_orders_per_s"), Figure::higher(rates));
@@ -72,7 +72,7 @@ impl Report {
     fn json(&self) -> Value {
         let [one, several] = self.in_process.each_ref().map(|rounds| Costs::of(rounds));
         let [alone, three, lossy] = self.over_udp.each_ref().map(|(_, times)| json_of(times));
-        let [alone_rate, three_rate] = self.rates.each_ref().map(|(_, rates)| middle(rates));
+        let [alone_rate, three_rate] = self.rates.each_ref().map(|(_, rates)| median(rates));
         let wires = self.over_wires.each_ref().map(|(_, served)| Wires::of(served));
         json!({
             "batch_commands": BATCH,
@@ -106,16 +106,16 @@ impl Report {
         }
         lines.push(String::new());
         for (setting, latencies) in &self.over_udp {
-            let [p50, p99] = p50_p99(latencies);
+            let [p50, p99] = quantiles(latencies, [500, 990]);
             let name = name(*setting);
             lines.push(format!("{name:28} commit p50 {p50:>9} ns, p99 {p99:>9} ns"));
         }
-        let [p50, p99] = p50_p99(&self.round_trips);
+        let [p50, p99] = quantiles(&self.round_trips, [500, 990]);
         lines.push(format!("{:28}  round p50 {p50:>9} ns, p99 {p99:>9} ns", "UDP echo, 64 bytes"));
         lines.push(format!("with loss the p99 is to be at most {} ns\n", self.loss_goal()));
         for (setting, rates) in &self.rates {
             let name = name(*setting);
-            lines.push(format!("{name:28} {:>9} commands/s", middle(rates)));
+            lines.push(format!("{name:28} {:>9} commands/s", median(rates)));
         }
         lines.push(String::new());
         for (nodes, served) in &self.over_wires {
@@ -132,12 +132,12 @@ impl Report {
     /// without loss, plus two round trips and the delay before a repair.
     fn loss_goal(&self) -> u64 {
         let [_, (_, three), _] = &self.over_udp;
-        p50_p99(three)[1] + 2 * middle(&self.round_trips) + REPAIR_DELAY.0
+        quantiles(three, [990])[0] + 2 * median(&self.round_trips) + REPAIR_DELAY.0
     }
 }
 
 fn json_of(times: &[u64]) -> Value {
-    let [p50, p99] = p50_p99(times);
+    let [p50, p99] = quantiles(times, [500, 990]);
     json!({ "p50": p50, "p99": p99 })
 }
 
@@ -155,7 +155,7 @@ impl Costs {
             commands * 1_000_000_000 / round.whole.0.max(1)
         };
         let rates: Vec<_> = rounds.iter().map(per_second).collect();
-        Self { leader_ns: middle(&leader), per_second: middle(&rates) }
+        Self { leader_ns: median(&leader), per_second: median(&rates) }
     }
 }
 
@@ -170,8 +170,8 @@ impl Wires {
     fn of(rounds: &[Served]) -> Self {
         let latencies: Vec<_> = rounds.iter().flat_map(|served| served.latencies.clone()).collect();
         let rates: Vec<_> = rounds.iter().map(|served| served.per_second).collect();
-        let [p50, p99] = p50_p99(&latencies);
-        Self { p50, p99, per_second: middle(&rates) }
+        let [p50, p99] = quantiles(&latencies, [500, 990]);
+        Self { p50, p99, per_second: median(&rates) }
     }
 
     fn json(&self) -> Value {

@@ -3,6 +3,7 @@
 
 use rialto::cli::bench::engine::{Crowd, TradeHash};
 use rialto::types::Nanos;
+use rialto_runtime::quantile::{median, quantiles};
 use serde_json::{Map, Value, json};
 
 use super::bulk::Bulk;
@@ -12,7 +13,6 @@ use crate::harness::distribution::Distribution;
 use crate::harness::figures::{Figure, float};
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
-use crate::harness::quantiles::percentiles;
 
 /// All results.
 pub(super) struct Report {
@@ -148,7 +148,7 @@ impl Report {
         for (name, figures) in &self.mixed {
             let [matching, engine, slab, naive] = figures.each();
             let times = [&figures.latencies, &figures.engine_latencies].map(|times| {
-                let [p50, p99, p999] = percentiles(times);
+                let [p50, p99, p999] = quantiles(times, [500, 990, 999]);
                 format!("{p50} / {p99} / {p999}")
             });
             let [alone, whole] = times;
@@ -191,8 +191,9 @@ impl Figures {
 
     fn json(&self) -> Value {
         let [matching, engine, slab, naive] = self.each();
-        let [p50, p99, p999] = percentiles(&self.latencies);
-        let [engine_p50, engine_p99, engine_p999] = percentiles(&self.engine_latencies);
+        let [p50, p99, p999] = quantiles(&self.latencies, [500, 990, 999]);
+        let [engine_p50, engine_p99, engine_p999] =
+            quantiles(&self.engine_latencies, [500, 990, 999]);
         let limits: Map<_, _> =
             self.limits().map(|(name, ns)| (name.to_owned(), json!(ns))).collect();
         json!({
@@ -302,10 +303,7 @@ fn hex(hash: TradeHash) -> String {
 
 /// The median time per operation, in nanoseconds.
 fn each(times: &[Nanos], operations: usize) -> f64 {
-    let mut times: Vec<u64> = times.iter().map(|time| time.0).collect();
-    times.sort_unstable();
-    let middle = times.get(times.len() / 2).copied().unwrap_or(0);
-    rounded(float(middle) / float(operations.max(1) as u64))
+    rounded(float(median(times).0) / float(operations.max(1) as u64))
 }
 
 /// Rounded to two decimals.

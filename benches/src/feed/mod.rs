@@ -21,6 +21,7 @@ use rialto::matching::BookSide;
 use rialto::sys::cpu_time::thread_cpu_time;
 use rialto::types::event::Event;
 use rialto::types::{FRAME_COMMANDS_MAX, InstrumentId, Position};
+use rialto_runtime::quantile::{median, quantiles};
 use serde_json::{Value, json};
 
 use self::services::Services;
@@ -30,7 +31,6 @@ use crate::harness::distribution::Distribution;
 use crate::harness::figures::{Figure, Figures, each, float};
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
-use crate::harness::quantiles::{middle, p50_p99};
 use crate::harness::scratch::Scratch;
 
 /// Arguments of `rialto bench feed`.
@@ -211,17 +211,17 @@ impl Report {
             ("views_ns", nanos(&self.views)),
             ("depth10_ns", nanos(&self.look)),
             ("publish_events_per_s", Figure::higher(published)),
-            ("request_p50_ns", Figure::lower([float(middle(&services.requests))])),
+            ("request_p50_ns", Figure::lower([float(median(&services.requests))])),
             ("snapshot_ms", Figure::lower([float(services.snapshot_ms)])),
         ];
         figures.into_iter().map(|(name, figure)| (name.to_owned(), figure)).collect()
     }
 
     fn json(&self, services: &Services, host: &Host, rounds: u32) -> Value {
-        let [request_p50, request_p99] = p50_p99(&services.requests);
-        let nanos = |times: &[u64]| middle(times).div_ceil(1_000);
+        let [request_p50, request_p99] = quantiles(&services.requests, [500, 990]);
+        let nanos = |times: &[u64]| median(times).div_ceil(1_000);
         let update =
-            |times: &[u64]| middle(times).saturating_sub(middle(&self.read)).div_ceil(1_000);
+            |times: &[u64]| median(times).saturating_sub(median(&self.read)).div_ceil(1_000);
         json!({
             "events": self.events,
             "read_ns": nanos(&self.read),
@@ -244,12 +244,12 @@ impl Report {
 
     /// Events of the log that the publisher processes in one second of CPU time.
     fn published(&self) -> u64 {
-        1_000_000_000_000 / middle(&self.publish).max(1)
+        1_000_000_000_000 / median(&self.publish).max(1)
     }
 
     fn table(&self, services: &Services) -> String {
-        let [request_p50, request_p99] = p50_p99(&services.requests);
-        let nanos = |times: &[u64]| middle(times).div_ceil(1_000);
+        let [request_p50, request_p99] = quantiles(&services.requests, [500, 990]);
+        let nanos = |times: &[u64]| median(times).div_ceil(1_000);
         let Self { events, read, orders, views, look, .. } = self;
         let lines = [
             format!("{events} events of {INSTRUMENTS} instruments, CPU time for each:"),

@@ -10,12 +10,12 @@ use std::time::{Duration, SystemTime};
 use hdrhistogram::Histogram;
 use hdrhistogram::serialization::V2DeflateSerializer;
 use hdrhistogram::serialization::interval_log::{IntervalLogWriterBuilder, Tag};
+use rialto_runtime::quantile::median;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Value, json};
 
 use super::figures::float;
 use super::plot;
-use super::quantiles::middle;
 use crate::error::BenchError;
 
 /// Latencies in nanoseconds.
@@ -44,7 +44,7 @@ impl Distribution {
     /// time, because a stall delays all that comes meanwhile.
     pub(crate) fn back_to_back(times: &[u64]) -> Self {
         let mut distribution = Self::default();
-        let interval = middle(times).max(1);
+        let interval = median(times).max(1);
         for &time in times {
             let recorded = distribution.0.record_correct(time.min(LONGEST_NS), interval);
             recorded.expect("the time is within the bounds");

@@ -9,9 +9,9 @@ use std::time::Instant;
 
 use rialto::ring::ring;
 use rialto::types::Line;
+use rialto_runtime::quantile::median;
 
 use super::figures::{Figure, Figures, each};
-use super::quantiles::middle;
 use super::{PATIENCE, nanos_since, silence};
 use crate::error::BenchError;
 
@@ -24,7 +24,7 @@ const PING_BYTES: usize = 64;
 
 /// Measures all floors, which takes some 100 ms.
 pub(crate) fn measure() -> Result<Figures, BenchError> {
-    let echoes = (0..ROUNDS).map(|_| round_trips(PINGS).map(|times| middle(&times)));
+    let echoes = (0..ROUNDS).map(|_| round_trips(PINGS).map(|times| median(&times)));
     let echoes = echoes.collect::<Result<Vec<_>, _>>()?;
     let figures = [
         ("clock_ns", Figure::lower(each(&clock(), CLOCKS))),

@@ -13,7 +13,6 @@ pub(crate) mod host;
 pub(crate) mod outcome;
 pub(crate) mod plot;
 pub(crate) mod programs;
-pub(crate) mod quantiles;
 pub(crate) mod sampler;
 pub(crate) mod scratch;
 

@@ -7,8 +7,9 @@
 
 use std::time::{Duration, Instant};
 
+use rialto_runtime::quantile::median;
+
 use super::distribution::Distribution;
-use super::quantiles::middle;
 use super::{nanos, nanos_since};
 
 /// Takes samples of one kind.
@@ -41,7 +42,7 @@ impl Sampler {
             times.push(nanos_since(start));
         }
         // The median, because interruptions by other work would stretch an average.
-        let each = Duration::from_nanos(middle(&times));
+        let each = Duration::from_nanos(median(&times));
         self.interval = (each * ROOM).max(each + PAUSE);
         Ok(())
     }

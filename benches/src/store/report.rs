@@ -3,6 +3,7 @@
 
 use std::path::PathBuf;
 
+use rialto_runtime::quantile::{median, quantiles};
 use serde_json::{Map, Value, json};
 
 use super::Timed;
@@ -13,7 +14,6 @@ use crate::harness::distribution::Distribution;
 use crate::harness::figures::{Figure, each, float};
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
-use crate::harness::quantiles::{median, middle, percentiles};
 
 /// All results.
 pub(super) struct Report {
@@ -85,7 +85,7 @@ impl Report {
     fn json(&self) -> Value {
         let Self { rounds, batch64, batch1, replay, reader, disk, disk_directory, .. } = self;
         let Self { restarts, beside, .. } = self;
-        let [p50, p99, p999] = percentiles(reader);
+        let [p50, p99, p999] = quantiles(reader, [500, 990, 999]);
         let Day { command_gb, event_gb, replay_s, command_mb_per_s, event_mb_per_s } = self.day();
         let batches = disk.iter().map(|batch| (batch.commands.to_string(), batch.json()));
         json!({
@@ -114,9 +114,9 @@ impl Report {
             "snapshot_p99_ratio": ratio(&beside.own_core, &beside.alone),
             "snapshot_p99_ratio_same_core": ratio(&beside.engines_core, &beside.alone),
             "snapshot_p99_ns": {
-                "without": middle(&beside.alone),
-                "own_core": middle(&beside.own_core),
-                "same_core": middle(&beside.engines_core),
+                "without": median(&beside.alone),
+                "own_core": median(&beside.own_core),
+                "same_core": median(&beside.engines_core),
             },
             "snapshots_taken": { "own_core": beside.snapshots[0], "same_core": beside.snapshots[1] },
             "disk_mode": batches.collect::<Map<_, _>>(),
@@ -143,7 +143,7 @@ impl Report {
              events; a replay takes {replay_s} s if the disk reads {command_mb_per_s} MB/s, and \
              {event_mb_per_s} MB/s more to compare the events"
         ));
-        let [p50, p99, p999] = percentiles(reader);
+        let [p50, p99, p999] = quantiles(reader, [500, 990, 999]);
         lines.push(format!(
             "time until another process sees a frame: {p50} / {p99} / {p999} ns (p50, p99, p99.9)\n"
         ));
@@ -158,7 +158,7 @@ impl Report {
             millis(&restarts.since_ns),
         ));
         let [alone, own, same] =
-            [&beside.alone, &beside.own_core, &beside.engines_core].map(|times| middle(times));
+            [&beside.alone, &beside.own_core, &beside.engines_core].map(|times| median(times));
         lines.push(format!(
             "p99 of a command in the engine: {alone} ns; while snapshots are taken on another \
              core: {own} ns ({} snapshots); on the same core: {same} ns ({} snapshots)\n",
@@ -174,7 +174,7 @@ impl Report {
         for Batch { commands, bytes, per_s, log, raw } in disk {
             let each = format!("{commands} commands, {bytes} bytes");
             let pair = |times: &[u64]| {
-                let [p50, p99, _] = percentiles(times).map(|time| time / 1_000);
+                let [p50, p99] = quantiles(times, [500, 990]).map(|time| time / 1_000);
                 format!("{p50} / {p99}")
             };
             lines.push(format!("{each:>28} {per_s:>12} {:>17} {:>22}", pair(log), pair(raw)));
@@ -233,14 +233,14 @@ impl Timed {
     }
 
     fn median(&self) -> u64 {
-        middle(&self.rounds_ns)
+        median(&self.rounds_ns)
     }
 }
 
 impl Batch {
     fn json(&self) -> Value {
-        let [[p50, p99, _], [raw_p50, raw_p99, _]] =
-            [&self.log, &self.raw].map(|times| percentiles(times).map(|time| time / 1_000));
+        let [[p50, p99], [raw_p50, raw_p99]] = [&self.log, &self.raw]
+            .map(|times| quantiles(times, [500, 990]).map(|time| time / 1_000));
         json!({
             "commands_per_s": self.per_s,
             "bytes": self.bytes,
@@ -258,11 +258,11 @@ fn per_second(count: u64, nanos: u64) -> u64 {
 }
 
 fn millis(times: &[u64]) -> u64 {
-    middle(times) / 1_000_000
+    median(times) / 1_000_000
 }
 
 /// The ratio of two medians, with two decimals.
 fn ratio(times: &[u64], to: &[u64]) -> f64 {
-    let hundredths = 100 * middle(times) / middle(to).max(1);
+    let hundredths = 100 * median(times) / median(to).max(1);
     f64::from(u32::try_from(hundredths).unwrap_or(u32::MAX)) / 100.0
 }

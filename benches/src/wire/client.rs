@@ -16,6 +16,7 @@ use rialto::config::secrets::PortSecrets;
 use rialto::types::{PortName, Price, Quantity, SessionId, Side, Symbol, TimeInForce, UserRefNum};
 use rialto::wire::ouch::{CANCEL_BYTES_MAX, Cancel, ENTER_BYTES_MAX, Enter, Options, Outbound};
 use rialto::wire::soup::{self, LoginRequest, Packet};
+use rialto_runtime::quantile::quantiles;
 use serde::{Deserialize, Serialize};
 
 use super::greedy::{BesideGreedy, Greedy};
@@ -102,10 +103,9 @@ pub(super) struct Percentiles {
 }
 
 impl Percentiles {
-    pub(super) fn of(mut samples: Vec<u64>) -> Self {
-        samples.sort_unstable();
-        let at = |percent| samples.get(samples.len() * percent / 100).copied().unwrap_or(0);
-        Self { p50: at(50), p99: at(99) }
+    pub(super) fn of(samples: &[u64]) -> Self {
+        let [p50, p99] = quantiles(samples, [500, 990]);
+        Self { p50, p99 }
     }
 }
 
@@ -219,23 +219,23 @@ fn measure<W: Wire>(
             0 => Percentiles::default(),
             count => {
                 let times = echo_sampler.take(args.samples, || echoed(&mut echoes[next(count)]))?;
-                Percentiles::of(times)
+                Percentiles::of(&times)
             }
         };
         let datagram = match &mut datagrams {
             None => None,
             Some(wire) => {
-                Some(Percentiles::of(datagram_sampler.take(args.samples, || echoed(wire))?))
+                Some(Percentiles::of(&datagram_sampler.take(args.samples, || echoed(wire))?))
             }
         };
         let mut order = || sessions[next(count)].accepted(args.keep);
-        let alone = Percentiles::of(order_sampler.take(args.samples, &mut order)?);
+        let alone = Percentiles::of(&order_sampler.take(args.samples, &mut order)?);
         let beside_greedy = match &mut greedy {
             None => None,
             Some(greedy) => {
                 let times = greedy_sampler.take(args.samples, || greedy.beside(&mut order))?;
-                let burst = Percentiles::of(greedy.take_times());
-                Some(BesideGreedy { order: Percentiles::of(times), burst })
+                let burst = Percentiles::of(&greedy.take_times());
+                Some(BesideGreedy { order: Percentiles::of(&times), burst })
             }
         };
         rounds.push(Round { echo, datagram, order: alone, beside_greedy });
@@ -496,9 +496,9 @@ mod tests {
 
     #[test]
     fn percentiles_are_those_of_the_samples() {
-        let Percentiles { p50, p99 } = Percentiles::of((0..1_000).rev().collect());
+        let Percentiles { p50, p99 } = Percentiles::of(&(0..1_000).rev().collect::<Vec<_>>());
         assert_eq!((p50, p99), (500, 990));
-        assert_eq!(Percentiles::of(Vec::new()), Percentiles::default());
+        assert_eq!(Percentiles::of(&[]), Percentiles::default());
     }
 
     #[test]

@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use rialto::cli::bench::lab::NODE_INTERFACE;
 use rialto::counters::CounterReader;
+use rialto_runtime::quantile::median;
 use serde_json::{Map, Value, json};
 
 use super::client::Percentiles;
@@ -237,7 +238,9 @@ fn json_of(
     let counters: Map<_, _> =
         counters.iter().map(|&(name, value)| (name.to_owned(), value.into())).collect();
     let kinds: Map<_, _> = costs.iter().map(|cost| (cost.kind.clone(), json!(cost))).collect();
-    let us = |of: &dyn Fn(&Pair) -> u64| json!(micros(median(pairs.iter().map(of).collect())));
+    let us = |of: &dyn Fn(&Pair) -> u64| {
+        json!(micros(median(&pairs.iter().map(of).collect::<Vec<_>>())))
+    };
     json!({
         "host": host,
         "frames_per_s": args.rate,
@@ -282,7 +285,7 @@ fn table_of(
         |pair: &Pair| pair.flooded.p50,
         |pair: &Pair| pair.flooded.p99,
     ]
-    .map(|of| micros(median(pairs.iter().map(of).collect())));
+    .map(|of| micros(median(&pairs.iter().map(of).collect::<Vec<_>>())));
     let [ratio50, ratio99] = [ratio(pairs, |times| times.p50), ratio(pairs, |times| times.p99)];
     lines.push(format!(
         "\nover {}, {} frames per second, {sent} frames in {} rounds of {} orders\n\
@@ -308,13 +311,8 @@ fn table_of(
 /// The median of the rounds' ratios, with two decimals.
 fn ratio(pairs: &[Pair], of: impl Fn(&Percentiles) -> u64) -> f64 {
     let hundredths = |pair: &Pair| of(&pair.flooded) * 100 / of(&pair.baseline).max(1);
-    let median = median(pairs.iter().map(hundredths).collect());
+    let median = median(&pairs.iter().map(hundredths).collect::<Vec<_>>());
     f64::from(u32::try_from(median).unwrap_or(u32::MAX)) / 100.0
-}
-
-fn median(mut values: Vec<u64>) -> u64 {
-    values.sort_unstable();
-    values.get(values.len() / 2).copied().unwrap_or(0)
 }
 
 fn micros(nanos: u64) -> f64 {

@@ -10,6 +10,7 @@ use rialto::counters::CounterBlock;
 use rialto::net::device::RX_BURST_MAX;
 use rialto::net::ethernet::MacAddress;
 use rialto::net::{Device, DpdkConfig, DpdkDevice, Stack, StackConfig, Transport as _};
+use rialto_runtime::quantile::median;
 use serde::{Deserialize, Serialize};
 
 use super::flood_frames::{Kind, Target};
@@ -113,11 +114,9 @@ fn measure(stack: &mut Stack<Flooded>, name: &str, bursts: u32) -> Cost {
         }
         served += u64::from(heard > 0);
     }
-    times.sort_unstable();
-    let median = times.get(times.len() / 2).copied().unwrap_or(0);
     Cost {
         kind: name.to_owned(),
-        ns_per_frame: median / RX_BURST_MAX as u64,
+        ns_per_frame: median(&times) / RX_BURST_MAX as u64,
         bursts: bursts.into(),
         served,
         answered: stack.device().answers - before,

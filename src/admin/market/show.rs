@@ -226,8 +226,7 @@ fn asset(engine: &Engine, asset: Asset) -> (String, u8) {
 }
 
 fn amount(units: i64, decimals: u8) -> String {
-    let sign = if units < 0 { "-" } else { "" };
-    format!("{sign}{}", show_price(units.unsigned_abs(), decimals))
+    rialto_text::decimal::signed(units.into(), decimals)
 }
 
 const fn kind(kind: PortKind) -> &'static str {

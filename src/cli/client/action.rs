@@ -100,8 +100,7 @@ impl Limit {
 
 impl fmt::Display for Limit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let shown = decimal::show(self.units, DECIMALS_MAX);
-        f.write_str(shown.trim_end_matches('0').trim_end_matches('.'))
+        f.write_str(&decimal::trimmed(self.units.into(), DECIMALS_MAX, 0))
     }
 }
 

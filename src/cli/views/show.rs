@@ -45,15 +45,7 @@ pub(super) fn average(candle: &Candle) -> Price {
 
 /// The sum of price times shares, with all decimals of the price.
 pub(super) fn value(candle: &Candle, decimals: u8) -> String {
-    let unit = 10_u128.pow(decimals.into());
-    let whole = candle.value / unit;
-    match u64::try_from(candle.value % unit) {
-        Ok(part) if decimals > 0 => {
-            let width = usize::from(decimals);
-            format!("{whole}.{part:0width$}")
-        }
-        _ => whole.to_string(),
-    }
+    rialto_text::decimal::signed(candle.value.cast_signed(), decimals)
 }
 
 /// A moment in ISO 8601, to the second, or to the nanosecond if it is not a whole second.

@@ -126,10 +126,7 @@ pub(super) fn shown(terms: Option<&FeeTerms>) -> String {
     let Some(&FeeTerms { account, maker_rate, taker_rate }) = terms else {
         return "none".to_owned();
     };
-    let rate = |rate: i32| {
-        let sign = if rate < 0 { "-" } else { "" };
-        format!("{sign}{}", decimal::show(rate.unsigned_abs().into(), DECIMALS))
-    };
+    let rate = |rate: i32| decimal::signed(rate.into(), DECIMALS);
     let to = if account.is_none() { String::new() } else { format!(" to account {account}") };
     format!("maker {} bp, taker {} bp{to}", rate(maker_rate), rate(taker_rate))
 }

@@ -36,7 +36,7 @@ use self::table::{
 };
 use super::error::{ConfigError, Source};
 use super::secrets::PortSecrets;
-use super::{Capacity, Config, Zone, decimal, text};
+use super::{Capacity, Config, Zone, decimal, read};
 
 /// A market, checked by [`Market::load`]: every name that it uses is defined exactly once.
 #[derive(Clone, Debug)]
@@ -65,7 +65,7 @@ impl Market {
     /// # Errors
     /// The first problem: file, key, value and the rule that the value breaks.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
-        Self::parse(path, &text::read(path)?)
+        Self::parse(path, &read(path)?)
     }
 
     /// Checks `text`. Errors call it `path`.

@@ -18,6 +18,7 @@ use rialto_protocol::types::{
     FirmId, InstrumentId, LINE_BYTES, Line, MatchNumber, Nanos, OrderRef, PortId, PortName, Price,
     Quantity, SessionId, Symbol, UserRefNum,
 };
+use rialto_text::hex;
 
 use crate::LogKind;
 
@@ -159,8 +160,8 @@ impl Field<'_> {
             }
             Form::Text if is_zero(self.bytes) => Value::None,
             Form::Text => Value::Text(text(self.bytes)),
-            Form::Bytes => Value::Bytes(hex(self.bytes)),
-            Form::Reserved if !is_zero(self.bytes) => Value::Bytes(hex(self.bytes)),
+            Form::Bytes => Value::Bytes(hex::encode(self.bytes)),
+            Form::Reserved if !is_zero(self.bytes) => Value::Bytes(hex::encode(self.bytes)),
             Form::Reserved | Form::Known => Value::Silent,
         }
     }
@@ -226,14 +227,6 @@ fn text(bytes: &[u8]) -> String {
         }
     }
     text
-}
-
-fn hex(bytes: &[u8]) -> String {
-    let mut digits = String::with_capacity(2 * bytes.len());
-    for byte in bytes {
-        let _infallible = write!(digits, "{byte:02x}");
-    }
-    digits
 }
 
 /// A type that has the same form in every field.

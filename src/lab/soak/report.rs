@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use rialto_admin::CliError;
+use rialto_runtime::quantile::quantiles;
 use serde_json::{Value, json};
 
 use super::companions::Reads;
@@ -130,10 +131,8 @@ impl Report {
     /// Median and longest outage for each fault, in milliseconds.
     fn outages(&self) -> BTreeMap<&'static str, [u128; 3]> {
         let outage = |gaps: &Vec<Duration>| {
-            let mut gaps = gaps.clone();
-            gaps.sort_unstable();
-            let longest = gaps.last().map_or(0, Duration::as_millis);
-            [gaps.len() as u128, gaps[gaps.len() / 2].as_millis(), longest]
+            let [median, longest] = quantiles(gaps, [500, 1_000]);
+            [gaps.len() as u128, median.as_millis(), longest.as_millis()]
         };
         self.gaps.iter().map(|(fault, gaps)| (*fault, outage(gaps))).collect()
     }

@@ -43,6 +43,13 @@ impl Rate {
         }
         granted
     }
+
+    /// How many units of the burst are used up at `now`, a partly refilled one included.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn used(&self, paid: Nanos, now: Nanos) -> u64 {
+        paid.0.saturating_sub(now.0).div_ceil(self.interval.0.max(1))
+    }
 }
 
 impl RateLimit {

@@ -4,8 +4,10 @@
 //! memory that anybody could fill.
 
 use std::fmt;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::str::FromStr;
+
+use rialto_text::cidr;
 
 /// The fields of a packet's header that are used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -219,10 +221,9 @@ impl FromStr for Ipv4Network {
 
     /// Parses `10.9.0.0/24`, or a single address.
     fn from_str(text: &str) -> Result<Self, NetworkError> {
-        let (address, prefix) = text.split_once('/').unwrap_or((text, "32"));
-        let address = address.parse().map_err(|_| NetworkError::Form)?;
-        let prefix = prefix.parse().map_err(|_| NetworkError::Form)?;
-        let network = Self::new(address, prefix).ok_or(NetworkError::Form)?;
+        let parsed = cidr::parse(text).filter(|_| !text.ends_with('/'));
+        let Some((IpAddr::V4(address), prefix)) = parsed else { return Err(NetworkError::Form) };
+        let network = Self { address, prefix };
         if network != network.network() {
             return Err(NetworkError::HostBits);
         }

@@ -28,10 +28,9 @@ use std::sync::Arc;
 
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_text::pem;
 use rustls::ServerConfig;
 use rustls::crypto::ring::default_provider;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::NoServerSessionStorage;
 
 use self::connection::{Phase, Step, TlsConnection};
@@ -143,13 +142,11 @@ pub enum TlsError {
 /// [`TlsError`] if a file cannot be read, or if the two do not fit together.
 pub fn identity(certificate: &Path, key: &Path) -> Result<Arc<ServerConfig>, TlsError> {
     let unread = |reason: String| TlsError::Certificate { path: certificate.to_owned(), reason };
-    let certificates = CertificateDer::pem_file_iter(certificate)
-        .and_then(Iterator::collect::<Result<Vec<_>, _>>)
-        .map_err(|error| unread(error.to_string()))?;
+    let certificates = pem::certificates(certificate).map_err(|error| unread(error.to_string()))?;
     if certificates.is_empty() {
         return Err(unread("the file has none".to_owned()));
     }
-    let secret = PrivateKeyDer::from_pem_file(key)
+    let secret = pem::private_key(key)
         .map_err(|error| TlsError::Key { path: key.to_owned(), reason: error.to_string() })?;
     let unfit = |source| TlsError::Pair {
         certificate: certificate.to_owned(),

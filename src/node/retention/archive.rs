@@ -5,7 +5,6 @@
 //! Only the positions up to which the logs are archived are read. They count only if the manifest's
 //! hash is right and it belongs to these logs.
 
-use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -182,8 +181,5 @@ fn parse(text: &str) -> Result<Parts, String> {
 
 /// The SHA-256 of a text, in hexadecimal digits.
 pub(super) fn hash_text(text: &str) -> String {
-    Sha256::digest(text).iter().fold(String::new(), |mut digits, byte| {
-        write!(digits, "{byte:02x}").expect("writing to a string cannot fail");
-        digits
-    })
+    rialto_text::hex::encode(&Sha256::digest(text))
 }

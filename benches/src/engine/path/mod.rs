@@ -21,6 +21,7 @@ use rialto::cli::bench::engine::Workload;
 use rialto::sys::prefault::prefaulted_room;
 use rialto::wire::ouch::Outbound;
 use rialto::wire::soup::{self, Packet};
+use rialto_runtime::quantile::{median, quantiles};
 use serde_json::{Value, json};
 
 use self::cable::Cable;
@@ -30,7 +31,6 @@ use crate::error::BenchError;
 use crate::harness::distribution::Distribution;
 use crate::harness::figures::{Figure, float, rounded};
 use crate::harness::nanos;
-use crate::harness::quantiles::{middle, percentiles};
 use crate::harness::scratch::Scratch;
 
 /// Timed requests in a round, and orders in each book before them.
@@ -183,7 +183,7 @@ impl PathTimes {
     fn of(rounds: &[Vec<u64>], kernel: Kernel) -> Self {
         let requests = rounds.first().map_or(0, Vec::len);
         let usual: Vec<_> = (0..requests)
-            .map(|at| middle(&rounds.iter().map(|times| times[at]).collect::<Vec<_>>()))
+            .map(|at| median(&rounds.iter().map(|times| times[at]).collect::<Vec<_>>()))
             .collect();
         let mut paths = Self {
             requests,
@@ -196,9 +196,8 @@ impl PathTimes {
         for times in rounds {
             let is_undisturbed = |(time, usual): &(&u64, &u64)| **time <= **usual + INTERRUPTION_NS;
             let undisturbed = times.iter().zip(&usual).filter(is_undisturbed);
-            let mut undisturbed: Vec<_> = undisturbed.map(|(time, _)| *time).collect();
-            undisturbed.sort_unstable();
-            paths.rounds.push(percentiles(&undisturbed));
+            let undisturbed: Vec<_> = undisturbed.map(|(time, _)| *time).collect();
+            paths.rounds.push(quantiles(&undisturbed, [500, 990, 999]));
             paths.interrupted += (times.len() - undisturbed.len()) as u64;
             for time in undisturbed {
                 paths.undisturbed.record(time);

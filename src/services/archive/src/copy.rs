@@ -11,11 +11,12 @@ use std::path::Path;
 
 use rialto_event_store::{Frame, FrameStream, LogWalk, Reader, WalkStart};
 use rialto_protocol::types::{Line, Position};
+use rialto_text::hex;
 use zerocopy::IntoBytes as _;
 
 use crate::ArchiveError;
 use crate::file::{HashingFile, check_bytes};
-use crate::manifest::{FileEntry, LogPart, Manifest, hexadecimal};
+use crate::manifest::{FileEntry, LogPart, Manifest};
 
 /// The names of both copies, as in `events-0000.frames.zst`.
 pub(crate) const EVENTS: &str = "events";
@@ -94,7 +95,7 @@ impl Open {
         let path = directory.join(&name);
         let synced = encoder.finish().and_then(HashingFile::sync);
         let (bytes, sha256) = synced.map_err(ArchiveError::io("sync", &path))?;
-        Ok(FileEntry { name, rows, bytes, sha256, content: hexadecimal(&hash.to_be_bytes()) })
+        Ok(FileEntry { name, rows, bytes, sha256, content: hex::encode(&hash.to_be_bytes()) })
     }
 }
 
@@ -143,6 +144,6 @@ fn read(path: &Path, part: &LogPart) -> Result<(String, String, u64), ArchiveErr
             Err(error) => return Err(ArchiveError::damaged(path, error.to_string())),
         }
     }
-    let text = |hash: u64| hexadecimal(&hash.to_be_bytes());
+    let text = |hash: u64| hex::encode(&hash.to_be_bytes());
     Ok((text(walk.first().1), text(walk.last().1), rows))
 }

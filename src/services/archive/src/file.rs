@@ -18,10 +18,11 @@ use parquet::file::reader::{FileReader, RowGroupReader, SerializedFileReader};
 use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::ColumnPath;
 use rialto_runtime::sys::file::drop_cached;
+use rialto_text::hex;
 use sha2::{Digest, Sha256};
 
 use crate::ArchiveError;
-use crate::manifest::{FileEntry, hexadecimal};
+use crate::manifest::FileEntry;
 use crate::table::{ColumnKind, Row, Values, schema};
 
 /// How a table is divided into row groups and files.
@@ -133,7 +134,7 @@ impl<R: Row> TableWriter<R> {
         let file = writer.into_inner().map_err(parquet_error("write", &path))?;
         let (bytes, sha256) = file.sync().map_err(ArchiveError::io("sync", &path))?;
         let name = path.file_name().expect("it was joined").to_string_lossy().into_owned();
-        let content = hexadecimal(&content.finalize());
+        let content = hex::encode(&content.finalize());
         self.done.push(FileEntry { name, rows, bytes, sha256, content });
         Ok(())
     }
@@ -240,7 +241,7 @@ pub(crate) fn read<R: Row>(
         let wanted = expected.rows;
         return differs(&format!("it has {rows} rows, the manifest says {wanted}"));
     }
-    if hexadecimal(&content.finalize()) != expected.content {
+    if hex::encode(&content.finalize()) != expected.content {
         return differs("its values differ from those that were written");
     }
     Ok(())
@@ -313,7 +314,7 @@ impl HashingFile {
         let file = self.file.into_inner().map_err(io::IntoInnerError::into_error)?;
         file.sync_all()?;
         drop_cached(&file)?;
-        Ok((self.bytes, hexadecimal(&self.hash.finalize())))
+        Ok((self.bytes, hex::encode(&self.hash.finalize())))
     }
 }
 
@@ -337,7 +338,7 @@ fn hash_of(path: &Path) -> io::Result<(u64, String)> {
     let mut buffer = vec![0; 1 << 16];
     loop {
         match file.read(&mut buffer)? {
-            0 => return Ok((bytes, hexadecimal(&hash.finalize()))),
+            0 => return Ok((bytes, hex::encode(&hash.finalize()))),
             read => {
                 hash.update(&buffer[..read]);
                 bytes += read as u64;

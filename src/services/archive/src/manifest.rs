@@ -1,7 +1,6 @@
 //! The manifest: the parts of the logs that an archive contains, and the hash of every file,
 //! including its own. It is written last; a directory without it is not an archive.
 
-use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
@@ -9,6 +8,7 @@ use std::path::Path;
 use rialto_event_store::{LogWalk, WalkStart};
 use rialto_protocol::types::Position;
 use rialto_runtime::sys::file::sync_directory;
+use rialto_text::hex;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -61,7 +61,7 @@ impl LogPart {
     /// What was walked over, up to `last_sequence` in the last frame.
     pub(crate) fn of(walk: &LogWalk, last_sequence: u64) -> Self {
         let ((first_frame, hash_before), (sealed_below, hash_after)) = (walk.first(), walk.last());
-        let text = |hash: u64| hexadecimal(&hash.to_be_bytes());
+        let text = |hash: u64| hex::encode(&hash.to_be_bytes());
         Self {
             first_sequence: walk.after() + 1,
             last_sequence,
@@ -173,7 +173,7 @@ impl Manifest {
 
     fn hash(&self) -> String {
         let text = serde_json::to_vec_pretty(self).expect("plain fields");
-        hexadecimal(&Sha256::digest(text))
+        hex::encode(&Sha256::digest(text))
     }
 
     fn sealed(&self) -> Vec<u8> {
@@ -182,12 +182,4 @@ impl Manifest {
         text.push(b'\n');
         text
     }
-}
-
-/// Returns `bytes` as hexadecimal digits.
-pub(crate) fn hexadecimal(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::with_capacity(2 * bytes.len()), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a string takes all");
-        text
-    })
 }

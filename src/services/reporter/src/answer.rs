@@ -192,8 +192,7 @@ impl<'a> Record<'a> {
                     Some(Value::Integer(decimals)) => u8::try_from(*decimals).unwrap_or_default(),
                     _ => 0,
                 };
-                let sign = if value < 0 { "-" } else { "" };
-                format!("{sign}{}", decimal::show(value.unsigned_abs(), decimals))
+                decimal::signed(value.into(), decimals)
             }
             Form::Time if value == 0 => String::new(),
             Form::Time => moment(Nanos(value.cast_unsigned())),

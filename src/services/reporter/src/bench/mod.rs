@@ -196,8 +196,7 @@ fn sync_micros(directory: &Path) -> Result<u64, ReportError> {
         file.sync_data().map_err(failed())?;
         times.push(u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX));
     }
-    times.sort_unstable();
-    Ok(times[times.len() / 2])
+    Ok(rialto_runtime::quantile::median(&times))
 }
 
 fn millis(span: Duration) -> u64 {

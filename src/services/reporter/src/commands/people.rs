@@ -1,7 +1,7 @@
 //! `rialto report people`: commands for the exchange's staff who decide about applicants.
 
 use std::env;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
@@ -108,7 +108,7 @@ fn make_key(path: &Path) -> Result<(), ReportError> {
 
 fn read_key(path: Option<&Path>) -> Result<OpenKey, ReportError> {
     let text = match path {
-        Some(path) => fs::read_to_string(path).map_err(|source| ReportError::Io {
+        Some(path) => rialto_text::file::read(path).map_err(|source| ReportError::Io {
             action: "read",
             path: path.to_owned(),
             source,

@@ -10,6 +10,7 @@ use hpke::aead::ChaCha20Poly1305;
 use hpke::kdf::HkdfSha256;
 use hpke::kem::X25519HkdfSha256;
 use hpke::{Deserializable as _, Kem as _, OpModeR, OpModeS, Serializable as _};
+use rialto_text::hex;
 
 type Kem = X25519HkdfSha256;
 
@@ -51,12 +52,12 @@ impl OpenKey {
     /// The key as text, to keep in a file that only its owner reads.
     #[must_use]
     pub fn reveal(&self) -> String {
-        digits(&self.0.to_bytes())
+        hex::encode(&self.0.to_bytes())
     }
 
     /// Opens the data of an applicant.
     pub(super) fn open(&self, applicant: i64, sealed: &str) -> Result<Vec<u8>, SealError> {
-        let bytes = parse(sealed).ok_or(SealError::Data)?;
+        let bytes = hex::decode(sealed).ok_or(SealError::Data)?;
         let (key, data) = bytes.split_at_checked(KEY_BYTES).ok_or(SealError::Data)?;
         let key = <Kem as hpke::Kem>::EncappedKey::from_bytes(key).map_err(|_| SealError::Data)?;
         let about = applicant.to_be_bytes();
@@ -83,7 +84,7 @@ impl SealKey {
             &about,
         )
         .map_err(|_| SealError::Data)?;
-        Ok(digits(&key.to_bytes()) + &digits(&sealed))
+        Ok(hex::encode(&key.to_bytes()) + &hex::encode(&sealed))
     }
 }
 
@@ -91,7 +92,7 @@ impl FromStr for SealKey {
     type Err = SealError;
 
     fn from_str(text: &str) -> Result<Self, SealError> {
-        let bytes = parse(text.trim()).ok_or(SealError::Key)?;
+        let bytes = hex::decode(text.trim()).ok_or(SealError::Key)?;
         <Kem as hpke::Kem>::PublicKey::from_bytes(&bytes).map(Self).map_err(|_| SealError::Key)
     }
 }
@@ -100,14 +101,14 @@ impl FromStr for OpenKey {
     type Err = SealError;
 
     fn from_str(text: &str) -> Result<Self, SealError> {
-        let bytes = parse(text.trim()).ok_or(SealError::Key)?;
+        let bytes = hex::decode(text.trim()).ok_or(SealError::Key)?;
         <Kem as hpke::Kem>::PrivateKey::from_bytes(&bytes).map(Self).map_err(|_| SealError::Key)
     }
 }
 
 impl fmt::Display for SealKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&digits(&self.0.to_bytes()))
+        f.write_str(&hex::encode(&self.0.to_bytes()))
     }
 }
 
@@ -123,18 +124,6 @@ impl fmt::Debug for OpenKey {
     }
 }
 
-fn digits(bytes: &[u8]) -> String {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    let pair = |byte: &u8| [DIGITS[usize::from(byte >> 4)], DIGITS[usize::from(byte & 15)]];
-    bytes.iter().flat_map(pair).map(char::from).collect()
-}
-
-fn parse(text: &str) -> Option<Vec<u8>> {
-    let (pairs, rest) = text.as_bytes().as_chunks::<2>();
-    let pair = |pair: &[u8; 2]| u8::from_str_radix(str::from_utf8(pair).ok()?, 16).ok();
-    if rest.is_empty() { pairs.iter().map(pair).collect() } else { None }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -143,7 +132,7 @@ mod tests {
     fn only_the_secret_key_opens_and_only_what_is_of_the_applicant() {
         let key = OpenKey::generate();
         let sealed = key.seal_key().seal(7, b"Ada").unwrap();
-        assert!(!sealed.contains(&digits(b"Ada")));
+        assert!(!sealed.contains(&hex::encode(b"Ada")));
         assert_eq!(key.open(7, &sealed).unwrap(), b"Ada");
         assert_eq!(key.open(8, &sealed), Err(SealError::Data));
         assert_eq!(OpenKey::generate().open(7, &sealed), Err(SealError::Data));

@@ -1,23 +1,42 @@
 //! Reads text files as editors and shells save them: UTF-8 with or without a byte-order mark, or
 //! UTF-16 with one. Any other encoding is an error that names the line.
 
-use std::fs;
+use std::error::Error;
+use std::fs::{self, File};
+use std::io::{self, Read as _, Write as _};
 use std::path::Path;
-
-use super::error::ConfigError;
 
 const UTF8_MARK: &[u8] = b"\xEF\xBB\xBF";
 const UTF16_LITTLE_MARK: &[u8] = b"\xFF\xFE";
 const UTF16_BIG_MARK: &[u8] = b"\xFE\xFF";
 
-/// Reads and decodes the file.
+/// Reads and decodes the file. Line ends stay as they are: `str::lines` and TOML take CRLF.
 ///
 /// # Errors
-/// [`ConfigError::Read`], or [`ConfigError::Syntax`] for bytes that are not text.
-pub(super) fn read(path: &Path) -> Result<String, ConfigError> {
-    let bytes =
-        fs::read(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
-    decode(bytes).map_err(|message| ConfigError::Syntax { path: path.to_owned(), message })
+/// Those of the system, or `InvalidData` for bytes that are not text.
+pub fn read(path: &Path) -> io::Result<String> {
+    decode(fs::read(path)?).map_err(invalid)
+}
+
+/// Appends `lines` in the file's own encoding, starting on a new line. The file must have just been
+/// opened for reading and appending.
+///
+/// # Errors
+/// Those of [`read`], and if the file cannot be written.
+pub fn append(mut file: &File, lines: &str) -> io::Result<()> {
+    let mut bytes = Vec::new();
+    file.read_to_end(&mut bytes)?;
+    let old = decode(bytes.clone()).map_err(invalid)?;
+    let text = [if old.is_empty() || old.ends_with('\n') { "" } else { "\n" }, lines].concat();
+    file.write_all(&match bytes.get(..2) {
+        Some(UTF16_LITTLE_MARK) => text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        Some(UTF16_BIG_MARK) => text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        _ => text.into_bytes(),
+    })
+}
+
+pub(crate) fn invalid(cause: impl Into<Box<dyn Error + Send + Sync>>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, cause)
 }
 
 fn decode(bytes: Vec<u8>) -> Result<String, String> {
@@ -70,13 +89,19 @@ mod tests {
     }
 
     #[test]
-    fn text_is_read_in_each_encoding_that_its_first_bytes_name() {
+    fn text_is_read_and_appended_in_each_encoding_that_its_first_bytes_name() {
         let text = "a = \"b\"\r\n# \u{e9} \u{1f4c8}\n";
         let marked = [UTF8_MARK, text.as_bytes()].concat();
         let little = utf16(text, UTF16_LITTLE_MARK, u16::to_le_bytes);
         let big = utf16(text, UTF16_BIG_MARK, u16::to_be_bytes);
         for bytes in [text.as_bytes().to_vec(), marked, little, big] {
-            assert_eq!(decode(bytes).as_deref(), Ok(text));
+            let file = tempfile::NamedTempFile::new().unwrap();
+            fs::write(&file, bytes).unwrap();
+            assert_eq!(read(file.path()).unwrap(), text);
+            for lines in ["c = 1", "d = 2\n"] {
+                append(&file.reopen().unwrap(), lines).unwrap();
+            }
+            assert_eq!(read(file.path()).unwrap(), format!("{text}c = 1\nd = 2\n"));
         }
     }
 

@@ -1,6 +1,8 @@
 //! Converts decimal strings to integers and back: "25.00" with four decimals is 250,000. No
 //! floating point is involved.
 
+use std::fmt::Write as _;
+
 /// The most decimals a price or an amount of cash may have.
 #[doc(hidden)]
 pub const DECIMALS_MAX: u8 = 8;
@@ -25,11 +27,31 @@ pub fn parse(text: &str, decimals: u8) -> Result<u64, String> {
 /// Writes `units` of 10^-`decimals` as a decimal number with all its decimals.
 #[must_use]
 pub fn show(units: u64, decimals: u8) -> String {
-    if decimals == 0 {
-        return units.to_string();
+    signed(units.into(), decimals)
+}
+
+/// Like [`show`], for a value that can be negative.
+#[doc(hidden)]
+#[must_use]
+pub fn signed(units: i128, decimals: u8) -> String {
+    trimmed(units, decimals, decimals)
+}
+
+/// Writes `units` of 10^-`decimals` with at least `shown` decimals, and without trailing zeros
+/// after those.
+#[doc(hidden)]
+#[must_use]
+pub fn trimmed(units: i128, decimals: u8, shown: u8) -> String {
+    // A book has 80 of these: one allocation, and no division of 128 bits.
+    let mut text = String::with_capacity(24);
+    let width = usize::from(units < 0) + 1 + usize::from(decimals);
+    let _infallible = write!(text, "{units:0width$}");
+    let point = text.len() - usize::from(decimals);
+    text.truncate(text.trim_end_matches('0').len().max(point + usize::from(shown)));
+    if text.len() > point {
+        text.insert(point, '.');
     }
-    let unit = 10_u64.pow(u32::from(decimals.min(DECIMALS_MAX)));
-    format!("{}.{:0width$}", units / unit, units % unit, width = usize::from(decimals))
+    text
 }
 
 #[cfg(test)]
@@ -56,6 +78,21 @@ mod tests {
             [(105_000, 4, "10.5000"), (1, 4, "0.0001"), (71_500, 0, "71500")]
         {
             assert_eq!(show(units, decimals), shown);
+        }
+    }
+
+    #[test]
+    fn trailing_zeros_are_trimmed_to_the_decimals_shown() {
+        for (units, decimals, shown, text) in [
+            (850_000, 4, 2, "85.00"),
+            (850_512, 4, 2, "85.0512"),
+            (-1, 4, 2, "-0.0001"),
+            (0, 4, 0, "0"),
+            (71_000, 3, 0, "71"),
+            (-710, 0, 2, "-710"),
+            (-i128::from(u64::MAX) - 1, 18, 2, "-18.446744073709551616"),
+        ] {
+            assert_eq!(trimmed(units, decimals, shown), text);
         }
     }
 
