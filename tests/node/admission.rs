@@ -2,13 +2,11 @@
 //! the node runs.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use rialto::counters::CounterReader;
 use rialto::wire::ufo::Upstream;
+use rialto_site::{Broker, Node, SOON, Setup, Site, eventually};
 
-use crate::broker::Broker;
-use crate::harness::{Node, SOON, Setup, Site, eventually};
 use crate::raw::{Raw, login_packet};
 use crate::ufo::{MOMENT, Peer, again, login};
 
@@ -22,11 +20,6 @@ fn login_from(node: &Node, last: u8, login: &[u8]) -> (Raw, bool) {
     (raw, accepted)
 }
 
-fn counter(node: &Node, name: &str) -> u64 {
-    let reader = CounterReader::open(&node.site.logs).unwrap();
-    reader.counters().find(|(known, _)| known == name).expect("the node has the counter").1
-}
-
 #[test]
 fn guessing_secrets_blocks_the_guessers_address_but_not_the_ports_owner() {
     const GUESSES: usize = 50;
@@ -38,7 +31,7 @@ fn guessing_secrets_blocks_the_guessers_address_but_not_the_ports_owner() {
         assert!(!login_from(&node, 3, &wrong).1);
     }
     eventually("guesses are refused without a check", || {
-        counter(&node, "order_entry.logins_backed_off") > 30
+        node.stat("order_entry.logins_backed_off") > 30
     });
     let (mut owner, accepted) = login_from(&node, 2, &right);
     assert!(accepted);
@@ -49,29 +42,23 @@ fn guessing_secrets_blocks_the_guessers_address_but_not_the_ports_owner() {
     eventually("the waiting time ends", || login_from(&node, 3, &right).1);
 }
 
-/// Starts a node with an access file.
-fn told(path: &Path, text: &str) -> Node {
+/// Starts a node with an empty access file.
+fn told() -> (Node, PathBuf) {
     let site = Site::new(&Setup::default());
-    let config = fs::read_to_string(site.config()).unwrap();
-    let file = site.disk.join(path);
-    fs::write(&file, text).unwrap();
-    let line = format!("access_file = \"{}\"\n            allow =", file.display());
-    fs::write(site.config(), config.replace("allow =", &line)).unwrap();
-    Node::start_at(site)
+    let file = site.access_file("");
+    (Node::start_at(site), file)
 }
 
 /// Rewrites the access file, and waits until the node has counted the change.
 fn tells(node: &Node, file: &Path, text: &str, counter_name: &str) {
-    let before = counter(node, counter_name);
+    let before = node.stat(counter_name);
     fs::write(file, text).unwrap();
-    eventually(text, || counter(node, counter_name) > before);
+    eventually(text, || node.stat(counter_name) > before);
 }
 
 #[test]
 fn the_access_file_changes_who_may_connect_and_from_where_ports_log_in() {
-    let name = Path::new("access.toml");
-    let node = told(name, "");
-    let file = node.site.disk.join(name);
+    let (node, file) = told();
     let says = |text: &str, counter_name: &str| tells(&node, &file, text, counter_name);
     let [alfa, beta] = ["ALFA01", "BETA01"].map(|port| login_packet(&node, port, 1));
     let (mut blocked, accepted) = login_from(&node, 3, &alfa);
@@ -101,14 +88,12 @@ fn the_access_file_changes_who_may_connect_and_from_where_ports_log_in() {
     tied.must_hear(&["system S"]);
     tied.must_be_closed();
     other.must_hear_nothing();
-    eventually("the ended session is counted", || counter(&node, "order_entry.expelled") == 1);
+    eventually("the ended session is counted", || node.stat("order_entry.expelled") == 1);
 }
 
 #[test]
 fn over_udp_blocked_hosts_get_no_answer_and_sessions_end_with_their_permission() {
-    let name = Path::new("access.toml");
-    let node = told(name, "");
-    let file = node.site.disk.join(name);
+    let (node, file) = told();
     let says = |text: &str| tells(&node, &file, text, "access.changes");
     let [blocked, other] = [3, 4].map(|last| Peer::at(&node, last));
     blocked.logs_in(&node, "ALFA01");
@@ -116,10 +101,10 @@ fn over_udp_blocked_hosts_get_no_answer_and_sessions_end_with_their_permission()
 
     says("block = [\"127.0.0.3\"]");
     blocked.must_hear(&["login rejected SessionNotAvailable"]);
-    eventually("the ended session is counted", || counter(&node, "order_entry.expelled") == 1);
+    eventually("the ended session is counted", || node.stat("order_entry.expelled") == 1);
     blocked.sends(&[Upstream::Login(login(&node, "ALFA01"))]);
     Peer::at(&node, 3).sends(&[Upstream::Login(login(&node, "ALFA02"))]);
-    eventually("datagrams are dropped", || counter(&node, "order_entry.kernel.denied") == 2);
+    eventually("datagrams are dropped", || node.stat("order_entry.kernel.denied") == 2);
     assert_eq!(blocked.receives(MOMENT), None);
 
     // A port's secret is not accepted from other hosts than the port's own.
@@ -127,14 +112,14 @@ fn over_udp_blocked_hosts_get_no_answer_and_sessions_end_with_their_permission()
     let elsewhere = Peer::at(&node, 5);
     elsewhere.sends(&[Upstream::Login(login(&node, "ALFA01"))]);
     assert_eq!(elsewhere.receives(SOON).as_deref(), Some(&b"JA"[..]));
-    eventually("the login is counted", || counter(&node, "order_entry.logins_elsewhere") == 1);
+    eventually("the login is counted", || node.stat("order_entry.logins_elsewhere") == 1);
     elsewhere.logs_in(&node, "ALFA02");
     let tied = Peer::at(&node, 17);
     tied.logs_in(&node, "ALFA01");
 
     says("[ports]\nALFA01 = [\"127.0.0.3\"]");
     tied.must_hear(&["login rejected SessionNotAvailable"]);
-    eventually("the ended session is counted", || counter(&node, "order_entry.expelled") == 2);
+    eventually("the ended session is counted", || node.stat("order_entry.expelled") == 2);
     tied.sends(&[again(1, 1)]);
     assert_eq!(tied.receives(MOMENT), None);
     blocked.logs_in(&node, "ALFA01");
@@ -146,10 +131,8 @@ fn over_udp_blocked_hosts_get_no_answer_and_sessions_end_with_their_permission()
 
 #[test]
 fn a_node_does_not_start_with_an_invalid_or_missing_access_file() {
-    let name = Path::new("access.toml");
-    let mut node = told(name, "");
+    let (mut node, file) = told();
     node.stop_in_order();
-    let file = node.site.disk.join(name);
     fs::write(&file, "block = [\"127.0.0.3/8\"]").unwrap();
     let said = node.fails_to_start();
     assert!(said.contains("block[0] = \"127.0.0.3/8\": must have no address bits"), "{said}");

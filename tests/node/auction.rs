@@ -3,10 +3,9 @@
 
 use rialto::types::Side;
 use rialto::wire::ouch::Enter;
+use rialto_site::{Broker, Node, Setup, Site, order};
 
-use crate::broker::{Broker, order};
 use crate::feed::Subscriber;
-use crate::harness::{Node, Setup, Site, rialto};
 use crate::operator::now;
 use crate::replay::{Replay, last_feed_sequence, read_log};
 
@@ -20,7 +19,7 @@ fn an_operator_starts_an_auction_and_participants_and_feed_agree() {
     alfa.must_hear(&["system S"]);
     beta.must_hear(&["system S"]);
 
-    assert_eq!(market(&node, &["phase", "pre-open", "--symbol", "ACME"]), (true, "done\n".into()));
+    assert_eq!(node.market(&["phase", "pre-open", "--symbol", "ACME"]), (true, "done\n".into()));
     let bid = alfa.buys(100, "ACME", "25.10");
     let opening = alfa.enters(Enter { cross_type: b'O', ..order(Side::Buy, 50, "ACME", "25.20") });
     alfa.must_hear(&["accepted #1 B 100 ACME 25.10", "accepted #2 B 50 ACME 25.20"]);
@@ -29,23 +28,31 @@ fn an_operator_starts_an_auction_and_participants_and_feed_agree() {
     assert_eq!((bid, opening, offer), (1, 2, 1));
 
     // Orders for the opening auction cannot be canceled during that auction.
-    assert!(market(&node, &["phase", "opening-auction", "--symbol", "ACME"]).0);
+    assert!(node.market(&["phase", "opening-auction", "--symbol", "ACME"]).0);
     alfa.cancels(opening, 0);
     alfa.must_hear(&["cancel of #2 pending"]);
-    assert!(market(&node, &["phase", "continuous", "--symbol", "ACME"]).0);
+    assert!(node.market(&["phase", "continuous", "--symbol", "ACME"]).0);
     alfa.must_hear(&["executed #2 50 25.10 O", "executed #1 70 25.10 O"]);
     beta.must_hear(&["executed #1 50 25.10 O", "executed #1 70 25.10 O"]);
 
-    assert!(market(&node, &["halt", "--symbol", "ACME", "--reason", "T1"]).0);
-    let (done, said) = market(&node, &["halt", "--symbol", "ACME"]);
+    assert!(node.market(&["halt", "--symbol", "ACME", "--reason", "T1"]).0);
+    let (done, said) = node.market(&["halt", "--symbol", "ACME"]);
     assert!(!done && said.contains("phase does not allow this"), "{said}");
     beta.sells(10, "ACME", "25.00");
     beta.must_hear(&["rejected #2 0x07"]);
-    // The command must end and the order arrive during the auction, also on a busy host.
-    assert!(market(&node, &["resume", "--symbol", "ACME", "--auction-ms", "2000"]).0);
+    // This auction outlasts the test, so the operator ends it.
+    assert!(node.market(&["resume", "--symbol", "ACME", "--auction-ms", "3600000"]).0);
     beta.sells(10, "ACME", "25.00");
-    beta.must_hear(&["accepted #3 S 10 ACME 25.00", "executed #3 10 25.10 H"]);
+    beta.must_hear(&["accepted #3 S 10 ACME 25.00"]);
+    assert!(node.market(&["phase", "continuous", "--symbol", "ACME"]).0);
+    beta.must_hear(&["executed #3 10 25.10 H"]);
     alfa.must_hear(&["executed #1 10 25.10 H"]);
+    // This one is ended by its timer. The order trades in it or after it.
+    assert!(node.market(&["halt", "--symbol", "ACME"]).0);
+    assert!(node.market(&["resume", "--symbol", "ACME", "--auction-ms", "200"]).0);
+    beta.sells(10, "ACME", "25.10");
+    beta.must_hear(&["accepted #4 S 10 ACME 25.10"]);
+    assert!(beta.hears().starts_with("executed #4 10 25.10"));
 
     subscriber.listen_until(last_feed_sequence(&read_log(&node.site.events())));
     let books = node.stop_in_order();
@@ -60,20 +67,10 @@ fn requests_dated_in_the_future_do_not_block_later_ones_and_repeated_ones_run_on
     let mut node = Node::start();
     let hour_ahead = (now().0 / 1_000 + 3_600_000_000).to_string();
     let halt = ["halt", "--symbol", "ACME", "--request", &hour_ahead];
-    assert_eq!(market(&node, &halt), (true, "done\n".into()));
-    let (done, said) = market(&node, &halt);
+    assert_eq!(node.market(&halt), (true, "done\n".into()));
+    let (done, said) = node.market(&halt);
     assert!(!done && said.contains("already answered"), "{said}");
-    assert_eq!(market(&node, &["phase", "closed", "--symbol", "ACME"]), (true, "done\n".into()));
-    assert_eq!(market(&node, &["phase", "continuous"]), (true, "done\n".into()));
+    assert_eq!(node.market(&["phase", "closed", "--symbol", "ACME"]), (true, "done\n".into()));
+    assert_eq!(node.market(&["phase", "continuous"]), (true, "done\n".into()));
     node.stop_in_order();
-}
-
-/// Runs a command of `rialto market`. Returns whether it succeeded, and its output.
-fn market(node: &Node, arguments: &[&str]) -> (bool, String) {
-    let mut command = rialto();
-    command.arg("market").args(arguments);
-    command.arg("--admin").arg(node.site.admin.to_string()).args(["--port", "OPER01"]);
-    let output = command.arg("--secrets").arg(node.site.secrets()).output().unwrap();
-    let text = [output.stdout, output.stderr].concat();
-    (output.status.success(), String::from_utf8(text).unwrap())
 }

@@ -1,16 +1,12 @@
 //! Invalid input from participants: the sender is disconnected or ignored, the violation is
 //! counted, and no other participant notices.
 
-use std::fs;
-
 use rialto::types::{SessionId, Side};
 use rialto::wire::soup::{LoginAccepted, LoginReject, Packet};
+use rialto_site::{Broker, CONNECTIONS_MAX, Node, Random, Setup, Site, order};
 
-use crate::broker::{Broker, order};
-use crate::harness::{CONNECTIONS_MAX, Node, Setup, Site};
 use crate::raw::{Raw, enter_packet, login_packet, unsequenced};
 use crate::replay::Replay;
-use crate::traffic::Random;
 
 /// The bytes of a packet.
 fn packet(packet: Packet<'_>) -> Vec<u8> {
@@ -238,8 +234,7 @@ fn connections_beyond_the_limit_are_closed_and_existing_sessions_continue() {
 #[test]
 fn connections_from_networks_that_are_not_allowed_are_closed_at_once() {
     let site = Site::new(&Setup::default());
-    let config = fs::read_to_string(site.config()).unwrap();
-    fs::write(site.config(), config.replace("127.0.0.0/8", "127.0.0.2/32")).unwrap();
+    site.configure("order_entry.allow = ['127.0.0.2/32']");
     let mut node = Node::start_at(site);
     let mut stranger = Raw::connect(node.site.order_entry);
     stranger.must_be_closed();

@@ -1,13 +1,12 @@
 //! Busts and corrections in a whole node: an operator names a trade, both sides are informed, and
 //! the feed reports the broken trade.
 
-use crate::broker::Broker;
 use crate::feed::Subscriber;
-use crate::harness::{Node, Setup, Site, rialto};
 use crate::replay::{Replay, last_feed_sequence, read_log};
 
 use rialto::types::event::Event;
 use rialto::types::{AccountId, CurrencyId};
+use rialto_site::{Broker, Node, Setup, Site};
 
 #[test]
 fn a_trade_is_corrected_then_busted_and_both_sides_are_informed() {
@@ -25,21 +24,20 @@ fn a_trade_is_corrected_then_busted_and_both_sides_are_informed() {
     alfa.must_hear(&["executed #1 100 25.00 A"]);
     let trade = last_match_number(&node);
 
-    let (done, said) = market(&node, &["bust", "--match", &trade]);
+    let (done, said) = node.market(&["bust", "--match", &trade]);
     assert!(!done && said.contains("--yes confirms it"), "{said}");
     for what in ["100 ACME at 25.0000", "account 2001, port BETA01, ref 1", "account 1001"] {
         assert!(said.contains(what), "{said}");
     }
-    let (done, said) = market(&node, &["bust", "--yes", "--match", "4"]);
+    let (done, said) = node.market(&["bust", "--yes", "--match", "4"]);
     assert!(!done && said.contains("no trade with match number 4"), "{said}");
     let (done, said) =
-        market(&node, &["correct", "--yes", "--match", &trade, "--price", "24.50000001"]);
+        node.market(&["correct", "--yes", "--match", &trade, "--price", "24.50000001"]);
     assert!(!done && said.contains("at most 4 decimals"), "{said}");
 
-    let (done, said) = market(
-        &node,
-        &["correct", "--yes", "--match", &trade, "--price", "24.50", "--reason", "consent"],
-    );
+    let (done, said) = node.market(&[
+        "correct", "--yes", "--match", &trade, "--price", "24.50", "--reason", "consent",
+    ]);
     assert!(done && said.ends_with("done\n"), "{said}");
     alfa.must_hear(&["corrected #1 100 24.50 C"]);
     beta.must_hear(&["corrected #1 100 24.50 C"]);
@@ -47,12 +45,12 @@ fn a_trade_is_corrected_then_busted_and_both_sides_are_informed() {
     // A broker that is logged out finds the bust in its stream later.
     drop(beta);
     let bust = ["bust", "--yes", "--match", &trade, "--reason", "erroneous"];
-    let (done, said) = market(&node, &bust);
+    let (done, said) = node.market(&bust);
     assert!(done && said.contains("at 24.5000"), "{said}");
     alfa.must_hear(&["broken #1 E"]);
     let mut beta = Broker::login_at(&node, "BETA01", 4).unwrap();
     beta.must_hear(&["corrected #1 100 24.50 C", "broken #1 E"]);
-    let (done, said) = market(&node, &bust);
+    let (done, said) = node.market(&bust);
     assert!(!done && said.contains("was busted"), "{said}");
 
     subscriber.listen_until(last_feed_sequence(&read_log(&node.site.events())));
@@ -66,7 +64,7 @@ fn a_trade_is_corrected_then_busted_and_both_sides_are_informed() {
         let cash = manager.wallet.find(account, cash).unwrap();
         assert_eq!(manager.wallet.get(cash).total, 1_000_000_000_000);
     }
-    let (done, said) = market(&node, &bust);
+    let (done, said) = node.market(&bust);
     assert!(!done && said.contains("was busted"), "{said}");
 }
 
@@ -77,15 +75,4 @@ fn last_match_number(node: &Node) -> String {
         _ => None,
     });
     fills.last().unwrap().to_string()
-}
-
-/// Runs a command of `rialto market`. Returns whether it succeeded, and its output.
-fn market(node: &Node, arguments: &[&str]) -> (bool, String) {
-    let mut command = rialto();
-    command.arg("market").args(arguments).arg("--config").arg(node.site.config());
-    command.arg("--admin").arg(node.site.admin.to_string()).args(["--port", "OPER01"]);
-    command.arg("--secrets").arg(node.site.secrets()).stdin(std::process::Stdio::null());
-    let output = command.output().unwrap();
-    let text = [output.stdout, output.stderr].concat();
-    (output.status.success(), String::from_utf8(text).unwrap())
 }

@@ -1,13 +1,11 @@
 //! `rialto client` as brokers' scripts use it: requests, output and exit status.
 
-use std::fs;
 use std::process::{Command, Output};
 
 use rialto::wire::ouch::{Options, Outbound};
+use rialto_site::{Broker, Node, Setup, Site, eventually, rialto};
 use serde_json::Value;
 
-use crate::broker::Broker;
-use crate::harness::{Node, Setup, Site, eventually, rialto};
 use crate::operator::Operator;
 
 /// The result of a command.
@@ -104,9 +102,7 @@ fn continued_sessions_lose_no_order() {
 #[test]
 fn prices_have_the_decimals_of_their_instrument() {
     let site = Site::new(&Setup::default());
-    let market = fs::read_to_string(site.market()).unwrap();
-    let two = "symbol = \"INITECH\"\nprice_decimals = 2\n";
-    fs::write(site.market(), market.replace("symbol = \"INITECH\"\n", two)).unwrap();
+    site.change_market("symbol = \"INITECH\"", "symbol = \"INITECH\"\nprice_decimals = 2");
     let node = Node::start_at(site);
     let sold = client(&node, "BETA01", &["sell 100 INITECH 7.15", "sell 100 INITECH 40.00"]);
     assert!(sold.succeeded, "{}", sold.said);

@@ -7,24 +7,20 @@ use rialto::engine::FrameList;
 use rialto::types::event::Event;
 use rialto::types::{AccountId, ClientOrderId, OrderRef, SessionId, Side};
 use rialto::wire::ouch::{Enter, Options};
+use rialto_site::{Broker, Logs, Node, Setup, order, rialto, succeeds};
 
-use crate::broker::{Broker, order};
 use crate::cluster::Cluster;
-use crate::harness::{Logs, Node, Setup, rialto};
 use crate::released::site_of;
 use crate::replay::{Replay, read_log};
-use crate::tools::succeeds;
 
 const ORDERS: u32 = 8;
 
-impl Broker {
-    /// Enters an order with this number and this client order id.
-    fn enters_with(&mut self, number: u32, order: Enter, id: ClientOrderId) {
-        let order = Enter { user_ref_num: number.into(), ..order };
-        let options = Options { client_order_id: id, ..Options::default() };
-        self.client.enter(&order, &options).unwrap();
-        self.client.flush().unwrap();
-    }
+/// Enters an order with this number and this client order id.
+fn enters_with(broker: &mut Broker, number: u32, order: Enter, id: ClientOrderId) {
+    let order = Enter { user_ref_num: number.into(), ..order };
+    let options = Options { client_order_id: id, ..Options::default() };
+    broker.client.enter(&order, &options).unwrap();
+    broker.client.flush().unwrap();
 }
 
 fn id(number: u32) -> ClientOrderId {
@@ -43,7 +39,7 @@ fn order_sent_again_after_a_restart_is_accepted_once() {
         for number in 1..=ORDERS {
             let one = order(Side::Buy, 100, "ACME", "20.00");
             let mut first = Broker::login_at(&node, "ALFA01", 0).unwrap();
-            first.enters_with(number, one, id(number));
+            enters_with(&mut first, number, one, id(number));
             // Every second order is known to be accepted; the others may have arrived or not.
             let is_known = number.is_multiple_of(2);
             if is_known {
@@ -52,12 +48,12 @@ fn order_sent_again_after_a_restart_is_accepted_once() {
             node.kill9();
             node.start_again();
             let mut second = Broker::login_at(&node, "ALFA02", 0).unwrap();
-            second.enters_with(2 * number, one, id(number));
+            enters_with(&mut second, 2 * number, one, id(number));
             let refused = format!("rejected #{} 0x80", 2 * number);
             let answer = second.hears();
             let accepted = format!("accepted #{} B 100 ACME 20.00", 2 * number);
             assert!(answer == refused || (answer == accepted && !is_known), "{answer}");
-            second.enters_with(2 * number + 1, one, id(number));
+            enters_with(&mut second, 2 * number + 1, one, id(number));
             second.must_hear(&[&format!("rejected #{} 0x80", 2 * number + 1)]);
         }
         node.stop_in_order();
@@ -85,21 +81,20 @@ fn each_happened_once(events: &FrameList, last: u32) {
 fn order_sent_again_after_a_failover_is_accepted_once() {
     let mut cluster = Cluster::start(Logs::InMemory);
     let (leader, mut first) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
     let one = order(Side::Buy, 100, "ACME", "20.00");
-    first.enters_with(1, one, id(1));
+    enters_with(&mut first, 1, one, id(1));
     first.must_hear(&["system S", "accepted #1 B 100 ACME 20.00"]);
     // The leader is killed before it answers.
-    first.enters_with(2, one, id(2));
+    enters_with(&mut first, 2, one, id(2));
     cluster.nodes[leader].kill9();
     let (next, mut second) = cluster.login("ALFA02", SessionId::BLANK, 0);
     assert_ne!(next, leader);
-    second.enters_with(1, one, id(1));
+    enters_with(&mut second, 1, one, id(1));
     second.must_hear(&["rejected #1 0x80"]);
-    second.enters_with(2, one, id(2));
+    enters_with(&mut second, 2, one, id(2));
     let answer = second.hears();
     assert!(["accepted #2 B 100 ACME 20.00", "rejected #2 0x80"].contains(&&*answer), "{answer}");
-    second.enters_with(3, one, id(2));
+    enters_with(&mut second, 3, one, id(2));
     second.must_hear(&["rejected #3 0x80"]);
     cluster.nodes[leader].start_again();
     cluster.comes_to_have(leader, next);
@@ -113,21 +108,21 @@ fn client_order_ids_are_rejected_until_version_2_is_active() {
     let mut node = Node::start_at(site_of("format-1"));
     let mut alfa = Broker::login_at(&node, "ALFA01", 0).unwrap();
     let one = order(Side::Buy, 10, "ACME", "20.00");
-    alfa.enters_with(1_000, one, id(1));
+    enters_with(&mut alfa, 1_000, one, id(1));
     alfa.must_hear(&["rejected #1000 0x0F"]);
     succeeds(rialto().args(["cluster", "activate", "2", "--config"]).arg(node.site.config()));
     // The gateway learns the version from the event log shortly after. Rejected orders use no id.
     let mut number = 1_000;
     loop {
         number += 1;
-        alfa.enters_with(number, one, id(1));
+        enters_with(&mut alfa, number, one, id(1));
         let answer = alfa.hears();
         if answer != format!("rejected #{number} 0x0F") {
             assert_eq!(answer, format!("accepted #{number} B 10 ACME 20.00"));
             break;
         }
     }
-    alfa.enters_with(number + 1, one, id(1));
+    enters_with(&mut alfa, number + 1, one, id(1));
     alfa.must_hear(&[&format!("rejected #{} 0x80", number + 1)]);
     node.stop_in_order();
     Replay::equal_to_event_log(&node.site);

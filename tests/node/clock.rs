@@ -4,9 +4,8 @@
 use rialto::event_store::{LogKind, Options, Writer};
 use rialto::types::command::{CommandHeader, Tick};
 use rialto::types::{Cause, FrameKind, Nanos, Record as _};
+use rialto_site::{Broker, Node, Setup, eventually};
 
-use crate::broker::Broker;
-use crate::harness::{Node, Setup, eventually};
 use crate::replay::{Replay, read_log};
 
 /// How far the log is ahead of the clock: longer than any test takes.

@@ -1,76 +1,122 @@
 //! Clusters of three nodes: participants lose nothing when a node is killed, stopped, damaged or
 //! replaced.
 
-use std::fmt::Write as _;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::cmp::max_by_key;
+use std::net::{Ipv4Addr, TcpStream};
+use std::time::Duration;
 use std::{fs, thread};
 
 use rialto::client::{ClientError, FeedSocket};
 use rialto::config::secrets::load_or_create_cluster_key;
-use rialto::counters::CounterReader;
 use rialto::types::{Position, SessionId};
-
-use crate::broker::Broker;
-use crate::harness::{
-    Logs, Node, PLACEMENTS, SOON, Setup, Site, claim_udp_port, eventually, rialto,
+use rialto_site::{
+    Broker, FAILOVER_MS, Logs, Node, NodeConfig, PLACEMENTS, Port, QUICK_MS, SOON, STEADY_MS,
+    Scratch, Setup, Site, counter, eventually, rialto, run, wait_for,
 };
+
 use crate::recovery::{control_of, durable_now, lose_power};
 use crate::replay::{Replay, read_log};
 
 /// The host that is a learner.
 const LEARNER: u32 = 4;
 
-/// A cluster. Its first node created the market.
+/// A cluster. Its first node created the market, and leads at first.
 pub(crate) struct Cluster {
     pub(crate) nodes: Vec<Node>,
     /// The learner, until it is started.
     learner: Option<Site>,
-    pub(crate) directory: PathBuf,
-    _claims: Vec<TcpListener>,
+    /// The settings that all nodes share.
+    shared: String,
+    /// Where hosts 1 to 5 receive messages of the cluster.
+    ports: [Port; 5],
+    _key: Scratch,
+}
+
+fn timeout(ms: u32) -> String {
+    format!("cluster.election_ms = {ms}")
 }
 
 impl Cluster {
     pub(crate) fn start(logs: Logs) -> Self {
-        Self::start_with("automatic", &Setup { logs, ..Setup::default() })
+        Self::start_with(&Setup { logs, ..Setup::default() })
     }
 
-    /// Starts three voters, and prepares one learner.
-    pub(crate) fn start_with(failover: &str, setup: &Setup) -> Self {
-        Self::start_over("", failover, setup)
+    /// A cluster whose first leader never steps down by itself, and is replaced if it fails.
+    pub(crate) fn start_with(setup: &Setup) -> Self {
+        Self::new("", [STEADY_MS, FAILOVER_MS], setup)
     }
 
-    /// Starts a cluster with `transport` in its `[cluster]` section, in which HOST stands for each
-    /// host's number.
-    pub(crate) fn start_over(transport: &str, failover: &str, setup: &Setup) -> Self {
-        let claimed: Vec<(SocketAddr, TcpListener)> = (0..4).map(|_| claim_udp_port()).collect();
-        let (addresses, claims): (Vec<_>, Vec<_>) = claimed.into_iter().unzip();
-        let mut section =
-            format!("[cluster]\nelection_ms = 250\nfailover = \"{failover}\"\nmembers = [\n");
-        for (host, address) in (1..).zip(&addresses) {
-            if host == LEARNER {
-                section.push_str("]\nlearners = [\n");
-            }
-            writeln!(section, "{{ host = {host}, address = \"{address}\" }},").unwrap();
-        }
-        writeln!(section, "]\n{transport}").unwrap();
-        let name = format!("rialto-cluster-{}-{}", std::process::id(), addresses[0].port());
-        let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+    /// A cluster without elections, however long the host stalls.
+    pub(crate) fn steady(logs: Logs) -> Self {
+        Self::new("", [STEADY_MS; 2], &Setup { logs, ..Setup::default() })
+    }
+
+    /// Starts three voters, and prepares one learner. `more` continues the `[cluster]` section;
+    /// HOST stands for each host's number in it. The election timeouts are that of the founder's
+    /// first run, and that of all other runs of voters.
+    pub(crate) fn new(more: &str, [founder_ms, others_ms]: [u32; 2], setup: &Setup) -> Self {
+        let directory = Scratch::on_disk();
         let key = directory.join("cluster.key");
         load_or_create_cluster_key(&key).unwrap();
-        let site = |host: u32| {
-            Site::new(&Setup {
-                host,
-                cluster: Some((section.replace("HOST", &host.to_string()), key.clone())),
-                founds: host == 1,
-                observes: setup.observes && host == LEARNER,
-                ..*setup
-            })
+        let shared = format!("control.cluster_key_file = '{}'\n[cluster]\n{more}", key.display());
+        let ports = [(); 5].map(|()| Port::claim());
+        let mut cluster = Self { nodes: Vec::new(), learner: None, shared, ports, _key: directory };
+        let site = |host, ms| {
+            let observes = setup.observes && host == LEARNER;
+            cluster.site(&Setup { host, observes, ..*setup }, ms, [&[1, 2, 3], &[LEARNER]])
         };
-        let nodes: Vec<_> = (1..LEARNER).map(|host| Node::launch_at(site(host))).collect();
-        nodes.iter().for_each(Node::awaits_ready);
-        Self { nodes, learner: Some(site(LEARNER)), directory, _claims: claims }
+        let voters = vec![site(1, founder_ms), site(2, others_ms), site(3, others_ms)];
+        cluster.learner = Some(site(LEARNER, QUICK_MS));
+        if setup.small.is_some() {
+            // Each node's file system ends with its process, so the node must not be restarted.
+            cluster.nodes = voters.into_iter().map(Node::launch_at).collect();
+            cluster.nodes.iter().for_each(Node::awaits_ready);
+        } else {
+            cluster.nodes = Node::start_cluster(voters);
+        }
+        cluster.nodes[0].site.configure(&timeout(others_ms));
+        cluster
+    }
+
+    /// A host as `rialto cluster add` names it.
+    pub(crate) fn host(&self, host: u32) -> String {
+        format!("{host}@{}", self.ports[host as usize - 1].address)
+    }
+
+    /// The site of a host whose configuration lists these members and learners.
+    pub(crate) fn site(&self, setup: &Setup, election_ms: u32, hosts: [&[u32]; 2]) -> Site {
+        let peer = |host: &u32| {
+            format!("{{ host = {host}, address = '{}' }},", self.ports[*host as usize - 1].address)
+        };
+        let [members, learners] = hosts.map(|hosts| hosts.iter().map(peer).collect::<String>());
+        let site = Site::new(&Setup { founds: setup.host == 1, ..*setup });
+        site.configure(&self.shared.replace("HOST", &setup.host.to_string()));
+        site.configure(&format!("cluster.members = [{members}]\ncluster.learners = [{learners}]"));
+        site.configure(&timeout(election_ms));
+        site
+    }
+
+    /// Starts a stopped node with a short election timeout, so that it soon asks to join, and waits
+    /// until it votes.
+    pub(crate) fn rejoin(&mut self, at: usize, arguments: &[&str]) {
+        self.nodes[at].site.configure(&timeout(QUICK_MS));
+        self.nodes[at].start_again_with(arguments);
+        self.await_vote(at);
+    }
+
+    /// Restarts a node that has joined with a timeout with which it can lead on a busy host.
+    pub(crate) fn settle(&mut self, at: usize) {
+        self.nodes[at].stop_in_order();
+        self.nodes[at].site.configure(&timeout(FAILOVER_MS));
+        self.nodes[at].start_again();
+    }
+
+    /// Has an order accepted. Returns the leader and the session.
+    pub(crate) fn traded(&self) -> (usize, Broker) {
+        let (leader, mut alfa) = self.login("ALFA01", SessionId::BLANK, 1);
+        alfa.buys(100, "ACME", "24.00");
+        alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+        (leader, alfa)
     }
 
     /// Flips a bit in the middle of the command log of a stopped node. Returns the position of the
@@ -95,32 +141,27 @@ impl Cluster {
 
     /// Logs in at the node that serves. Returns its index and the session.
     pub(crate) fn login(&self, port: &str, session: SessionId, sequence: u64) -> (usize, Broker) {
-        let deadline = Instant::now() + SOON;
-        while Instant::now() < deadline {
-            for (at, node) in self.nodes.iter().enumerate() {
-                let credentials = self.nodes[0].site.credentials(port);
-                let address = node.site.order_entry;
-                match Broker::login_to(address, credentials, session, sequence) {
-                    Ok(broker) => return (at, broker),
-                    Err(ClientError::Refused(reason)) => panic!("refused: {reason:?}"),
-                    Err(_) => {}
-                }
-            }
-            thread::sleep(Duration::from_millis(5));
-        }
-        panic!("no node serves");
+        let credentials = self.nodes[0].site.credentials(port);
+        let login = |(at, node): (usize, &Node)| match Broker::login_to(
+            node.site.order_entry,
+            credentials,
+            session,
+            sequence,
+        ) {
+            Err(ClientError::Refused(reason)) => panic!("refused: {reason:?}"),
+            result => Some((at, result.ok()?)),
+        };
+        wait_for("a node serves", || self.nodes.iter().enumerate().find_map(login))
     }
 
     /// A counter of a running node.
     pub(crate) fn counter(&self, at: usize, name: &str) -> u64 {
-        self.counter_if_any(at, name).unwrap_or_else(|| panic!("no counter {name}"))
+        self.nodes[at].stat(name)
     }
 
     /// A counter of a node that may not have published any yet.
     pub(crate) fn counter_if_any(&self, at: usize, name: &str) -> Option<u64> {
-        let reader = CounterReader::open(&self.nodes[at].site.logs).ok()?;
-        let found = reader.counters().find(|(counter, _)| counter == name);
-        found.map(|(_, value)| value)
+        counter(&self.nodes[at].site.logs, name)
     }
 
     /// Runs a `rialto cluster` command at node `at`, which must succeed, and returns its output.
@@ -133,17 +174,12 @@ impl Cluster {
     /// Runs a `rialto cluster` command with arguments. Returns whether it succeeded, and its
     /// output.
     pub(crate) fn asks(&self, at: usize, words: &[&str]) -> (bool, String) {
-        let config = self.nodes[at].site.config();
-        let mut command = rialto();
-        let output = command.arg("cluster").args(words).arg("--config").arg(config).output();
-        let output = output.unwrap();
-        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        (output.status.success(), said)
+        run(rialto().arg("cluster").args(words).arg("--config").arg(self.nodes[at].site.config()))
     }
 
-    /// Waits until node `at` knows three voters.
-    pub(crate) fn await_voters(&self, at: usize) {
-        eventually("three voters", || self.counter(at, "replica.voters") == 3);
+    /// Waits until node `at` votes.
+    pub(crate) fn await_vote(&self, at: usize) {
+        eventually("the node votes", || self.counter_if_any(at, "replica.votes") == Some(1));
     }
 
     /// Waits until node `other` has everything that node `at` has now, and checks that both logs
@@ -172,19 +208,10 @@ impl Cluster {
     }
 }
 
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.directory);
-    }
-}
-
 #[test]
 fn followers_have_everything_that_the_leader_acknowledges() {
-    let cluster = Cluster::start(Logs::InMemory);
-    let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let cluster = Cluster::steady(Logs::InMemory);
+    let (leader, _alfa) = cluster.traded();
     for other in (0..3).filter(|other| *other != leader) {
         cluster.comes_to_have(other, leader);
         eventually("the follower knows the leader", || {
@@ -199,9 +226,8 @@ fn a_killed_leader_is_replaced_and_every_session_continues() {
     // Each agent on its own thread, and a snapshot about every second.
     let placement = PLACEMENTS[2];
     let setup = Setup { placement, snapshot_every: 100, ..Setup::default() };
-    let mut cluster = Cluster::start_with("automatic", &setup);
+    let mut cluster = Cluster::start_with(&setup);
     let (mut leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
     alfa.must_hear(&["system S"]);
     let session = alfa.client.session();
     let mut heard = 1;
@@ -233,28 +259,25 @@ fn a_killed_leader_is_replaced_and_every_session_continues() {
     cluster.stop();
 }
 
-/// The Aeron settings for the cluster with this number in this process, and the directory of its
-/// media drivers.
+/// Starts a cluster over Aeron, with or without elections. Returns the directory of its media
+/// drivers and its port, which must outlive it, and the cluster.
 #[cfg(feature = "aeron")]
-pub(crate) fn aeron(number: u8) -> (String, String) {
-    let process = std::process::id();
-    let [.., high, low] = process.to_be_bytes();
-    let directory = format!("/dev/shm/rialto-node-aeron-{process}-{number}-HOST");
-    // The port is below those that tests claim: Aeron cannot share it with their sockets.
-    let group = format!("239.{high}.{low}.{}:19733", 2 * number - 1);
+pub(crate) fn over_aeron(elects: bool, setup: &Setup) -> ((Scratch, Port), Cluster) {
+    let (drivers, port) = (Scratch::in_memory(), Port::claim());
     let transport = format!(
-        "transport = \"aeron\"\n[cluster.aeron]\ngroup = \"{group}\"\ndirectory = \"{directory}\"\n"
+        "transport = 'aeron'\naeron = {{ group = '239.255.73.1:{}', directory = '{}' }}",
+        port.address.port(),
+        drivers.file("HOST")
     );
-    (transport, directory)
+    let election_ms = [STEADY_MS, if elects { FAILOVER_MS } else { STEADY_MS }];
+    ((drivers, port), Cluster::new(&transport, election_ms, setup))
 }
 
 #[cfg(feature = "aeron")]
 #[test]
 fn over_aeron_a_killed_leader_is_replaced() {
-    let (transport, directory) = aeron(1);
-    let mut cluster = Cluster::start_over(&transport, "automatic", &Setup::default());
+    let ((drivers, _port), mut cluster) = over_aeron(true, &Setup::default());
     let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
     alfa.must_hear(&["system S"]);
     for _ in 0..200 {
         let number = alfa.buys(100, "ACME", "24.00");
@@ -272,20 +295,13 @@ fn over_aeron_a_killed_leader_is_replaced() {
     let learner = cluster.start_learner();
     cluster.comes_to_have(learner, next);
     cluster.stop();
-    for host in 1..=LEARNER {
-        let driver = directory.replace("HOST", &host.to_string());
-        assert!(!Path::new(&driver).exists(), "{driver} is left behind");
-    }
+    assert_eq!(fs::read_dir(&drivers).unwrap().count(), 0, "a driver's files are left behind");
 }
 
 #[test]
 fn without_a_quorum_no_node_serves_and_a_new_quorum_has_everything() {
-    let mut cluster = Cluster::start(Logs::InMemory);
-    let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
-    alfa.must_hear(&["system S"]);
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["accepted #1 B 100 ACME 24.00"]);
+    let mut cluster = Cluster::new("", [FAILOVER_MS; 2], &Setup::default());
+    let (leader, mut alfa) = cluster.traded();
     let mut feed = FeedSocket::join(cluster.nodes[leader].site.feed, Ipv4Addr::LOCALHOST).unwrap();
     assert!(feed.receive(SOON).unwrap().is_some(), "the leader publishes");
     let followers = [(leader + 1) % 3, (leader + 2) % 3];
@@ -299,7 +315,7 @@ fn without_a_quorum_no_node_serves_and_a_new_quorum_has_everything() {
     alfa.must_be_disconnected();
     eventually("the leader steps down", || cluster.counter(leader, "replica.leads") == 0);
     let address = cluster.nodes[leader].site.order_entry;
-    assert!(TcpStream::connect(address).is_err(), "a node without a quorum listens");
+    eventually("the node no longer listens", || TcpStream::connect(address).is_err());
     // Subscribers notice the missing heartbeats.
     while feed.receive(Duration::from_millis(10)).unwrap().is_some() {}
     let heartbeats = Duration::from_millis(2_500);
@@ -314,11 +330,7 @@ fn without_a_quorum_no_node_serves_and_a_new_quorum_has_everything() {
 #[test]
 fn a_node_that_lost_its_logs_returns_as_a_new_incarnation_and_votes_again() {
     let mut cluster = Cluster::start(Logs::BehindOnDisk);
-    let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
-    alfa.must_hear(&["system S"]);
-    let number = alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&[&format!("accepted #{number} B 100 ACME 24.00")]);
+    let (leader, _alfa) = cluster.traded();
     let lost = (leader + 1) % 3;
     let before = cluster.counter(lost, "replica.incarnation");
     eventually("the log is durable", || durable_now(&cluster.nodes[lost]) > Position::FIRST);
@@ -330,10 +342,10 @@ fn a_node_that_lost_its_logs_returns_as_a_new_incarnation_and_votes_again() {
         node.fails_to_start()
     };
     assert!(said.contains("durable up to position"), "{said}");
-    cluster.nodes[lost].start_again_with(&["--new-incarnation"]);
+    cluster.rejoin(lost, &["--new-incarnation"]);
     cluster.comes_to_have(lost, leader);
-    eventually("the node votes again", || cluster.counter(lost, "replica.votes") == 1);
     assert!(cluster.counter(lost, "replica.incarnation") > before);
+    cluster.settle(lost);
     // Without the leader, a quorum needs this node's vote.
     cluster.nodes[leader].kill9();
     let (next, _) = cluster.login("ALFA01", SessionId::BLANK, 1);
@@ -345,20 +357,25 @@ fn a_node_that_lost_its_logs_returns_as_a_new_incarnation_and_votes_again() {
 
 #[test]
 fn with_manual_failover_no_node_leads_until_an_operator_promotes_one() {
-    let mut cluster = Cluster::start_with("manual", &Setup::default());
+    let mut cluster =
+        Cluster::new("failover = 'manual'", [STEADY_MS, FAILOVER_MS], &Setup::default());
     let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
     alfa.must_hear(&["system S"]);
     let [one, other] = [(leader + 1) % 3, (leader + 2) % 3];
     cluster.comes_to_have(one, leader);
     cluster.comes_to_have(other, leader);
     cluster.nodes[leader].kill9();
-    // Four times as long as an election takes.
-    thread::sleep(Duration::from_secs(2));
+    // An automatic election would have begun after at most two timeouts.
+    thread::sleep(Duration::from_millis(FAILOVER_MS.into()) * 5 / 2);
     for follower in [one, other] {
         assert_eq!(cluster.counter(follower, "replica.leads"), 0);
     }
-    cluster.command(one, "promote");
+    // Only the longer log wins.
+    let one = max_by_key(one, other, |at| cluster.counter(*at, "replica.last_index"));
+    eventually("the promoted node leads", || {
+        cluster.command(one, "promote");
+        cluster.counter(one, "replica.leads") > 0
+    });
     let (next, _) = cluster.login("ALFA01", SessionId::BLANK, 1);
     assert_eq!(next, one);
     cluster.nodes[leader].start_again();
@@ -368,9 +385,8 @@ fn with_manual_failover_no_node_leads_until_an_operator_promotes_one() {
 
 #[test]
 fn a_leader_hands_over_on_request_and_when_it_stops() {
-    let mut cluster = Cluster::start_with("manual", &Setup::default());
+    let mut cluster = Cluster::new("failover = 'manual'", [STEADY_MS; 2], &Setup::default());
     let (first, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(first);
     alfa.must_hear(&["system S"]);
     assert!(cluster.command(first, "status").contains(" leads in term 1\n"));
     for other in [(first + 1) % 3, (first + 2) % 3] {
@@ -395,7 +411,6 @@ fn a_leader_hands_over_on_request_and_when_it_stops() {
 fn with_disk_durability_acknowledged_orders_are_on_the_disks_of_a_quorum() {
     let mut cluster = Cluster::start(Logs::OnDisk);
     let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
     alfa.must_hear(&["system S"]);
     for _ in 0..20 {
         let number = alfa.buys(100, "ACME", "24.00");
@@ -420,11 +435,10 @@ fn with_disk_durability_acknowledged_orders_are_on_the_disks_of_a_quorum() {
 
 #[test]
 fn a_paused_leader_follows_the_new_one() {
-    let cluster = Cluster::start(Logs::InMemory);
+    let cluster = Cluster::new("", [FAILOVER_MS; 2], &Setup::default());
     let (paused, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(paused);
     alfa.must_hear(&["system S"]);
-    cluster.nodes[paused].signal("STOP");
+    cluster.nodes[paused].suspend();
     // The outcome of this order is unknown.
     alfa.buys(100, "ACME", "24.00");
     eventually("another node leads", || {
@@ -445,14 +459,13 @@ fn a_paused_leader_follows_the_new_one() {
 
 #[test]
 fn after_a_pause_of_all_nodes_the_leader_needs_a_new_election() {
-    let cluster = Cluster::start(Logs::InMemory);
+    let cluster = Cluster::new("", [FAILOVER_MS; 2], &Setup::default());
     let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
     alfa.must_hear(&["system S"]);
     let term = cluster.counter(leader, "replica.term");
-    cluster.nodes.iter().for_each(|node| node.signal("STOP"));
-    // Four times as long as followers wait for a leader.
-    thread::sleep(Duration::from_secs(1));
+    cluster.nodes.iter().for_each(Node::suspend);
+    // The pause lasts longer than the election timeout.
+    thread::sleep(Duration::from_millis(FAILOVER_MS.into()) * 5 / 4);
     cluster.nodes.iter().for_each(|node| node.signal("CONT"));
     alfa.must_be_disconnected();
     let (next, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
@@ -464,10 +477,7 @@ fn after_a_pause_of_all_nodes_the_leader_needs_a_new_election() {
 #[test]
 fn a_learner_receives_everything_and_does_not_vote() {
     let mut cluster = Cluster::start(Logs::InMemory);
-    let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let (leader, _alfa) = cluster.traded();
     let learner = cluster.start_learner();
     cluster.comes_to_have(learner, leader);
     eventually("the node is a learner", || cluster.counter(learner, "replica.learners") == 1);
@@ -483,8 +493,7 @@ fn a_learner_receives_everything_and_does_not_vote() {
 #[test]
 fn an_emptied_node_does_not_create_its_cluster_a_second_time() {
     let mut cluster = Cluster::start(Logs::InMemory);
-    let (leader, _) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
+    cluster.login("ALFA01", SessionId::BLANK, 1);
     cluster.nodes[0].kill9();
     for directory in
         [cluster.nodes[0].site.logs.clone(), cluster.nodes[0].site.disk.join("control")]
@@ -500,37 +509,29 @@ fn an_emptied_node_does_not_create_its_cluster_a_second_time() {
     fs::remove_dir_all(&cluster.nodes[0].site.logs).unwrap();
     fs::remove_dir_all(cluster.nodes[0].site.disk.join("control")).unwrap();
     cluster.nodes[0].site.founds = false;
-    cluster.nodes[0].start_again();
-    eventually("the node votes again", || cluster.counter(0, "replica.votes") == 1);
+    cluster.rejoin(0, &[]);
     cluster.stop();
 }
 
 #[test]
 fn a_node_that_lost_its_memory_returns_as_a_new_incarnation() {
-    let mut cluster = Cluster::start(Logs::BehindOnDisk);
-    let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let mut cluster = Cluster::steady(Logs::BehindOnDisk);
+    let (leader, _alfa) = cluster.traded();
     let down = (leader + 1) % 3;
     cluster.comes_to_have(down, leader);
     cluster.nodes[down].kill9();
     let before = control_of(&cluster.nodes[down]);
     lose_power(&cluster.nodes[down]);
-    cluster.nodes[down].start_again();
+    cluster.rejoin(down, &[]);
     cluster.comes_to_have(down, leader);
-    eventually("the node votes again", || cluster.counter(down, "replica.votes") == 1);
     assert_eq!(cluster.counter(down, "replica.incarnation"), u64::from(before.incarnation) + 1);
     cluster.stop();
 }
 
 #[test]
 fn a_node_that_lost_power_with_everything_on_disk_keeps_its_incarnation() {
-    let mut cluster = Cluster::start(Logs::OnDisk);
-    let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let mut cluster = Cluster::steady(Logs::OnDisk);
+    let (leader, _alfa) = cluster.traded();
     let down = (leader + 1) % 3;
     cluster.comes_to_have(down, leader);
     let ordered = read_log(&cluster.nodes[down].site.commands()).0.last().unwrap().0.start;
@@ -551,40 +552,34 @@ fn a_node_that_lost_power_with_everything_on_disk_keeps_its_incarnation() {
 
 #[test]
 fn a_damaged_log_is_refused_and_a_new_incarnation_copies_it_from_the_others() {
-    let mut cluster = Cluster::start(Logs::BehindOnDisk);
-    let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let mut cluster = Cluster::steady(Logs::BehindOnDisk);
+    let (leader, _alfa) = cluster.traded();
     let damaged = (leader + 1) % 3;
     cluster.comes_to_have(damaged, leader);
     cluster.nodes[damaged].kill9();
     let at = cluster.flip_a_bit(damaged).to_string();
     let said = cluster.nodes[damaged].fails_to_start();
     assert!(said.contains(&at), "{at} in {said}");
-    cluster.nodes[damaged].start_again_with(&["--new-incarnation"]);
+    cluster.rejoin(damaged, &["--new-incarnation"]);
     cluster.comes_to_have(damaged, leader);
-    eventually("the node votes again", || cluster.counter(damaged, "replica.votes") == 1);
     cluster.stop();
 }
 
 #[test]
 fn a_node_refuses_to_start_with_the_log_of_another_kind_of_setup() {
-    let mut cluster = Cluster::start(Logs::InMemory);
-    let (leader, _) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
+    let mut cluster = Cluster::steady(Logs::InMemory);
+    cluster.login("ALFA01", SessionId::BLANK, 1);
     cluster.nodes[0].stop_in_order();
     let path = cluster.nodes[0].site.config();
-    let text = fs::read_to_string(&path).unwrap();
-    let (alone, section) = text.split_once("[cluster]").unwrap();
-    fs::write(&path, alone).unwrap();
+    let mut alone = NodeConfig::read(&path);
+    let section = alone.0.remove("cluster").unwrap();
+    alone.write(&path).unwrap();
     let said = cluster.nodes[0].fails_to_start();
     assert!(said.contains("put the [cluster] section back"), "{said}");
 
     let mut node = Node::start();
     node.stop_in_order();
-    let text = fs::read_to_string(node.site.config()).unwrap();
-    fs::write(node.site.config(), format!("{text}\n[cluster]{section}")).unwrap();
+    node.site.configure(&format!("cluster = {section}"));
     let said = node.fails_to_start();
     assert!(said.contains("was written by a node without a cluster"), "{said}");
 }

@@ -3,8 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
-use crate::broker::Broker;
-use crate::harness::{Node, Setup, Site, eventually};
+use rialto_site::{Broker, Node, Setup, Site, eventually, signal};
 
 #[test]
 fn a_node_starts_its_companions_again_and_trades_without_them() {
@@ -21,9 +20,7 @@ fn a_node_starts_its_companions_again_and_trades_without_them() {
     );
     fs::write(&reporter, script).unwrap();
     fs::set_permissions(&reporter, fs::Permissions::from_mode(0o755)).unwrap();
-    let text = fs::read_to_string(site.config()).unwrap();
-    let more = "[reporter]\ndatabase = \"/srv/report.db\"\n[api]\narguments = [\"--rate\", \"9\"]";
-    fs::write(site.config(), format!("{text}\n{more}\n")).unwrap();
+    site.configure("reporter.database = '/srv/report.db'\napi.arguments = ['--rate', '9']");
     let logs = site.logs.display().to_string();
 
     let mut node = Node::start_at(site);
@@ -38,8 +35,7 @@ fn a_node_starts_its_companions_again_and_trades_without_them() {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
     let nice = stat.rsplit_once(") ").unwrap().1.split(' ').nth(16).unwrap().to_owned();
     assert_eq!(nice, "19");
-    let kill = std::process::Command::new("kill").args(["-9", &pid]).status().unwrap();
-    assert!(kill.success());
+    signal(pid.parse().unwrap(), "KILL");
     eventually("the reporter starts again", || starts().len() == 2);
     eventually("the log names the missing program", || {
         let log = node.site.log_text();

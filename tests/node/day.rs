@@ -6,9 +6,8 @@ use rialto::client::ClientError;
 use rialto::types::event::Event;
 use rialto::types::{AccountStatus, AssetKind, SessionId, Side};
 use rialto::wire::soup::LoginReject;
+use rialto_site::{Broker, Node, immediate, order, rialto};
 
-use crate::broker::{Broker, immediate, order};
-use crate::harness::{Node, rialto};
 use crate::operator::{Operator, today};
 use crate::raw::{Raw, enter_packet, login_packet};
 use crate::replay::{Replay, read_log};
@@ -167,24 +166,15 @@ fn the_command_line_ends_and_starts_days() {
     let mut node = Node::start();
     let mut alfa = Broker::login(&node, "ALFA01");
     alfa.must_hear(&["system S"]);
-    let market = |arguments: &[&str]| {
-        let mut command = rialto();
-        command.arg("market").args(arguments);
-        command.arg("--admin").arg(node.site.admin.to_string()).args(["--port", "OPER01"]);
-        let output = command.arg("--secrets").arg(node.site.secrets()).output().unwrap();
-        let (said, errors) = (output.stdout, output.stderr);
-        let text = [said, errors].concat();
-        (output.status.success(), String::from_utf8(text).unwrap())
-    };
     let (first, second) = (today().session(1), today().session(2));
-    assert_eq!(market(&["day-end"]), (true, format!("day of session {first} ended\n")));
+    assert_eq!(node.market(&["day-end"]), (true, format!("day of session {first} ended\n")));
     alfa.must_hear(&["system E"]);
     alfa.must_hear_the_end();
-    let (done, said) = market(&["day-end"]);
+    let (done, said) = node.market(&["day-end"]);
     assert!(!done && said.contains("refused"), "{said}");
-    let (done, said) = market(&["day-start"]);
+    let (done, said) = node.market(&["day-start"]);
     assert!(done && said.contains(&second.to_string()), "{said}");
-    let (done, said) = market(&["day-start"]);
+    let (done, said) = node.market(&["day-start"]);
     assert!(!done && said.contains("refused"), "{said}");
     assert_eq!(Broker::login(&node, "ALFA01").client.session(), second);
 

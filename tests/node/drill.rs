@@ -1,15 +1,12 @@
 //! `rialto cluster drill`: whatever happens to a leader, no order is lost or doubled.
 
-use std::path::Path;
-
+use rialto_site::{Scratch, rialto};
 use serde_json::Value;
-
-use crate::harness::rialto;
 
 /// Runs a drill with these numbers of faults, and returns its report.
 fn drill(name: &str, [kills, pauses, partitions, unplugs]: [u32; 4], more: &[&str]) -> Value {
-    let dir = format!("drill-{}-{name}", std::process::id());
-    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(dir);
+    let scratch = Scratch::on_disk();
+    let dir = scratch.join(name);
     let mut command = rialto();
     command.args(["cluster", "drill", "--json", "--rate", "200", "--dir"]).arg(&dir).args(more);
     let times = [

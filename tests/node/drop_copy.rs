@@ -2,9 +2,8 @@
 
 use rialto::types::{AccountId, Side};
 use rialto::wire::ouch::{Options, Outbound};
+use rialto_site::{Broker, Node, order, said};
 
-use crate::broker::{Broker, order, said};
-use crate::harness::Node;
 use crate::raw::{Raw, enter_packet};
 
 /// The messages to the ports of the firm in [`trade`]: the port, and the message.

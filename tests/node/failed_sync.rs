@@ -4,12 +4,10 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use rialto::event_store::Control;
+use rialto_site::{Broker, Logs, Node, Setup, Site, eventually, installed};
 
-use crate::broker::Broker;
-use crate::harness::{Logs, Node, Setup, Site, eventually};
 use crate::recovery::{control_of, durable_now};
 use crate::replay::{Replay, read_log};
 
@@ -62,7 +60,7 @@ fn site(logs: Logs) -> (Site, PathBuf) {
     let mut site = Site::new(&Setup { logs, ..Setup::default() });
     let [source, library, fails] = ["disk.c", "disk.so", "fails"].map(|name| site.disk.join(name));
     fs::write(&source, DISK).unwrap();
-    let mut compiler = Command::new("cc");
+    let mut compiler = installed("cc", "gcc");
     compiler.args(["-shared", "-fPIC", "-o"]).arg(&library).arg(&source).arg("-ldl");
     assert!(compiler.status().unwrap().success());
     site.environment = vec![("LD_PRELOAD", library), ("DISK_FAILS", fails.clone())];

@@ -2,14 +2,13 @@
 //! sufficient to rebuild every book.
 
 use std::net::Ipv4Addr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rialto::client::{BookBuilder, FeedItem, FeedOrder, FeedSocket};
 use rialto::types::{BookDumpHeader, SessionId};
 use rialto::wire::mold::{Body, Packet};
+use rialto_site::{Broker, Node, PLACEMENTS, SOON, Setup, Site, eventually};
 
-use crate::broker::Broker;
-use crate::harness::{Node, PLACEMENTS, SOON, Setup, Site, eventually};
 use crate::operator::{Operator, today};
 use crate::replay::{Replay, last_feed_sequence, read_log};
 use crate::traffic::Traffic;
@@ -46,10 +45,8 @@ impl Subscriber {
     /// Receives until the feed has reached message `sequence`.
     pub(crate) fn listen_until(&mut self, sequence: u64) {
         eventually(&format!("message {sequence}"), || {
-            self.order.next_sequence() > sequence || {
-                self.listen(Duration::from_millis(100));
-                false
-            }
+            while self.order.next_sequence() <= sequence && self.listen(Duration::from_millis(1)) {}
+            self.order.next_sequence() > sequence
         });
     }
 
@@ -169,7 +166,10 @@ fn a_subscriber_detects_a_lost_datagram() {
     // The messages of the day's beginning have arrived; the next one is lost.
     subscriber.listen_until(12);
     alfa.buys(100, "ACME", "24.00");
-    subscriber.socket.receive(SOON).unwrap();
+    eventually("the order's datagram", || {
+        let datagram = subscriber.socket.receive(SOON).unwrap().unwrap();
+        !matches!(Packet::parse(datagram).unwrap().body, Body::Heartbeat)
+    });
     alfa.buys(100, "ACME", "24.01");
     subscriber.listen_until(14);
     let books = node.stop_in_order();
@@ -183,17 +183,14 @@ fn a_silent_feed_sends_heartbeats_and_an_ended_day_its_end_of_session() {
     let site = Site::new(&Setup::default());
     let mut subscriber = Subscriber::join(&site);
     let node = Node::start_at(site);
-    subscriber.listen_until(9);
+    subscriber.listen_until(12);
     let next = subscriber.order.next_sequence();
-    let start = Instant::now();
-    for number in 1..=2 {
+    // The interval is tested in `rialto-market-data`, with an injected clock.
+    for _ in 0..2 {
         let datagram = subscriber.socket.receive(SOON).unwrap().unwrap();
         let packet = Packet::parse(datagram).unwrap();
         assert!(matches!(packet.body, Body::Heartbeat), "{packet:?}");
         assert_eq!((packet.session, packet.sequence), (today().session(1), next));
-        // A heartbeat may be late on a busy machine, but never early.
-        let after = start.elapsed().as_millis();
-        assert!(after > number * 1_000 - 200, "{after} ms");
     }
 
     let mut alfa = Broker::login(&node, "ALFA01");

@@ -2,10 +2,9 @@
 //! entry. The firm's drop copy receives the results; other firms notice nothing.
 
 use rialto::types::Symbol;
+use rialto_site::{Broker, Node, WAYS};
 
-use crate::broker::{Broker, WAYS};
 use crate::drop_copy::must_copy;
-use crate::harness::Node;
 
 #[test]
 fn a_mass_cancel_removes_the_orders_of_a_port_or_of_its_whole_firm() {

@@ -7,10 +7,9 @@ use std::path::PathBuf;
 
 use rialto::sys::file::used_percent;
 use rialto::types::SessionId;
+use rialto_site::{Broker, FAILOVER_MS, Logs, Node, Setup, Small, eventually};
 
-use crate::broker::Broker;
 use crate::cluster::Cluster;
-use crate::harness::{Logs, Node, Setup, Small, eventually};
 
 const MIB: u32 = 128;
 
@@ -63,7 +62,7 @@ fn a_node_with_a_nearly_full_disk_rejects_orders_but_not_cancels() {
 
 #[test]
 fn a_leader_with_a_full_disk_hands_over_and_the_next_leader_accepts_orders() {
-    let cluster = Cluster::start_with("automatic", &setup());
+    let cluster = Cluster::new("", [FAILOVER_MS; 2], &setup());
     let (full, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
     alfa.must_hear(&["system S"]);
     fill(&cluster.nodes[full], 95);

@@ -5,8 +5,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
 use rialto::counters::CounterReader;
-
-use super::harness::{Node, Setup, Site, eventually, fails};
+use rialto_site::{Node, Setup, Site, eventually, fails};
 
 const FAILS: &str = r#"{"checks":[
     {"id":"clocksource","status":"fail","current":"hpet","wanted":"tsc"},
@@ -17,9 +16,7 @@ const WARNS: &str = r#"{"checks":[{"id":"swap","status":"warn","current":"60","w
 /// The files of a node with `host_checks = wish`, and of a `rialto-hw` that runs `script`.
 fn install(wish: &str, script: Option<&str>) -> Site {
     let mut site = Site::new(&Setup::default());
-    let text = fs::read_to_string(site.config()).unwrap();
-    let text = text.replace("host_checks = \"off\"", &format!("host_checks = \"{wish}\""));
-    fs::write(site.config(), text).unwrap();
+    site.configure(&format!("node.host_checks = '{wish}'"));
     let directory = site.disk.join("bin");
     fs::create_dir(&directory).unwrap();
     fs::hard_link(env!("CARGO_BIN_EXE_rialto"), directory.join("rialto")).unwrap();

@@ -8,32 +8,19 @@ use std::time::Duration;
 
 use rialto::event_store::Control;
 use rialto::types::SessionId;
+use rialto_site::{Node, Setup, Site, eventually};
 
 use crate::cluster::Cluster;
-use crate::harness::{Node, Setup, Site, eventually};
 use crate::replay::read_log;
-use crate::retention::{Flood, first_is_gone};
+use crate::retention::{Flood, first_is_gone, setup};
 
 /// Maximum number of bursts until the first segment must have been removed.
 const BURSTS_MAX: u32 = 100;
 
-pub(crate) fn setup() -> Setup {
-    Setup {
-        segment_mib: 1,
-        snapshot_every: 1_500,
-        retention: "keep = \"needed\"",
-        ..Setup::default()
-    }
-}
-
 /// Three nodes, of which the first leads, and a learner that is not running yet.
 pub(crate) fn cluster(setup: &Setup) -> Cluster {
-    let cluster = Cluster::start_with("automatic", setup);
-    let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    assert_eq!(leader, 0, "the node that created the market leads first");
-    cluster.await_voters(leader);
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let cluster = Cluster::start_with(setup);
+    assert_eq!(cluster.traded().0, 0, "the node that created the market leads first");
     cluster
 }
 
@@ -95,7 +82,7 @@ fn a_node_that_needs_removed_frames_takes_an_image_and_can_lead() {
 
     // The node is a full member: it votes while another node is down, and as a leader it replays
     // the day from its beginning.
-    eventually("the node votes", || cluster.counter_if_any(2, "replica.votes") == Some(1));
+    cluster.await_vote(2);
     cluster.nodes[1].kill9();
     let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
     assert_eq!(leader, 0);

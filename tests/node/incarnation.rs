@@ -6,9 +6,8 @@ use std::fs;
 
 use rialto::event_store::{Control, ControlFile};
 use rialto::types::{Date, SessionId};
+use rialto_site::{Broker, Logs, Node, Setup, eventually};
 
-use crate::broker::Broker;
-use crate::harness::{Logs, Node, Setup, eventually, rialto};
 use crate::operator::today;
 use crate::recovery::{control_of, lose_power};
 use crate::replay::{Replay, read_log};
@@ -146,19 +145,9 @@ fn after_the_last_session_id_of_a_day_the_next_day_must_begin() {
     assert_eq!(session_of(&node), today().session(9_999));
 
     // An operator is told that this was the last session of the day.
-    let market = |what: &str| {
-        let mut command = rialto();
-        command.args(["market", what, "--admin", &node.site.admin.to_string()]);
-        command.args(["--port", "OPER01", "--secrets"]).arg(node.site.secrets());
-        let output = command.output().unwrap();
-        (
-            output.status.success(),
-            String::from_utf8([output.stdout, output.stderr].concat()).unwrap(),
-        )
-    };
-    let (done, said) = market("day-end");
+    let (done, said) = node.market(&["day-end"]);
     assert!(done, "{said}");
-    let (done, said) = market("day-start");
+    let (done, said) = node.market(&["day-start"]);
     assert!(!done && said.contains("already had 9999 sessions"), "{said}");
     node.stop_in_order();
 }

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use rialto::consensus::{STAGING_BYTES_MAX, UNCOMMITTED_FRAMES_MAX};
 use rialto::types::SessionId;
+use rialto_site::{Logs, eventually};
 
 use crate::cluster::Cluster;
-use crate::harness::{Setup, eventually};
 use crate::retention::Flood;
 
 /// Number of bursts of 2,000 orders.
@@ -31,11 +31,13 @@ fn trades(cluster: &Cluster, leader: usize, flood: &mut Flood) {
     eventually("acknowledged orders are committed", || committed() > before);
 }
 
-fn a_lagging_follower_slows_nobody(cluster: Cluster) {
+fn a_lagging_follower_slows_nobody(mut cluster: Cluster) {
     let (leader, alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
     let term = cluster.counter(leader, "replica.term");
     let follower = (leader + 1) % 3;
+    // Only this node has a short election timeout, so only it could cause an election.
+    cluster.nodes[follower].stop_in_order();
+    cluster.rejoin(follower, &[]);
     let mut flood = Flood::login(&cluster.nodes[leader], 0);
     trades(&cluster, leader, &mut flood);
 
@@ -76,16 +78,12 @@ fn a_lagging_follower_slows_nobody(cluster: Cluster) {
 
 #[test]
 fn a_stopped_or_slow_follower_delays_no_order_and_catches_up() {
-    a_lagging_follower_slows_nobody(Cluster::start_with("automatic", &Setup::default()));
+    a_lagging_follower_slows_nobody(Cluster::steady(Logs::InMemory));
 }
 
 #[cfg(feature = "aeron")]
 #[test]
 fn over_aeron_a_stopped_or_slow_follower_delays_no_order_and_catches_up() {
-    let (transport, _) = crate::cluster::aeron(3);
-    a_lagging_follower_slows_nobody(Cluster::start_over(
-        &transport,
-        "automatic",
-        &Setup::default(),
-    ));
+    let (_drivers, cluster) = crate::cluster::over_aeron(false, &rialto_site::Setup::default());
+    a_lagging_follower_slows_nobody(cluster);
 }

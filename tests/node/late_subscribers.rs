@@ -2,18 +2,16 @@
 //! server they still get every book right.
 
 use std::fs;
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::Write as _;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpStream, UdpSocket};
-use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use rialto::client::{FeedItem, FeedOrder, FeedSocket};
 use rialto::types::SessionId;
 use rialto::wire::mold::{Packet, Request};
+use rialto_site::{Broker, Node, Port, Running, SOON, Setup, Site, eventually, rialto};
 
-use crate::broker::Broker;
 use crate::cluster::Cluster;
-use crate::harness::{Node, SOON, Setup, Site, claim_udp_port, eventually, rialto};
 use crate::replay::{last_feed_sequence, read_log};
 use crate::traffic::Traffic;
 
@@ -21,51 +19,27 @@ fn node() -> Node {
     Node::start_with(&Setup { recovery: true, ..Setup::default() })
 }
 
-/// A `rialto feed` process that drops every seventh datagram.
-struct Feed {
-    process: Child,
-    lines: std::io::Lines<BufReader<std::process::ChildStdout>>,
+/// Starts a `rialto feed` that drops every seventh datagram, and waits until it has its snapshot.
+fn subscribe(site: &Site) -> Running {
+    let mut command = rialto();
+    command
+        .args(["feed", "--quiet", "--json", "--drop-every", "7"])
+        .args(["--group", &site.feed.to_string()])
+        .args(["--recover", &site.requests.to_string()])
+        .args(["--snapshot", &site.snapshots.to_string()])
+        .args(["--books-out", &site.disk.file("feed.books")]);
+    let feed = Running::spawn(&mut command, &site.disk.join("feed.log")).unwrap();
+    feed.await_line("snapshot: ");
+    feed
 }
 
-impl Feed {
-    fn start(node: &Node) -> Self {
-        let site = &node.site;
-        let mut command = rialto();
-        command
-            .args(["feed", "--quiet", "--json", "--drop-every", "7"])
-            .args(["--group", &site.feed.to_string()])
-            .args(["--recover", &site.requests.to_string()])
-            .args(["--snapshot", &site.snapshots.to_string()])
-            .arg("--books-out")
-            .arg(site.disk.join("feed.books"));
-        let mut process = command.stdout(Stdio::piped()).spawn().unwrap();
-        let lines = BufReader::new(process.stdout.take().unwrap()).lines();
-        Self { process, lines }
-    }
-
-    /// Reads the output until a line contains `text`.
-    fn says(&mut self, text: &str) -> String {
-        let found = self.lines.by_ref().map_while(Result::ok).find(|line| line.contains(text));
-        found.unwrap_or_else(|| panic!("no line contains {text}"))
-    }
-
-    /// Waits until the process has received message `last`, stops it, and returns its books.
-    fn finish(mut self, node: &Node, last: u64) -> String {
-        self.says(&format!("sequence {last} "));
-        let kill = format!("kill -TERM {}", self.process.id());
-        assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
-        let summary = self.says("feed_recovered");
-        assert!(!summary.contains("\"feed_recovered\":0,"), "nothing was lost: {summary}");
-        assert!(self.process.wait().unwrap().success());
-        fs::read_to_string(node.site.disk.join("feed.books")).unwrap()
-    }
-}
-
-impl Drop for Feed {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
+/// Waits until the process has received message `last`, stops it, and returns its books.
+fn finish(mut feed: Running, site: &Site, last: u64) -> String {
+    feed.await_line(&format!("sequence {last} "));
+    feed.stop();
+    let summary = feed.await_line("feed_recovered");
+    assert!(!summary.contains("\"feed_recovered\":0,"), "nothing was lost: {summary}");
+    fs::read_to_string(site.disk.join("feed.books")).unwrap()
 }
 
 #[test]
@@ -73,28 +47,25 @@ fn a_late_subscriber_that_loses_datagrams_and_is_killed_gets_every_book() {
     let mut node = node();
     let traffic = Traffic::start(&node, 21);
     traffic.wait(2_000);
-    let mut first = Feed::start(&node);
-    first.says("snapshot: ");
+    let first = subscribe(&node.site);
     traffic.wait(1_000);
     drop(first);
-    let mut second = Feed::start(&node);
-    second.says("snapshot: ");
+    let second = subscribe(&node.site);
     traffic.wait(3_000);
     traffic.finish();
     let last = last_feed_sequence(&read_log(&node.site.events()));
-    let books = second.finish(&node, last);
+    let books = finish(second, &node.site, last);
     assert_eq!(books, node.stop_in_order());
     assert!(books.lines().count() > 3, "the books are not empty");
 }
 
 #[test]
 fn a_late_subscriber_gets_every_book_after_the_leader_is_killed() {
-    let (port, _claim) = claim_udp_port();
-    let feed = Some(SocketAddrV4::new(Ipv4Addr::new(239, 255, 71, 2), port.port()));
+    let port = Port::claim();
+    let feed = Some(SocketAddrV4::new(Ipv4Addr::new(239, 255, 71, 2), port.address.port()));
     let setup = Setup { recovery: true, feed, ..Setup::default() };
-    let mut cluster = Cluster::start_with("automatic", &setup);
+    let mut cluster = Cluster::start_with(&setup);
     let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
     alfa.must_hear(&["system S"]);
     let session = alfa.client.session();
     let trade = |alfa: &mut Broker, count| {
@@ -106,8 +77,7 @@ fn a_late_subscriber_gets_every_book_after_the_leader_is_killed() {
     trade(&mut alfa, 50);
     // A follower serves the subscriber.
     let follower = (leader + 1) % 3;
-    let mut subscriber = Feed::start(&cluster.nodes[follower]);
-    subscriber.says("snapshot: ");
+    let subscriber = subscribe(&cluster.nodes[follower].site);
     trade(&mut alfa, 100);
     cluster.nodes[leader].kill9();
     let next_ref = alfa.next_ref;
@@ -116,7 +86,7 @@ fn a_late_subscriber_gets_every_book_after_the_leader_is_killed() {
     trade(&mut alfa, 100);
     cluster.comes_to_have(follower, next);
     let last = last_feed_sequence(&read_log(&cluster.nodes[next].site.events()));
-    let books = subscriber.finish(&cluster.nodes[follower], last);
+    let books = finish(subscriber, &cluster.nodes[follower].site, last);
     assert_eq!(books, cluster.nodes[next].stop_in_order());
 }
 
@@ -124,7 +94,7 @@ fn a_late_subscriber_gets_every_book_after_the_leader_is_killed() {
 fn messages(socket: &mut FeedSocket, last: u64) -> Vec<Vec<u8>> {
     let (mut order, mut messages) = (FeedOrder::new(true), Vec::new());
     eventually("the line has all messages", || {
-        if let Some(datagram) = socket.receive(Duration::from_millis(100)).unwrap() {
+        while let Some(datagram) = socket.receive(Duration::from_millis(1)).unwrap() {
             order.take(datagram, |item| match item {
                 FeedItem::Message { message, .. } => messages.push(message.to_vec()),
                 FeedItem::Gap { .. } => panic!("a gap after message {}", messages.len()),

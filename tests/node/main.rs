@@ -28,7 +28,6 @@
 mod admission;
 mod auction;
 mod bad_input;
-mod broker;
 mod busts;
 mod client;
 mod client_order_ids;
@@ -43,7 +42,6 @@ mod failed_sync;
 mod feed;
 mod firm_requests;
 mod full_disk;
-mod harness;
 mod host;
 mod images;
 mod incarnation;

@@ -6,33 +6,19 @@ use std::fs;
 use rialto::client::{ClientError, Credentials};
 use rialto::types::SessionId;
 use rialto::wire::soup::LoginReject;
+use rialto_site::{Broker, Node, Setup, Site};
 use serde_json::Value;
-
-use crate::broker::Broker;
-use crate::harness::{Node, Setup, Site, rialto};
-
-/// Runs a command with the node's configuration. Returns whether it succeeded, and its output.
-fn market(node: &Node, arguments: &[&str]) -> (bool, String) {
-    let mut command = rialto();
-    command.arg("market").args(arguments).arg("--config").arg(node.site.config());
-    if !matches!(arguments[0], "show" | "plan") {
-        command.args(["--port", "OPER01", "--secrets"]).arg(node.site.secrets());
-    }
-    let output = command.env("RUST_LOG", "off").output().unwrap();
-    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    (output.status.success(), text)
-}
 
 #[track_caller]
 fn done(node: &Node, arguments: &[&str]) -> String {
-    let (done, said) = market(node, arguments);
+    let (done, said) = node.market(arguments);
     assert!(done, "{said}");
     said
 }
 
 #[track_caller]
 fn refused(node: &Node, arguments: &[&str], why: &str) {
-    let (done, said) = market(node, arguments);
+    let (done, said) = node.market(arguments);
     assert!(!done && said.contains(why), "{said}");
 }
 
@@ -157,11 +143,8 @@ fn changed(node: &Node, changes: &[(&str, &str)]) -> String {
 #[test]
 fn short_sale_bans_apply_at_once_and_splits_and_new_names_between_two_days() {
     let site = Site::new(&Setup::default());
-    let text = fs::read_to_string(site.market()).unwrap();
-    let text =
-        text.replacen("status = \"approved\"", "status = \"approved\"\nshort_allowed = true", 1);
-    let text = text.replacen("tick_size", "short_allowed = true\ntick_size", 1);
-    fs::write(site.market(), text).unwrap();
+    site.change_market("status = \"approved\"", "status = \"approved\"\nshort_allowed = true");
+    site.change_market("tick_size", "short_allowed = true\ntick_size");
     let mut node = Node::start_at(site);
     let mut alfa = Broker::login(&node, "ALFA01");
     alfa.must_hear(&["system S"]);

@@ -1,36 +1,19 @@
 //! Members join and leave while brokers trade, a quorum is lost, and all nodes are upgraded.
 
-use std::fmt::Write as _;
-use std::time::Duration;
-use std::{fs, thread};
+use std::fs;
 
 use rialto::types::SessionId;
+use rialto_site::{FAILOVER_MS, Logs, Node, QUICK_MS, Setup, eventually, rialto, run, wait_for};
 
 use crate::cluster::Cluster;
-use crate::harness::{Logs, Node, Setup, Site, claim_udp_port, eventually, rialto};
 use crate::recovery::lose_power;
 
 fn traded(cluster: &Cluster) -> usize {
-    let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let (leader, _alfa) = cluster.traded();
     for other in (0..3).filter(|other| *other != leader) {
         cluster.comes_to_have(other, leader);
     }
     leader
-}
-
-/// The `[cluster]` section of a node without its learners, in which `line` replaces the line of
-/// `host`.
-fn section_with(cluster: &Cluster, host: u32, line: &str) -> (String, std::path::PathBuf) {
-    let config = fs::read_to_string(cluster.nodes[0].site.config()).unwrap();
-    let section = &config[config.find("[cluster]").unwrap()..];
-    let section = &section[..section.find("learners").unwrap()];
-    let gone = format!("host = {host},");
-    let kept = section.lines().map(|known| if known.contains(&gone) { line } else { known });
-    let section = kept.collect::<Vec<_>>().join("\n") + "\n";
-    (section, cluster.directory.join("cluster.key"))
 }
 
 #[test]
@@ -39,24 +22,21 @@ fn a_host_is_replaced_by_another_while_brokers_trade() {
     let leader = traded(&cluster);
     let goes = (leader + 1) % 3;
     let stays = (leader + 2) % 3;
-    let (address, _claim) = claim_udp_port();
-    let mut line = String::new();
-    write!(line, "{{ host = 5, address = \"{address}\" }},").unwrap();
     let goes_host = u32::try_from(goes).unwrap() + 1;
 
     // Only the leader changes the members, and only for valid requests.
-    let (done, said) = cluster.asks(stays, &["add", &format!("5@{address}")]);
+    let (done, said) = cluster.asks(stays, &["add", &cluster.host(5)]);
     assert!(!done && said.contains("does not lead"), "{said}");
     let (done, said) = cluster.asks(leader, &["remove", "5"]);
     assert!(!done && said.contains("host 5 is not a member"), "{said}");
     let (done, said) = cluster.asks(leader, &["remove", &(leader + 1).to_string()]);
     assert!(!done && said.contains("run `rialto cluster transfer` first"), "{said}");
 
-    let (done, said) = cluster.asks(leader, &["add", &format!("5@{address}")]);
+    let (done, said) = cluster.asks(leader, &["add", &cluster.host(5)]);
     assert!(done, "{said}");
-    let section = section_with(&cluster, goes_host, &line);
-    let setup = Setup { host: 5, cluster: Some(section), founds: false, ..Setup::default() };
-    cluster.nodes.push(Node::start_at(Site::new(&setup)));
+    let members = [1, 2, 3].map(|host| if host == goes_host { 5 } else { host });
+    let site = cluster.site(&Setup { host: 5, ..Setup::default() }, QUICK_MS, [&members, &[]]);
+    cluster.nodes.push(Node::start_at(site));
     let new = cluster.nodes.len() - 1;
     eventually("the new node votes", || {
         cluster.counter_if_any(new, "replica.votes") == Some(1)
@@ -69,6 +49,7 @@ fn a_host_is_replaced_by_another_while_brokers_trade() {
     cluster.nodes[goes].kill9();
 
     // The vote of the new node counts.
+    cluster.settle(new);
     cluster.nodes[leader].kill9();
     let (next, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
     assert!([stays, new].contains(&next), "{next}");
@@ -77,13 +58,16 @@ fn a_host_is_replaced_by_another_while_brokers_trade() {
 
 #[test]
 fn a_member_is_not_removed_if_the_rest_is_no_quorum() {
-    let mut cluster = Cluster::start(Logs::InMemory);
-    let leader = traded(&cluster);
-    let (down, other) = ((leader + 1) % 3, (leader + 2) % 3);
-    cluster.nodes[down].kill9();
-    // After three election timeouts the leader considers the node as down.
-    thread::sleep(Duration::from_secs(3));
-    let (done, said) = cluster.asks(leader, &["remove", &(other + 1).to_string()]);
+    // A leader counts a node as down after three of its election timeouts. With these short ones,
+    // either of the remaining nodes may lead.
+    let mut cluster = Cluster::new("", [QUICK_MS; 2], &Setup::default());
+    cluster.nodes[2].kill9();
+    let (done, said) = wait_for("a leader knows that the node is down", || {
+        let leader = (0..2).find(|at| cluster.counter(*at, "replica.leads") > 0)?;
+        cluster.command(leader, "status").find("host 3 votes; no messages")?;
+        let answer = cluster.asks(leader, &["remove", &(2 - leader).to_string()]);
+        (!answer.1.contains("does not lead")).then_some(answer)
+    });
     assert!(
         !done && said.contains("1 of 2 voters would be reachable, which is no quorum"),
         "{said}"
@@ -132,7 +116,7 @@ fn when_all_nodes_lost_their_memory_an_operator_continues_with_the_longest_log()
 
 #[test]
 fn a_quorum_lost_for_good_is_given_up_by_naming_the_lost_hosts() {
-    let mut cluster = Cluster::start(Logs::InMemory);
+    let mut cluster = Cluster::new("", [FAILOVER_MS; 2], &Setup::default());
     let leader = traded(&cluster);
     let lost = [(leader + 1) % 3, (leader + 2) % 3];
     for node in lost {
@@ -152,13 +136,10 @@ fn a_quorum_lost_for_good_is_given_up_by_naming_the_lost_hosts() {
         for directory in [site.logs.clone(), site.disk.join("control")] {
             fs::remove_dir_all(directory).unwrap();
         }
-        cluster.nodes[node].start_again();
+        cluster.rejoin(node, &[]);
     }
     let (_, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
     alfa.must_hear(&["system S"]);
-    for node in lost {
-        eventually("the node votes", || cluster.counter_if_any(node, "replica.votes") == Some(1));
-    }
 }
 
 #[test]
@@ -167,7 +148,7 @@ fn all_nodes_are_upgraded_one_by_one_without_losing_a_message() {
     let old = traded(&cluster);
     let caught_up = |cluster: &Cluster, node: usize, leader: usize| {
         cluster.comes_to_have(node, leader);
-        eventually("the node votes", || cluster.counter_if_any(node, "replica.votes") == Some(1));
+        cluster.await_vote(node);
     };
     for follower in (0..3).filter(|node| *node != old) {
         cluster.nodes[follower].stop_in_order();
@@ -175,6 +156,7 @@ fn all_nodes_are_upgraded_one_by_one_without_losing_a_message() {
         caught_up(&cluster, follower, old);
     }
     cluster.command(old, "transfer");
+    eventually("the leader hands over", || cluster.counter(old, "replica.leads") == 0);
     let (new, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
     assert_ne!(new, old);
     alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
@@ -222,10 +204,8 @@ fn a_node_is_ready_once_there_is_a_quorum_and_followers_name_the_leader() {
     let follows = format!("follows host {}, has every frame", leader + 1);
     eventually("the leader sees it", || cluster.command(leader, "status").contains(&follows));
     let halts = |node: usize| {
-        let mut command = rialto();
-        command.args(["market", "halt", "--port", "OPER01", "--secrets", &secrets, "--config"]);
-        let output = command.arg(cluster.nodes[node].site.config()).output().unwrap();
-        (output.status.success(), String::from_utf8(output.stderr).unwrap())
+        let words = ["market", "halt", "--port", "OPER01", "--secrets", &secrets, "--config"];
+        run(rialto().args(words).arg(cluster.nodes[node].site.config()))
     };
     let (done, said) = halts(follower);
     assert!(!done && said.contains(&format!("host {} leads", leader + 1)), "{said}");

@@ -7,12 +7,11 @@ use std::thread;
 use std::time::Duration;
 
 use rialto::types::SessionId;
+use rialto_site::{Logs, Node, QUICK_MS, Setup, eventually, fails, rialto, succeeds};
 
-use crate::broker::Broker;
 use crate::cluster::Cluster;
-use crate::harness::{Logs, Node, Setup, Site, claim_udp_port, eventually, fails, rialto};
 use crate::images;
-use crate::retention::Flood;
+use crate::retention::{Flood, setup};
 
 /// Number of commands between two comparisons of state hashes.
 const SAMPLE_INTERVAL: u64 = 65_536;
@@ -23,26 +22,15 @@ fn observed() -> Setup {
     Setup { observes: true, ..Setup::default() }
 }
 
-/// Enters an order, and returns the leader.
-fn traded(cluster: &Cluster) -> (usize, Broker) {
-    let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    cluster.await_voters(leader);
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
-    (leader, alfa)
-}
-
 /// The output of a `rialto log` command, which must succeed.
 fn log(words: &[&str], directory: &Path) -> String {
-    let output = rialto().arg("log").args(words).arg(directory).output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
+    succeeds(rialto().arg("log").args(words).arg(directory))
 }
 
 /// An observer joins late, its logs are read while it follows, leaders are replaced, and the
 /// observer itself is killed.
 fn follows_whoever_leads(mut cluster: Cluster) {
-    let (leader, mut alfa) = traded(&cluster);
+    let (leader, mut alfa) = cluster.traded();
     let observer = cluster.start_learner();
     cluster.comes_to_have(observer, leader);
     eventually("the observer is a learner", || cluster.counter(observer, "replica.learners") == 1);
@@ -80,19 +68,19 @@ fn follows_whoever_leads(mut cluster: Cluster) {
 
 #[test]
 fn an_observer_follows_every_leader_and_its_logs_can_be_read() {
-    follows_whoever_leads(Cluster::start_with("automatic", &observed()));
+    follows_whoever_leads(Cluster::start_with(&observed()));
 }
 
 #[cfg(feature = "aeron")]
 #[test]
 fn over_aeron_an_observer_follows_every_leader_and_its_logs_can_be_read() {
-    let (transport, _) = crate::cluster::aeron(2);
-    follows_whoever_leads(Cluster::start_over(&transport, "automatic", &observed()));
+    let (_drivers, cluster) = crate::cluster::over_aeron(true, &observed());
+    follows_whoever_leads(cluster);
 }
 
 #[test]
 fn an_observer_takes_an_image_and_reports_up_to_where_its_state_equals_the_others() {
-    let mut cluster = images::cluster(&Setup { observes: true, ..images::setup() });
+    let mut cluster = images::cluster(&Setup { observes: true, ..setup() });
     let number = images::flood(&cluster, 0);
     let observer = cluster.start_learner();
     images::begins_with_an_image(&cluster, observer);
@@ -119,9 +107,8 @@ fn an_observer_takes_an_image_and_reports_up_to_where_its_state_equals_the_other
 
 #[test]
 fn a_damaged_log_of_an_observer_is_refused_and_copied_again_from_the_others() {
-    let mut cluster =
-        Cluster::start_with("automatic", &Setup { logs: Logs::BehindOnDisk, ..observed() });
-    let (leader, _) = traded(&cluster);
+    let mut cluster = Cluster::start_with(&Setup { logs: Logs::BehindOnDisk, ..observed() });
+    let (leader, _) = cluster.traded();
     let observer = cluster.start_learner();
     cluster.comes_to_have(observer, leader);
     cluster.nodes[observer].kill9();
@@ -135,19 +122,13 @@ fn a_damaged_log_of_an_observer_is_refused_and_copied_again_from_the_others() {
 
 #[test]
 fn an_observer_never_votes_or_leads_even_on_request() {
-    let mut cluster = Cluster::start(Logs::InMemory);
-    let (leader, _) = traded(&cluster);
+    let mut cluster = Cluster::steady(Logs::InMemory);
+    let (leader, _) = cluster.traded();
     // As if the operator had forgotten the option for a host that only learns.
-    let (address, _claim) = claim_udp_port();
-    let (done, said) = cluster.asks(leader, &["add", &format!("5@{address}")]);
+    let (done, said) = cluster.asks(leader, &["add", &cluster.host(5)]);
     assert!(done, "{said}");
-    let config = fs::read_to_string(cluster.nodes[0].site.config()).unwrap();
-    let section = &config[config.find("[cluster]").unwrap()..];
-    let learners = format!("learners = [\n{{ host = 5, address = \"{address}\" }},");
-    let section = section.replace("learners = [", &learners);
-    let key = cluster.directory.join("cluster.key");
-    let setup = Setup { host: 5, cluster: Some((section, key)), founds: false, ..observed() };
-    cluster.nodes.push(Node::start_at(Site::new(&setup)));
+    let site = cluster.site(&Setup { host: 5, ..observed() }, QUICK_MS, [&[1, 2, 3], &[5, 4]]);
+    cluster.nodes.push(Node::start_at(site));
     let observer = cluster.nodes.len() - 1;
     cluster.comes_to_have(observer, leader);
     eventually("the observer is admitted", || cluster.counter(leader, "replica.learners") == 1);
@@ -174,20 +155,19 @@ fn an_observer_never_votes_or_leads_even_on_request() {
 
 #[test]
 fn a_node_started_in_the_wrong_role_is_told_what_to_change() {
-    let mut cluster = Cluster::start_with("automatic", &observed());
+    let mut cluster = Cluster::start_with(&observed());
     let voter = cluster.nodes[0].site.config();
     let said = fails(rialto().arg("observe").arg("--config").arg(&voter));
     assert!(said.contains("cluster.members = { host = 1, address = "), "{said}");
     assert!(said.contains("move this line to cluster.learners"), "{said}");
     // It is not enough to change the configuration file of a voter.
     let leader = cluster.login("ALFA01", SessionId::BLANK, 1).0;
-    cluster.await_voters(leader);
     let voter = (leader + 1) % 3;
-    eventually("the node votes", || cluster.counter(voter, "replica.votes") == 1);
+    cluster.await_vote(voter);
     cluster.nodes[voter].stop_in_order();
     let file = cluster.nodes[voter].site.config();
     let text = fs::read_to_string(&file).unwrap();
-    let [own, other] = [voter + 1, 4].map(|host| format!("{{ host = {host},"));
+    let [own, other] = [voter + 1, 4].map(|host| format!("host = {host}\n"));
     let text = text.replace(&own, "NEITHER").replace(&other, &own).replace("NEITHER", &other);
     fs::write(&file, text).unwrap();
     let said = fails(rialto().arg("observe").arg("--config").arg(&file));

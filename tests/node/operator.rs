@@ -8,9 +8,8 @@ use rialto::types::{
     AccountId, AccountStatus, AssetKind, Date, LINE_BYTES, Line, Nanos, RECORD_LINES_MAX, Record,
     Refusal, SessionId, Symbol,
 };
+use rialto_site::{Node, SOON};
 use zerocopy::FromZeros as _;
-
-use crate::harness::{Node, SOON};
 
 /// An operator's session. Each request has a number.
 pub(crate) struct Operator {

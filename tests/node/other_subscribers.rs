@@ -5,18 +5,17 @@
 use std::collections::HashMap;
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Write as _};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use itchy::{Body, MessageStream, Side};
 use rialto::types::{
     BookDumpHeader, BookDumpOrder, OrderRef, Price, Quantity, Symbol, write_book_dump,
 };
+use rialto_site::{Node, Setup, python};
 
-use crate::harness::{Node, Setup};
 use crate::replay::{last_feed_sequence, read_log};
 use crate::traffic::Traffic;
 
-const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/.python/bin/python");
 const SUBSCRIBER: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/tests/parties/nasdaq_protocols/subscriber.py");
 
@@ -92,7 +91,7 @@ fn a_late_third_party_subscriber_that_loses_datagrams_gets_every_book() {
     let traffic = Traffic::start(&node, 22);
     traffic.wait(2_000);
     let messages = site.disk.join("messages");
-    let mut subscriber = Command::new(PYTHON)
+    let mut subscriber = python()
         .arg(SUBSCRIBER)
         .args([site.feed.to_string(), site.requests.to_string(), site.snapshots.to_string()])
         .arg(&messages)

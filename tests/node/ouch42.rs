@@ -6,10 +6,9 @@ use rialto::client::{Incoming, Protocol, SessionClient};
 use rialto::types::{Quantity, SessionId, Side, Symbol};
 use rialto::wire::ouch::{self, Options};
 use rialto::wire::ouch42::{Cancel, Enter, Modify, Outbound, Replace, Token};
+use rialto_site::{Broker, Node, SOON, Setup, eventually, price};
 use zerocopy::IntoBytes as _;
 
-use crate::broker::{Broker, price};
-use crate::harness::{Node, SOON, Setup, eventually};
 use crate::raw::{Raw, unsequenced};
 use crate::replay::{port_stream, read_log};
 

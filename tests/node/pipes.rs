@@ -4,9 +4,9 @@
 use std::io;
 use std::process::{Command, Output, Stdio};
 
-use crate::broker::Broker;
+use rialto_site::{Broker, Node, rialto};
+
 use crate::client;
-use crate::harness::{Node, rialto};
 
 /// Runs a command whose standard output is a closed pipe.
 fn unheard(command: &mut Command) -> Output {

@@ -15,11 +15,10 @@ use rialto::net::{DATAGRAM_LINES_MAX, Datagram};
 use rialto::ring::{Consumer, ring};
 use rialto::types::{FrameSink as _, Nanos};
 use rialto::wire::mold::{Body, Packet};
+use rialto_site::{Broker, COMPOSITE, Node, PLACEMENTS, SOON, Setup, Site, eventually};
 
-use crate::broker::Broker;
-use crate::harness::{COMPOSITE, Node, PLACEMENTS, SOON, Setup, Site, eventually};
 use crate::replay::{
-    Replay, assert_same_frames, last_feed_sequence, new_engine, port_stream, read_log,
+    Replay, assert_same_frames, copy_files, last_feed_sequence, new_engine, port_stream, read_log,
 };
 use crate::traffic::Traffic;
 
@@ -212,13 +211,5 @@ fn a_copied_command_log_gives_an_equal_node_under_every_placement() {
         assert!(events.0.len() > expected.0.len(), "the new node adds its own term");
         events.0.truncate(expected.0.len());
         assert_same_frames(&events, &expected);
-    }
-}
-
-fn copy_files(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for entry in fs::read_dir(from).unwrap() {
-        let entry = entry.unwrap();
-        fs::copy(entry.path(), to.join(entry.file_name())).unwrap();
     }
 }

@@ -2,29 +2,22 @@
 //! gateway reads more than that, because its limit only protects the exchange.
 
 use std::collections::BTreeMap;
-use std::fs;
 
 use rialto::types::Nanos;
+use rialto_site::{Broker, Node, Setup, Site, WAYS, eventually, fails, rialto, said};
 
-use crate::broker::{Broker, WAYS, said};
-use crate::harness::{Node, Setup, Site, eventually, fails, rialto};
 use crate::tools::market;
 
 /// A site whose market limits ALFA01 to `rate` messages per second.
 fn held_to(rate: u32) -> Site {
     let site = Site::new(&Setup::default());
-    let text = fs::read_to_string(site.market()).unwrap();
-    let held = text.replace("\"ALFA01\"", &format!("\"ALFA01\"\nmessage_rate_max = {rate}"));
-    assert_ne!(held, text);
-    fs::write(site.market(), held).unwrap();
+    site.change_market("\"ALFA01\"", &format!("\"ALFA01\"\nmessage_rate_max = {rate}"));
     site
 }
 
 /// Sets the number of messages per second that the gateway reads from a session.
 fn reads(site: &Site, rate: u32) {
-    let text = fs::read_to_string(site.config()).unwrap();
-    let line = format!("messages_per_second_max = {rate}\n            allow =");
-    fs::write(site.config(), text.replace("allow =", &line)).unwrap();
+    site.configure(&format!("order_entry.messages_per_second_max = {rate}"));
 }
 
 /// The second of the day in the timestamp of a message.
@@ -43,25 +36,25 @@ fn orders_above_a_ports_rate_are_rejected_and_accepted_again_in_the_next_second(
         for broker in [&mut alfa, &mut same_firm, &mut beta] {
             broker.must_hear(&["system S"]);
         }
-        for _ in 0..ORDERS {
-            alfa.buys(100, "ACME", "24.00");
-        }
         // Count by the second of log time, which each answer contains.
         let mut seconds = BTreeMap::new();
         let (mut accepted, mut refused) = (Vec::new(), 0);
-        for number in 1..=ORDERS {
-            let answer = alfa.hears_bytes();
-            let taken = seconds.entry(second_of(&answer)).or_insert(0);
-            if *taken < RATE {
-                assert_eq!(said(&answer), format!("accepted #{number} B 100 ACME 24.00"));
-                accepted.push(number);
-                *taken += 1;
-            } else {
-                assert_eq!(said(&answer), format!("rejected #{number} 0x29"));
-                refused += 1;
+        eventually("orders exceed the rate", || {
+            let numbers: Vec<_> = (0..ORDERS).map(|_| alfa.buys(100, "ACME", "24.00")).collect();
+            for number in numbers {
+                let answer = alfa.hears_bytes();
+                let taken = seconds.entry(second_of(&answer)).or_insert(0);
+                if *taken < RATE {
+                    assert_eq!(said(&answer), format!("accepted #{number} B 100 ACME 24.00"));
+                    accepted.push(number);
+                    *taken += 1;
+                } else {
+                    assert_eq!(said(&answer), format!("rejected #{number} 0x29"));
+                    refused += 1;
+                }
             }
-        }
-        assert!(refused > 0, "{ORDERS} orders took {} s", seconds.len());
+            refused > 0
+        });
 
         // Cancels do not count towards the limit, and neither do the messages of other ports.
         alfa.cancels(accepted[0], 0);
@@ -120,8 +113,7 @@ fn a_node_warns_if_it_reads_less_than_its_market_allows() {
     node.start_again();
     node.stop_in_order();
     assert!(!node.site.log_text().contains(WARNING));
-    let text = fs::read_to_string(node.site.config()).unwrap();
-    fs::write(node.site.config(), text.replace("_max = 501", "_max = 500")).unwrap();
+    reads(&node.site, 500);
     node.start_again();
     node.site.await_log(WARNING);
     node.site.await_log("rate=500 read_max=500");

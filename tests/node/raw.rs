@@ -1,19 +1,17 @@
 //! A TCP connection that sends arbitrary bytes in arbitrary pieces, and receives every packet.
 
-use std::io::{ErrorKind, Read as _, Write as _};
+use std::io::{ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 
 use rialto::types::SessionId;
 use rialto::wire::ouch::{ENTER_BYTES_MAX, Enter, Options};
 use rialto::wire::soup::{self, LoginRequest, Packet};
+use rialto_site::{Node, SOON, said};
 use socket2::{Domain, SockRef, Socket, Type};
 
-use crate::broker::said;
-use crate::harness::{Node, SOON};
-
-/// A connection.
-pub(crate) struct Raw {
-    pub(crate) stream: TcpStream,
+/// A connection, over TLS or not.
+pub(crate) struct Raw<S = TcpStream> {
+    pub(crate) stream: S,
     unread: Vec<u8>,
 }
 
@@ -55,11 +53,23 @@ impl Raw {
 
     /// Connects and logs in.
     pub(crate) fn login(node: &Node, port: &str, sequence: u64) -> Self {
-        let mut raw = Self::connect(node.site.order_entry);
-        raw.sends(&login_packet(node, port, sequence));
-        let answer = raw.hears().unwrap_or_default();
+        Self::connect(node.site.order_entry).logged_in(node, port, sequence)
+    }
+
+    /// Puts a layer, such as TLS, over the new connection.
+    #[cfg(feature = "tls")]
+    pub(crate) fn under<S>(self, layer: impl FnOnce(TcpStream) -> S) -> Raw<S> {
+        Raw { stream: layer(self.stream), unread: self.unread }
+    }
+}
+
+impl<S: Read + Write> Raw<S> {
+    /// Logs in, which must succeed.
+    pub(crate) fn logged_in(mut self, node: &Node, port: &str, sequence: u64) -> Self {
+        self.sends(&login_packet(node, port, sequence));
+        let answer = self.hears().unwrap_or_default();
         assert!(answer.starts_with("login accepted"), "{answer}");
-        raw
+        self
     }
 
     /// Sends as much as the exchange reads.
@@ -93,7 +103,17 @@ impl Raw {
                     return None;
                 }
                 Ok(count) => self.unread.extend_from_slice(&bytes[..count]),
-                Err(error) if error.kind() == ErrorKind::ConnectionReset => return None,
+                // TLS reports an end without its closing message as unexpected.
+                Err(error)
+                    if matches!(
+                        error.kind(),
+                        ErrorKind::ConnectionReset
+                            | ErrorKind::UnexpectedEof
+                            | ErrorKind::BrokenPipe
+                    ) =>
+                {
+                    return None;
+                }
                 Err(error) => panic!("nothing comes: {error}"),
             }
         }

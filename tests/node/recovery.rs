@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::net::TcpListener;
 use std::path::Path;
-use std::time::Duration;
 
 use rialto::client::Incoming;
 use rialto::engine::FrameList;
@@ -13,14 +12,15 @@ use rialto::event_store::{Control, ControlFile, Reader};
 use rialto::order_manager::Asset;
 use rialto::types::command::{CommandHeader, CommandKind};
 use rialto::types::event::Event;
-use rialto::types::{AccountId, AssetKind, Epoch, FrameHeader, Line, Position, Side};
+use rialto::types::{AccountId, AssetKind, Epoch, FrameHeader, Line, Position, Side, Symbol};
 use rialto::wire::ouch::Outbound;
+use rialto_site::{
+    Broker, Logs, Node, Random, SOON, Setup, Site, eventually, rialto, said, succeeds,
+};
 
-use crate::broker::{Broker, said};
-use crate::harness::{Logs, Node, SOON, Setup, eventually, rialto};
-use crate::replay::{Replay, port_stream, read_log, replay, terms};
-use crate::tools::{counters, succeeds};
-use crate::traffic::{Random, Trader, Traffic};
+use crate::replay::{Replay, copy_files, port_stream, read_log, replay, terms};
+use crate::tools::counters;
+use crate::traffic::{Trader, Traffic};
 
 const KILLS: usize = 20;
 
@@ -136,18 +136,22 @@ fn replay_without_an_order(commands: &FrameList) -> FrameList {
 
 #[test]
 fn orders_of_an_absent_port_are_canceled_after_its_grace_period() {
-    // Long enough to log in again in time on a busy machine.
-    let mut node = Node::start_with(&Setup { grace_ms: 2_000, ..Setup::default() });
-    let mut alfa = Broker::login(&node, "ALFA01");
-    let mut beta = Broker::login(&node, "BETA01");
-    for cents in ["01", "02"] {
-        alfa.buys(100, "ACME", &format!("24.{cents}"));
-        beta.buys(100, "GLOBX", &format!("24.{cents}"));
-    }
-    for _ in 0..3 {
-        alfa.hears();
-        beta.hears();
-    }
+    // The first port, ALFA01, cannot be late. That a login stops the timer of the grace period is
+    // tested by the engine's stories.
+    let site = Site::new(&Setup { grace_ms: 200, ..Setup::default() });
+    site.change_market("grace_ms = 200", "grace_ms = 600000");
+    let mut node = Node::start_at(site);
+    let [alfa, beta, mut third] = ["ALFA01", "BETA01", "BETA02"].map(|port| {
+        let mut broker = Broker::login(&node, port);
+        broker.buys(100, "ACME", "24.01");
+        broker.buys(100, "ACME", "24.02");
+        broker.must_hear(&[
+            "system S",
+            "accepted #1 B 100 ACME 24.01",
+            "accepted #2 B 100 ACME 24.02",
+        ]);
+        broker
+    });
 
     // A port that returns in time keeps its orders. A port that stays away loses them, even after a
     // regular logout.
@@ -157,15 +161,18 @@ fn orders_of_an_absent_port_are_canceled_after_its_grace_period() {
     wait_for_cancels(&node, 2);
     let mut beta = Broker::login_at(&node, "BETA01", 4).unwrap();
     beta.must_hear(&["canceled #1 100 S", "canceled #2 100 S"]);
-    assert!(alfa.client.receive(Duration::from_millis(2_200)).unwrap().is_none());
+    alfa.next_ref = 3;
+    alfa.mass_cancels(Symbol::BLANK, false);
+    alfa.must_hear(&["mass cancel #3 of ALFA all", "canceled #1 100 U", "canceled #2 100 U"]);
+    third.must_hear_nothing();
 
     // Killing the node ends all sessions at once. Their grace period begins with the node's next
     // start.
     node.kill9();
     node.start_again();
-    wait_for_cancels(&node, 4);
-    let mut alfa = Broker::login_at(&node, "ALFA01", 4).unwrap();
-    alfa.must_hear(&["canceled #1 100 S", "canceled #2 100 S"]);
+    wait_for_cancels(&node, 6);
+    let mut third = Broker::login_at(&node, "BETA02", 5).unwrap();
+    third.must_hear(&["canceled #1 100 S", "canceled #2 100 S"]);
     assert_eq!(node.stop_in_order().lines().count(), 3, "the books are empty");
     Replay::equal_to_event_log(&node.site);
 }
@@ -263,11 +270,7 @@ fn a_damaged_command_log_is_refused_until_it_is_repaired_from_a_copy() {
     traffic.finish();
     let books = node.stop_in_order();
     let (log, copy) = (node.site.commands(), node.site.disk.join("copy"));
-    fs::create_dir(&copy).unwrap();
-    for entry in fs::read_dir(&log).unwrap() {
-        let path = entry.unwrap().path();
-        fs::copy(&path, copy.join(path.file_name().unwrap())).unwrap();
-    }
+    copy_files(&log, &copy);
     let commands = read_log(&log).0;
     let [damaged, last] = [commands.len() / 2, commands.len() - 1].map(|at| commands[at].0.start);
     let segment = log.join("00000000.seg");

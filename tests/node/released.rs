@@ -8,11 +8,9 @@ use std::path::{Path, PathBuf};
 
 use rialto::event_store::{Control, Snapshots};
 use rialto::types::SessionId;
+use rialto_site::{Broker, Logs, Node, Setup, Site, rialto, succeeds};
 
-use crate::broker::Broker;
-use crate::harness::{Logs, Node, Setup, Site, rialto};
-use crate::replay::{Replay, read_log};
-use crate::tools::succeeds;
+use crate::replay::{Replay, copy_files, read_log};
 
 /// Size of a segment in these logs. The stored files are truncated after the last frame.
 const SEGMENT_BYTES: u64 = 1 << 20;
@@ -26,13 +24,13 @@ pub(crate) fn site_of(format: &str) -> Site {
     let setup = Setup { segment_mib: 1, logs: Logs::BehindOnDisk, ..Setup::default() };
     let (site, from) = (Site::new(&setup), released(format));
     for (log, to) in [("commands", site.commands()), ("events", site.events())] {
-        copy_all(&from.join(log), &to);
+        copy_files(&from.join(log), &to);
         for segment in fs::read_dir(to).unwrap() {
             let segment = File::options().write(true).open(segment.unwrap().path()).unwrap();
             segment.set_len(SEGMENT_BYTES).unwrap();
         }
     }
-    copy_all(&from.join("snapshots"), &site.logs.join("snapshots"));
+    copy_files(&from.join("snapshots"), &site.logs.join("snapshots"));
     let control = site.disk.join("control");
     fs::create_dir_all(&control).unwrap();
     for (name, to) in [
@@ -44,14 +42,6 @@ pub(crate) fn site_of(format: &str) -> Site {
         fs::set_permissions(to, Permissions::from_mode(0o600)).unwrap();
     }
     site
-}
-
-fn copy_all(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for entry in fs::read_dir(from).unwrap() {
-        let path = entry.unwrap().path();
-        fs::copy(&path, to.join(path.file_name().unwrap())).unwrap();
-    }
 }
 
 #[test]

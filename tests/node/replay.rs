@@ -1,5 +1,6 @@
 //! Reads the logs of a node from outside, and replays its commands with a separate engine.
 
+use std::fs;
 use std::path::Path;
 
 use rialto::engine::{Engine, FrameList, IndexSeed};
@@ -12,8 +13,7 @@ use rialto::types::{
     write_book_dump,
 };
 use rialto::wire::ouch;
-
-use crate::harness::Site;
+use rialto_site::Site;
 
 /// All committed frames of the log in `directory`.
 pub(crate) fn read_log(directory: &Path) -> FrameList {
@@ -152,4 +152,13 @@ pub(crate) fn terms(events: &FrameList) -> Vec<u32> {
 pub(crate) fn bytes_of(digits: &str) -> Vec<u8> {
     let byte = |at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap();
     (0..digits.len()).step_by(2).map(byte).collect()
+}
+
+/// Copies the files of a directory, such as a log.
+pub(crate) fn copy_files(from: &Path, to: &Path) {
+    fs::create_dir_all(to).unwrap();
+    for entry in fs::read_dir(from).unwrap() {
+        let entry = entry.unwrap();
+        fs::copy(entry.path(), to.join(entry.file_name())).unwrap();
+    }
 }

@@ -6,10 +6,9 @@ use std::fs;
 
 use rialto::event_store::Snapshots;
 use rialto::types::Side;
+use rialto_site::{Broker, Node, Setup, Site, eventually, immediate, order, rialto};
 
-use crate::broker::{Broker, immediate, order};
 use crate::feed::Subscriber;
-use crate::harness::{Node, Setup, Site, eventually, rialto};
 use crate::raw::{Raw, enter_packet};
 use crate::replay::{Replay, last_feed_sequence, port_stream, read_log};
 

@@ -12,9 +12,8 @@ use rialto::event_store::{LogWalk, Reader, Snapshots, WalkStart};
 use rialto::node::{REPORTED_FILE, reported_text};
 use rialto::types::event::Event;
 use rialto::types::{FrameSink as _, Side};
+use rialto_site::{Broker, Node, Setup, Site, eventually, order, rialto, succeeds};
 
-use crate::broker::{Broker, order};
-use crate::harness::{Node, Setup, Site, eventually, rialto};
 use crate::operator::{Operator, today};
 use crate::raw::{Raw, enter_packet};
 use crate::recovery::{control_of, holds_order, lose_from, lose_power};
@@ -25,7 +24,7 @@ const BURST: u32 = 2_000;
 /// Maximum number of bursts until a segment must have been removed.
 const BURSTS_MAX: u32 = 100;
 
-fn setup() -> Setup {
+pub(crate) fn setup() -> Setup {
     Setup {
         segment_mib: 1,
         snapshot_every: 1_500,
@@ -74,10 +73,7 @@ impl Witness {
         for path in Snapshots::new(&site.logs.join("snapshots")).newest_first().unwrap() {
             fs::copy(&path, own.join(path.file_name().unwrap())).unwrap();
         }
-        let mut command = rialto();
-        command.args(["log", "replay"]).arg(site.commands()).arg("--snapshot").arg(&own);
-        let output = command.output().unwrap();
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        succeeds(rialto().args(["log", "replay"]).arg(site.commands()).arg("--snapshot").arg(&own));
         let newest = &Snapshots::new(&own).newest_first().unwrap()[0];
         let (mark, content) = Snapshots::load(newest).unwrap();
         assert_eq!(mark.state_hash, undisturbed.engine.state_hash());
@@ -299,12 +295,9 @@ fn after_a_power_loss_a_log_without_its_first_segments_keeps_all_durable_data() 
 
 #[test]
 fn days_that_are_not_archived_are_kept() {
-    let site =
-        Site::new(&Setup { retention: "keep = \"needed\"\narchive = \"ARCHIVE\"", ..setup() });
+    let site = Site::new(&setup());
     let archive = site.disk.join("archive");
-    let config = fs::read_to_string(site.config()).unwrap();
-    let config = config.replace("ARCHIVE", &archive.display().to_string());
-    fs::write(site.config(), config).unwrap();
+    site.configure(&format!("retention.archive = '{}'", archive.display()));
     let node = Node::start_at(site);
     let mut flood = Flood::login(&node, 0);
     for _ in 0..8 {

@@ -3,14 +3,12 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use rialto::event_store::{LogKind, Options, Writer};
 use rialto::types::command::{CommandHeader, Tick};
 use rialto::types::{Cause, FrameKind, Line, Nanos, Position, Record as _};
+use rialto_site::{Broker, Node, Setup, eventually};
 
-use crate::broker::Broker;
-use crate::harness::{Node, Setup};
 use crate::replay::Replay;
 
 const SEGMENT: u64 = 1 << 20;
@@ -34,11 +32,7 @@ fn retire(directory: &Path, kind: LogKind) {
         writer.append(&header, &ticks).unwrap();
         writer.commit(chain.end);
     }
-    let soon = Instant::now() + Duration::from_secs(10);
-    while directory.join("00000000.seg").exists() {
-        assert!(Instant::now() < soon, "no segment was removed");
-        std::thread::sleep(Duration::from_millis(1));
-    }
+    eventually("a segment is removed", || !directory.join("00000000.seg").exists());
 }
 
 #[test]

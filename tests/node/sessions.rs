@@ -5,19 +5,17 @@ use std::io::Write as _;
 use std::net::Shutdown;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rialto::client::{ClientError, Credentials};
 use rialto::engine::FrameList;
 use rialto::types::event::Event;
 use rialto::types::{Nanos, PortId, PortName, SessionId, Side};
 use rialto::wire::soup::{CLIENT_HEARTBEAT, LOGOUT_REQUEST, LoginReject, LoginRequest};
+use rialto_site::{Broker, Node, Random, eventually, immediate, order};
 
-use crate::broker::{Broker, immediate, order};
-use crate::harness::{Node, eventually};
 use crate::raw::{Raw, enter_packet, login_bytes, login_packet};
 use crate::replay::{port_stream, read_log};
-use crate::traffic::Random;
 
 #[test]
 fn a_replay_from_any_message_gives_the_rest_of_the_stream() {
@@ -302,65 +300,39 @@ fn a_logout_closes_the_connection_and_the_port_can_log_in_again() {
     again.must_hear_nothing();
 }
 
+/// The intervals and timeouts of sessions are tested in `rialto-gateway`, with an injected clock.
 #[test]
-fn a_silent_session_gets_a_heartbeat_each_second() {
+fn a_silent_session_gets_heartbeats() {
     let node = Node::start();
     let mut raw = Raw::login(&node, "ALFA01", 0);
-    let start = Instant::now();
-    for number in 1..=3 {
+    for _ in 0..3 {
         assert_eq!(raw.hears_all().unwrap(), "heartbeat");
         raw.sends(&CLIENT_HEARTBEAT);
-        let at = start.elapsed().as_millis();
-        // A heartbeat may be late on a busy machine, but never early, because it is only sent after
-        // a second of silence.
-        assert!(at > number * 1_000 - 100, "heartbeat {number} after {at} ms");
     }
 }
 
 #[test]
-fn a_client_that_is_silent_for_too_long_is_disconnected() {
-    let node = Node::start();
-    let start = Instant::now();
-    let wait = |mut raw: Raw| {
-        raw.stream.set_read_timeout(Some(Duration::from_mins(1))).unwrap();
-        while let Some(words) = raw.hears() {
-            assert_eq!(words, "system S");
-        }
-        start.elapsed().as_secs_f32()
-    };
-    let credentials = node.site.credentials("BETA01");
-    let asks_for_two_seconds = login_bytes(&LoginRequest {
-        name: credentials.name,
-        secret: credentials.secret,
-        session: SessionId::BLANK,
+fn a_client_that_is_silent_for_the_timeout_of_its_login_is_disconnected() {
+    let mut node = Node::start();
+    let mut other = Broker::login(&node, "ALFA01");
+    let Credentials { name, secret } = node.site.credentials("BETA01");
+    let (session, heartbeat_timeout_ms) = (SessionId::BLANK, Some(2_000));
+    let mut raw = Raw::connect(node.site.order_entry);
+    raw.sends(&login_bytes(&LoginRequest {
+        name,
+        secret,
+        session,
         sequence: 1,
-        heartbeat_timeout_ms: Some(2_000),
-    });
-    thread::scope(|scope| {
-        let never_logs_in = scope.spawn(|| wait(Raw::connect(node.site.order_entry)));
-        let logs_in = scope.spawn(|| wait(Raw::login(&node, "ALFA01", 1)));
-        let of_version_4_10 = scope.spawn(|| {
-            let mut raw = Raw::connect(node.site.order_entry);
-            raw.sends(&asks_for_two_seconds);
-            assert!(raw.hears().unwrap().starts_with("login accepted"));
-            wait(raw)
-        });
-        let alive = scope.spawn(|| {
-            let mut alive = Broker::login(&node, "ALFA02");
-            alive.must_hear(&["system S"]);
-            // The client sends heartbeats by itself while it receives.
-            assert!(alive.client.receive(Duration::from_secs(31)).unwrap().is_none());
-            alive.must_hear_nothing();
-        });
-        // Only early disconnections fail the test; late ones can be caused by a busy machine.
-        let mut before = 0.0;
-        for (silence, closed) in [(2.0, of_version_4_10), (25.0, logs_in), (30.0, never_logs_in)] {
-            let after = closed.join().unwrap();
-            assert!(after > silence - 0.1 && after > before, "{after} s for {silence} s");
-            before = after;
-        }
-        alive.join().unwrap();
-    });
+        heartbeat_timeout_ms,
+    }));
+    assert!(raw.hears().unwrap().starts_with("login accepted"));
+    raw.must_hear(&["system S"]);
+    raw.must_be_closed();
+    // The default timeout of the older session has not ended.
+    other.must_hear(&["system S"]);
+    other.must_hear_nothing();
+    node.stop_in_order();
+    assert_eq!(node.counter("order_entry", "silent"), 1);
 }
 
 #[test]
@@ -385,13 +357,12 @@ fn a_reader_that_stops_gets_everything_later_and_delays_nobody() {
     beta.must_hear(&["executed #1 1 30.00 A"]);
 
     slow.widens_its_buffer();
-    let reads_since = Instant::now();
     assert!(slow.hears().unwrap().starts_with("login accepted"));
     slow.must_hear(&["system S"]);
     for number in 1..=ORDERS {
         let heard = slow.hears();
         let due = format!("accepted #{number} B 1 ACME 0.01 dead");
-        assert_eq!(heard.as_ref(), Some(&due), "after {:?}", reads_since.elapsed());
+        assert_eq!(heard.as_ref(), Some(&due));
         if number % 1_000 == 0 {
             // On a busy machine this can take long, and silent clients are disconnected after 15 s.
             slow.sends(&CLIENT_HEARTBEAT);
@@ -406,4 +377,25 @@ fn a_reader_that_stops_gets_everything_later_and_delays_nobody() {
     // The session really lagged: many messages came from the log.
     let replayed = node.counter("order_entry", "messages_replayed");
     assert!(replayed > 1_000, "{replayed}");
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn the_default_timeouts_end_silent_connections_but_not_a_client_that_sends_heartbeats() {
+        let node = Node::start();
+        let mut alive = Broker::login(&node, "ALFA02");
+        alive.must_hear(&["system S"]);
+        let mut never_logs_in = Raw::connect(node.site.order_entry);
+        let mut logs_in = Raw::login(&node, "ALFA01", 0);
+        eventually("both connections time out", || {
+            // The client sends heartbeats by itself while it receives.
+            assert!(alive.client.receive(Duration::from_millis(100)).unwrap().is_none());
+            node.stat("order_entry.silent") == 2
+        });
+        never_logs_in.must_be_closed();
+        logs_in.must_be_closed();
+        alive.must_hear_nothing();
+    }
 }

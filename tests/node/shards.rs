@@ -1,15 +1,11 @@
 //! Several gateways (shards) for order entry, each with its own share of the hosts. Participants
 //! notice no difference, and limits apply to all shards together.
 
-use std::process::Command;
-
-use rialto::counters::CounterReader;
 use rialto::types::{Quantity, Side, Symbol};
 use rialto::wire::ouch42;
+use rialto_site::{Broker, Node, Setup, Site, eventually, fails, order, price, rialto};
 use zerocopy::IntoBytes as _;
 
-use crate::broker::{Broker, order, price};
-use crate::harness::{CONNECTIONS_MAX, Node, Setup, Site, eventually, rialto};
 use crate::raw::{Raw, enter_packet, login_packet, unsequenced};
 use crate::replay::{Replay, port_stream, read_log};
 
@@ -26,17 +22,9 @@ fn setup() -> Setup {
     Setup { shards: 3, placement: PLACEMENTS[0], ..Setup::default() }
 }
 
-fn counters(node: &Node) -> Vec<(String, u64)> {
-    CounterReader::open(&node.site.logs).unwrap().counters().collect()
-}
-
 /// The values of a counter of each shard.
 fn by_shard(node: &Node, name: &str) -> [u64; SHARDS] {
-    let counters = counters(node);
-    std::array::from_fn(|shard| {
-        let name = format!("order_entry.{shard}.{name}");
-        counters.iter().find(|(known, _)| *known == name).expect("the shard has the counter").1
-    })
+    std::array::from_fn(|shard| node.stat(&format!("order_entry.{shard}.{name}")))
 }
 
 fn sum(node: &Node, name: &str) -> u64 {
@@ -44,11 +32,7 @@ fn sum(node: &Node, name: &str) -> u64 {
 }
 
 fn login_from(node: &Node, host: u8, port: &str, sequence: u64) -> Raw {
-    let mut raw = Raw::connect_from(host, node.site.order_entry);
-    raw.sends(&login_packet(node, port, sequence));
-    let answer = raw.hears().unwrap_or_default();
-    assert!(answer.starts_with("login accepted"), "{answer}");
-    raw
+    Raw::connect_from(host, node.site.order_entry).logged_in(node, port, sequence)
 }
 
 /// Finds a host for each shard by trying.
@@ -143,7 +127,10 @@ fn a_newer_login_on_any_shard_takes_over_and_can_read_from_any_message() {
 
 #[test]
 fn a_port_that_returns_in_time_on_another_shard_keeps_its_orders() {
-    let node = Node::start_with(&Setup { grace_ms: 3_000, ..setup() });
+    // The first port, ALFA01, cannot be late.
+    let site = Site::new(&Setup { grace_ms: 200, ..setup() });
+    site.change_market("grace_ms = 200", "grace_ms = 600000");
+    let node = Node::start_at(site);
     let [one, two, three] = hosts(&node);
     let accepted = "accepted #1 B 100 ACME 24.00";
     let mut alfa = login_from(&node, one, "ALFA01", 1);
@@ -197,10 +184,7 @@ fn ouch_4_2_tokens_are_valid_on_every_shard() {
 fn limits_by_source_apply_to_all_shards_together() {
     const GUESSES: usize = 40;
     let site = Site::new(&setup());
-    let config = std::fs::read_to_string(site.config()).unwrap();
-    let [shared, few] =
-        [format!("per_source_max = {CONNECTIONS_MAX}"), "per_source_max = 4".into()];
-    std::fs::write(site.config(), config.replace(&shared, &few)).unwrap();
+    site.configure("order_entry.connections_per_source_max = 4");
     let node = Node::start_at(site);
     let [one, two, three] = hosts(&node);
     // Guessed secrets: only a few are checked, whichever connection they arrive on.
@@ -229,11 +213,7 @@ fn limits_by_source_apply_to_all_shards_together() {
 #[test]
 fn blocked_hosts_are_blocked_on_every_shard() {
     let site = Site::new(&setup());
-    let config = std::fs::read_to_string(site.config()).unwrap();
-    let file = site.disk.join("access.toml");
-    std::fs::write(&file, "").unwrap();
-    let line = format!("access_file = \"{}\"\n            allow =", file.display());
-    std::fs::write(site.config(), config.replace("allow =", &line)).unwrap();
+    let file = site.access_file("");
     let node = Node::start_at(site);
     let hosts = hosts(&node);
     let ports = ["ALFA01", "ALFA02", "BETA01"];
@@ -256,10 +236,8 @@ fn blocked_hosts_are_blocked_on_every_shard() {
 fn a_node_does_not_share_the_address_of_another_node() {
     let node = Node::start_with(&setup());
     let other = Site::new(&setup());
-    let config = std::fs::read_to_string(other.config()).unwrap();
-    let [ours, theirs] = [&other, &node.site].map(|site| site.order_entry.to_string());
-    std::fs::write(other.config(), config.replace(&ours, &theirs)).unwrap();
-    let mut command: Command = other.command();
-    let said = crate::harness::fails(&mut command);
+    let theirs = node.site.order_entry;
+    other.configure(&format!("order_entry.listen = '{theirs}'"));
+    let said = fails(&mut other.command());
     assert!(said.contains(&format!("cannot listen on {theirs}")), "{said}");
 }

@@ -11,9 +11,8 @@ use std::thread;
 
 use rialto::engine::FrameList;
 use rialto::event_store::{Frame, Reader, SnapshotMark, Snapshots};
+use rialto_site::{Broker, Node, SOON, Setup, Site, Small, eventually, rialto, signal};
 
-use crate::broker::Broker;
-use crate::harness::{Node, SOON, Setup, Site, Small, eventually, rialto};
 use crate::replay::{Replay, new_engine, read_log};
 
 /// Stores a snapshot of a stopped node, taken `before_end` frames before the end of its log.
@@ -95,7 +94,7 @@ fn trade(alfa: &mut Broker, beta: &mut Broker, trades: u32) {
 /// Trades until the node's log contains `what` this many times.
 fn trade_until(node: &Node, what: &str, times: usize, (alfa, beta): (&mut Broker, &mut Broker)) {
     eventually(what, || {
-        trade(alfa, beta, 1);
+        trade(alfa, beta, 5);
         node.site.log_text().matches(what).count() >= times
     });
 }
@@ -217,7 +216,7 @@ fn a_shadow_engine_killed_while_writing_leaves_no_invalid_snapshot_and_is_restar
     assert_eq!(&beginning, b"RLSNAPS1");
     let kept = newest(&node.site).unwrap();
     let shadow = shadow_pid(&node.site);
-    assert!(Command::new("kill").args(["-9", &shadow]).status().unwrap().success());
+    signal(shadow.parse().unwrap(), "KILL");
     eventually("the shadow engine is restarted", || shadow_pid(&node.site) != shadow);
     node.site.await_log("the shadow engine is started again");
 
@@ -237,13 +236,10 @@ fn a_stopped_shadow_engine_delays_no_order_and_continues_later() {
     beta.must_hear(&["system S"]);
     await_snapshot(&node.site, 0);
     let shadow = shadow_pid(&node.site);
-    let signal = |name: &str| {
-        assert!(Command::new("kill").args([name, &shadow]).status().unwrap().success());
-    };
-    signal("-STOP");
+    signal(shadow.parse().unwrap(), "STOP");
     trade(&mut alfa, &mut beta, 200);
     let last = newest(&node.site).map_or(0, |path| sequence_of(&path));
-    signal("-CONT");
+    signal(shadow.parse().unwrap(), "CONT");
     // A snapshot that includes the trades made meanwhile.
     await_snapshot(&node.site, last.max(300));
     assert_eq!(shadow_pid(&node.site), shadow);

@@ -4,18 +4,17 @@
 
 use std::process::{Command, Output};
 
-use crate::harness::Node;
+use rialto_site::{Node, installed, python};
+
 use crate::replay::{bytes_of, port_stream, read_log};
 
 const PARTIES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/parties");
-const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/.python/bin/python");
 
 /// Runs a broker that trades and prints the messages it receives, and compares them with the event
 /// log.
-fn trades_and_hears_what_is_in_the_log(program: &str, broker: &str) {
+fn trades_and_hears_what_is_in_the_log(mut command: Command, broker: &str) {
     let mut node = Node::start();
     let credentials = node.site.credentials("ALFA01");
-    let mut command = Command::new(program);
     command.arg(format!("{PARTIES}/{broker}"));
     command.arg(node.site.order_entry.ip().to_string());
     command.arg(node.site.order_entry.port().to_string());
@@ -37,10 +36,10 @@ fn trades_and_hears_what_is_in_the_log(program: &str, broker: &str) {
 
 #[test]
 fn a_third_party_broker_trades_and_receives_the_same_bytes_at_each_login() {
-    trades_and_hears_what_is_in_the_log("node", "soupbintcp/broker.js");
+    trades_and_hears_what_is_in_the_log(installed("node", "nodejs"), "soupbintcp/broker.js");
 }
 
 #[test]
 fn nasdaqs_own_client_trades_and_stays_connected_until_its_first_heartbeat() {
-    trades_and_hears_what_is_in_the_log(PYTHON, "nasdaq_protocols/broker.py");
+    trades_and_hears_what_is_in_the_log(python(), "nasdaq_protocols/broker.py");
 }

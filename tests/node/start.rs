@@ -10,9 +10,8 @@ use rialto::event_store::{LogKind, Options, Writer};
 use rialto::types::command::{CommandHeader, TermStart};
 use rialto::types::event::Event;
 use rialto::types::{Cause, FrameKind, Nanos, Record as _, Side};
+use rialto_site::{Broker, Node, Setup, Site, Small, fails, order, rialto};
 
-use crate::broker::{Broker, order};
-use crate::harness::{Node, Setup, Site, Small, fails, rialto};
 use crate::raw::{Raw, enter_packet};
 use crate::replay::read_log;
 
@@ -175,8 +174,7 @@ fn a_secrets_file_is_never_overwritten_and_a_failed_start_leaves_none() {
 fn a_node_is_ready_only_when_all_of_a_large_market_is_defined() {
     const ACCOUNTS: u32 = 6_000;
     let site = Site::new(&Setup::default());
-    let config = fs::read_to_string(site.config()).unwrap();
-    fs::write(site.config(), config.replace("accounts = 64", "accounts = 8192")).unwrap();
+    site.configure("capacity.accounts = 8192");
     let mut market = fs::read_to_string(site.market()).unwrap();
     for number in 10_000..10_000 + ACCOUNTS {
         write!(
@@ -213,9 +211,7 @@ fn a_second_node_on_the_same_log_is_refused() {
     assert!(said.contains("another node has its control file here"), "{said}");
     // A node with other addresses but the same log is refused, too.
     let other = Site::new(&Setup::default());
-    let config = fs::read_to_string(other.config()).unwrap();
-    let (own, others) = (other.logs.display().to_string(), node.site.logs.display().to_string());
-    fs::write(other.config(), config.replace(&own, &others)).unwrap();
+    other.configure(&format!("logs.directory = '{}'", node.site.logs.display()));
     let mut command = rialto();
     let said = fails(command.arg("run").arg("--config").arg(other.config()));
     assert!(said.contains("another process has this log open"), "{said}");
@@ -249,10 +245,7 @@ fn a_file_system_too_small_for_the_logs_is_reported_with_the_size_needed() {
 #[test]
 fn disk_durability_with_logs_in_memory_is_refused() {
     let site = Site::new(&Setup::default());
-    let config = fs::read_to_string(site.config()).unwrap();
-    let on_disk = config.replace("durability = \"memory\"", "durability = \"disk\"");
-    assert_ne!(config, on_disk);
-    fs::write(site.config(), on_disk).unwrap();
+    site.configure("logs.durability = 'disk'");
     let words = ["logs.durability = \"disk\"", &site.logs.display().to_string(), "tmpfs"];
     fails_before_anything_starts(&site, &mut site.command(), &words);
 }
@@ -348,13 +341,9 @@ fn the_limits_at_the_beginning_of_a_log_override_the_configuration() {
     alfa.buys(100, "ACME", "24.00");
     alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
     node.stop_in_order();
-    let config = fs::read_to_string(node.site.config()).unwrap();
-    let changed = config
-        .replace("orders = 65536", "orders = 2048")
-        .replace("command_segment_mib = 4", "command_segment_mib = 2")
-        .replace("event_segment_mib = 4", "event_segment_mib = 8");
-    assert_ne!(changed, config);
-    fs::write(node.site.config(), changed).unwrap();
+    node.site.configure(
+        "capacity.orders = 2048\nlogs = { command_segment_mib = 2, event_segment_mib = 8 }",
+    );
     node.start_again();
     Broker::login(&node, "ALFA01").must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
     node.stop_in_order();
@@ -365,10 +354,7 @@ fn the_limits_at_the_beginning_of_a_log_override_the_configuration() {
 #[test]
 fn a_missing_interface_of_a_virtual_device_is_named() {
     let site = Site::new(&Setup::default());
-    let text = fs::read_to_string(site.config()).unwrap();
-    let text = text.replace("backend = \"kernel\"", "backend = \"dpdk\"");
-    let device = "[dpdk]\ndevice = \"net_af_packet0,iface=nosuch0\"\n";
-    fs::write(site.config(), format!("{text}\n{device}")).unwrap();
+    site.configure("order_entry.backend = 'dpdk'\ndpdk.device = 'net_af_packet0,iface=nosuch0'");
     let said = fails(&mut site.command());
     assert!(said.contains("net_af_packet0: there is no interface nosuch0"), "{said}");
     assert!(!said.contains("vfio"), "{said}");

@@ -4,19 +4,17 @@
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::thread;
 
-use rialto::counters::CounterReader;
 use rialto::types::Side;
 use rialto::wire::soup::{self, LOGOUT_REQUEST, Packet};
+use rialto_site::{Broker, Node, Setup, Site, eventually, fails, installed, order};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
-use crate::broker::{Broker, order, said};
-use crate::harness::{Node, SOON, Setup, Site, eventually};
 use crate::raw::{Raw, enter_packet, login_packet};
 use crate::replay::Replay;
 
@@ -30,79 +28,25 @@ fn setup() -> Setup {
     Setup { tls: true, placement: PLACEMENT, ..Setup::default() }
 }
 
-fn counter(node: &Node, name: &str) -> u64 {
-    let reader = CounterReader::open(&node.site.logs).unwrap();
-    reader.counters().find(|(known, _)| known == name).expect("the node has the counter").1
-}
-
 /// A broker's TLS connection.
-struct Secured {
-    stream: StreamOwned<ClientConnection, TcpStream>,
-    unread: Vec<u8>,
+type Secured = Raw<StreamOwned<ClientConnection, TcpStream>>;
+
+fn connect(node: &Node) -> Secured {
+    let mut roots = RootCertStore::empty();
+    roots.add(CertificateDer::from_pem_file(CERTIFICATE).unwrap()).unwrap();
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let config = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    let name = ServerName::try_from("localhost").unwrap();
+    let connection = ClientConnection::new(Arc::new(config), name).unwrap();
+    Raw::connect(node.site.tls).under(|stream| StreamOwned::new(connection, stream))
 }
 
-impl Secured {
-    fn connect(node: &Node) -> Self {
-        let mut roots = RootCertStore::empty();
-        roots.add(CertificateDer::from_pem_file(CERTIFICATE).unwrap()).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let config = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .unwrap()
-            .with_root_certificates(roots)
-            .with_no_client_auth();
-        let name = ServerName::try_from("localhost").unwrap();
-        let connection = ClientConnection::new(Arc::new(config), name).unwrap();
-        let stream = TcpStream::connect(node.site.tls).unwrap();
-        stream.set_read_timeout(Some(SOON)).unwrap();
-        stream.set_nodelay(true).unwrap();
-        Self { stream: StreamOwned::new(connection, stream), unread: Vec::new() }
-    }
-
-    fn login(node: &Node, port: &str, sequence: u64) -> Self {
-        let mut secured = Self::connect(node);
-        secured.sends(&login_packet(node, port, sequence));
-        assert_eq!(secured.hears().as_deref(), Some("login accepted"));
-        secured
-    }
-
-    fn sends(&mut self, bytes: &[u8]) {
-        self.stream.write_all(bytes).unwrap();
-    }
-
-    /// The next packet as text, except heartbeats; `None` if the connection is closed.
-    fn hears(&mut self) -> Option<String> {
-        loop {
-            if let Some((packet, size)) = soup::parse(&self.unread, usize::from(u16::MAX)).unwrap()
-            {
-                let words = match packet {
-                    Packet::LoginAccepted(_) => Some("login accepted".to_owned()),
-                    Packet::LoginRejected(reason) => Some(format!("login rejected {reason:?}")),
-                    Packet::SequencedData(message) => Some(said(message)),
-                    Packet::ServerHeartbeat => None,
-                    other => panic!("{other:?}"),
-                };
-                self.unread.drain(..size);
-                if words.is_some() {
-                    return words;
-                }
-                continue;
-            }
-            let mut bytes = [0; 4096];
-            // A reset also counts as the end of the connection, even without a TLS message.
-            match self.stream.read(&mut bytes) {
-                Ok(0) | Err(_) => return None,
-                Ok(count) => self.unread.extend_from_slice(&bytes[..count]),
-            }
-        }
-    }
-
-    #[track_caller]
-    fn must_hear(&mut self, expected: &[&str]) {
-        for message in expected {
-            assert_eq!(self.hears().as_deref(), Some(*message));
-        }
-    }
+fn login(node: &Node, port: &str, sequence: u64) -> Secured {
+    connect(node).logged_in(node, port, sequence)
 }
 
 fn sell(number: u32) -> Vec<u8> {
@@ -114,7 +58,7 @@ fn tls_sessions_trade_with_others_and_continue_after_a_restart() {
     let mut node = Node::start_with(&setup());
     let mut beta = Broker::login(&node, "BETA01");
     beta.must_hear(&["system S"]);
-    let mut alfa = Secured::login(&node, "ALFA01", 1);
+    let mut alfa = login(&node, "ALFA01", 1);
     alfa.sends(&sell(1));
     let told = ["system S", "accepted #1 S 100 ACME 25.00"];
     alfa.must_hear(&told);
@@ -127,24 +71,24 @@ fn tls_sessions_trade_with_others_and_continue_after_a_restart() {
     let mut plain = Raw::login(&node, "ALFA01", 1);
     plain.must_hear(&[told[0], told[1], executed]);
     assert_eq!(alfa.hears(), None);
-    let mut alfa = Secured::login(&node, "ALFA01", 2);
+    let mut alfa = login(&node, "ALFA01", 2);
     plain.must_be_closed();
     alfa.must_hear(&[told[1], executed]);
     // Drop copies and logouts work over TLS as well.
-    let mut copy = Secured::login(&node, "ALFADC", 2);
+    let mut copy = login(&node, "ALFADC", 2);
     copy.must_hear(&[told[1], executed]);
     alfa.sends(&LOGOUT_REQUEST);
     assert_eq!(alfa.hears(), None);
 
     node.kill9();
     node.start_again();
-    let mut again = Secured::login(&node, "ALFA01", 1);
+    let mut again = login(&node, "ALFA01", 1);
     again.must_hear(&[told[0], told[1], executed]);
     drop((again, copy));
     // One TLS connection since the node's last start.
-    eventually("a connection", || counter(&node, "order_entry_tls.tls.established") == 1);
-    eventually("its end", || counter(&node, "order_entry_tls.tls.connections") == 0);
-    eventually("a login", || counter(&node, "order_entry_tls.logins") == 1);
+    eventually("a connection", || node.stat("order_entry_tls.tls.established") == 1);
+    eventually("its end", || node.stat("order_entry_tls.tls.connections") == 0);
+    eventually("a login", || node.stat("order_entry_tls.logins") == 1);
     let books = node.stop_in_order();
     assert_eq!(Replay::equal_to_event_log(&node.site).books(), books);
 }
@@ -154,7 +98,7 @@ fn many_orders_at_once_are_answered_in_order_even_to_a_slow_reader() {
     // As many orders as the firm may have open.
     const ORDERS: u32 = 8_000;
     let node = Node::start_with(&setup());
-    let mut alfa = Secured::login(&node, "ALFA01", 1);
+    let mut alfa = login(&node, "ALFA01", 1);
     for first in (1..=ORDERS).step_by(100) {
         let orders: Vec<_> = (first..first + 100)
             .flat_map(|number| enter_packet(number, order(Side::Sell, 1, "ACME", "900.00")))
@@ -170,29 +114,25 @@ fn many_orders_at_once_are_answered_in_order_even_to_a_slow_reader() {
 #[test]
 fn refused_secrets_and_blocked_hosts_are_treated_the_same_over_tls() {
     let site = Site::new(&setup());
-    let config = fs::read_to_string(site.config()).unwrap();
-    let file = site.disk.join("access.toml");
-    fs::write(&file, "").unwrap();
-    let line = format!("access_file = \"{}\"\n            allow =", file.display());
-    fs::write(site.config(), config.replacen("allow =", &line, 1)).unwrap();
+    let file = site.access_file("");
     let node = Node::start_at(site);
     let right = login_packet(&node, "ALFA01", 1);
     let mut wrong = right.clone();
     wrong[9..19].fill(b'X');
     for _ in 0..10 {
-        let mut guesser = Secured::connect(&node);
+        let mut guesser = connect(&node);
         guesser.sends(&wrong);
         guesser.must_hear(&["login rejected NotAuthorized"]);
         assert_eq!(guesser.hears(), None);
     }
     eventually("guesses are refused without a check", || {
-        counter(&node, "order_entry_tls.logins_backed_off") > 3
+        node.stat("order_entry_tls.logins_backed_off") > 3
     });
-    let mut beta = Secured::login(&node, "BETA01", 1);
+    let mut beta = login(&node, "BETA01", 1);
     beta.must_hear(&["system S"]);
     fs::write(&file, "block = [\"127.0.0.1\"]").unwrap();
     assert_eq!(beta.hears(), None);
-    eventually("an ended session", || counter(&node, "order_entry_tls.kernel.expelled") == 1);
+    eventually("an ended session", || node.stat("order_entry_tls.kernel.expelled") == 1);
 }
 
 #[test]
@@ -200,7 +140,7 @@ fn connections_without_a_tls_handshake_are_counted_and_delay_nobody() {
     const STRANGERS: usize = 60;
     let node = Node::start_with(&setup());
     let mut beta = Broker::login(&node, "BETA01");
-    let mut alfa = Secured::login(&node, "ALFA01", 1);
+    let mut alfa = login(&node, "ALFA01", 1);
     beta.must_hear(&["system S"]);
     alfa.must_hear(&["system S"]);
     let mut silent = Vec::new();
@@ -220,27 +160,21 @@ fn connections_without_a_tls_handshake_are_counted_and_delay_nobody() {
     alfa.sends(&sell(1));
     alfa.must_hear(&["accepted #1 S 100 ACME 25.00"]);
     let half = STRANGERS as u64 / 2;
-    eventually("garbage is counted", || {
-        counter(&node, "order_entry_tls.tls.handshakes_bad") == half
-    });
+    eventually("garbage is counted", || node.stat("order_entry_tls.tls.handshakes_bad") == half);
     eventually("slow handshakes are ended", || {
-        counter(&node, "order_entry_tls.tls.handshakes_slow") == half
+        node.stat("order_entry_tls.tls.handshakes_slow") == half
     });
-    assert_eq!(counter(&node, "order_entry_tls.connections"), 1);
+    assert_eq!(node.stat("order_entry_tls.connections"), 1);
     alfa.sends(&sell(2));
     alfa.must_hear(&["accepted #2 S 100 ACME 25.00"]);
 }
 
 #[test]
 fn openssls_client_can_log_in() {
-    if Command::new("openssl").arg("version").output().is_err() {
-        println!("not tested: there is no openssl");
-        return;
-    }
     let node = Node::start_with(&setup());
     let login = login_packet(&node, "ALFA01", 1);
     for version in ["-tls1_2", "-tls1_3"] {
-        let mut client = Command::new("openssl")
+        let mut client = installed("openssl", "openssl")
             .args(["s_client", "-quiet", "-verify_return_error", version, "-CAfile", CERTIFICATE])
             .args(["-connect", &node.site.tls.to_string()])
             .stdin(Stdio::piped())
@@ -268,8 +202,7 @@ fn openssls_client_can_log_in() {
 #[test]
 fn a_node_without_a_valid_tls_key_does_not_start() {
     let site = Site::new(&setup());
-    let config = fs::read_to_string(site.config()).unwrap();
-    fs::write(site.config(), config.replace("tls/key.pem", "tls/certificate.pem")).unwrap();
-    let said = crate::harness::fails(&mut site.command());
+    site.configure(&format!("order_entry.tls.key = '{CERTIFICATE}'"));
+    let said = fails(&mut site.command());
     assert!(said.contains("certificate.pem: cannot read a PEM private key"), "{said}");
 }

@@ -4,33 +4,19 @@ use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
-use std::thread;
-use std::time::{Duration, Instant};
 
 use rialto::client::Credentials;
 use rialto::config::secrets::PortSecrets;
 use rialto::types::{PortName, SessionId};
+use rialto_site::{
+    Broker, Logs, Node, Running, Scratch, Setup, Site, eventually, rialto, run, succeeds,
+};
 use serde_json::Value;
 
-use crate::broker::Broker;
-use crate::harness::{Logs, Node, SOON, Setup, Site, rialto};
 use crate::recovery::{lose_from, lose_power};
 use crate::replay::read_log;
 
-/// Runs a command that ends by itself. Returns whether it succeeded, and its output.
-fn run(command: &mut Command) -> (bool, String) {
-    let Output { status, stdout, stderr } = command.output().unwrap();
-    (status.success(), String::from_utf8([stdout, stderr].concat()).unwrap())
-}
-
-#[track_caller]
-pub(crate) fn succeeds(command: &mut Command) -> String {
-    let (done, said) = run(command);
-    assert!(done, "{said}");
-    said
-}
-
-fn json(text: &str) -> Value {
+pub(crate) fn json(text: &str) -> Value {
     serde_json::from_str(text).unwrap_or_else(|error| panic!("{error}: {text}"))
 }
 
@@ -41,18 +27,11 @@ pub(crate) fn counters(node: &Node) -> Value {
 /// Waits until a counter has this value.
 #[track_caller]
 fn await_counter(node: &Node, name: &str, expected: u64) {
-    let deadline = Instant::now() + SOON;
-    loop {
-        let found = counters(node)["counters"][name].clone();
-        if found == expected {
-            return;
-        }
-        assert!(Instant::now() < deadline, "{name} is {found}, not {expected}");
-        thread::sleep(Duration::from_millis(20));
-    }
+    eventually(&format!("{name} is {expected}"), || counters(node)["counters"][name] == expected);
 }
 
-fn trade(node: &Node) {
+/// Sells 100 ACME at 25.00, of which another firm buys 40.
+pub(crate) fn trade(node: &Node) {
     let mut alfa = Broker::login(node, "ALFA01");
     let mut beta = Broker::login(node, "BETA01");
     alfa.sells(100, "ACME", "25.00");
@@ -107,16 +86,11 @@ fn counters_can_be_read_while_the_node_runs_and_after_it_stopped() {
 
 #[test]
 fn counters_can_be_watched_with_their_rates() {
-    use std::io::{BufRead as _, BufReader};
-
     let node = Node::start();
     let mut stat = rialto();
     stat.arg("stat").arg(&node.site.logs).args(["--watch", "1", "--json"]);
-    let mut stat = stat.stdout(std::process::Stdio::piped()).spawn().unwrap();
-    let lines = BufReader::new(stat.stdout.take().unwrap()).lines();
-    let seen: Vec<_> = lines.take(2).map(|line| json(&line.unwrap())).collect();
-    stat.kill().unwrap();
-    stat.wait().unwrap();
+    let stat = Running::spawn(&mut stat, &node.site.disk.join("stat.log")).unwrap();
+    let seen = [(); 2].map(|()| json(&stat.await_line("")));
     assert!(seen[0].get("per_second").is_none());
     // The rate is the difference of the two lines, divided by the time between them, which is at
     // least a second and longer on a busy machine.
@@ -128,8 +102,8 @@ fn counters_can_be_watched_with_their_rates() {
 
 #[test]
 fn without_a_node_there_are_no_counters() {
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR"));
-    let (done, said) = run(rialto().arg("stat").arg(directory));
+    let directory = Scratch::on_disk();
+    let (done, said) = run(rialto().arg("stat").arg(&*directory));
     assert!(!done && said.contains("no counters here; give the logs directory"), "{said}");
 }
 
@@ -230,14 +204,7 @@ fn replaying_the_commands_gives_the_same_events_while_the_node_runs_and_after_it
 
 /// `rialto market` with the node's files and the given market file.
 pub(crate) fn market(node: &Node, what: &str, market: &Path) -> Command {
-    let mut command = rialto();
-    command.args(["market", what, "--config"]).arg(node.site.config());
-    command.arg("--market").arg(market);
-    if what == "apply" {
-        command.arg("--admin").arg(node.site.admin.to_string()).args(["--port", "OPER01"]);
-        command.arg("--secrets").arg(node.site.secrets());
-    }
-    command
+    node.market_command(&[what, "--market", market.to_str().unwrap()])
 }
 
 /// Writes a copy of the node's market file with an additional firm, account, port, limit,

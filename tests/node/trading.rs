@@ -2,9 +2,7 @@
 
 use rialto::types::Side;
 use rialto::wire::ouch::{Enter, Outbound};
-
-use crate::broker::{Broker, immediate, order};
-use crate::harness::{Node, PLACEMENTS, Setup, eventually};
+use rialto_site::{Broker, Node, PLACEMENTS, Setup, eventually, immediate, order};
 
 #[test]
 fn both_sides_of_a_trade_are_informed() {

@@ -9,22 +9,19 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rialto::client::{ClientError, Credentials, Incoming, SessionClient};
 use rialto::types::{Quantity, SessionId, Side, UserRefNum};
 use rialto::wire::ouch::{Cancel, Enter, Options, Outbound, Replace};
+use rialto_site::{Node, Random, SOON, order, price, wait_for};
 
-use crate::broker::{order, price};
-use crate::harness::{Node, SOON};
 use crate::replay::{port_stream, read_log};
 
 /// The traders' ports.
 pub(crate) const PORTS: [&str; 4] = ["ALFA01", "ALFA02", "BETA01", "BETA02"];
 /// Maximum number of unanswered orders of a trader at a time.
 const WINDOW: usize = 32;
-/// How long a trader tries to log in again.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Several traders at work.
 pub(crate) struct Traffic {
@@ -53,7 +50,7 @@ impl Traffic {
     /// Waits until the traders have received `count` more messages in total.
     pub(crate) fn wait(&self, count: usize) {
         for _ in 0..count {
-            self.heard.recv_timeout(PATIENCE).expect("the traders receive nothing");
+            self.heard.recv_timeout(SOON).expect("the traders receive nothing");
         }
     }
 
@@ -154,17 +151,13 @@ impl Trader {
     /// unanswered orders. The exchange ignores those that it has already accepted; their answers
     /// are in the stream.
     fn come_back(&mut self) -> Result<(), ClientError> {
-        let deadline = Instant::now() + PATIENCE;
         let next = 1 + self.random.below(self.stream.len() + 1) as u64;
-        let mut session = loop {
-            let to = (self.address, self.credentials);
-            match SessionClient::login(to.0, to.1, self.day, next, SOON) {
-                Ok(session) => break session,
+        let mut session = wait_for("the trader logs in", || {
+            match SessionClient::login(self.address, self.credentials, self.day, next, SOON) {
                 Err(ClientError::Refused(reason)) => panic!("{}: {reason:?}", self.port),
-                Err(error) if Instant::now() > deadline => panic!("{}: {error}", self.port),
-                Err(_) => thread::sleep(Duration::from_millis(2)),
+                result => result.ok(),
             }
-        };
+        });
         assert_eq!(session.next_sequence(), next);
         self.day = session.session();
         for order in self.unanswered.values() {
@@ -246,41 +239,5 @@ impl Trader {
     fn answered(&mut self, number: u32) {
         let order = self.unanswered.remove(&number);
         assert!(order.is_some(), "{}: a second answer to order {number}", self.port);
-    }
-}
-
-/// A small random number generator, so that a run can be repeated by its seed.
-pub(crate) struct Random(pub(crate) u64);
-
-impl Random {
-    /// The seed of this run: `RIALTO_SEED`, or taken from the clock. It is printed.
-    pub(crate) fn seed() -> u64 {
-        let given = std::env::var("RIALTO_SEED").ok().and_then(|text| text.parse().ok());
-        let clock = || {
-            u64::from(
-                std::time::SystemTime::now()
-                    .duration_since(std::time::UNIX_EPOCH)
-                    .unwrap()
-                    .subsec_micros(),
-            )
-        };
-        let seed = given.unwrap_or_else(clock);
-        println!("RIALTO_SEED={seed}");
-        seed
-    }
-
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        mixed ^ (mixed >> 31)
-    }
-
-    pub(crate) fn below(&mut self, bound: usize) -> usize {
-        usize::try_from(self.next() % bound as u64).unwrap()
-    }
-
-    pub(crate) fn bytes(&mut self, count: usize) -> Vec<u8> {
-        (0..count).map(|_| self.next().to_be_bytes()[0]).collect()
     }
 }

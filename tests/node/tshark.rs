@@ -8,25 +8,25 @@
 use std::collections::BTreeMap;
 use std::env;
 use std::fs;
-use std::io::{BufRead as _, BufReader};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
 
-use rialto::config::secrets::PortSecrets;
 use rialto::engine::FrameList;
+use rialto::types::Nanos;
 use rialto::types::event::{Event, EventHeader, InstrumentDefined};
-use rialto::types::{Nanos, PortName};
 use rialto::wire::itch::{self, Listing};
 use rialto::wire::ufo::Downstream;
+use rialto_site::{
+    NodeConfig, Running, SMALL_MARKET, Scratch, eventually, installed, rialto, secret,
+    start_node_in, succeeds,
+};
 
-use crate::harness::{eventually, rialto};
 use crate::replay::{bytes_of, port_stream, read_log};
 
 const TEST: &str = "tshark::tshark_accepts_every_frame_and_finds_the_messages_of_the_log";
 /// Set when this test runs again inside the lab: the directory of its files.
 const DIRECTORY: &str = "RIALTO_LAB_DIRECTORY";
 const LAB: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/hwconfig/lab.sh");
-const MARKET: &str = include_str!("../../hwconfig/market-small.toml");
 const ORDER_ENTRY: &str = "10.9.0.1:9001";
 /// Matches the first IP header of a frame, because brokers' ICMP errors quote packets of the
 /// exchange.
@@ -48,32 +48,37 @@ const AGAIN_FROM: usize = 3;
 #[test]
 fn tshark_accepts_every_frame_and_finds_the_messages_of_the_log() {
     if let Ok(directory) = env::var(DIRECTORY) {
-        trade_and_capture(&Site(directory.into()));
+        trade_and_capture(&Capture(directory.into()));
         return;
     }
-    let name = format!("rialto-tshark-{}", std::process::id());
-    let site = Site(Path::new(env!("CARGO_TARGET_TMPDIR")).join(name));
-    site.write();
+    let scratch = Scratch::on_disk();
+    let files = Capture(scratch.to_path_buf());
+    installed("dumpcap", "tshark");
+    NodeConfig::in_lab(&scratch)
+        .with("order_entry.ufo_port = 9001")
+        .write(&files.file("node.toml"))
+        .unwrap();
+    // Orders stay open long enough for a slow machine.
+    let market = SMALL_MARKET.replace("grace_ms = 10000", "grace_ms = 600000");
+    fs::write(files.file("market.toml"), market).unwrap();
     let mut lab = Command::new(LAB);
     lab.arg(env::current_exe().unwrap()).args(["--exact", TEST, "--nocapture"]);
-    let lab = lab.env(DIRECTORY, &site.0).stdin(Stdio::null()).output().unwrap();
+    let lab = lab.env(DIRECTORY, &files.0).stdin(Stdio::null()).output().unwrap();
     let [said, complained] = [&lab.stdout, &lab.stderr].map(|bytes| String::from_utf8_lossy(bytes));
-    let log = fs::read_to_string(site.file("log")).unwrap_or_default();
+    let log = fs::read_to_string(files.file("log")).unwrap_or_default();
     let passed = lab.status.success() && said.contains("1 passed");
     assert!(passed, "{}\n{said}\n{complained}\nthe node's log:\n{log}", lab.status);
 
-    no_frame_is_malformed(&site);
-    brokers_streams_are_those_of_the_log(&site);
-    a_stream_over_udp_is_that_of_the_log(&site);
-    the_feed_is_that_of_the_log(&site);
-    // After a failure the capture is kept for inspection.
-    fs::remove_dir_all(&site.0).unwrap();
+    no_frame_is_malformed(&files);
+    brokers_streams_are_those_of_the_log(&files);
+    a_stream_over_udp_is_that_of_the_log(&files);
+    the_feed_is_that_of_the_log(&files);
 }
 
-fn no_frame_is_malformed(site: &Site) {
+fn no_frame_is_malformed(files: &Capture) {
     let columns = ["frame.number", "_ws.malformed", "ip.checksum.status", "tcp.checksum.status"];
     let columns = [&columns[..], &["udp.checksum.status", "_ws.expert.severity"]].concat();
-    let frames = site.fields(OURS, &columns);
+    let frames = files.fields(OURS, &columns);
     assert!(frames.len() > 30, "{} frames", frames.len());
     for frame in frames {
         let [number, malformed, ip, tcp, udp, severity] = &frame[..] else { panic!("{frame:?}") };
@@ -88,16 +93,16 @@ fn no_frame_is_malformed(site: &Site) {
 }
 
 /// The messages of each connection have consecutive numbers, and equal those of the log.
-fn brokers_streams_are_those_of_the_log(site: &Site) {
+fn brokers_streams_are_those_of_the_log(files: &Capture) {
     let sent = format!("{OURS} && soupbintcp.message");
     let columns = ["tcp.stream", "soupbintcp.message"];
-    let rows = site.fields(&sent, &columns);
+    let rows = files.fields(&sent, &columns);
     let messages = rows.iter().flat_map(|row| {
         let stream: u32 = row[0].parse().unwrap();
         row[1].split(',').map(move |message| (stream, bytes_of(message)))
     });
     // tshark computes the numbers itself and has no field for them, but its text output shows them.
-    let text = site.tshark(&["-Y", &sent, "-V", "-O", "soupbintcp"]);
+    let text = files.tshark(&["-Y", &sent, "-V", "-O", "soupbintcp"]);
     let numbers = text.lines().filter_map(|line| {
         let number =
             line.trim().strip_prefix("Sequence number: ")?.strip_suffix(" (Calculated)")?;
@@ -112,7 +117,7 @@ fn brokers_streams_are_those_of_the_log(site: &Site) {
     }
     assert_eq!(count, numbers.len());
 
-    let events = read_log(&site.file("logs/events"));
+    let events = read_log(&files.file("logs/events"));
     let [alfa, beta] = ["ALFA01", "BETA01"].map(|port| {
         let stream = port_stream(&events, port);
         (1..).zip(stream).collect::<Vec<_>>()
@@ -126,8 +131,8 @@ fn brokers_streams_are_those_of_the_log(site: &Site) {
 
 /// All requested messages arrived and equal those of the log. tshark does not know UFO, so Rialto's
 /// own codec decodes the payloads.
-fn a_stream_over_udp_is_that_of_the_log(site: &Site) {
-    let datagrams = site.fields(&format!("{OURS} && udp.srcport == 9001"), &["udp.payload"]);
+fn a_stream_over_udp_is_that_of_the_log(files: &Capture) {
+    let datagrams = files.fields(&format!("{OURS} && udp.srcport == 9001"), &["udp.payload"]);
     let mut heard = BTreeMap::new();
     for datagram in &datagrams {
         let bytes = bytes_of(&datagram[0]);
@@ -135,7 +140,7 @@ fn a_stream_over_udp_is_that_of_the_log(site: &Site) {
             heard.extend((0..).zip(messages).map(|(at, m)| (sequence + at, m.to_vec())));
         }
     }
-    let beta = port_stream(&read_log(&site.file("logs/events")), "BETA01");
+    let beta = port_stream(&read_log(&files.file("logs/events")), "BETA01");
     // Earlier messages and the last order. The end of the day is only in the TCP sessions and the
     // log.
     let expected = (1..).zip(&beta[..=2 + FILLS]).map(|(number, m)| (number, m.clone()));
@@ -143,18 +148,18 @@ fn a_stream_over_udp_is_that_of_the_log(site: &Site) {
 }
 
 /// The feed is complete, with the right numbers and bytes, and ends with the session.
-fn the_feed_is_that_of_the_log(site: &Site) {
+fn the_feed_is_that_of_the_log(files: &Capture) {
     let columns = ["moldudp64.session", "moldudp64.msgseq", "moldudp64.msgdata"];
-    let packets = site.fields(&format!("{OURS} && moldudp64.msgseq"), &columns);
+    let packets = files.fields(&format!("{OURS} && moldudp64.msgseq"), &columns);
     let mut messages = Vec::new();
     for packet in &packets {
         assert_eq!(packet[0], packets[0][0], "one session");
         let numbers = packet[1].split(',').map(|number| number.parse::<usize>().unwrap());
         messages.extend(numbers.zip(packet[2].split(',').map(bytes_of)));
     }
-    let expected = feed_stream(&read_log(&site.file("logs/events")));
+    let expected = feed_stream(&read_log(&files.file("logs/events")));
     assert_eq!(messages, (1..).zip(expected).collect::<Vec<_>>());
-    let ends = site.fields(END_OF_FEED, &["moldudp64.sequence"]);
+    let ends = files.fields(END_OF_FEED, &["moldudp64.sequence"]);
     assert_eq!(ends[0], [(messages.len() + 1).to_string()]);
 }
 
@@ -189,30 +194,29 @@ fn feed_stream(events: &FrameList) -> Vec<Vec<u8>> {
 }
 
 /// Runs a day of a node in the lab, and captures all its frames.
-fn trade_and_capture(site: &Site) {
+fn trade_and_capture(files: &Capture) {
     let mut capture = brokers("dumpcap");
-    capture.args(["-q", "-i", "lab0", "-w"]).arg(site.capture()).stderr(site.log());
-    let capture = capture.spawn().unwrap();
+    capture.args(["-q", "-i", "lab0", "-w"]).arg(files.capture());
+    let mut capture = Running::spawn(&mut capture, &files.file("dumpcap.log")).unwrap();
     // dumpcap opens the interface before it creates the file.
-    eventually("the capture", || site.capture().exists());
-    let node = site.node();
+    eventually("the capture", || files.capture().exists());
+    let mut node = start_node_in(&files.0);
 
     let orders: Vec<_> = (0..ORDERS).map(|_| "buy 1 ACME 25.00").collect();
-    site.trades("ALFA01", 1, &orders);
-    site.trades("BETA01", 1, &[&format!("sell {FILLS} ACME 25.00")]);
-    site.trades("ALFA01", AGAIN_FROM, &["sell 1 ACME 25.10"]);
-    site.trades_by("ufo", "BETA01", 1, &["sell 1 ACME 25.20"]);
+    files.trades("ALFA01", 1, &orders);
+    files.trades("BETA01", 1, &[&format!("sell {FILLS} ACME 25.00")]);
+    files.trades("ALFA01", AGAIN_FROM, &["sell 1 ACME 25.10"]);
+    files.trades_by("ufo", "BETA01", 1, &["sell 1 ACME 25.20"]);
     let mut day_end = rialto();
     day_end.args(["market", "day-end", "--port", "OPER01", "--secrets"]);
-    let day_end = day_end.arg(site.file("secrets")).output().unwrap();
-    assert!(day_end.status.success(), "{day_end:?}");
+    succeeds(day_end.arg(files.file("secrets")));
     // Wait for the last message of the day. The file may end within a frame until then.
     eventually("the end of the feed", || {
-        let found = site.tshark_command(&["-Y", END_OF_FEED]).output().unwrap();
+        let found = files.tshark_command(&["-Y", END_OF_FEED]).output().unwrap();
         !found.stdout.is_empty()
     });
-    stop("TERM", node);
-    stop("INT", capture);
+    node.stop();
+    capture.stop();
 }
 
 /// A command in the network namespace of the brokers.
@@ -222,74 +226,16 @@ fn brokers(program: &str) -> Command {
     command
 }
 
-fn stop(signal: &str, mut child: Child) {
-    let kill = format!("kill -{signal} {}", child.id());
-    assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
-    assert!(child.wait().unwrap().success());
-}
-
 /// The files of a node, and the capture of its frames.
-struct Site(PathBuf);
+struct Capture(PathBuf);
 
-impl Site {
+impl Capture {
     fn file(&self, name: &str) -> PathBuf {
         self.0.join(name)
     }
 
     fn capture(&self) -> PathBuf {
         self.file("capture.pcapng")
-    }
-
-    fn log(&self) -> fs::File {
-        fs::File::options().create(true).append(true).open(self.file("log")).unwrap()
-    }
-
-    fn write(&self) {
-        fs::create_dir_all(&self.0).unwrap();
-        let directory = self.0.display();
-        let config = format!(
-            r#"
-            [node]
-            id = 1
-            name = "tshark"
-            [logs]
-            directory = "{directory}/logs"
-            command_segment_mib = 4
-            event_segment_mib = 4
-            [snapshots]
-            every_commands = 0
-            [control]
-            directory = "{directory}/control"
-            [order_entry]
-            backend = "dpdk"
-            listen = "{ORDER_ENTRY}"
-            ufo_port = 9001
-            allow = ["10.9.0.0/24"]
-            [feed]
-            group = "239.9.9.9:9100"
-            [capacity]
-            orders = 1024
-            ports = 16
-            accounts = 16
-            instruments = 16
-            "#
-        );
-        fs::write(self.file("node.toml"), config).unwrap();
-        // Orders stay open long enough for a slow machine.
-        let market = MARKET.replace("grace_ms = 10000", "grace_ms = 600000");
-        fs::write(self.file("market.toml"), market).unwrap();
-    }
-
-    fn node(&self) -> Child {
-        let mut command = rialto();
-        command.arg("run").arg("--config").arg(self.file("node.toml"));
-        command.arg("--market").arg(self.file("market.toml"));
-        command.arg("--secrets").arg(self.file("secrets"));
-        let mut child = command.stdout(Stdio::piped()).stderr(self.log()).spawn().unwrap();
-        let mut line = String::new();
-        BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
-        assert_eq!(line, "ready\n", "the node does not start");
-        child
     }
 
     /// Logs in, requests the messages from a number on, enters orders, and logs out when no more
@@ -299,18 +245,16 @@ impl Site {
     }
 
     fn trades_by(&self, protocol: &str, port: &str, from: usize, orders: &[&str]) {
-        let secrets = PortSecrets::read(&self.file("secrets")).unwrap();
-        let secret = secrets.get(PortName::new(port).unwrap()).unwrap().reveal();
+        let secret = secret(&self.file("secrets"), port).unwrap();
         let mut command = brokers(rialto().get_program().to_str().unwrap());
         command.args(["client", "--connect", ORDER_ENTRY, "--user", port, "--secret", &secret]);
         command.args(["--protocol", protocol, "--sequence", &from.to_string()]);
         command.args(["--wait-ms", "1000"]).args(orders);
-        let output = command.output().unwrap();
-        assert!(output.status.success(), "{port}: {output:?}");
+        succeeds(&mut command);
     }
 
     fn tshark_command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new("tshark");
+        let mut command = installed("tshark", "tshark");
         command.arg("-r").arg(self.capture()).args(AS_OURS.split_whitespace()).args(arguments);
         command
     }

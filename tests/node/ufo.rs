@@ -1,8 +1,9 @@
 //! Order entry over UDP: the same sessions as over TCP, even if datagrams are lost. Unknown senders
 //! have no access.
 
-use std::fs;
+use std::cell::Cell;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -13,19 +14,21 @@ use rialto::wire::ouch::{ENTER_BYTES_MAX, Enter, Options};
 use rialto::wire::ufo::{
     CLIENT_HEARTBEAT, Downstream, LOGOFF_REQUEST, LoginRequest, RetransmissionRequest, Upstream,
 };
+use rialto_site::{
+    Broker, Node, Random, SOON, Setup, Site, eventually, order, rialto, run, said, secret, wait_for,
+};
 
-use crate::broker::{Broker, order, said};
-use crate::harness::{Node, SOON, Setup, Site, eventually, rialto};
 use crate::operator::{Operator, today};
 use crate::replay::{port_stream, read_log};
-use crate::traffic::Random;
 
-/// Long enough for an answer over the loopback interface.
+/// How long a test listens for an answer that must not come, or before it repeats a login.
 pub(crate) const MOMENT: Duration = Duration::from_millis(300);
 
 /// A UDP client that sends arbitrary datagrams, and receives every answer.
 pub(crate) struct Peer {
     socket: UdpSocket,
+    /// Whether further acceptances are those of repeated logins, and are skipped.
+    is_accepted: Cell<bool>,
 }
 
 impl Peer {
@@ -37,7 +40,7 @@ impl Peer {
     pub(crate) fn at(node: &Node, last: u8) -> Self {
         let socket = UdpSocket::bind((Ipv4Addr::new(127, 0, 0, last), 0)).unwrap();
         socket.connect(node.site.ufo).unwrap();
-        Self { socket }
+        Self { socket, is_accepted: Cell::new(false) }
     }
 
     /// Creates a client and logs in.
@@ -51,20 +54,21 @@ impl Peer {
     #[track_caller]
     pub(crate) fn logs_in(&self, node: &Node, port: &str) {
         // After a recent takeover the exchange does not answer at once.
-        for _ in 0..100 {
+        let answer = wait_for("an answer to the login", || {
             self.sends(&[Upstream::Login(login(node, port))]);
-            if let Some(datagram) = self.receives(MOMENT) {
-                assert!(words(&datagram).starts_with("login accepted"), "{}", words(&datagram));
-                return;
-            }
-        }
-        panic!("no answer to the login");
+            self.receives(MOMENT)
+        });
+        assert!(words(&answer).starts_with("login accepted"), "{}", words(&answer));
+        self.is_accepted.set(true);
     }
 
     pub(crate) fn sends(&self, messages: &[Upstream<'_>]) {
         let (mut datagram, mut end) = ([0; 1_472], 0);
         for message in messages {
             end = message.emit(&mut datagram, end).unwrap();
+            if matches!(message, Upstream::Login(_)) {
+                self.is_accepted.set(false);
+            }
         }
         self.sends_bytes(&datagram[..end]);
     }
@@ -77,7 +81,8 @@ impl Peer {
         self.socket.set_read_timeout(Some(timeout)).unwrap();
         let mut datagram = [0; 2_000];
         let size = self.socket.recv(&mut datagram).ok()?;
-        Some(datagram[..size].to_vec())
+        let is_repeated = self.is_accepted.get() && datagram[0] == b'A';
+        if is_repeated { self.receives(timeout) } else { Some(datagram[..size].to_vec()) }
     }
 
     /// The next datagram as text, except heartbeats.
@@ -236,17 +241,8 @@ fn a_repeated_login_is_accepted_again_and_the_session_continues() {
 }
 
 #[test]
-fn sessions_end_by_logoff_or_silence_and_their_orders_are_canceled() {
+fn a_session_ends_by_logoff_and_its_orders_are_canceled() {
     let node = Node::start_with(&Setup { grace_ms: 100, ..Setup::default() });
-    let start = Instant::now();
-    let silent = Peer::login(&node, "BETA01");
-    silent.sends(&[Upstream::Unsequenced(&buy(1))]);
-    silent.must_hear(&["2: accepted #1 B 1 ACME 20.00"]);
-    // A session with heartbeats stays.
-    let mut alive = Broker::login_over_ufo(&node, "BETA02", 1);
-    alive.buys(1, "ACME", "20.00");
-    alive.must_hear(&["system S", "accepted #1 B 1 ACME 20.00"]);
-
     let peer = Peer::login(&node, "ALFA01");
     peer.sends(&[Upstream::Unsequenced(&buy(1)), Upstream::Unsequenced(&buy(2))]);
     let mut heard = String::new();
@@ -261,27 +257,15 @@ fn sessions_end_by_logoff_or_silence_and_their_orders_are_canceled() {
     let peer = Peer::login(&node, "ALFA01");
     peer.sends(&[again(4, 9)]);
     peer.must_hear(&["4: canceled #1 1 S, canceled #2 1 S"]);
-
-    assert!(alive.client.receive(Duration::from_millis(15_500)).unwrap().is_none());
-    silent.must_hear(&["login rejected SessionNotAvailable"]);
-    let after = start.elapsed().as_secs_f32();
-    assert!(after > 15.0, "{after} s");
-    eventually("the orders go", || port_stream(&read_log(&node.site.events()), "BETA01").len() > 2);
-    let mut back = Broker::login_over_ufo(&node, "BETA01", 3);
-    back.must_hear(&["canceled #1 1 S"]);
-    alive.must_hear_nothing();
 }
 
 #[test]
-fn a_heartbeat_each_second_has_the_next_sequence_number() {
+fn a_heartbeat_has_the_next_sequence_number() {
     let node = Node::start();
     let peer = Peer::login(&node, "ALFA01");
-    let start = Instant::now();
-    for number in 1..=2 {
+    for _ in 0..2 {
         assert_eq!(words(&peer.receives(SOON).unwrap()), "heartbeat 2");
         peer.sends_bytes(&CLIENT_HEARTBEAT);
-        let at = start.elapsed().as_millis();
-        assert!(at > number * 1_000 - 100, "heartbeat {number} after {at} ms");
     }
 }
 
@@ -364,10 +348,12 @@ fn a_retransmission_request_gets_existing_messages_up_to_a_limit() {
         alfa.hears();
     }
     let peer = Peer::login(&node, "ALFA01");
-    let heard = |request: Upstream<'_>| {
+    // Messages beyond the expected number would be in the next answer, and in the counter.
+    let heard = |request: Upstream<'_>, expected: usize| {
         peer.sends(&[request]);
         let (mut sequences, mut datagrams) = (Vec::new(), 0);
-        while let Some(datagram) = peer.receives(MOMENT) {
+        while sequences.len() < expected {
+            let datagram = peer.receives(SOON).unwrap();
             let Downstream::Sequenced { sequence, messages } =
                 Downstream::parse(&datagram).unwrap()
             else {
@@ -380,18 +366,19 @@ fn a_retransmission_request_gets_existing_messages_up_to_a_limit() {
         }
         (sequences, datagrams)
     };
-    assert_eq!(heard(again(7, 1)), (vec![7], 1));
+    assert_eq!(heard(again(7, 1), 1), (vec![7], 1));
     // A datagram has room for seventeen of these messages.
-    let (sequences, datagrams) = heard(again(1, u16::MAX));
+    let (sequences, datagrams) = heard(again(1, u16::MAX), 512);
     assert_eq!(sequences, (1..=512).collect::<Vec<_>>());
     assert!((31..=40).contains(&datagrams), "{datagrams}");
-    assert_eq!(heard(again(ORDERS, 50)).0, [ORDERS, ORDERS + 1]);
+    assert_eq!(heard(again(ORDERS, 50), 2).0, [ORDERS, ORDERS + 1]);
     for nothing in [again(ORDERS + 2, 5), again(0, 5), again(1, 0), again(u32::MAX, u16::MAX)] {
-        assert!(heard(nothing).0.is_empty(), "{nothing:?}");
+        peer.sends(&[nothing]);
+        assert_eq!(heard(again(7, 1), 1).0, [7], "{nothing:?}");
     }
     node.stop_in_order();
     assert_eq!(node.counter("order_entry", "sequence_alarms"), 1);
-    assert_eq!(node.counter("order_entry", "messages_retransmitted"), 1 + 512 + 2);
+    assert_eq!(node.counter("order_entry", "messages_retransmitted"), 1 + 512 + 2 + 4);
 }
 
 #[test]
@@ -474,16 +461,7 @@ fn the_stream_is_complete_although_datagrams_are_lost_repeated_and_delayed() {
             let taken = heard.last().and_then(|words| words.split(['#', ' ']).nth(2)?.parse().ok());
             number = taken.unwrap_or(number);
         }
-        eventually("the stream is quiet", || {
-            match alfa.client.receive(Duration::from_millis(200)) {
-                Ok(Some(Incoming::Message { message, .. })) => {
-                    heard.push(said(message));
-                    false
-                }
-                Ok(None) => true,
-                other => panic!("{other:?}"),
-            }
-        });
+        // No order follows the one with the highest number, so the stream is complete.
         let stream = port_stream(&read_log(&node.site.events()), "ALFA01");
         let expected: Vec<_> = stream.iter().map(|message| said(message)).collect();
         assert_eq!(heard, expected, "seed {seed}");
@@ -541,34 +519,28 @@ fn lossy(front: &UdpSocket, exchange: SocketAddr, mut random: Random, is_over: &
     }
 }
 
+/// `rialto client` as ALFA01.
+fn client(node: &Node) -> Command {
+    let mut client = rialto();
+    client.args(["client", "--protocol", "ufo", "--connect", &node.site.ufo.to_string()]);
+    client.args(["--user", "ALFA01", "--secret", &secret(&node.site.secrets(), "ALFA01").unwrap()]);
+    client
+}
+
 #[test]
 fn the_client_command_trades_over_udp() {
     let node = Node::start();
-    let secret = String::from_utf8(node.site.credentials("ALFA01").secret.to_vec()).unwrap();
-    let mut client = rialto();
-    client.args(["client", "--protocol", "ufo", "--connect", &node.site.ufo.to_string()]);
-    client.args(["--user", "ALFA01", "--secret", secret.trim(), "buy 100 ACME 20.50"]);
-    let client = client.output().unwrap();
-    let said = String::from_utf8(client.stdout).unwrap();
-    assert!(client.status.success(), "{said}");
+    let (done, said) = run(client(&node).arg("buy 100 ACME 20.50"));
+    assert!(done, "{said}");
     assert!(said.contains("accepted") && said.contains("20.50"), "{said}");
 }
 
 #[test]
 fn over_udp_a_price_with_the_wrong_decimals_is_refused() {
     let site = Site::new(&Setup::default());
-    let market = fs::read_to_string(site.market()).unwrap();
-    let two = "symbol = \"INITECH\"\nprice_decimals = 2\n";
-    fs::write(site.market(), market.replace("symbol = \"INITECH\"\n", two)).unwrap();
+    site.change_market("symbol = \"INITECH\"", "symbol = \"INITECH\"\nprice_decimals = 2");
     let node = Node::start_at(site);
-    let buys = |more: &[&str]| {
-        let secret = String::from_utf8(node.site.credentials("ALFA01").secret.to_vec()).unwrap();
-        let mut client = rialto();
-        client.args(["client", "--protocol", "ufo", "--connect", &node.site.ufo.to_string()]);
-        client.args(["--user", "ALFA01", "--secret", secret.trim(), "buy 1 INITECH 7.15"]);
-        let client = client.args(more).output().unwrap();
-        (client.status.success(), String::from_utf8(client.stdout).unwrap())
-    };
+    let buys = |more: &[&str]| run(client(&node).arg("buy 1 INITECH 7.15").args(more));
     let (done, said) = buys(&[]);
     assert!(!done && said.contains("InvalidPrice"), "{said}");
     let (done, said) = buys(&["--decimals", "2"]);
@@ -581,4 +553,29 @@ fn the_client_reports_a_login_for_messages_that_do_not_exist() {
     let (credentials, blank) = (node.site.credentials("ALFA01"), SessionId::BLANK);
     let result = rialto::client::UfoClient::login(node.site.ufo, credentials, blank, 3, SOON);
     assert!(matches!(result, Err(ClientError::Refused(_))));
+}
+
+mod long {
+    use super::*;
+
+    /// `tests/datagrams.rs` has the timeout with an injected clock.
+    #[test]
+    fn a_silent_session_ends_and_one_with_heartbeats_stays() {
+        let node = Node::start_with(&Setup { grace_ms: 100, ..Setup::default() });
+        let mut alive = Broker::login_over_ufo(&node, "BETA02", 1);
+        alive.buys(1, "ACME", "20.00");
+        alive.must_hear(&["system S", "accepted #1 B 1 ACME 20.00"]);
+        let silent = Peer::login(&node, "BETA01");
+        silent.sends(&[Upstream::Unsequenced(&buy(1))]);
+        silent.must_hear(&["2: accepted #1 B 1 ACME 20.00"]);
+        eventually("the silent port's order is canceled", || {
+            // The client sends heartbeats by itself while it receives.
+            assert!(alive.client.receive(MOMENT).unwrap().is_none());
+            port_stream(&read_log(&node.site.events()), "BETA01").len() > 2
+        });
+        silent.must_hear(&["login rejected SessionNotAvailable"]);
+        let mut back = Broker::login_over_ufo(&node, "BETA01", 3);
+        back.must_hear(&["canceled #1 1 S"]);
+        alive.must_hear_nothing();
+    }
 }

@@ -1,33 +1,22 @@
 //! `rialto book`, `candles` and `trades` on the logs of a running node.
 
-use std::io::{BufRead as _, BufReader, Read as _};
+use std::io::Read as _;
 use std::process::Stdio;
 
+use rialto_site::{Broker, Node, Running, eventually, fails, rialto, succeeds};
 use serde_json::Value;
 
-use crate::broker::Broker;
-use crate::harness::{Node, eventually, fails, rialto};
-use crate::tools::succeeds;
+use crate::tools::{json, trade};
 
 /// The error of a command that fails.
 fn said(arguments: &[&str], node: &Node) -> String {
     fails(rialto().args(arguments).arg("--logs").arg(&node.site.logs))
 }
 
-fn json(line: &str) -> Value {
-    serde_json::from_str(line).unwrap_or_else(|error| panic!("{error}: {line}"))
-}
-
 #[test]
 fn book_candles_and_trades_can_be_read_while_the_node_runs_and_after_it_stopped() {
     let mut node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    let mut beta = Broker::login(&node, "BETA01");
-    alfa.sells(100, "ACME", "25.00");
-    alfa.must_hear(&["system S", "accepted #1 S 100 ACME 25.00"]);
-    beta.buys(40, "ACME", "25.00");
-    beta.must_hear(&["system S", "accepted #1 B 40 ACME 25.00", "executed #1 40 25.00 R"]);
-    alfa.must_hear(&["executed #1 40 25.00 A"]);
+    trade(&node);
 
     let ask = |node: &Node, arguments: &[&str]| {
         succeeds(rialto().args(arguments).arg("--logs").arg(&node.site.logs))
@@ -56,20 +45,13 @@ fn a_watched_book_is_printed_after_each_change_and_ends_with_the_node() {
     let mut node = Node::start();
     let mut watch = rialto();
     watch.args(["book", "ACME", "--watch", "--json", "--logs"]).arg(&node.site.logs);
-    let mut watch = watch.stdout(Stdio::piped()).spawn().unwrap();
-    let mut lines = BufReader::new(watch.stdout.take().unwrap());
-    let mut line = String::new();
-    lines.read_line(&mut line).unwrap();
-    assert_eq!(json(&line)["bids"], Value::Array(vec![]));
+    let mut watch = Running::spawn(&mut watch, &node.site.disk.join("watch.log")).unwrap();
+    assert_eq!(json(&watch.await_line(""))["bids"], Value::Array(vec![]));
     let mut beta = Broker::login(&node, "BETA01");
     beta.buys(40, "ACME", "25.00");
-    line.clear();
-    lines.read_line(&mut line).unwrap();
-    assert_eq!(json(&line)["bids"][0]["shares"], 40);
+    assert_eq!(json(&watch.await_line(""))["bids"][0]["shares"], 40);
     node.stop_in_order();
-    let mut rest = String::new();
-    lines.read_to_string(&mut rest).unwrap();
-    assert!(watch.wait().unwrap().success());
+    assert!(watch.wait().success());
 }
 
 #[test]

@@ -1,32 +1,71 @@
 //! Exchanges on this machine, for tests and benches: nodes and the programs beside them are
 //! processes of their own, which are gone when they are dropped. All connections stay on the
 //! loopback interface.
+//!
+//! This is the harness of all tests and benches. Tests of the services start an [`Exchange`]. Tests
+//! of the package `rialto` start a `Node` at a `Site`, which they can configure, damage and
+//! restart. Nothing is shared through a static, because each test may be a process of its own.
+//! Items that this documentation does not show serve Rialto's own tests, and are not promised.
+#![allow(
+    clippy::unwrap_used,
+    clippy::missing_panics_doc,
+    clippy::must_use_candidate,
+    reason = "a harness fails its test by a panic, and tests ignore many results"
+)]
 
+#[doc(hidden)]
+mod broker;
+#[doc(hidden)]
+mod cluster;
+#[doc(hidden)]
+mod command;
+#[doc(hidden)]
+mod config;
+mod market;
+#[doc(hidden)]
+mod node;
+mod port;
+#[doc(hidden)]
+mod random;
 mod running;
+#[doc(hidden)]
+mod scratch;
+#[doc(hidden)]
+mod site;
+mod wait;
 
-use std::fs;
-use std::io;
-use std::net::{SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::{Duration, Instant};
-use std::{env, process, thread};
+use std::{env, fs, io};
 
 use clap::Parser;
 use rialto_admin::CliError;
 use rialto_client::{Credentials, SessionClient};
 use rialto_config::secrets::{PortSecrets, load_or_create_cluster_key};
 use rialto_protocol::types::{PortName, PortSecret, SessionId};
-use rialto_runtime::counters::CounterReader;
 use rialto_runtime::logging::pass_on;
 
+pub use port::free;
 pub use running::Running;
+pub use wait::SOON;
+#[doc(hidden)]
+pub use {
+    broker::{Broker, WAYS, immediate, order, price, said},
+    cluster::{FAILOVER_MS, QUICK_MS, STEADY_MS, counter},
+    command::{fails, installed, python, rialto, run, signal, succeeds},
+    config::NodeConfig,
+    node::Node,
+    port::Port,
+    random::Random,
+    scratch::Scratch,
+    site::{COMPOSITE, CONNECTIONS_MAX, Logs, PLACEMENTS, Setup, Site, Small},
+    wait::{eventually, wait_for},
+};
 
-/// Longer than any answer takes where all is well.
-pub const SOON: Duration = Duration::from_secs(30);
-/// Interval at which a state is looked at that is waited for.
-const LOOK: Duration = Duration::from_millis(10);
+/// The text of `hwconfig/market-small.toml`.
+#[doc(hidden)]
+pub const SMALL_MARKET: &str = include_str!("../../../../hwconfig/market-small.toml");
 
 /// What an exchange is to be like.
 #[derive(Clone, Debug)]
@@ -49,7 +88,7 @@ impl Plan {
     /// calls [`be_a_node`].
     #[must_use]
     pub fn of_test(folder: &str) -> Self {
-        let market = include_str!("../../../../hwconfig/market-small.toml").to_owned();
+        let market = SMALL_MARKET.to_owned();
         Self { folder: folder.into(), is_test: true, nodes: 1, market, more: String::new() }
     }
 
@@ -72,27 +111,13 @@ pub struct Exchange {
     pub order_entry: SocketAddr,
     /// Where the first node takes commands of operators.
     pub admin: SocketAddr,
-    logs: PathBuf,
     is_test: bool,
     hosts: u16,
+    /// Dropped before the directories and ports that they use.
     nodes: Vec<Running>,
-}
-
-impl Drop for Exchange {
-    fn drop(&mut self) {
-        self.nodes.clear();
-        let _left_behind = fs::remove_dir_all(&self.directory);
-        let _left_behind = fs::remove_dir_all(&self.logs);
-    }
-}
-
-/// An address of this host that the system gives out once, so that it stays free until somebody
-/// listens there.
-///
-/// # Errors
-/// The operating system has none.
-pub fn free() -> io::Result<SocketAddr> {
-    TcpListener::bind("127.0.0.1:0")?.local_addr()
+    logs: Scratch,
+    disk: Scratch,
+    ports: Vec<Port>,
 }
 
 impl Exchange {
@@ -111,49 +136,56 @@ impl Exchange {
     /// # Errors
     /// A file cannot be written.
     pub fn prepare(plan: &Plan) -> io::Result<Self> {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let name = format!("rialto-site-{}-{number}", process::id());
-        let (directory, logs) = (plan.folder.join(&name), Path::new("/dev/shm").join(&name));
-        fs::create_dir_all(&directory)?;
-        let (order_entry, admin, hosts) = (free()?, free()?, plan.nodes);
-        let Plan { is_test, .. } = *plan;
-        let exchange =
-            Self { directory, order_entry, admin, logs, is_test, hosts, nodes: Vec::new() };
+        let (disk, logs) =
+            (Scratch::within(&plan.folder)?, Scratch::within(Path::new("/dev/shm"))?);
+        let ports = vec![Port::try_claim()?, Port::try_claim()?];
+        let mut exchange = Self {
+            directory: disk.to_path_buf(),
+            order_entry: ports[0].address,
+            admin: ports[1].address,
+            is_test: plan.is_test,
+            hosts: plan.nodes,
+            nodes: Vec::new(),
+            logs,
+            disk,
+            ports,
+        };
         fs::write(exchange.path("market.toml"), &plan.market)?;
-        load_or_create_cluster_key(Path::new(&exchange.path("cluster.key")))
-            .map_err(io::Error::other)?;
+        load_or_create_cluster_key(&exchange.disk.join("cluster.key")).map_err(io::Error::other)?;
         exchange.configure(&plan.more)?;
         Ok(exchange)
     }
 
-    fn configure(&self, more: &str) -> io::Result<()> {
+    fn claim(&mut self) -> io::Result<SocketAddr> {
+        self.ports.push(Port::try_claim()?);
+        Ok(self.ports[self.ports.len() - 1].address)
+    }
+
+    fn configure(&mut self, more: &str) -> io::Result<()> {
         let mut members = Vec::new();
         for host in 1..=self.hosts {
-            members.push(format!("{{ host = {host}, address = \"{}\" }}", free()?));
+            members.push(format!("{{ host = {host}, address = '{}' }}", self.claim()?));
         }
         let members = members.join(", ");
-        let cluster = format!("[cluster]\nelection_ms = 250\nmembers = [{members}]\n");
-        let more = more.replace("DIRECTORY", &self.path(""));
-        let (order_entry, feed) = (self.order_entry, free()?.port());
+        let more = format!("[order_entry]\n{}", more.replace("DIRECTORY", &self.path("")));
+        let feed = SocketAddrV4::new(Ipv4Addr::new(239, 255, 72, 1), self.claim()?.port());
         for host in 1..=self.hosts {
-            let config = format!(
-                "[node]\nid = {host}\nname = \"here\"\nhost_checks = \"off\"\n\
-                 [logs]\ndirectory = \"{}\"\n{}\
-                 [control]\ndirectory = \"{}\"\ncluster_key_file = \"{}\"\n\
-                 [feed]\ngroup = \"239.255.72.1:{feed}\"\nsource = \"127.0.0.1\"\nttl = 1\n\
-                 [admin]\nlisten = \"{}\"\n{}\
-                 [order_entry]\nbackend = \"kernel\"\nlisten = \"{order_entry}\"\n\
-                 allow = [\"127.0.0.0/8\"]\n{more}",
-                self.logs(host).display(),
-                // Tests start many nodes.
-                if self.is_test { "command_segment_mib = 4\nevent_segment_mib = 4\n" } else { "" },
-                self.path(&format!("control-{host}")),
-                self.path("cluster.key"),
-                if host == 1 { self.admin } else { free()? },
-                if self.hosts > 1 { &cluster } else { "" },
-            );
-            fs::write(self.config(host), config)?;
+            let admin = if host == 1 { self.admin } else { self.claim()? };
+            let control = self.disk.join(format!("control-{host}"));
+            let mut config = NodeConfig::new(&self.logs(host), &control)
+                .on_loopback(self.order_entry, admin, feed)
+                .with(&format!("node = {{ id = {host}, name = 'here' }}\nfeed.ttl = 1"))
+                .with(&format!("control.cluster_key_file = '{}'", self.path("cluster.key")));
+            // Tests start many nodes.
+            if self.is_test {
+                config = config.segments(4);
+            }
+            if self.hosts > 1 {
+                config = config.with(&format!(
+                    "[cluster]\nelection_ms = {FAILOVER_MS}\nmembers = [{members}]"
+                ));
+            }
+            config.try_with(&more)?.write(&self.config(host))?;
         }
         Ok(())
     }
@@ -163,55 +195,54 @@ impl Exchange {
     /// # Errors
     /// As [`Exchange::start`].
     pub fn open(&mut self) -> io::Result<()> {
-        for host in 1..=self.hosts {
-            let config = self.config(host).display().to_string();
-            let (market, secrets) = (self.path("market.toml"), self.path("secrets"));
-            let mut arguments = vec!["run", "--config", &config];
-            // The first one creates the market.
-            if host == 1 {
-                arguments.extend(["--market", &market, "--secrets", &secrets]);
-            }
-            let mut command = if self.is_test {
-                let mut command = Command::new(env::current_exe()?);
-                command.args(["--exact", "site::a_node", "--nocapture"]);
-                command.env(NODE, arguments.join("\n"));
-                command
-            } else {
-                let mut command = beside("rialto")?;
-                command.args(arguments);
-                command
-            };
-            let log = self.path(&format!("node-{host}.log"));
-            self.nodes.push(Running::spawn(&mut command, Path::new(&log))?);
-        }
-        self.nodes.iter_mut().try_for_each(Running::await_ready)?;
-        if self.hosts > 1 { self.await_voters() } else { Ok(()) }
+        self.nodes = if self.hosts > 1 {
+            let files: Vec<_> = (1..=self.hosts).map(|host| self.config(host)).collect();
+            cluster::form(&files, |at| self.spawn(u16::try_from(at + 1).unwrap()))?
+        } else {
+            vec![self.spawn(1)?]
+        };
+        self.nodes.iter_mut().try_for_each(Running::await_ready)
     }
 
-    /// Waits until every node of a cluster votes. Until then the others may need the one that a
-    /// test kills.
-    fn await_voters(&self) -> io::Result<()> {
-        let knows_all = |host| -> io::Result<bool> {
-            let counters = CounterReader::open(&self.logs(host)).map_err(io::Error::other)?;
-            let mut counters = counters.counters();
-            Ok(counters.any(|counter| counter == ("replica.voters".to_owned(), self.hosts.into())))
-        };
-        let begun = Instant::now();
-        for host in 1..=self.hosts {
-            while !knows_all(host)? {
-                if begun.elapsed() > SOON {
-                    return Err(io::Error::other("not all nodes of the cluster vote"));
-                }
-                thread::sleep(LOOK);
-            }
+    fn spawn(&self, host: u16) -> io::Result<Running> {
+        let config = self.config(host).display().to_string();
+        let (market, secrets) = (self.path("market.toml"), self.path("secrets"));
+        let mut arguments = vec!["run", "--config", &config];
+        // The first one creates the market.
+        if host == 1 {
+            arguments.extend(["--market", &market, "--secrets", &secrets]);
         }
-        Ok(())
+        let mut command = if self.is_test {
+            let mut command = Command::new(env::current_exe()?);
+            command.args(["--exact", "site::a_node", "--nocapture"]);
+            command.env(NODE, arguments.join("\n"));
+            command
+        } else {
+            let mut command = beside("rialto")?;
+            command.args(arguments);
+            command
+        };
+        Running::spawn(&mut command, &self.disk.join(format!("node-{host}.log")))
+    }
+
+    /// Starts a program beside the nodes, with the log `NAME.log`, and waits until it is ready.
+    #[doc(hidden)]
+    #[track_caller]
+    pub fn start_beside(&self, name: &str, command: &mut Command) -> Running {
+        Running::start(command, &self.disk.join(format!("{name}.log"))).unwrap()
+    }
+
+    /// Logs a broker in over OUCH. It receives the messages from the next one on.
+    #[doc(hidden)]
+    #[track_caller]
+    pub fn broker(&self, port: &str) -> Broker {
+        Broker { client: self.log_in(port).unwrap(), next_ref: 1 }
     }
 
     /// A file of the folder.
     #[must_use]
     pub fn path(&self, name: &str) -> String {
-        self.directory.join(name).display().to_string()
+        self.disk.file(name)
     }
 
     /// The configuration of a node; 1 is the first.
@@ -239,10 +270,7 @@ impl Exchange {
     /// # Errors
     /// The market has no such port.
     pub fn secret(&self, port: &str) -> io::Result<String> {
-        let secrets =
-            PortSecrets::read(Path::new(&self.path("secrets"))).map_err(io::Error::other)?;
-        let secret = PortName::new(port).and_then(|port| secrets.get(port).map(PortSecret::reveal));
-        secret.ok_or_else(|| io::Error::other(format!("no secret for {port}")))
+        secret(&self.disk.join("secrets"), port)
     }
 
     /// Carries out an operator's command, such as `day-end`, as `rialto market` does.
@@ -269,11 +297,42 @@ impl Exchange {
     /// # Errors
     /// As [`Exchange::log_in`].
     pub fn log_in_at(&self, address: SocketAddr, port: &str) -> io::Result<SessionClient> {
-        let credentials = Credentials::new(port, &self.secret(port)?);
-        let credentials = credentials.ok_or_else(|| io::Error::other("no valid secret"))?;
+        let credentials = credentials(&self.disk.join("secrets"), port)?;
         SessionClient::login(address, credentials, SessionId::BLANK, 0, SOON)
             .map_err(io::Error::other)
     }
+}
+
+/// The secret of a port, from the file that `rialto run --secrets` has written.
+#[doc(hidden)]
+pub fn secret(file: &Path, port: &str) -> io::Result<String> {
+    let secrets = PortSecrets::read(file).map_err(io::Error::other)?;
+    let secret = PortName::new(port).and_then(|port| secrets.get(port).map(PortSecret::reveal));
+    secret.ok_or_else(|| io::Error::other(format!("no secret for {port}")))
+}
+
+/// As [`secret`], with the port's name.
+#[doc(hidden)]
+pub fn credentials(file: &Path, port: &str) -> io::Result<Credentials> {
+    Credentials::new(port, &secret(file, port)?).ok_or_else(|| io::Error::other("no valid secret"))
+}
+
+/// Starts `rialto run` with `node.toml`, `market.toml`, `secrets` and `log` in `directory`, and
+/// waits until it is ready. For a test that writes the first two itself.
+#[doc(hidden)]
+#[track_caller]
+pub fn start_node_in(directory: &Path) -> Running {
+    let mut command = rialto();
+    command.args([
+        "run",
+        "--config",
+        "node.toml",
+        "--market",
+        "market.toml",
+        "--secrets",
+        "secrets",
+    ]);
+    Running::start(command.current_dir(directory), &directory.join("log")).unwrap()
 }
 
 /// An operator's command, as `rialto market` has it.

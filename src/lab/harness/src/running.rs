@@ -1,25 +1,35 @@
-//! A process that says when it is ready.
+//! A running process with its output and its log.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::Mutex;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::thread;
+use std::time::{Duration, Instant};
 
-/// A process, which is killed when this is dropped.
+use crate::{SOON, eventually, signal, wait_for};
+
+/// A process, which is killed when this is dropped. A failing test then prints its log.
 #[derive(Debug)]
 pub struct Running {
     process: Child,
     program: String,
     log: PathBuf,
+    /// Lines of the standard output. The lock lets the threads of a test share the process.
+    lines: Mutex<Receiver<String>>,
     /// What follows the word `ready` in the line that has it.
-    ready: String,
+    ready: Option<String>,
 }
 
 impl Drop for Running {
     fn drop(&mut self) {
         self.kill();
+        if thread::panicking() {
+            eprintln!("{}:\n{}", self.log.display(), self.log_text());
+        }
     }
 }
 
@@ -42,11 +52,16 @@ impl Running {
         let program = command.get_program().display().to_string();
         let errors = File::options().create(true).append(true).open(log)?;
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(errors);
-        let process = command.spawn().map_err(|error| {
+        let mut process = command.spawn().map_err(|error| {
             let why = format!("{program} cannot be run: {error}; build it, too");
             io::Error::new(error.kind(), why)
         })?;
-        Ok(Self { process, program, log: log.to_owned(), ready: String::new() })
+        let output = BufReader::new(process.stdout.take().unwrap());
+        let (sender, lines) = channel();
+        thread::spawn(move || {
+            output.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)).ok()
+        });
+        Ok(Self { process, program, log: log.to_owned(), lines: Mutex::new(lines), ready: None })
     }
 
     /// Waits until the program says that it is ready.
@@ -54,23 +69,82 @@ impl Running {
     /// # Errors
     /// It ended before; the error has its log.
     pub fn await_ready(&mut self) -> io::Result<()> {
-        let Some(output) = self.process.stdout.take() else { return Ok(()) };
-        let mut lines = BufReader::new(output).lines().map_while(Result::ok);
-        // What runs tests may have begun the line.
-        let ready = lines.find_map(|line| Some(line.split_once("ready")?.1.trim().to_owned()));
-        // Nobody reads the rest, but the program can write it.
-        thread::spawn(move || lines.for_each(drop));
-        self.ready = ready.ok_or_else(|| {
-            let log = fs::read_to_string(&self.log).unwrap_or_default();
-            io::Error::other(format!("{} ended before it was ready:\n{log}", self.program))
-        })?;
+        while self.ready.is_none() {
+            let line = self.next_line(SOON).map_err(|error| {
+                let why = match error {
+                    RecvTimeoutError::Timeout => "does not become ready",
+                    RecvTimeoutError::Disconnected => "ended before it was ready",
+                };
+                io::Error::other(format!("{} {why}:\n{}", self.program, self.log_text()))
+            })?;
+            // The test runner may have begun the line.
+            self.ready = line.split_once("ready").map(|(_, rest)| rest.trim().to_owned());
+        }
         Ok(())
+    }
+
+    pub(crate) fn next_line(&self, limit: Duration) -> Result<String, RecvTimeoutError> {
+        self.lines.lock().unwrap().recv_timeout(limit)
+    }
+
+    /// Reads the output up to a line that contains `words`, and returns that line.
+    #[doc(hidden)]
+    #[track_caller]
+    pub fn await_line(&self, words: &str) -> String {
+        let deadline = Instant::now() + SOON;
+        loop {
+            match self.next_line(deadline.saturating_duration_since(Instant::now())) {
+                Ok(line) if line.contains(words) => return line,
+                Ok(_) => {}
+                Err(error) => panic!("{} prints no {words:?}: {error}", self.program),
+            }
+        }
+    }
+
+    /// The error output so far, including that of earlier processes with the same log.
+    #[doc(hidden)]
+    pub fn log_text(&self) -> String {
+        fs::read_to_string(&self.log).unwrap_or_default()
+    }
+
+    /// Sends SIGSTOP, and waits until every thread has stopped: `kill` returns before that.
+    #[doc(hidden)]
+    pub fn suspend(&self) {
+        signal(self.id(), "STOP");
+        eventually("every thread stops", || {
+            let threads = fs::read_dir(format!("/proc/{}/task", self.id())).unwrap();
+            threads
+                .flat_map(|thread| fs::read_to_string(thread?.path().join("status")))
+                .all(|status| status.contains("State:\tT"))
+        });
+    }
+
+    /// The exit status, if the process has ended.
+    #[doc(hidden)]
+    pub fn status(&mut self) -> Option<ExitStatus> {
+        self.process.try_wait().unwrap()
+    }
+
+    /// Waits until the process ends by itself.
+    #[doc(hidden)]
+    #[track_caller]
+    pub fn wait(&mut self) -> ExitStatus {
+        wait_for("the process ends", || self.status())
+    }
+
+    /// Sends SIGTERM, and waits until the process has ended with success.
+    #[doc(hidden)]
+    #[track_caller]
+    pub fn stop(&mut self) {
+        signal(self.id(), "TERM");
+        let status = self.wait();
+        assert!(status.success(), "{}: {status}", self.program);
     }
 
     /// What the program said when it was ready, such as where it listens.
     #[must_use]
     pub fn ready(&self) -> &str {
-        &self.ready
+        self.ready.as_deref().unwrap_or_default()
     }
 
     /// The address in what it said.
@@ -78,9 +152,9 @@ impl Running {
     /// # Errors
     /// There is none.
     pub fn address(&self) -> io::Result<SocketAddr> {
-        let address = self.ready.split('/').nth(2).and_then(|address| address.parse().ok());
+        let address = self.ready().split('/').nth(2).and_then(|address| address.parse().ok());
         address.ok_or_else(|| {
-            io::Error::other(format!("{}: no address: {}", self.program, self.ready))
+            io::Error::other(format!("{}: no address: {}", self.program, self.ready()))
         })
     }
 

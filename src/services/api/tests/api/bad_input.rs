@@ -1,13 +1,12 @@
 //! What is wrong with a request is said with its status and its code, and nobody else notices.
 
 use std::io::{Read as _, Write as _};
-use std::iter;
 use std::net::TcpStream;
-use std::process::Command;
 
+use rialto_site::{eventually, installed, wait_for};
 use serde_json::{Value, json};
 
-use crate::caller::{Caller, now, pause};
+use crate::caller::{Caller, now};
 use crate::site::Site;
 use crate::trading::order;
 
@@ -162,13 +161,14 @@ fn parameters_and_addresses_that_are_wrong_are_named() {
 
 #[test]
 fn whoever_asks_too_much_waits() {
-    let site = Site::new(&["--rate", "50"]);
+    // Even a slow host exceeds this rate.
+    let site = Site::new(&["--rate", "2"]);
     let refused =
         (0..1_000).map(|_| site.anybody().get("/v1/time")).find(|a| a.status != 200).unwrap();
     assert_eq!(refused.problem(), (429, "TOO_MANY_REQUESTS"));
     assert_eq!(
         (&refused.headers["ratelimit-limit"][..], &refused.headers["ratelimit-remaining"][..]),
-        ("100", "0")
+        ("4", "0")
     );
     assert!(refused.headers["retry-after"].parse::<u32>().unwrap() >= 1);
 }
@@ -183,30 +183,33 @@ fn a_thousand_connections_of_one_address_keep_nobody_else_out() {
     crowd[0].write_all(request.as_bytes()).unwrap();
     crowd[0].read_exact(&mut answer).unwrap();
     assert_eq!(&answer, b"HTTP/1.1 200");
-    let refused =
-        iter::repeat_with(|| site.anybody().try_get("/v1/time")).flatten().next().unwrap();
+    let refused = wait_for("an answer", || site.anybody().try_get("/v1/time"));
     assert_eq!(refused.problem(), (429, "TOO_MANY_CONNECTIONS"));
     assert_eq!(refused.headers["retry-after"], "1");
 
-    let mut neighbour = Command::new("curl");
+    let mut neighbour = installed("curl", "curl");
     neighbour.args(["--silent", "--show-error", "--interface", "127.0.0.2"]);
     let output = neighbour.arg(format!("http://{}/v1/time", site.address)).output().unwrap();
     let answer: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert!(answer["time"].is_u64(), "{output:?}");
     drop(crowd);
-    while site.anybody().try_get("/v1/time").is_none_or(|answer| answer.status != 200) {
-        pause();
-    }
+    eventually("the address has a place again", || {
+        site.anybody().try_get("/v1/time").is_some_and(|answer| answer.status == 200)
+    });
 }
 
-#[test]
-fn a_body_that_does_not_come_is_not_waited_for() {
-    let site = Site::new(&[]);
-    let head = format!(
-        "POST /v1/order HTTP/1.1\r\nHost: {}\r\nContent-Type: application/json\r\n\
-         Content-Length: 100\r\nConnection: close\r\n\r\n{{\"symbol\":",
-        site.address
-    );
-    let answer = site.anybody().send_bytes(head.as_bytes());
-    assert_eq!(answer.problem(), (408, "BODY_TOO_SLOW"));
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_body_that_does_not_come_is_not_waited_for() {
+        let site = Site::new(&[]);
+        let head = format!(
+            "POST /v1/order HTTP/1.1\r\nHost: {}\r\nContent-Type: application/json\r\n\
+             Content-Length: 100\r\nConnection: close\r\n\r\n{{\"symbol\":",
+            site.address
+        );
+        let answer = site.anybody().send_bytes(head.as_bytes());
+        assert_eq!(answer.problem(), (408, "BODY_TOO_SLOW"));
+    }
 }

@@ -4,15 +4,13 @@
 use std::collections::HashMap;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use rialto::config::secrets::to_hex;
+use rialto_site::SOON;
 use serde_json::Value;
 use sha2::Sha256;
-
-/// Longer than anything takes in a test that passes.
-pub(crate) const SOON: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Debug)]
 pub(crate) struct Caller {
@@ -129,10 +127,4 @@ impl Caller {
 pub(crate) fn now() -> u64 {
     let time = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
     u64::try_from(time.as_millis()).unwrap()
-}
-
-/// Waits between two requests that ask whether something has happened yet. Without the pause, they
-/// would use up what one address may ask.
-pub(crate) fn pause() {
-    std::thread::sleep(Duration::from_millis(50));
 }

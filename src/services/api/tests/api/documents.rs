@@ -2,45 +2,49 @@
 //! document is that of the program.
 
 use std::collections::HashSet;
+use std::fs;
 use std::process::{Command, Output};
+
+use rialto_site::{installed, python};
 
 use crate::site::Site;
 
-const PAGE: &str = include_str!("../../../../../docs/connecting/api.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/connecting/api.md");
 const CLIENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../examples/ccxt");
-/// The interpreter that has ccxt.
-const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/bin/python");
 const OPENAPI: &str = include_str!("../../openapi.json");
 
 /// The first block of code in this language that has `word`.
-fn example(language: &str, word: &str) -> &'static str {
+pub(crate) fn example(language: &str, word: &str) -> String {
+    let page = fs::read_to_string(PAGE).unwrap();
     let begin = format!("```{language}\n");
-    let blocks = PAGE.split(&begin).skip(1);
+    let blocks = page.split(&begin).skip(1);
     let mut blocks = blocks.filter_map(|block| block.split("```").next());
-    blocks.find(|block| block.contains(word)).unwrap()
+    blocks.find(|block| block.contains(word)).unwrap().to_owned()
 }
 
 #[test]
 fn the_examples_with_curl_python_and_ccxt_trade() {
     let site = Site::new(&[]);
     let (key, secret) = site.trader.key.clone().unwrap();
-    let run = |program: &str, text: &str| {
-        let mut command = Command::new(program);
+    let run = |mut command: Command, text: &str| {
         command.args(["-c", text]).env("KEY", &key).env("SECRET", &secret);
         command.env("PYTHONPATH", CLIENTS).env("PYTHONDONTWRITEBYTECODE", "1");
         command.env("RIALTO", format!("http://{}", site.address));
         let Output { status, stdout, stderr } = command.output().unwrap();
         let [stdout, stderr] = [stdout, stderr].map(|bytes| String::from_utf8(bytes).unwrap());
-        assert!(status.success(), "{program}: {stdout}{stderr}");
+        assert!(status.success(), "{text}: {stdout}{stderr}");
         stdout
     };
-    let placed = run("bash", example("sh", "X-SIGNATURE"));
+    let placed = run(Command::new("bash"), &example("sh", "X-SIGNATURE"));
     assert!(placed.contains("\"status\":\"NEW\""), "{placed}");
-    assert_eq!(run("python3", example("python", "X-SIGNATURE")), "NEW CANCELED\n");
-    let by_ccxt = run(PYTHON, example("python", "import Rialto"));
+    assert_eq!(
+        run(installed("python3", "python3"), &example("python", "X-SIGNATURE")),
+        "NEW CANCELED\n"
+    );
+    let by_ccxt = run(python(), &example("python", "import Rialto"));
     assert_eq!(by_ccxt, "[[24.0, 110.0]]\nopen canceled\n");
     // All else that the class has.
-    assert_eq!(run(PYTHON, include_str!("ccxt.py")), "fine\n");
+    assert_eq!(run(python(), include_str!("ccxt.py")), "fine\n");
 }
 
 #[test]

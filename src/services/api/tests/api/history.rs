@@ -1,31 +1,18 @@
 //! Orders and executions of earlier days.
 
-use std::path::Path;
-use std::process;
-
-use rialto::types::{Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
-use rialto::wire::ouch::{Enter, Options};
 use rialto_reporter::{Location, Reporter};
+use rialto_site::{Scratch, eventually, wait_for};
 use serde_json::{Value, json};
 
-use crate::caller::pause;
 use crate::site::Site;
 use crate::trading::order;
 
 #[test]
 fn yesterday_is_as_it_was() {
-    let name = format!("rialto-api-history-{}.db", process::id());
-    let database = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
-    let location = Location::File(database.clone());
+    let scratch = Scratch::on_disk();
+    let location = Location::File(scratch.join("history.db"));
     let site = Site::new(&["--rate", "0", "--history", &location.to_string()]);
-    let (symbol, price) = (Symbol::new("ACME").unwrap(), Price(250_000));
-    let sale = Enter::new(UserRefNum(1), Side::Sell, Quantity(60), symbol, price, TimeInForce::Day);
-    let mut beta = site.beta();
-    beta.enter(&sale, &Options::default()).unwrap();
-    beta.flush().unwrap();
-    while site.reader.get("/v1/marketdata/ticker?symbol=ACME").json["ask"].is_null() {
-        pause();
-    }
+    let _beta = site.beta_offers();
     let mut whole = order("BUY", "60", "25.00");
     whole["timeInForce"] = json!("FOK");
     let mut rests = order("BUY", "70", "24.50");
@@ -44,9 +31,7 @@ fn yesterday_is_as_it_was() {
     for command in ["day-end", "day-start"] {
         site.exchange.operate(&[command]).unwrap();
     }
-    while of("/v1/orders", "orders") != json!([]) {
-        pause();
-    }
+    eventually("the day begins", || of("/v1/orders", "orders") == json!([]));
     let missing = site.reader.get("/v1/execution?startTime=0");
     assert_eq!(missing.problem(), (503, "UNAVAILABLE"));
     let mut reporter = Reporter::open(&site.logs(), &location).unwrap();
@@ -70,7 +55,9 @@ fn yesterday_is_as_it_was() {
     assert_eq!(site.reader.get(&last).json, ended[2]);
     // The API logs in to the new day.
     let enter = || site.trader.post("/v1/order", &order("BUY", "1", "24.00"));
-    let today = std::iter::repeat_with(enter).find(|answer| answer.status == 201).unwrap().json;
+    let today =
+        wait_for("an order is accepted", || Some(enter()).filter(|answer| answer.status == 201))
+            .json;
     let (mut paged, mut after) = (Vec::new(), json!("0"));
     while let Some(place) = after.as_str() {
         let page = site.reader.get(&format!("/v1/orders?startTime=0&limit=2&after={place}")).json;
@@ -83,7 +70,6 @@ fn yesterday_is_as_it_was() {
     let mut all = ids(ended.as_array().unwrap());
     all.push(today["orderId"].clone());
     assert_eq!(ids(&paged), all);
-    std::fs::remove_file(database).unwrap();
 }
 
 #[test]

@@ -3,51 +3,27 @@
 
 use std::env;
 use std::fs;
-use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use clap::Parser as _;
-use rialto::types::{Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
-use rialto::wire::ouch::{Enter, Options};
 use rialto_reporter::{Filter, Location, OpenKey, Reporter, Reports};
-use rialto_site::Running;
+use rialto_site::{Running, Scratch, wait_for};
 use serde_json::{Value, json};
 
-use crate::caller::{Answer, Caller, pause};
+use crate::caller::{Answer, Caller};
+use crate::documents::example;
 use crate::site::Site;
 use crate::trading::order;
 
 /// Set for a process that is to be `rialto desk`, with its arguments, one a line.
 const DESK: &str = "RIALTO_API_TEST_DESK";
 
-/// A directory of its own.
-struct Scratch(PathBuf);
-
-impl Scratch {
-    fn new(name: &str) -> Self {
-        let name = format!("rialto-{name}-{}", std::process::id());
-        let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
-        fs::create_dir_all(&path).unwrap();
-        Self(path)
-    }
-
-    fn path(&self, name: &str) -> String {
-        self.0.join(name).display().to_string()
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _left_behind = fs::remove_dir_all(&self.0);
-    }
-}
-
 /// A server that takes applications, and the key that opens them.
 fn site(scratch: &Scratch) -> (Site, String) {
     let key = OpenKey::generate();
-    let path = scratch.path("people.key");
+    let path = scratch.file("people.key");
     fs::write(&path, key.reveal()).unwrap();
-    let (database, public) = (scratch.path("applications.db"), key.seal_key().to_string());
+    let (database, public) = (scratch.file("applications.db"), key.seal_key().to_string());
     (Site::new(&["--applications", &database, "--applications-key", &public]), path)
 }
 
@@ -85,16 +61,15 @@ impl Desk {
             "--api-keys",
             &file("keys.toml"),
             "--staff",
-            &scratch.path("staff.toml"),
+            &scratch.file("staff.toml"),
             "--journal",
-            &scratch.path("desk.db"),
+            &scratch.file("desk.db"),
             "--applications",
-            &scratch.path("applications.db"),
+            &scratch.file("applications.db"),
             "--applications-key",
             key,
         ]);
-        let log = scratch.path("desk.log");
-        Self(Running::start(&mut command, Path::new(&log)).unwrap())
+        Self(site.exchange.start_beside("desk", &mut command))
     }
 
     /// Somebody on the staff.
@@ -106,7 +81,7 @@ impl Desk {
 
 /// Adds a person to the staff, and returns the person's secret.
 fn hire(scratch: &Scratch, name: &str, scopes: &[&str]) -> String {
-    let staff = scratch.path("staff.toml");
+    let staff = scratch.file("staff.toml");
     let mut arguments = vec!["person", name, "--staff", &staff];
     arguments.extend(scopes.iter().flat_map(|scope| ["--scope", scope]));
     let output = desk(&arguments).output().unwrap();
@@ -130,28 +105,12 @@ fn ask_state(site: &Site, id: &str, secret: &str) -> Answer {
 
 /// Asks until the answer has this status: the server reads keys again each second.
 fn await_status(caller: &Caller, path: &str, status: u16) -> Answer {
-    loop {
-        let answer = caller.get(path);
-        if answer.status == status {
-            return answer;
-        }
-        pause();
-    }
-}
-
-/// Waits until a side of the book is empty, or is not. Everybody may only ask so often.
-fn await_book(site: &Site, orders: &str, empty: bool) {
-    let path = "/v1/marketdata/orderBook/L2?symbol=ACME";
-    while await_status(&site.anybody(), path, 200).json[orders].as_array().unwrap().is_empty()
-        != empty
-    {
-        pause();
-    }
+    wait_for(path, || Some(caller.get(path)).filter(|answer| answer.status == status))
 }
 
 #[test]
 fn a_person_applies_is_admitted_trades_and_is_suspended() {
-    let scratch = Scratch::new("person");
+    let scratch = Scratch::on_disk();
     let (site, key) = site(&scratch);
     let ann = hire(&scratch, "Ann", &["compliance", "treasury"]);
     let bob = hire(&scratch, "Bob", &["treasury"]);
@@ -198,13 +157,7 @@ fn a_person_applies_is_admitted_trades_and_is_suspended() {
     assert_eq!(approved.json["state"], "done", "{approved:?}");
 
     // Trades.
-    let (symbol, price) = (Symbol::new("ACME").unwrap(), Price(250_000));
-    let (number, quantity) = (UserRefNum(1), Quantity(60));
-    let sale = Enter::new(number, Side::Sell, quantity, symbol, price, TimeInForce::Day);
-    let mut beta = site.beta();
-    beta.enter(&sale, &Options::default()).unwrap();
-    beta.flush().unwrap();
-    await_book(&site, "asks", false);
+    let _beta = site.beta_offers();
     let bought = ada.post("/v1/order", &order("BUY", "60", "25.00"));
     assert_eq!((bought.status, &bought.json["status"]), (201, &json!("FILLED")), "{bought:?}");
     let resting = ada.post("/v1/order", &order("BUY", "10", "20.00"));
@@ -218,7 +171,7 @@ fn a_person_applies_is_admitted_trades_and_is_suspended() {
     };
     status("suspend");
     assert_eq!(await_status(&ada, "/v1/account", 401).problem().1, "UNKNOWN_KEY");
-    await_book(&site, "bids", true);
+    site.await_book("bids", &json!([]));
     assert_eq!(ask_state(&site, application, password).json["status"], "SUSPENDED");
     status("reinstate");
     assert_eq!(await_status(&ada, "/v1/account", 200).json["status"], "APPROVED");
@@ -244,7 +197,7 @@ fn a_person_applies_is_admitted_trades_and_is_suspended() {
 
 /// The statement of account 1017 for today.
 fn statement(site: &Site, scratch: &Scratch) -> Vec<Value> {
-    let database = Location::File(scratch.0.join("report.db"));
+    let database = Location::File(scratch.join("report.db"));
     let mut reporter = Reporter::open(&site.logs(), &database).unwrap();
     while !reporter.step().unwrap().is_current() {}
     let mut rows = Vec::new();
@@ -259,7 +212,7 @@ fn statement(site: &Site, scratch: &Scratch) -> Vec<Value> {
 
 #[test]
 fn an_application_is_checked_and_an_address_makes_ten_at_once() {
-    let scratch = Scratch::new("applications");
+    let scratch = Scratch::on_disk();
     let (site, _) = site(&scratch);
     let somebody = site.anybody();
     let post = |application: &Value| somebody.post("/v1/application", application);
@@ -285,13 +238,11 @@ fn an_application_is_checked_and_an_address_makes_ten_at_once() {
         assert_eq!(post(&wrong).problem(), (400, code), "{wrong}");
     }
     // The example of the manual is the first good one.
-    let page = include_str!("../../../../../docs/connecting/api.md");
-    let mut blocks = page.split("```sh\n").filter_map(|text| text.split("```").next());
-    let example = blocks.find(|block| block.contains("/v1/application")).unwrap();
-    fs::write(scratch.path("passport.pdf"), "a passport").unwrap();
+    let example = example("sh", "/v1/application");
+    fs::write(scratch.file("passport.pdf"), "a passport").unwrap();
     let mut shell = Command::new("bash");
-    shell.args(["-c", example]).env("RIALTO", format!("http://{}", site.address));
-    let output = shell.current_dir(&scratch.0).output().unwrap();
+    shell.args(["-c", &example]).env("RIALTO", format!("http://{}", site.address));
+    let output = shell.current_dir(&scratch).output().unwrap();
     assert!(output.stdout.starts_with(br#"{"applicationId":"1","secret":""#), "{output:?}");
     for _ in 1..10 {
         assert_eq!(post(&application("Ada")).status, 201);
@@ -302,7 +253,7 @@ fn an_application_is_checked_and_an_address_makes_ten_at_once() {
 
     // What is stored cannot be read without the secret key.
     for file in ["applications.db", "applications.db-wal"] {
-        let stored = fs::read(scratch.path(file)).unwrap();
+        let stored = fs::read(scratch.file(file)).unwrap();
         assert!(!stored.windows(9).any(|bytes| bytes == b"St James'"));
     }
     let closed = Site::new(&[]).anybody().post("/v1/application", &application("Ada"));

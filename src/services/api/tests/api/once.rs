@@ -1,8 +1,8 @@
 //! An order with an id of its client is entered once, whatever breaks in between.
 
-use std::time::Duration;
 use std::{iter, thread};
 
+use rialto_site::wait_for;
 use serde_json::{Value, json};
 
 use crate::site::Site;
@@ -68,14 +68,14 @@ fn orders_that_are_sent_again_after_a_failover_are_entered_once() {
         let caller = trader.clone();
         move || {
             let order = named(&format!("order-{place}"), "24.00");
-            loop {
+            wait_for("the order is taken", || {
                 let answer = caller.post("/v1/order", &order);
                 match answer.status {
-                    200 | 201 => break answer.json["orderId"].clone(),
-                    503 | 504 => thread::sleep(Duration::from_millis(20)),
+                    200 | 201 => Some(answer.json["orderId"].clone()),
+                    503 | 504 => None,
                     _ => panic!("{answer:?}"),
                 }
-            }
+            })
         }
     };
     let first: Vec<_> = (0..20).map(|place| enter(place)()).collect();

@@ -3,16 +3,16 @@
 
 use std::fs;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
-use rialto::client::SessionClient;
-use rialto_site::{Exchange, Plan, Running};
+use rialto_site::{Broker, Exchange, Plan, Running, eventually};
+use serde_json::{Value, json};
 
-use crate::caller::{Caller, pause};
+use crate::caller::Caller;
 
 pub(crate) struct Site {
-    api: Running,
+    pub(crate) api: Running,
     /// Where the API serves.
     pub(crate) address: SocketAddr,
     /// The link that signs a browser in.
@@ -55,10 +55,6 @@ impl Site {
         Caller::new(self.address, None)
     }
 
-    pub(crate) fn api_process(&self) -> u32 {
-        self.api.id()
-    }
-
     /// Kills the API and starts it again, at another address.
     pub(crate) fn restart_api(&mut self) {
         self.api.kill();
@@ -82,14 +78,21 @@ impl Site {
 
     /// Waits until the API has a session with the exchange.
     pub(crate) fn await_trading(&self) {
-        while self.anybody().get("/v1/status").json["trading"] != true {
-            pause();
-        }
+        eventually("the API trades", || self.anybody().get("/v1/status").json["trading"] == true);
     }
 
-    /// Another broker, who trades by OUCH: BETA with account 2001.
-    pub(crate) fn beta(&self) -> SessionClient {
-        self.exchange.log_in("BETA01").unwrap()
+    /// Has BETA offer 60 ACME at 25.00 over OUCH, and waits until the API shows the offer.
+    pub(crate) fn beta_offers(&self) -> Broker {
+        let mut beta = self.exchange.broker("BETA01");
+        beta.sells(60, "ACME", "25.00");
+        self.await_book("asks", &json!([["25.00", "60"]]));
+        beta
+    }
+
+    /// Waits until a side of ACME's book has these levels.
+    pub(crate) fn await_book(&self, side: &str, levels: &Value) {
+        let path = "/v1/marketdata/orderBook/L2?symbol=ACME";
+        eventually("the book changes", || self.anybody().get(path).json[side] == *levels);
     }
 }
 
@@ -102,7 +105,7 @@ fn start_api(exchange: &Exchange, arguments: &[&str]) -> Running {
     {
         command.args([name, &exchange.path(file)]);
     }
-    Running::start(command.args(arguments), Path::new(&exchange.path("api.log"))).unwrap()
+    exchange.start_beside("api", command.args(arguments))
 }
 
 /// A key of account 1001: its id and its secret.

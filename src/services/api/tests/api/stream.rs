@@ -2,11 +2,12 @@
 
 use std::net::TcpStream;
 
+use rialto_site::SOON;
 use serde_json::{Value, json};
 use tungstenite::client::IntoClientRequest as _;
 use tungstenite::{Message, WebSocket};
 
-use crate::caller::{Caller, SOON, now};
+use crate::caller::{Caller, now};
 use crate::site::Site;
 use crate::trading::order;
 
@@ -68,25 +69,18 @@ fn a_book_is_a_picture_and_then_its_changes_and_equals_rest_at_the_same_number()
     assert_eq!((&picture["symbol"], &picture["bids"]), (&json!("GLOBX"), &json!([])));
 }
 
-/// Bytes of memory that a process has.
-fn memory(process: u32) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap();
-    let line = status.lines().find(|line| line.starts_with("VmRSS:")).unwrap();
-    line.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap() * 1_024
-}
-
 #[test]
 fn a_thousand_clients_hear_the_same_and_take_little_memory() {
     const CLIENTS: u64 = 1_000;
     rialto::sys::process::raise_file_limit().unwrap();
     let site = Site::new(&["--rate", "0", "--connections-each", "1100"]);
-    let before = memory(site.api_process());
+    let before = site.api.memory().unwrap();
     let mut sockets: Vec<_> = (0..CLIENTS).map(|_| open(&site.anybody())).collect();
     for socket in &mut sockets {
         ask(socket, &json!({ "op": "subscribe", "channel": "book", "symbol": "ACME" }));
         assert_eq!(hear(socket)["type"], "snapshot");
     }
-    let each = memory(site.api_process()).saturating_sub(before) / CLIENTS;
+    let each = site.api.memory().unwrap().saturating_sub(before) / CLIENTS;
     assert!(each < 64 * 1_024, "{each} bytes for each client");
     site.trader.post("/v1/order", &order("BUY", "100", "24.00"));
     let changes: Vec<_> = sockets.iter_mut().map(hear).collect();

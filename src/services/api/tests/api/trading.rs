@@ -1,10 +1,8 @@
 //! Orders from a caller to the exchange and back.
 
-use rialto::types::{Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
-use rialto::wire::ouch::{Enter, Options};
 use serde_json::{Value, json};
 
-use crate::caller::{Caller, pause};
+use crate::caller::Caller;
 use crate::site::Site;
 
 pub(crate) fn order(side: &str, quantity: &str, price: &str) -> Value {
@@ -47,17 +45,7 @@ fn an_order_is_entered_seen_replaced_and_canceled() {
 #[test]
 fn a_trade_is_seen_by_its_buyer_and_by_everybody() {
     let site = Site::new(&[]);
-    let (quantity, price) = (Quantity(60), Price(250_000));
-    let symbol = Symbol::new("ACME").unwrap();
-    let sale = Enter::new(UserRefNum(1), Side::Sell, quantity, symbol, price, TimeInForce::Day);
-    let mut beta = site.beta();
-    beta.enter(&sale, &Options::default()).unwrap();
-    beta.flush().unwrap();
-    let asks =
-        || site.anybody().get("/v1/marketdata/orderBook/L2?symbol=ACME").json["asks"].clone();
-    while asks() != json!([["25.00", "60"]]) {
-        pause();
-    }
+    let _beta = site.beta_offers();
     let before = site.reader.get("/v1/account").json;
     let mut buy = order("BUY", "100", "25.10");
     buy["timeInForce"] = json!("IOC");

@@ -2,34 +2,24 @@
 
 use std::fs;
 
-use rialto::client::Incoming;
-use rialto::types::{AccountStatus, Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
-use rialto::wire::ouch::{Enter, Options};
+use rialto::types::{AccountStatus, Side};
 use rialto_reporter::Question;
+use rialto_site::{order, wait_for};
 use serde_json::json;
 
 use crate::site::Site;
 
 /// Both brokers trade 10 ACME at 25.00. Returns the match number.
 fn trade(site: &Site) -> String {
-    let symbol = Symbol::new("ACME").unwrap();
     for (port, side) in [("BETA01", Side::Sell), ("ALFA01", Side::Buy)] {
-        let (number, price) = (UserRefNum(1), Price(250_000));
-        let order = Enter::new(number, side, Quantity(10), symbol, price, TimeInForce::Day);
-        let mut broker = site.broker(port);
-        broker.enter(&order, &Options::default()).unwrap();
-        broker.flush().unwrap();
-        // Its acceptance.
-        while !matches!(
-            broker.receive(std::time::Duration::from_secs(1)).unwrap(),
-            Some(Incoming::Message { .. })
-        ) {}
+        let mut broker = site.exchange.broker(port);
+        broker.enters(order(side, 10, "ACME", "25.00"));
+        broker.hears();
     }
-    loop {
-        if let [trade] = &site.report(Question::Trades, Some(1001))[..] {
-            return trade["match_number"].to_string();
-        }
-    }
+    wait_for("the trade is reported", || match &site.report(Question::Trades, Some(1001))[..] {
+        [trade] => Some(trade["match_number"].to_string()),
+        _ => None,
+    })
 }
 
 #[test]

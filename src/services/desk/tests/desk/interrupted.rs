@@ -1,19 +1,15 @@
 //! An approved action happens once, whatever is interrupted in between.
 
 use std::fs;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use rialto::cli::market::{Outcome, Prepared};
 use rialto::types::command::{AccountUpdate, CommandHeader};
 use rialto::types::{AccountId, AccountStatus, Nanos};
 use rialto_reporter::Question;
+use rialto_site::{eventually, signal};
 
 use crate::site::Site;
-
-fn signal(process: u32, name: &str) {
-    let sent = Command::new("kill").args([name, &process.to_string()]).status().unwrap();
-    assert!(sent.success());
-}
 
 #[test]
 fn a_desk_that_was_killed_between_approval_and_answer_deposits_once() {
@@ -21,21 +17,17 @@ fn a_desk_that_was_killed_between_approval_and_answer_deposits_once() {
     let number = site.proposed("Ann", &["deposit", "1001", "100.00", "USD", "--reference", "4711"]);
 
     // The node does not answer. So the desk has announced the command in its table, and waits.
-    signal(site.exchange.node(1).id(), "-STOP");
+    site.exchange.node(1).suspend();
     let mut approval = site.command("Bob", &["approve", &number]);
     let mut approval = approval.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     let state = |site: &Site| site.say("Bob", &["action", &number]).unwrap();
-    while state(&site)["steps"][0]["state"] != "sent" {
-        std::thread::yield_now();
-    }
+    eventually("the action is sent", || state(&site)["steps"][0]["state"] == "sent");
     site.kill_desk();
     approval.wait().unwrap();
     fs::copy(site.path("desk.db"), site.path("desk.db.sent")).unwrap();
-    signal(site.exchange.node(1).id(), "-CONT");
+    signal(site.exchange.node(1).id(), "CONT");
     site.start_desk();
-    while state(&site)["state"] != "done" {
-        std::thread::yield_now();
-    }
+    eventually("the action is done", || state(&site)["state"] == "done");
     assert_eq!(site.cash(1001), "1000100.0000");
     let request = state(&site)["steps"][0]["request"].clone();
 
@@ -44,9 +36,7 @@ fn a_desk_that_was_killed_between_approval_and_answer_deposits_once() {
     site.kill_desk();
     fs::rename(site.path("desk.db.sent"), site.path("desk.db")).unwrap();
     site.start_desk();
-    while state(&site)["state"] != "done" {
-        std::thread::yield_now();
-    }
+    eventually("the action is done", || state(&site)["state"] == "done");
     assert_eq!(site.cash(1001), "1000100.0000");
     assert_eq!(state(&site)["steps"][0]["request"], request);
     let told = site.say("Ann", &["approve", &number]).unwrap_err();

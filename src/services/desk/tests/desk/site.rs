@@ -3,11 +3,9 @@
 
 use std::collections::HashMap;
 use std::fs;
-use std::path::Path;
 use std::process::{Command, Output};
 
 use rialto::cli::market::Administration;
-use rialto::client::SessionClient;
 use rialto::types::PortName;
 use rialto_reporter::{Filter, Location, OpenKey, Question, Reporter, Reports};
 use rialto_site::{Exchange, Plan, Running};
@@ -71,8 +69,7 @@ impl Site {
     }
 
     pub(crate) fn start_desk(&mut self) {
-        let log = self.path("desk.log");
-        self.desk = Some(Running::start(&mut self.desk_command(), Path::new(&log)).unwrap());
+        self.desk = Some(self.exchange.start_beside("desk", &mut self.desk_command()));
     }
 
     pub(crate) fn kill_desk(&mut self) {
@@ -125,11 +122,6 @@ impl Site {
         let port = PortName::new("OPER01").unwrap();
         let secrets = self.exchange.directory.join("secrets");
         Administration::new(&self.exchange.config(1), port, &secrets).unwrap()
-    }
-
-    /// A broker's session.
-    pub(crate) fn broker(&self, port: &str) -> SessionClient {
-        self.exchange.log_in(port).unwrap()
     }
 
     /// The rows of the reporter's database that answer a question, about an account or all of them.

@@ -7,6 +7,7 @@ use crate::broker::{Broker, now, time};
 use crate::site::Site;
 use rialto::agent::real_time;
 use rialto::types::Nanos;
+use rialto_site::eventually;
 
 #[test]
 fn wrong_messages_are_answered_or_ignored_as_fix_says() {
@@ -115,5 +116,5 @@ fn who_may_not_log_on_gets_no_answer() {
     assert_eq!(second.hear(), None);
     first.enter("a", "1", "1", "24.00");
     assert_eq!(first.receive().all([150, 11]), ["0", "a"]);
-    assert!(site.log().contains("wrong Password(554)"));
+    eventually("the refusal is logged", || site.log().contains("wrong Password(554)"));
 }

@@ -7,8 +7,7 @@ use std::net::{SocketAddr, TcpStream};
 use ironfix_core::types::Timestamp;
 use rialto::agent::real_time;
 use rialto::types::Nanos;
-
-use crate::site::SOON;
+use rialto_site::SOON;
 
 /// A message as tags and values, in their order.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,10 +5,11 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 
+use rialto_site::python;
+
 use crate::site::Site;
 
-/// The interpreter that has `quickfix`, and its dictionaries.
-const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/bin/python");
+/// The dictionaries of `quickfix`.
 const DICTIONARIES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/share/quickfix");
 const DAY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/quickfix/day.py");
 
@@ -55,7 +56,7 @@ impl Client {
         fs::create_dir_all(&directory).unwrap();
         let path = directory.join("settings");
         fs::write(&path, settings(site, &directory)).unwrap();
-        Self::start(Command::new(PYTHON).arg(DAY).arg(path).arg(site.secret("ALFA01")))
+        Self::start(python().arg(DAY).arg(path).arg(site.secret("ALFA01")))
     }
 
     /// Has `QuickFIX` enter an order.

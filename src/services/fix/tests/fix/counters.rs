@@ -3,10 +3,11 @@
 use std::collections::HashMap;
 
 use rialto::counters::logged_errors;
+use rialto_site::eventually;
 use serde_json::Value;
 
 use crate::broker::Broker;
-use crate::site::{Site, eventually};
+use crate::site::Site;
 
 #[test]
 fn messages_refusals_and_sessions_are_counted_and_logged_as_json() {
@@ -43,6 +44,7 @@ fn messages_refusals_and_sessions_are_counted_and_logged_as_json() {
     ] {
         assert_eq!(counters[&format!("fix.{name}")], value, "{name}: {counters:?}");
     }
+    eventually("the refusal is logged", || site.log().contains("wrong Password(554)"));
     let lines: Vec<Value> =
         site.log().lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let refusal = |line: &&Value| line["message"].to_string().contains("wrong Password(554)");

@@ -2,10 +2,12 @@
 
 use std::fs;
 
+use rialto_site::eventually;
+
 use crate::broker::Broker;
 use crate::client::{Client, value};
-use crate::site::{Site, eventually};
-use crate::trading::beta_sells;
+use crate::site::Site;
+use crate::trading::beta_offers;
 
 /// Type, state, id, executed and open shares of a report. The firm's drop copy must have the same.
 fn both(client: &mut Client, copies: &mut Broker) -> [String; 5] {
@@ -27,7 +29,7 @@ fn await_ports(site: &Site, count: u64) {
 fn quickfix_goes_on_from_one_trading_day_to_the_next() {
     let mut site = Site::new();
     let (mut copies, mut client) = (site.copies(), Client::quickfix(&site));
-    beta_sells(&site, 1, 60, 250_000);
+    beta_offers(&site, 1);
     client.enter("rests", 1, 100, "24");
     assert_eq!(both(&mut client, &mut copies), ["0", "0", "rests", "0", "100"]);
     client.enter("trades", 1, 60, "25");

@@ -3,19 +3,24 @@
 
 use std::process::{Command, Output};
 
+use rialto_site::python;
+
 use crate::site::Site;
 
-const PAGE: &str = include_str!("../../../../../docs/connecting/fix.md");
-const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/bin/python");
+fn page() -> String {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/connecting/fix.md");
+    std::fs::read_to_string(path).unwrap()
+}
 
 #[test]
 fn the_tables_are_those_of_the_program() {
     let printed = Command::new(env!("CARGO_BIN_EXE_rialto-fix")).arg("messages").output().unwrap();
     let printed = String::from_utf8(printed.stdout).unwrap();
-    let begin = PAGE.find("## Messages from the broker").unwrap();
-    let end = PAGE[begin..].find("\n## Limits").unwrap();
+    let page = page();
+    let begin = page.find("## Messages from the broker").unwrap();
+    let end = page[begin..].find("\n## Limits").unwrap();
     assert!(
-        PAGE[begin..begin + end].trim() == printed.trim(),
+        page[begin..begin + end].trim() == printed.trim(),
         "write them anew: rialto fix messages"
     );
 }
@@ -23,8 +28,9 @@ fn the_tables_are_those_of_the_program() {
 #[test]
 fn the_example_trades() {
     let site = Site::new();
-    let example = PAGE.split("```python\n").nth(1).unwrap().split("```").next().unwrap();
-    let mut command = Command::new(PYTHON);
+    let page = page();
+    let example = page.split("```python\n").nth(1).unwrap().split("```").next().unwrap();
+    let mut command = python();
     command.args(["-c", example]).env("PASSWORD", site.secret("ALFA01"));
     command.env("PORT", site.address.port().to_string()).current_dir(&site.exchange.directory);
     let Output { status, stdout, stderr } = command.output().unwrap();

@@ -1,7 +1,8 @@
 //! FIX engines of others, as they are, trade while things break.
 
 use std::collections::BTreeSet;
-use std::process::Command;
+
+use rialto_site::installed;
 
 use crate::client::{Client, value};
 use crate::log::{Fact, facts, leader};
@@ -66,7 +67,7 @@ fn jspurefix_trades() {
     const ORDERS: usize = 200;
     const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/jspurefix");
     let site = Site::new();
-    let mut command = Command::new("node");
+    let mut command = installed("node", "nodejs");
     command.arg(format!("{FOLDER}/day.js")).arg(site.address.ip().to_string());
     command.args([site.address.port().to_string(), site.secret("ALFA01")]);
     command.args([site.exchange.path("jspurefix"), ORDERS.to_string()]);

@@ -3,12 +3,13 @@
 use std::net::TcpStream;
 use std::sync::Arc;
 
+use rialto_site::SOON;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned, crypto};
 
 use crate::broker::Broker;
-use crate::site::{SOON, Site};
+use crate::site::Site;
 
 const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/tls");
 

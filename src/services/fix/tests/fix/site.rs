@@ -4,18 +4,13 @@
 use std::collections::HashMap;
 use std::fs;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
-use rialto::client::SessionClient;
 use rialto::counters::CounterReader;
-use rialto_site::{Exchange, Plan, Running, free};
+use rialto_site::{Exchange, Plan, Port, Running};
 
 use crate::broker::Broker;
-
-pub(crate) use rialto_site::SOON;
 
 /// Further ports for the market: ALFA's account 1001 trades here over FIX, BETA's by OUCH.
 const PORTS: &str = "
@@ -60,6 +55,7 @@ pub(crate) struct Site {
     followed: u16,
     arguments: Vec<String>,
     pub(crate) exchange: Exchange,
+    _port: Port,
 }
 
 impl Site {
@@ -87,12 +83,14 @@ impl Site {
         fs::write(exchange.path("fix.toml"), SESSIONS).unwrap();
         let place = exchange.path("");
         let arguments = arguments.iter().map(|argument| argument.replace("DIRECTORY", &place));
+        let port = Port::claim();
         let mut site = Self {
             gateway: None,
-            address: free().unwrap(),
+            address: port.address,
             followed: if nodes == 1 { 1 } else { 2 },
             arguments: arguments.collect(),
             exchange,
+            _port: port,
         };
         site.start_gateway();
         site
@@ -109,9 +107,7 @@ impl Site {
         {
             command.args([name, &exchange.path(file)]);
         }
-        let log = exchange.path("fix.log");
-        let gateway = Running::start(command.args(&self.arguments), Path::new(&log)).unwrap();
-        self.gateway = Some(gateway);
+        self.gateway = Some(exchange.start_beside("fix", command.args(&self.arguments)));
     }
 
     pub(crate) fn kill_gateway(&mut self) {
@@ -154,11 +150,6 @@ impl Site {
         self.exchange.secret(port).unwrap()
     }
 
-    /// Another broker, who trades by OUCH: BETA with account 2001.
-    pub(crate) fn beta(&self) -> SessionClient {
-        self.exchange.log_in("BETA01").unwrap()
-    }
-
     /// What the gateway has counted.
     pub(crate) fn counters(&self) -> HashMap<String, u64> {
         let reader = CounterReader::open(&self.exchange.directory.join("fix")).unwrap();
@@ -169,15 +160,6 @@ impl Site {
     /// What the gateway has logged.
     pub(crate) fn log(&self) -> String {
         fs::read_to_string(self.exchange.path("fix.log")).unwrap()
-    }
-}
-
-/// Waits until `is_so`.
-pub(crate) fn eventually(what: &str, mut is_so: impl FnMut() -> bool) {
-    let given_up = Instant::now() + SOON;
-    while !is_so() {
-        assert!(Instant::now() < given_up, "waited in vain: {what}");
-        sleep(Duration::from_millis(20));
     }
 }
 

@@ -1,21 +1,14 @@
 //! Orders from a broker to the exchange and back.
 
-use rialto::types::{Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
-use rialto::wire::ouch::{Enter, Options};
-
 use crate::broker::{Broker, now};
 use crate::site::Site;
 
-/// Enters an order of BETA over OUCH.
-pub(crate) fn beta_sells(site: &Site, number: u32, quantity: u32, price: u64) {
-    let symbol = Symbol::new("ACME").unwrap();
-    let (quantity, price) = (Quantity(quantity), Price(price));
-    let sale =
-        Enter::new(UserRefNum(number), Side::Sell, quantity, symbol, price, TimeInForce::Day);
-    let mut beta = site.beta();
-    beta.enter(&sale, &Options::default()).unwrap();
-    beta.flush().unwrap();
-    while beta.receive(crate::site::SOON).unwrap().is_none() {}
+/// Has BETA offer 60 ACME at 25.00 over OUCH, with this order number.
+pub(crate) fn beta_offers(site: &Site, number: u32) {
+    let mut beta = site.exchange.broker("BETA01");
+    beta.next_ref = number;
+    beta.sells(60, "ACME", "25.00");
+    beta.hears();
 }
 
 fn trade(site: &Site, mut broker: Broker, round: u32) {
@@ -43,7 +36,7 @@ fn trade(site: &Site, mut broker: Broker, round: u32) {
     let late = broker.receive();
     assert_eq!(late.all([35, 11, 41, 434, 102, 39]), ["9", four, two, "1", "0", "4"]);
 
-    beta_sells(site, round, 60, 250_000);
+    beta_offers(site, round);
     broker.order(five, &[(54, "1"), (38, "100"), (40, "2"), (44, "25.10"), (59, "3")]);
     assert_eq!(broker.receive().all([150, 11]), ["0", five]);
     let traded = broker.receive();

@@ -1,17 +1,17 @@
 //! The dashboard for Grafana and the alerts for Prometheus ask for values that there are.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
+use std::fs;
+use std::net::TcpStream;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
 
 use rialto::counters::Meanings;
-use rialto_site::free;
+use rialto_site::{Port, Running, eventually, installed};
 use rialto_top::metrics::Families;
 use serde_json::Value;
 
 use crate::metrics::Server;
-use crate::site::{Site, eventually, get};
+use crate::site::{Site, get};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../hwconfig/prometheus");
 
@@ -58,27 +58,14 @@ fn dashboard_and_alerts_use_names_that_are_served() {
     }
 }
 
-/// A Prometheus that ends with the test.
-struct Prometheus(Child);
-
-impl Drop for Prometheus {
-    fn drop(&mut self) {
-        let _ended = self.0.kill();
-        let _ended = self.0.wait();
-    }
-}
-
-/// Needs Debian's package `prometheus`.
 #[test]
 fn every_query_returns_data_of_a_running_node() {
-    if Command::new("prometheus").arg("--version").output().is_err() {
-        println!("skipped: there is no program prometheus here; apt-get install prometheus");
-        return;
-    }
+    let mut command = installed("prometheus", "prometheus");
     let site = Site::new();
     let _stay = site.trade();
     let server = Server::new(&site);
-    let address = free().unwrap();
+    let port = Port::claim();
+    let address = port.address;
     let example = fs::read_to_string(Path::new(FOLDER).join("prometheus.yml")).unwrap();
     let config = example.replace("127.0.0.1:9464", &server.address.to_string());
     assert_ne!(config, example, "the example names the default address of rialto metrics");
@@ -86,17 +73,14 @@ fn every_query_returns_data_of_a_running_node() {
     fs::copy(Path::new(FOLDER).join("alerts.yml"), site.exchange.directory.join("alerts.yml"))
         .unwrap();
     fs::write(site.exchange.directory.join("prometheus.yml"), config).unwrap();
-    let log = File::create(site.exchange.directory.join("prometheus.log")).unwrap();
-    let mut command = Command::new("prometheus");
     command.arg(format!("--web.listen-address={address}"));
     command.args(["--config.file=prometheus.yml", "--storage.tsdb.path=data"]);
-    command
-        .current_dir(&site.exchange.directory)
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(log);
-    let _prometheus = Prometheus(command.spawn().unwrap());
-    eventually("Prometheus listens", || std::net::TcpStream::connect(address).is_ok());
+    command.current_dir(&site.exchange.directory);
+    let log = site.exchange.directory.join("prometheus.log");
+    let _prometheus = Running::spawn(&mut command, &log).unwrap();
+    eventually("Prometheus is ready", || {
+        TcpStream::connect(address).is_ok() && get(address, "/-/ready").0 == 200
+    });
 
     let names = get(server.address, "/metrics").1;
     let names = names_in(&names);

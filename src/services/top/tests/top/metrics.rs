@@ -1,14 +1,13 @@
 //! `rialto metrics` beside a real node.
 
 use std::net::SocketAddr;
-use std::path::Path;
 use std::process::Command;
 
 use rialto::counters::{COUNTERS_FILE, CounterFile, CounterReader, Meanings};
 use rialto::types::Nanos;
-use rialto_site::Running;
+use rialto_site::{Running, eventually};
 
-use crate::site::{Site, eventually, get};
+use crate::site::{Site, get};
 
 /// The running program, and where it serves.
 pub(crate) struct Server {
@@ -24,8 +23,7 @@ impl Server {
     fn with(site: &Site, arguments: &[&str]) -> Self {
         let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-metrics"));
         command.arg(&site.logs).args(["--market", "--listen", "127.0.0.1:0"]).args(arguments);
-        let log = site.exchange.path("metrics.log");
-        let process = Running::start(&mut command, Path::new(&log)).unwrap();
+        let process = site.exchange.start_beside("metrics", &mut command);
         Self { address: process.address().unwrap(), _process: process }
     }
 }

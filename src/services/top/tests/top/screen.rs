@@ -5,11 +5,12 @@ use std::process::Command;
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::crossterm::event::{KeyCode, KeyEvent};
+use rialto_site::eventually;
 use rialto_top::health::Watcher;
 use rialto_top::market::Market;
 use rialto_top::screen::{Look, Picture, Theme, draw};
 
-use crate::site::{Site, eventually};
+use crate::site::Site;
 
 /// The node as `rialto top` sees it, once it has seen the trade.
 fn picture(site: &Site) -> Picture {

@@ -3,12 +3,9 @@
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
 
-use rialto::client::{Incoming, SessionClient};
-use rialto::types::{Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
-use rialto::wire::ouch::{Enter, Options};
-use rialto_site::{Exchange, Plan, SOON};
+use rialto::types::Side;
+use rialto_site::{Broker, Exchange, Plan, SOON, order};
 
 pub(crate) struct Site {
     pub(crate) logs: PathBuf,
@@ -22,32 +19,13 @@ impl Site {
     }
 
     /// BETA sells 100 shares of ACME at 25.00, of which ALFA buys 60. Both stay logged in.
-    pub(crate) fn trade(&self) -> [SessionClient; 2] {
-        let beta = self.enter("BETA01", Side::Sell, 100);
-        let alfa = self.enter("ALFA01", Side::Buy, 60);
-        [beta, alfa]
-    }
-
-    /// Logs in, and enters an order that the exchange accepts.
-    fn enter(&self, port: &str, side: Side, quantity: u32) -> SessionClient {
-        let mut client = self.exchange.log_in(port).unwrap();
-        let (symbol, price) = (Symbol::new("ACME").unwrap(), Price(250_000));
-        let (quantity, number) = (Quantity(quantity), UserRefNum(1));
-        let order = Enter::new(number, side, quantity, symbol, price, TimeInForce::Day);
-        client.enter(&order, &Options::default()).unwrap();
-        client.flush().unwrap();
-        let answer = client.receive(SOON).unwrap();
-        assert!(matches!(answer, Some(Incoming::Message { .. })), "{port} got no answer");
-        client
-    }
-}
-
-/// Waits until `is_so`.
-pub(crate) fn eventually(what: &str, mut is_so: impl FnMut() -> bool) {
-    let given_up = Instant::now() + SOON;
-    while !is_so() {
-        assert!(Instant::now() < given_up, "waited in vain: {what}");
-        std::thread::sleep(Duration::from_millis(20));
+    pub(crate) fn trade(&self) -> [Broker; 2] {
+        [("BETA01", Side::Sell, 100), ("ALFA01", Side::Buy, 60)].map(|(port, side, quantity)| {
+            let mut broker = self.exchange.broker(port);
+            broker.enters(order(side, quantity, "ACME", "25.00"));
+            assert!(broker.hears().starts_with("accepted"), "{port}");
+            broker
+        })
     }
 }
 

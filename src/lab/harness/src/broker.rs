@@ -3,49 +3,45 @@
 
 use std::net::SocketAddr;
 
-use rialto::client::{ClientError, Credentials, Incoming, Protocol, SessionClient};
-use rialto::types::{Price, Quantity, SessionId, Side, Symbol, TimeInForce, UserRefNum};
-use rialto::wire::ouch::{
+use rialto_client::{ClientError, Credentials, Incoming, Protocol, SessionClient};
+use rialto_protocol::types::{Price, Quantity, SessionId, Side, Symbol, TimeInForce, UserRefNum};
+use rialto_protocol::wire::ouch::{
     Cancel, Enter, EntryAnswer, EntrySwitch, MassCancel, Options, Outbound, REQUEST_BYTES_MAX,
     Replace,
 };
 
-use crate::harness::{Node, SOON};
+use crate::{Node, SOON};
 
 /// Logs in over TCP, and over UDP.
-pub(crate) const WAYS: [fn(&Node, &str) -> Broker; 2] =
+pub const WAYS: [fn(&Node, &str) -> Broker; 2] =
     [Broker::login, |node, port| Broker::login_over_ufo(node, port, 1)];
 
 /// A broker's session.
-pub(crate) struct Broker {
-    pub(crate) client: SessionClient,
-    pub(crate) next_ref: u32,
+#[derive(Debug)]
+pub struct Broker {
+    pub client: SessionClient,
+    pub next_ref: u32,
 }
 
 impl Broker {
     /// Logs in, and receives all messages of the day.
-    pub(crate) fn login(node: &Node, port: &str) -> Self {
+    pub fn login(node: &Node, port: &str) -> Self {
         Self::login_at(node, port, 1).unwrap()
     }
 
     /// Logs in, and receives the messages from `sequence` on, 0 = from the next one.
-    pub(crate) fn login_at(node: &Node, port: &str, sequence: u64) -> Result<Self, ClientError> {
+    pub fn login_at(node: &Node, port: &str, sequence: u64) -> Result<Self, ClientError> {
         let credentials = node.site.credentials(port);
         Self::login_to(node.site.order_entry, credentials, SessionId::BLANK, sequence)
     }
 
     /// Logs in over UDP, and receives the messages from `sequence` on.
-    pub(crate) fn login_over_ufo(node: &Node, port: &str, sequence: u64) -> Self {
+    pub fn login_over_ufo(node: &Node, port: &str, sequence: u64) -> Self {
         Self::login_over_ufo_to(node, node.site.ufo, port, sequence)
     }
 
     /// Logs in over UDP at another address.
-    pub(crate) fn login_over_ufo_to(
-        node: &Node,
-        address: SocketAddr,
-        port: &str,
-        sequence: u64,
-    ) -> Self {
+    pub fn login_over_ufo_to(node: &Node, address: SocketAddr, port: &str, sequence: u64) -> Self {
         let (credentials, blank) = (node.site.credentials(port), SessionId::BLANK);
         let client =
             SessionClient::login_by(Protocol::Ufo, address, credentials, blank, sequence, SOON);
@@ -53,7 +49,7 @@ impl Broker {
     }
 
     /// Logs in to the session with this id.
-    pub(crate) fn login_to(
+    pub fn login_to(
         address: SocketAddr,
         credentials: Credentials,
         session: SessionId,
@@ -64,17 +60,17 @@ impl Broker {
     }
 
     /// Buys with a day order, and returns the order's number.
-    pub(crate) fn buys(&mut self, quantity: u32, symbol: &str, at: &str) -> u32 {
+    pub fn buys(&mut self, quantity: u32, symbol: &str, at: &str) -> u32 {
         self.enters(order(Side::Buy, quantity, symbol, at))
     }
 
     /// Sells with a day order, and returns the order's number.
-    pub(crate) fn sells(&mut self, quantity: u32, symbol: &str, at: &str) -> u32 {
+    pub fn sells(&mut self, quantity: u32, symbol: &str, at: &str) -> u32 {
         self.enters(order(Side::Sell, quantity, symbol, at))
     }
 
     /// Enters an order with the next number, and returns that number.
-    pub(crate) fn enters(&mut self, order: Enter) -> u32 {
+    pub fn enters(&mut self, order: Enter) -> u32 {
         let number = self.next_ref;
         self.enters_as(number, order);
         self.next_ref += 1;
@@ -82,7 +78,7 @@ impl Broker {
     }
 
     /// Enters an order with the given number.
-    pub(crate) fn enters_as(&mut self, number: u32, order: Enter) {
+    pub fn enters_as(&mut self, number: u32, order: Enter) {
         let order = Enter { user_ref_num: number.into(), ..order };
         self.client.enter(&order, &Options::default()).unwrap();
         self.client.flush().unwrap();
@@ -90,7 +86,7 @@ impl Broker {
 
     /// Replaces an order by one with `quantity` shares, including those already executed, and
     /// returns the number of the new order.
-    pub(crate) fn replaces(&mut self, original: u32, quantity: u32, at: &str) -> u32 {
+    pub fn replaces(&mut self, original: u32, quantity: u32, at: &str) -> u32 {
         let number = self.next_ref;
         let (original, new) = (UserRefNum(original), UserRefNum(number));
         let replace = Replace::new(original, new, Quantity(quantity), price(at));
@@ -101,7 +97,7 @@ impl Broker {
     }
 
     /// Reduces an order to `quantity` shares, including those already executed.
-    pub(crate) fn cancels(&mut self, number: u32, quantity: u32) {
+    pub fn cancels(&mut self, number: u32, quantity: u32) {
         let cancel = Cancel::new(UserRefNum(number), Quantity(quantity));
         self.client.cancel(&cancel, &Options::default()).unwrap();
         self.client.flush().unwrap();
@@ -109,14 +105,14 @@ impl Broker {
 
     /// Cancels the orders of this port, or of all ports of its firm, in one instrument. A blank
     /// symbol means all instruments.
-    pub(crate) fn mass_cancels(&mut self, symbol: Symbol, all_ports: bool) {
+    pub fn mass_cancels(&mut self, symbol: Symbol, all_ports: bool) {
         let of = if all_ports { MassCancel::of_all_ports } else { MassCancel::new };
         let mass = of(UserRefNum(self.next_ref), symbol);
         self.requests(|message| mass.emit(&Options::default(), message));
     }
 
     /// Disables or enables the entry of new orders for all ports of the firm.
-    pub(crate) fn switches_entry(&mut self, enables: bool) {
+    pub fn switches_entry(&mut self, enables: bool) {
         let switch = EntrySwitch::of_all_ports(UserRefNum(self.next_ref), enables);
         self.requests(|message| switch.emit(&Options::default(), message));
     }
@@ -129,7 +125,7 @@ impl Broker {
     }
 
     /// The bytes of the next message.
-    pub(crate) fn hears_bytes(&mut self) -> Vec<u8> {
+    pub fn hears_bytes(&mut self) -> Vec<u8> {
         match self.client.receive(SOON) {
             Ok(Some(Incoming::Message { message, .. })) => message.to_vec(),
             other => panic!("not a message: {other:?}"),
@@ -137,13 +133,13 @@ impl Broker {
     }
 
     /// The next message as text.
-    pub(crate) fn hears(&mut self) -> String {
+    pub fn hears(&mut self) -> String {
         said(&self.hears_bytes())
     }
 
     /// Receives exactly these messages next.
     #[track_caller]
-    pub(crate) fn must_hear(&mut self, expected: &[&str]) {
+    pub fn must_hear(&mut self, expected: &[&str]) {
         let heard: Vec<_> = expected.iter().map(|_| self.hears()).collect();
         assert_eq!(heard, expected);
     }
@@ -151,28 +147,28 @@ impl Broker {
     /// Checks that no message is waiting: sends an order that must be rejected, and expects the
     /// rejection as the next message.
     #[track_caller]
-    pub(crate) fn must_hear_nothing(&mut self) {
+    pub fn must_hear_nothing(&mut self) {
         let number = self.buys(1, "NOSUCH", "1.00");
         assert_eq!(self.hears(), format!("rejected #{number} 0x17"));
     }
 
     /// Receives the end of the session as the next message.
     #[track_caller]
-    pub(crate) fn must_hear_the_end(&mut self) {
+    pub fn must_hear_the_end(&mut self) {
         assert_eq!(self.client.receive(SOON).unwrap(), Some(Incoming::EndOfSession));
         self.must_be_disconnected();
     }
 
     /// Waits until the exchange closes the connection.
     #[track_caller]
-    pub(crate) fn must_be_disconnected(&mut self) {
+    pub fn must_be_disconnected(&mut self) {
         let result = self.client.receive(SOON);
         assert!(matches!(result, Err(ClientError::Closed)), "{result:?}");
     }
 }
 
 /// A day order without a number.
-pub(crate) fn order(side: Side, quantity: u32, symbol: &str, at: &str) -> Enter {
+pub fn order(side: Side, quantity: u32, symbol: &str, at: &str) -> Enter {
     Enter::new(
         UserRefNum(0),
         side,
@@ -184,19 +180,19 @@ pub(crate) fn order(side: Side, quantity: u32, symbol: &str, at: &str) -> Enter 
 }
 
 /// The order as immediate-or-cancel.
-pub(crate) fn immediate(order: Enter) -> Enter {
+pub fn immediate(order: Enter) -> Enter {
     Enter { time_in_force: TimeInForce::ImmediateOrCancel.byte(), ..order }
 }
 
 /// Parses a price such as `25.01` into the wire format, which has four decimals.
-pub(crate) fn price(text: &str) -> Price {
+pub fn price(text: &str) -> Price {
     let (whole, cents) = text.split_once('.').unwrap();
     assert_eq!(cents.len(), 2, "a price has two decimals here");
     Price(whole.parse::<u64>().unwrap() * 10_000 + cents.parse::<u64>().unwrap() * 100)
 }
 
 /// An OUCH message as text, such as `accepted #1 B 100 ACME 25.00`.
-pub(crate) fn said(message: &[u8]) -> String {
+pub fn said(message: &[u8]) -> String {
     match Outbound::parse(message).unwrap() {
         Outbound::SystemEvent(m) => format!("system {}", char::from(m.code)),
         Outbound::Accepted(m, _) => {

@@ -1,11 +1,11 @@
-//! The market file of the nodes in these tests.
+//! The market file of a [`Site`](crate::Site).
 
 use std::fmt::Write as _;
 
-use super::Setup;
+use crate::Setup;
 
 /// Two firms with ports for three instruments, and an operator.
-pub(super) fn market_text(setup: &Setup) -> String {
+pub(crate) fn market_text(setup: &Setup) -> String {
     let grace_ms = setup.grace_ms;
     let mut text = "[[currency]]\ncode = \"USD\"\ncash_decimals = 4\n".to_owned();
     for firm in ["ALFA", "BETA", "XRLT"] {

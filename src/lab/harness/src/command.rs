@@ -1,0 +1,64 @@
+//! Commands that end by themselves.
+
+use std::path::Path;
+use std::process::{Command, Output, Stdio};
+
+use crate::scratch::profile_directory;
+use crate::wait::poll;
+
+/// The program `rialto` of this build. Cargo builds it for the tests of its own package only.
+pub fn rialto() -> Command {
+    Command::new(profile_directory().join("rialto"))
+}
+
+/// A third-party program. Panics with the Debian package to install if it is not in `PATH`.
+#[track_caller]
+pub fn installed(program: &str, package: &str) -> Command {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let is_there = std::env::split_paths(&path).any(|folder| folder.join(program).is_file());
+    assert!(is_there, "{program} is missing: run `make setup-test`, or install {package}");
+    Command::new(program)
+}
+
+/// The Python interpreter that has the third-party packages. Panics if it is not installed.
+#[track_caller]
+pub fn python() -> Command {
+    let program = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/bin/python");
+    assert!(Path::new(program).exists(), ".python is missing: run `make setup-test`");
+    Command::new(program)
+}
+
+/// Runs a command. Returns whether it succeeded, and its output followed by its error output.
+#[track_caller]
+pub fn run(command: &mut Command) -> (bool, String) {
+    let output = command.output();
+    let Output { status, stdout, stderr } = output.unwrap_or_else(|e| panic!("{command:?}: {e}"));
+    (status.success(), String::from_utf8([stdout, stderr].concat()).unwrap())
+}
+
+/// As [`run`], for a command that must succeed.
+#[track_caller]
+pub fn succeeds(command: &mut Command) -> String {
+    let (done, said) = run(command);
+    assert!(done, "{said}");
+    said
+}
+
+/// Runs a command that must fail by itself with status 1, and returns its error output.
+#[track_caller]
+pub fn fails(command: &mut Command) -> String {
+    let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    if poll("the command fails", || child.try_wait().unwrap()).is_err() {
+        child.kill().unwrap();
+    }
+    let Output { status, stderr, .. } = child.wait_with_output().unwrap();
+    let said = String::from_utf8(stderr).unwrap();
+    assert_eq!(status.code(), Some(1), "{said}");
+    said
+}
+
+/// Sends a signal, such as `TERM`, to a process.
+#[track_caller]
+pub fn signal(process: u32, name: &str) {
+    succeeds(Command::new("sh").args(["-c", &format!("kill -{name} {process}")]));
+}

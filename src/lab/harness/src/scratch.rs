@@ -1,0 +1,56 @@
+//! Temporary directories.
+
+use std::ops::Deref;
+use std::path::{Path, PathBuf};
+use std::{env, fs, io};
+
+use tempfile::TempDir;
+
+/// A new directory, which is removed with its contents when this is dropped.
+#[derive(Debug)]
+pub struct Scratch(TempDir);
+
+impl Scratch {
+    /// In Cargo's `target/tmp`: on a disk, as control files must be, and on the file system of the
+    /// programs, so that they can be hard-linked into it.
+    pub fn on_disk() -> Self {
+        Self::within(&profile_directory().with_file_name("tmp")).unwrap()
+    }
+
+    /// In `/dev/shm`.
+    pub fn in_memory() -> Self {
+        Self::within(Path::new("/dev/shm")).unwrap()
+    }
+
+    /// In `folder`, which is created if it is missing.
+    pub fn within(folder: &Path) -> io::Result<Self> {
+        fs::create_dir_all(folder)?;
+        TempDir::with_prefix_in("rialto-", folder).map(Self)
+    }
+
+    /// The path of a file in the directory, as a command's argument.
+    pub fn file(&self, name: &str) -> String {
+        self.join(name).display().to_string()
+    }
+}
+
+impl Deref for Scratch {
+    type Target = Path;
+
+    fn deref(&self) -> &Path {
+        self.0.path()
+    }
+}
+
+impl AsRef<Path> for Scratch {
+    fn as_ref(&self) -> &Path {
+        self
+    }
+}
+
+/// Where Cargo puts the programs of this build, such as `target/debug`. Tests are in its `deps`.
+pub(crate) fn profile_directory() -> PathBuf {
+    let program = env::current_exe().unwrap();
+    let directory = program.parent().unwrap();
+    if directory.ends_with("deps") { directory.parent().unwrap() } else { directory }.to_owned()
+}
