@@ -13,7 +13,7 @@ use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
 use crate::harness::programs::{beside, this};
 use crate::harness::scratch::Scratch;
-use crate::others::{API, CLUSTER, Other, REPORT};
+use crate::others::{CLUSTER, Other, REPORT};
 
 /// Arguments of `rialto bench all`.
 #[derive(Clone, Debug, clap::Args)]
@@ -90,6 +90,7 @@ pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
 /// Why a bench cannot run on this machine; none if it can.
 fn lacks(bench: &str) -> Option<String> {
     match bench {
+        "api" => crate::api::lacks(),
         "fix" => beside(crate::fix::GATEWAY).err().map(|error| error.to_string()),
         _ => other(bench)?.lacks(),
     }
@@ -98,7 +99,6 @@ fn lacks(bench: &str) -> Option<String> {
 /// The program that has this bench, if it is not this one.
 fn other(bench: &str) -> Option<&'static Other> {
     match bench {
-        "api" => Some(&API),
         "report" => Some(&REPORT),
         "cluster" => Some(&CLUSTER),
         _ => None,

@@ -8,6 +8,7 @@
 #[macro_use]
 mod harness;
 mod all;
+mod api;
 mod commit;
 mod engine;
 mod error;
@@ -77,7 +78,7 @@ enum Bench {
     #[command(hide = true)]
     FloodRing(wire::FloodRingArgs),
     /// Measure the REST and WebSocket interfaces beside a node of their own.
-    Api(others::Args),
+    Api(api::Args),
     /// Measure orders over FIX next to the same orders over OUCH.
     Fix(fix::Args),
     /// Measure how fast the reporter stores events in a database, and answers questions.
@@ -124,7 +125,7 @@ fn run(bench: &Bench) -> Result<(), BenchError> {
         Bench::Rate(args) => wire::run_rate(args)?.finish("rate", &args.options),
         #[cfg(feature = "dpdk")]
         Bench::Flood(args) => wire::run_flood(args)?.finish("flood", &args.options),
-        Bench::Api(args) => others::API.run(args)?.finish("api", &args.options()),
+        Bench::Api(args) => api::run(args),
         Bench::Fix(args) => fix::run(args),
         Bench::Report(args) => others::REPORT.run(args)?.finish("report", &args.options()),
         Bench::Cluster(args) => others::CLUSTER.run(args)?.finish("cluster", &args.options()),

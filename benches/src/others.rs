@@ -1,11 +1,10 @@
-//! The benches of other programs: those of the API, the FIX gateway and the reporter, and the drill
-//! of a cluster. Each prints its own JSON object, to which the host and the figures for comparisons
-//! are added.
+//! The benches of other programs: that of the reporter, and the drill of a cluster. Each prints its
+//! own JSON object, to which the host and the figures for comparisons are added.
 
+use std::env;
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Stdio};
-use std::{env, io};
 
 use serde_json::{Value, json};
 
@@ -27,33 +26,15 @@ pub(crate) struct Other {
     quick: &'static [&'static str],
     /// Whether it prints a table for people. Of other programs, the figures are shown.
     has_table: bool,
-    /// A program of others that it needs, and the package of Debian that has it.
-    needs: Option<(&'static str, &'static str)>,
     /// Its figures: the name, the place in its JSON, and what is better.
     figures: &'static [(&'static str, &'static str, Better)],
 }
-
-pub(crate) const API: Other = Other {
-    program: "rialto-api",
-    command: &["bench"],
-    quick: &["--seconds", "2", "--clients", "1000"],
-    has_table: true,
-    needs: Some(("wrk", "wrk")),
-    figures: &[
-        ("reads_per_s", "/reads/per_second", Better::Higher),
-        ("reads_floor_per_s", "/reads_floor/per_second", Better::Higher),
-        ("order_p50_ns", "/orders/p50_ns", Better::Lower),
-        ("order_p99_ns", "/orders/p99_ns", Better::Lower),
-        ("watcher_p50_ns", "/watchers/0/p50_ns", Better::Lower),
-    ],
-};
 
 pub(crate) const REPORT: Other = Other {
     program: "rialto-reporter",
     command: &["bench"],
     quick: &["--events", "200000"],
     has_table: false,
-    needs: None,
     figures: &[
         ("events_per_s", "/events_per_s", Better::Higher),
         ("memory_peak_kib", "/memory_peak_kib", Better::Lower),
@@ -67,7 +48,6 @@ pub(crate) const CLUSTER: Other = Other {
     command: &["cluster", "drill"],
     quick: &["--kills", "3", "--pauses", "0", "--partitions", "0", "--unplugs", "0"],
     has_table: true,
-    needs: None,
     figures: &[
         ("killed_gap_p50_ms", "/gap_ms/p50", Better::Lower),
         ("killed_gap_max_ms", "/gap_ms/max", Better::Lower),
@@ -143,13 +123,7 @@ impl Other {
 
     /// Why the bench cannot run on this machine; none if it can.
     pub(crate) fn lacks(&self) -> Option<String> {
-        if let Err(error) = beside(self.program) {
-            return Some(error.to_string());
-        }
-        let (program, package) = self.needs?;
-        let tried = Command::new(program).arg("--version").output();
-        let is_missing = tried.is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
-        is_missing.then(|| format!("{program} is missing: apt-get install {package}"))
+        beside(self.program).err().map(|error| error.to_string())
     }
 }
 
@@ -159,17 +133,10 @@ mod tests {
 
     #[test]
     fn figures_are_taken_from_the_results_of_other_programs() {
-        let result = json!({
-            "reads": { "per_second": 40_000 },
-            "orders": { "p50_ns": 390_000 },
-            "watchers": [{ "p50_ns": 11 }],
-        });
-        let figures = API.figures(&result);
+        let figures = CLUSTER.figures(&json!({ "gap_ms": { "p50": 300 } }));
         let names: Vec<_> = figures.keys().map(String::as_str).collect();
-        assert_eq!(names, ["order_p50_ns", "reads_per_s", "watcher_p50_ns"]);
-        assert_eq!(
-            (figures["reads_per_s"].rounds, figures["reads_per_s"].better),
-            (1, Better::Higher)
-        );
+        assert_eq!(names, ["killed_gap_p50_ms"]);
+        let figure = &figures["killed_gap_p50_ms"];
+        assert_eq!((figure.rounds, figure.better), (1, Better::Lower));
     }
 }

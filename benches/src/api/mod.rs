@@ -1,109 +1,142 @@
-//! `rialto bench api`: measures this program beside a node of its own, on the loopback interface.
+//! `rialto bench api`: measures `rialto-api` against a node of its own, over loopback.
 //!
-//! Requests for books come from wrk, a load tool of others, which also measures the smallest
-//! request there is, as a floor. Orders are signed beforehand, and sent when they are due, whether
-//! the answers to earlier ones have come or not. A broker enters orders over OUCH meanwhile.
+//! The third-party load generator wrk requests order books and, as a floor, the cheapest endpoint.
+//! Orders are signed in advance and sent on a fixed schedule (open loop), which avoids coordinated
+//! omission. Meanwhile a broker measures its latency over OUCH.
 
 mod broker;
-pub(crate) mod call;
+mod error;
+#[path = "../../../src/services/api/src/soak/http.rs"]
+mod http;
 mod orders;
 mod report;
 mod site;
-mod watchers;
+mod subscribers;
 mod wrk;
 
 use std::time::Duration;
-use std::{fs, io, thread};
+use std::{fs, thread};
 
-use report::Report;
-use rialto_client::ClientError;
-use rialto_runtime::sys::process::raise_file_limit;
-use site::Site;
-use tokio_tungstenite::tungstenite;
+use rialto::sys::process::raise_file_limit;
+use serde_json::{Value, json};
 
-use crate::Failure;
+use self::error::Error;
+use self::report::Report;
+use self::site::{BOOK, OTHER, Site};
+use crate::error::BenchError;
+use crate::harness::Common;
+use crate::harness::figures::{Better, Figure, Figures};
+use crate::harness::host::Host;
+use crate::harness::outcome::Outcome;
+use crate::harness::programs::beside;
 
-/// Arguments of `rialto bench api`.
+/// The program under test.
+const SERVER: &str = "rialto-api";
+
+/// Arguments of `rialto bench api`. The alias `rialto api bench` declares the same ones.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "The program rialto of the same build must lie beside this one, and wrk on \
-    the PATH (Debian: apt-get install wrk). All connections stay on the loopback interface."
+    after_help = "rialto and rialto-api of the same build must be in this program's directory, \
+    and wrk on the PATH (Debian: apt-get install wrk). All connections stay on the loopback \
+    interface."
 )]
 pub(crate) struct Args {
-    /// How long each part takes, in seconds: 1 to 50.
+    /// Duration of each phase, in seconds: 1 to 50.
     #[arg(long, value_name = "S", default_value_t = 10)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=50))]
     seconds: u32,
-    /// Orders a second.
+    /// Orders per second.
     #[arg(long, value_name = "N", default_value_t = 2_000)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=20_000))]
     rate: u32,
-    /// WebSocket clients that get the changes of a book. Each number is measured.
+    /// Numbers of WebSocket subscribers to an order book; each number is measured.
     #[arg(long, value_name = "N,...", value_delimiter = ',', default_values_t = [1_000, 10_000])]
     clients: Vec<usize>,
-    /// Print the results as a line of JSON.
-    #[arg(long)]
-    json: bool,
+    /// Set by `rialto api bench`: leave the host and the figures out of the JSON.
+    #[arg(long, hide = true)]
+    bare: bool,
+    #[command(flatten)]
+    options: Common,
 }
 
-/// Why a bench fails, in words for who runs it.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum BenchError {
-    #[error("wrk cannot be run: {0}; apt-get install wrk")]
-    NoWrk(io::Error),
-    #[error("wrk failed: {0}")]
-    Wrk(String),
-    #[error("an answer was not the expected one: {0}")]
-    Answer(String),
-    #[error(transparent)]
-    Client(#[from] ClientError),
-    #[error("a WebSocket failed: {0}")]
-    WebSocket(#[from] Box<tungstenite::Error>),
-    #[error(transparent)]
-    Io(#[from] io::Error),
-}
-
-impl From<BenchError> for Failure {
-    fn from(error: BenchError) -> Self {
-        Self::Other(error.to_string())
+pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
+    let options = &args.options;
+    beside(SERVER)?;
+    let needs_host = options.json || options.compare.is_some() || options.outcome.is_some();
+    let host = (needs_host && !args.bare).then(|| Host::look(&[0])).transpose()?;
+    let report = measure(args).map_err(|error| BenchError::Program {
+        program: "the bench".to_owned(),
+        said: error.to_string(),
+    })?;
+    if let Some(host) = host {
+        let mut json = json!(report);
+        json["host"] = json!(host);
+        let figures = figures(&json);
+        return Outcome::new(&host, json, report.text() + "\n", &figures).finish("api", options);
     }
+    if options.json {
+        println!("{}", serde_json::to_string(&report).expect("a struct of numbers and strings"));
+    } else {
+        println!("{}", report.text());
+    }
+    Ok(())
 }
 
-/// The book that is read and watched, by its symbol.
-const BOOK: &str = "ACME";
-/// The book in which the broker's orders are measured.
-const OTHER: &str = "GLOBX";
-
-pub(crate) fn run(args: &Args) -> Result<(), Failure> {
-    measure(args)?.print(args.json)
+/// Why the benchmark cannot run on this machine; `None` if it can.
+pub(crate) fn lacks() -> Option<String> {
+    let no_server = beside(SERVER).err().map(|error| error.to_string());
+    no_server
+        .or_else(|| wrk::is_missing().then(|| "wrk is missing: apt-get install wrk".to_owned()))
 }
 
-fn measure(args: &Args) -> Result<Report, BenchError> {
+/// The figures that `--compare` uses.
+fn figures(report: &Value) -> Figures {
+    let figures = [
+        ("reads_per_s", "/reads/per_second", Better::Higher),
+        ("reads_floor_per_s", "/reads_floor/per_second", Better::Higher),
+        ("order_p50_ns", "/orders/p50_ns", Better::Lower),
+        ("order_p99_ns", "/orders/p99_ns", Better::Lower),
+        ("watcher_p50_ns", "/watchers/0/p50_ns", Better::Lower),
+    ];
+    let found = figures.into_iter().filter_map(|(name, pointer, better)| {
+        Some((name.to_owned(), Figure::once(better, report.pointer(pointer)?.as_f64()?)))
+    });
+    found.collect()
+}
+
+fn measure(args: &Args) -> Result<Report, Error> {
     raise_file_limit()?;
     let load = fs::read_to_string("/proc/loadavg")?;
     let site = Site::start()?;
-    let time = Duration::from_secs(args.seconds.into());
+    let seconds = args.options.at_most(args.seconds, 2);
+    let mut counts: Vec<_> = args.clients.iter().map(|&n| args.options.at_most(n, 1_000)).collect();
+    if args.options.quick {
+        counts.dedup();
+    }
+    let time = Duration::from_secs(seconds.into());
     let idle = || {
         thread::sleep(time);
         Ok(())
     };
     broker::fill_book(&site, BOOK)?;
     let mut watchers = Vec::new();
-    // First, because the server later has memory that it can use again.
-    for &clients in &args.clients {
-        // The broker changes the book that they watch.
-        let (watched, _) = broker::beside(&site, BOOK, || watchers::watch(&site, clients, time))?;
-        watchers.push(watched);
+    // This phase runs first: later the server would reuse freed memory and hide the cost per
+    // client.
+    for clients in counts {
+        // The broker's orders generate the book updates.
+        let (fan_out, _) =
+            broker::during(&site, BOOK, || subscribers::measure(&site, clients, time))?;
+        watchers.push(fan_out);
     }
-    let ((), broker_alone) = broker::beside(&site, OTHER, idle)?;
+    let ((), broker_alone) = broker::during(&site, OTHER, idle)?;
     let path = format!("/v1/marketdata/orderBook/L2?symbol={BOOK}");
-    let reads = || wrk::read(&site, &path, args.seconds);
-    let (reads, broker_during_reads) = broker::beside(&site, OTHER, reads)?;
-    let reads_floor = wrk::read(&site, "/v1/time", args.seconds)?;
-    let enter = || orders::enter(&site, args.rate, args.seconds);
-    let (orders, broker_during_orders) = broker::beside(&site, OTHER, enter)?;
+    let reads = || wrk::read(&site, &path, seconds);
+    let (reads, broker_during_reads) = broker::during(&site, OTHER, reads)?;
+    let reads_floor = wrk::read(&site, "/v1/time", seconds)?;
+    let enter = || orders::enter(&site, args.rate, seconds);
+    let (orders, broker_during_orders) = broker::during(&site, OTHER, enter)?;
     Ok(Report {
-        seconds: args.seconds,
+        seconds,
         cores: thread::available_parallelism().map_or(1, usize::from),
         load: load.split(' ').next().unwrap_or_default().to_owned(),
         reads,
@@ -116,20 +149,20 @@ fn measure(args: &Args) -> Result<Report, BenchError> {
     })
 }
 
-/// p50, p99 and the longest of times in any order.
-fn quantiles(mut nanos: Vec<u64>) -> [u64; 3] {
-    nanos.sort_unstable();
-    let at = |place: usize| nanos.get(place).copied().unwrap_or(0);
-    [at(nanos.len() / 2), at(nanos.len() * 99 / 100), nanos.last().copied().unwrap_or(0)]
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn quantiles_are_measured_values() {
-        assert_eq!(quantiles((1..=1_000).rev().collect()), [501, 991, 1_000]);
-        assert_eq!(quantiles(Vec::new()), [0; 3]);
+    fn figures_are_taken_from_the_report() {
+        let figures = figures(&json!({
+            "reads": { "per_second": 40_000 },
+            "orders": { "p50_ns": 390_000 },
+            "watchers": [{ "p50_ns": 11 }],
+        }));
+        let names: Vec<_> = figures.keys().map(String::as_str).collect();
+        assert_eq!(names, ["order_p50_ns", "reads_per_s", "watcher_p50_ns"]);
+        let reads = &figures["reads_per_s"];
+        assert_eq!((reads.rounds, reads.better), (1, Better::Higher));
     }
 }

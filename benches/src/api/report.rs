@@ -1,34 +1,30 @@
-//! The results, for people and for programs.
-
-use std::io::{self, Write as _};
+//! The results, as text or JSON.
 
 use serde::Serialize;
-
-use crate::Failure;
 
 /// All results. Times are in nanoseconds.
 #[derive(Debug, Serialize)]
 pub(super) struct Report {
-    /// How long each part took.
+    /// Duration of each phase.
     pub(super) seconds: u32,
-    /// Processors of the machine, and its load average before the bench.
+    /// Number of CPUs, and the load average before the run.
     pub(super) cores: usize,
     pub(super) load: String,
-    /// Requests for a book with 20 price levels on each side, and for the time.
+    /// Throughput of order book requests (20 levels per side), and of `/v1/time` as a floor.
     pub(super) reads: Reads,
     pub(super) reads_floor: Reads,
     pub(super) orders: Orders,
-    /// Orders of a broker over OUCH.
-    pub(super) broker_alone: Times,
-    pub(super) broker_during_reads: Times,
-    pub(super) broker_during_orders: Times,
-    pub(super) watchers: Vec<Watched>,
+    /// A broker's order latency over OUCH.
+    pub(super) broker_alone: Latency,
+    pub(super) broker_during_reads: Latency,
+    pub(super) broker_during_orders: Latency,
+    pub(super) watchers: Vec<FanOut>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
 pub(super) struct Reads {
     pub(super) per_second: u64,
-    /// Processor time of the server, in percent of one core.
+    /// CPU use of the server, in percent of one core.
     pub(super) server_cpu_percent: u64,
 }
 
@@ -37,14 +33,14 @@ pub(super) struct Orders {
     pub(super) per_second: u32,
     pub(super) accepted: usize,
     pub(super) refused: usize,
-    /// From the moment at which the order was due to its answer.
+    /// From an order's scheduled time to its response.
     #[serde(flatten)]
-    pub(super) times: Times,
+    pub(super) times: Latency,
     pub(super) server_cpu_percent: u64,
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
-pub(super) struct Times {
+pub(super) struct Latency {
     #[serde(rename = "p50_ns")]
     p50: u64,
     #[serde(rename = "p99_ns")]
@@ -53,22 +49,22 @@ pub(super) struct Times {
     max: u64,
 }
 
-/// WebSocket clients that got the changes of a book.
+/// Fan-out of book updates to WebSocket subscribers.
 #[derive(Clone, Copy, Debug, Serialize)]
-pub(super) struct Watched {
+pub(super) struct FanOut {
     pub(super) clients: usize,
-    /// Memory that the server took for each client, in bytes.
+    /// Server memory per subscriber, in bytes.
     pub(super) memory_each: u64,
     pub(super) messages: usize,
-    /// From the moment at which a message was due until its client had it.
+    /// From an update's scheduled time to its arrival at the subscriber.
     #[serde(flatten)]
-    pub(super) times: Times,
+    pub(super) times: Latency,
     pub(super) server_cpu_percent: u64,
 }
 
-impl Times {
+impl Latency {
     pub(super) fn of(nanos: Vec<u64>) -> Self {
-        let [p50, p99, max] = super::quantiles(nanos);
+        let [p50, p99, max] = quantiles(nanos);
         Self { p50, p99, max }
     }
 
@@ -79,17 +75,7 @@ impl Times {
 }
 
 impl Report {
-    pub(super) fn print(&self, as_json: bool) -> Result<(), Failure> {
-        let mut text = if as_json {
-            serde_json::to_string(self).map_err(io::Error::other)?
-        } else {
-            self.text()
-        };
-        text.push('\n');
-        Ok(io::stdout().write_all(text.as_bytes())?)
-    }
-
-    fn text(&self) -> String {
+    pub(super) fn text(&self) -> String {
         let reads = |reads: Reads| {
             let Reads { per_second, server_cpu_percent } = reads;
             format!("{per_second}/s, server at {server_cpu_percent} % of a core")
@@ -108,8 +94,8 @@ impl Report {
             format!("OUCH during reads     {}", self.broker_during_reads.text()),
             format!("OUCH during orders    {}", self.broker_during_orders.text()),
         ];
-        lines.extend(self.watchers.iter().map(|watched| {
-            let Watched { clients, memory_each, messages, times, server_cpu_percent } = watched;
+        lines.extend(self.watchers.iter().map(|fan_out| {
+            let FanOut { clients, memory_each, messages, times, server_cpu_percent } = fan_out;
             format!(
                 "{clients} WebSocket clients  {}; {messages} messages, {memory_each} bytes a \
                  client, server at {server_cpu_percent} % of a core",
@@ -117,5 +103,23 @@ impl Report {
             )
         }));
         lines.join("\n")
+    }
+}
+
+/// p50, p99 and the maximum of unsorted samples.
+fn quantiles(mut nanos: Vec<u64>) -> [u64; 3] {
+    nanos.sort_unstable();
+    let at = |index: usize| nanos.get(index).copied().unwrap_or(0);
+    [at(nanos.len() / 2), at(nanos.len() * 99 / 100), nanos.last().copied().unwrap_or(0)]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quantiles_are_measured_values() {
+        assert_eq!(quantiles((1..=1_000).rev().collect()), [501, 991, 1_000]);
+        assert_eq!(quantiles(Vec::new()), [0; 3]);
     }
 }

@@ -1,11 +1,11 @@
-//! WebSocket clients that get the changes of a book.
+//! Fan-out of book updates to WebSocket subscribers.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 use futures_util::{SinkExt as _, StreamExt as _};
-use rialto_runtime::agent::real_time;
+use rialto::agent::real_time;
 use serde_json::json;
 use tokio::net::TcpStream;
 use tokio::runtime::Builder;
@@ -13,29 +13,29 @@ use tokio::task::JoinSet;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{WebSocketStream, client_async};
 
-use super::report::{Times, Watched};
-use super::site::Site;
-use super::{BOOK, BenchError};
+use super::error::Error;
+use super::report::{FanOut, Latency};
+use super::site::{BOOK, Site};
 
-/// Connections that are opened at a time.
-const AT_ONCE: usize = 100;
+/// Connections that are opened concurrently.
+const CONNECT_BATCH: usize = 100;
 
 type Socket = WebSocketStream<TcpStream>;
 
-/// What clients do with messages: ignore, measure, or end with the next one.
+/// Phases: subscribers ignore updates, measure them, or stop at the next one.
 const IGNORE: u8 = 0;
 const MEASURE: u8 = 1;
 const END: u8 = 2;
 
-/// Connects so many clients, and measures for `time` how late they get the changes.
-pub(super) fn watch(site: &Site, clients: usize, time: Duration) -> Result<Watched, BenchError> {
+/// Connects `clients` subscribers and measures the latency of their updates for `time`.
+pub(super) fn measure(site: &Site, clients: usize, time: Duration) -> Result<FanOut, Error> {
     let runtime = Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
         let before = site.api.memory()?;
         let mut sockets = Vec::with_capacity(clients);
         while sockets.len() < clients {
             let mut opening = JoinSet::new();
-            for _ in sockets.len()..clients.min(sockets.len() + AT_ONCE) {
+            for _ in sockets.len()..clients.min(sockets.len() + CONNECT_BATCH) {
                 opening.spawn(open(site.address));
             }
             while let Some(opened) = opening.join_next().await {
@@ -48,7 +48,7 @@ pub(super) fn watch(site: &Site, clients: usize, time: Duration) -> Result<Watch
         for socket in sockets {
             listening.spawn(listen(socket, Arc::clone(&phase)));
         }
-        // What has piled up while the clients connected is old.
+        // Drain the backlog that built up while the subscribers connected.
         tokio::time::sleep(Duration::from_secs(2)).await;
         let cpu = site.cpu_time()?;
         phase.store(MEASURE, Ordering::Relaxed);
@@ -57,17 +57,17 @@ pub(super) fn watch(site: &Site, clients: usize, time: Duration) -> Result<Watch
         let seconds = u32::try_from(time.as_secs()).unwrap_or(u32::MAX);
         let server_cpu_percent = site.cpu_percent_since(cpu, seconds)?;
         let mut times = Vec::new();
-        while let Some(heard) = listening.join_next().await {
-            times.extend(heard.expect("it does not panic")?);
+        while let Some(samples) = listening.join_next().await {
+            times.extend(samples.expect("it does not panic")?);
         }
         let messages = times.len();
-        let times = Times::of(times);
-        Ok(Watched { clients, memory_each, messages, times, server_cpu_percent })
+        let times = Latency::of(times);
+        Ok(FanOut { clients, memory_each, messages, times, server_cpu_percent })
     })
 }
 
-/// Opens a WebSocket, and waits for the first picture of the book.
-async fn open(address: std::net::SocketAddr) -> Result<Socket, BenchError> {
+/// Subscribes to the book and waits for its snapshot.
+async fn open(address: std::net::SocketAddr) -> Result<Socket, Error> {
     let stream = TcpStream::connect(address).await?;
     let opened = client_async(format!("ws://{address}/v1/stream"), stream).await;
     let (mut socket, _) = opened.map_err(Box::new)?;
@@ -77,8 +77,8 @@ async fn open(address: std::net::SocketAddr) -> Result<Socket, BenchError> {
     Ok(socket)
 }
 
-/// Measures how late changes come while `phase` is [`MEASURE`].
-async fn listen(mut socket: Socket, phase: Arc<AtomicU8>) -> Result<Vec<u64>, BenchError> {
+/// Records the latency of updates while `phase` is [`MEASURE`].
+async fn listen(mut socket: Socket, phase: Arc<AtomicU8>) -> Result<Vec<u64>, Error> {
     let mut times = Vec::new();
     while let Some(message) = socket.next().await.transpose().map_err(Box::new)? {
         let now = real_time().0;
@@ -94,7 +94,7 @@ async fn listen(mut socket: Socket, phase: Arc<AtomicU8>) -> Result<Vec<u64>, Be
     Ok(times)
 }
 
-/// The time in milliseconds at which a message was due.
+/// An update's scheduled time, in Unix milliseconds.
 fn due(message: &str) -> Option<u64> {
     let (_, rest) = message.split_once("\"due\":")?;
     rest.split([',', '}']).next()?.parse().ok()
@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_change_says_when_it_was_due() {
+    fn an_update_carries_its_scheduled_time() {
         assert_eq!(due("{\"a\":[],\"due\":1798025527123,\"u\":7}"), Some(1_798_025_527_123));
         assert_eq!(due("{\"type\":\"snapshot\"}"), None);
     }

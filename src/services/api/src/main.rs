@@ -24,9 +24,9 @@ mod rest;
 mod serve;
 mod server;
 mod sessions;
+mod soak;
 mod stream;
 mod trace;
-mod visitors;
 
 use std::io::stderr;
 use std::process::ExitCode;
@@ -57,7 +57,7 @@ enum Command {
     /// Use a server as people and programs do, until the standard input ends; `rialto cluster soak`
     /// runs this.
     #[command(hide = true)]
-    Visit(visitors::Args),
+    Visit(soak::Args),
     /// Print the `OpenAPI` document, as `/openapi.json` has it.
     Openapi,
 }
@@ -70,7 +70,7 @@ fn main() -> ExitCode {
             Command::Serve(args) => serve::run(args),
             Command::Key(args) => keys::make(args),
             Command::Bench(args) => bench::run(args),
-            Command::Visit(args) => visitors::run(args),
+            Command::Visit(args) => soak::run(args),
             Command::Openapi => openapi::print(),
         }
     });

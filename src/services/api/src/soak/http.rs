@@ -1,20 +1,17 @@
-//! Requests to a server, signed with a key, and their answers.
+//! A minimal HTTP client that signs its requests. The API's benchmark includes this file too.
 
-use std::io::Read as _;
+use std::io::{self, Read as _};
 use std::net::{SocketAddr, TcpStream};
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use rialto_config::secrets::to_hex;
 use sha2::Sha256;
 
-use super::BenchError;
+/// Maximum size of a response.
+const RESPONSE_BYTES: usize = 16 << 10;
 
-/// Most bytes of an answer.
-const ANSWER_BYTES: usize = 16 << 10;
-
-/// The bytes of a request. `key` is the id and the secret of a key, and `time` the milliseconds
-/// since 1970.
-pub(crate) fn signed(
+/// Encodes a signed request. `key` is an API key's id and secret; `time` is in Unix milliseconds.
+pub(crate) fn signed_request(
     address: SocketAddr,
     key: &[String; 2],
     time: &str,
@@ -33,9 +30,9 @@ pub(crate) fn signed(
     .into_bytes()
 }
 
-/// Reads an answer, and returns its status and its body.
-pub(crate) fn answer(stream: &mut TcpStream) -> Result<(u16, String), BenchError> {
-    let mut buffer = [0; ANSWER_BYTES];
+/// Reads a response and returns its status and body.
+pub(crate) fn read_response(stream: &mut TcpStream) -> io::Result<(u16, String)> {
+    let mut buffer = [0; RESPONSE_BYTES];
     let mut length = 0;
     loop {
         let read = stream.read(&mut buffer[length..])?;
@@ -46,14 +43,19 @@ pub(crate) fn answer(stream: &mut TcpStream) -> Result<(u16, String), BenchError
             let lengths = head.lines().filter_map(|line| line.split_once(": "));
             let mut lengths =
                 lengths.filter(|(name, _)| name.eq_ignore_ascii_case("content-length"));
-            let wanted = lengths.next().and_then(|(_, value)| value.parse::<usize>().ok());
-            if wanted.is_none_or(|wanted| body.len() >= wanted) {
-                let status = status(head).ok_or_else(|| BenchError::Answer(head.to_owned()))?;
+            let expected = lengths.next().and_then(|(_, value)| value.parse::<usize>().ok());
+            if expected.is_none_or(|expected| body.len() >= expected) {
+                let status = status(head).ok_or_else(|| unexpected(head))?;
                 return Ok((status, body.to_owned()));
             }
         }
         if read == 0 {
-            return Err(BenchError::Answer(text.into_owned()));
+            return Err(unexpected(&text));
         }
     }
+}
+
+/// The error for a response that cannot be used.
+pub(crate) fn unexpected(response: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("unexpected response: {response}"))
 }

@@ -1,43 +1,44 @@
-//! Visitors of a server that is disturbed: some watch a book over WebSocket, and one enters and
-//! cancels orders over REST. All of them come back after every failure. In the end each compares
-//! what it was told with what the server says then.
+//! `rialto api visit`, the API clients of the soak test: WebSocket subscribers follow a book while
+//! a trader enters and cancels orders over REST. All of them reconnect after every fault. At the
+//! end their state is compared with the server's.
 
-mod reader;
+mod http;
+mod subscriber;
 mod trader;
 
 use std::io::{self, BufRead as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use rialto_broker::failure::Failure;
 use serde_json::{Value, json};
 use tokio::runtime::Builder;
 use tokio::task::JoinSet;
 
-use self::reader::Read;
-use crate::Failure;
-use crate::bench::{BenchError, call};
+use self::subscriber::{DEPTH, Totals};
+use self::trader::Trader;
 
 /// Arguments of `rialto-api visit`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "The first line of the standard input is the id and the secret of a key that \
-    may trade. When the input ends, the visitors compare their books with the server's, and a line \
-    of JSON says what they found."
+    after_help = "The first line of standard input must be the id and secret of an API key with \
+    the trade scope. When the input ends, the subscribers compare their books with the server's, \
+    and the result is printed as a line of JSON."
 )]
 pub(crate) struct Args {
     /// The address of the server.
     #[arg(long)]
     connect: SocketAddr,
-    /// The instrument that they watch and trade.
+    /// The instrument to subscribe to and trade.
     #[arg(long)]
     symbol: String,
-    /// Price of the orders, at which they must not trade.
+    /// Limit price of the orders; it must not be marketable.
     #[arg(long)]
     price: String,
-    /// Number of WebSocket clients.
+    /// Number of WebSocket subscribers.
     #[arg(long, default_value_t = 50)]
     readers: usize,
     /// Pause between two orders, in milliseconds.
@@ -45,92 +46,85 @@ pub(crate) struct Args {
     pause_ms: u64,
 }
 
-/// Levels on each side of the watched book.
-const DEPTH: usize = 20;
-/// Longest wait for an answer.
-const ANSWER_MAX: Duration = Duration::from_secs(5);
-/// Pause before another attempt.
-const RETRY: Duration = Duration::from_millis(100);
-/// A book that has not changed for this long is at rest, and the longest wait for that.
-const REST: Duration = Duration::from_millis(500);
-const REST_MAX: Duration = Duration::from_secs(30);
+/// A book is quiescent once it has not changed for this long.
+const QUIET: Duration = Duration::from_millis(500);
+/// Maximum wait for a quiescent book.
+const QUIET_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Visits the server until the standard input ends.
+/// Runs the clients until standard input ends.
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let mut line = String::new();
     io::stdin().lock().read_line(&mut line)?;
     let mut words = line.split_whitespace().map(str::to_owned);
     let (Some(id), Some(secret)) = (words.next(), words.next()) else {
-        return Err(BenchError::Answer("no key on the standard input".to_owned()).into());
+        return Err(Failure::Other(
+            "expected an API key's id and secret on standard input".to_owned(),
+        ));
     };
     writeln!(io::stdout(), "ready")?;
-    let found = visit(args, &[id, secret])?;
-    writeln!(io::stdout(), "{found}")?;
+    let report = run_clients(args, &[id, secret])?;
+    writeln!(io::stdout(), "{report}")?;
     Ok(())
 }
 
-fn visit(args: &Args, key: &[String; 2]) -> Result<Value, BenchError> {
-    let over = AtomicBool::new(false);
-    let end = Arc::new(AtomicU64::new(0));
+fn run_clients(args: &Args, key: &[String; 2]) -> io::Result<Value> {
+    let trader = Trader { server: args.connect, key, symbol: &args.symbol, price: &args.price };
+    let pause = Duration::from_millis(args.pause_ms);
+    let stop = AtomicBool::new(false);
+    let final_sequence = Arc::new(AtomicU64::new(0));
     let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-    let mut readers = JoinSet::new();
+    let mut subscribers = JoinSet::new();
     for _ in 0..args.readers {
-        let read = reader::read(args.connect, args.symbol.clone(), Arc::clone(&end));
-        readers.spawn_on(read, runtime.handle());
+        let task = subscriber::run(args.connect, args.symbol.clone(), Arc::clone(&final_sequence));
+        subscribers.spawn_on(task, runtime.handle());
     }
-    let traded = thread::scope(|scope| {
-        let trading = scope.spawn(|| trader::trade(args, key, &over));
-        // Whoever started this closes the input.
+    let outcome = thread::scope(|scope| {
+        let trading = scope.spawn(|| trader.run(pause, &stop));
+        // The parent process ends the run by closing standard input.
         let _ended = io::copy(&mut io::stdin().lock(), &mut io::sink());
-        over.store(true, Ordering::Relaxed);
+        stop.store(true, Ordering::Relaxed);
         trading.join().expect("a trader does not panic")
     });
-    let last = book_at_rest(args)?;
-    // A market that never had a message would be told from none at all.
-    end.store(last["lastUpdateId"].as_u64().unwrap_or(0).max(1), Ordering::Relaxed);
-    let mut read = Read::default();
+    let last = quiescent_book(args)?;
+    // At least 1, because 0 means that the run is not over yet.
+    final_sequence.store(last["lastUpdateId"].as_u64().unwrap_or(0).max(1), Ordering::Relaxed);
+    let mut totals = Totals::default();
     runtime.block_on(async {
-        while let Some(book) = readers.join_next().await {
-            read.add(&book.expect("a reader does not panic"), &last);
+        while let Some(book) = subscribers.join_next().await {
+            totals.add(&book.expect("a subscriber does not panic"), &last);
         }
     });
     Ok(json!({
-        "orders": traded.entered,
-        "repeated": traded.repeated,
-        "refused": traded.refused,
-        "lost": trader::lost(args, key, &traded.orders),
+        "orders": outcome.entered,
+        "repeated": outcome.retries,
+        "refused": outcome.rejects,
+        "lost": trader.count_lost(&outcome.orders),
         "readers": args.readers,
-        "changes": read.changes,
-        "gaps": read.gaps,
-        "reconnections": read.reconnections,
-        "wrong_books": read.wrong,
+        "changes": totals.changes,
+        "gaps": totals.gaps,
+        "reconnections": totals.reconnections,
+        "wrong_books": totals.wrong,
     }))
 }
 
-/// The book of the server once it no longer changes.
-fn book_at_rest(args: &Args) -> Result<Value, BenchError> {
-    let given_up = Instant::now() + REST_MAX;
+/// The server's book, once it has stopped changing.
+fn quiescent_book(args: &Args) -> io::Result<Value> {
+    let deadline = Instant::now() + QUIET_TIMEOUT;
     let mut last = book(args)?;
     loop {
-        thread::sleep(REST);
+        thread::sleep(QUIET);
         let now = book(args)?;
-        if now["lastUpdateId"] == last["lastUpdateId"] || Instant::now() > given_up {
+        if now["lastUpdateId"] == last["lastUpdateId"] || Instant::now() > deadline {
             return Ok(now);
         }
         last = now;
     }
 }
 
-fn book(args: &Args) -> Result<Value, BenchError> {
+fn book(args: &Args) -> io::Result<Value> {
     let path = format!("/v1/marketdata/orderBook/L2?symbol={}&depth={DEPTH}", args.symbol);
-    let mut stream = connect(args.connect)?;
+    let mut stream = trader::connect(args.connect)?;
     write!(stream, "GET {path} HTTP/1.1\r\nHost: {}\r\n\r\n", args.connect)?;
-    let (_, body) = call::answer(&mut stream)?;
-    serde_json::from_str(&body).map_err(|_| BenchError::Answer(body))
-}
-
-fn connect(to: SocketAddr) -> Result<TcpStream, BenchError> {
-    let stream = TcpStream::connect_timeout(&to, ANSWER_MAX)?;
-    stream.set_read_timeout(Some(ANSWER_MAX))?;
-    Ok(stream)
+    let (_, body) = http::read_response(&mut stream)?;
+    serde_json::from_str(&body).map_err(|_| http::unexpected(&body))
 }

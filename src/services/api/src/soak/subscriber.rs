@@ -1,4 +1,4 @@
-//! A WebSocket client that keeps a book up to date by its changes.
+//! A WebSocket subscriber that maintains a book from a snapshot and incremental updates.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -10,42 +10,44 @@ use futures_util::{SinkExt as _, StreamExt as _};
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
-use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::{self, Message};
 use tokio_tungstenite::{WebSocketStream, client_async};
 
-use super::{BenchError, DEPTH, RETRY};
+/// Price levels per side of the subscribed book.
+pub(super) const DEPTH: usize = 20;
+/// Delay before a reconnect.
+const RETRY: Duration = Duration::from_millis(100);
+/// Maximum wait for the final updates, once the market is quiescent.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
+/// After this long without a message, a subscriber checks whether the run is over.
+const IDLE: Duration = Duration::from_millis(300);
 
-/// How long a reader waits for the last changes of a market at rest.
-const LAST_MAX: Duration = Duration::from_secs(30);
-/// Without a message for this long, a reader looks whether the market is at rest.
-const SILENCE: Duration = Duration::from_millis(300);
-
-/// The book as a reader has it.
+/// A subscriber's copy of the book.
 #[derive(Debug, Default)]
 pub(super) struct Book {
-    /// Number of the last message of the feed that is in it.
+    /// Feed sequence number of the last applied update.
     last: u64,
-    /// Shares by price, as the server writes them.
+    /// Quantity by price, both as the server formats them.
     bids: BTreeMap<String, String>,
     asks: BTreeMap<String, String>,
     changes: u64,
-    /// Changes that did not follow on the last message.
+    /// Sequence gaps.
     gaps: u64,
     reconnections: u64,
 }
 
-/// What all readers were told.
+/// Totals over all subscribers.
 #[derive(Debug, Default)]
-pub(super) struct Read {
+pub(super) struct Totals {
     pub(super) changes: u64,
     pub(super) gaps: u64,
     pub(super) reconnections: u64,
-    /// Readers whose book differs from that of the server.
+    /// Subscribers whose book differs from the server's.
     pub(super) wrong: u64,
 }
 
-impl Read {
-    /// Adds a reader, whose book must be `server`.
+impl Totals {
+    /// Adds a subscriber's counts, and compares its book with the server's.
     pub(super) fn add(&mut self, book: &Book, server: &Value) {
         self.changes += book.changes;
         self.gaps += book.gaps;
@@ -54,29 +56,33 @@ impl Read {
     }
 }
 
-/// Reads until the market is at rest, which is when `end` has the number of its last message.
-pub(super) async fn read(address: SocketAddr, symbol: String, end: Arc<AtomicU64>) -> Book {
-    let (mut book, mut given_up) = (Book::default(), None);
-    let mut has_all = |book: &Book| {
-        let end = end.load(Ordering::Relaxed);
-        let given_up = given_up.get_or_insert_with(|| Instant::now() + LAST_MAX);
-        if end == 0 {
-            *given_up = Instant::now() + LAST_MAX;
+/// Follows the book until it reaches `final_sequence`, which is 0 while the run lasts.
+pub(super) async fn run(
+    address: SocketAddr,
+    symbol: String,
+    final_sequence: Arc<AtomicU64>,
+) -> Book {
+    let (mut book, mut deadline) = (Book::default(), None);
+    let mut is_done = |book: &Book| {
+        let final_sequence = final_sequence.load(Ordering::Relaxed);
+        let deadline = deadline.get_or_insert_with(|| Instant::now() + DRAIN_TIMEOUT);
+        if final_sequence == 0 {
+            *deadline = Instant::now() + DRAIN_TIMEOUT;
         }
-        end != 0 && (book.last >= end || Instant::now() > *given_up)
+        final_sequence != 0 && (book.last >= final_sequence || Instant::now() > *deadline)
     };
     loop {
-        // However a connection ends, the next one begins with a snapshot of the book.
+        // Every new connection starts with a snapshot.
         let mut socket = open(address, &symbol).await.ok();
         while let Some(opened) = &mut socket {
-            match timeout(SILENCE, opened.next()).await {
-                Ok(Some(Ok(message))) => book.hear(message.to_text().unwrap_or_default()),
+            match timeout(IDLE, opened.next()).await {
+                Ok(Some(Ok(message))) => book.apply(message.to_text().unwrap_or_default()),
                 Ok(_) => socket = None,
-                Err(_) if has_all(&book) => return book,
+                Err(_) if is_done(&book) => return book,
                 Err(_) => {}
             }
         }
-        if has_all(&book) {
+        if is_done(&book) {
             return book;
         }
         book.reconnections += 1;
@@ -84,18 +90,21 @@ pub(super) async fn read(address: SocketAddr, symbol: String, end: Arc<AtomicU64
     }
 }
 
-async fn open(address: SocketAddr, symbol: &str) -> Result<WebSocketStream<TcpStream>, BenchError> {
-    let stream = TcpStream::connect(address).await?;
+async fn open(
+    address: SocketAddr,
+    symbol: &str,
+) -> Result<WebSocketStream<TcpStream>, Box<tungstenite::Error>> {
+    let stream = TcpStream::connect(address).await.map_err(tungstenite::Error::Io)?;
     let opened = client_async(format!("ws://{address}/v1/stream"), stream).await;
-    let (mut socket, _) = opened.map_err(Box::new)?;
+    let (mut socket, _) = opened?;
     let request = json!({ "op": "subscribe", "channel": "book", "symbol": symbol, "depth": DEPTH });
-    socket.send(Message::text(request.to_string())).await.map_err(Box::new)?;
+    socket.send(Message::text(request.to_string())).await?;
     Ok(socket)
 }
 
 impl Book {
-    /// Takes a message of the server.
-    fn hear(&mut self, message: &str) {
+    /// Applies a snapshot or an update.
+    fn apply(&mut self, message: &str) {
         let Ok(message) = serde_json::from_str::<Value>(message) else { return };
         let Some(last) = message["u"].as_u64() else { return };
         if message["type"] == "snapshot" {
@@ -116,7 +125,7 @@ impl Book {
     }
 }
 
-/// Levels as the server writes them: pairs of a price and shares.
+/// Parses pairs of price and quantity.
 fn levels(pairs: &Value) -> BTreeMap<String, String> {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let pairs = pairs.as_array().into_iter().flatten();
@@ -128,15 +137,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_book_follows_its_changes_and_notices_a_missing_one() {
+    fn a_book_applies_updates_and_detects_a_gap() {
         let mut book = Book::default();
-        book.hear(r#"{"type":"snapshot","u":7,"bids":[["25.00","100"],["24.00","5"]],"asks":[]}"#);
-        book.hear(
+        book.apply(r#"{"type":"snapshot","u":7,"bids":[["25.00","100"],["24.00","5"]],"asks":[]}"#);
+        book.apply(
             r#"{"type":"change","U":8,"u":9,"pu":7,"b":[["25.00","0"]],"a":[["26.00","3"]]}"#,
         );
         let server = json!({ "bids": [["24.00", "5"]], "asks": [["26.00", "3"]] });
         assert!(book.is_equal(&server) && book.gaps == 0, "{book:?}");
-        book.hear(r#"{"type":"change","U":11,"u":11,"pu":10,"b":[["24.00","6"]],"a":[]}"#);
+        book.apply(r#"{"type":"change","U":11,"u":11,"pu":10,"b":[["24.00","6"]],"a":[]}"#);
         assert!(!book.is_equal(&server) && book.gaps == 1, "{book:?}");
     }
 }
