@@ -1,9 +1,8 @@
 //! Checks each request before its endpoint gets it: the host that it names, its sender, how many
 //! requests the sender has made, and the length and speed of its body.
 
-use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::body::{Body, Bytes, to_bytes};
@@ -19,8 +18,8 @@ use rialto_runtime::agent::real_time;
 use crate::app::App;
 use crate::error::ApiError;
 use crate::keys::Caller;
-use crate::limits::Quota;
 use crate::number::millis;
+use crate::rate_limit::Quota;
 
 /// Bytes of a body. An order takes some 200.
 const BODY_MAX: usize = 16 * 1024;
@@ -32,23 +31,6 @@ const WINDOW: u64 = 5_000;
 const WINDOW_MAX: u64 = 60_000;
 /// Milliseconds that a request's time may be ahead of this server's.
 const AHEAD_MAX: u64 = 1_000;
-
-/// Signatures that were used, each with the time until which it is valid.
-#[derive(Debug, Default)]
-pub(crate) struct Seen(Mutex<(HashMap<String, u64>, u64)>);
-
-impl Seen {
-    /// Whether the signature is new.
-    fn is_new(&self, signature: &str, until: u64, now: u64) -> bool {
-        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let (signatures, cleaned) = &mut *seen;
-        if now > *cleaned + AHEAD_MAX {
-            signatures.retain(|_, until| *until >= now);
-            *cleaned = now;
-        }
-        signatures.insert(signature.to_ascii_lowercase(), until).is_none()
-    }
-}
 
 /// An account that the caller may see.
 #[derive(Clone, Copy, Debug)]
@@ -209,29 +191,6 @@ fn with_quota(mut response: Response, quota: Option<Quota>) -> Response {
     response
 }
 
-/// The host names of this server. Requests to other names are refused, because a page of another
-/// site can have its own name point to this server's address (DNS rebinding).
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Names(pub(crate) Vec<String>);
-
-impl Names {
-    /// Whether the header `Host` has an address, `localhost` or one of the names.
-    fn check(&self, headers: &HeaderMap) -> Result<(), ApiError> {
-        let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-        let name = match host.rsplit_once(':') {
-            Some((name, port)) if port.bytes().all(|digit| digit.is_ascii_digit()) => name,
-            _ => host,
-        };
-        let address = name.trim_start_matches('[').trim_end_matches(']');
-        let is_ours = address.parse::<IpAddr>().is_ok()
-            || name.eq_ignore_ascii_case("localhost")
-            || self.0.iter().any(|own| own.eq_ignore_ascii_case(name));
-        let message = "this server does not have the name in the header Host; --name adds names";
-        let wrong = || ApiError::new(StatusCode::MISDIRECTED_REQUEST, "UNKNOWN_HOST", message);
-        is_ours.then_some(()).ok_or_else(wrong)
-    }
-}
-
 /// Whether a request with a cookie was made by a page of this server.
 fn check_origin(headers: &HeaderMap) -> Result<(), ApiError> {
     let text = |name| headers.get(name).and_then(|value: &HeaderValue| value.to_str().ok());
@@ -250,24 +209,6 @@ mod tests {
             .iter()
             .map(|(name, value)| (name.parse().unwrap(), HeaderValue::from_static(value)));
         pairs.collect()
-    }
-
-    #[test]
-    fn only_own_names_and_addresses_are_answered() {
-        let names = Names(vec!["rialto.example".to_owned()]);
-        for host in [
-            "127.0.0.1:8080",
-            "[::1]:8080",
-            "[::1]",
-            "localhost",
-            "LOCALHOST:1",
-            "rialto.example:443",
-        ] {
-            names.check(&headers(&[("host", host)])).unwrap();
-        }
-        for host in ["evil.example", "127.0.0.1.evil.example:8080", "", "rialto.example.evil"] {
-            assert_eq!(names.check(&headers(&[("host", host)])).unwrap_err().code, "UNKNOWN_HOST");
-        }
     }
 
     #[test]

@@ -11,9 +11,8 @@ use rialto_reporter::{Location, Past, Record, ReportError, Reports};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use crate::app::App;
 use crate::error::ApiError;
-use crate::market::State;
+use crate::market::{Market, State};
 use crate::number::nanos;
 
 /// Questions that the database answers at a time.
@@ -88,6 +87,14 @@ impl History {
         Self { database: database.clone(), turns: Arc::new(Semaphore::new(QUESTIONS_MAX)) }
     }
 
+    /// The database, or the error of a server that has none.
+    pub(crate) fn required(history: Option<&Self>) -> Result<&Self, ApiError> {
+        history.ok_or_else(|| {
+            let message = "this server has no history; it serves only the current trading day";
+            ApiError::new(StatusCode::NOT_FOUND, "NO_HISTORY_HERE", message)
+        })
+    }
+
     /// The rows of `past`. Fails if the database has not got all of them yet.
     async fn page<T: Send + 'static>(
         &self,
@@ -151,12 +158,13 @@ impl Asked {
     /// The rows of earlier days, if the caller asks for such.
     pub(crate) async fn earlier<T: Send + 'static>(
         &self,
-        app: &App,
+        market: &Market,
+        history: Option<&History>,
         subject: Subject,
         read: fn(&Record<'_>) -> T,
     ) -> Result<Earlier<T>, ApiError> {
         let (today, is_known) = {
-            let state = app.market.read();
+            let state = market.read();
             (state.ledger.day(), state.ledger.account(self.account).is_some())
         };
         let (today, begun) = today;
@@ -164,7 +172,7 @@ impl Asked {
         if !is_known || events.is_empty() || !self.is_of_earlier_days(begun) {
             return Ok(Earlier { rows: Vec::new(), today });
         }
-        let history = app.history()?;
+        let history = History::required(history)?;
         let past = Past {
             account: self.account.0,
             instrument: self.instrument.map(|instrument| instrument.0.into()),
@@ -179,16 +187,17 @@ impl Asked {
 
 /// An order of an earlier day.
 pub(crate) async fn order<T: Send + 'static>(
-    app: &App,
+    market: &Market,
+    history: Option<&History>,
     account: AccountId,
     number: u64,
     read: fn(&Record<'_>) -> T,
 ) -> Result<Option<T>, ApiError> {
     let may_be = {
-        let state = app.market.read();
+        let state = market.read();
         state.ledger.account(account).is_some() && (1..state.ledger.day().0).contains(&number)
     };
-    let Some(history) = app.history.as_ref().filter(|_| may_be) else { return Ok(None) };
+    let Some(history) = history.filter(|_| may_be) else { return Ok(None) };
     let past = Past {
         account: account.0,
         instrument: None,

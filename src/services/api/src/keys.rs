@@ -12,13 +12,12 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::SystemTime;
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
+use rialto_broker::failure::Failure;
 use rialto_broker::network::Network;
 use rialto_config::secrets::{from_hex, random, to_hex};
 use rialto_protocol::types::AccountId;
 use serde::Deserialize;
 use sha2::Sha256;
-
-use crate::Failure;
 
 /// Only the owner may read the file.
 const OWNER_ONLY: u32 = 0o600;

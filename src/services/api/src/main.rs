@@ -9,31 +9,35 @@ mod admission;
 mod app;
 mod bench;
 mod error;
-mod exchange;
 mod history;
+mod host_allowlist;
 mod hub;
 mod keys;
-mod limits;
 mod market;
 mod number;
+mod onboarding;
 mod openapi;
+mod order_entry;
 mod page;
 mod params;
-mod refusal;
+mod rate_limit;
+mod rejects;
+mod replay;
+mod request_id;
 mod rest;
+mod router;
 mod serve;
 mod server;
 mod sessions;
 mod soak;
 mod stream;
-mod trace;
+mod views;
 
 use std::io::stderr;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 use rialto_broker::failure::Failure;
-use rialto_broker::ledger;
 use rialto_runtime::logging::{LogArgs, fail};
 
 /// Serves the exchange's REST and WebSocket interfaces and its web page.

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockRea
 use std::thread::{self, Thread};
 use std::time::Duration;
 
+use rialto_broker::ledger::{Answer, Change, Ledger};
 use rialto_event_store::{Reader, WriterState};
 use rialto_market_data::views::{
     Candle, CandleError, Follower, Instrument, MarketView, Resolution, TradeSettings, Trades,
@@ -17,8 +18,6 @@ use rialto_protocol::types::{InstrumentId, Nanos, OrderRef, PortName, Symbol};
 use tokio::sync::oneshot;
 
 use crate::error::ApiError;
-use crate::hub::Hub;
-use crate::ledger::{Answer, Ledger};
 
 /// Frames that are applied at a time. Readers wait meanwhile.
 const FRAMES_MAX: usize = 64;
@@ -238,10 +237,10 @@ impl Market {
     }
 
     /// Follows the log until [`Market::stop`].
-    pub(crate) fn follow(&self, hub: &Hub) -> Result<(), ViewError> {
+    pub(crate) fn follow(&self, publish: impl Fn(&[Change], &State)) -> Result<(), ViewError> {
         let _set_once = self.follower.set(thread::current());
         while !self.stop.load(Ordering::Relaxed) {
-            match self.step(hub)? {
+            match self.step(&publish)? {
                 0 => thread::park_timeout(if self.is_awaited() { AWAITED } else { IDLE }),
                 FRAMES_MAX => thread::sleep(BREATH),
                 _ => {}
@@ -255,7 +254,7 @@ impl Market {
         self.wake();
     }
 
-    fn step(&self, hub: &Hub) -> Result<usize, ViewError> {
+    fn step(&self, publish: &impl Fn(&[Change], &State)) -> Result<usize, ViewError> {
         let (count, answers, changes) = {
             let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
             let count = state.follow(FRAMES_MAX)?;
@@ -265,7 +264,7 @@ impl Market {
             self.deliver(&answers);
         }
         if !changes.is_empty() {
-            hub.tell_accounts(&changes, &self.read());
+            publish(&changes, &self.read());
         }
         Ok(count)
     }

@@ -4,11 +4,11 @@ use std::io::{self, Write as _};
 
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
+use rialto_broker::failure::Failure;
 use utoipa::openapi::security::{ApiKey, ApiKeyValue, SecurityScheme};
 use utoipa::openapi::{Content, Ref, ResponseBuilder};
 use utoipa::{Modify, OpenApi};
 
-use crate::Failure;
 use crate::rest::{account, applications, candles, market, orders, statement};
 
 #[derive(OpenApi)]

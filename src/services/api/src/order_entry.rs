@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use axum::http::StatusCode;
+use rialto_broker::ledger::Answer;
 use rialto_broker::session::{ANSWER_MAX, Keeper, Trade};
 use rialto_client::{ClientError, Credentials, SessionClient};
 use rialto_protocol::types::{OrderRef, Quantity, UserRefNum};
@@ -18,7 +19,6 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
 use crate::error::ApiError;
-use crate::ledger::Answer;
 use crate::market::{Market, Request};
 
 /// Requests that may wait for their turn.

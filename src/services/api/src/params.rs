@@ -6,10 +6,14 @@ use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
 use axum::http::header::CONTENT_TYPE;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
+use rialto_market_data::views::Resolution;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize as _, Deserializer};
 
 use crate::error::ApiError;
+
+/// Maximum page size.
+const LIMIT_MAX: u16 = 1_000;
 
 /// The parameters after the `?` of an address.
 #[derive(Clone, Copy, Debug)]
@@ -66,6 +70,22 @@ pub(crate) fn whole<'de, D: Deserializer<'de>>(input: D) -> Result<Option<u64>, 
     let number = Option::<u64>::deserialize(input)?;
     let is_too_large = number.is_some_and(|number| i64::try_from(number).is_err());
     if is_too_large { Err(D::Error::custom("number too large")) } else { Ok(number) }
+}
+
+/// The number of items that a caller wants, or the `usual` one.
+pub(crate) fn limit(asked: Option<u16>, usual: u16) -> Result<usize, ApiError> {
+    let limit = asked.unwrap_or(usual);
+    let is_valid = (1..=LIMIT_MAX).contains(&limit);
+    let wrong = || ApiError::invalid("INVALID_LIMIT", "limit must be from 1 to 1000");
+    is_valid.then_some(limit.into()).ok_or_else(wrong)
+}
+
+/// The resolution of a name.
+pub(crate) fn resolution(name: &str) -> Result<Resolution, ApiError> {
+    name.parse().map_err(|_| {
+        let message = "resolution must be 1s, 1m, 5m, 15m, 30m, 1h or 1d";
+        ApiError::invalid("INVALID_RESOLUTION", message)
+    })
 }
 
 fn is_json(headers: &HeaderMap) -> bool {

@@ -19,7 +19,7 @@ static START: LazyLock<u64> = LazyLock::new(|| real_time().0 / 1_000);
 static COUNT: AtomicU64 = AtomicU64::new(0);
 
 /// Numbers a request and its answer.
-pub(crate) async fn number(request: Request, next: Next) -> Response {
+pub(crate) async fn assign(request: Request, next: Next) -> Response {
     let number = format!("{:x}-{:x}", *START, COUNT.fetch_add(1, Ordering::Relaxed));
     let header = HeaderValue::from_str(&number).expect("hexadecimal digits and a dash");
     let mut response = NUMBER.scope(number, next.run(request)).await;

@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use rialto_broker::failure::Failure;
 use rialto_broker::session::Keeper;
 use rialto_broker::tls;
 use rialto_client::Credentials;
@@ -23,16 +24,17 @@ use tokio::runtime::Builder;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::Failure;
-use crate::admission::{Names, Seen};
-use crate::app::{App, router};
-use crate::exchange::{Desk, Exchange};
+use crate::app::App;
 use crate::history::History;
+use crate::host_allowlist::HostAllowlist;
 use crate::hub::{Counters, Hub};
 use crate::keys::{Caller, Keys};
-use crate::limits::Limits;
 use crate::market::{Market, Source};
-use crate::rest::applications::Applications;
+use crate::onboarding::Applications;
+use crate::order_entry::{Desk, Exchange};
+use crate::rate_limit::Limits;
+use crate::replay::Seen;
+use crate::router::router;
 use crate::server::{Door, Places, serve};
 use crate::sessions::Sessions;
 
@@ -188,7 +190,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         keys,
         sessions: Sessions::default(),
         limits: Limits::new(args.rate),
-        names: Names(args.name.clone()),
+        names: HostAllowlist(args.name.clone()),
         history: args.history.as_ref().map(History::new),
         seen: Seen::default(),
         is_secure: tls.is_some(),
@@ -196,7 +198,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let follower = {
         let (market, hub, stop) = (Arc::clone(&market), Arc::clone(&hub), Arc::clone(&stop));
         thread::Builder::new().name("follower".to_owned()).spawn(move || {
-            let followed = market.follow(&hub);
+            let followed = market.follow(|changes, state| hub.tell_accounts(changes, state));
             // Without the market there is nothing to serve.
             stop.store(true, Ordering::Relaxed);
             followed

@@ -27,7 +27,7 @@ use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt as _;
 
 use crate::error::ApiError;
-use crate::trace;
+use crate::request_id;
 
 /// Longest wait for the head of a request, also between two requests of a connection.
 const HEAD_MAX: Duration = Duration::from_secs(15);
@@ -106,7 +106,7 @@ pub(crate) async fn serve(
     let listener = TcpListener::from_std(listener)?;
     let guests = Arc::new(Guests { places, present: Mutex::default() });
     let outside = Arc::new(Semaphore::new(OUTSIDE_MAX));
-    let full = Router::new().fallback(no_place).layer(from_fn(trace::number));
+    let full = Router::new().fallback(no_place).layer(from_fn(request_id::assign));
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,

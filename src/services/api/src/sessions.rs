@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use axum::http::HeaderMap;
 use axum::http::header::COOKIE;
+use rialto_broker::failure::Failure;
 
-use crate::Failure;
 use crate::keys::{Caller, random_digits};
 
 const NAME: &str = "rialto-session";

@@ -16,7 +16,7 @@ use crate::app::App;
 use crate::error::ApiError;
 use crate::hub::{Channel, Next, Outbox, Topic};
 use crate::keys::Caller;
-use crate::rest::candles;
+use crate::params;
 
 /// A client that takes longer to receive a message is disconnected.
 const SEND_MAX: Duration = Duration::from_secs(10);
@@ -142,7 +142,7 @@ impl Client {
                     Channel::Trades => Topic::Trades(symbol()?),
                     Channel::Candles => {
                         let resolution = resolution.as_deref().unwrap_or("1m");
-                        Topic::Candles(symbol()?, candles::resolution(resolution)?)
+                        Topic::Candles(symbol()?, params::resolution(resolution)?)
                     }
                     Channel::Ticker => Topic::Ticker(symbol()?),
                     Channel::Stats => Topic::Stats,

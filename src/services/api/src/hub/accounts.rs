@@ -1,13 +1,13 @@
 //! What an account's owner sees: balances, open orders, executions.
 
+use rialto_broker::ledger::Change;
 use rialto_protocol::types::AccountId;
 use serde_json::{Map, Value, json};
 
-use super::Topic;
-use crate::ledger::Change;
+use super::topic::Topic;
 use crate::market::State;
 use crate::number::{decimal, plain};
-use crate::rest::views;
+use crate::views;
 
 /// Executions in a reader's first picture.
 const FILLS_FIRST: usize = 200;

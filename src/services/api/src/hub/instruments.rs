@@ -3,11 +3,12 @@
 use std::cmp::Reverse;
 
 use rialto_market_data::views::{Candle, Instrument, Resolution};
-use rialto_protocol::types::{Nanos, Phase, Price, Symbol};
+use rialto_protocol::types::{Nanos, Price, Symbol};
 use serde_json::{Map, Value, json};
 
 use crate::market::State;
-use crate::number::{Scale, decimal, millis, plain};
+use crate::number::{Scale, decimal, plain};
+use crate::views::{name, phase, phase_name};
 
 /// Rows that a screen has room for.
 const ROWS_MAX: usize = 60;
@@ -129,33 +130,4 @@ fn closes(state: &State, instrument: &Instrument) -> Value {
     let skipped = candles.len().saturating_sub(CLOSES_MAX);
     let closes = candles.iter().skip(skipped).map(|candle| plain(&scale.price(candle.close)));
     closes.map(Value::Number).collect()
-}
-
-/// What people call an instrument.
-pub(crate) fn name(instrument: &Instrument) -> String {
-    let name = String::from_utf8_lossy(&instrument.defined.event.display_symbol);
-    let name = name.trim_matches([' ', '\0']);
-    if name.is_empty() { instrument.symbol().text() } else { name.to_owned() }
-}
-
-pub(crate) fn phase(instrument: &Instrument) -> Option<Phase> {
-    instrument.action.as_ref().and_then(|told| Phase::from_byte(told.event.phase))
-}
-
-pub(crate) const fn phase_name(phase: Phase) -> &'static str {
-    match phase {
-        Phase::PreOpen => "PRE_OPEN",
-        Phase::OpeningAuction => "OPENING_AUCTION",
-        Phase::Continuous => "CONTINUOUS",
-        Phase::VolatilityAuction => "VOLATILITY_AUCTION",
-        Phase::Halted => "HALTED",
-        Phase::ReopeningAuction => "REOPENING_AUCTION",
-        Phase::ClosingAuction => "CLOSING_AUCTION",
-        Phase::Closed => "CLOSED",
-    }
-}
-
-/// Milliseconds at which the instrument's phase began.
-pub(crate) fn phase_since(instrument: &Instrument) -> Option<u64> {
-    instrument.action.as_ref().map(|told| millis(told.time))
 }

@@ -3,13 +3,14 @@
 //!
 //! Changes of accounts are sent at once, by the thread that follows the log.
 
+mod accounts;
 mod book;
 mod host;
 mod instruments;
 mod outbox;
-mod private;
 mod stats;
 mod tape;
+mod topic;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -18,34 +19,16 @@ use axum::extract::ws::Utf8Bytes;
 use book::Levels;
 pub(crate) use host::Checks;
 use instruments::Rows;
-pub(crate) use instruments::{name, phase, phase_name, phase_since};
-pub(crate) use outbox::{Channel, Next, Outbox};
-use rialto_market_data::views::Resolution;
-use rialto_protocol::types::{AccountId, Nanos, SessionId, Symbol};
+pub(crate) use outbox::{Next, Outbox};
+use rialto_broker::ledger::Change;
+use rialto_protocol::types::{Nanos, SessionId, Symbol};
 use serde_json::{Value, json};
 pub(crate) use stats::Counters;
-pub(crate) use tape::side_name;
 use tape::{Candles, Tape};
+pub(crate) use topic::{Channel, Topic};
 
-use crate::ledger::Change;
 use crate::market::State;
-use crate::rest::market::ticker_of;
-
-/// Something to subscribe to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Topic {
-    Instruments,
-    /// So many price levels of each side.
-    Book(Symbol, u16),
-    Trades(Symbol),
-    Candles(Symbol, Resolution),
-    Ticker(Symbol),
-    Stats,
-    Host,
-    Account(AccountId),
-    Orders(AccountId),
-    Fills(AccountId),
-}
+use crate::views::ticker_of;
 
 /// What the readers of a topic have got so far.
 #[derive(Debug)]
@@ -90,39 +73,6 @@ struct Subjects {
     session: Option<SessionId>,
 }
 
-impl Topic {
-    pub(crate) const fn channel(self) -> Channel {
-        match self {
-            Self::Instruments => Channel::Instruments,
-            Self::Book(..) => Channel::Book,
-            Self::Trades(_) => Channel::Trades,
-            Self::Candles(..) => Channel::Candles,
-            Self::Ticker(_) => Channel::Ticker,
-            Self::Stats => Channel::Stats,
-            Self::Host => Channel::Host,
-            Self::Account(_) => Channel::Account,
-            Self::Orders(_) => Channel::Orders,
-            Self::Fills(_) => Channel::Fills,
-        }
-    }
-
-    /// The content at its first reader, from which the next changes are counted.
-    fn content(self, state: &State, checks: &Checks) -> Content {
-        match self {
-            Self::Instruments => Content::Instruments(Rows::new(state)),
-            Self::Book(symbol, depth) => Content::Book(Levels::new(state, symbol, depth)),
-            Self::Trades(symbol) => Content::Trades(Tape::new(state, symbol)),
-            Self::Candles(symbol, resolution) => {
-                Content::Candles(Candles::new(state, symbol, resolution))
-            }
-            Self::Ticker(symbol) => Content::Ticker(symbol, ticker(state, symbol)),
-            Self::Stats => Content::Stats,
-            Self::Host => Content::Host(checks.get()),
-            Self::Account(_) | Self::Orders(_) | Self::Fills(_) => Content::Private,
-        }
-    }
-}
-
 impl Hub {
     pub(crate) fn new(counters: Counters) -> Self {
         Self { subjects: Mutex::default(), counters, checks: Checks::default() }
@@ -134,7 +84,7 @@ impl Hub {
         let mut subjects = self.lock();
         subjects.leave(outbox, Some(topic.channel()));
         let subject = subjects.by_topic.entry(topic).or_insert_with(|| {
-            let content = topic.content(state, &self.checks);
+            let content = Content::new(topic, state, &self.checks);
             Subject { content, readers: Vec::new() }
         });
         let picture = subject.content.picture(topic, state, &self.counters);
@@ -166,7 +116,7 @@ impl Hub {
         for (&topic, subject) in &mut subjects.by_topic {
             let is_private = matches!(subject.content, Content::Private);
             let (kind, news) = if is_new_day && !is_private {
-                subject.content = topic.content(state, &self.checks);
+                subject.content = Content::new(topic, state, &self.checks);
                 ("snapshot", Some(subject.content.picture(topic, state, &self.counters)))
             } else {
                 subject.content.news(state, self, due, is_second)
@@ -182,14 +132,14 @@ impl Hub {
         if changes.contains(&Change::Day) {
             for (&topic, subject) in &mut subjects.by_topic {
                 if let Content::Private = subject.content {
-                    let message = text(topic, "snapshot", private::picture(topic, state));
+                    let message = text(topic, "snapshot", accounts::picture(topic, state));
                     subject.tell(topic, u64::MAX, &message);
                 }
             }
             return;
         }
         for (&topic, subject) in &mut subjects.by_topic {
-            if let Some((kind, news)) = private::news(topic, changes, state) {
+            if let Some((kind, news)) = accounts::news(topic, changes, state) {
                 subject.tell(topic, state.view().sequence(), &text(topic, kind, news));
             }
         }
@@ -222,6 +172,22 @@ impl Subject {
 }
 
 impl Content {
+    /// The content at its first reader, from which the next changes are counted.
+    fn new(topic: Topic, state: &State, checks: &Checks) -> Self {
+        match topic {
+            Topic::Instruments => Self::Instruments(Rows::new(state)),
+            Topic::Book(symbol, depth) => Self::Book(Levels::new(state, symbol, depth)),
+            Topic::Trades(symbol) => Self::Trades(Tape::new(state, symbol)),
+            Topic::Candles(symbol, resolution) => {
+                Self::Candles(Candles::new(state, symbol, resolution))
+            }
+            Topic::Ticker(symbol) => Self::Ticker(symbol, ticker(state, symbol)),
+            Topic::Stats => Self::Stats,
+            Topic::Host => Self::Host(checks.get()),
+            Topic::Account(_) | Topic::Orders(_) | Topic::Fills(_) => Self::Private,
+        }
+    }
+
     fn picture(&self, topic: Topic, state: &State, counters: &Counters) -> Value {
         match self {
             Self::Instruments(rows) => rows.picture(),
@@ -231,7 +197,7 @@ impl Content {
             Self::Ticker(_, ticker) => ticker.clone(),
             Self::Stats => counters.picture(),
             Self::Host(checks) => json!({ "checks": checks }),
-            Self::Private => private::picture(topic, state),
+            Self::Private => accounts::picture(topic, state),
         }
     }
 

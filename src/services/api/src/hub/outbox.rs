@@ -7,20 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use axum::extract::ws::Utf8Bytes;
 use tokio::sync::Notify;
 
-/// A channel of the WebSocket.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Channel {
-    Instruments,
-    Book,
-    Trades,
-    Candles,
-    Ticker,
-    Stats,
-    Host,
-    Account,
-    Orders,
-    Fills,
-}
+use super::topic::Channel;
 
 /// Most bytes of changes that wait. A channel whose next change does not fit loses its changes.
 const WAITING_MAX: usize = 256 * 1024;
@@ -46,36 +33,6 @@ pub(crate) enum Next {
     Send(Utf8Bytes),
     /// The client needs a new picture of the channel.
     Renew(Channel),
-}
-
-impl Channel {
-    pub(crate) const ALL: [Self; 10] = [
-        Self::Instruments,
-        Self::Book,
-        Self::Trades,
-        Self::Candles,
-        Self::Ticker,
-        Self::Stats,
-        Self::Host,
-        Self::Account,
-        Self::Orders,
-        Self::Fills,
-    ];
-
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Self::Instruments => "instruments",
-            Self::Book => "book",
-            Self::Trades => "trades",
-            Self::Candles => "candles",
-            Self::Ticker => "ticker",
-            Self::Stats => "stats",
-            Self::Host => "host",
-            Self::Account => "account",
-            Self::Orders => "orders",
-            Self::Fills => "fills",
-        }
-    }
 }
 
 impl Outbox {

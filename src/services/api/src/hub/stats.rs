@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
+use rialto_broker::ledger::Totals;
 use rialto_runtime::agent::{STAGES, real_time};
 use rialto_runtime::counters::{CounterReader, sums};
 use serde_json::{Value, json};
 
-use crate::ledger::Totals;
 use crate::market::State;
 use crate::number::millis;
 

@@ -1,12 +1,12 @@
 //! The last trades and the candles of an instrument, and their changes.
 
-use rialto_engine::matching::BookSide;
 use rialto_market_data::views::{Candle, Instrument, Resolution, Trade};
 use rialto_protocol::types::{MatchNumber, Nanos, Symbol};
 use serde_json::{Value, json};
 
 use crate::market::State;
 use crate::number::{Scale, millis};
+use crate::views::side_name;
 
 /// Trades and candles in a reader's first picture.
 const TRADES_FIRST: usize = 60;
@@ -154,11 +154,4 @@ fn candles_since(
         tracing::error!("candles of {symbol}: {error}");
         Vec::new()
     })
-}
-
-pub(crate) const fn side_name(side: BookSide) -> &'static str {
-    match side {
-        BookSide::Bids => "BUY",
-        BookSide::Asks => "SELL",
-    }
 }

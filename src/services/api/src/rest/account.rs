@@ -8,21 +8,20 @@ use axum::extract::{Extension, State};
 use axum::http::header::{LOCATION, SET_COOKIE};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{AppendHeaders, IntoResponse as _, Response};
+use rialto_broker::failure::Failure;
 use rialto_market_data::views::Instrument;
 use rialto_protocol::types::{AccountStatus, Nanos};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::market::limit;
-use super::views::{self, Execution};
-use crate::Failure;
 use crate::admission::Owner;
 use crate::app::App;
 use crate::error::{ApiError, Problem};
 use crate::history::{Asked, Subject};
 use crate::keys::Caller;
 use crate::number::{decimal, nanos};
-use crate::params::{Params, whole};
+use crate::params::{Params, limit, whole};
+use crate::views::{self, Execution};
 
 /// Executions in an answer, if the caller names no number.
 const LIMIT: u16 = 500;
@@ -156,7 +155,9 @@ pub(crate) async fn executions(
         after: asked.cursor.unwrap_or(0),
         limit,
     };
-    let earlier = earlier.earlier(&app, Subject::Executions, views::past_execution).await?;
+    let earlier = earlier
+        .earlier(&app.market, app.history.as_ref(), Subject::Executions, views::past_execution)
+        .await?;
     let state = app.market.read();
     let fills = state.ledger.account(number).map(|account| &account.fills[..]);
     let fills = fills.unwrap_or_default();

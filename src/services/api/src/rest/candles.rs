@@ -5,16 +5,14 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use rialto_market_data::views::Resolution;
 use rialto_protocol::types::Nanos;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::market::limit;
 use crate::app::App;
 use crate::error::{ApiError, Problem};
 use crate::number::{Scale, millis, nanos};
-use crate::params::{Params, whole};
+use crate::params::{Params, limit, resolution, whole};
 
 /// Candles in an answer, if the caller names no number.
 const LIMIT: u16 = 500;
@@ -83,12 +81,4 @@ pub(crate) async fn candles(
     });
     let candles = candles.collect();
     Ok(Json(Candles { symbol: instrument.symbol().text(), resolution: resolution.name(), candles }))
-}
-
-/// The resolution of a name.
-pub(crate) fn resolution(name: &str) -> Result<Resolution, ApiError> {
-    name.parse().map_err(|_| {
-        let message = "resolution must be 1s, 1m, 5m, 15m, 30m, 1h or 1d";
-        ApiError::invalid("INVALID_RESOLUTION", message)
-    })
 }

@@ -12,17 +12,16 @@ use utoipa::{IntoParams, ToSchema};
 
 use crate::app::App;
 use crate::error::{ApiError, Problem};
-use crate::hub::{name, phase, phase_name, phase_since, side_name};
-use crate::market::{State as MarketState, TAPE_MAX};
+use crate::market::TAPE_MAX;
 use crate::number::{Scale, decimal, millis};
-use crate::params::Params;
+use crate::params::{Params, limit};
+use crate::views::{Ticker, name, phase, phase_name, phase_since, side_name, ticker_of};
 
 /// Price levels of each side of a book, if the caller names no number.
 const DEPTH: u16 = 20;
 const DEPTH_MAX: u16 = 500;
 /// Products and trades in an answer, if the caller names no number.
 const LIMIT: u16 = 100;
-const LIMIT_MAX: u16 = 1_000;
 
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -285,31 +284,6 @@ pub(crate) struct TickerQuery {
     symbol: String,
 }
 
-#[derive(Debug, Serialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Ticker {
-    symbol: String,
-    phase: Option<&'static str>,
-    /// The last trade's price. This and the figures of the day are absent as long as nothing was
-    /// traded.
-    last: Option<String>,
-    /// Where prices are measured from before the first trade.
-    previous: String,
-    open: Option<String>,
-    high: Option<String>,
-    low: Option<String>,
-    /// Shares traded today.
-    volume: String,
-    /// Trades today.
-    trades: u64,
-    /// The best offer of buyers: price and shares.
-    #[schema(value_type = Option<Vec<String>>)]
-    bid: Option<[String; 2]>,
-    /// The best offer of sellers.
-    #[schema(value_type = Option<Vec<String>>)]
-    ask: Option<[String; 2]>,
-}
-
 /// The day of an instrument at a glance.
 #[utoipa::path(get, path = "/v1/marketdata/ticker", tag = "market", params(TickerQuery), responses(
     (status = 200, body = Ticker),
@@ -322,36 +296,6 @@ pub(crate) async fn ticker(
     let state = app.market.read();
     let instrument = state.find(&asked.symbol)?;
     Ok(Json(ticker_of(&state, instrument)))
-}
-
-pub(crate) fn ticker_of(state: &MarketState, instrument: &Instrument) -> Ticker {
-    let scale = Scale::of(instrument);
-    let day = state.trades().day(instrument.id());
-    let best = |side| {
-        let level = state.view().books().best(instrument.id(), side)?;
-        Some([scale.price(level.price), level.quantity.to_string()])
-    };
-    Ticker {
-        symbol: instrument.symbol().text(),
-        phase: phase(instrument).map(phase_name),
-        last: state.trades().last(instrument.id()).map(|trade| scale.price(trade.price)),
-        previous: scale.price(instrument.defined.event.reference_price),
-        open: day.map(|day| scale.price(day.open)),
-        high: day.map(|day| scale.price(day.high)),
-        low: day.map(|day| scale.price(day.low)),
-        volume: day.map_or(0, |day| day.volume).to_string(),
-        trades: day.map_or(0, |day| day.trades),
-        bid: best(BookSide::Bids),
-        ask: best(BookSide::Asks),
-    }
-}
-
-/// The number of items that a caller wants, or the `usual` one.
-pub(crate) fn limit(asked: Option<u16>, usual: u16) -> Result<usize, ApiError> {
-    let limit = asked.unwrap_or(usual);
-    let is_valid = (1..=LIMIT_MAX).contains(&limit);
-    let wrong = || ApiError::invalid("INVALID_LIMIT", "limit must be from 1 to 1000");
-    is_valid.then_some(limit.into()).ok_or_else(wrong)
 }
 
 #[cfg(test)]

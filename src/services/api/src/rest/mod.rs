@@ -8,4 +8,3 @@ pub(crate) mod candles;
 pub(crate) mod market;
 pub(crate) mod orders;
 pub(crate) mod statement;
-pub(crate) mod views;

@@ -6,6 +6,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::header::LOCATION;
 use axum::http::{HeaderName, StatusCode};
+use rialto_broker::ledger::{self, Answer, Status};
 use rialto_market_data::views::Instrument;
 use rialto_protocol::types::{
     AccountId, ClOrdId, ClientOrderId, Nanos, OrderRef, Price, Quantity, RejectReason,
@@ -15,18 +16,16 @@ use rialto_protocol::wire::ouch::{Enter, Options, Replace};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::market::limit;
-use super::views::{self, Execution, Order};
 use crate::admission::{Owner, Trader};
 use crate::app::App;
 use crate::error::{ApiError, Problem};
-use crate::exchange::{Answered, Wish};
 use crate::history::{self, Asked, Subject};
-use crate::ledger::{self, Answer, Status};
 use crate::market::State as MarketState;
 use crate::number::{Scale, nanos, parse};
-use crate::params::{Body, Params, PathParams, whole};
-use crate::refusal::refused;
+use crate::order_entry::{Answered, Wish};
+use crate::params::{Body, Params, PathParams, limit, whole};
+use crate::rejects::refused;
+use crate::views::{self, Execution, Order};
 
 /// Orders in an answer, if the caller names no number.
 const LIMIT: u16 = 100;
@@ -328,7 +327,9 @@ pub(crate) async fn show(
         find(&state, account, &id).and_then(|order| view(&state, order))
     };
     let Some(number) = parse(&id, 0).filter(|_| today.is_err()) else { return today };
-    match history::order(&app, account, number, views::past_order).await? {
+    match history::order(&app.market, app.history.as_ref(), account, number, views::past_order)
+        .await?
+    {
         Some(order) => Ok(Json(order)),
         None => today,
     }
@@ -520,7 +521,9 @@ pub(crate) async fn list(
         after: asked.after.unwrap_or(0),
         limit,
     };
-    let earlier = earlier.earlier(&app, Subject::Orders, views::past_order).await?;
+    let earlier = earlier
+        .earlier(&app.market, app.history.as_ref(), Subject::Orders, views::past_order)
+        .await?;
     let state = app.market.read();
     let entered = state.ledger.account(account).map(|account| &account.orders[..]);
     let entered = entered.unwrap_or_default();

@@ -1,11 +1,11 @@
 //! Orders and executions as callers see them, in REST and on the WebSocket alike.
 
+use rialto_broker::ledger::{self, Status};
 use rialto_protocol::types::{Nanos, Price, Side, TimeInForce};
 use rialto_reporter::Record;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::ledger::{self, Status};
 use crate::market::State;
 use crate::number::{Scale, decimal, millis};
 

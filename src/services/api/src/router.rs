@@ -1,0 +1,75 @@
+//! The routes, and the middleware that every request passes through.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::Request;
+use axum::http::header::{
+    CONTENT_SECURITY_POLICY, HeaderName, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
+};
+use axum::http::{HeaderValue, StatusCode};
+use axum::middleware::{Next, from_fn, from_fn_with_state};
+use axum::response::Response;
+use axum::routing::{get, post};
+use tower_http::catch_panic::CatchPanicLayer;
+
+use crate::admission::admit;
+use crate::app::App;
+use crate::error::ApiError;
+use crate::rest::{account, applications, candles, market, orders, statement};
+use crate::{openapi, page, request_id, stream};
+
+/// Headers of every answer. Those of `cross-origin` isolate the page from others. Browsers give
+/// such a page a clock with steps of 5 instead of 100 microseconds.
+const HEADERS: [(HeaderName, &str); 6] = [
+    (CONTENT_SECURITY_POLICY, "default-src 'self'; frame-ancestors 'none'"),
+    (HeaderName::from_static("cross-origin-opener-policy"), "same-origin"),
+    (HeaderName::from_static("cross-origin-embedder-policy"), "require-corp"),
+    (HeaderName::from_static("cross-origin-resource-policy"), "same-origin"),
+    (REFERRER_POLICY, "no-referrer"),
+    (X_CONTENT_TYPE_OPTIONS, "nosniff"),
+];
+
+pub(crate) fn router(app: Arc<App>) -> Router {
+    Router::new()
+        .route("/v1/time", get(market::time))
+        .route("/v1/status", get(market::status))
+        .route("/v1/products", get(market::products))
+        .route("/v1/marketdata/orderBook/L2", get(market::book))
+        .route("/v1/marketdata/trades", get(market::trades))
+        .route("/v1/marketdata/ticker", get(market::ticker))
+        .route("/v1/marketdata/candles", get(candles::candles))
+        .route("/v1/order", post(orders::enter))
+        .route("/v1/order/{id}", get(orders::show).delete(orders::cancel).put(orders::replace))
+        .route("/v1/orders", get(orders::list))
+        .route("/v1/execution", get(account::executions))
+        .route("/v1/account", get(account::show))
+        .route("/v1/account/statement", get(statement::show))
+        .route("/v1/session", post(account::invite).delete(account::sign_out))
+        .route("/v1/application", post(applications::apply))
+        .route("/v1/application/{id}", get(applications::show))
+        .route("/v1/stream", get(stream::open))
+        .route("/sign-in", get(account::sign_in))
+        .route("/openapi.json", get(openapi::show))
+        .fallback_service(get(page::show))
+        .method_not_allowed_fallback(wrong_method)
+        .layer(from_fn_with_state(Arc::clone(&app), admit))
+        .with_state(app)
+        .layer(CatchPanicLayer::new())
+        .layer(from_fn(finish))
+}
+
+/// Gives the answer to a request its number and the headers that every answer has. One layer for
+/// all: each costs some memory and time with every request.
+async fn finish(request: Request, next: Next) -> Response {
+    let mut response = request_id::assign(request, next).await;
+    for (name, value) in HEADERS {
+        response.headers_mut().insert(name, HeaderValue::from_static(value));
+    }
+    response
+}
+
+async fn wrong_method() -> ApiError {
+    let message = "this address has other methods; the header Allow lists them";
+    ApiError::new(StatusCode::METHOD_NOT_ALLOWED, "METHOD_NOT_ALLOWED", message)
+}

@@ -1,0 +1,93 @@
+//! Instruments and tickers as clients see them.
+
+use rialto_engine::matching::BookSide;
+use rialto_market_data::views::Instrument;
+use rialto_protocol::types::Phase;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::market::State;
+use crate::number::{Scale, millis};
+
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Ticker {
+    symbol: String,
+    phase: Option<&'static str>,
+    /// The last trade's price. This and the figures of the day are absent as long as nothing was
+    /// traded.
+    last: Option<String>,
+    /// Where prices are measured from before the first trade.
+    previous: String,
+    open: Option<String>,
+    high: Option<String>,
+    low: Option<String>,
+    /// Shares traded today.
+    volume: String,
+    /// Trades today.
+    trades: u64,
+    /// The best offer of buyers: price and shares.
+    #[schema(value_type = Option<Vec<String>>)]
+    bid: Option<[String; 2]>,
+    /// The best offer of sellers.
+    #[schema(value_type = Option<Vec<String>>)]
+    ask: Option<[String; 2]>,
+}
+
+pub(crate) fn ticker_of(state: &State, instrument: &Instrument) -> Ticker {
+    let scale = Scale::of(instrument);
+    let day = state.trades().day(instrument.id());
+    let best = |side| {
+        let level = state.view().books().best(instrument.id(), side)?;
+        Some([scale.price(level.price), level.quantity.to_string()])
+    };
+    Ticker {
+        symbol: instrument.symbol().text(),
+        phase: phase(instrument).map(phase_name),
+        last: state.trades().last(instrument.id()).map(|trade| scale.price(trade.price)),
+        previous: scale.price(instrument.defined.event.reference_price),
+        open: day.map(|day| scale.price(day.open)),
+        high: day.map(|day| scale.price(day.high)),
+        low: day.map(|day| scale.price(day.low)),
+        volume: day.map_or(0, |day| day.volume).to_string(),
+        trades: day.map_or(0, |day| day.trades),
+        bid: best(BookSide::Bids),
+        ask: best(BookSide::Asks),
+    }
+}
+
+/// What people call an instrument.
+pub(crate) fn name(instrument: &Instrument) -> String {
+    let name = String::from_utf8_lossy(&instrument.defined.event.display_symbol);
+    let name = name.trim_matches([' ', '\0']);
+    if name.is_empty() { instrument.symbol().text() } else { name.to_owned() }
+}
+
+pub(crate) fn phase(instrument: &Instrument) -> Option<Phase> {
+    instrument.action.as_ref().and_then(|told| Phase::from_byte(told.event.phase))
+}
+
+pub(crate) const fn phase_name(phase: Phase) -> &'static str {
+    match phase {
+        Phase::PreOpen => "PRE_OPEN",
+        Phase::OpeningAuction => "OPENING_AUCTION",
+        Phase::Continuous => "CONTINUOUS",
+        Phase::VolatilityAuction => "VOLATILITY_AUCTION",
+        Phase::Halted => "HALTED",
+        Phase::ReopeningAuction => "REOPENING_AUCTION",
+        Phase::ClosingAuction => "CLOSING_AUCTION",
+        Phase::Closed => "CLOSED",
+    }
+}
+
+/// Milliseconds at which the instrument's phase began.
+pub(crate) fn phase_since(instrument: &Instrument) -> Option<u64> {
+    instrument.action.as_ref().map(|told| millis(told.time))
+}
+
+pub(crate) const fn side_name(side: BookSide) -> &'static str {
+    match side {
+        BookSide::Bids => "BUY",
+        BookSide::Asks => "SELL",
+    }
+}
