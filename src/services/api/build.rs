@@ -1,5 +1,4 @@
-//! Puts the files of the page into the program: their bytes, and for each a tag that changes with
-//! them.
+//! Embeds the web page's files in the program, each with an `ETag` computed from its content.
 
 use std::env;
 use std::fmt::Write as _;
@@ -9,7 +8,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 const PAGE: &str = "page";
-/// What a browser asks for. The others are for those who work on the page.
+/// Extensions of the files that are served. The other files are for development.
 const SERVED: [&str; 4] = ["css", "html", "js", "svg"];
 
 fn main() -> io::Result<()> {
@@ -25,7 +24,7 @@ fn main() -> io::Result<()> {
         hasher.write(&fs::read(&path)?);
         let name = path.strip_prefix(&root).expect("it was found there").display().to_string();
         let tag = format!("\"{:016x}\"", hasher.finish());
-        // The compiler finds the file, so a directory that was moved can be built again.
+        // The compiler resolves the path, so the build still works after the directory is moved.
         let file = format!("/{PAGE}/{name}");
         let _infallible = writeln!(
             text,

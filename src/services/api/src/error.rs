@@ -1,4 +1,4 @@
-//! Errors as callers see them: a status of HTTP, a stable code, and words for a person.
+//! Errors as clients see them: an HTTP status, a stable code and a human-readable message.
 
 use axum::Json;
 use axum::http::header::RETRY_AFTER;
@@ -9,26 +9,26 @@ use utoipa::ToSchema;
 
 use crate::request_id;
 
-/// Why a request was not carried out.
+/// A failed request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ApiError {
     pub(crate) status: StatusCode,
     pub(crate) code: &'static str,
     pub(crate) message: String,
-    /// Seconds after which it may be tried again.
+    /// The Retry-After header, in seconds.
     pub(crate) retry_after: Option<u32>,
 }
 
-/// The body of every answer that is an error.
+/// The body of every error response.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Problem {
-    /// What is wrong, for programs. Codes never change their meaning.
+    /// Machine-readable error code. Codes never change their meaning.
     #[schema(example = "UNKNOWN_SYMBOL")]
     code: &'static str,
-    /// What is wrong, for people. Its words may change.
+    /// Human-readable message. Its wording may change.
     message: String,
-    /// The request's number, also in the header X-Request-Id.
+    /// The request id, also in the X-Request-Id header.
     request_id: String,
 }
 
@@ -37,12 +37,12 @@ impl ApiError {
         Self { status, code, message: message.into(), retry_after: None }
     }
 
-    /// A field or parameter that is wrong whatever the state of the market.
+    /// A 400 error: a field or parameter is invalid regardless of the market's state.
     pub(crate) fn invalid(code: &'static str, message: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, code, message)
     }
 
-    pub(crate) const fn after(mut self, seconds: u32) -> Self {
+    pub(crate) const fn with_retry_after(mut self, seconds: u32) -> Self {
         self.retry_after = Some(seconds);
         self
     }

@@ -1,5 +1,5 @@
-//! Earlier trading days, from a reporter's database. The market that this program follows has only
-//! today's orders and executions.
+//! Earlier trading days, from a reporter's database. The in-memory market has only today's orders
+//! and executions.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -15,76 +15,76 @@ use crate::error::ApiError;
 use crate::market::{Market, State};
 use crate::number::nanos;
 
-/// Questions that the database answers at a time.
-const QUESTIONS_MAX: usize = 8;
-/// Longest wait of a question for its turn.
-const TURN_MAX: Duration = Duration::from_secs(5);
+/// Maximum number of concurrent queries.
+const QUERIES_MAX: usize = 8;
+/// Maximum time that a query waits for a permit.
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A reporter's database, which this program can only read.
+/// Read-only access to a reporter's database.
 #[derive(Debug)]
 pub(crate) struct History {
     database: Location,
-    turns: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
-/// A part of an account's orders or executions, as a caller asks for it.
+/// Filters and pagination of a query for an account's orders or executions.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Asked {
+pub(crate) struct PageQuery {
     pub(crate) account: AccountId,
     pub(crate) instrument: Option<InstrumentId>,
     pub(crate) order: Option<u64>,
-    /// Milliseconds since 1970.
+    /// Unix milliseconds.
     pub(crate) start: Option<u64>,
     pub(crate) end: Option<u64>,
-    /// Only rows of later events than this one.
+    /// The cursor: only rows with a higher event sequence number.
     pub(crate) after: u64,
-    /// The most rows in the answer.
+    /// The page size.
     pub(crate) limit: usize,
 }
 
-/// The rows of earlier days, each with the number of its event.
+/// The rows of earlier days, each with its event's sequence number.
 #[derive(Debug)]
-pub(crate) struct Earlier<T> {
+pub(crate) struct HistoryPage<T> {
     rows: Vec<(u64, T)>,
-    /// The first event of the day that is not in them.
+    /// Sequence number of today's first event; all rows are older.
     today: u64,
 }
 
-/// What to ask a database.
+/// The kind of rows to query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Subject {
+pub(crate) enum RowKind {
     Orders,
     Executions,
 }
 
-impl Subject {
-    fn ask<T>(
+impl RowKind {
+    fn query<T>(
         self,
         reports: &mut Reports,
         past: &Past,
-        read: fn(&Record<'_>) -> T,
+        convert: fn(&Record<'_>) -> T,
     ) -> Result<Vec<(u64, T)>, ReportError> {
         let mut rows = Vec::new();
         let sequence = if self == Self::Orders { "order_number" } else { "sequence" };
-        let see = &mut |row: &Record<'_>| {
-            rows.push((row.integer(sequence).cast_unsigned(), read(row)));
+        let collect = &mut |row: &Record<'_>| {
+            rows.push((row.integer(sequence).cast_unsigned(), convert(row)));
             Ok(())
         };
         match self {
-            Self::Orders => reports.past_orders(past, see)?,
-            Self::Executions => reports.past_executions(past, see)?,
+            Self::Orders => reports.past_orders(past, collect)?,
+            Self::Executions => reports.past_executions(past, collect)?,
         };
         Ok(rows)
     }
 }
 
 impl History {
-    /// Opens the database once, to tell the operator if that fails.
+    /// Opens the database once, to warn the operator early if it is unavailable.
     pub(crate) fn new(database: &Location) -> Self {
         if let Err(error) = Reports::open(database) {
-            tracing::warn!("earlier days cannot be shown yet: {error}");
+            tracing::warn!("cannot open the history database yet: {error}");
         }
-        Self { database: database.clone(), turns: Arc::new(Semaphore::new(QUESTIONS_MAX)) }
+        Self { database: database.clone(), permits: Arc::new(Semaphore::new(QUERIES_MAX)) }
     }
 
     /// The database, or the error of a server that has none.
@@ -95,59 +95,63 @@ impl History {
         })
     }
 
-    /// The rows of `past`. Fails if the database has not got all of them yet.
+    /// The rows that match `past`. Fails if the reporter has not caught up with them yet.
     async fn page<T: Send + 'static>(
         &self,
-        subject: Subject,
+        kind: RowKind,
         past: Past,
-        read: fn(&Record<'_>) -> T,
+        convert: fn(&Record<'_>) -> T,
     ) -> Result<Vec<(u64, T)>, ApiError> {
-        let question = move |reports: &mut Reports| {
+        let run = move |reports: &mut Reports| {
             let (last, time) = reports.reached()?;
             let is_complete = last + 1 >= past.events.end || time >= past.times.end;
-            let rows = subject.ask(reports, &past, read)?;
+            let rows = kind.query(reports, &past, convert)?;
             Ok(is_complete.then_some(rows))
         };
-        let rows = self.ask(question).await?;
-        rows.ok_or_else(|| unavailable("the database has not got all of these days yet"))
+        let rows = self.query(run).await?;
+        rows.ok_or_else(|| {
+            unavailable("the history database has not caught up with these days yet")
+        })
     }
 
-    /// Asks the database a question.
-    pub(crate) async fn ask<T: Send + 'static>(
+    /// Runs a query on a blocking thread.
+    pub(crate) async fn query<T: Send + 'static>(
         &self,
-        question: impl FnOnce(&mut Reports) -> Result<T, ReportError> + Send + 'static,
+        run: impl FnOnce(&mut Reports) -> Result<T, ReportError> + Send + 'static,
     ) -> Result<T, ApiError> {
-        let turn = timeout(TURN_MAX, Arc::clone(&self.turns).acquire_owned()).await;
-        let Ok(Ok(turn)) = turn else { return Err(unavailable("too many ask for earlier days")) };
-        let database = self.database.clone();
-        let asked = move || {
-            // A connection for each question: what one of them leaves behind concerns no other.
-            let answer = question(&mut Reports::open(&database)?);
-            drop(turn);
-            answer
+        let permit = timeout(PERMIT_TIMEOUT, Arc::clone(&self.permits).acquire_owned()).await;
+        let Ok(Ok(permit)) = permit else {
+            return Err(unavailable("too many concurrent history queries"));
         };
-        match tokio::task::spawn_blocking(asked).await {
-            Ok(Ok(answer)) => Ok(answer),
+        let database = self.database.clone();
+        let query = move || {
+            // One connection per query, so that no state leaks between queries.
+            let result = run(&mut Reports::open(&database)?);
+            drop(permit);
+            result
+        };
+        match tokio::task::spawn_blocking(query).await {
+            Ok(Ok(result)) => Ok(result),
             Ok(Err(error)) => {
-                tracing::error!("earlier days cannot be read: {error}");
-                Err(unavailable("earlier days cannot be read now"))
+                tracing::error!("history query failed: {error}");
+                Err(unavailable("the history database is unavailable"))
             }
-            Err(_) => Err(unavailable("earlier days cannot be read now")),
+            Err(_) => Err(unavailable("the history database is unavailable")),
         }
     }
 }
 
 fn unavailable(message: &str) -> ApiError {
-    ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "UNAVAILABLE", message).after(5)
+    ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "UNAVAILABLE", message).with_retry_after(5)
 }
 
-impl Asked {
+impl PageQuery {
     fn times(&self) -> Range<Nanos> {
         self.start.map_or(Nanos::ZERO, nanos)..self.end.map_or(Nanos::MAX, nanos)
     }
 
-    /// Whether it names a time before a day that began at `today`.
-    fn is_of_earlier_days(&self, today: Nanos) -> bool {
+    /// Whether the time range reaches back before `today`, the start of the current trading day.
+    fn reaches_before(&self, today: Nanos) -> bool {
         match (self.start, self.end) {
             (Some(start), _) => nanos(start) < today,
             (None, Some(end)) => nanos(end) <= today,
@@ -155,22 +159,22 @@ impl Asked {
         }
     }
 
-    /// The rows of earlier days, if the caller asks for such.
-    pub(crate) async fn earlier<T: Send + 'static>(
+    /// The rows of earlier days; empty unless the time range includes some.
+    pub(crate) async fn fetch_history<T: Send + 'static>(
         &self,
         market: &Market,
         history: Option<&History>,
-        subject: Subject,
-        read: fn(&Record<'_>) -> T,
-    ) -> Result<Earlier<T>, ApiError> {
+        kind: RowKind,
+        convert: fn(&Record<'_>) -> T,
+    ) -> Result<HistoryPage<T>, ApiError> {
         let (today, is_known) = {
             let state = market.read();
             (state.ledger.day(), state.ledger.account(self.account).is_some())
         };
-        let (today, begun) = today;
+        let (today, day_start) = today;
         let events = self.after + 1..today;
-        if !is_known || events.is_empty() || !self.is_of_earlier_days(begun) {
-            return Ok(Earlier { rows: Vec::new(), today });
+        if !is_known || events.is_empty() || !self.reaches_before(day_start) {
+            return Ok(HistoryPage { rows: Vec::new(), today });
         }
         let history = History::required(history)?;
         let past = Past {
@@ -181,7 +185,7 @@ impl Asked {
             times: self.times(),
             limit: u32::try_from(self.limit + 1).unwrap_or(u32::MAX),
         };
-        Ok(Earlier { rows: history.page(subject, past, read).await?, today })
+        Ok(HistoryPage { rows: history.page(kind, past, convert).await?, today })
     }
 }
 
@@ -191,13 +195,13 @@ pub(crate) async fn order<T: Send + 'static>(
     history: Option<&History>,
     account: AccountId,
     number: u64,
-    read: fn(&Record<'_>) -> T,
+    convert: fn(&Record<'_>) -> T,
 ) -> Result<Option<T>, ApiError> {
-    let may_be = {
+    let may_exist = {
         let state = market.read();
         state.ledger.account(account).is_some() && (1..state.ledger.day().0).contains(&number)
     };
-    let Some(history) = history.filter(|_| may_be) else { return Ok(None) };
+    let Some(history) = history.filter(|_| may_exist) else { return Ok(None) };
     let past = Past {
         account: account.0,
         instrument: None,
@@ -206,21 +210,21 @@ pub(crate) async fn order<T: Send + 'static>(
         times: Nanos::ZERO..Nanos::MAX,
         limit: 1,
     };
-    let found = history.page(Subject::Orders, past, read).await?;
+    let found = history.page(RowKind::Orders, past, convert).await?;
     Ok(found.into_iter().next().map(|(_, order)| order))
 }
 
-impl<T> Earlier<T> {
-    /// Adds the rows of today. Returns the first `limit` rows, and the number of the last of them
-    /// if there are more.
-    pub(crate) fn and_today(
+impl<T> HistoryPage<T> {
+    /// Appends today's rows. Returns the first `limit` rows and, if there are more, the cursor of
+    /// the next page.
+    pub(crate) fn append_today(
         self,
         state: &State,
         today: impl Iterator<Item = (u64, T)>,
         limit: usize,
     ) -> Result<(Vec<T>, Option<String>), ApiError> {
         if state.ledger.day().0 != self.today {
-            return Err(unavailable("another trading day has begun meanwhile"));
+            return Err(unavailable("the trading day changed during the request; retry it"));
         }
         let mut rows = self.rows;
         rows.extend(today.take((limit + 1).saturating_sub(rows.len())));
@@ -236,8 +240,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn earlier_days_are_read_only_for_who_names_their_time() {
-        let asked = |start, end| Asked {
+    fn history_is_queried_only_for_a_time_range_before_today() {
+        let query = |start, end| PageQuery {
             account: AccountId(1),
             instrument: None,
             order: None,
@@ -255,7 +259,7 @@ mod tests {
             (Some(1_000), None, false),
             (Some(0), Some(2_000), true),
         ] {
-            assert_eq!(asked(start, end).is_of_earlier_days(today), is_earlier);
+            assert_eq!(query(start, end).reaches_before(today), is_earlier);
         }
     }
 }

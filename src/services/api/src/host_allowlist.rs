@@ -7,13 +7,13 @@ use axum::http::{HeaderMap, StatusCode};
 
 use crate::error::ApiError;
 
-/// The host names of this server. Requests to other names are refused, because a page of another
-/// site can have its own name point to this server's address (DNS rebinding).
+/// This server's host names. Other names are rejected, because another site can point its own name
+/// at this server's address.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct HostAllowlist(pub(crate) Vec<String>);
 
 impl HostAllowlist {
-    /// Whether the header `Host` has an address, `localhost` or one of the names.
+    /// Accepts a Host header that is an IP address, `localhost` or one of the names.
     pub(crate) fn check(&self, headers: &HeaderMap) -> Result<(), ApiError> {
         let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
         let name = match host.rsplit_once(':') {
@@ -21,12 +21,12 @@ impl HostAllowlist {
             _ => host,
         };
         let address = name.trim_start_matches('[').trim_end_matches(']');
-        let is_ours = address.parse::<IpAddr>().is_ok()
+        let is_allowed = address.parse::<IpAddr>().is_ok()
             || name.eq_ignore_ascii_case("localhost")
             || self.0.iter().any(|own| own.eq_ignore_ascii_case(name));
-        let message = "this server does not have the name in the header Host; --name adds names";
-        let wrong = || ApiError::new(StatusCode::MISDIRECTED_REQUEST, "UNKNOWN_HOST", message);
-        is_ours.then_some(()).ok_or_else(wrong)
+        let message = "the Host header is not in this server's allowlist; add it with --name";
+        let error = || ApiError::new(StatusCode::MISDIRECTED_REQUEST, "UNKNOWN_HOST", message);
+        is_allowed.then_some(()).ok_or_else(error)
     }
 }
 
@@ -39,7 +39,7 @@ mod tests {
     }
 
     #[test]
-    fn only_own_names_and_addresses_are_answered() {
+    fn only_listed_names_and_ip_addresses_are_allowed() {
         let names = HostAllowlist(vec!["rialto.example".to_owned()]);
         for host in [
             "127.0.0.1:8080",

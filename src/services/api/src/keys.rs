@@ -1,5 +1,5 @@
-//! Keys: who may ask for what, with which secret, and from where. They are in a file that is read
-//! again when it changes.
+//! API keys: each has an account, scopes, a secret and an optional CIDR allowlist. The keys file is
+//! reloaded when it changes.
 
 use std::collections::HashMap;
 use std::fs::{self, OpenOptions};
@@ -19,17 +19,17 @@ use rialto_protocol::types::AccountId;
 use serde::Deserialize;
 use sha2::Sha256;
 
-/// Only the owner may read the file.
+/// Mode of a new keys file.
 const OWNER_ONLY: u32 = 0o600;
 
-/// What a caller may do.
+/// An authenticated client and its permissions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Caller {
     pub(crate) account: AccountId,
     pub(crate) may_trade: bool,
 }
 
-/// A key.
+/// An API key.
 #[derive(Clone)]
 pub(crate) struct Key {
     pub(crate) caller: Caller,
@@ -38,23 +38,23 @@ pub(crate) struct Key {
 }
 
 impl std::fmt::Debug for Key {
-    /// Without the secret, which must not get into logs.
+    /// Omits the secret, which must not reach the logs.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Key").field("caller", &self.caller).finish_non_exhaustive()
     }
 }
 
-/// The file of keys.
+/// The keys file.
 #[derive(Debug, Default)]
 pub(crate) struct Keys {
     path: Option<PathBuf>,
-    read: RwLock<Read>,
+    loaded: RwLock<Loaded>,
 }
 
 #[derive(Debug, Default)]
-struct Read {
+struct Loaded {
     keys: HashMap<String, Arc<Key>>,
-    changed: Option<SystemTime>,
+    modified: Option<SystemTime>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -73,25 +73,24 @@ struct Entry {
     scopes: Vec<Scope>,
     #[serde(default)]
     networks: Vec<String>,
-    /// Set while the account is suspended: the key does not work then.
+    /// Disables the key while its account is suspended.
     #[serde(default)]
     suspended: bool,
 }
 
-/// What a key is for.
+/// The permissions of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Scope {
-    /// See the account, its orders and executions.
-    Read,
-    /// Enter, replace and cancel orders as well.
+    /// Read the account, its orders and its executions.
+    Loaded,
+    /// Also enter, replace and cancel orders.
     Trade,
 }
 
 impl Key {
-    /// Whether `signature`, in hexadecimal digits, is that of these bytes. Takes the same time for
-    /// each answer.
-    pub(crate) fn has_signed(&self, signature: &str, parts: &[&[u8]]) -> bool {
+    /// Whether `signature` is the hex-encoded HMAC-SHA256 of `parts`. Compares in constant time.
+    pub(crate) fn verifies(&self, signature: &str, parts: &[&[u8]]) -> bool {
         let Some(signature) = from_hex::<32>(signature) else { return false };
         let mut mac = Hmac::<Sha256>::new_from_slice(self.secret.as_bytes()).expect("any length");
         for part in parts {
@@ -100,92 +99,93 @@ impl Key {
         mac.verify_slice(&signature).is_ok()
     }
 
-    pub(crate) fn may_come_from(&self, address: IpAddr) -> bool {
+    pub(crate) fn allows(&self, address: IpAddr) -> bool {
         self.networks.is_empty() || self.networks.iter().any(|network| network.contains(address))
     }
 }
 
 impl Keys {
-    /// Reads the keys of the file. Without a file there are none.
+    /// Loads the keys file. Without one there are no keys.
     pub(crate) fn open(path: Option<PathBuf>) -> Result<Self, Failure> {
         let keys = Self { path, ..Self::default() };
         if let Some(path) = &keys.path {
-            *keys.read.write().unwrap_or_else(PoisonError::into_inner) = read(path)?;
+            *keys.loaded.write().unwrap_or_else(PoisonError::into_inner) = load(path)?;
         }
         Ok(keys)
     }
 
     pub(crate) fn get(&self, id: &str) -> Option<Arc<Key>> {
-        self.read.read().unwrap_or_else(PoisonError::into_inner).keys.get(id).cloned()
+        self.loaded.read().unwrap_or_else(PoisonError::into_inner).keys.get(id).cloned()
     }
 
-    /// Reads the file again if it has changed. If it cannot be read, the keys stay as they were.
+    /// Reloads the file if it has changed. On an error the previous keys stay in force.
     pub(crate) fn refresh(&self) {
         let Some(path) = &self.path else { return };
-        let changed = fs::metadata(path).and_then(|about| about.modified()).ok();
-        if changed == self.read.read().unwrap_or_else(PoisonError::into_inner).changed {
+        let modified = fs::metadata(path).and_then(|metadata| metadata.modified()).ok();
+        if modified == self.loaded.read().unwrap_or_else(PoisonError::into_inner).modified {
             return;
         }
-        match read(path) {
-            Ok(read) => {
-                tracing::info!("{}: read again, {} keys", path.display(), read.keys.len());
-                *self.read.write().unwrap_or_else(PoisonError::into_inner) = read;
+        match load(path) {
+            Ok(loaded) => {
+                tracing::info!("{}: reloaded {} API keys", path.display(), loaded.keys.len());
+                *self.loaded.write().unwrap_or_else(PoisonError::into_inner) = loaded;
             }
             Err(error) => {
-                tracing::error!("{error}; the keys stay as they were");
-                self.read.write().unwrap_or_else(PoisonError::into_inner).changed = changed;
+                tracing::error!("{error}; the previous API keys stay in force");
+                self.loaded.write().unwrap_or_else(PoisonError::into_inner).modified = modified;
             }
         }
     }
 }
 
-fn read(path: &Path) -> Result<Read, Failure> {
-    let wrong = |why: String| Failure::File { path: path.to_owned(), why };
-    let about = fs::metadata(path).map_err(|error| wrong(error.to_string()))?;
-    // The group may read it, so that the program that writes it can have a user of its own.
-    if about.permissions().mode() & 0o037 != 0 {
-        return Err(wrong("others than its owner may read it; chmod 600 it".to_owned()));
+fn load(path: &Path) -> Result<Loaded, Failure> {
+    let invalid = |why: String| Failure::File { path: path.to_owned(), why };
+    let metadata = fs::metadata(path).map_err(|error| invalid(error.to_string()))?;
+    // Group read access is allowed, so that the program that writes the file can run as another
+    // user.
+    if metadata.permissions().mode() & 0o037 != 0 {
+        return Err(invalid("the file's permissions are too open; run chmod 600 on it".to_owned()));
     }
-    let text = fs::read_to_string(path).map_err(|error| wrong(error.to_string()))?;
-    let File { key } = toml::from_str(&text).map_err(|error| wrong(error.to_string()))?;
+    let text = fs::read_to_string(path).map_err(|error| invalid(error.to_string()))?;
+    let File { key } = toml::from_str(&text).map_err(|error| invalid(error.to_string()))?;
     let mut keys = HashMap::new();
     for Entry { id, secret, account, scopes, networks, .. } in
         key.into_iter().filter(|key| !key.suspended)
     {
         let networks = networks.iter().map(|network| network.parse()).collect::<Result<_, _>>();
-        let networks = networks.map_err(|why: String| wrong(format!("key {id}: {why}")))?;
+        let networks = networks.map_err(|why: String| invalid(format!("key {id}: {why}")))?;
         if secret.len() < SECRET_BYTES {
-            return Err(wrong(format!(
+            return Err(invalid(format!(
                 "key {id}: the secret must have at least {SECRET_BYTES} characters"
             )));
         }
         let caller =
             Caller { account: AccountId(account), may_trade: scopes.contains(&Scope::Trade) };
         if keys.insert(id.clone(), Arc::new(Key { caller, secret, networks })).is_some() {
-            return Err(wrong(format!("two keys have the id {id}")));
+            return Err(invalid(format!("duplicate key id {id}")));
         }
     }
-    Ok(Read { keys, changed: about.modified().ok() })
+    Ok(Loaded { keys, modified: metadata.modified().ok() })
 }
 
 /// Arguments of `rialto api key`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  \
     rialto api key --keys keys.toml --account 1001 --scope trade --network 192.0.2.0/24\n\n\
-    It adds the key to the file, which it creates if necessary, and prints the key's id and \
-    secret. A server that uses the file accepts the key within a second. To end a key, remove it \
-    from the file.")]
+    Appends the key to the file, which is created if necessary, and prints the key's id and \
+    secret. A server that uses the file accepts the key within a second. To revoke a key, remove \
+    it from the file.")]
 pub(crate) struct Args {
-    /// The file of keys.
+    /// The keys file.
     #[arg(long, value_name = "FILE")]
     keys: PathBuf,
-    /// The account that it is for.
+    /// The account that the key belongs to.
     #[arg(long, value_name = "NUMBER")]
     account: u32,
-    /// What it is for.
+    /// The key's permissions.
     #[arg(long, value_enum, default_value = "read")]
     scope: Scope,
-    /// Where its requests may come from; may be given several times. From everywhere if not given.
+    /// Allow requests only from this network, in CIDR notation; repeatable [default: any address].
     #[arg(long, value_name = "ADDRESS/BITS", value_parser = network)]
     network: Vec<String>,
 }
@@ -194,16 +194,16 @@ fn network(text: &str) -> Result<String, String> {
     Network::from_str(text).map(|_| text.to_owned())
 }
 
-/// Random bytes of a secret, and the fewest characters that a secret in the file may have.
+/// Random bytes in a new secret, and the minimum length of a secret in the file.
 const SECRET_BYTES: usize = 32;
 
-/// Makes a key.
-pub(crate) fn make(args: &Args) -> Result<(), Failure> {
+/// Creates a key.
+pub(crate) fn create(args: &Args) -> Result<(), Failure> {
     if args.keys.exists() {
-        // An error here keeps the key from being added to another kind of file.
-        read(&args.keys)?;
+        // Validate first, so that the key is never appended to some other kind of file.
+        load(&args.keys)?;
     }
-    let (id, secret) = (random_digits(8)?, random_digits(SECRET_BYTES)?);
+    let (id, secret) = (random_hex(8)?, random_hex(SECRET_BYTES)?);
     let scopes = if args.scope == Scope::Trade { r#""read", "trade""# } else { r#""read""# };
     let networks: Vec<_> = args.network.iter().map(|network| format!("\"{network}\"")).collect();
     let entry = format!(
@@ -219,8 +219,8 @@ pub(crate) fn make(args: &Args) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Random bytes as hexadecimal digits.
-pub(crate) fn random_digits(bytes: usize) -> Result<String, Failure> {
+/// Random bytes, hex-encoded.
+pub(crate) fn random_hex(bytes: usize) -> Result<String, Failure> {
     let mut random_bytes = vec![0; bytes];
     random(&mut random_bytes)?;
     Ok(to_hex(&random_bytes))
@@ -231,14 +231,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_signature_is_that_of_rfc_4231() {
+    fn signatures_match_the_test_vector_of_rfc_4231() {
         let caller = Caller { account: AccountId(1), may_trade: false };
         let key = Key { caller, secret: "Jefe".to_owned(), networks: Vec::new() };
         let signature = "5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843";
-        assert!(key.has_signed(signature, &[b"what do ya want ", b"for nothing?"]));
-        assert!(!key.has_signed(signature, &[b"what do ya want for nothing"]));
-        for wrong in ["", "5b", "zz", &signature[1..], &"+5".repeat(32)] {
-            assert!(!key.has_signed(wrong, &[b"what do ya want for nothing?"]));
+        assert!(key.verifies(signature, &[b"what do ya want ", b"for nothing?"]));
+        assert!(!key.verifies(signature, &[b"what do ya want for nothing"]));
+        for invalid in ["", "5b", "zz", &signature[1..], &"+5".repeat(32)] {
+            assert!(!key.verifies(invalid, &[b"what do ya want for nothing?"]));
         }
     }
 }

@@ -1,9 +1,12 @@
-//! The `rialto-api` program, which `rialto api` runs: REST, WebSocket and the web page of an
-//! exchange.
+//! The `rialto-api` program, which `rialto api` runs: the exchange's REST API, WebSocket API and
+//! web page.
 //!
-//! It is a program of its own, so that public traffic shares no process, core or queue with
-//! trading. It reads the event log of a node through shared memory and sends orders as a broker
-//! does. `docs/connecting/api.md` says what callers see.
+//! It is a separate process, so that public traffic shares no process, core or queue with trading.
+//! It reads a node's event log through shared memory and sends orders as a broker does.
+//! `docs/connecting/api.md` documents the API.
+//!
+//! Modules import in one direction: `serve` starts the `router`, which calls the handlers (`rest`,
+//! `stream`), which use the shared state (`app`), which consists of independent parts.
 
 mod admission;
 mod app;
@@ -54,15 +57,14 @@ struct Arguments {
 enum Command {
     /// Serve REST, the WebSocket and the web page.
     Serve(Box<serve::Args>),
-    /// Make a key for an account.
+    /// Create an API key for an account.
     Key(keys::Args),
-    /// Measure this program beside a node of its own; `rialto bench api` runs this.
+    /// Benchmark this server against a node of its own; an alias of `rialto bench api`.
     Bench(bench::Args),
-    /// Use a server as people and programs do, until the standard input ends; `rialto cluster soak`
-    /// runs this.
+    /// Run the API clients of `rialto cluster soak` until standard input ends.
     #[command(hide = true)]
     Visit(soak::Args),
-    /// Print the `OpenAPI` document, as `/openapi.json` has it.
+    /// Print the `OpenAPI` document that `/openapi.json` serves.
     Openapi,
 }
 
@@ -72,7 +74,7 @@ fn main() -> ExitCode {
     let done = arguments.log.start(stderr).map_err(Failure::from).and_then(|()| {
         match &arguments.command {
             Command::Serve(args) => serve::run(args),
-            Command::Key(args) => keys::make(args),
+            Command::Key(args) => keys::create(args),
             Command::Bench(args) => bench::run(args),
             Command::Visit(args) => soak::run(args),
             Command::Openapi => openapi::print(),
@@ -83,6 +85,42 @@ fn main() -> ExitCode {
         Err(error) => {
             fail("rialto", error);
             ExitCode::FAILURE
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::path::Path;
+
+    /// The modules, bottom first. A module may import only those that are listed before it.
+    const LAYERS: &str = "number request_id error params rejects keys sessions rate_limit replay \
+        host_allowlist onboarding market order_entry history views hub app admission rest stream \
+        openapi page router server serve bench soak main";
+
+    #[test]
+    fn modules_import_in_one_direction() {
+        let rank = |module: &str| {
+            let rank = LAYERS.split(' ').position(|layer| layer == module);
+            rank.unwrap_or_else(|| panic!("{module} is not in LAYERS"))
+        };
+        for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("src")).unwrap() {
+            let path = entry.unwrap().path();
+            let own = rank(path.file_stem().unwrap().to_str().unwrap());
+            let files = match fs::read_dir(&path) {
+                Ok(files) => files.map(|file| file.unwrap().path()).collect(),
+                Err(_) => vec![path],
+            };
+            for file in files {
+                let text = fs::read_to_string(&file).unwrap();
+                for import in text.lines().filter_map(|line| line.strip_prefix("use crate::")) {
+                    let modules = import.split("::").next().unwrap().split(',');
+                    for module in modules.map(|module| module.trim_matches([' ', '{', '}', ';'])) {
+                        assert!(rank(module) < own, "{} imports {module}", file.display());
+                    }
+                }
+            }
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The market and the accounts as the event log has them, followed by a thread of its own and read
-//! by all others.
+//! The in-memory market and accounts. One follower thread applies the event log to them; all other
+//! threads only read.
 
 use std::ops::Range;
 use std::path::PathBuf;
@@ -19,37 +19,37 @@ use tokio::sync::oneshot;
 
 use crate::error::ApiError;
 
-/// Frames that are applied at a time. Readers wait meanwhile.
-const FRAMES_MAX: usize = 64;
-/// Longest pause between two looks at a log without news. [`Market::wake`] ends it.
-const IDLE: Duration = Duration::from_millis(10);
-/// The same while somebody waits for an answer.
-const AWAITED: Duration = Duration::from_millis(1);
-/// Pause between two such steps while more frames wait, so that readers get their turn.
-const BREATH: Duration = Duration::from_micros(20);
-/// Pause between two attempts to open the log of a node that has not started yet.
+/// Frames applied per batch. Readers are blocked during a batch.
+const BATCH_FRAMES: usize = 64;
+/// Poll interval while the log is idle. [`Market::wake`] cuts it short.
+const IDLE_POLL: Duration = Duration::from_millis(10);
+/// Poll interval while a request is pending.
+const PENDING_POLL: Duration = Duration::from_millis(1);
+/// Pause between two full batches, so that readers can take the lock.
+const BATCH_PAUSE: Duration = Duration::from_micros(20);
+/// Retry interval for opening the log of a node that has not started yet.
 const RETRY: Duration = Duration::from_secs(1);
-/// Trades that are kept of each instrument.
+/// Recent trades kept per instrument.
 pub(crate) const TAPE_MAX: usize = 1_000;
 
-/// Where the market comes from.
+/// The inputs of the market.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
     /// The node's event log.
     pub(crate) events: PathBuf,
-    /// Where candles are kept.
+    /// The directory in which candles are stored.
     pub(crate) candles: PathBuf,
-    /// The port that orders are sent through.
+    /// The order-entry port (login) that this server uses.
     pub(crate) port: Option<PortName>,
-    /// Whether anybody can ask for an account.
-    pub(crate) has_readers: bool,
+    /// Whether any client can authenticate, so that accounts must be tracked.
+    pub(crate) tracks_accounts: bool,
 }
 
-/// What is known of the market.
+/// The market's state, and the requests that wait for an answer from the log.
 #[derive(Debug)]
 pub(crate) struct Market {
     state: RwLock<State>,
-    waiting: Mutex<Vec<Waiting>>,
+    pending: Mutex<Vec<PendingRequest>>,
     follower: OnceLock<Thread>,
     stop: AtomicBool,
 }
@@ -60,30 +60,30 @@ pub(crate) struct State {
     pub(crate) ledger: Ledger,
 }
 
-/// Somebody who waits for the answer to a request.
+/// A request that waits for its answer.
 #[derive(Debug)]
-struct Waiting {
-    for_what: Request,
+struct PendingRequest {
+    request: Request,
     sender: oneshot::Sender<Answer>,
 }
 
-/// A request by what its answer will name.
+/// A request, identified by the fields that its answer will carry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Request {
-    /// The order with this number of the port.
+    /// A new order with this `UserRefNum`.
     Enter { number: u32 },
-    /// The replace with this number, of an order.
+    /// A replace of `order`, with this new `UserRefNum`.
     Replace { number: u32, order: OrderRef },
-    /// The cancel of an order that has this number.
+    /// A cancel of `order`, which has this `UserRefNum`.
     Cancel { number: u32, order: OrderRef },
-    /// The question with which a session begins.
-    Begin,
+    /// The query with which each session starts.
+    Sync,
 }
 
 impl Request {
     fn is_answered_by(self, answer: &Answer) -> bool {
         match (self, *answer) {
-            (Self::Begin, Answer::Ready { .. }) => true,
+            (Self::Sync, Answer::Ready { .. }) => true,
             (
                 Self::Cancel { order, .. } | Self::Replace { order, .. },
                 Answer::Closed { order: of },
@@ -99,8 +99,8 @@ impl Request {
 }
 
 impl Source {
-    /// Follows the log up to its end. `None` as long as no node writes the log: reading it before a
-    /// node has started would keep the node from starting.
+    /// Replays the log to its end. `None` while no node writes the log: a reader that attaches
+    /// earlier would keep the node from starting.
     fn open(&self) -> Result<Option<State>, ViewError> {
         if !self.events.is_dir() {
             return Ok(None);
@@ -115,9 +115,10 @@ impl Source {
             ..TradeSettings::default()
         };
         let follower = Follower::with_trades(events, settings)?;
-        let mut state = State { follower, ledger: Ledger::new(self.port, self.has_readers) };
-        while state.follow(FRAMES_MAX)? > 0 {
-            // Nobody has asked for anything yet. A whole day's news would take much memory.
+        let mut state = State { follower, ledger: Ledger::new(self.port, self.tracks_accounts) };
+        while state.follow(BATCH_FRAMES)? > 0 {
+            // No client is connected yet, and a whole day's answers and changes would take much
+            // memory.
             drop((state.ledger.take_answers(), state.ledger.take_changes()));
         }
         Ok(Some(state))
@@ -130,19 +131,19 @@ impl State {
     }
 
     pub(crate) fn trades(&self) -> &Trades {
-        self.follower.trades().expect("it was made with trades")
+        self.follower.trades().expect("the follower was created with trades")
     }
 
-    /// The instrument of a symbol as callers write it.
+    /// Looks up an instrument by the symbol in a request.
     pub(crate) fn find(&self, symbol: &str) -> Result<&Instrument, ApiError> {
         let known = Symbol::new(symbol).and_then(|symbol| self.view().find(symbol));
         known.ok_or_else(|| {
-            let message = "no instrument has this symbol; GET /v1/products lists those there are";
+            let message = "unknown symbol; GET /v1/products lists the instruments";
             ApiError::new(axum::http::StatusCode::NOT_FOUND, "UNKNOWN_SYMBOL", message)
         })
     }
 
-    /// The first `count` candles within `times`, or the last ones. Reads one day after another
+    /// The first `count` candles within `times`, or the last `count` if `is_last`. Reads day by day
     /// until there are enough.
     pub(crate) fn candles(
         &self,
@@ -180,8 +181,8 @@ impl State {
         Ok(found)
     }
 
-    /// Whether a node writes the log now.
-    pub(crate) fn is_written(&self) -> bool {
+    /// Whether a running node is writing the log.
+    pub(crate) fn is_live(&self) -> bool {
         self.follower.events().writer().is_ok_and(|writer| writer == WriterState::Lives)
     }
 
@@ -194,7 +195,7 @@ impl State {
 }
 
 impl Market {
-    /// Waits until there is a log, and follows it up to its end. `None` if `stop` comes first.
+    /// Waits for the log and replays it to its end. `None` if `stop` is set first.
     pub(crate) fn open(source: &Source, stop: &AtomicBool) -> Result<Option<Arc<Self>>, ViewError> {
         loop {
             if stop.load(Ordering::Relaxed) {
@@ -203,7 +204,7 @@ impl Market {
             if let Some(state) = source.open()? {
                 return Ok(Some(Arc::new(Self {
                     state: RwLock::new(state),
-                    waiting: Mutex::default(),
+                    pending: Mutex::default(),
                     follower: OnceLock::new(),
                     stop: AtomicBool::new(false),
                 })));
@@ -212,37 +213,38 @@ impl Market {
         }
     }
 
-    /// The market as it is now. New events have to wait as long as the caller keeps this.
+    /// Takes the read lock. The follower is blocked while the caller holds it.
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, State> {
         self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Has the follower look at the log now, because it has news.
+    /// Makes the follower poll the log now.
     pub(crate) fn wake(&self) {
         if let Some(thread) = self.follower.get() {
             thread.unpark();
         }
     }
 
-    /// Receives the answer to a request, which is sent after this call.
-    pub(crate) fn expect(&self, request: Request) -> oneshot::Receiver<Answer> {
+    /// Registers for the answer to a request. Call this before sending the request.
+    pub(crate) fn register(&self, request: Request) -> oneshot::Receiver<Answer> {
         let (sender, receiver) = oneshot::channel();
-        let mut waiting = self.waiting();
-        waiting.retain(|waiting| !waiting.sender.is_closed());
-        waiting.push(Waiting { for_what: request, sender });
-        drop(waiting);
-        // Ends a long pause: from now on the pauses are short.
+        let mut pending = self.pending();
+        pending.retain(|pending| !pending.sender.is_closed());
+        pending.push(PendingRequest { request, sender });
+        drop(pending);
+        // Switches the follower from the idle poll interval to the short one.
         self.wake();
         receiver
     }
 
-    /// Follows the log until [`Market::stop`].
+    /// Follows the log until [`Market::stop`], and passes account changes to `publish`.
     pub(crate) fn follow(&self, publish: impl Fn(&[Change], &State)) -> Result<(), ViewError> {
         let _set_once = self.follower.set(thread::current());
         while !self.stop.load(Ordering::Relaxed) {
             match self.step(&publish)? {
-                0 => thread::park_timeout(if self.is_awaited() { AWAITED } else { IDLE }),
-                FRAMES_MAX => thread::sleep(BREATH),
+                0 if self.has_pending() => thread::park_timeout(PENDING_POLL),
+                0 => thread::park_timeout(IDLE_POLL),
+                BATCH_FRAMES => thread::sleep(BATCH_PAUSE),
                 _ => {}
             }
         }
@@ -257,7 +259,7 @@ impl Market {
     fn step(&self, publish: &impl Fn(&[Change], &State)) -> Result<usize, ViewError> {
         let (count, answers, changes) = {
             let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
-            let count = state.follow(FRAMES_MAX)?;
+            let count = state.follow(BATCH_FRAMES)?;
             (count, state.ledger.take_answers(), state.ledger.take_changes())
         };
         if !answers.is_empty() {
@@ -269,25 +271,25 @@ impl Market {
         Ok(count)
     }
 
-    fn is_awaited(&self) -> bool {
-        self.waiting().iter().any(|waiting| !waiting.sender.is_closed())
+    fn has_pending(&self) -> bool {
+        self.pending().iter().any(|pending| !pending.sender.is_closed())
     }
 
-    fn waiting(&self) -> MutexGuard<'_, Vec<Waiting>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    fn pending(&self) -> MutexGuard<'_, Vec<PendingRequest>> {
+        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn deliver(&self, answers: &[Answer]) {
-        let mut waiting = self.waiting();
+        let mut pending = self.pending();
         for answer in answers {
             if let Answer::Ready { .. } = answer {
-                // All other requests were sent through a session that is over, and the exchange
-                // never got them. Dropping their senders tells those who wait.
-                waiting.retain(|waiting| waiting.for_what == Request::Begin);
+                // All other requests were sent over a session that has ended, and the exchange
+                // never received them. Dropping their senders fails them.
+                pending.retain(|pending| pending.request == Request::Sync);
             }
-            while let Some(place) = waiting.iter().position(|w| w.for_what.is_answered_by(answer)) {
-                // This fails if the caller has given up.
-                let _given_up = waiting.swap_remove(place).sender.send(*answer);
+            while let Some(index) = pending.iter().position(|w| w.request.is_answered_by(answer)) {
+                // Fails if the caller has timed out.
+                let _timed_out = pending.swap_remove(index).sender.send(*answer);
             }
         }
     }

@@ -1,4 +1,4 @@
-//! The `OpenAPI` document, made of the endpoints themselves.
+//! The `OpenAPI` document, generated from the handlers.
 
 use std::io::{self, Write as _};
 
@@ -15,8 +15,8 @@ use crate::rest::{account, applications, candles, market, orders, statement};
 #[openapi(
     info(
         title = "Rialto",
-        description = "Orders, accounts and market data of an exchange. Times are UTC, in \
-            milliseconds since 1970. Prices, quantities and amounts are decimals in text.",
+        description = "Orders, accounts and market data of an exchange. Times are Unix \
+            milliseconds (UTC). Prices, quantities and amounts are decimal strings.",
         license(name = "Apache-2.0", identifier = "Apache-2.0"),
     ),
     paths(
@@ -41,10 +41,10 @@ use crate::rest::{account, applications, candles, market, orders, statement};
         applications::show,
     ),
     tags(
-        (name = "market", description = "What everybody may see."),
-        (name = "trading", description = "What needs an account: a signed request, or a browser \
-            that is signed in."),
-        (name = "applications", description = "How a person gets an account."),
+        (name = "market", description = "Public market data; no authentication."),
+        (name = "trading", description = "Orders and accounts. Requires a signed request or a \
+            session cookie."),
+        (name = "applications", description = "KYC onboarding: applying for an account."),
     ),
     modifiers(&Security, &CommonErrors),
 )]
@@ -54,11 +54,11 @@ struct Security;
 
 impl Modify for Security {
     fn modify(&self, document: &mut utoipa::openapi::OpenApi) {
-        let key = "The key's id. Such a request also has X-TIMESTAMP, and X-SIGNATURE with the \
-            HMAC-SHA256 of time, method, path with query, and body.";
+        let key = "The API key's id. The request also needs X-TIMESTAMP, and X-SIGNATURE with the \
+            HMAC-SHA256 of timestamp, method, path with query, and body.";
         let key = ApiKey::Header(ApiKeyValue::with_description("X-API-KEY", key));
         let session = ApiKey::Cookie(ApiKeyValue::new("rialto-session"));
-        let secret = "The secret that came with the id of the application.";
+        let secret = "The secret that was returned when the application was submitted.";
         let secret = ApiKey::Header(ApiKeyValue::with_description("X-APPLICATION-SECRET", secret));
         let components = document.components.get_or_insert_default();
         components.add_security_scheme("application", SecurityScheme::ApiKey(secret));
@@ -67,7 +67,8 @@ impl Modify for Security {
     }
 }
 
-/// Adds the errors that follow from what an endpoint takes. Endpoints list only their own ones.
+/// Adds the error responses that follow from an operation's parameters, body and security. Handlers
+/// declare only their specific ones.
 struct CommonErrors;
 
 impl Modify for CommonErrors {
@@ -98,7 +99,7 @@ impl Modify for CommonErrors {
 }
 
 fn text() -> String {
-    Document::openapi().to_pretty_json().expect("it has nothing that is not JSON")
+    Document::openapi().to_pretty_json().expect("the document serializes to JSON")
 }
 
 pub(crate) async fn show() -> impl IntoResponse {

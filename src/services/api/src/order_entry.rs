@@ -1,8 +1,8 @@
-//! Sends orders to the exchange: through a session of one port, for all accounts of the port's
-//! firm.
+//! Order entry: one OUCH session, logged in as one port, carries the orders of all accounts of that
+//! port's firm.
 //!
-//! The answers are read from the event log and not from the session, because the log has them even
-//! if the session breaks off.
+//! Answers are read from the event log rather than from the session, because the log has them even
+//! if the session disconnects.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use axum::http::StatusCode;
 use rialto_broker::ledger::Answer;
-use rialto_broker::session::{ANSWER_MAX, Keeper, Trade};
+use rialto_broker::session::{ANSWER_MAX, ReconnectingSession, SessionHandler};
 use rialto_client::{ClientError, Credentials, SessionClient};
 use rialto_protocol::types::{OrderRef, Quantity, UserRefNum};
 use rialto_protocol::wire::ouch::{Cancel, Enter, Options, Replace};
@@ -21,27 +21,27 @@ use tokio::time::timeout;
 use crate::error::ApiError;
 use crate::market::{Market, Request};
 
-/// Requests that may wait for their turn.
-const WAITING_MAX: usize = 4_096;
+/// Capacity of the request queue. When it is full, requests fail with 503 (backpressure).
+const QUEUE_CAPACITY: usize = 4_096;
 
-/// Sends requests to the exchange.
+/// The handlers' end of the request queue.
 #[derive(Debug)]
-pub(crate) struct Exchange {
+pub(crate) struct OrderEntry {
     requests: mpsc::Sender<Job>,
     is_up: Arc<AtomicBool>,
 }
 
-/// A request to the exchange. Orders and replaces get their numbers when they are sent.
+/// A request to the exchange. Enters and replaces get their `UserRefNum` when they are sent.
 #[derive(Clone, Debug)]
-pub(crate) enum Wish {
+pub(crate) enum OrderRequest {
     Enter(Enter, Options),
-    Replace { order: OrderRef, by: Replace, options: Options },
+    Replace { order: OrderRef, message: Replace, options: Options },
     Cancel { order: OrderRef, number: u32 },
 }
 
 #[derive(Debug)]
 pub(crate) struct Job {
-    wish: Wish,
+    order_request: OrderRequest,
     sent: oneshot::Sender<Sent>,
 }
 
@@ -51,103 +51,106 @@ struct Sent {
     answer: oneshot::Receiver<Answer>,
 }
 
-/// An answer, and how long the exchange took for it.
+/// The exchange's answer and its latency.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Answered {
+pub(crate) struct Reply {
     pub(crate) answer: Answer,
-    pub(crate) took: Duration,
+    pub(crate) latency: Duration,
 }
 
-/// Sends the jobs, and has their answers delivered to those who wait.
+/// Writes queued requests to the session and registers them for their answers.
 #[derive(Debug)]
-pub(crate) struct Desk {
+pub(crate) struct Dispatcher {
     market: Arc<Market>,
 }
 
-impl Exchange {
-    /// The sending end, and what must run for it.
+impl OrderEntry {
+    /// Returns the queue's sending end, and the session task that the caller must run.
     pub(crate) fn new(
         address: SocketAddr,
         credentials: Credentials,
         market: Arc<Market>,
-    ) -> (Self, Keeper<Desk>) {
-        let (requests, jobs) = mpsc::channel(WAITING_MAX);
+    ) -> (Self, ReconnectingSession<Dispatcher>) {
+        let (requests, jobs) = mpsc::channel(QUEUE_CAPACITY);
         let is_up = Arc::new(AtomicBool::new(false));
-        let desk = Desk { market };
-        let keeper = Keeper::new(address, credentials, desk, jobs, Arc::clone(&is_up));
+        let dispatcher = Dispatcher { market };
+        let keeper =
+            ReconnectingSession::new(address, credentials, dispatcher, jobs, Arc::clone(&is_up));
         (Self { requests, is_up }, keeper)
     }
 
-    /// Whether a session is there.
+    /// Whether the session is logged in.
     pub(crate) fn is_up(&self) -> bool {
         self.is_up.load(Ordering::Relaxed)
     }
 
     /// Sends a request, and waits for its answer.
-    pub(crate) async fn ask(&self, wish: Wish) -> Result<Answered, ApiError> {
+    pub(crate) async fn submit(&self, order_request: OrderRequest) -> Result<Reply, ApiError> {
         let unavailable = || {
-            let message = "the exchange takes no orders from here now; nothing was sent";
-            ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "UNAVAILABLE", message).after(1)
+            let message =
+                "order entry is unavailable; the request was not executed and can be retried";
+            ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "UNAVAILABLE", message)
+                .with_retry_after(1)
         };
         if !self.is_up() {
             return Err(unavailable());
         }
         let (sent, was_sent) = oneshot::channel();
-        self.requests.try_send(Job { wish, sent }).map_err(|_| unavailable())?;
-        // If this wait ends too early, the desk finds `was_sent` dropped and sends nothing.
+        self.requests.try_send(Job { order_request, sent }).map_err(|_| unavailable())?;
+        // If this wait times out, the dispatcher finds `was_sent` dropped and sends nothing.
         let sent = timeout(ANSWER_MAX, was_sent).await;
         let Ok(Ok(Sent { at, answer })) = sent else { return Err(unavailable()) };
         match timeout(ANSWER_MAX, answer).await {
-            Ok(Ok(answer)) => Ok(Answered { answer, took: at.elapsed() }),
-            // The session broke off before the exchange had it.
+            Ok(Ok(answer)) => Ok(Reply { answer, latency: at.elapsed() }),
+            // The session disconnected before the exchange received the request.
             Ok(Err(_)) => Err(unavailable()),
             Err(_) => {
-                let message = "the exchange has not answered the request; look at the orders \
-                    before you send it again";
+                let message = "the exchange did not answer in time; check the order's status \
+                    before retrying";
                 Err(ApiError::new(StatusCode::GATEWAY_TIMEOUT, "ORDER_STATUS_UNKNOWN", message))
             }
         }
     }
 }
 
-impl Trade for Desk {
+impl SessionHandler for Dispatcher {
     type Job = Job;
 
     fn begin(&self) -> oneshot::Receiver<Answer> {
-        self.market.expect(Request::Begin)
+        self.market.register(Request::Sync)
     }
 
     fn heard(&self) {
         self.market.wake();
     }
 
-    /// Gives a request its number and queues it, unless its caller has stopped waiting.
+    /// Assigns a request its `UserRefNum` and queues it, unless its caller has stopped waiting.
     fn send(
         &self,
         session: &mut SessionClient,
         next: &mut u32,
-        Job { wish, sent }: Job,
+        Job { order_request, sent }: Job,
     ) -> Result<(), ClientError> {
         let number = *next;
-        let request = match wish {
-            Wish::Enter(..) => Request::Enter { number },
-            Wish::Replace { order, .. } => Request::Replace { number, order },
-            Wish::Cancel { order, number } => Request::Cancel { number, order },
+        let request = match order_request {
+            OrderRequest::Enter(..) => Request::Enter { number },
+            OrderRequest::Replace { order, .. } => Request::Replace { number, order },
+            OrderRequest::Cancel { order, number } => Request::Cancel { number, order },
         };
-        let answer = self.market.expect(request);
+        let answer = self.market.register(request);
         if sent.send(Sent { at: Instant::now(), answer }).is_err() {
             return Ok(());
         }
-        match wish {
-            Wish::Enter(order, options) => {
+        match order_request {
+            OrderRequest::Enter(order, options) => {
                 *next += 1;
                 session.enter(&Enter { user_ref_num: number.into(), ..order }, &options)
             }
-            Wish::Replace { by, options, .. } => {
+            OrderRequest::Replace { message, options, .. } => {
                 *next += 1;
-                session.replace(&Replace { user_ref_num: number.into(), ..by }, &options)
+                session.replace(&Replace { user_ref_num: number.into(), ..message }, &options)
             }
-            Wish::Cancel { number, .. } => session
+            OrderRequest::Cancel { number, .. } => session
                 .cancel(&Cancel::new(UserRefNum(number), Quantity::ZERO), &Options::default()),
         }
     }

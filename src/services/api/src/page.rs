@@ -1,4 +1,4 @@
-//! The web page of the exchange: its files, which are part of the program.
+//! Serves the web page, whose files are embedded in the program.
 
 use std::fmt::Write as _;
 use std::sync::LazyLock;
@@ -11,9 +11,9 @@ use crate::error::ApiError;
 
 /// A file of the page.
 struct File {
-    /// Under `page/`.
+    /// Relative to `page/`.
     path: &'static str,
-    /// Changes with the bytes.
+    /// The `ETag`, a hash of the content.
     tag: &'static str,
     bytes: &'static [u8],
 }
@@ -21,12 +21,12 @@ struct File {
 static FILES: &[File] = &include!(concat!(env!("OUT_DIR"), "/page.rs"));
 
 const INDEX: &str = "index.html";
-/// Has a browser load all modules at once instead of one after another as they import each other.
+/// The Link header that preloads all modules in parallel, instead of in a waterfall of imports.
 static MODULES: LazyLock<String> = LazyLock::new(|| {
     let mut links = String::new();
     for File { path, .. } in FILES {
         let is_needed = path.starts_with("app/") && !path.starts_with("app/demo/");
-        if is_needed && kind(path).starts_with("text/javascript") {
+        if is_needed && content_type(path).starts_with("text/javascript") {
             let comma = if links.is_empty() { "" } else { ", " };
             let _infallible = write!(links, "{comma}</{path}>; rel=modulepreload");
         }
@@ -45,22 +45,23 @@ pub(crate) async fn show(uri: Uri, headers: HeaderMap) -> Response {
         path => path,
     };
     let Some(file) = file(path) else {
-        let message = "nothing is here; /reference.html lists what there is";
+        let message = "no such path; /reference.html lists the endpoints";
         return ApiError::new(StatusCode::NOT_FOUND, "NOT_FOUND", message).into_response();
     };
-    let about = [(ETAG, file.tag), (CACHE_CONTROL, "no-cache"), (CONTENT_TYPE, kind(path))];
-    let known = headers.get(IF_NONE_MATCH).and_then(|tags| tags.to_str().ok()).unwrap_or_default();
-    if known.split(',').any(|tag| tag.trim().trim_start_matches("W/") == file.tag) {
-        return (StatusCode::NOT_MODIFIED, about).into_response();
+    let response_headers =
+        [(ETAG, file.tag), (CACHE_CONTROL, "no-cache"), (CONTENT_TYPE, content_type(path))];
+    let cached = headers.get(IF_NONE_MATCH).and_then(|tags| tags.to_str().ok()).unwrap_or_default();
+    if cached.split(',').any(|tag| tag.trim().trim_start_matches("W/") == file.tag) {
+        return (StatusCode::NOT_MODIFIED, response_headers).into_response();
     }
     if path == INDEX {
-        return (about, [(LINK, MODULES.as_str())], file.bytes).into_response();
+        return (response_headers, [(LINK, MODULES.as_str())], file.bytes).into_response();
     }
-    (about, file.bytes).into_response()
+    (response_headers, file.bytes).into_response()
 }
 
-fn kind(path: &str) -> &'static str {
-    match path.rsplit_once('.').map(|(_, kind)| kind) {
+fn content_type(path: &str) -> &'static str {
+    match path.rsplit_once('.').map(|(_, extension)| extension) {
         Some("html") => "text/html; charset=utf-8",
         Some("css") => "text/css; charset=utf-8",
         Some("js") => "text/javascript; charset=utf-8",
@@ -74,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_page_is_whole_and_finds_its_stream() {
+    fn the_page_is_embedded_and_names_its_stream() {
         let index = std::str::from_utf8(file(INDEX).unwrap().bytes).unwrap();
         assert!(index.contains("data-stream=\"/v1/stream\""));
         assert!(file("app/main.js").is_some() && file("style.css").is_some());

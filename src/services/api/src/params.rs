@@ -1,5 +1,5 @@
-//! Input as callers send it: parameters of an address and bodies of JSON, each with one error of
-//! its own.
+//! Extractors and validators for query strings, path parameters and JSON bodies, which fail with
+//! this API's error format.
 
 use axum::body::Bytes;
 use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
@@ -15,7 +15,7 @@ use crate::error::ApiError;
 /// Maximum page size.
 const LIMIT_MAX: u16 = 1_000;
 
-/// The parameters after the `?` of an address.
+/// The query string.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Params<T>(pub(crate) T);
 
@@ -30,7 +30,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for Params<T> {
     }
 }
 
-/// The parts of an address that are parameters.
+/// The path parameters.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PathParams<T>(pub(crate) T);
 
@@ -45,7 +45,7 @@ impl<S: Send + Sync, T: DeserializeOwned + Send> FromRequestParts<S> for PathPar
     }
 }
 
-/// A body of JSON.
+/// A JSON body.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Body<T>(pub(crate) T);
 
@@ -54,7 +54,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
 
     async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
         if !is_json(request.headers()) {
-            let message = "the body must be JSON, and the header Content-Type application/json";
+            let message = "the body must be JSON, with Content-Type: application/json";
             let status = StatusCode::UNSUPPORTED_MEDIA_TYPE;
             return Err(ApiError::new(status, "UNSUPPORTED_MEDIA_TYPE", message));
         }
@@ -65,22 +65,22 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Body<T> {
     }
 }
 
-/// A number or time that fits 63 bits, as the `OpenAPI` document says of whole numbers.
-pub(crate) fn whole<'de, D: Deserializer<'de>>(input: D) -> Result<Option<u64>, D::Error> {
+/// Deserializes an integer that fits 63 bits, as the `OpenAPI` type `int64` requires.
+pub(crate) fn int63<'de, D: Deserializer<'de>>(input: D) -> Result<Option<u64>, D::Error> {
     let number = Option::<u64>::deserialize(input)?;
     let is_too_large = number.is_some_and(|number| i64::try_from(number).is_err());
     if is_too_large { Err(D::Error::custom("number too large")) } else { Ok(number) }
 }
 
-/// The number of items that a caller wants, or the `usual` one.
-pub(crate) fn limit(asked: Option<u16>, usual: u16) -> Result<usize, ApiError> {
-    let limit = asked.unwrap_or(usual);
+/// Validates the page size, or returns the `default`.
+pub(crate) fn limit(requested: Option<u16>, default: u16) -> Result<usize, ApiError> {
+    let limit = requested.unwrap_or(default);
     let is_valid = (1..=LIMIT_MAX).contains(&limit);
-    let wrong = || ApiError::invalid("INVALID_LIMIT", "limit must be from 1 to 1000");
-    is_valid.then_some(limit.into()).ok_or_else(wrong)
+    let error = || ApiError::invalid("INVALID_LIMIT", "limit must be from 1 to 1000");
+    is_valid.then_some(limit.into()).ok_or_else(error)
 }
 
-/// The resolution of a name.
+/// Parses a candle resolution.
 pub(crate) fn resolution(name: &str) -> Result<Resolution, ApiError> {
     name.parse().map_err(|_| {
         let message = "resolution must be 1s, 1m, 5m, 15m, 30m, 1h or 1d";
@@ -89,7 +89,10 @@ pub(crate) fn resolution(name: &str) -> Result<Resolution, ApiError> {
 }
 
 fn is_json(headers: &HeaderMap) -> bool {
-    let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
-    let kind = kind.split(';').next().unwrap_or_default();
-    kind.trim().eq_ignore_ascii_case("application/json")
+    let media_type = headers
+        .get(CONTENT_TYPE)
+        .and_then(|media_type| media_type.to_str().ok())
+        .unwrap_or_default();
+    let media_type = media_type.split(';').next().unwrap_or_default();
+    media_type.trim().eq_ignore_ascii_case("application/json")
 }

@@ -1,12 +1,12 @@
-//! The exchange's reasons for refusing an order, as callers see them.
+//! Maps the exchange's reject reasons to API errors.
 
 use axum::http::StatusCode;
 use rialto_broker::refusal::reason;
 
 use crate::error::ApiError;
 
-/// The error of an order that was refused for this reason.
-pub(crate) fn refused(number: u16) -> ApiError {
+/// The error for an order that was rejected with this reason code.
+pub(crate) fn rejected(number: u16) -> ApiError {
     let (code, message) = reason(number);
     ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, code, message)
 }
@@ -25,7 +25,7 @@ mod tests {
             let row = format!("| `{code}` | 0x{number:02X} |\n");
             assert!(page.contains(&row), "docs/connecting/api.md has no row {row}");
         }
-        assert_eq!(refused(0x1D).code, "INVALID_PRICE");
-        assert_eq!(refused(0xFFFF).code, "REFUSED");
+        assert_eq!(rejected(0x1D).code, "INVALID_PRICE");
+        assert_eq!(rejected(0xFFFF).code, "REFUSED");
     }
 }

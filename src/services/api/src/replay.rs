@@ -6,19 +6,20 @@ use std::sync::{Mutex, PoisonError};
 /// Milliseconds between two evictions of expired signatures.
 const EVICTION_INTERVAL: u64 = 1_000;
 
-/// Signatures that were used, each with the time until which it is valid.
+/// Used signatures with their expiry times, and the time of the last eviction, in Unix
+/// milliseconds.
 #[derive(Debug, Default)]
-pub(crate) struct Seen(Mutex<(HashMap<String, u64>, u64)>);
+pub(crate) struct ReplayCache(Mutex<(HashMap<String, u64>, u64)>);
 
-impl Seen {
-    /// Whether the signature is new.
-    pub(crate) fn is_new(&self, signature: &str, until: u64, now: u64) -> bool {
+impl ReplayCache {
+    /// Records a signature. Returns false if it was used before.
+    pub(crate) fn insert(&self, signature: &str, expiry: u64, now: u64) -> bool {
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let (signatures, cleaned) = &mut *seen;
-        if now > *cleaned + EVICTION_INTERVAL {
-            signatures.retain(|_, until| *until >= now);
-            *cleaned = now;
+        let (signatures, evicted_at) = &mut *seen;
+        if now > *evicted_at + EVICTION_INTERVAL {
+            signatures.retain(|_, expiry| *expiry >= now);
+            *evicted_at = now;
         }
-        signatures.insert(signature.to_ascii_lowercase(), until).is_none()
+        signatures.insert(signature.to_ascii_lowercase(), expiry).is_none()
     }
 }

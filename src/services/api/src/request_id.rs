@@ -1,5 +1,4 @@
-//! Gives each request a number, which is in the header `X-Request-Id` of its answer and in the body
-//! of an error.
+//! Assigns each request an id, which is returned in the `X-Request-Id` header and in error bodies.
 
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,23 +10,23 @@ use axum::response::Response;
 use rialto_runtime::agent::real_time;
 
 tokio::task_local! {
-    static NUMBER: String;
+    static REQUEST_ID: String;
 }
 
-/// Differs between two starts of the program.
+/// Makes ids unique across restarts.
 static START: LazyLock<u64> = LazyLock::new(|| real_time().0 / 1_000);
 static COUNT: AtomicU64 = AtomicU64::new(0);
 
-/// Numbers a request and its answer.
+/// Middleware that assigns the id.
 pub(crate) async fn assign(request: Request, next: Next) -> Response {
-    let number = format!("{:x}-{:x}", *START, COUNT.fetch_add(1, Ordering::Relaxed));
-    let header = HeaderValue::from_str(&number).expect("hexadecimal digits and a dash");
-    let mut response = NUMBER.scope(number, next.run(request)).await;
+    let id = format!("{:x}-{:x}", *START, COUNT.fetch_add(1, Ordering::Relaxed));
+    let header = HeaderValue::from_str(&id).expect("hexadecimal digits and a dash");
+    let mut response = REQUEST_ID.scope(id, next.run(request)).await;
     response.headers_mut().insert("x-request-id", header);
     response
 }
 
-/// The number of the request that this task answers.
+/// The id of the request that this task handles.
 pub(crate) fn current() -> String {
-    NUMBER.try_with(Clone::clone).unwrap_or_default()
+    REQUEST_ID.try_with(Clone::clone).unwrap_or_default()
 }

@@ -19,9 +19,9 @@ use crate::error::ApiError;
 use crate::rest::{account, applications, candles, market, orders, statement};
 use crate::{openapi, page, request_id, stream};
 
-/// Headers of every answer. Those of `cross-origin` isolate the page from others. Browsers give
-/// such a page a clock with steps of 5 instead of 100 microseconds.
-const HEADERS: [(HeaderName, &str); 6] = [
+/// Security headers of every response. The `cross-origin` ones make the page cross-origin isolated,
+/// for which browsers provide a clock with a resolution of 5 instead of 100 microseconds.
+const SECURITY_HEADERS: [(HeaderName, &str); 6] = [
     (CONTENT_SECURITY_POLICY, "default-src 'self'; frame-ancestors 'none'"),
     (HeaderName::from_static("cross-origin-opener-policy"), "same-origin"),
     (HeaderName::from_static("cross-origin-embedder-policy"), "require-corp"),
@@ -52,24 +52,24 @@ pub(crate) fn router(app: Arc<App>) -> Router {
         .route("/sign-in", get(account::sign_in))
         .route("/openapi.json", get(openapi::show))
         .fallback_service(get(page::show))
-        .method_not_allowed_fallback(wrong_method)
+        .method_not_allowed_fallback(method_not_allowed)
         .layer(from_fn_with_state(Arc::clone(&app), admit))
         .with_state(app)
         .layer(CatchPanicLayer::new())
-        .layer(from_fn(finish))
+        .layer(from_fn(add_headers))
 }
 
-/// Gives the answer to a request its number and the headers that every answer has. One layer for
-/// all: each costs some memory and time with every request.
-async fn finish(request: Request, next: Next) -> Response {
+/// Adds the request id and the security headers to a response. They share one layer because each
+/// layer costs memory and time per request.
+async fn add_headers(request: Request, next: Next) -> Response {
     let mut response = request_id::assign(request, next).await;
-    for (name, value) in HEADERS {
+    for (name, value) in SECURITY_HEADERS {
         response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
     response
 }
 
-async fn wrong_method() -> ApiError {
-    let message = "this address has other methods; the header Allow lists them";
+async fn method_not_allowed() -> ApiError {
+    let message = "method not allowed; the Allow header lists the methods of this path";
     ApiError::new(StatusCode::METHOD_NOT_ALLOWED, "METHOD_NOT_ALLOWED", message)
 }

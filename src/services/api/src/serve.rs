@@ -1,4 +1,4 @@
-//! `rialto api serve`: starts the parts of the server, and stops them in order.
+//! `rialto api serve`: starts the server's components and shuts them down gracefully.
 
 use std::io::{self, Write as _};
 use std::net::{AddrParseError, SocketAddr};
@@ -11,7 +11,7 @@ use std::thread;
 use std::time::Duration;
 
 use rialto_broker::failure::Failure;
-use rialto_broker::session::Keeper;
+use rialto_broker::session::ReconnectingSession;
 use rialto_broker::tls;
 use rialto_client::Credentials;
 use rialto_config::Config;
@@ -30,12 +30,12 @@ use crate::host_allowlist::HostAllowlist;
 use crate::hub::{Counters, Hub};
 use crate::keys::{Caller, Keys};
 use crate::market::{Market, Source};
-use crate::onboarding::Applications;
-use crate::order_entry::{Desk, Exchange};
-use crate::rate_limit::Limits;
-use crate::replay::Seen;
+use crate::onboarding::ApplicationStore;
+use crate::order_entry::{Dispatcher, OrderEntry};
+use crate::rate_limit::RateLimiter;
+use crate::replay::ReplayCache;
 use crate::router::router;
-use crate::server::{Door, Places, serve};
+use crate::server::{ConnectionLimits, Listener, serve};
 use crate::sessions::Sessions;
 
 /// Arguments of `rialto api serve`.
@@ -44,75 +44,77 @@ use crate::sessions::Sessions;
     rialto api serve --config node.toml --listen 127.0.0.1:8080\n  \
     rialto api serve --config node.toml --connect 127.0.0.1:9001 --user ALFA01 --secrets secrets \
     --keys keys.toml\n\n\
-    It must run on a host that has the node's logs: the market is read from them. SIGINT and \
-    SIGTERM stop it in order.")]
+    Must run on a node's host, because it reads the market from the node's event log. SIGINT and \
+    SIGTERM shut it down gracefully.")]
 pub(crate) struct Args {
-    /// The node's configuration, which says where its logs are.
+    /// The node's configuration file, which locates its logs.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// Where to serve; with `-` standard input is a socket that listens already, as from inetd.
+    /// The address to listen on; `-` uses a listening socket on standard input, as inetd passes it.
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:8080")]
     listen: Listen,
-    /// Serve over TLS, with the certificates of this file.
+    /// Serve over TLS, with the certificate chain in this file.
     #[arg(long, value_name = "PEM", requires = "tls_key")]
     tls_certificate: Option<PathBuf>,
-    /// The certificate's key.
+    /// The certificate's private key.
     #[arg(long, value_name = "PEM", requires = "tls_certificate")]
     tls_key: Option<PathBuf>,
-    /// Where candles are kept; one program may use it [default: `api` in the node's control
-    /// directory].
+    /// The directory in which candles are stored; it cannot be shared between servers [default:
+    /// `api` in the node's control directory].
     #[arg(long, value_name = "DIRECTORY")]
     state: Option<PathBuf>,
-    /// Show accounts their earlier days too, from this database of `rialto report run`, a file or
-    /// the address of a server. It is only read.
+    /// Serve the orders, executions and statements of earlier days from this database of `rialto
+    /// report run`: a SQLite file or a PostgreSQL URL. It is only read.
     #[arg(long, value_name = "DATABASE")]
     history: Option<Location>,
-    /// Where the exchange takes orders. Without it nobody trades here.
+    /// The exchange's order-entry address. Without it the server offers no trading.
     #[arg(long, value_name = "ADDRESS:PORT", requires_all = ["user", "secrets"])]
     connect: Option<SocketAddr>,
-    /// The port that orders are sent through; the accounts of its firm trade here.
+    /// The order-entry port (login) to use; the accounts of its firm can trade through this server.
     #[arg(long, value_name = "PORT", value_parser = port)]
     user: Option<PortName>,
     /// The file with the port's secret.
     #[arg(long, value_name = "FILE")]
     secrets: Option<PathBuf>,
-    /// The file of keys, which `rialto api key` writes.
+    /// The file of API keys, which `rialto api key` writes.
     #[arg(long, value_name = "FILE")]
     keys: Option<PathBuf>,
-    /// Take applications for accounts, and store them in this database, which no auditor uses: a
-    /// SQLite file, or the address of a PostgreSQL server.
+    /// Accept KYC onboarding applications and store them in this database, which must not be the
+    /// auditors': a SQLite file or a PostgreSQL URL.
     #[arg(long, value_name = "DATABASE", requires = "applications_key")]
     applications: Option<Location>,
-    /// The public key that seals the applicants' data; `rialto report people key` prints it.
+    /// The public key with which applicants' data is encrypted; `rialto report people key` prints
+    /// it.
     #[arg(long, value_name = "KEY", requires = "applications")]
     applications_key: Option<SealKey>,
-    /// Print a link that signs a browser in to this account, once.
+    /// Print a single-use link that signs a browser in to this account.
     #[arg(long, value_name = "ACCOUNT")]
     sign_in: Option<u32>,
-    /// Check the host each minute, and show everybody the results. `rialto-hw` must lie beside this
-    /// program.
+    /// Check the host every minute and publish the results to all clients. `rialto-hw` must be in
+    /// this program's directory.
     #[arg(long)]
     host_checks: bool,
-    /// A name that browsers reach this server by, besides its addresses; may be given several
-    /// times.
+    /// Add a name to the allowlist of the Host header; repeatable. IP addresses and localhost are
+    /// always allowed.
     #[arg(long, value_name = "HOST")]
     name: Vec<String>,
-    /// Requests a second that one address may make, and twice as many at once; 0 = any number.
+    /// Rate limit per client address, in requests per second, with a burst of twice that; 0 =
+    /// unlimited.
     #[arg(long, value_name = "N", default_value_t = 100)]
     rate: u32,
-    /// Connections at a time.
+    /// Maximum number of concurrent connections.
     #[arg(long, value_name = "N", default_value_t = 12_000)]
     connections_max: usize,
-    /// Connections of one address at a time.
+    /// Maximum number of concurrent connections per client address.
     #[arg(long, value_name = "N", default_value_t = 100)]
     connections_each: usize,
 }
 
-/// Where to serve.
+/// The listening socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Listen {
     On(SocketAddr),
-    /// Standard input.
+    /// Inherited as standard input.
     Inherited,
 }
 
@@ -138,19 +140,18 @@ impl Listen {
 
 fn port(text: &str) -> Result<PortName, String> {
     let name = PortName::new(text).map(PortName::upper);
-    name.ok_or_else(|| "a port's name has at most 6 printable characters".to_owned())
+    name.ok_or_else(|| "a port name must be at most 6 printable characters".to_owned())
 }
 
-/// Interval between two messages of a WebSocket topic.
+/// Conflation interval of the WebSocket topics.
 const TICK: Duration = Duration::from_millis(100);
-/// Ticks in a second.
-const SECOND: u32 = 10;
+const TICKS_PER_SECOND: u32 = 10;
 /// Interval between two checks of the host.
-const CHECKS: Duration = Duration::from_mins(1);
-/// How long the link that `--sign-in` prints is valid.
-const LINK: Duration = Duration::from_hours(24);
-/// How long the program waits for unfinished answers when it is told to stop.
-const END_MAX: Duration = Duration::from_secs(2);
+const CHECK_INTERVAL: Duration = Duration::from_mins(1);
+/// Lifetime of the link that `--sign-in` prints.
+const LINK_LIFETIME: Duration = Duration::from_hours(24);
+/// Time for requests in flight to finish at shutdown.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let stop = Arc::new(AtomicBool::new(false));
@@ -159,7 +160,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     }
     let files = raise_file_limit()?;
     if files < u64::try_from(args.connections_max).unwrap_or(u64::MAX) {
-        tracing::warn!("this process may have {files} files open, fewer than --connections-max");
+        tracing::warn!("the open file limit, {files}, is below --connections-max; raise ulimit -n");
     }
     let config = Config::load(&args.config)?;
     let state = args.state.clone().unwrap_or_else(|| config.control().directory.join("api"));
@@ -168,37 +169,37 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         events: config.logs().events(),
         candles: state.join("candles"),
         port: args.user,
-        has_readers: args.keys.is_some() || args.sign_in.is_some(),
+        tracks_accounts: args.keys.is_some() || args.sign_in.is_some(),
     };
     let keys = Keys::open(args.keys.clone())?;
     let applications = args.applications.as_ref().zip(args.applications_key.as_ref());
     let applications =
-        applications.map(|(database, key)| Applications::open(database, key)).transpose()?;
-    // Bound before the market is read, so that an address that is taken is known at once.
-    let listener = args.listen.open()?;
+        applications.map(|(database, key)| ApplicationStore::open(database, key)).transpose()?;
+    // Bind before replaying the log, so that an address in use fails at once.
+    let socket = args.listen.open()?;
     let tls = args.tls_certificate.as_deref().zip(args.tls_key.as_deref());
     let tls = tls.map(|(certificate, key)| tls::acceptor(certificate, key, &[b"http/1.1"]));
     let tls = tls.transpose()?;
     let Some(market) = Market::open(&source, &stop)? else { return Ok(()) };
     let hub = Arc::new(Hub::new(Counters::new(config.logs().directory.clone())));
-    let (exchange, keeper) = trading(args, &market)?.unzip();
+    let (order_entry, session_task) = order_entry_of(args, &market)?.unzip();
     let app = Arc::new(App {
         market: Arc::clone(&market),
         hub: Arc::clone(&hub),
-        exchange,
+        order_entry,
         applications,
         keys,
         sessions: Sessions::default(),
-        limits: Limits::new(args.rate),
-        names: HostAllowlist(args.name.clone()),
+        rate_limiter: RateLimiter::new(args.rate),
+        hosts: HostAllowlist(args.name.clone()),
         history: args.history.as_ref().map(History::new),
-        seen: Seen::default(),
+        replay_cache: ReplayCache::default(),
         is_secure: tls.is_some(),
     });
     let follower = {
         let (market, hub, stop) = (Arc::clone(&market), Arc::clone(&hub), Arc::clone(&stop));
         thread::Builder::new().name("follower".to_owned()).spawn(move || {
-            let followed = market.follow(|changes, state| hub.tell_accounts(changes, state));
+            let followed = market.follow(|changes, state| hub.publish_accounts(changes, state));
             // Without the market there is nothing to serve.
             stop.store(true, Ordering::Relaxed);
             followed
@@ -208,35 +209,39 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         check_host(&hub, &stop)?;
     }
     let runtime = Builder::new_multi_thread().enable_all().build()?;
-    let places = Places { all: args.connections_max, each: args.connections_each };
-    let door = Door { listener, tls, places };
-    if let Some(keeper) = keeper {
-        runtime.spawn(keeper.run());
+    let limits =
+        ConnectionLimits { total: args.connections_max, per_address: args.connections_each };
+    let listener = Listener { socket, tls, limits };
+    if let Some(session_task) = session_task {
+        runtime.spawn(session_task.run());
     }
-    let served = runtime.block_on(serve_until(&stop, door, app, args.sign_in));
-    runtime.shutdown_timeout(END_MAX);
+    let served = runtime.block_on(serve_until(&stop, listener, app, args.sign_in));
+    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     market.stop();
-    let panicked = "the thread that follows the event log has panicked; its message is above";
+    let panicked = "the event log follower panicked; its message is above";
     follower.join().map_err(|_| Failure::Other(panicked.to_owned()))??;
     served
 }
 
-/// Starts a thread that checks the host until the program ends, which does not wait for it.
+/// Starts a detached thread that checks the host periodically.
 fn check_host(hub: &Arc<Hub>, stop: &Arc<AtomicBool>) -> io::Result<()> {
     let (hub, stop) = (Arc::clone(hub), Arc::clone(stop));
-    let look = move || {
+    let check = move || {
         while !stop.load(Ordering::Relaxed) {
-            if let Err(error) = hub.checks.look() {
-                tracing::warn!("the host cannot be checked: {error}");
+            if let Err(error) = hub.checks.run() {
+                tracing::warn!("host check failed: {error}");
             }
-            thread::sleep(CHECKS);
+            thread::sleep(CHECK_INTERVAL);
         }
     };
-    thread::Builder::new().name("host checks".to_owned()).spawn(look).map(drop)
+    thread::Builder::new().name("host checks".to_owned()).spawn(check).map(drop)
 }
 
-/// What sends orders to the exchange; `None` without `--connect`.
-fn trading(args: &Args, market: &Arc<Market>) -> Result<Option<(Exchange, Keeper<Desk>)>, Failure> {
+/// The order-entry queue and its session task; `None` without `--connect`.
+fn order_entry_of(
+    args: &Args,
+    market: &Arc<Market>,
+) -> Result<Option<(OrderEntry, ReconnectingSession<Dispatcher>)>, Failure> {
     let (Some(address), Some(port), Some(path)) = (args.connect, args.user, &args.secrets) else {
         return Ok(None);
     };
@@ -244,41 +249,41 @@ fn trading(args: &Args, market: &Arc<Market>) -> Result<Option<(Exchange, Keeper
     let secret = secrets.get(port).map(PortSecret::reveal);
     let credentials = secret.and_then(|secret| Credentials::new(&port.text(), &secret));
     let credentials = credentials.ok_or_else(|| Failure::NoSecret { path: path.clone(), port })?;
-    Ok(Some(Exchange::new(address, credentials, Arc::clone(market))))
+    Ok(Some(OrderEntry::new(address, credentials, Arc::clone(market))))
 }
 
 async fn serve_until(
     stop: &AtomicBool,
-    door: Door,
+    listener: Listener,
     app: Arc<App>,
     sign_in: Option<u32>,
 ) -> Result<(), Failure> {
-    let (tell, told) = watch::channel(false);
-    let scheme = if door.tls.is_some() { "https" } else { "http" };
-    let address = door.listener.local_addr()?;
-    let server = tokio::spawn(serve(door, router(Arc::clone(&app)), told));
+    let (shutdown, shutdown_signal) = watch::channel(false);
+    let scheme = if listener.tls.is_some() { "https" } else { "http" };
+    let address = listener.socket.local_addr()?;
+    let server = tokio::spawn(serve(listener, router(Arc::clone(&app)), shutdown_signal));
     let path = match sign_in {
         None => String::new(),
         Some(account) => {
             let caller = Caller { account: AccountId(account), may_trade: true };
-            format!("sign-in?token={}", app.sessions.invite(caller, LINK)?)
+            format!("sign-in?token={}", app.sessions.issue_token(caller, LINK_LIFETIME)?)
         }
     };
-    // This fails if nobody reads standard output. The page is served all the same.
+    // A closed standard output must not stop the server.
     let _ = writeln!(io::stdout(), "ready {scheme}://{address}/{path}");
     let mut ticks = interval(TICK);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut count = 0_u32;
     while !stop.load(Ordering::Relaxed) {
         let late = ticks.tick().await.elapsed();
-        count = (count + 1) % SECOND;
+        count = (count + 1) % TICKS_PER_SECOND;
         let due = real_time().0.saturating_sub(u64::try_from(late.as_nanos()).unwrap_or(0));
         app.hub.tick(&app.market.read(), Nanos(due), count == 0);
         if count == 0 {
             app.keys.refresh();
         }
     }
-    let _all_ended = tell.send(true);
+    let _all_ended = shutdown.send(true);
     server.await.map_err(io::Error::from)??;
     Ok(())
 }

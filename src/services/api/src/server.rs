@@ -1,5 +1,5 @@
-//! Connections: accepts them, bounds how many there are and how long they may take, and gives their
-//! requests to the routes.
+//! The HTTP server: accepts connections, enforces connection limits and timeouts, and passes
+//! requests to the router.
 
 use std::collections::HashMap;
 use std::io;
@@ -29,68 +29,68 @@ use tower::ServiceExt as _;
 use crate::error::ApiError;
 use crate::request_id;
 
-/// Longest wait for the head of a request, also between two requests of a connection.
-const HEAD_MAX: Duration = Duration::from_secs(15);
-/// Bytes of a request's head.
-const HEAD_BYTES_MAX: usize = 16 * 1024;
+/// Timeout for a request's headers; also the keep-alive timeout.
+const HEADER_TIMEOUT: Duration = Duration::from_secs(15);
+/// Maximum size of a request's headers.
+const HEADER_BYTES_MAX: usize = 16 * 1024;
 const HEADERS_MAX: usize = 64;
-/// Connections for which there is no place, but which may make one request to be told so.
-const OUTSIDE_MAX: usize = 64;
-/// Longest wait for that request.
-const OUTSIDE_WAIT: Duration = Duration::from_secs(1);
-/// Pause after the system could not accept a connection, mostly for want of file descriptors.
-const NO_ROOM: Duration = Duration::from_millis(50);
+/// Connections over the limit that are kept open just to respond with 429. Further ones are closed
+/// at once.
+const OVERFLOW_MAX: usize = 64;
+/// Header timeout of those connections.
+const OVERFLOW_TIMEOUT: Duration = Duration::from_secs(1);
+/// Backoff after `accept` fails, usually for lack of file descriptors.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
-/// How many connections there may be.
+/// Limits on concurrent connections.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Places {
-    pub(crate) all: usize,
-    /// From one address.
-    pub(crate) each: usize,
+pub(crate) struct ConnectionLimits {
+    pub(crate) total: usize,
+    pub(crate) per_address: usize,
 }
 
-/// The listener, and what applies to its connections.
-pub(crate) struct Door {
-    pub(crate) listener: std::net::TcpListener,
+/// The listening socket and the settings of its connections.
+pub(crate) struct Listener {
+    pub(crate) socket: std::net::TcpListener,
     pub(crate) tls: Option<TlsAcceptor>,
-    pub(crate) places: Places,
+    pub(crate) limits: ConnectionLimits,
 }
 
-/// The connections by address.
+/// Counts open connections, in total and per client address.
 #[derive(Debug)]
-struct Guests {
-    places: Places,
-    present: Mutex<(usize, HashMap<IpAddr, usize>)>,
+struct Connections {
+    limits: ConnectionLimits,
+    counts: Mutex<(usize, HashMap<IpAddr, usize>)>,
 }
 
-/// The place of a connection, which is free again when this is dropped.
-struct Place {
-    guests: Arc<Guests>,
+/// Counts as one open connection until it is dropped.
+struct Permit {
+    connections: Arc<Connections>,
     address: IpAddr,
 }
 
-impl Guests {
-    fn take(self: &Arc<Self>, address: IpAddr) -> Option<Place> {
-        let mut present = self.present.lock().unwrap_or_else(PoisonError::into_inner);
-        let (all, by_address) = &mut *present;
-        let own = by_address.get(&address).copied().unwrap_or(0);
-        if *all >= self.places.all || own >= self.places.each {
+impl Connections {
+    fn try_acquire(self: &Arc<Self>, address: IpAddr) -> Option<Permit> {
+        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let (total, by_address) = &mut *counts;
+        let count = by_address.get(&address).copied().unwrap_or(0);
+        if *total >= self.limits.total || count >= self.limits.per_address {
             return None;
         }
-        *all += 1;
-        by_address.insert(address, own + 1);
-        Some(Place { guests: Arc::clone(self), address })
+        *total += 1;
+        by_address.insert(address, count + 1);
+        Some(Permit { connections: Arc::clone(self), address })
     }
 }
 
-impl Drop for Place {
+impl Drop for Permit {
     fn drop(&mut self) {
-        let mut present = self.guests.present.lock().unwrap_or_else(PoisonError::into_inner);
-        let (all, by_address) = &mut *present;
-        *all -= 1;
-        if let Some(own) = by_address.get_mut(&self.address) {
-            *own -= 1;
-            if *own == 0 {
+        let mut counts = self.connections.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let (total, by_address) = &mut *counts;
+        *total -= 1;
+        if let Some(count) = by_address.get_mut(&self.address) {
+            *count -= 1;
+            if *count == 0 {
                 by_address.remove(&self.address);
             }
         }
@@ -99,88 +99,89 @@ impl Drop for Place {
 
 /// Serves until `stop` is true.
 pub(crate) async fn serve(
-    Door { listener, tls, places }: Door,
+    Listener { socket, tls, limits }: Listener,
     router: Router,
     mut stop: watch::Receiver<bool>,
 ) -> io::Result<()> {
-    let listener = TcpListener::from_std(listener)?;
-    let guests = Arc::new(Guests { places, present: Mutex::default() });
-    let outside = Arc::new(Semaphore::new(OUTSIDE_MAX));
-    let full = Router::new().fallback(no_place).layer(from_fn(request_id::assign));
+    let listener = TcpListener::from_std(socket)?;
+    let connections = Arc::new(Connections { limits, counts: Mutex::default() });
+    let overflow = Arc::new(Semaphore::new(OVERFLOW_MAX));
+    let overflow_router =
+        Router::new().fallback(too_many_connections).layer(from_fn(request_id::assign));
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
-            () = end(&mut stop) => return Ok(()),
+            () = shutdown(&mut stop) => return Ok(()),
         };
         let (stream, peer) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {
-                tracing::warn!("a connection cannot be accepted: {error}");
-                tokio::time::sleep(NO_ROOM).await;
+                tracing::warn!("cannot accept a connection: {error}");
+                tokio::time::sleep(ACCEPT_BACKOFF).await;
                 continue;
             }
         };
         let (tls, stop) = (tls.clone(), stop.clone());
-        // Errors are the peer's: it broke off, or does not speak HTTP.
-        if let Some(place) = guests.take(peer.ip()) {
-            let answers = Answers { router: router.clone(), head_wait: HEAD_MAX };
+        // Errors are ignored: the peer disconnected or does not speak HTTP.
+        if let Some(permit) = connections.try_acquire(peer.ip()) {
+            let handler = Handler { router: router.clone(), header_timeout: HEADER_TIMEOUT };
             tokio::spawn(async move {
-                let _ended = connection(stream, tls, peer, answers, stop).await;
-                drop(place);
+                let _ended = connection(stream, tls, peer, handler, stop).await;
+                drop(permit);
             });
-        } else if let Ok(place) = Arc::clone(&outside).try_acquire_owned() {
-            let answers = Answers { router: full.clone(), head_wait: OUTSIDE_WAIT };
+        } else if let Ok(permit) = Arc::clone(&overflow).try_acquire_owned() {
+            let handler =
+                Handler { router: overflow_router.clone(), header_timeout: OVERFLOW_TIMEOUT };
             tokio::spawn(async move {
-                let _ended = connection(stream, tls, peer, answers, stop).await;
-                drop(place);
+                let _ended = connection(stream, tls, peer, handler, stop).await;
+                drop(permit);
             });
         }
     }
 }
 
-/// Tells a caller that there is no place for another connection, and closes this one.
-async fn no_place() -> impl IntoResponse {
-    let message = "there are too many connections, in all or from this address";
+/// Responds with 429 and closes the connection.
+async fn too_many_connections() -> impl IntoResponse {
+    let message = "too many connections, in total or from this address";
     let error = ApiError::new(StatusCode::TOO_MANY_REQUESTS, "TOO_MANY_CONNECTIONS", message);
-    ([(CONNECTION, "close")], error.after(1))
+    ([(CONNECTION, "close")], error.with_retry_after(1))
 }
 
-/// What answers the requests of a connection.
-struct Answers {
+/// Handles the requests of a connection.
+struct Handler {
     router: Router,
-    /// Longest wait for the head of a request.
-    head_wait: Duration,
+    header_timeout: Duration,
 }
 
-/// Waits until the server is to end.
-async fn end(stop: &mut watch::Receiver<bool>) {
-    // This fails if the sender is gone, which then is the end, too.
-    let _told = stop.wait_for(|stop| *stop).await;
+/// Waits for the shutdown signal.
+async fn shutdown(stop: &mut watch::Receiver<bool>) {
+    // An error means that the sender was dropped, which also counts as a shutdown.
+    let _signaled = stop.wait_for(|stop| *stop).await;
 }
 
 async fn connection(
     stream: TcpStream,
     tls: Option<TlsAcceptor>,
     peer: SocketAddr,
-    answers: Answers,
+    handler: Handler,
     stop: watch::Receiver<bool>,
 ) -> io::Result<()> {
     stream.set_nodelay(true)?;
     match tls {
-        None => answer(stream, peer, answers, stop).await,
+        None => serve_http(stream, peer, handler, stop).await,
         Some(tls) => {
-            let stream = timeout(answers.head_wait, tls.accept(stream)).await??;
-            answer(stream, peer, answers, stop).await;
+            let stream = timeout(handler.header_timeout, tls.accept(stream)).await??;
+            serve_http(stream, peer, handler, stop).await;
         }
     }
     Ok(())
 }
 
-/// Answers the requests of a connection, one after another.
-async fn answer(
+/// Serves HTTP/1.1 on a connection.
+async fn serve_http(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     peer: SocketAddr,
-    Answers { router, head_wait }: Answers,
+    Handler { router, header_timeout }: Handler,
     mut stop: watch::Receiver<bool>,
 ) {
     let service = service_fn(move |request: hyper::Request<Incoming>| {
@@ -190,15 +191,15 @@ async fn answer(
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(head_wait)
+        .header_read_timeout(header_timeout)
         .max_headers(HEADERS_MAX)
-        .max_buf_size(HEAD_BYTES_MAX)
+        .max_buf_size(HEADER_BYTES_MAX)
         .serve_connection(TokioIo::new(stream), service)
         .with_upgrades();
     let mut connection = pin!(connection);
     tokio::select! {
         _ended = connection.as_mut() => {}
-        () = end(&mut stop) => {
+        () = shutdown(&mut stop) => {
             connection.as_mut().graceful_shutdown();
             let _ended = connection.await;
         }

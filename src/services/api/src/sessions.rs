@@ -1,5 +1,4 @@
-//! How browsers are signed in: a token that works once becomes a cookie, which a browser sends with
-//! each request.
+//! Browser sessions: a single-use sign-in token is exchanged for a session cookie.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -9,26 +8,26 @@ use axum::http::HeaderMap;
 use axum::http::header::COOKIE;
 use rialto_broker::failure::Failure;
 
-use crate::keys::{Caller, random_digits};
+use crate::keys::{Caller, random_hex};
 
-const NAME: &str = "rialto-session";
-/// How long a browser stays signed in.
-const SESSION: Duration = Duration::from_hours(12);
-/// Most sessions of an account, and most tokens; another one replaces the oldest.
-const EACH_MAX: usize = 64;
+const COOKIE_NAME: &str = "rialto-session";
+/// Lifetime of a session.
+const SESSION_LIFETIME: Duration = Duration::from_hours(12);
+/// Maximum sessions per account, and maximum tokens per account; a new one evicts the oldest.
+const PER_ACCOUNT_MAX: usize = 64;
 const TOKEN_BYTES: usize = 32;
 
-/// The sessions of browsers, and the tokens that were not used yet.
+/// The sessions, and the unused sign-in tokens.
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
-    known: Mutex<HashMap<String, Ticket>>,
+    grants: Mutex<HashMap<String, Grant>>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Ticket {
+struct Grant {
     caller: Caller,
     kind: Kind,
-    until: Instant,
+    expiry: Instant,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,19 +38,23 @@ enum Kind {
 }
 
 impl Sessions {
-    /// A token that signs a browser in, once and until `lifetime` is over.
-    pub(crate) fn invite(&self, caller: Caller, lifetime: Duration) -> Result<String, Failure> {
+    /// Issues a single-use sign-in token that expires after `lifetime`.
+    pub(crate) fn issue_token(
+        &self,
+        caller: Caller,
+        lifetime: Duration,
+    ) -> Result<String, Failure> {
         self.issue(caller, Kind::Token, lifetime)
     }
 
-    /// Takes a token, and returns a cookie for it. `None` if it is unknown, was used or is too old.
+    /// Redeems a token for a Set-Cookie value. `None` if the token is unknown, used or expired.
     pub(crate) fn sign_in(&self, token: &str, is_secure: bool) -> Result<Option<String>, Failure> {
-        let Some(caller) = self.take(token) else { return Ok(None) };
-        let session = self.issue(caller, Kind::Session, SESSION)?;
+        let Some(caller) = self.redeem(token) else { return Ok(None) };
+        let session = self.issue(caller, Kind::Session, SESSION_LIFETIME)?;
         let secure = if is_secure { "; Secure" } else { "" };
-        let age = SESSION.as_secs();
+        let age = SESSION_LIFETIME.as_secs();
         Ok(Some(format!(
-            "{NAME}={session}; Path=/; Max-Age={age}; HttpOnly; SameSite=Strict{secure}"
+            "{COOKIE_NAME}={session}; Path=/; Max-Age={age}; HttpOnly; SameSite=Strict{secure}"
         )))
     }
 
@@ -62,46 +65,47 @@ impl Sessions {
         }
     }
 
-    /// The caller whose session the request names.
+    /// The caller that the request's session cookie authenticates.
     pub(crate) fn caller(&self, headers: &HeaderMap) -> Option<Caller> {
-        let ticket = *self.lock().get(cookie(headers)?)?;
-        (ticket.kind == Kind::Session && ticket.until > Instant::now()).then_some(ticket.caller)
+        let grant = *self.lock().get(cookie(headers)?)?;
+        (grant.kind == Kind::Session && grant.expiry > Instant::now()).then_some(grant.caller)
     }
 
-    fn take(&self, token: &str) -> Option<Caller> {
-        let mut known = self.lock();
-        let ticket = *known.get(token).filter(|ticket| ticket.kind == Kind::Token)?;
-        known.remove(token);
-        (ticket.until > Instant::now()).then_some(ticket.caller)
+    fn redeem(&self, token: &str) -> Option<Caller> {
+        let mut grants = self.lock();
+        let grant = *grants.get(token).filter(|grant| grant.kind == Kind::Token)?;
+        grants.remove(token);
+        (grant.expiry > Instant::now()).then_some(grant.caller)
     }
 
     fn issue(&self, caller: Caller, kind: Kind, lifetime: Duration) -> Result<String, Failure> {
-        let name = random_digits(TOKEN_BYTES)?;
+        let name = random_hex(TOKEN_BYTES)?;
         let now = Instant::now();
-        let mut known = self.lock();
-        known.retain(|_, ticket| ticket.until > now);
-        let is_like =
-            |ticket: &Ticket| ticket.kind == kind && ticket.caller.account == caller.account;
-        if known.values().filter(|ticket| is_like(ticket)).count() >= EACH_MAX {
-            let like = known.iter().filter(|(_, ticket)| is_like(ticket));
-            let oldest = like.min_by_key(|(_, ticket)| ticket.until).map(|(name, _)| name.clone());
-            oldest.and_then(|oldest| known.remove(&oldest));
+        let mut grants = self.lock();
+        grants.retain(|_, grant| grant.expiry > now);
+        let is_sibling =
+            |grant: &Grant| grant.kind == kind && grant.caller.account == caller.account;
+        if grants.values().filter(|grant| is_sibling(grant)).count() >= PER_ACCOUNT_MAX {
+            let siblings = grants.iter().filter(|(_, grant)| is_sibling(grant));
+            let oldest =
+                siblings.min_by_key(|(_, grant)| grant.expiry).map(|(name, _)| name.clone());
+            oldest.and_then(|oldest| grants.remove(&oldest));
         }
-        known.insert(name.clone(), Ticket { caller, kind, until: now + lifetime });
+        grants.insert(name.clone(), Grant { caller, kind, expiry: now + lifetime });
         Ok(name)
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, Ticket>> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, HashMap<String, Grant>> {
+        self.grants.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The session that a request names.
+/// The session id in a request's cookie.
 pub(crate) fn cookie(headers: &HeaderMap) -> Option<&str> {
     let cookies = headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok());
     let mut pairs =
         cookies.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
-    pairs.find(|(name, _)| *name == NAME).map(|(_, value)| value)
+    pairs.find(|(name, _)| *name == COOKIE_NAME).map(|(_, value)| value)
 }
 
 #[cfg(test)]
@@ -115,7 +119,7 @@ mod tests {
     fn a_token_signs_in_once_and_the_session_lasts_until_it_is_ended() {
         let sessions = Sessions::default();
         let caller = Caller { account: AccountId(7), may_trade: true };
-        let token = sessions.invite(caller, Duration::from_mins(1)).unwrap();
+        let token = sessions.issue_token(caller, Duration::from_mins(1)).unwrap();
         let cookie = sessions.sign_in(&token, false).unwrap().unwrap();
         assert!(cookie.ends_with("; HttpOnly; SameSite=Strict"), "{cookie}");
         assert_eq!(sessions.sign_in(&token, false).unwrap(), None);
@@ -124,24 +128,25 @@ mod tests {
             HeaderMap::from_iter([(COOKIE, HeaderValue::from_str(&value).unwrap())])
         };
         assert_eq!(sessions.caller(&sent(&cookie)), Some(caller));
-        // A token is no session, and a session is no token.
-        let token = sessions.invite(caller, Duration::from_mins(1)).unwrap();
-        assert_eq!(sessions.caller(&sent(&format!("{NAME}={token}"))), None);
+        // Tokens and session ids are not interchangeable.
+        let token = sessions.issue_token(caller, Duration::from_mins(1)).unwrap();
+        assert_eq!(sessions.caller(&sent(&format!("{COOKIE_NAME}={token}"))), None);
         let session = cookie.split(['=', ';']).nth(1).unwrap();
         assert_eq!(sessions.sign_in(session, false).unwrap(), None);
         sessions.sign_out(&sent(&cookie));
         assert_eq!(sessions.caller(&sent(&cookie)), None);
-        let late = sessions.invite(caller, Duration::ZERO).unwrap();
+        let late = sessions.issue_token(caller, Duration::ZERO).unwrap();
         assert_eq!(sessions.sign_in(&late, false).unwrap(), None);
     }
 
     #[test]
-    fn the_oldest_session_of_an_account_gives_way() {
+    fn the_oldest_token_of_an_account_is_evicted() {
         let sessions = Sessions::default();
         let caller = Caller { account: AccountId(7), may_trade: true };
-        let tokens: Vec<_> =
-            (0..=EACH_MAX).map(|_| sessions.invite(caller, SESSION).unwrap()).collect();
+        let tokens: Vec<_> = (0..=PER_ACCOUNT_MAX)
+            .map(|_| sessions.issue_token(caller, SESSION_LIFETIME).unwrap())
+            .collect();
         assert_eq!(sessions.sign_in(&tokens[0], false).unwrap(), None);
-        assert!(sessions.sign_in(&tokens[EACH_MAX], false).unwrap().is_some());
+        assert!(sessions.sign_in(&tokens[PER_ACCOUNT_MAX], false).unwrap().is_some());
     }
 }

@@ -1,4 +1,5 @@
-//! The WebSocket: clients subscribe to channels, and get a picture of each and then what changes.
+//! The WebSocket endpoint: a client subscribes to channels and gets a snapshot of each, then
+//! incremental updates.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,21 +19,20 @@ use crate::hub::{Channel, Next, Outbox, Topic};
 use crate::keys::Caller;
 use crate::params;
 
-/// A client that takes longer to receive a message is disconnected.
-const SEND_MAX: Duration = Duration::from_secs(10);
-/// A client that sends nothing for this time gets a ping, and after three times as long without an
-/// answer it is disconnected.
+/// Send timeout; a slower consumer is disconnected.
+const SEND_TIMEOUT: Duration = Duration::from_secs(10);
+/// A client that is idle this long gets a ping; after three such intervals it is disconnected.
 const PING_INTERVAL: Duration = Duration::from_secs(20);
-/// Bytes of a client's message.
+/// Maximum size of a client's message.
 const MESSAGE_MAX: usize = 1_024;
-/// Bytes that are read at a time. Messages of clients are short.
+/// Size of the read buffer; clients send only short messages.
 const READ_BUFFER: usize = 1_024;
 
-/// Price levels of a side.
+/// The book depths on offer, in price levels per side, and the default.
 const DEPTHS: [u16; 6] = [5, 10, 20, 50, 100, 500];
-const DEPTH: u16 = 50;
+const DEFAULT_DEPTH: u16 = 50;
 
-/// What a client asks for.
+/// A message from a client.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "lowercase", tag = "op")]
 enum Request {
@@ -62,7 +62,7 @@ pub(crate) async fn open(
         let mut client =
             Client { app, socket, account, outbox: Arc::default(), topics: Vec::new() };
         client.serve().await;
-        client.app.hub.leave(&client.outbox);
+        client.app.hub.unsubscribe_all(&client.outbox);
     })
 }
 
@@ -77,34 +77,35 @@ struct Client {
 }
 
 impl Client {
-    /// Answers the client until it leaves or is too slow.
+    /// Serves the client until it disconnects or times out.
     async fn serve(&mut self) {
-        let mut heard = Instant::now();
-        let mut ping_at = heard + PING_INTERVAL;
+        let mut last_received = Instant::now();
+        let mut ping_at = last_received + PING_INTERVAL;
         loop {
             let outbox = Arc::clone(&self.outbox);
             let message = tokio::select! {
                 received = self.socket.recv() => {
-                    heard = Instant::now();
-                    ping_at = heard + PING_INTERVAL;
+                    last_received = Instant::now();
+                    ping_at = last_received + PING_INTERVAL;
                     match received {
-                        Some(Ok(Message::Text(text))) => self.take(&text),
+                        Some(Ok(Message::Text(text))) => self.handle_text(&text),
                         Some(Ok(Message::Ping(_) | Message::Pong(_))) => None,
                         Some(Ok(Message::Binary(_))) => {
-                            Some(complaint(&ApiError::invalid("INVALID_BODY", "messages are text")))
+                            let error = ApiError::invalid("INVALID_BODY", "send text frames");
+                            Some(error_message(&error))
                         }
                         Some(Ok(Message::Close(_)) | Err(_)) | None => return,
                     }
                 }
                 next = outbox.next() => match next {
                     Next::Send(message) => Some(Message::Text(message)),
-                    Next::Renew(channel) => {
-                        self.renew(channel);
+                    Next::Resync(channel) => {
+                        self.resync(channel);
                         None
                     }
                 },
                 () = tokio::time::sleep_until(ping_at) => {
-                    if heard.elapsed() > 3 * PING_INTERVAL {
+                    if last_received.elapsed() > 3 * PING_INTERVAL {
                         return;
                     }
                     ping_at += PING_INTERVAL;
@@ -112,21 +113,21 @@ impl Client {
                 }
             };
             if let Some(message) = message
-                && !matches!(timeout(SEND_MAX, self.socket.send(message)).await, Ok(Ok(())))
+                && !matches!(timeout(SEND_TIMEOUT, self.socket.send(message)).await, Ok(Ok(())))
             {
                 return;
             }
         }
     }
 
-    /// Does what a message asks for. Returns what is wrong with it.
-    fn take(&mut self, text: &str) -> Option<Message> {
+    /// Handles a client's message. Returns the error message to send, if any.
+    fn handle_text(&mut self, text: &str) -> Option<Message> {
         let request = serde_json::from_str(text);
         let request = request.map_err(|error| ApiError::invalid("INVALID_BODY", error.to_string()));
-        request.and_then(|request| self.carry_out(request)).err().map(|error| complaint(&error))
+        request.and_then(|request| self.handle(request)).err().map(|error| error_message(&error))
     }
 
-    fn carry_out(&mut self, request: Request) -> Result<(), ApiError> {
+    fn handle(&mut self, request: Request) -> Result<(), ApiError> {
         match request {
             Request::Subscribe { channel, symbol, depth, resolution } => {
                 let state = self.app.market.read();
@@ -136,7 +137,7 @@ impl Client {
                     })?;
                     Ok(state.find(symbol)?.symbol())
                 };
-                let topic = match named(&channel)? {
+                let topic = match parse_channel(&channel)? {
                     Channel::Instruments => Topic::Instruments,
                     Channel::Book => Topic::Book(symbol()?, depth_of(depth)?),
                     Channel::Trades => Topic::Trades(symbol()?),
@@ -147,16 +148,16 @@ impl Client {
                     Channel::Ticker => Topic::Ticker(symbol()?),
                     Channel::Stats => Topic::Stats,
                     Channel::Host => Topic::Host,
-                    Channel::Account => Topic::Account(self.own()?),
-                    Channel::Orders => Topic::Orders(self.own()?),
-                    Channel::Fills => Topic::Fills(self.own()?),
+                    Channel::Account => Topic::Account(self.authenticated()?),
+                    Channel::Orders => Topic::Orders(self.authenticated()?),
+                    Channel::Fills => Topic::Fills(self.authenticated()?),
                 };
                 self.app.hub.subscribe(topic, &self.outbox, &state);
                 self.topics.retain(|known| known.channel() != topic.channel());
                 self.topics.push(topic);
             }
             Request::Unsubscribe { channel } => {
-                let channel = named(&channel)?;
+                let channel = parse_channel(&channel)?;
                 self.app.hub.unsubscribe(channel, &self.outbox);
                 self.topics.retain(|known| known.channel() != channel);
             }
@@ -164,39 +165,39 @@ impl Client {
         Ok(())
     }
 
-    fn own(&self) -> Result<AccountId, ApiError> {
+    fn authenticated(&self) -> Result<AccountId, ApiError> {
         let message =
-            "this channel needs an account: sign the request that opens the WebSocket, or sign in";
+            "this channel needs authentication: sign the WebSocket's upgrade request, or sign in";
         self.account
             .ok_or_else(|| ApiError::new(StatusCode::UNAUTHORIZED, "NOT_SIGNED_IN", message))
     }
 
-    /// Sends a new picture of a channel of which changes were dropped.
-    fn renew(&self, channel: Channel) {
+    /// Sends a new snapshot of a channel whose updates were dropped.
+    fn resync(&self, channel: Channel) {
         if let Some(topic) = self.topics.iter().find(|topic| topic.channel() == channel) {
             self.app.hub.subscribe(*topic, &self.outbox, &self.app.market.read());
         }
     }
 }
 
-/// A book is computed once for all its readers with the same depth, so there are few depths.
-fn depth_of(asked: Option<u16>) -> Result<u16, ApiError> {
-    let depth = asked.unwrap_or(DEPTH);
+/// Only a few depths are offered, because updates are computed once per depth for all subscribers.
+fn depth_of(requested: Option<u16>) -> Result<u16, ApiError> {
+    let depth = requested.unwrap_or(DEFAULT_DEPTH);
     let message = "depth must be 5, 10, 20, 50, 100 or 500";
-    let wrong = || ApiError::invalid("INVALID_DEPTH", message);
-    DEPTHS.contains(&depth).then_some(depth).ok_or_else(wrong)
+    let error = || ApiError::invalid("INVALID_DEPTH", message);
+    DEPTHS.contains(&depth).then_some(depth).ok_or_else(error)
 }
 
-fn named(channel: &str) -> Result<Channel, ApiError> {
+fn parse_channel(channel: &str) -> Result<Channel, ApiError> {
     let known = Channel::ALL.into_iter().find(|known| known.name() == channel);
     known.ok_or_else(|| {
         let names = Channel::ALL.map(Channel::name).join(", ");
-        ApiError::invalid("UNKNOWN_CHANNEL", format!("the channels are {names}"))
+        ApiError::invalid("UNKNOWN_CHANNEL", format!("unknown channel; the channels are {names}"))
     })
 }
 
-/// An error as a message. It has no channel, because it changes no data of any.
-fn complaint(error: &ApiError) -> Message {
+/// Encodes an error. It names no channel, because it changes no channel's data.
+fn error_message(error: &ApiError) -> Message {
     let text = json!({ "type": "error", "code": error.code, "message": error.message }).to_string();
     Message::Text(Utf8Bytes::from(text))
 }

@@ -1,4 +1,4 @@
-//! What an account's owner sees: balances, open orders, executions.
+//! The private channels of an account: balances, open orders and fills.
 
 use rialto_broker::ledger::Change;
 use rialto_protocol::types::AccountId;
@@ -6,14 +6,14 @@ use serde_json::{Map, Value, json};
 
 use super::topic::Topic;
 use crate::market::State;
-use crate::number::{decimal, plain};
+use crate::number::{decimal, json_number};
 use crate::views;
 
-/// Executions in a reader's first picture.
-const FILLS_FIRST: usize = 200;
+/// Maximum number of fills in a snapshot.
+const SNAPSHOT_FILLS: usize = 200;
 
-/// The whole picture of the topic.
-pub(super) fn picture(topic: Topic, state: &State) -> Value {
+/// The topic's snapshot.
+pub(super) fn snapshot(topic: Topic, state: &State) -> Value {
     match topic {
         Topic::Account(number) => json!({ "account": balances(state, number) }),
         Topic::Orders(number) => {
@@ -27,7 +27,7 @@ pub(super) fn picture(topic: Topic, state: &State) -> Value {
         Topic::Fills(number) => {
             let account = state.ledger.account(number);
             let fills = account.map(|account| &account.fills[..]).unwrap_or_default();
-            let last = &fills[fills.len().saturating_sub(FILLS_FIRST)..];
+            let last = &fills[fills.len().saturating_sub(SNAPSHOT_FILLS)..];
             let last = last.iter().filter(|fill| !fill.is_busted);
             let last = last.filter_map(|fill| views::execution(state, fill));
             json!({ "fills": last.collect::<Vec<_>>() })
@@ -36,20 +36,19 @@ pub(super) fn picture(topic: Topic, state: &State) -> Value {
     }
 }
 
-/// The message about the changes to the topic's readers, with its type. `None` if none concerns
-/// them.
-pub(super) fn news(
+/// The type and body of the message that reports `changes`; `None` if they do not affect the topic.
+pub(super) fn update(
     topic: Topic,
     changes: &[Change],
     state: &State,
 ) -> Option<(&'static str, Value)> {
-    let news = match topic {
+    let update = match topic {
         Topic::Account(number) => {
-            changes.contains(&Change::Balances(number)).then(|| picture(topic, state))
+            changes.contains(&Change::Balances(number)).then(|| snapshot(topic, state))
         }
-        // Readers have the execution as it was before.
+        // A fill that subscribers already have was busted or corrected.
         Topic::Fills(number) if changes.contains(&Change::Amended(number)) => {
-            return Some(("snapshot", picture(topic, state)));
+            return Some(("snapshot", snapshot(topic, state)));
         }
         Topic::Orders(number) => {
             let mut orders: Vec<_> = changes
@@ -68,7 +67,7 @@ pub(super) fn news(
         Topic::Fills(number) => {
             let account = state.ledger.account(number)?;
             let fills = changes.iter().filter_map(|change| match change {
-                Change::Fill(of, place) if *of == number => account.fills.get(*place),
+                Change::Fill(of, index) if *of == number => account.fills.get(*index),
                 _ => None,
             });
             let fills: Vec<_> = fills.filter_map(|fill| views::execution(state, fill)).collect();
@@ -76,7 +75,7 @@ pub(super) fn news(
         }
         _ => None,
     };
-    news.map(|news| ("change", news))
+    update.map(|update| ("change", update))
 }
 
 /// The account with its cash in the market's first currency, and its shares.
@@ -84,7 +83,7 @@ fn balances(state: &State, number: AccountId) -> Option<Value> {
     let account = state.ledger.account(number)?;
     let cash = account.cash.iter().next().and_then(|(currency, amount)| {
         let decimals = state.ledger.currency(*currency)?.decimals;
-        Some(plain(&decimal((*amount).into(), decimals, 0)))
+        Some(json_number(&decimal((*amount).into(), decimals, 0)))
     });
     let shares = account.shares.iter().filter_map(|(instrument, shares)| {
         let symbol = state.view().instrument(*instrument)?.symbol().text();

@@ -1,4 +1,4 @@
-//! The best price levels of an instrument, and what changed among them.
+//! The `book` channel: an instrument's top price levels and their incremental updates.
 
 use rialto_broker::levels::{Levels as Side, differences, levels};
 use rialto_engine::matching::BookSide;
@@ -9,13 +9,13 @@ use serde_json::{Value, json};
 use crate::market::State;
 use crate::number::{Scale, millis};
 
-/// The levels as readers have them.
+/// The levels as last published.
 #[derive(Debug)]
 pub(super) struct Levels {
     symbol: Symbol,
     depth: u16,
     scale: Scale,
-    /// The feed's number of the instrument's last message that is in them.
+    /// Feed sequence number of the last message that the levels reflect.
     sequence: u64,
     bids: Side,
     asks: Side,
@@ -39,18 +39,18 @@ impl Levels {
         levels(state.view(), instrument.id(), side, self.depth.into())
     }
 
-    pub(super) fn picture(&self) -> Value {
+    pub(super) fn snapshot(&self) -> Value {
         json!({
             "symbol": self.symbol.text(),
             "u": self.sequence,
-            "bids": self.write(&self.bids),
-            "asks": self.write(&self.asks),
+            "bids": self.encode(&self.bids),
+            "asks": self.encode(&self.asks),
         })
     }
 
-    /// The changes since the last call: levels that are new or have another size, and with 0 shares
-    /// those that are no more among the best.
-    pub(super) fn news(&mut self, state: &State, due: Nanos) -> Option<Value> {
+    /// The levels that changed since the last call. Quantity 0 marks a level that left the
+    /// subscribed depth.
+    pub(super) fn update(&mut self, state: &State, due: Nanos) -> Option<Value> {
         let instrument = state.view().find(self.symbol)?;
         let (before, now) = (self.sequence, instrument.feed_sequence);
         if now == before {
@@ -58,21 +58,22 @@ impl Levels {
         }
         let bids = self.side(state, instrument, BookSide::Bids);
         let asks = self.side(state, instrument, BookSide::Asks);
-        let news = json!({
+        let update = json!({
             "symbol": self.symbol.text(),
             "U": before + 1,
             "u": now,
             "pu": before,
-            "b": self.write(&differences(&self.bids, &bids)),
-            "a": self.write(&differences(&self.asks, &asks)),
+            "b": self.encode(&differences(&self.bids, &bids)),
+            "a": self.encode(&differences(&self.asks, &asks)),
             "due": millis(due),
         });
         (self.sequence, self.bids, self.asks) = (now, bids, asks);
-        Some(news)
+        Some(update)
     }
 
-    fn write(&self, levels: &[(Price, u64)]) -> Vec<[String; 2]> {
-        let write = |&(price, shares): &(Price, u64)| [self.scale.price(price), shares.to_string()];
-        levels.iter().map(write).collect()
+    fn encode(&self, levels: &[(Price, u64)]) -> Vec<[String; 2]> {
+        let encode =
+            |&(price, shares): &(Price, u64)| [self.scale.price(price), shares.to_string()];
+        levels.iter().map(encode).collect()
     }
 }

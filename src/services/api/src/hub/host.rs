@@ -1,4 +1,4 @@
-//! Whether the host is set up for trading, as `rialto hw check` judges it.
+//! The `host` channel: the results of `rialto hw check`.
 
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
@@ -7,10 +7,10 @@ use std::{env, io};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// The program that checks hosts. It lies beside this one.
+/// The program that checks the host; it must be in this program's directory.
 const PROGRAM: &str = "rialto-hw";
 
-/// The last results; an empty list if nobody checks the host.
+/// The latest results; an empty list without `--host-checks`.
 #[derive(Debug)]
 pub(crate) struct Checks(Mutex<Value>);
 
@@ -40,8 +40,8 @@ impl Checks {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Checks the host. Takes some seconds on a large one.
-    pub(crate) fn look(&self) -> io::Result<()> {
+    /// Runs the checks, which takes several seconds on a large host.
+    pub(crate) fn run(&self) -> io::Result<()> {
         let path = env::current_exe()?.with_file_name(PROGRAM);
         let mut command = Command::new(path);
         let output = command.args(["check", "--format", "json"]).stdin(Stdio::null()).output()?;
@@ -52,12 +52,12 @@ impl Checks {
     }
 }
 
-/// A check as the page shows it.
+/// A check in the format of the channel.
 fn row(check: Check) -> Value {
     let Check { id, status, reason, current, wanted, fix } = check;
     let fix = fix.first().map(|_| format!("rialto hw apply --only {id}"));
     json!({
-        // What is only said for information needs no attention.
+        // An informational result counts as a pass.
         "state": if status == "info" { "pass" } else { &status },
         "name": id,
         "current": current.or(reason).unwrap_or_default(),
@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_check_is_shown_with_the_command_that_mends_it() {
+    fn a_failed_check_names_the_command_that_fixes_it() {
         let check = |status: &str, current: Option<&str>, fix: &[&str]| {
             row(Check {
                 id: "swap".to_owned(),

@@ -1,4 +1,4 @@
-//! The instruments at a glance: the most traded ones, each with its day.
+//! The `instruments` channel: the most traded instruments with their daily statistics.
 
 use std::cmp::Reverse;
 
@@ -7,19 +7,19 @@ use rialto_protocol::types::{Nanos, Price, Symbol};
 use serde_json::{Map, Value, json};
 
 use crate::market::State;
-use crate::number::{Scale, decimal, plain};
+use crate::number::{Scale, decimal, json_number};
 use crate::views::{name, phase, phase_name};
 
-/// Rows that a screen has room for.
+/// Maximum number of instruments; no screen shows more.
 const ROWS_MAX: usize = 60;
-/// Prices in the small chart of a row.
+/// Points in a row's sparkline.
 const CLOSES_MAX: usize = 40;
 
-/// The rows as readers have them.
+/// The rows as last published.
 #[derive(Debug)]
 pub(super) struct Rows {
     rows: Vec<(Symbol, Map<String, Value>)>,
-    /// The row whose small chart is next to be updated, one row each second.
+    /// The row whose sparkline is refreshed next; one row is refreshed per second.
     next: usize,
 }
 
@@ -40,17 +40,17 @@ impl Rows {
         Self { rows: instruments.into_iter().map(row).collect(), next: 0 }
     }
 
-    pub(super) fn picture(&self) -> Value {
+    pub(super) fn snapshot(&self) -> Value {
         json!({ "rows": self.rows.iter().map(|(_, row)| row).collect::<Vec<_>>() })
     }
 
-    /// The rows and keys that changed.
-    pub(super) fn news(&mut self, state: &State) -> Option<Value> {
+    /// The fields that changed, by row.
+    pub(super) fn update(&mut self, state: &State) -> Option<Value> {
         let mut changed = Vec::new();
-        for (place, (symbol, before)) in self.rows.iter_mut().enumerate() {
+        for (index, (symbol, before)) in self.rows.iter_mut().enumerate() {
             let Some(instrument) = state.view().find(*symbol) else { continue };
             let mut now = row(state, instrument);
-            if place == self.next {
+            if index == self.next {
                 now.insert("closes".to_owned(), closes(state, instrument));
             }
             now.retain(|key, value| before.get(key) != Some(value));
@@ -66,15 +66,19 @@ impl Rows {
     }
 }
 
-/// A row without its small chart.
+/// A row without its sparkline.
 fn row(state: &State, instrument: &Instrument) -> Map<String, Value> {
     let defined = &instrument.defined.event;
     let scale = Scale::of(instrument);
-    let price = |price: Price| plain(&scale.price(price));
+    let price = |price: Price| json_number(&scale.price(price));
     let day = state.trades().day(instrument.id());
     let of_day = |figure: fn(&Candle) -> Price| day.as_ref().map(|day| price(figure(day)));
     let amount = |value: u128| {
-        plain(&decimal(i128::try_from(value).unwrap_or(i128::MAX), scale.decimals, scale.shown))
+        json_number(&decimal(
+            i128::try_from(value).unwrap_or(i128::MAX),
+            scale.decimals,
+            scale.shown,
+        ))
     };
     let phase = phase(instrument);
     let row = json!({
@@ -101,22 +105,22 @@ fn row(state: &State, instrument: &Instrument) -> Map<String, Value> {
     }
 }
 
-/// The price and the shares at which an auction would trade now, and the shares that it would
-/// leave: above zero if they are to buy, below zero if they are to sell.
+/// An auction's indicative price, paired quantity and imbalance. The imbalance is positive on the
+/// buy side and negative on the sell side.
 fn indicative(instrument: &Instrument, scale: Scale) -> Option<Value> {
     let indication = instrument.indication.as_ref()?.event;
-    let left = i128::from(indication.imbalance);
-    let left = if indication.direction == b'S' { -left } else { left };
+    let imbalance = i128::from(indication.imbalance);
+    let imbalance = if indication.direction == b'S' { -imbalance } else { imbalance };
     (indication.near.0 > 0).then(|| {
         json!({
-            "price": plain(&scale.price(indication.near)),
+            "price": json_number(&scale.price(indication.near)),
             "paired": indication.paired,
-            "imbalance": plain(&left.to_string()),
+            "imbalance": json_number(&imbalance.to_string()),
         })
     })
 }
 
-/// The small chart of an instrument: the closing prices of its candles of today.
+/// An instrument's sparkline: the closes of today's candles.
 fn closes(state: &State, instrument: &Instrument) -> Value {
     let Some(day) = state.view().day() else { return json!([]) };
     let age = state.view().time().since(day.started.time);
@@ -128,6 +132,6 @@ fn closes(state: &State, instrument: &Instrument) -> Value {
     let scale = Scale::of(instrument);
     let candles = candles.unwrap_or_default();
     let skipped = candles.len().saturating_sub(CLOSES_MAX);
-    let closes = candles.iter().skip(skipped).map(|candle| plain(&scale.price(candle.close)));
+    let closes = candles.iter().skip(skipped).map(|candle| json_number(&scale.price(candle.close)));
     closes.map(Value::Number).collect()
 }

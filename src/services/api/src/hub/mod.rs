@@ -1,7 +1,8 @@
-//! What WebSocket clients subscribe to. A new reader of a topic gets a whole picture. After that
-//! all readers get the same changes, which are computed once, at most ten times a second.
+//! Publish-subscribe for the WebSocket. A new subscriber gets a snapshot of its topic. After that
+//! all subscribers get the same updates, which are computed once and conflated to at most ten per
+//! second.
 //!
-//! Changes of accounts are sent at once, by the thread that follows the log.
+//! Account updates are not conflated: the log follower publishes them at once.
 
 mod accounts;
 mod book;
@@ -30,7 +31,7 @@ pub(crate) use topic::{Channel, Topic};
 use crate::market::State;
 use crate::views::ticker_of;
 
-/// What the readers of a topic have got so far.
+/// A topic's last published state, from which the next update is computed.
 #[derive(Debug)]
 enum Content {
     Instruments(Rows),
@@ -39,140 +40,142 @@ enum Content {
     Candles(Candles),
     Ticker(Symbol, Value),
     Stats,
-    /// The results of the checks.
+    /// The results of the host checks.
     Host(Value),
-    /// Sent by [`Hub::tell_accounts`], not by [`Hub::tick`].
-    Private,
+    /// Published by [`Hub::publish_accounts`], not by [`Hub::tick`].
+    Account,
 }
 
 #[derive(Debug)]
-struct Subject {
+struct Subscription {
     content: Content,
-    readers: Vec<Reader>,
+    subscribers: Vec<Subscriber>,
 }
 
 #[derive(Debug)]
-struct Reader {
+struct Subscriber {
     outbox: Arc<Outbox>,
-    /// The last event that is in the reader's first picture.
+    /// Sequence number of the last event in the subscriber's snapshot.
     since: u64,
 }
 
-/// All topics that somebody reads.
+/// All topics that have subscribers.
 #[derive(Debug)]
 pub(crate) struct Hub {
-    subjects: Mutex<Subjects>,
+    subscriptions: Mutex<Subscriptions>,
     counters: Counters,
     pub(crate) checks: Checks,
 }
 
 #[derive(Debug, Default)]
-struct Subjects {
-    by_topic: BTreeMap<Topic, Subject>,
-    /// The trading day that they show.
+struct Subscriptions {
+    by_topic: BTreeMap<Topic, Subscription>,
+    /// The trading day of the published state.
     session: Option<SessionId>,
 }
 
 impl Hub {
     pub(crate) fn new(counters: Counters) -> Self {
-        Self { subjects: Mutex::default(), counters, checks: Checks::default() }
+        Self { subscriptions: Mutex::default(), counters, checks: Checks::default() }
     }
 
-    /// Puts a whole picture of the topic into the outbox, and from then on what changes. Another
-    /// topic of the same channel ends.
+    /// Queues a snapshot of the topic and subscribes the outbox to its updates. Replaces any
+    /// subscription to the same channel.
     pub(crate) fn subscribe(&self, topic: Topic, outbox: &Arc<Outbox>, state: &State) {
-        let mut subjects = self.lock();
-        subjects.leave(outbox, Some(topic.channel()));
-        let subject = subjects.by_topic.entry(topic).or_insert_with(|| {
+        let mut subscriptions = self.lock();
+        subscriptions.remove(outbox, Some(topic.channel()));
+        let subscription = subscriptions.by_topic.entry(topic).or_insert_with(|| {
             let content = Content::new(topic, state, &self.checks);
-            Subject { content, readers: Vec::new() }
+            Subscription { content, subscribers: Vec::new() }
         });
-        let picture = subject.content.picture(topic, state, &self.counters);
-        outbox.begin(topic.channel(), text(topic, "snapshot", picture));
+        let snapshot = subscription.content.snapshot(topic, state, &self.counters);
+        outbox.push_snapshot(topic.channel(), encode(topic, "snapshot", snapshot));
         let since = state.view().sequence();
-        subject.readers.push(Reader { outbox: Arc::clone(outbox), since });
+        subscription.subscribers.push(Subscriber { outbox: Arc::clone(outbox), since });
     }
 
     /// Ends the outbox's subscription to a channel.
     pub(crate) fn unsubscribe(&self, channel: Channel, outbox: &Arc<Outbox>) {
-        self.lock().leave(outbox, Some(channel));
+        self.lock().remove(outbox, Some(channel));
     }
 
     /// Ends all subscriptions of the outbox.
-    pub(crate) fn leave(&self, outbox: &Arc<Outbox>) {
-        self.lock().leave(outbox, None);
+    pub(crate) fn unsubscribe_all(&self, outbox: &Arc<Outbox>) {
+        self.lock().remove(outbox, None);
     }
 
-    /// Sends what changed since the last call. The messages are `due` at this time. `is_second` is
-    /// true once a second, for the topics that change only then.
+    /// Publishes what changed since the last call. `due` is the tick's scheduled time; `is_second`
+    /// is true once per second, for the slower topics.
     pub(crate) fn tick(&self, state: &State, due: Nanos, is_second: bool) {
         if is_second {
-            self.counters.look(state);
+            self.counters.sample(state);
         }
-        let mut subjects = self.lock();
+        let mut subscriptions = self.lock();
         let session = state.view().day().map(|day| day.session);
-        let is_new_day = subjects.session != session;
-        subjects.session = session;
-        for (&topic, subject) in &mut subjects.by_topic {
-            let is_private = matches!(subject.content, Content::Private);
-            let (kind, news) = if is_new_day && !is_private {
-                subject.content = Content::new(topic, state, &self.checks);
-                ("snapshot", Some(subject.content.picture(topic, state, &self.counters)))
+        let is_new_day = subscriptions.session != session;
+        subscriptions.session = session;
+        for (&topic, subscription) in &mut subscriptions.by_topic {
+            let is_account = matches!(subscription.content, Content::Account);
+            let (kind, update) = if is_new_day && !is_account {
+                subscription.content = Content::new(topic, state, &self.checks);
+                ("snapshot", Some(subscription.content.snapshot(topic, state, &self.counters)))
             } else {
-                subject.content.news(state, self, due, is_second)
+                subscription.content.update(state, self, due, is_second)
             };
-            let Some(news) = news else { continue };
-            subject.tell(topic, u64::MAX, &text(topic, kind, news));
+            let Some(update) = update else { continue };
+            subscription.publish(topic, u64::MAX, &encode(topic, kind, update));
         }
     }
 
-    /// Sends the changes of accounts to those who watch them.
-    pub(crate) fn tell_accounts(&self, changes: &[Change], state: &State) {
-        let mut subjects = self.lock();
+    /// Publishes account changes to their subscribers.
+    pub(crate) fn publish_accounts(&self, changes: &[Change], state: &State) {
+        let mut subscriptions = self.lock();
         if changes.contains(&Change::Day) {
-            for (&topic, subject) in &mut subjects.by_topic {
-                if let Content::Private = subject.content {
-                    let message = text(topic, "snapshot", accounts::picture(topic, state));
-                    subject.tell(topic, u64::MAX, &message);
+            for (&topic, subscription) in &mut subscriptions.by_topic {
+                if let Content::Account = subscription.content {
+                    let message = encode(topic, "snapshot", accounts::snapshot(topic, state));
+                    subscription.publish(topic, u64::MAX, &message);
                 }
             }
             return;
         }
-        for (&topic, subject) in &mut subjects.by_topic {
-            if let Some((kind, news)) = accounts::news(topic, changes, state) {
-                subject.tell(topic, state.view().sequence(), &text(topic, kind, news));
+        for (&topic, subscription) in &mut subscriptions.by_topic {
+            if let Some((kind, update)) = accounts::update(topic, changes, state) {
+                subscription.publish(topic, state.view().sequence(), &encode(topic, kind, update));
             }
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Subjects> {
-        self.subjects.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Subscriptions> {
+        self.subscriptions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Subjects {
-    /// Takes the outbox from the topics of a channel, or from all.
-    fn leave(&mut self, outbox: &Arc<Outbox>, channel: Option<Channel>) {
-        self.by_topic.retain(|topic, subject| {
+impl Subscriptions {
+    /// Removes the outbox from the topics of one channel, or from all topics.
+    fn remove(&mut self, outbox: &Arc<Outbox>, channel: Option<Channel>) {
+        self.by_topic.retain(|topic, subscription| {
             if channel.is_none_or(|channel| channel == topic.channel()) {
-                subject.readers.retain(|reader| !Arc::ptr_eq(&reader.outbox, outbox));
+                subscription
+                    .subscribers
+                    .retain(|subscriber| !Arc::ptr_eq(&subscriber.outbox, outbox));
             }
-            !subject.readers.is_empty()
+            !subscription.subscribers.is_empty()
         });
     }
 }
 
-impl Subject {
-    /// Tells the readers whose picture is older than `sequence`.
-    fn tell(&self, topic: Topic, sequence: u64, message: &Utf8Bytes) {
-        for reader in self.readers.iter().filter(|reader| reader.since < sequence) {
-            reader.outbox.put(topic.channel(), message.clone());
+impl Subscription {
+    /// Queues a message for the subscribers whose snapshot is older than `sequence`.
+    fn publish(&self, topic: Topic, sequence: u64, message: &Utf8Bytes) {
+        for subscriber in self.subscribers.iter().filter(|subscriber| subscriber.since < sequence) {
+            subscriber.outbox.push_update(topic.channel(), message.clone());
         }
     }
 }
 
 impl Content {
-    /// The content at its first reader, from which the next changes are counted.
+    /// The state of a topic when it gets its first subscriber.
     fn new(topic: Topic, state: &State, checks: &Checks) -> Self {
         match topic {
             Topic::Instruments => Self::Instruments(Rows::new(state)),
@@ -184,25 +187,25 @@ impl Content {
             Topic::Ticker(symbol) => Self::Ticker(symbol, ticker(state, symbol)),
             Topic::Stats => Self::Stats,
             Topic::Host => Self::Host(checks.get()),
-            Topic::Account(_) | Topic::Orders(_) | Topic::Fills(_) => Self::Private,
+            Topic::Account(_) | Topic::Orders(_) | Topic::Fills(_) => Self::Account,
         }
     }
 
-    fn picture(&self, topic: Topic, state: &State, counters: &Counters) -> Value {
+    fn snapshot(&self, topic: Topic, state: &State, counters: &Counters) -> Value {
         match self {
-            Self::Instruments(rows) => rows.picture(),
-            Self::Book(levels) => levels.picture(),
-            Self::Trades(tape) => tape.picture(state),
-            Self::Candles(candles) => candles.picture(state),
+            Self::Instruments(rows) => rows.snapshot(),
+            Self::Book(levels) => levels.snapshot(),
+            Self::Trades(tape) => tape.snapshot(state),
+            Self::Candles(candles) => candles.snapshot(state),
             Self::Ticker(_, ticker) => ticker.clone(),
-            Self::Stats => counters.picture(),
+            Self::Stats => counters.snapshot(),
             Self::Host(checks) => json!({ "checks": checks }),
-            Self::Private => accounts::picture(topic, state),
+            Self::Account => accounts::snapshot(topic, state),
         }
     }
 
-    /// What changed, and whether that is a whole picture.
-    fn news(
+    /// The next message's type (`change` or `snapshot`), and its body if anything changed.
+    fn update(
         &mut self,
         state: &State,
         hub: &Hub,
@@ -210,40 +213,40 @@ impl Content {
         is_second: bool,
     ) -> (&'static str, Option<Value>) {
         match self {
-            Self::Instruments(rows) if is_second => ("change", rows.news(state)),
-            Self::Book(levels) => ("change", levels.news(state, due)),
-            Self::Trades(tape) => tape.news(state),
-            Self::Candles(candles) => candles.news(state),
-            Self::Ticker(symbol, known) if is_second => {
+            Self::Instruments(rows) if is_second => ("change", rows.update(state)),
+            Self::Book(levels) => ("change", levels.update(state, due)),
+            Self::Trades(tape) => tape.update(state),
+            Self::Candles(candles) => candles.update(state),
+            Self::Ticker(symbol, last) if is_second => {
                 let now = ticker(state, *symbol);
-                let is_new = *known != now;
-                known.clone_from(&now);
+                let is_new = *last != now;
+                last.clone_from(&now);
                 ("change", is_new.then_some(now))
             }
-            Self::Stats if is_second => ("change", Some(hub.counters.picture())),
-            Self::Host(known) if is_second => {
+            Self::Stats if is_second => ("change", Some(hub.counters.snapshot())),
+            Self::Host(last) if is_second => {
                 let checks = hub.checks.get();
-                let is_new = *known != checks;
-                known.clone_from(&checks);
+                let is_new = *last != checks;
+                last.clone_from(&checks);
                 ("change", is_new.then(|| json!({ "checks": checks })))
             }
             Self::Instruments(_)
             | Self::Ticker(..)
             | Self::Stats
             | Self::Host(_)
-            | Self::Private => ("change", None),
+            | Self::Account => ("change", None),
         }
     }
 }
 
-/// The day of an instrument at a glance, as in REST.
+/// An instrument's ticker, as in REST.
 fn ticker(state: &State, symbol: Symbol) -> Value {
     let ticker = state.view().find(symbol).map(|instrument| ticker_of(state, instrument));
     ticker.map_or_else(|| json!({}), |ticker| json!(ticker))
 }
 
-/// A message: what a topic has to say, with its channel and its kind.
-fn text(topic: Topic, kind: &str, mut message: Value) -> Utf8Bytes {
+/// Encodes a message, adding its channel and type.
+fn encode(topic: Topic, kind: &str, mut message: Value) -> Utf8Bytes {
     message["channel"] = topic.channel().name().into();
     message["type"] = kind.into();
     message.to_string().into()

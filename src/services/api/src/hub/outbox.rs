@@ -1,5 +1,6 @@
-//! The messages that wait to be sent to one WebSocket client. If there are too many, a channel's
-//! changes are dropped and the client gets a whole picture later, so the queue stays short.
+//! The bounded send queue of one WebSocket client. A slow consumer causes no backpressure: on
+//! overflow a channel's updates are dropped, and the client gets a new snapshot once it has caught
+//! up.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -9,82 +10,82 @@ use tokio::sync::Notify;
 
 use super::topic::Channel;
 
-/// Most bytes of changes that wait. A channel whose next change does not fit loses its changes.
-const WAITING_MAX: usize = 256 * 1024;
+/// Capacity in bytes. If an update does not fit, all queued messages of its channel are dropped.
+const QUEUE_BYTES_MAX: usize = 256 * 1024;
 
-/// Messages for one client.
+/// One client's send queue.
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
-    waiting: Mutex<Waiting>,
+    queue: Mutex<Queue>,
     wake: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Waiting {
+struct Queue {
     messages: VecDeque<(Channel, Utf8Bytes)>,
     bytes: usize,
-    /// Channels of which changes were dropped.
-    behind: Vec<Channel>,
+    /// Channels whose updates were dropped, and which need a new snapshot.
+    lagging: Vec<Channel>,
 }
 
 /// The next step for a client.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Next {
     Send(Utf8Bytes),
-    /// The client needs a new picture of the channel.
-    Renew(Channel),
+    /// The client needs a new snapshot of the channel.
+    Resync(Channel),
 }
 
 impl Outbox {
-    /// Queues a channel's picture, which replaces the channel's waiting messages.
-    pub(super) fn begin(&self, channel: Channel, picture: Utf8Bytes) {
-        let mut waiting = self.lock();
-        waiting.drop_channel(channel);
-        waiting.behind.retain(|behind| *behind != channel);
-        waiting.push(channel, picture);
+    /// Queues a channel's snapshot, which replaces the channel's queued messages.
+    pub(super) fn push_snapshot(&self, channel: Channel, snapshot: Utf8Bytes) {
+        let mut queue = self.lock();
+        queue.drop_channel(channel);
+        queue.lagging.retain(|lagging| *lagging != channel);
+        queue.push(channel, snapshot);
         self.wake.notify_one();
     }
 
-    /// Queues a change of a channel, or drops all changes of the channel if too much waits.
-    pub(super) fn put(&self, channel: Channel, message: Utf8Bytes) {
-        let mut waiting = self.lock();
-        if waiting.behind.contains(&channel) {
+    /// Queues an update, or drops all of the channel's messages if the queue is full.
+    pub(super) fn push_update(&self, channel: Channel, message: Utf8Bytes) {
+        let mut queue = self.lock();
+        if queue.lagging.contains(&channel) {
             return;
         }
-        if waiting.bytes + message.len() > WAITING_MAX {
-            waiting.drop_channel(channel);
-            waiting.behind.push(channel);
+        if queue.bytes + message.len() > QUEUE_BYTES_MAX {
+            queue.drop_channel(channel);
+            queue.lagging.push(channel);
         } else {
-            waiting.push(channel, message);
+            queue.push(channel, message);
         }
         self.wake.notify_one();
     }
 
-    /// Waits for the next step: first all messages, then new pictures where changes were dropped.
+    /// Waits for the next step. Queued messages come before resyncs.
     pub(crate) async fn next(&self) -> Next {
         loop {
-            if let Some(next) = self.take() {
+            if let Some(next) = self.pop() {
                 return next;
             }
             self.wake.notified().await;
         }
     }
 
-    fn take(&self) -> Option<Next> {
-        let mut waiting = self.lock();
-        if let Some((_, message)) = waiting.messages.pop_front() {
-            waiting.bytes -= message.len();
+    fn pop(&self) -> Option<Next> {
+        let mut queue = self.lock();
+        if let Some((_, message)) = queue.messages.pop_front() {
+            queue.bytes -= message.len();
             return Some(Next::Send(message));
         }
-        waiting.behind.pop().map(Next::Renew)
+        queue.lagging.pop().map(Next::Resync)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Queue> {
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Waiting {
+impl Queue {
     fn push(&mut self, channel: Channel, message: Utf8Bytes) {
         self.bytes += message.len();
         self.messages.push_back((channel, message));
@@ -101,21 +102,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slow_client_gets_a_new_picture_of_what_was_dropped_and_nothing_else_is_lost() {
+    fn a_slow_consumer_is_resynced_only_on_the_channel_that_overflowed() {
         let outbox = Outbox::default();
-        let large: Utf8Bytes = "x".repeat(WAITING_MAX / 2).into();
-        outbox.put(Channel::Trades, "trade".into());
-        outbox.put(Channel::Book, large.clone());
-        outbox.put(Channel::Book, large.clone());
-        outbox.put(Channel::Book, "dropped too".into());
-        outbox.put(Channel::Trades, "another trade".into());
-        assert_eq!(outbox.take(), Some(Next::Send("trade".into())));
-        assert_eq!(outbox.take(), Some(Next::Send("another trade".into())));
-        assert_eq!(outbox.take(), Some(Next::Renew(Channel::Book)));
-        assert_eq!(outbox.take(), None);
-        outbox.put(Channel::Book, "change".into());
-        outbox.begin(Channel::Book, "picture".into());
-        assert_eq!(outbox.take(), Some(Next::Send("picture".into())));
-        assert_eq!(outbox.take(), None);
+        let large: Utf8Bytes = "x".repeat(QUEUE_BYTES_MAX / 2).into();
+        outbox.push_update(Channel::Trades, "trade".into());
+        outbox.push_update(Channel::Book, large.clone());
+        outbox.push_update(Channel::Book, large.clone());
+        outbox.push_update(Channel::Book, "dropped too".into());
+        outbox.push_update(Channel::Trades, "another trade".into());
+        assert_eq!(outbox.pop(), Some(Next::Send("trade".into())));
+        assert_eq!(outbox.pop(), Some(Next::Send("another trade".into())));
+        assert_eq!(outbox.pop(), Some(Next::Resync(Channel::Book)));
+        assert_eq!(outbox.pop(), None);
+        outbox.push_update(Channel::Book, "change".into());
+        outbox.push_snapshot(Channel::Book, "snapshot".into());
+        assert_eq!(outbox.pop(), Some(Next::Send("snapshot".into())));
+        assert_eq!(outbox.pop(), None);
     }
 }

@@ -1,5 +1,5 @@
-//! Figures of the exchange, each second from the counters of the node: rates, the times of an
-//! order's steps, the nodes and the network port.
+//! The `stats` channel, sampled each second from the node's counters: throughput, latency by stage,
+//! cluster status and network port.
 
 use std::collections::{HashMap, VecDeque};
 use std::path::PathBuf;
@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use crate::market::State;
 use crate::number::millis;
 
-/// Seconds of the port's rates in a picture.
+/// Seconds of history of the network port's rates.
 const HISTORY: usize = 60;
 /// The percentiles that a node publishes, and their names in its counters.
 const PERCENTILES: [(f64, &str); 5] =
@@ -25,19 +25,19 @@ const PERCENTILES: [(f64, &str); 5] =
 pub(crate) struct Counters {
     /// The node's logs directory.
     directory: PathBuf,
-    last: Mutex<Last>,
+    last: Mutex<Sample>,
 }
 
 #[derive(Debug, Default)]
-struct Last {
+struct Sample {
     at: Option<Instant>,
     totals: Totals,
     frames: [u64; 2],
     history: [VecDeque<u64>; 2],
-    picture: Value,
+    snapshot: Value,
 }
 
-/// Counters by name; what is not counted is 0.
+/// Counter values by name; a missing counter reads as 0.
 struct Values(HashMap<String, u64>);
 
 impl Values {
@@ -56,14 +56,14 @@ impl Counters {
         Self { directory, last: Mutex::default() }
     }
 
-    /// The figures of the last second.
-    pub(super) fn picture(&self) -> Value {
-        self.lock().picture.clone()
+    /// The latest sample.
+    pub(super) fn snapshot(&self) -> Value {
+        self.lock().snapshot.clone()
     }
 
-    /// Reads the counters. If there are none, the figures stay as they were.
-    pub(super) fn look(&self, state: &State) {
-        // Opened each time: a node that starts again has a new file.
+    /// Samples the counters. If the counters file is missing, the previous sample stays.
+    pub(super) fn sample(&self, state: &State) {
+        // Reopened each time, because a restarted node creates a new file.
         let Ok(reader) = CounterReader::open(&self.directory) else { return };
         let mut counters: Vec<_> = reader.counters().collect();
         counters.extend(sums(&counters));
@@ -79,17 +79,17 @@ impl Counters {
         let mut last = self.lock();
         let nanos = last.at.map_or(u128::MAX, |at| now.duration_since(at).as_nanos().max(1));
         let rate = |count: u64, before: u64| {
-            let rose = u128::from(count.saturating_sub(before)) * 1_000_000_000;
-            u64::try_from(rose / nanos).unwrap_or(u64::MAX)
+            let increase = u128::from(count.saturating_sub(before)) * 1_000_000_000;
+            u64::try_from(increase / nanos).unwrap_or(u64::MAX)
         };
-        let rates = [0, 1].map(|way| rate(frames[way], last.frames[way]));
+        let rates = [0, 1].map(|direction| rate(frames[direction], last.frames[direction]));
         for (history, rate) in last.history.iter_mut().zip(rates) {
             if history.len() == HISTORY {
                 history.pop_front();
             }
             history.push_back(rate);
         }
-        last.picture = json!({
+        last.snapshot = json!({
             "time": millis(real_time()),
             "rates": {
                 "orders": rate(totals.orders, last.totals.orders),
@@ -110,20 +110,21 @@ impl Counters {
         (last.at, last.totals, last.frames) = (Some(now), totals, frames);
     }
 
-    fn lock(&self) -> MutexGuard<'_, Last> {
+    fn lock(&self) -> MutexGuard<'_, Sample> {
         self.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The steps of an order, and the curve of the whole way's percentiles since the node's start.
+/// Latency by stage, and the wire-to-wire percentiles since the node started.
 fn latency(values: &Values) -> Value {
-    let figure =
-        |step: &str, figure: &str| values.get(&format!("latency.software.{step}_{figure}_ns"));
-    let times = |step: &str| {
+    let statistic = |stage: &str, statistic: &str| {
+        values.get(&format!("latency.software.{stage}_{statistic}_ns"))
+    };
+    let times = |stage: &str| {
         json!({
-            "p50": figure(step, "p50"),
-            "p99": figure(step, "p99"),
-            "max": figure(step, "max"),
+            "p50": statistic(stage, "p50"),
+            "p99": statistic(stage, "p99"),
+            "max": statistic(stage, "max"),
         })
     };
     let stages = STAGES.map(|stage| {
@@ -132,7 +133,8 @@ fn latency(values: &Values) -> Value {
         times
     });
     let orders = values.get("latency.software.orders");
-    let points = PERCENTILES.map(|(share, name)| json!([share, figure("whole", name)]));
+    let points =
+        PERCENTILES.map(|(percentile, name)| json!([percentile, statistic("whole", name)]));
     json!({
         "orders": orders,
         "stages": stages,
@@ -142,17 +144,17 @@ fn latency(values: &Values) -> Value {
     })
 }
 
-/// The node itself, and the leader that it follows.
+/// The status of this node and, if it is a follower, of its leader.
 fn cluster(values: &Values, node: u64) -> Value {
     let voters = values.get("replica.voters");
     if voters == 0 {
         let (term, committed) = (values.get("sequencer.term"), values.get("sequencer.frames"));
         return json!({ "quorum": 1, "nodes": [leader(node, term, committed)] });
     }
-    let (term, leads) = (values.get("replica.term"), values.get("replica.leads") > 0);
-    let [committed, told] =
+    let (term, is_leader) = (values.get("replica.term"), values.get("replica.leads") > 0);
+    let [committed, leader_committed] =
         ["committed_index", "told_index"].map(|name| values.get(&format!("replica.{name}")));
-    let role = match (leads, values.get("replica.votes") > 0) {
+    let role = match (is_leader, values.get("replica.votes") > 0) {
         (true, _) => "leader",
         (false, true) => "follower",
         (false, false) => "learner",
@@ -162,12 +164,12 @@ fn cluster(values: &Values, node: u64) -> Value {
         "role": role,
         "term": term,
         "committed": committed,
-        "behind": told.saturating_sub(committed),
+        "behind": leader_committed.saturating_sub(committed),
         "heard": 0,
     })];
-    let leading = values.get("replica.leader");
-    if !leads && leading != 0 {
-        nodes.insert(0, leader(leading, term, told));
+    let leader_host = values.get("replica.leader");
+    if !is_leader && leader_host != 0 {
+        nodes.insert(0, leader(leader_host, term, leader_committed));
     }
     json!({ "quorum": voters / 2 + 1, "nodes": nodes })
 }
@@ -183,7 +185,7 @@ fn leader(host: u64, term: u64, committed: u64) -> Value {
     })
 }
 
-/// The frames that were dropped, by reason.
+/// Dropped frames, by reason.
 fn drops(values: &Values, is_dpdk: bool) -> Value {
     let port = ["rx_missed", "rx_no_mbuf", "rx_errors", "tx_errors"];
     let stack = [

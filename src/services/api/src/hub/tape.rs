@@ -1,4 +1,4 @@
-//! The last trades and the candles of an instrument, and their changes.
+//! The `trades` and `candles` channels of an instrument.
 
 use rialto_market_data::views::{Candle, Instrument, Resolution, Trade};
 use rialto_protocol::types::{MatchNumber, Nanos, Symbol};
@@ -8,48 +8,48 @@ use crate::market::State;
 use crate::number::{Scale, millis};
 use crate::views::side_name;
 
-/// Trades and candles in a reader's first picture.
-const TRADES_FIRST: usize = 60;
-const CANDLES_FIRST: usize = 500;
+/// Maximum numbers of trades and candles in a snapshot.
+const SNAPSHOT_TRADES: usize = 60;
+const SNAPSHOT_CANDLES: usize = 500;
 
-/// Which trades the readers have.
+/// The publishing position in an instrument's trades.
 #[derive(Debug)]
 pub(super) struct Tape {
     symbol: Symbol,
-    /// The last trade that they have.
-    told: MatchNumber,
+    /// The last published trade.
+    published: MatchNumber,
     /// How many trades of the tape were busted or corrected.
     amended: usize,
 }
 
 impl Tape {
     pub(super) fn new(state: &State, symbol: Symbol) -> Self {
-        let told = tape(state, symbol).next().map_or(MatchNumber::NONE, |last| last.match_number);
-        Self { symbol, told, amended: amended(state, symbol) }
+        let published =
+            tape(state, symbol).next().map_or(MatchNumber::NONE, |last| last.match_number);
+        Self { symbol, published, amended: amended(state, symbol) }
     }
 
-    pub(super) fn picture(&self, state: &State) -> Value {
+    pub(super) fn snapshot(&self, state: &State) -> Value {
         let trades = tape(state, self.symbol);
-        let trades = trades.filter(|trade| trade.match_number <= self.told && trade.stands());
-        self.write(state, &trades.take(TRADES_FIRST).collect::<Vec<_>>())
+        let trades = trades.filter(|trade| trade.match_number <= self.published && trade.stands());
+        self.encode(state, &trades.take(SNAPSHOT_TRADES).collect::<Vec<_>>())
     }
 
-    /// The trades since the last call, or a whole picture if an earlier trade was busted or
-    /// corrected.
-    pub(super) fn news(&mut self, state: &State) -> (&'static str, Option<Value>) {
+    /// The trades since the last call, or a snapshot if an earlier trade was busted or corrected.
+    pub(super) fn update(&mut self, state: &State) -> (&'static str, Option<Value>) {
         let Some(last) = tape(state, self.symbol).next() else { return ("change", None) };
-        let (told, before) = (self.told, self.amended);
-        (self.told, self.amended) = (last.match_number, amended(state, self.symbol));
+        let (published, before) = (self.published, self.amended);
+        (self.published, self.amended) = (last.match_number, amended(state, self.symbol));
         if self.amended > before {
-            return ("snapshot", Some(self.picture(state)));
+            return ("snapshot", Some(self.snapshot(state)));
         }
-        let trades = tape(state, self.symbol).take_while(|trade| trade.match_number > told);
+        let trades = tape(state, self.symbol).take_while(|trade| trade.match_number > published);
         let trades: Vec<_> = trades.collect();
-        ("change", (!trades.is_empty()).then(|| self.write(state, &trades)))
+        ("change", (!trades.is_empty()).then(|| self.encode(state, &trades)))
     }
 
-    /// Takes the newest trade first, and writes the oldest first.
-    fn write(&self, state: &State, trades: &[&Trade]) -> Value {
+    /// Encodes trades oldest first; `trades` is newest first.
+    fn encode(&self, state: &State, trades: &[&Trade]) -> Value {
         let scale = state.view().find(self.symbol).map(Scale::of);
         let trades = trades.iter().rev().filter_map(|trade| {
             let (price, shares) = (scale?.price(trade.price), trade.quantity.to_string());
@@ -75,12 +75,12 @@ fn amended(state: &State, symbol: Symbol) -> usize {
     tape(state, symbol).filter(|trade| trade.amended.is_some()).count()
 }
 
-/// Which candles the readers have.
+/// The publishing position in an instrument's candles.
 #[derive(Debug)]
 pub(super) struct Candles {
     symbol: Symbol,
     resolution: Resolution,
-    /// The last candle that they have.
+    /// The last published candle.
     last: Option<Candle>,
     /// How many trades of the tape were busted or corrected, which changes earlier candles.
     amended: usize,
@@ -92,17 +92,17 @@ impl Candles {
         Self { symbol, resolution, last, amended: amended(state, symbol) }
     }
 
-    pub(super) fn picture(&self, state: &State) -> Value {
-        self.write(state, &candles_since(state, self.symbol, self.resolution, None))
+    pub(super) fn snapshot(&self, state: &State) -> Value {
+        self.encode(state, &candles_since(state, self.symbol, self.resolution, None))
     }
 
-    /// The candles that are new or have changed since the last call, or a whole picture if a trade
-    /// was busted or corrected.
-    pub(super) fn news(&mut self, state: &State) -> (&'static str, Option<Value>) {
+    /// The candles that are new or changed since the last call, or a snapshot if a trade was busted
+    /// or corrected.
+    pub(super) fn update(&mut self, state: &State) -> (&'static str, Option<Value>) {
         let before = std::mem::replace(&mut self.amended, amended(state, self.symbol));
         if self.amended > before {
             *self = Self::new(state, self.symbol, self.resolution);
-            return ("snapshot", Some(self.picture(state)));
+            return ("snapshot", Some(self.snapshot(state)));
         }
         let since = self.last.map(|last| last.time);
         let mut candles = candles_since(state, self.symbol, self.resolution, since);
@@ -111,10 +111,10 @@ impl Candles {
         }
         let Some(last) = candles.last() else { return ("change", None) };
         self.last = Some(*last);
-        ("change", Some(self.write(state, &candles)))
+        ("change", Some(self.encode(state, &candles)))
     }
 
-    fn write(&self, state: &State, candles: &[Candle]) -> Value {
+    fn encode(&self, state: &State, candles: &[Candle]) -> Value {
         let scale = state.view().find(self.symbol).map(Scale::of);
         let candles = candles.iter().filter_map(|candle| {
             let [open, high, low, close] = [candle.open, candle.high, candle.low, candle.close]
@@ -146,12 +146,12 @@ fn candles_since(
     let Some(instrument) = state.view().find(symbol) else { return Vec::new() };
     let times = since.unwrap_or(Nanos::ZERO)..Nanos::MAX;
     let candles = match since {
-        // Reads no files of earlier days.
+        // This does not read the files of earlier days.
         Some(_) => state.trades().candles(instrument.id(), resolution, times),
-        None => state.candles(instrument.id(), resolution, times, (CANDLES_FIRST, true)),
+        None => state.candles(instrument.id(), resolution, times, (SNAPSHOT_CANDLES, true)),
     };
     candles.unwrap_or_else(|error| {
-        tracing::error!("candles of {symbol}: {error}");
+        tracing::error!("cannot read the candles of {symbol}: {error}");
         Vec::new()
     })
 }

@@ -3,11 +3,11 @@
 use rialto_market_data::views::Resolution;
 use rialto_protocol::types::{AccountId, Symbol};
 
-/// Something to subscribe to.
+/// A channel together with the parameters of a subscription.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Topic {
     Instruments,
-    /// So many price levels of each side.
+    /// The symbol, and the price levels per side.
     Book(Symbol, u16),
     Trades(Symbol),
     Candles(Symbol, Resolution),

@@ -1,4 +1,4 @@
-//! The account: balances, positions and executions, and how a browser is signed in to it.
+//! Account endpoints: balances, positions, executions and browser sign-in.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,23 +17,23 @@ use utoipa::{IntoParams, ToSchema};
 use crate::admission::Owner;
 use crate::app::App;
 use crate::error::{ApiError, Problem};
-use crate::history::{Asked, Subject};
+use crate::history::{PageQuery, RowKind};
 use crate::keys::Caller;
 use crate::number::{decimal, nanos};
-use crate::params::{Params, limit, whole};
+use crate::params::{Params, int63, limit};
 use crate::views::{self, Execution};
 
-/// Executions in an answer, if the caller names no number.
-const LIMIT: u16 = 500;
-/// How long a link to sign in is valid.
-const LINK: Duration = Duration::from_mins(5);
+/// Default page size.
+const DEFAULT_LIMIT: u16 = 500;
+/// Lifetime of a sign-in link.
+const LINK_LIFETIME: Duration = Duration::from_mins(5);
 
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Account {
     #[schema(example = "1001")]
     account: String,
-    /// PENDING, APPROVED or SUSPENDED. Only an approved one trades.
+    /// PENDING, APPROVED or SUSPENDED. Only an approved account can trade.
     status: &'static str,
     balances: Vec<Balance>,
     positions: Vec<Position>,
@@ -44,7 +44,7 @@ pub(crate) struct Account {
 pub(crate) struct Balance {
     #[schema(example = "USD")]
     currency: String,
-    /// All cash, with what open orders hold.
+    /// Total cash, including what is reserved for open orders.
     #[schema(example = "10000.00")]
     amount: String,
 }
@@ -53,15 +53,15 @@ pub(crate) struct Balance {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Position {
     symbol: String,
-    /// All shares, with those that open orders offer; below 0 they were sold short.
+    /// Total position, including shares reserved for open sell orders; negative if short.
     quantity: String,
 }
 
-/// What the account has.
+/// Returns the account's status, cash balances and positions.
 #[utoipa::path(get, path = "/v1/account", operation_id = "account", tag = "trading",
     security(("key" = []), ("session" = [])), responses(
     (status = 200, body = Account),
-    (status = 404, description = "The exchange has no such account in this firm.", body = Problem),
+    (status = 404, description = "No such account in this server's firm.", body = Problem),
 ))]
 pub(crate) async fn show(
     State(app): State<Arc<App>>,
@@ -69,7 +69,7 @@ pub(crate) async fn show(
 ) -> Result<Json<Account>, ApiError> {
     let state = app.market.read();
     let account = state.ledger.account(number).ok_or_else(|| {
-        let message = "the exchange has no such account in the firm that trades here";
+        let message = "no such account in the firm that this server trades for";
         ApiError::new(StatusCode::NOT_FOUND, "UNKNOWN_ACCOUNT", message)
     })?;
     let balances = account.cash.iter().filter_map(|(currency, amount)| {
@@ -104,19 +104,19 @@ pub(crate) struct ExecutionQuery {
     symbol: Option<String>,
     /// Only executions of this order.
     #[param(example = "4711")]
-    #[serde(default, deserialize_with = "whole")]
+    #[serde(default, deserialize_with = "int63")]
     order_id: Option<u64>,
-    /// At this time or later, in milliseconds since 1970.
-    #[serde(default, deserialize_with = "whole")]
+    /// Start of the time range, inclusive, in Unix milliseconds.
+    #[serde(default, deserialize_with = "int63")]
     start_time: Option<u64>,
-    /// Before this time.
-    #[serde(default, deserialize_with = "whole")]
+    /// End of the time range, exclusive.
+    #[serde(default, deserialize_with = "int63")]
     end_time: Option<u64>,
-    /// The most executions in the answer: 1 to 1000, 500 if not given.
+    /// Page size: 1 to 1000, default 500.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<u16>,
-    /// From `nextCursor` of the answer before.
-    #[serde(default, deserialize_with = "whole")]
+    /// The `nextCursor` of the previous page.
+    #[serde(default, deserialize_with = "int63")]
     cursor: Option<u64>,
 }
 
@@ -124,12 +124,12 @@ pub(crate) struct ExecutionQuery {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Executions {
     executions: Vec<Execution>,
-    /// There are more: ask again with this as `cursor`.
+    /// If not null, there are more results: pass it as `cursor` to get the next page.
     next_cursor: Option<String>,
 }
 
-/// The account's executions, in the order in which they happened: those of today, and of earlier
-/// days if `startTime` or `endTime` is before today. Not every server has earlier days.
+/// Lists the account's executions, oldest first. Earlier days are included if `startTime` or
+/// `endTime` is before today, which needs a server with history.
 #[utoipa::path(get, path = "/v1/execution", tag = "trading", params(ExecutionQuery),
     security(("key" = []), ("session" = [])), responses(
     (status = 200, body = Executions),
@@ -138,49 +138,55 @@ pub(crate) struct Executions {
 pub(crate) async fn executions(
     State(app): State<Arc<App>>,
     Owner(number): Owner,
-    Params(asked): Params<ExecutionQuery>,
+    Params(query): Params<ExecutionQuery>,
 ) -> Result<Json<Executions>, ApiError> {
-    let limit = limit(asked.limit, LIMIT)?;
-    let start = asked.start_time.map_or(Nanos::ZERO, nanos);
-    let end = asked.end_time.map_or(Nanos::MAX, nanos);
-    let symbol = asked.symbol.as_deref();
+    let limit = limit(query.limit, DEFAULT_LIMIT)?;
+    let start = query.start_time.map_or(Nanos::ZERO, nanos);
+    let end = query.end_time.map_or(Nanos::MAX, nanos);
+    let symbol = query.symbol.as_deref();
     let instrument = symbol.map(|symbol| app.market.read().find(symbol).map(Instrument::id));
     let instrument = instrument.transpose()?;
-    let earlier = Asked {
+    let page = PageQuery {
         account: number,
         instrument,
-        order: asked.order_id,
-        start: asked.start_time,
-        end: asked.end_time,
-        after: asked.cursor.unwrap_or(0),
+        order: query.order_id,
+        start: query.start_time,
+        end: query.end_time,
+        after: query.cursor.unwrap_or(0),
         limit,
     };
-    let earlier = earlier
-        .earlier(&app.market, app.history.as_ref(), Subject::Executions, views::past_execution)
+    let earlier = page
+        .fetch_history(
+            &app.market,
+            app.history.as_ref(),
+            RowKind::Executions,
+            views::past_execution,
+        )
         .await?;
     let state = app.market.read();
     let fills = state.ledger.account(number).map(|account| &account.fills[..]);
     let fills = fills.unwrap_or_default();
-    let first = fills.partition_point(|fill| fill.sequence <= asked.cursor.unwrap_or(0));
+    let first = fills.partition_point(|fill| fill.sequence <= query.cursor.unwrap_or(0));
     let fills = fills[first..]
         .iter()
         .filter(|fill| (start..end).contains(&fill.time))
         .filter(|fill| instrument.is_none_or(|wanted| fill.instrument == wanted))
-        .filter(|fill| asked.order_id.is_none_or(|wanted| fill.order.0 == wanted))
+        .filter(|fill| query.order_id.is_none_or(|wanted| fill.order.0 == wanted))
         .filter_map(|fill| Some((fill.sequence, views::execution(&state, fill)?)));
-    let (executions, next_cursor) = earlier.and_today(&state, fills, limit)?;
+    let (executions, next_cursor) = earlier.append_today(&state, fills, limit)?;
     Ok(Json(Executions { executions, next_cursor }))
 }
 
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct SignIn {
-    /// An address of this server that signs a browser in, once and within five minutes.
+    /// A path on this server that signs a browser in. It works once and expires after five minutes.
     #[schema(example = "/sign-in?token=5f0c")]
     path: String,
 }
 
-/// Makes a link that signs a browser in to the account, with the rights of the key that asks.
+/// Creates a sign-in link for a browser. The session gets the scopes of the API key that signed
+/// this request.
 #[utoipa::path(post, path = "/v1/session", tag = "trading", security(("key" = [])), responses(
     (status = 201, body = SignIn),
     (status = 413, body = Problem),
@@ -191,17 +197,18 @@ pub(crate) async fn invite(
     Extension(caller): Extension<Caller>,
     headers: HeaderMap,
 ) -> Result<(StatusCode, Json<SignIn>), ApiError> {
-    // A session that could make links would never have to end.
+    // Otherwise a session could renew itself forever.
     if !headers.contains_key("x-api-key") {
-        let message = "only a request that is signed with a key makes such links";
+        let message = "creating a sign-in link needs a request signed with an API key";
         return Err(ApiError::new(StatusCode::UNAUTHORIZED, "KEY_NEEDED", message));
     }
-    let token = app.sessions.invite(caller, LINK).map_err(|error| cannot_sign_in(&error))?;
+    let token =
+        app.sessions.issue_token(caller, LINK_LIFETIME).map_err(|error| cannot_sign_in(&error))?;
     let path = format!("/sign-in?token={token}");
     Ok((StatusCode::CREATED, Json(SignIn { path })))
 }
 
-/// Ends the session of the browser that asks.
+/// Ends the calling browser's session.
 #[utoipa::path(delete, path = "/v1/session", tag = "trading", security(("session" = [])), responses(
     (status = 204),
 ))]
@@ -219,7 +226,7 @@ pub(crate) struct Token {
     token: String,
 }
 
-/// Signs a browser in by its link, and shows it the page.
+/// Exchanges a sign-in token for a session cookie and redirects to the page.
 pub(crate) async fn sign_in(
     State(app): State<Arc<App>>,
     headers: HeaderMap,
@@ -229,16 +236,16 @@ pub(crate) async fn sign_in(
     let home = (StatusCode::SEE_OTHER, AppendHeaders([(LOCATION, "/")]));
     match signed_in.map_err(|error| cannot_sign_in(&error))? {
         Some(cookie) => Ok((home.0, home.1, [(SET_COOKIE, cookie)]).into_response()),
-        // The same link again, in the same browser.
+        // The link was opened again in a browser that is already signed in.
         None if app.sessions.caller(&headers).is_some() => Ok(home.into_response()),
         None => {
-            let message = "this link was used already, or is too old; ask for another one";
+            let message = "this sign-in link has been used or has expired; request a new one";
             Err(ApiError::new(StatusCode::UNAUTHORIZED, "LINK_USED", message))
         }
     }
 }
 
 fn cannot_sign_in(error: &Failure) -> ApiError {
-    tracing::error!("{error}");
-    ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "UNAVAILABLE", "nobody can be signed in now")
+    tracing::error!("cannot generate a session token: {error}");
+    ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "UNAVAILABLE", "sign-in is unavailable")
 }

@@ -1,8 +1,8 @@
-//! Applications for accounts: takes what a person says of themselves, seals it, and tells the
-//! applicant the state of the application.
+//! KYC onboarding endpoints: accept an applicant's personal data, store it encrypted, and report
+//! the application's status.
 //!
-//! This process can only seal: the exchange's staff has the key that opens the data, and `rialto
-//! desk` decides.
+//! This process has only the public key. The exchange's staff hold the private key and decide with
+//! `rialto desk`.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -21,19 +21,19 @@ use utoipa::ToSchema;
 
 use crate::app::App;
 use crate::error::{ApiError, Problem};
-use crate::keys::random_digits;
-use crate::onboarding::Applications;
+use crate::keys::random_hex;
+use crate::onboarding::ApplicationStore;
 use crate::params::{Body, PathParams};
 
 const DOCUMENTS_MAX: usize = 10;
-/// Random bytes of an applicant's secret.
+/// Random bytes in an applicant's secret.
 const SECRET_BYTES: usize = 16;
 
-/// An application for an account. Texts have no control characters.
+/// An application for an account. Strings must not contain control characters.
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct NewApplication {
-    /// The whole name, as in the passport.
+    /// Full legal name, as in the passport.
     #[schema(example = "Ada Lovelace", min_length = 1, max_length = 200)]
     name: String,
     #[schema(
@@ -41,7 +41,7 @@ pub(crate) struct NewApplication {
         pattern = "^(19|20)[0-9]{2}-(0[1-9]|1[0-2])-(0[1-9]|[12][0-9]|3[01])$"
     )]
     birth_date: String,
-    /// A country in two letters, as in ISO 3166-1.
+    /// An ISO 3166-1 alpha-2 country code.
     #[schema(example = "GB", pattern = "^[A-Z]{2}$")]
     nationality: String,
     address: Address,
@@ -49,22 +49,23 @@ pub(crate) struct NewApplication {
     email: String,
     #[schema(example = "+44 20 7946 0000", min_length = 1, max_length = 40)]
     phone: Option<String>,
-    /// The number by which the tax office of the country of residence knows the person.
+    /// Tax identification number in the country of residence.
     #[schema(min_length = 1, max_length = 40)]
     tax_id: Option<String>,
-    /// Where the money comes from, in the applicant's words.
+    /// Source of funds, as free text.
     #[schema(min_length = 1, max_length = 1000)]
     source_of_funds: Option<String>,
-    /// Whether the person has or had a prominent public function, or is close to one who has.
+    /// Whether the applicant is a politically exposed person (PEP): one who holds or held a
+    /// prominent public function, or is close to such a person.
     #[serde(default)]
     politically_exposed: bool,
-    /// Documents that the applicant will show. The exchange compares them with these hashes.
+    /// Documents that the applicant will present. The exchange verifies them against these hashes.
     #[serde(default)]
     #[schema(max_items = 10)]
     documents: Vec<Document>,
 }
 
-/// Where a person lives.
+/// A residential address.
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Address {
@@ -74,12 +75,12 @@ pub(crate) struct Address {
     city: String,
     #[schema(example = "SW1Y 4JH", min_length = 1, max_length = 20)]
     postal_code: Option<String>,
-    /// A country in two letters, as in ISO 3166-1.
+    /// An ISO 3166-1 alpha-2 country code.
     #[schema(example = "GB", pattern = "^[A-Z]{2}$")]
     country: String,
 }
 
-/// A document, which stays with the applicant.
+/// A document's kind and hash. The file itself is not uploaded.
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Document {
@@ -111,18 +112,18 @@ impl DocumentKind {
 
 impl NewApplication {
     fn check(&self) -> Result<(), ApiError> {
-        let text = |code, name: &str, text: &str, (least, most): (usize, usize)| {
+        let text = |code, name: &str, text: &str, (min, max): (usize, usize)| {
             let length = text.chars().count();
             let is_text = !text.trim().is_empty() && !text.chars().any(char::is_control);
-            let message = format!("{name} must have {least} to {most} characters of text");
-            let is_right = is_text && (least..=most).contains(&length);
-            is_right.then_some(()).ok_or_else(|| ApiError::invalid(code, message))
+            let message = format!("{name} must have {min} to {max} characters of text");
+            let is_valid = is_text && (min..=max).contains(&length);
+            is_valid.then_some(()).ok_or_else(|| ApiError::invalid(code, message))
         };
         let country = |code, name: &str, text: &str| {
-            let is_right =
+            let is_valid =
                 text.len() == 2 && text.bytes().all(|letter| letter.is_ascii_uppercase());
-            let message = format!("{name} must be a country in two capital letters, such as GB");
-            is_right.then_some(()).ok_or_else(|| ApiError::invalid(code, message))
+            let message = format!("{name} must be an ISO 3166-1 alpha-2 code, such as GB");
+            is_valid.then_some(()).ok_or_else(|| ApiError::invalid(code, message))
         };
         text("INVALID_NAME", "name", &self.name, (1, 200))?;
         if !is_date(&self.birth_date) {
@@ -135,13 +136,13 @@ impl NewApplication {
         text("INVALID_ADDRESS", "city", city, (1, 100))?;
         country("INVALID_ADDRESS", "country", home)?;
         text("INVALID_EMAIL", "email", &self.email, (3, 254))?;
-        for (code, name, value, most) in [
+        for (code, name, value, max) in [
             ("INVALID_ADDRESS", "postalCode", postal_code, 20),
             ("INVALID_PHONE", "phone", &self.phone, 40),
             ("INVALID_TAX_ID", "taxId", &self.tax_id, 40),
             ("INVALID_SOURCE_OF_FUNDS", "sourceOfFunds", &self.source_of_funds, 1_000),
         ] {
-            value.as_ref().map_or(Ok(()), |value| text(code, name, value, (1, most)))?;
+            value.as_ref().map_or(Ok(()), |value| text(code, name, value, (1, max)))?;
         }
         let is_hash = |document: &Document| {
             let hash = &document.sha256;
@@ -149,8 +150,8 @@ impl NewApplication {
         };
         if self.documents.len() > DOCUMENTS_MAX || !self.documents.iter().all(is_hash) {
             let message = format!(
-                "there may be {DOCUMENTS_MAX} documents, each with the SHA-256 of its file in 64 \
-                 hexadecimal digits"
+                "at most {DOCUMENTS_MAX} documents are allowed, each with its file's SHA-256 as 64 \
+                 lowercase hexadecimal digits"
             );
             return Err(ApiError::invalid("INVALID_DOCUMENTS", message));
         }
@@ -175,7 +176,7 @@ fn is_date(text: &str) -> bool {
 pub(crate) struct Applied {
     #[schema(example = "17")]
     application_id: String,
-    /// Needed to ask for the state of the application. It is shown only here.
+    /// Needed to query the application's status. It is returned only once.
     #[schema(example = "5f0c2b1d9a7e4c3f8b6a5d4e3c2b1a09")]
     secret: String,
 }
@@ -200,13 +201,14 @@ pub(crate) enum ApplicationStatus {
     Suspended,
 }
 
-/// Applies for an account. The data is sealed: only the exchange's staff can read it.
+/// Submits a KYC application for an account. The data is stored encrypted; only the exchange's
+/// staff can read it.
 #[utoipa::path(post, path = "/v1/application", tag = "applications",
     request_body = NewApplication, responses(
     (status = 201, body = Applied,
-        headers(("Location" = String, description = "Where the state of the application is."))),
-    (status = 404, description = "This server takes no applications.", body = Problem),
-    (status = 503, description = "Nothing was stored; it can be tried again.", body = Problem),
+        headers(("Location" = String, description = "The URL of the application's status."))),
+    (status = 404, description = "This server offers no onboarding.", body = Problem),
+    (status = 503, description = "Nothing was stored; safe to retry.", body = Problem),
 ))]
 pub(crate) async fn apply(
     State(app): State<Arc<App>>,
@@ -216,9 +218,9 @@ pub(crate) async fn apply(
     let applications = applications(&app)?;
     application.check()?;
     applications.admit(peer.ip().to_canonical())?;
-    let secret = random_digits(SECRET_BYTES).map_err(|error| {
-        tracing::error!("{error}");
-        let message = "applications cannot be taken now; nothing was stored";
+    let secret = random_hex(SECRET_BYTES).map_err(|error| {
+        tracing::error!("cannot generate an applicant's secret: {error}");
+        let message = "onboarding is unavailable; nothing was stored";
         ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "UNAVAILABLE", message)
     })?;
     let (key, hash) = (applications.key.clone(), hash(&secret));
@@ -228,7 +230,7 @@ pub(crate) async fn apply(
         for document in &application.documents {
             people.add_document(id, (document.kind.word(), &document.sha256), now)?;
         }
-        // Last, so that who has an answer knows that everything is stored.
+        // Stored last, so that a valid secret implies a complete application.
         people.set_secret(id, &hash).map(|()| id)
     };
     let application_id = applications.with(store).await?.to_string();
@@ -236,14 +238,14 @@ pub(crate) async fn apply(
     Ok((StatusCode::CREATED, [(LOCATION, location)], Json(Applied { application_id, secret })))
 }
 
-/// The state of an application.
+/// Returns the status of an application.
 #[utoipa::path(get, path = "/v1/application/{id}", tag = "applications", params(
     ("id" = u64, Path, description = "The application's id.",
         maximum = 9_223_372_036_854_775_807_u64),
 ), security(("application" = [])), responses(
     (status = 200, body = Application),
     (status = 404, description = "No such application with this secret.", body = Problem),
-    (status = 503, description = "It can be tried again.", body = Problem),
+    (status = 503, description = "Unavailable; safe to retry.", body = Problem),
 ))]
 pub(crate) async fn show(
     State(app): State<Arc<App>>,
@@ -253,7 +255,7 @@ pub(crate) async fn show(
     let applications = applications(&app)?;
     let secret = headers.get("x-application-secret").and_then(|secret| secret.to_str().ok());
     let hash = secret.map(hash).ok_or_else(|| {
-        let message = "the header X-APPLICATION-SECRET must have the secret of the application";
+        let message = "the X-APPLICATION-SECRET header must contain the application's secret";
         ApiError::new(StatusCode::UNAUTHORIZED, "SECRET_NEEDED", message)
     })?;
     let standing = applications.with(move |people| people.standing(id, &hash)).await?;
@@ -273,9 +275,9 @@ pub(crate) async fn show(
     }))
 }
 
-fn applications(app: &App) -> Result<&Applications, ApiError> {
+fn applications(app: &App) -> Result<&ApplicationStore, ApiError> {
     app.applications.as_ref().ok_or_else(|| {
-        let message = "this server takes no applications for accounts";
+        let message = "this server offers no onboarding";
         ApiError::new(StatusCode::NOT_FOUND, "NO_APPLICATIONS_HERE", message)
     })
 }
@@ -284,10 +286,10 @@ fn hash(secret: &str) -> String {
     to_hex(&Sha256::digest(secret.as_bytes()))
 }
 
-/// What is sealed: everything that the applicant said.
+/// The personal data to encrypt: all fields of the application.
 fn personal(application: &NewApplication) -> Map<String, Value> {
     match serde_json::to_value(application) {
         Ok(Value::Object(personal)) => personal,
-        _ => unreachable!("a struct of texts is an object"),
+        _ => unreachable!("a struct serializes to an object"),
     }
 }

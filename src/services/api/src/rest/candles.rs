@@ -1,4 +1,4 @@
-//! Candles: what an instrument traded, by spans of time.
+//! The candles endpoint (OHLCV).
 
 use std::sync::Arc;
 
@@ -12,10 +12,10 @@ use utoipa::{IntoParams, ToSchema};
 use crate::app::App;
 use crate::error::{ApiError, Problem};
 use crate::number::{Scale, millis, nanos};
-use crate::params::{Params, limit, resolution, whole};
+use crate::params::{Params, int63, limit, resolution};
 
-/// Candles in an answer, if the caller names no number.
-const LIMIT: u16 = 500;
+/// Default page size.
+const DEFAULT_LIMIT: u16 = 500;
 
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
@@ -23,17 +23,17 @@ const LIMIT: u16 = 500;
 pub(crate) struct CandlesQuery {
     #[param(example = "ACME", min_length = 1, max_length = 8)]
     symbol: String,
-    /// How long a candle is: 1s, 1m, 5m, 15m, 30m, 1h, or 1d for a trading day.
+    /// The candle interval: 1s, 1m, 5m, 15m, 30m, 1h, or 1d for a trading day.
     #[param(example = "1m", pattern = "^(1s|1m|5m|15m|30m|1h|1d)$")]
     resolution: String,
-    /// Candles that begin at this time or later, in milliseconds since 1970. Without it the last
-    /// ones before `endTime`.
-    #[serde(default, deserialize_with = "whole")]
+    /// Earliest open time, inclusive, in Unix milliseconds. Without it, the latest candles before
+    /// `endTime` are returned.
+    #[serde(default, deserialize_with = "int63")]
     start_time: Option<u64>,
-    /// Candles that begin before this time.
-    #[serde(default, deserialize_with = "whole")]
+    /// Latest open time, exclusive.
+    #[serde(default, deserialize_with = "int63")]
     end_time: Option<u64>,
-    /// The most candles in the answer: 1 to 1000, 500 if not given.
+    /// Maximum number of candles: 1 to 1000, default 500.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<u16>,
 }
@@ -43,14 +43,14 @@ pub(crate) struct CandlesQuery {
 pub(crate) struct Candles {
     symbol: String,
     resolution: &'static str,
-    /// In the order of time: when it begins in milliseconds since 1970, then open, high, low, close
-    /// and volume. A span without a trade has no candle. The last one may still change.
+    /// Oldest first: open time in Unix milliseconds, open, high, low, close and volume. An interval
+    /// without trades has no candle. The last candle may still change.
     #[schema(value_type = Vec<Vec<serde_json::Value>>,
         example = json!([[1_798_025_520_000_u64, "85.05", "85.10", "85.01", "85.07", "12400"]]))]
     candles: Vec<(u64, String, String, String, String, String)>,
 }
 
-/// What an instrument traded, by spans of time.
+/// Returns an instrument's OHLCV candles.
 #[utoipa::path(get, path = "/v1/marketdata/candles", tag = "market",
     params(CandlesQuery), responses(
     (status = 200, body = Candles),
@@ -58,19 +58,19 @@ pub(crate) struct Candles {
 ))]
 pub(crate) async fn candles(
     State(app): State<Arc<App>>,
-    Params(asked): Params<CandlesQuery>,
+    Params(query): Params<CandlesQuery>,
 ) -> Result<Json<Candles>, ApiError> {
-    let limit = limit(asked.limit, LIMIT)?;
-    let resolution = resolution(&asked.resolution)?;
-    let end = asked.end_time.map_or(Nanos::MAX, nanos);
-    let start = asked.start_time.map(nanos);
+    let limit = limit(query.limit, DEFAULT_LIMIT)?;
+    let resolution = resolution(&query.resolution)?;
+    let end = query.end_time.map_or(Nanos::MAX, nanos);
+    let start = query.start_time.map(nanos);
     let state = app.market.read();
-    let instrument = state.find(&asked.symbol)?;
+    let instrument = state.find(&query.symbol)?;
     let times = start.unwrap_or(Nanos::ZERO)..end;
     let found = state.candles(instrument.id(), resolution, times, (limit, start.is_none()));
     let found = found.map_err(|error| {
-        tracing::error!("candles of {}: {error}", instrument.symbol());
-        let message = "the candles cannot be read now";
+        tracing::error!("cannot read the candles of {}: {error}", instrument.symbol());
+        let message = "candles are unavailable";
         ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "UNAVAILABLE", message)
     })?;
     let scale = Scale::of(instrument);

@@ -1,4 +1,4 @@
-//! What everybody may ask: time, products, books, trades, the day of an instrument.
+//! Public endpoints: time, status, products, order books, trades and tickers.
 
 use std::sync::Arc;
 
@@ -17,24 +17,24 @@ use crate::number::{Scale, decimal, millis};
 use crate::params::{Params, limit};
 use crate::views::{Ticker, name, phase, phase_name, phase_since, side_name, ticker_of};
 
-/// Price levels of each side of a book, if the caller names no number.
-const DEPTH: u16 = 20;
+/// Default price levels per side.
+const DEFAULT_DEPTH: u16 = 20;
 const DEPTH_MAX: u16 = 500;
-/// Products and trades in an answer, if the caller names no number.
-const LIMIT: u16 = 100;
+/// Default page size of products and trades.
+const DEFAULT_LIMIT: u16 = 100;
 
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Time {
-    /// Milliseconds since 1970, UTC.
+    /// Unix time in milliseconds.
     #[schema(example = 1_798_025_527_123_u64)]
     time: u64,
-    /// The same in nanoseconds.
+    /// Unix time in nanoseconds.
     #[schema(example = "1798025527123456789")]
     time_ns: String,
 }
 
-/// The exchange's clock, by which requests are signed.
+/// Returns the server's time, against which request timestamps are checked.
 #[utoipa::path(get, path = "/v1/time", tag = "market", responses((status = 200, body = Time)))]
 pub(crate) async fn time() -> Json<Time> {
     let now = real_time();
@@ -44,28 +44,27 @@ pub(crate) async fn time() -> Json<Time> {
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Status {
-    /// Whether the exchange writes its log now. If not, the rest is as it was when the exchange
-    /// stopped.
+    /// Whether the exchange is running. If not, the other fields show its last state.
     live: bool,
     /// The trading day, as YYYY-MM-DD, if one has begun.
     date: Option<String>,
-    /// The day's session, as feed and order entry have it.
+    /// The day's session id, as in the market data feed and order entry.
     session: Option<String>,
     /// Whether the day has ended.
     ended: bool,
-    /// The feed's last message that this interface has seen.
+    /// Sequence number of the last feed message that this server has applied.
     feed_sequence: u64,
-    /// Whether orders are taken here.
+    /// Whether this server accepts orders now.
     trading: bool,
 }
 
-/// Whether the exchange is open, and how far this interface sees.
+/// Returns the exchange's status and this server's position in the feed.
 #[utoipa::path(get, path = "/v1/status", tag = "market", responses((status = 200, body = Status)))]
 pub(crate) async fn status(State(app): State<Arc<App>>) -> Json<Status> {
     let state = app.market.read();
     let day = state.view().day();
     Json(Status {
-        live: state.is_written(),
+        live: state.is_live(),
         date: day.map(|day| {
             let (year, month, of_month) = (day.date / 10_000, day.date / 100 % 100, day.date % 100);
             format!("{year:04}-{month:02}-{of_month:02}")
@@ -73,7 +72,7 @@ pub(crate) async fn status(State(app): State<Arc<App>>) -> Json<Status> {
         session: day.map(|day| day.session.text()),
         ended: day.is_some_and(|day| day.is_over),
         feed_sequence: day.map_or(0, |day| day.feed_sequence),
-        trading: app.takes_orders(),
+        trading: app.accepts_orders(),
     })
 }
 
@@ -81,12 +80,12 @@ pub(crate) async fn status(State(app): State<Arc<App>>) -> Json<Status> {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct ProductsQuery {
-    /// Only products whose symbol or name contains this; case does not matter.
+    /// Only products whose symbol or name contains this text, case-insensitive.
     query: Option<String>,
-    /// The most products in the answer: 1 to 1000, 100 if not given.
+    /// Page size: 1 to 1000, default 100.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<u16>,
-    /// Products after this symbol, from `next` of the answer before.
+    /// The `next` of the previous page.
     after: Option<String>,
 }
 
@@ -94,7 +93,7 @@ pub(crate) struct ProductsQuery {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Products {
     products: Vec<Product>,
-    /// There are more: ask again with this as `after`.
+    /// If not null, there are more results: pass it as `after` to get the next page.
     next: Option<String>,
 }
 
@@ -103,44 +102,44 @@ pub(crate) struct Products {
 pub(crate) struct Product {
     #[schema(example = "ACME")]
     symbol: String,
-    /// What people call it.
+    /// The display name.
     #[schema(example = "Acme Corp")]
     display_symbol: String,
-    /// What it is: EQUITY.
+    /// The instrument type: EQUITY.
     r#type: &'static str,
     #[schema(example = "USD")]
     settlement_currency: String,
-    /// Orders are for whole lots of so many shares.
+    /// Order quantities must be multiples of this.
     lot_size: u32,
-    /// Prices are multiples of this.
+    /// Prices must be multiples of this.
     #[schema(example = "0.01")]
     tick_size: String,
-    /// How it trades now: `PRE_OPEN`, `OPENING_AUCTION`, `CONTINUOUS`, `VOLATILITY_AUCTION`,
+    /// The trading phase: `PRE_OPEN`, `OPENING_AUCTION`, `CONTINUOUS`, `VOLATILITY_AUCTION`,
     /// `HALTED`, `REOPENING_AUCTION`, `CLOSING_AUCTION` or `CLOSED`.
     phase: Option<&'static str>,
-    /// Since when, in milliseconds since 1970.
+    /// Start of the phase, in Unix milliseconds.
     phase_since: Option<u64>,
 }
 
-/// What is traded here, in the order of the symbols.
+/// Lists the instruments, sorted by symbol.
 #[utoipa::path(get, path = "/v1/products", tag = "market", params(ProductsQuery), responses(
     (status = 200, body = Products),
 ))]
 pub(crate) async fn products(
     State(app): State<Arc<App>>,
-    Params(asked): Params<ProductsQuery>,
+    Params(query): Params<ProductsQuery>,
 ) -> Result<Json<Products>, ApiError> {
-    let limit = limit(asked.limit, LIMIT)?;
-    let wanted = asked.query.unwrap_or_default().to_uppercase();
-    let after = asked.after.unwrap_or_default();
+    let limit = limit(query.limit, DEFAULT_LIMIT)?;
+    let needle = query.query.unwrap_or_default().to_uppercase();
+    let after = query.after.unwrap_or_default();
     let state = app.market.read();
-    let is_wanted = |instrument: &&Instrument| {
+    let matches = |instrument: &&Instrument| {
         let symbol = instrument.symbol().text();
         !instrument.defined.event.is_retired()
             && symbol > after
-            && (symbol.contains(&wanted) || name(instrument).to_uppercase().contains(&wanted))
+            && (symbol.contains(&needle) || name(instrument).to_uppercase().contains(&needle))
     };
-    let mut found: Vec<_> = state.view().instruments().iter().filter(is_wanted).collect();
+    let mut found: Vec<_> = state.view().instruments().iter().filter(matches).collect();
     found.sort_by_key(|instrument| instrument.symbol());
     let next = (found.len() > limit).then(|| found[limit - 1].symbol().text());
     let products = found.into_iter().take(limit).map(product).collect();
@@ -167,7 +166,7 @@ fn product(instrument: &Instrument) -> Product {
 pub(crate) struct BookQuery {
     #[param(example = "ACME", min_length = 1, max_length = 8)]
     symbol: String,
-    /// Price levels of each side: 1 to 500, 20 if not given.
+    /// Price levels per side: 1 to 500, default 20.
     #[param(minimum = 1, maximum = 500)]
     depth: Option<u16>,
 }
@@ -176,20 +175,20 @@ pub(crate) struct BookQuery {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Book {
     symbol: String,
-    /// The feed's number of the last message about the instrument that is in the book: the same on
-    /// the WebSocket and in the multicast feed.
+    /// Feed sequence number of the last message that this snapshot reflects. The WebSocket and the
+    /// multicast feed use the same numbers.
     last_update_id: u64,
-    /// Milliseconds since 1970 of the last event that this interface has seen.
+    /// Time of the last event that this server has applied, in Unix milliseconds.
     time: u64,
-    /// Price and shares, the highest price first.
+    /// Price and quantity, highest price first.
     #[schema(value_type = Vec<Vec<String>>, example = json!([["85.05", "2500"]]))]
     bids: Vec<[String; 2]>,
-    /// Price and shares, the lowest price first.
+    /// Price and quantity, lowest price first.
     #[schema(value_type = Vec<Vec<String>>, example = json!([["85.07", "400"]]))]
     asks: Vec<[String; 2]>,
 }
 
-/// The price levels of an instrument.
+/// Returns a level-2 snapshot of an instrument's order book.
 #[utoipa::path(get, path = "/v1/marketdata/orderBook/L2", tag = "market",
     params(BookQuery), responses(
     (status = 200, body = Book),
@@ -197,14 +196,14 @@ pub(crate) struct Book {
 ))]
 pub(crate) async fn book(
     State(app): State<Arc<App>>,
-    Params(asked): Params<BookQuery>,
+    Params(query): Params<BookQuery>,
 ) -> Result<Json<Book>, ApiError> {
-    let depth = asked.depth.unwrap_or(DEPTH);
+    let depth = query.depth.unwrap_or(DEFAULT_DEPTH);
     if !(1..=DEPTH_MAX).contains(&depth) {
         return Err(ApiError::invalid("INVALID_DEPTH", "depth must be from 1 to 500"));
     }
     let state = app.market.read();
-    let instrument = state.find(&asked.symbol)?;
+    let instrument = state.find(&query.symbol)?;
     let scale = Scale::of(instrument);
     let side = |side: BookSide| -> Vec<_> {
         let levels = state.view().books().levels(instrument.id(), side).take(depth.into());
@@ -225,7 +224,7 @@ pub(crate) async fn book(
 pub(crate) struct TradesQuery {
     #[param(example = "ACME", min_length = 1, max_length = 8)]
     symbol: String,
-    /// The most trades in the answer: 1 to 1000, 100 if not given.
+    /// Maximum number of trades: 1 to 1000, default 100.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<u16>,
 }
@@ -233,32 +232,33 @@ pub(crate) struct TradesQuery {
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Trade {
-    /// The trade's number, which both sides have in their executions.
+    /// The trade id, which is the `executionId` of both sides.
     id: String,
-    /// Milliseconds since 1970.
+    /// Unix time in milliseconds.
     time: u64,
     #[schema(example = "85.05")]
     price: String,
     #[schema(example = "100")]
     quantity: String,
-    /// The side that came last and took the other's price: BUY or SELL. None in an auction.
+    /// The taker's (aggressor's) side: BUY or SELL. Null for an auction trade.
     side: Option<&'static str>,
-    /// BUSTED or CORRECTED, if the exchange did that. A corrected trade has its new price.
+    /// BUSTED or CORRECTED, if the exchange amended the trade. A corrected trade shows its new
+    /// price.
     amended: Option<&'static str>,
 }
 
-/// The last trades of an instrument today, oldest first.
+/// Lists an instrument's latest trades of today, oldest first.
 #[utoipa::path(get, path = "/v1/marketdata/trades", tag = "market", params(TradesQuery), responses(
     (status = 200, body = Vec<Trade>),
     (status = 404, body = Problem),
 ))]
 pub(crate) async fn trades(
     State(app): State<Arc<App>>,
-    Params(asked): Params<TradesQuery>,
+    Params(query): Params<TradesQuery>,
 ) -> Result<Json<Vec<Trade>>, ApiError> {
-    let limit = limit(asked.limit, LIMIT)?.min(TAPE_MAX);
+    let limit = limit(query.limit, DEFAULT_LIMIT)?.min(TAPE_MAX);
     let state = app.market.read();
-    let instrument = state.find(&asked.symbol)?;
+    let instrument = state.find(&query.symbol)?;
     let scale = Scale::of(instrument);
     let trades = state.trades().tape(instrument.id()).take(limit).map(|trade| Trade {
         id: trade.match_number.to_string(),
@@ -284,17 +284,17 @@ pub(crate) struct TickerQuery {
     symbol: String,
 }
 
-/// The day of an instrument at a glance.
+/// Returns an instrument's ticker: today's statistics and the best bid and ask.
 #[utoipa::path(get, path = "/v1/marketdata/ticker", tag = "market", params(TickerQuery), responses(
     (status = 200, body = Ticker),
     (status = 404, body = Problem),
 ))]
 pub(crate) async fn ticker(
     State(app): State<Arc<App>>,
-    Params(asked): Params<TickerQuery>,
+    Params(query): Params<TickerQuery>,
 ) -> Result<Json<Ticker>, ApiError> {
     let state = app.market.read();
-    let instrument = state.find(&asked.symbol)?;
+    let instrument = state.find(&query.symbol)?;
     Ok(Json(ticker_of(&state, instrument)))
 }
 

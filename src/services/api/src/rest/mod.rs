@@ -1,6 +1,9 @@
 //! The endpoints of `/v1`.
 #![expect(clippy::struct_field_names, reason = "structs and fields are named as in JSON")]
-#![expect(unused_qualifications, reason = "code that `utoipa` makes for `params(...)` has them")]
+#![expect(
+    unused_qualifications,
+    reason = "code that `utoipa` generates for `params(...)` has them"
+)]
 
 pub(crate) mod account;
 pub(crate) mod applications;

@@ -1,4 +1,4 @@
-//! The statement of an account on a trading day.
+//! The endpoint for an account's daily statement.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::error::{ApiError, Problem};
 use crate::number::{decimal, millis};
 use crate::params::Params;
 
-/// Movements in an answer.
+/// Maximum number of movements in a response.
 const MOVEMENTS_MAX: usize = 10_000;
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -35,9 +35,9 @@ pub(crate) struct Statement {
     account: String,
     #[schema(example = "2026-11-23")]
     date: String,
-    /// What happened until this time is in the statement; milliseconds since 1970.
+    /// The statement is complete up to this time, in Unix milliseconds.
     up_to: u64,
-    /// For each currency and instrument the opening balance, all changes, and the closing balance.
+    /// Per currency and instrument: the opening balance, every movement, and the closing balance.
     movements: Vec<Movement>,
 }
 
@@ -47,27 +47,28 @@ pub(crate) struct Movement {
     /// A currency or a symbol.
     #[schema(example = "USD")]
     asset: String,
-    /// Milliseconds since 1970; 0 if the day goes on.
+    /// Unix time in milliseconds; 0 while the day is still open.
     time: u64,
     /// opening, transfer, trade, fee, busted, corrected, split, fees received or closing.
     #[schema(example = "trade")]
     kind: String,
-    /// What was added; below 0 it was taken away.
+    /// A credit if positive, a debit if negative.
     #[schema(example = "-2500.00")]
     amount: String,
-    /// The balance afterwards.
+    /// The running balance.
     #[schema(example = "7500.00")]
     balance: String,
-    /// The trade's number, if it was one.
+    /// The trade id, if a trade caused the movement.
     execution_id: Option<String>,
 }
 
-/// The account's balances and every change of them on a trading day. Not every server has this.
+/// Returns the account's statement for a trading day: balances and all movements. Needs a server
+/// with history.
 #[utoipa::path(get, path = "/v1/account/statement", operation_id = "statement", tag = "trading",
     params(StatementQuery),
     security(("key" = []), ("session" = [])), responses(
     (status = 200, body = Statement),
-    (status = 404, description = "No such account, or no earlier days on this server.",
+    (status = 404, description = "No such account, or this server has no history.",
         body = Problem),
     (status = 422, description = "The day has more than 10,000 movements.", body = Problem),
 ))]
@@ -80,10 +81,10 @@ pub(crate) async fn show(
         .parse()
         .map_err(|_| ApiError::invalid("INVALID_DATE", "date must be a day such as 2026-11-23"))?;
     if app.market.read().ledger.account(account).is_none() {
-        let message = "the exchange has no such account in the firm that trades here";
+        let message = "no such account in the firm that this server trades for";
         return Err(ApiError::new(StatusCode::NOT_FOUND, "UNKNOWN_ACCOUNT", message));
     }
-    let asked = move |reports: &mut rialto_reporter::Reports| {
+    let query = move |reports: &mut rialto_reporter::Reports| {
         let (_, up_to) = reports.reached()?;
         let filter = Filter { from: Some(day), to: Some(day), ..Filter::default() };
         let mut movements = Vec::new();
@@ -95,9 +96,10 @@ pub(crate) async fn show(
         })?;
         Ok((millis(up_to), movements))
     };
-    let (up_to, movements) = app.history()?.ask(asked).await?;
+    let (up_to, movements) = app.history()?.query(query).await?;
     if movements.len() > MOVEMENTS_MAX {
-        let message = "the day has more than 10000 movements; GET /v1/execution has them by pages";
+        let message =
+            "the day has more than 10000 movements; page through GET /v1/execution instead";
         return Err(ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, "TOO_MANY_MOVEMENTS", message));
     }
     Ok(Json(Statement { account: account.to_string(), date, up_to, movements }))

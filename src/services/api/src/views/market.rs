@@ -14,22 +14,21 @@ use crate::number::{Scale, millis};
 pub(crate) struct Ticker {
     symbol: String,
     phase: Option<&'static str>,
-    /// The last trade's price. This and the figures of the day are absent as long as nothing was
-    /// traded.
+    /// The last trade's price. This and the day's prices are null until the first trade.
     last: Option<String>,
-    /// Where prices are measured from before the first trade.
+    /// The reference price, from which changes are measured.
     previous: String,
     open: Option<String>,
     high: Option<String>,
     low: Option<String>,
-    /// Shares traded today.
+    /// Today's volume, in shares.
     volume: String,
-    /// Trades today.
+    /// Number of trades today.
     trades: u64,
-    /// The best offer of buyers: price and shares.
+    /// Best bid: price and quantity.
     #[schema(value_type = Option<Vec<String>>)]
     bid: Option<[String; 2]>,
-    /// The best offer of sellers.
+    /// Best ask: price and quantity.
     #[schema(value_type = Option<Vec<String>>)]
     ask: Option<[String; 2]>,
 }
@@ -56,7 +55,7 @@ pub(crate) fn ticker_of(state: &State, instrument: &Instrument) -> Ticker {
     }
 }
 
-/// What people call an instrument.
+/// An instrument's display name.
 pub(crate) fn name(instrument: &Instrument) -> String {
     let name = String::from_utf8_lossy(&instrument.defined.event.display_symbol);
     let name = name.trim_matches([' ', '\0']);
@@ -64,7 +63,7 @@ pub(crate) fn name(instrument: &Instrument) -> String {
 }
 
 pub(crate) fn phase(instrument: &Instrument) -> Option<Phase> {
-    instrument.action.as_ref().and_then(|told| Phase::from_byte(told.event.phase))
+    instrument.action.as_ref().and_then(|action| Phase::from_byte(action.event.phase))
 }
 
 pub(crate) const fn phase_name(phase: Phase) -> &'static str {
@@ -80,9 +79,9 @@ pub(crate) const fn phase_name(phase: Phase) -> &'static str {
     }
 }
 
-/// Milliseconds at which the instrument's phase began.
+/// Start of the instrument's trading phase, in Unix milliseconds.
 pub(crate) fn phase_since(instrument: &Instrument) -> Option<u64> {
-    instrument.action.as_ref().map(|told| millis(told.time))
+    instrument.action.as_ref().map(|action| millis(action.time))
 }
 
 pub(crate) const fn side_name(side: BookSide) -> &'static str {

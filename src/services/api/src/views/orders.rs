@@ -1,4 +1,4 @@
-//! Orders and executions as callers see them, in REST and on the WebSocket alike.
+//! Orders and executions as clients see them, in REST and on the WebSocket.
 
 use rialto_broker::ledger::{self, Status};
 use rialto_protocol::types::{Nanos, Price, Side, TimeInForce};
@@ -12,11 +12,11 @@ use crate::number::{Scale, decimal, millis};
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Order {
-    /// The exchange's number of the order, the same in the feed.
+    /// The exchange's order id, which the market data feed uses too.
     pub(crate) order_id: String,
-    /// The id that its client gave it.
+    /// The id that the client assigned.
     client_order_id: Option<String>,
-    /// Milliseconds since 1970.
+    /// Unix time in milliseconds.
     time: u64,
     #[schema(example = "ACME")]
     symbol: String,
@@ -24,11 +24,11 @@ pub(crate) struct Order {
     side: &'static str,
     /// LIMIT or MARKET.
     r#type: &'static str,
-    /// DAY, IOC or FOK; OTHER for one that was entered elsewhere.
+    /// DAY, IOC or FOK; OTHER for a time in force that only other gateways offer.
     time_in_force: &'static str,
-    /// None of a market order.
+    /// The limit price; null for a market order.
     price: Option<String>,
-    /// Shares in all.
+    /// Total quantity, including the executed part.
     quantity: String,
     executed_quantity: String,
     /// NEW, `PARTIALLY_FILLED`, FILLED, CANCELED, EXPIRED or REPLACED.
@@ -38,20 +38,20 @@ pub(crate) struct Order {
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Execution {
-    /// The trade's number, the same for both sides and in the feed.
+    /// The trade id (match number); both sides and the market data feed use the same one.
     execution_id: String,
     order_id: String,
-    /// Milliseconds since 1970.
+    /// Unix time in milliseconds.
     time: u64,
     symbol: String,
     side: &'static str,
     price: String,
     quantity: String,
-    /// What it cost; below 0 it was paid.
+    /// The fee; a negative one is a rebate.
     fee: String,
-    /// Whether the order rested or took: MAKER, TAKER, or AUCTION.
+    /// The liquidity flag: MAKER, TAKER or AUCTION.
     liquidity: &'static str,
-    /// Whether the trade was undone later.
+    /// Whether the exchange later busted (canceled) the trade.
     busted: bool,
 }
 
@@ -67,21 +67,21 @@ const fn liquidity(is_maker: Option<bool>) -> &'static str {
     }
 }
 
-/// `is_whole`: whether all shares must be executed at once.
-fn time_in_force(byte: u8, is_whole: bool) -> &'static str {
+/// `is_all_or_none`: whether the minimum quantity is the order's full quantity.
+fn time_in_force(byte: u8, is_all_or_none: bool) -> &'static str {
     match TimeInForce::from_byte(byte) {
-        Some(TimeInForce::ImmediateOrCancel) if is_whole => "FOK",
+        Some(TimeInForce::ImmediateOrCancel) if is_all_or_none => "FOK",
         Some(TimeInForce::ImmediateOrCancel) => "IOC",
         Some(TimeInForce::Day) => "DAY",
         _ => "OTHER",
     }
 }
 
-/// An order. `None` if its instrument is unknown, which no event log has.
+/// An order of today. `None` if its instrument is unknown, which a valid event log rules out.
 pub(crate) fn order(state: &State, order: &ledger::Order) -> Option<Order> {
     let instrument = state.view().instrument(order.instrument)?;
     let is_market = order.price == Price::MARKET;
-    let is_whole = order.min_quantity > 0 && order.min_quantity == order.quantity;
+    let is_all_or_none = order.min_quantity > 0 && order.min_quantity == order.quantity;
     Some(Order {
         order_id: order.reference.to_string(),
         client_order_id: (!order.client_id.is_none()).then(|| order.client_id.to_string()),
@@ -89,7 +89,7 @@ pub(crate) fn order(state: &State, order: &ledger::Order) -> Option<Order> {
         symbol: instrument.symbol().text(),
         side: side(order.is_buy),
         r#type: if is_market { "MARKET" } else { "LIMIT" },
-        time_in_force: time_in_force(order.time_in_force, is_whole),
+        time_in_force: time_in_force(order.time_in_force, is_all_or_none),
         price: (!is_market).then(|| Scale::of(instrument).price(order.price)),
         quantity: order.quantity.to_string(),
         executed_quantity: order.executed.to_string(),
@@ -117,7 +117,7 @@ pub(crate) fn execution(state: &State, fill: &ledger::Fill) -> Option<Execution>
 /// An order of an earlier day, from a reporter's database.
 pub(crate) fn past_order(row: &Record<'_>) -> Order {
     let price = past_price(row);
-    let is_whole =
+    let is_all_or_none =
         row.integer("min_quantity") > 0 && row.integer("min_quantity") == row.integer("quantity");
     let identifier = row.text("identifier");
     let status = match row.text("state") {
@@ -135,7 +135,7 @@ pub(crate) fn past_order(row: &Record<'_>) -> Order {
         symbol: row.text("symbol").to_owned(),
         side: side(letter(row, "side") == Side::Buy.byte()),
         r#type: if price.is_none() { "MARKET" } else { "LIMIT" },
-        time_in_force: time_in_force(letter(row, "time_in_force"), is_whole),
+        time_in_force: time_in_force(letter(row, "time_in_force"), is_all_or_none),
         price,
         quantity: row.integer("quantity").to_string(),
         executed_quantity: row.integer("executed").to_string(),
@@ -160,7 +160,7 @@ pub(crate) fn past_execution(row: &Record<'_>) -> Execution {
     }
 }
 
-/// The byte that a column has as text; 0 for none.
+/// The first byte of a text column; 0 if it is empty.
 fn letter(row: &Record<'_>, column: &str) -> u8 {
     row.text(column).bytes().next().unwrap_or_default()
 }
