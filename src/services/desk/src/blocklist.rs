@@ -1,7 +1,7 @@
 //! The blocklist of order entry: the list `block` in the node's access file.
 
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use rialto_admin::CliError;
 use rialto_admin::market::Administration;
@@ -34,7 +34,7 @@ pub(crate) fn change(
     is_blocked: bool,
 ) -> Result<(), DeskError> {
     let path = access_file(node.config())?;
-    let text = match fs::read_to_string(&path) {
+    let text = match rialto_text::file::read(&path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
         read => read.map_err(|source| DeskError::File { path: path.clone(), source })?,
     };

@@ -1,9 +1,9 @@
 //! A case: an action with its state, derived from its rows in the audit log.
 
 use rialto_admin::market::Prepared;
-use rialto_config::secrets::{from_hex, to_hex};
 use rialto_protocol::types::Line;
 use rialto_protocol::types::command::Command;
+use rialto_text::hex;
 use rusqlite::Row;
 use serde::{Deserialize, Serialize};
 
@@ -71,7 +71,7 @@ pub(crate) struct Step {
 
 impl From<Prepared> for Step {
     fn from(prepared: Prepared) -> Self {
-        let lines = prepared.command.iter().map(|line| to_hex(&line.0)).collect();
+        let lines = prepared.command.iter().map(|line| hex::encode(&line.0)).collect();
         Self { text: prepared.text, request: 0, state: String::new(), lines }
     }
 }
@@ -79,7 +79,7 @@ impl From<Prepared> for Step {
 impl Step {
     /// The command; `None` if the table is damaged.
     pub(crate) fn command(&self) -> Option<Vec<Line>> {
-        self.lines.iter().map(|line| from_hex(line).map(Line)).collect()
+        self.lines.iter().map(|line| hex::decode_array(line).map(Line)).collect()
     }
 
     /// The account whose status the command changes.

@@ -1,11 +1,11 @@
 //! The staff's commands: each sends a request to the desk's server and prints the response.
 
+use std::env;
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
-use std::{env, fs};
 
 use rialto_protocol::types::{Date, Nanos};
 use serde::Serialize;
@@ -177,7 +177,7 @@ impl Client {
 
     fn secret(&self) -> Result<String, DeskError> {
         let secret = match &self.secret {
-            Some(path) => fs::read_to_string(path)
+            Some(path) => rialto_text::file::read(path)
                 .map_err(|source| DeskError::File { path: path.clone(), source })?,
             None => env::var(SECRET).map_err(|_| {
                 DeskError::Desk(format!("no credentials: set {SECRET}, or pass --secret FILE"))

@@ -5,6 +5,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 
+use serde::de::IgnoredAny;
 use toml_edit::DocumentMut;
 
 use crate::error::DeskError;
@@ -29,12 +30,14 @@ pub(crate) fn read_private(path: &Path, denied: u32) -> Result<DocumentMut, Desk
         let why = "its permissions are too open for a file with secrets; chmod 600 it".to_owned();
         return Err(DeskError::Content { path: path.to_owned(), why });
     }
-    parse(path, &fs::read_to_string(path).map_err(failed)?)
+    parse(path, &rialto_text::file::read(path).map_err(failed)?)
 }
 
+/// Parses TOML for editing. An error quotes no line and no value, unlike those of `toml_edit`.
 pub(crate) fn parse(path: &Path, text: &str) -> Result<DocumentMut, DeskError> {
-    let wrong = |why: String| DeskError::Content { path: path.to_owned(), why };
-    text.parse::<DocumentMut>().map_err(|error| wrong(error.to_string()))
+    let invalid = |why: String| DeskError::Content { path: path.to_owned(), why };
+    rialto_text::toml::parse_secret::<IgnoredAny>(text).map_err(invalid)?;
+    text.parse::<DocumentMut>().map_err(|error| invalid(error.message().to_owned()))
 }
 
 /// Replaces a file atomically and durably, if `check` accepts the new file. The file keeps its

@@ -1,6 +1,5 @@
 //! KYC onboarding: lists applications, and decrypts an applicant's personal data.
 
-use std::fs;
 use std::path::Path;
 
 use rialto_reporter::{OpenKey, ReportError, Value as Cell};
@@ -30,7 +29,7 @@ pub(crate) struct Applicant {
 
 /// Reads the private key that decrypts applications.
 pub(crate) fn read_key(path: &Path) -> Result<OpenKey, DeskError> {
-    let text = fs::read_to_string(path);
+    let text = rialto_text::file::read(path);
     let text = text.map_err(|source| DeskError::File { path: path.to_owned(), source })?;
     text.parse::<OpenKey>().map_err(|error| ReportError::from(error).into())
 }

@@ -4,7 +4,8 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
 use rialto_admin::CliError;
-use rialto_config::secrets::{random, to_hex};
+use rialto_config::secrets::random;
+use rialto_text::hex;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use toml_edit::{Array, ArrayOfTables, Item, Table, value};
@@ -42,7 +43,7 @@ struct File {
 pub(crate) fn read(path: &Path) -> Result<Vec<Person>, DeskError> {
     let text = files::read_private(path, files::DENY_ALL_BUT_OWNER)?.to_string();
     let invalid = |why: String| DeskError::Content { path: path.to_owned(), why };
-    let file: File = toml::from_str(&text).map_err(|error| invalid(error.to_string()))?;
+    let file: File = rialto_text::toml::parse_secret(&text).map_err(invalid)?;
     let mut names = HashSet::new();
     for Person { name, .. } in &file.person {
         if !names.insert(name.to_lowercase()) {
@@ -59,14 +60,14 @@ pub(crate) fn authenticate(path: &Path, secret: &str) -> Result<Person, DeskErro
 }
 
 fn hash(secret: &str) -> String {
-    to_hex(&Sha256::digest(secret.as_bytes()))
+    hex::encode(&Sha256::digest(secret.as_bytes()))
 }
 
 /// Random bytes as hexadecimal digits.
 pub(crate) fn random_hex<const N: usize>() -> Result<String, DeskError> {
     let mut bytes = [0; N];
     random(&mut bytes).map_err(CliError::from)?;
-    Ok(to_hex(&bytes))
+    Ok(hex::encode(&bytes))
 }
 
 /// Arguments of `rialto desk person`.

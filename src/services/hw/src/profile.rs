@@ -1,7 +1,6 @@
 //! Profiles of network cards. The program contains the files of `hwconfig/profiles`.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
 
 use serde::Deserialize;
@@ -87,7 +86,8 @@ impl Profile {
             let known = PROFILES.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ");
             return Err(ProfileError::Unknown { name: name.to_owned(), known });
         }
-        let text = fs::read_to_string(name).map_err(|error| broken(error.to_string()))?;
+        let text = rialto_text::file::read(Path::new(name));
+        let text = text.map_err(|error| broken(error.to_string()))?;
         Self::parse(name, &text)
     }
 
@@ -111,7 +111,7 @@ impl Profile {
 
     fn parse(name: &str, text: &str) -> Result<Self, ProfileError> {
         let broken = |error| ProfileError::Broken { name: name.to_owned(), error };
-        let profile: Self = toml::from_str(text).map_err(|error| broken(error.to_string()))?;
+        let profile: Self = rialto_text::toml::parse(text).map_err(broken)?;
         for setting in profile.settings.keys() {
             if ethtool::Setting::named(setting).is_none() {
                 let known = ethtool::SETTINGS.iter().map(|setting| setting.name);
@@ -139,7 +139,7 @@ mod tests {
     #[test]
     fn every_profile_of_hwconfig_is_built_in_and_valid() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../hwconfig/profiles");
-        let files = fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
+        let files = std::fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
         let mut names: Vec<_> =
             files.map(|path| path.file_stem().unwrap().to_str().unwrap().to_owned()).collect();
         names.sort();

@@ -1,7 +1,6 @@
 //! The target that a host is judged by: its role, the node's cores and network cards, and the
 //! configuration of the node.
 
-use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
@@ -144,8 +143,8 @@ struct Thread {
 impl NodeFile {
     pub(crate) fn read(path: &Path) -> Result<Self, TargetError> {
         let failed = |error| TargetError::Config { path: path.to_owned(), error };
-        let text = fs::read_to_string(path).map_err(|error| failed(error.to_string()))?;
-        toml::from_str(&text).map_err(|error| failed(error.to_string()))
+        let text = rialto_text::file::read(path).map_err(|error| failed(error.to_string()))?;
+        rialto_text::toml::parse(&text).map_err(failed)
     }
 
     /// Whether --config was given: every node's file has `[logs]`.
