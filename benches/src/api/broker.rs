@@ -50,7 +50,7 @@ pub(super) fn during<T>(
                 await_message(&mut session, b'C')?;
                 thread::sleep(PAUSE);
             }
-            Ok::<_, Error>(Latency::of(times))
+            Ok::<_, Error>(Latency::of(&times))
         });
         let done = phase();
         stop.store(true, Ordering::Relaxed);

@@ -53,7 +53,7 @@ pub(super) fn enter(site: &Site, rate: u32, seconds: u32) -> Result<Orders, Erro
         per_second: rate,
         accepted: times.len(),
         refused,
-        times: Latency::of(times),
+        times: Latency::of(&times),
         server_cpu_percent: site.cpu_percent_since(before, seconds)?,
     })
 }

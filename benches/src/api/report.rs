@@ -1,5 +1,6 @@
 //! The results, as text or JSON.
 
+use rialto_runtime::quantile::quantiles;
 use serde::Serialize;
 
 /// All results. Times are in nanoseconds.
@@ -63,8 +64,8 @@ pub(super) struct FanOut {
 }
 
 impl Latency {
-    pub(super) fn of(nanos: Vec<u64>) -> Self {
-        let [p50, p99, max] = quantiles(nanos);
+    pub(super) fn of(nanos: &[u64]) -> Self {
+        let [p50, p99, max] = quantiles(nanos, [500, 990, 1_000]);
         Self { p50, p99, max }
     }
 
@@ -106,20 +107,17 @@ impl Report {
     }
 }
 
-/// p50, p99 and the maximum of unsorted samples.
-fn quantiles(mut nanos: Vec<u64>) -> [u64; 3] {
-    nanos.sort_unstable();
-    let at = |index: usize| nanos.get(index).copied().unwrap_or(0);
-    [at(nanos.len() / 2), at(nanos.len() * 99 / 100), nanos.last().copied().unwrap_or(0)]
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn quantiles_are_measured_values() {
-        assert_eq!(quantiles((1..=1_000).rev().collect()), [501, 991, 1_000]);
-        assert_eq!(quantiles(Vec::new()), [0; 3]);
+        let of = |nanos: &[u64]| {
+            let Latency { p50, p99, max } = Latency::of(nanos);
+            [p50, p99, max]
+        };
+        assert_eq!(of(&(1..=1_000).rev().collect::<Vec<_>>()), [501, 991, 1_000]);
+        assert_eq!(of(&[]), [0; 3]);
     }
 }

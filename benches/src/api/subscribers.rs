@@ -61,7 +61,7 @@ pub(super) fn measure(site: &Site, clients: usize, time: Duration) -> Result<Fan
             times.extend(samples.expect("it does not panic")?);
         }
         let messages = times.len();
-        let times = Latency::of(times);
+        let times = Latency::of(&times);
         Ok(FanOut { clients, memory_each, messages, times, server_cpu_percent })
     })
 }

@@ -13,9 +13,10 @@ use std::time::SystemTime;
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use rialto_broker::failure::Failure;
-use rialto_broker::network::Network;
-use rialto_config::secrets::{from_hex, random, to_hex};
+use rialto_config::secrets::random;
 use rialto_protocol::types::AccountId;
+use rialto_text::cidr::Network;
+use rialto_text::{file, hex, toml};
 use serde::Deserialize;
 use sha2::Sha256;
 
@@ -91,7 +92,7 @@ pub(crate) enum Scope {
 impl Key {
     /// Whether `signature` is the hex-encoded HMAC-SHA256 of `parts`. Compares in constant time.
     pub(crate) fn verifies(&self, signature: &str, parts: &[&[u8]]) -> bool {
-        let Some(signature) = from_hex::<32>(signature) else { return false };
+        let Some(signature) = hex::decode_array::<32>(signature) else { return false };
         let mut mac = Hmac::<Sha256>::new_from_slice(self.secret.as_bytes()).expect("any length");
         for part in parts {
             mac.update(part);
@@ -146,23 +147,23 @@ fn load(path: &Path) -> Result<Loaded, Failure> {
     if metadata.permissions().mode() & 0o037 != 0 {
         return Err(invalid("the file's permissions are too open; run chmod 600 on it".to_owned()));
     }
-    let text = fs::read_to_string(path).map_err(|error| invalid(error.to_string()))?;
-    let File { key } = toml::from_str(&text).map_err(|error| invalid(error.to_string()))?;
+    let text = file::read(path).map_err(|error| invalid(error.to_string()))?;
+    let File { key } = toml::parse_secret(&text).map_err(invalid)?;
     let mut keys = HashMap::new();
-    for Entry { id, secret, account, scopes, networks, .. } in
-        key.into_iter().filter(|key| !key.suspended)
-    {
+    for (index, entry) in key.into_iter().enumerate().filter(|(_, entry)| !entry.suspended) {
+        let Entry { id, secret, account, scopes, networks, .. } = entry;
+        // Errors quote no value, because a secret may have been pasted into any field.
+        let invalid = |why: &str| invalid(format!("[[key]] number {}: {why}", index + 1));
         let networks = networks.iter().map(|network| network.parse()).collect::<Result<_, _>>();
-        let networks = networks.map_err(|why: String| invalid(format!("key {id}: {why}")))?;
+        let networks = networks
+            .map_err(|_| invalid("networks must be in CIDR notation, such as 192.0.2.0/24"))?;
         if secret.len() < SECRET_BYTES {
-            return Err(invalid(format!(
-                "key {id}: the secret must have at least {SECRET_BYTES} characters"
-            )));
+            return Err(invalid(&format!("secret must have at least {SECRET_BYTES} characters")));
         }
         let caller =
             Caller { account: AccountId(account), may_trade: scopes.contains(&Scope::Trade) };
-        if keys.insert(id.clone(), Arc::new(Key { caller, secret, networks })).is_some() {
-            return Err(invalid(format!("duplicate key id {id}")));
+        if keys.insert(id, Arc::new(Key { caller, secret, networks })).is_some() {
+            return Err(invalid("an earlier key has the same id"));
         }
     }
     Ok(Loaded { keys, modified: metadata.modified().ok() })
@@ -212,9 +213,9 @@ pub(crate) fn create(args: &Args) -> Result<(), Failure> {
         args.account,
         networks.join(", ")
     );
-    let mut file =
-        OpenOptions::new().create(true).append(true).mode(OWNER_ONLY).open(&args.keys)?;
-    file.write_all(entry.as_bytes())?;
+    let mut options = OpenOptions::new();
+    options.create(true).read(true).append(true).mode(OWNER_ONLY);
+    file::append(&options.open(&args.keys)?, &entry)?;
     writeln!(io::stdout(), "id     {id}\nsecret {secret}")?;
     Ok(())
 }
@@ -223,12 +224,53 @@ pub(crate) fn create(args: &Args) -> Result<(), Failure> {
 pub(crate) fn random_hex(bytes: usize) -> Result<String, Failure> {
     let mut random_bytes = vec![0; bytes];
     random(&mut random_bytes)?;
-    Ok(to_hex(&random_bytes))
+    Ok(hex::encode(&random_bytes))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const SECRET: &str = "5bdcc146bf60754e6a042426089575c7";
+
+    fn entry(id: &str, secret: &str) -> String {
+        format!("[[key]]\nid = \"{id}\"\nsecret = \"{secret}\"\naccount = 1\nscopes = []")
+    }
+
+    fn keys_file(bytes: &[u8]) -> tempfile::NamedTempFile {
+        let mut file = tempfile::NamedTempFile::new().unwrap();
+        file.write_all(bytes).unwrap();
+        file
+    }
+
+    #[test]
+    fn a_key_is_appended_in_the_encoding_of_the_file() {
+        let text = format!("\u{feff}{}", entry("a", SECRET).replace('\n', "\r\n"));
+        let utf16: Vec<_> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in [text.as_bytes(), &utf16] {
+            let file = keys_file(bytes);
+            let keys = file.path().to_owned();
+            create(&Args { keys, account: 2, scope: Scope::Read, network: Vec::new() }).unwrap();
+            let keys = load(file.path()).unwrap().keys;
+            assert_eq!((keys.len(), &*keys["a"].secret), (2, SECRET));
+        }
+    }
+
+    #[test]
+    fn no_error_quotes_a_secret() {
+        let valid = entry("a", SECRET);
+        for text in [
+            valid.replace("c7\"", "c7"),
+            valid.replace("[]", &format!("[\"{SECRET}\"]")),
+            format!("{valid}\nnetworks = [\"{SECRET}\"]"),
+            format!("{valid}\n{SECRET} = 1"),
+            entry(SECRET, "a"),
+            format!("{0}\n{0}", entry(SECRET, SECRET)),
+        ] {
+            let error = load(keys_file(text.as_bytes()).path()).unwrap_err().to_string();
+            assert!(!error.contains(SECRET), "{error}");
+        }
+    }
 
     #[test]
     fn signatures_match_the_test_vector_of_rfc_4231() {

@@ -3,7 +3,10 @@
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Instant;
+
+use rialto_net::Rate;
+use rialto_protocol::types::Nanos;
 
 /// The state of a client's bucket, as the `RateLimit-*` headers report it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,24 +23,29 @@ pub(crate) struct Quota {
 /// The token buckets of all clients.
 #[derive(Debug)]
 pub(crate) struct RateLimiter {
-    /// Requests per second; 0 = unlimited.
-    rate: u32,
-    /// The time at which each bucket is full again. Each request moves it by 1/`rate` seconds.
-    full_at: Mutex<HashMap<IpAddr, Instant>>,
+    /// `None` if there is no limit.
+    rate: Option<Rate>,
+    burst: u32,
+    epoch: Instant,
+    /// The time at which each bucket is full again, since `epoch`.
+    full_at: Mutex<HashMap<IpAddr, Nanos>>,
 }
 
 /// At this many buckets, the full ones are evicted.
 const BUCKETS_MAX: usize = 65_536;
 
 impl RateLimiter {
-    pub(crate) fn new(rate: u32) -> Self {
-        Self { rate, full_at: Mutex::default() }
+    /// Allows each client `per_second` requests per second; 0 = unlimited.
+    pub(crate) fn new(per_second: u32) -> Self {
+        let burst = per_second.saturating_mul(2);
+        let rate = (per_second > 0).then(|| Rate::new(per_second.into(), burst.into()));
+        Self { rate, burst, epoch: Instant::now(), full_at: Mutex::default() }
     }
 
     /// Takes a token for a request; `None` if there is no limit.
     pub(crate) fn take(&self, address: IpAddr, now: Instant) -> Option<Quota> {
-        let interval = Duration::from_secs(1).checked_div(self.rate)?;
-        let limit = self.rate.saturating_mul(2);
+        let (rate, limit) = (self.rate?, self.burst);
+        let now = Nanos(now.duration_since(self.epoch).as_nanos().try_into().unwrap_or(u64::MAX));
         let client = match address {
             // One bucket per /64, because an IPv6 client can use every address of its prefix.
             IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),
@@ -47,19 +55,19 @@ impl RateLimiter {
         if full_at.len() >= BUCKETS_MAX {
             full_at.retain(|_, until| *until > now);
         }
-        let until = full_at.get(&client).map_or(now, |until| now.max(*until));
-        let is_granted = until.duration_since(now) + interval <= interval * limit;
-        let until = if is_granted { until + interval } else { until };
-        full_at.insert(client, until);
-        let owed = until.duration_since(now);
-        let used = u32::try_from(owed.as_nanos().div_ceil(interval.as_nanos())).unwrap_or(limit);
-        let reset = u32::try_from(owed.as_millis().div_ceil(1_000)).unwrap_or(u32::MAX);
+        let bucket = full_at.entry(client).or_insert(now);
+        let is_granted = rate.take(bucket, now);
+        let used = u32::try_from(rate.used(*bucket, now)).unwrap_or(limit);
+        let millis = bucket.since(now).0 / 1_000_000;
+        let reset = u32::try_from(millis.div_ceil(1_000)).unwrap_or(u32::MAX);
         Some(Quota { limit, remaining: limit.saturating_sub(used), reset, is_granted })
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     fn address(text: &str) -> IpAddr {

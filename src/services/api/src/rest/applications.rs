@@ -11,9 +11,9 @@ use axum::Json;
 use axum::extract::{ConnectInfo, State};
 use axum::http::header::{HeaderName, LOCATION};
 use axum::http::{HeaderMap, StatusCode};
-use rialto_config::secrets::{from_hex, to_hex};
 use rialto_reporter::{People, Standing};
 use rialto_runtime::agent::real_time;
+use rialto_text::hex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
@@ -146,7 +146,8 @@ impl NewApplication {
         }
         let is_hash = |document: &Document| {
             let hash = &document.sha256;
-            from_hex::<32>(hash).is_some() && !hash.bytes().any(|digit| digit.is_ascii_uppercase())
+            hex::decode_array::<32>(hash).is_some()
+                && !hash.bytes().any(|digit| digit.is_ascii_uppercase())
         };
         if self.documents.len() > DOCUMENTS_MAX || !self.documents.iter().all(is_hash) {
             let message = format!(
@@ -283,7 +284,7 @@ fn applications(app: &App) -> Result<&ApplicationStore, ApiError> {
 }
 
 fn hash(secret: &str) -> String {
-    to_hex(&Sha256::digest(secret.as_bytes()))
+    hex::encode(&Sha256::digest(secret.as_bytes()))
 }
 
 /// The personal data to encrypt: all fields of the application.

@@ -4,7 +4,7 @@ use std::io::{self, Read as _};
 use std::net::{SocketAddr, TcpStream};
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
-use rialto_config::secrets::to_hex;
+use rialto_text::hex;
 use sha2::Sha256;
 
 /// Maximum size of a response.
@@ -20,7 +20,7 @@ pub(crate) fn signed_request(
     let [id, secret] = key;
     let mut mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("any length");
     mac.update(format!("{time}{method}{path}{body}").as_bytes());
-    let signature = to_hex(&mac.finalize().into_bytes());
+    let signature = hex::encode(&mac.finalize().into_bytes());
     let length = body.len();
     format!(
         "{method} {path} HTTP/1.1\r\nHost: {address}\r\nContent-Type: application/json\r\n\
