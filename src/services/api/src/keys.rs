@@ -84,7 +84,7 @@ struct Entry {
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Scope {
     /// Read the account, its orders and its executions.
-    Loaded,
+    Read,
     /// Also enter, replace and cancel orders.
     Trade,
 }
