@@ -93,15 +93,6 @@ pub(crate) fn run(command: &str) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-#[track_caller]
-pub(crate) fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let start = Instant::now();
-    while !is_so() {
-        assert!(start.elapsed() < PATIENCE, "never: {what}");
-        thread::sleep(Duration::from_millis(10));
-    }
-}
-
 /// Inside the lab any user may create a tap, if the kernel has them.
 pub(crate) fn require_taps() {
     fs::File::open("/dev/net/tun").expect("a tap needs the kernel's tun: modprobe tun");

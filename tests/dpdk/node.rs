@@ -1,25 +1,22 @@
 //! Whole nodes over a DPDK port, with brokers that use the kernel's TCP.
 
 use std::fs;
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::net::{Ipv4Addr, TcpStream};
 use std::process::Command;
 
-use rialto::client::{ClientError, Credentials, Incoming, SessionClient};
-use rialto::config::secrets::PortSecrets;
+use rialto::client::ClientError;
 use rialto::counters::CounterReader;
 use rialto::net::steering::{PLACES, Spread};
-use rialto::types::{PortName, Price, Quantity, SessionId, Side, Symbol, TimeInForce, UserRefNum};
-use rialto::wire::ouch::{Enter, Options, Outbound};
-use rialto_site::Running;
-use tempfile::TempDir;
+use rialto::types::{SessionId, Side};
+use rialto_site::{Broker, Running, Scratch, credentials, eventually, order};
 
 use crate::lab::{
-    BESIDE_THE_SERVER, BEYOND_THE_WIRE, OURS, PATIENCE, PORT, apart, both_ends, repeated_syns,
-    require_taps, run, wait_until,
+    BESIDE_THE_SERVER, BEYOND_THE_WIRE, OURS, PATIENCE, apart, both_ends, repeated_syns,
+    require_taps, run,
 };
-use crate::{LAB, OVER_DPDK, node_directory};
+use crate::{LAB, with_node_files};
 
-const SMALL: &str = "[capacity]\norders = 1024\nports = 16\naccounts = 16\ninstruments = 16\n";
+const ORDER_ENTRY: (Ipv4Addr, u16) = (OURS, 9_001);
 
 #[test]
 fn node_with_too_small_an_mtu_does_not_start_and_names_the_remedy() {
@@ -54,7 +51,7 @@ fn client_reconnects_to_a_restarted_node_without_waiting_for_a_timer() {
             enter(&mut session, number, Side::Buy);
             assert!(run("ip neigh show 10.9.0.1").contains("INCOMPLETE"));
             node = files.start();
-            let lost = session.receive(PATIENCE).map(drop);
+            let lost = session.client.receive(PATIENCE).map(drop);
             assert!(matches!(lost, Err(ClientError::Closed | ClientError::Io { .. })), "{lost:?}");
             let repeated;
             (session, repeated) = repeated_syns(|| files.log_in("ALFA01", 0));
@@ -80,7 +77,7 @@ fn hosts_trade_over_two_queues_of_a_tap() {
 /// device chooses the queue of each frame, and this must make no difference to them.
 fn trade_over_two_shards(device: &str, interface: &str) {
     let files = Files::new(&format!(
-        r#"shards = 2
+        r#"order_entry.shards = 2
         [dpdk]
         device = "{device}"
         [placement]
@@ -103,35 +100,34 @@ fn trade_over_two_shards(device: &str, interface: &str) {
         files.log_in(port, 1)
     };
 
-    let mut expected = vec!["system".to_owned()];
-    let mut seller: Option<SessionClient> = None;
+    let mut expected = vec!["system S".to_owned()];
+    let mut seller: Option<Broker> = None;
     for number in 1..=8_u8 {
         let mut newer = log_in(number % 2, "ALFA01");
         must_hear(&mut newer, &expected);
         if let Some(mut older) = seller.take() {
-            let end = older.receive(PATIENCE).map(drop);
-            assert!(matches!(end, Err(ClientError::Closed)), "the older session must end: {end:?}");
+            older.must_be_disconnected();
         }
         enter(&mut newer, number, Side::Sell);
-        expected.push(format!("accepted {number}"));
+        expected.push(format!("accepted #{number} "));
         must_hear(&mut newer, &expected[expected.len() - 1..]);
         seller = Some(newer);
     }
     // The last session is on the first shard, the buyer's on the second.
     let mut buyer = log_in(1, "BETA01");
     enter(&mut buyer, 1, Side::Buy);
-    must_hear(&mut buyer, &["system", "accepted 1", "executed 1"]);
-    must_hear(&mut seller.unwrap(), &["executed 1"]);
+    must_hear(&mut buyer, &["system S", "accepted #1 ", "executed #1 "]);
+    must_hear(&mut seller.unwrap(), &["executed #1 "]);
 
     // Many connections at once, from all hosts: each is served by its own shard.
     let (logins, mut open) = ([4, 5], Vec::new());
     let mut due = logins;
     for &host in &hosts {
         connect_from(host);
-        open.push(TcpStream::connect((OURS, PORT)).unwrap());
+        open.push(TcpStream::connect(ORDER_ENTRY).unwrap());
         due[usize::from(spread.shard_of(host))] += 1;
     }
-    wait_until(&format!("connections {due:?}"), || files.of_shards("connections") == due);
+    eventually(&format!("connections {due:?}"), || files.of_shards("connections") == due);
     drop(open);
     assert_eq!(files.of_shards("logins"), logins);
     assert_eq!(files.of_shards("stack.passed_lost"), [0, 0]);
@@ -144,12 +140,11 @@ fn as_brokers(place: &[&str], story: impl FnOnce()) {
 }
 
 /// The files of a node.
-struct Files(TempDir);
+struct Files(Scratch);
 
 impl Files {
-    /// `more` continues the section `[order_entry]`.
-    fn new(more: &str) -> Self {
-        Self(node_directory(env!("CARGO_TARGET_TMPDIR"), "", &[OVER_DPDK, more, SMALL].concat()))
+    fn new(changes: &str) -> Self {
+        Self(with_node_files(Scratch::on_disk(), changes))
     }
 
     /// The command of the node, after `prefix`. The first start creates the market.
@@ -157,7 +152,7 @@ impl Files {
         let mut command = Command::new(prefix[0]);
         command.args(&prefix[1..]).arg(env!("CARGO_BIN_EXE_rialto")).current_dir(&self.0);
         command.args(["run", "--config", "node.toml"]);
-        if !self.0.path().join("secrets").exists() {
+        if !self.0.join("secrets").exists() {
             command.args(["--market", "market.toml", "--secrets", "secrets"]);
         }
         command
@@ -166,20 +161,17 @@ impl Files {
     /// Starts the node in the network of the lab's first process.
     fn start(&self) -> Running {
         let mut command = self.command(&["nsenter", "--target", "1", "--net"]);
-        Running::start(&mut command, &self.0.path().join("log")).unwrap()
+        Running::start(&mut command, &self.0.join("log")).unwrap()
     }
 
-    fn log_in(&self, port: &str, sequence: u64) -> SessionClient {
-        let secrets = PortSecrets::read(&self.0.path().join("secrets")).unwrap();
-        let secret = secrets.get(PortName::new(port).unwrap()).unwrap().reveal();
-        let (node, credentials) = (SocketAddr::from((OURS, PORT)), Credentials::new(port, &secret));
-        SessionClient::login(node, credentials.unwrap(), SessionId::BLANK, sequence, PATIENCE)
-            .unwrap()
+    fn log_in(&self, port: &str, sequence: u64) -> Broker {
+        let credentials = credentials(&self.0.join("secrets"), port).unwrap();
+        Broker::login_to(ORDER_ENTRY.into(), credentials, SessionId::BLANK, sequence).unwrap()
     }
 
     /// The value of a counter for each shard.
     fn of_shards(&self, name: &str) -> [u64; 2] {
-        let reader = CounterReader::open(&self.0.path().join("logs")).unwrap();
+        let reader = CounterReader::open(&self.0.join("logs")).unwrap();
         [0, 1].map(|shard| {
             let name = format!("order_entry.{shard}.{name}");
             reader.counters().find(|(known, _)| *known == name).expect("it is counted").1
@@ -187,34 +179,15 @@ impl Files {
     }
 }
 
-impl Drop for Files {
-    fn drop(&mut self) {
-        if std::thread::panicking() {
-            eprintln!("{}", fs::read_to_string(self.0.path().join("log")).unwrap_or_default());
-        }
-    }
+fn enter(broker: &mut Broker, number: u8, side: Side) {
+    broker.enters_as(number.into(), order(side, 100, "ACME", "25.00"));
 }
 
-/// Enters an order for 100 ACME at 25.00.
-fn enter(session: &mut SessionClient, number: u8, side: Side) {
-    let (number, symbol) = (UserRefNum(number.into()), Symbol::new("ACME").unwrap());
-    let order = Enter::new(number, side, Quantity(100), symbol, Price(250_000), TimeInForce::Day);
-    session.enter(&order, &Options::default()).unwrap();
-    session.flush().unwrap();
-}
-
+/// Receives messages whose texts begin like these.
 #[track_caller]
-fn must_hear(session: &mut SessionClient, expected: &[impl AsRef<str>]) {
-    for expected in expected.iter().map(AsRef::as_ref) {
-        let Some(Incoming::Message { message, .. }) = session.receive(PATIENCE).unwrap() else {
-            panic!("not received: {expected}")
-        };
-        let heard = match Outbound::parse(message).unwrap() {
-            Outbound::SystemEvent(_) => "system".to_owned(),
-            Outbound::Accepted(m, _) => format!("accepted {}", m.user_ref_num),
-            Outbound::Executed(m, _) => format!("executed {}", m.user_ref_num),
-            other => panic!("{other:?}"),
-        };
-        assert_eq!(heard, expected);
+fn must_hear(broker: &mut Broker, expected: &[impl AsRef<str>]) {
+    for start in expected.iter().map(AsRef::as_ref) {
+        let heard = broker.hears();
+        assert!(heard.starts_with(start), "{heard} instead of {start}");
     }
 }

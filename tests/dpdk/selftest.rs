@@ -3,12 +3,14 @@
 
 use std::process::Command;
 
-use crate::{LAB, node_directory};
+use rialto_site::Scratch;
 
-/// Tests the port of a node with this `[order_entry]`. Returns whether it works, and what is said.
+use crate::{LAB, with_node_files};
+
+/// Tests the port of a node with these keys in `[order_entry]`. Returns whether it works, and what is said.
 fn test(order_entry: &str, peer: &str) -> (bool, String) {
-    let directory =
-        node_directory(env!("CARGO_TARGET_TMPDIR"), "source = \"10.9.1.1\"", order_entry);
+    let changes = format!("feed.source = '10.9.1.1'\norder_entry = {{ {order_entry} }}");
+    let directory = with_node_files(Scratch::on_disk(), &changes);
     let mut command = Command::new(LAB);
     command.arg(env!("CARGO_BIN_EXE_rialto")).args(["port-test", "--peer", peer, "--config"]);
     let output = command.arg("node.toml").current_dir(&directory).output().unwrap();
@@ -19,18 +21,18 @@ fn test(order_entry: &str, peer: &str) -> (bool, String) {
 #[test]
 #[cfg(feature = "dpdk")]
 fn a_host_answers_over_the_dpdk_port() {
-    let (works, said) = test(crate::OVER_DPDK, "10.9.0.2");
+    let (works, said) = test("backend = 'dpdk'", "10.9.0.2");
     assert!(works && said.contains("10.9.0.2 answered 10 of 10 requests"), "{said}");
-    let (works, said) = test(crate::OVER_DPDK, "10.9.0.77");
+    let (works, said) = test("backend = 'dpdk'", "10.9.0.77");
     assert!(!works && said.contains("10.9.0.77"), "{said}");
 }
 
 #[test]
 fn the_kernel_delivers_the_feed_to_this_host() {
-    let port = "backend = \"kernel\"\nlisten = \"10.9.1.1:9001\"";
+    let port = "backend = 'kernel', listen = '10.9.1.1:9001'";
     let (works, said) = test(port, "10.9.1.2");
     assert!(works && said.contains("reached a subscriber on this host"), "{said}");
-    let port = "backend = \"kernel\"\nlisten = \"10.9.1.5:9001\"";
+    let port = "backend = 'kernel', listen = '10.9.1.5:9001'";
     let (works, said) = test(port, "10.9.1.2");
     assert!(!works && said.contains("ip address add 10.9.1.5/24 dev INTERFACE"), "{said}");
 }

@@ -10,11 +10,12 @@ use rialto::net::ipv4::{Ipv4Header, checksum, sum};
 use rialto::net::stack::Counters;
 use rialto::net::{Transport, WithEcho};
 use rialto::types::Nanos;
+use rialto_site::eventually;
 use socket2::{Domain, Protocol, Socket, Type};
 
 use crate::lab::{
     BESIDE_THE_SERVER, BEYOND_THE_WIRE, OURS, PATIENCE, PORT, THEIRS, both_ends, echo, now,
-    repeated_syns, require_taps, run, serve, stack, wait_until,
+    repeated_syns, require_taps, run, serve, stack,
 };
 
 const GROUP: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(239, 9, 0, 1), 26_400);
@@ -89,10 +90,10 @@ fn be_a_switch(version: u8) {
     run("ip addr add 10.9.0.2/24 dev br0");
     run("ip link set br0 up");
     let knows = || run("bridge mdb show dev br0").contains(&JOINED.ip().to_string());
-    wait_until("the group is reported", knows);
+    eventually("the group is reported", knows);
     // Longer than the switch remembers the first reports.
     std::thread::sleep(Duration::from_secs(4));
-    wait_until("the switch's queries are answered", knows);
+    eventually("the switch's queries are answered", knows);
     let sender = UdpSocket::bind(SocketAddrV4::new(THEIRS, 0)).unwrap();
     for _ in 0..FORWARDED {
         sender.send_to(b"late", JOINED).unwrap();

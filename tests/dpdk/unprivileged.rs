@@ -3,7 +3,9 @@
 
 use std::process::Command;
 
-use crate::{LAB, node_directory};
+use rialto_site::Scratch;
+
+use crate::{LAB, with_node_files};
 
 /// Arguments: the program, a directory for the node, capabilities such as `,+net_raw`. Runs the
 /// node until it is ready or fails. As root on this machine it becomes another user; in the
@@ -30,25 +32,26 @@ const STORY: &str = r#"
 
 /// What a node with the capabilities says.
 fn run(order_entry: &str, capabilities: &str) -> String {
-    let directory = node_directory(std::env::temp_dir(), "", order_entry);
+    let directory = Scratch::within(&std::env::temp_dir()).unwrap();
+    let directory = with_node_files(directory, &format!("order_entry = {{ {order_entry} }}"));
     let mut command = Command::new(LAB);
     command.args(["sh", "-c", STORY, "sh", env!("CARGO_BIN_EXE_rialto")]);
-    let output = command.arg(directory.path()).arg(capabilities).output().unwrap();
+    let output = command.arg(&*directory).arg(capabilities).output().unwrap();
     String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
 }
 
 #[test]
 fn a_node_over_kernel_sockets_needs_no_capability() {
-    let said = run("backend = \"kernel\"\nlisten = \"127.0.0.1:9001\"", "");
+    let said = run("backend = 'kernel', listen = '127.0.0.1:9001'", "");
     assert!(said.starts_with("CapEff:\t0000000000000000\nready\n"), "{said}");
 }
 
 #[test]
 #[cfg(feature = "dpdk")]
 fn a_node_over_dpdk_needs_two_capabilities() {
-    let said = run(crate::OVER_DPDK, ",+net_raw,+net_admin");
+    let said = run("backend = 'dpdk'", ",+net_raw,+net_admin");
     assert!(said.starts_with("CapEff:\t0000000000003000\nready\n"), "{said}");
-    let said = run(crate::OVER_DPDK, "");
+    let said = run("backend = 'dpdk'", "");
     assert!(said.contains("it needs the capabilities CAP_NET_ADMIN and CAP_NET_RAW"), "{said}");
     let unit = concat!(env!("CARGO_MANIFEST_DIR"), "/hwconfig/systemd/rialto.service");
     let unit = std::fs::read_to_string(unit).unwrap();

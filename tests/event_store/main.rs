@@ -20,12 +20,14 @@ use std::path::{Path, PathBuf};
 
 use rialto::event_store::{LogKind, Options, Recovered, StoreError, Writer};
 use rialto::types::{Cause, FrameHeader, FrameKind, Line, Nanos, Position};
-use tempfile::TempDir;
 
 const SEGMENT: u64 = 1 << 20;
 
 /// A temporary directory for a test.
-struct Scratch(PathBuf, #[expect(dead_code, reason = "removes the directory")] TempDir);
+struct Scratch(
+    PathBuf,
+    #[expect(dead_code, reason = "removes the directory")] rialto_site::Scratch,
+);
 
 impl Scratch {
     /// Creates the directory in memory, where syncing costs nothing. For logs only.
@@ -38,8 +40,8 @@ impl Scratch {
     }
 
     fn within(parent: &Path) -> Self {
-        let directory = TempDir::with_prefix_in("rialto-store-", parent).unwrap();
-        Self(directory.path().to_owned(), directory)
+        let directory = rialto_site::Scratch::within(parent).unwrap();
+        Self(directory.to_path_buf(), directory)
     }
 
     fn segment(&self, number: u64) -> PathBuf {

@@ -8,7 +8,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rialto::event_store::{Landmark, Reader, SnapshotMark, Snapshots, StoreError, WriterState};
 use rialto::types::{FrameChain, Position};
@@ -227,11 +227,7 @@ fn fill_the_disk(directory: &Path) {
     assert_eq!(*need, SEGMENT);
     assert!(*free < SEGMENT);
     // The thread that prepares segments tries again by itself, and fails again.
-    let soon = Instant::now() + Duration::from_mins(1);
-    while path.exists() {
-        assert!(Instant::now() < soon, "{} was not removed", path.display());
-        thread::sleep(Duration::from_millis(1));
-    }
+    rialto_site::eventually("the incomplete segment is removed", || !path.exists());
     let end = *writer.chain();
     let (header, payload) = next_frame(&writer, 100);
     assert!(matches!(writer.append(&header, &payload), Err(StoreError::NoSpace { .. })));

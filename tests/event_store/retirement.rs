@@ -4,7 +4,7 @@
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt as _;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rialto::event_store::{
     BackgroundSync, Known, Options, Reader, RepairError, Retention, StoreError, Watermark, Writer,
@@ -29,13 +29,10 @@ fn retire(scratch: &Scratch, writer: &mut Writer, position: u64, gone: std::ops:
     // Segments are removed when the next one is created.
     let segment = writer.chain().end.0 / SEGMENT;
     fill_to(writer, (segment + 1) * SEGMENT + 100);
-    let soon = Instant::now() + Duration::from_mins(1);
-    while gone.clone().any(|number| scratch.segment(number).exists())
-        || !scratch.segment(segment + 2).exists()
-    {
-        assert!(Instant::now() < soon, "no segment was removed");
-        thread::sleep(Duration::from_millis(1));
-    }
+    rialto_site::eventually("the segments are removed", || {
+        !gone.clone().any(|number| scratch.segment(number).exists())
+            && scratch.segment(segment + 2).exists()
+    });
 }
 
 /// Reads all records from the reader's position on. Returns the first sequence, and the next one

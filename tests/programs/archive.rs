@@ -5,27 +5,27 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Command, Output};
 
-use tempfile::TempDir;
+use rialto_site::Scratch;
 
 /// A directory with `rialto` in it and nothing else.
-struct Installed(TempDir);
+struct Installed(Scratch);
 
 impl Installed {
     fn new() -> Self {
-        let directory = crate::scratch();
-        fs::hard_link(env!("CARGO_BIN_EXE_rialto"), directory.path().join("rialto")).unwrap();
+        let directory = Scratch::on_disk();
+        fs::hard_link(env!("CARGO_BIN_EXE_rialto"), directory.join("rialto")).unwrap();
         Self(directory)
     }
 
     /// Adds a program that prints its arguments and ends with this status.
     fn add(&self, program: &str, status: u8) {
-        let path = self.0.path().join(program);
+        let path = self.0.join(program);
         fs::write(&path, format!("#!/bin/sh\necho \"$#: $*\"\nexit {status}\n")).unwrap();
         fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
     }
 
     fn run(&self, command: &str, arguments: &[&str]) -> Output {
-        Command::new(self.0.path().join("rialto")).arg(command).args(arguments).output().unwrap()
+        Command::new(self.0.join("rialto")).arg(command).args(arguments).output().unwrap()
     }
 }
 

@@ -8,10 +8,8 @@ use std::io::{BufRead as _, BufReader, Lines};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Output, Stdio};
 
+use rialto_site::Scratch;
 use serde_json::Value;
-use tempfile::TempDir;
-
-use crate::scratch;
 
 const BACKEND: &str = if cfg!(feature = "dpdk") { "dpdk" } else { "kernel" };
 
@@ -35,7 +33,7 @@ fn orders_trade_and_the_feed_alone_gives_equal_books() {
 /// That the schedules of the brokers add up to exactly this number is a unit test of the demo.
 #[test]
 fn demo_ends_by_itself_after_at_most_its_rate_times_its_duration_in_orders() {
-    let output = command(scratch().path(), "2").output().unwrap();
+    let output = command(&Scratch::on_disk(), "2").output().unwrap();
     assert!(output.status.success(), "{output:?}");
     let said = String::from_utf8(output.stdout).unwrap();
     let result: Value = serde_json::from_str(said.lines().last().unwrap()).unwrap();
@@ -66,10 +64,10 @@ fn lost_datagram_is_reported_as_a_gap_and_unequal_books() {
 
 #[test]
 fn failed_process_is_reported_with_its_error() {
-    let directory = scratch();
+    let directory = Scratch::on_disk();
     // The node cannot write its file, because a directory has the name.
-    std::fs::create_dir(directory.path().join("secrets.unconfirmed.new")).unwrap();
-    let Output { status, stderr, .. } = command(directory.path(), "1").output().unwrap();
+    std::fs::create_dir(directory.join("secrets.unconfirmed.new")).unwrap();
+    let Output { status, stderr, .. } = command(&directory, "1").output().unwrap();
     let stderr = String::from_utf8(stderr).unwrap();
     assert!(!status.success());
     assert!(stderr.contains("node ended with exit status: 1"), "{stderr}");
@@ -80,13 +78,13 @@ fn failed_process_is_reported_with_its_error() {
 struct Demo {
     process: Child,
     said: Lines<BufReader<ChildStdout>>,
-    _directory: TempDir,
+    _directory: Scratch,
 }
 
 impl Demo {
     fn start(arguments: &[&str]) -> Self {
-        let directory = scratch();
-        let mut command = command(directory.path(), "90");
+        let directory = Scratch::on_disk();
+        let mut command = command(&directory, "90");
         let mut process = command.args(arguments).stdout(Stdio::piped()).spawn().unwrap();
         let said = BufReader::new(process.stdout.take().unwrap()).lines();
         Self { process, said, _directory: directory }

@@ -1,25 +1,18 @@
 //! Checks `docs/connecting/tutorial.md`: its Rust blocks are parts of `examples/broker.rs`, and its
 //! commands make that program print what the page shows.
-#![expect(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 use std::collections::HashMap;
-use std::fs::{self, File};
-use std::os::unix::fs::symlink;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitCode, Stdio};
-use std::time::{Duration, Instant};
-use std::{env, thread};
+use std::path::Path;
+use std::process::ExitCode;
+use std::{env, fs};
 
-use tempfile::TempDir;
+use crate::checkout::{Checkout, ROOT};
 
-#[path = "../examples/broker.rs"]
+#[path = "../../examples/broker.rs"]
 mod broker;
 
-const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 /// Set when this test program stands in for the example, which `cargo test` does not always build.
 const AS_EXAMPLE: &str = "RIALTO_TUTORIAL_AS_EXAMPLE";
-/// Timeout, longer than any step needs.
-const SOON: Duration = Duration::from_mins(1);
 
 #[test]
 fn every_rust_block_is_part_of_the_example() {
@@ -41,7 +34,7 @@ fn the_example_trades_twice_on_one_day() {
     assert_eq!(build, "cargo build --release");
     let secret = example.strip_suffix(" cargo run --release --example broker").unwrap();
     let example = format!(
-        "env {secret} {AS_EXAMPLE}=1 '{}' --exact the_example_trades_twice_on_one_day \
+        "env {secret} {AS_EXAMPLE}=1 '{}' --exact tutorial::the_example_trades_twice_on_one_day \
          --nocapture --quiet",
         env::current_exe().unwrap().display()
     );
@@ -78,83 +71,4 @@ fn without_ids(text: &str) -> Vec<String> {
         if is_id { format!("#{}", ids.entry(word).or_insert(place)) } else { word.to_owned() }
     });
     words.collect()
-}
-
-/// A checkout that contains the program under test, in a network namespace of its own, because the
-/// page uses fixed addresses.
-struct Checkout {
-    /// The namespace, and every process in it, ends with this process.
-    _network: Terminal,
-    /// The command that enters the namespace.
-    enter: String,
-    directory: TempDir,
-}
-
-impl Checkout {
-    fn new() -> Self {
-        let directory = TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-        let path = directory.path();
-        fs::create_dir_all(path.join("target/release")).unwrap();
-        symlink(Path::new(ROOT).join("hwconfig"), path.join("hwconfig")).unwrap();
-        symlink(env!("CARGO_BIN_EXE_rialto"), path.join("target/release/rialto")).unwrap();
-        // `cat` ends when its standard input closes, also if this test is killed.
-        let mut lab = Command::new(Path::new(ROOT).join("hwconfig/lab.sh"));
-        lab.args(["sh", "-c", "echo \"$RIALTO_LAB\"; exec cat"]).stdin(Stdio::piped());
-        let network = Terminal::start(&mut lab, path.join("network"));
-        let enter = network.wait_for("\n");
-        Self { _network: network, enter, directory }
-    }
-
-    fn start(&self, name: &str, command: &str) -> Terminal {
-        let mut words = self.enter.split_whitespace();
-        let mut shell = Command::new(words.next().unwrap());
-        let inside = format!("cd '{}' && exec {command}", self.directory.path().display());
-        shell.args(words).args(["sh", "-c", &inside]).stdin(Stdio::null());
-        Terminal::start(&mut shell, self.directory.path().join(name))
-    }
-}
-
-/// A running command, and the file with its standard output.
-struct Terminal {
-    process: Child,
-    output: PathBuf,
-}
-
-impl Terminal {
-    fn start(command: &mut Command, output: PathBuf) -> Self {
-        let process = command.stdout(File::create(&output).unwrap()).spawn().unwrap();
-        Self { process, output }
-    }
-
-    /// Waits until the output contains `words`, and returns it.
-    fn wait_for(&self, words: &str) -> String {
-        let read = || fs::read_to_string(&self.output).unwrap();
-        wait(words, || Some(read()).filter(|output| output.contains(words)))
-    }
-
-    /// Waits until the command has succeeded, and returns its output.
-    fn finish(mut self) -> String {
-        let status = wait("the end of a command", || self.process.try_wait().unwrap());
-        let output = fs::read_to_string(&self.output).unwrap();
-        assert!(status.success(), "{}: {status}\n{output}", self.output.display());
-        output
-    }
-}
-
-impl Drop for Terminal {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
-}
-
-fn wait<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + SOON;
-    loop {
-        if let Some(value) = poll() {
-            return value;
-        }
-        assert!(Instant::now() < deadline, "timed out waiting for {what:?}");
-        thread::sleep(Duration::from_millis(10));
-    }
 }

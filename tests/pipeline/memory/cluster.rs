@@ -6,8 +6,7 @@ use std::time::Instant;
 use rialto::consensus::udp::{UdpConfig, UdpTransport};
 use rialto::consensus::{MESSAGE_BYTES_MAX, Transport as _};
 use rialto::sys::alloc_count::counted;
-
-use super::exchange::PATIENCE;
+use rialto_site::SOON;
 
 /// An address on loopback that belongs to this process alone.
 fn place(host: u8, port: u16) -> SocketAddrV4 {
@@ -30,7 +29,7 @@ fn cluster_messages_over_udp_allocate_nothing() {
         for round in 0..500 {
             one.send(2, &message[..=round * 131]);
             one.publish(&message[..200]);
-            while received < 2 * (round + 1) && start.elapsed() < PATIENCE {
+            while received < 2 * (round + 1) && start.elapsed() < SOON {
                 received += usize::from(other.receive().is_some());
             }
         }

@@ -9,8 +9,8 @@ use std::time::Instant;
 use rialto::net::{ConnectionId, KernelConfig, NetEvent, Transport};
 use rialto::sys::alloc_count::{counted, counted_bytes};
 use rialto::types::Nanos;
+use rialto_site::SOON;
 
-use super::exchange::PATIENCE;
 use crate::network::{connect, kernel, loopback};
 
 const CONNECTIONS: usize = 16;
@@ -47,7 +47,7 @@ fn kernel_connection_takes_its_documented_memory_at_the_start() {
 fn until_all_is_full(mut cycle: impl FnMut(Nanos) -> bool) {
     let (start, mut idle, mut now) = (Instant::now(), 0, Nanos::SECOND);
     while idle < IDLE_CYCLES {
-        assert!(start.elapsed() < PATIENCE, "the buffers do not fill up");
+        assert!(start.elapsed() < SOON, "the buffers do not fill up");
         now = now.after(Nanos::from_micros(10));
         idle = if cycle(now) { 0 } else { idle + 1 };
     }

@@ -4,20 +4,19 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use rialto::net::Transport;
 use rialto::sys::alloc_count::{counted, counted_bytes};
 use rialto::types::Nanos;
 use rialto::wire::soup::{self, Packet};
+use rialto_site::SOON;
 
 use crate::agents::Pipeline;
 use crate::orders::packet;
 
 /// Small, so that the logs use several segments.
 pub(super) const SEGMENT_BYTES: u64 = 1 << 20;
-/// Time-out of a wait for the kernel. It only bounds a failure.
-pub(super) const PATIENCE: Duration = Duration::from_mins(1);
 
 pub(super) struct Exchange<T: Transport> {
     pub(super) pipeline: Pipeline<T>,
@@ -41,7 +40,7 @@ impl<T: Transport + Debug> Exchange<T> {
     /// Runs cycles until the clients have received all expected messages, and no others.
     pub(super) fn run<W: Wire>(&mut self, clients: &mut [&mut Client<W>]) {
         let start = Instant::now();
-        while clients.iter().any(|c| c.heard < c.expected) && start.elapsed() < PATIENCE {
+        while clients.iter().any(|c| c.heard < c.expected) && start.elapsed() < SOON {
             self.pipeline.cycle(&mut |agent, now| {
                 let ((done, bytes), count) = counted(|| counted_bytes(|| agent.do_work(now)));
                 done.unwrap();
