@@ -1,32 +1,86 @@
 //! The named fields of every record, for tools that print, export, filter and compare records.
 //!
-//! The tables name every field of every kind: a missing field is a compile error. The meaning of a
-//! field is documented where its record is defined.
+//! The lists of fields are generated from the definitions of the records, where their meaning is
+//! documented.
 
-mod commands;
-mod events;
 mod json;
-mod terms;
 
+use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
+use std::sync::LazyLock;
 
 pub use json::{event_details, write_value};
 use rialto_protocol::types::command::{Command, CommandKind};
 use rialto_protocol::types::event::{Event, EventKind};
-use rialto_protocol::types::{
-    AccountId, ClOrdId, ClientOrderId, Connection, CurrencyCode, CurrencyId, Epoch, FirmCode,
-    FirmId, InstrumentId, LINE_BYTES, Line, MatchNumber, Nanos, OrderRef, PortId, PortName, Price,
-    Quantity, SessionId, Symbol, UserRefNum,
-};
+pub use rialto_protocol::types::layout::Form;
+use rialto_protocol::types::layout::Member;
+use rialto_protocol::types::{ClientOrderId, Line};
 use rialto_text::hex;
 
 use crate::LogKind;
+
+/// The name and the fields of one kind of record.
+#[derive(Debug)]
+struct Table {
+    name: String,
+    lines: u8,
+    columns: Vec<Column>,
+}
+
+/// A field that has no fields of its own.
+#[derive(Debug)]
+struct Column {
+    in_header: bool,
+    name: String,
+    form: Form,
+    size: usize,
+}
+
+impl Table {
+    fn new(kind: impl fmt::Debug, lines: u8, fields: &[Member]) -> Self {
+        let mut table = Self { name: format!("{kind:?}"), lines, columns: Vec::new() };
+        table.add("", fields);
+        table
+    }
+
+    /// Adds the fields of the struct in the field `parent`. Those of a trade's terms get names that
+    /// differ between the sides, and from the record's own `price`.
+    fn add(&mut self, parent: &str, fields: &[Member]) {
+        for &Member { name, size, form, fields } in fields {
+            if !fields.is_empty() {
+                self.add(name, fields);
+                continue;
+            }
+            let name = match (parent, name) {
+                ("terms", "price") => "trade_price".to_owned(),
+                ("buyer" | "seller", _) => format!("{parent}_{name}"),
+                _ => name.to_owned(),
+            };
+            self.columns.push(Column { in_header: parent == "header", name, form, size });
+        }
+    }
+}
+
+/// The tables of a log, by the number of the kind.
+fn tables(kind: LogKind) -> &'static BTreeMap<u8, Table> {
+    static COMMANDS: LazyLock<BTreeMap<u8, Table>> = LazyLock::new(|| {
+        CommandKind::ALL.iter().map(|&k| (k as u8, Table::new(k, k.lines(), k.fields()))).collect()
+    });
+    static EVENTS: LazyLock<BTreeMap<u8, Table>> = LazyLock::new(|| {
+        EventKind::ALL.iter().map(|&k| (k as u8, Table::new(k, k.lines(), k.fields()))).collect()
+    });
+    match kind {
+        LogKind::Commands => &COMMANDS,
+        LogKind::Events => &EVENTS,
+    }
+}
 
 /// A record, with the bytes after the fields that this version knows.
 #[derive(Clone, Copy, Debug)]
 pub struct Content<'a> {
     pub view: View<'a>,
-    surplus: &'a [u8],
+    table: Option<&'static Table>,
+    bytes: &'a [u8],
 }
 
 /// A record of the command log or of the event log.
@@ -50,23 +104,6 @@ pub struct Field<'a> {
     pub bytes: &'a [u8],
 }
 
-/// How the bytes of a field are read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Form {
-    /// An unsigned little-endian number.
-    Unsigned,
-    /// A signed little-endian number.
-    Signed,
-    /// Characters, padded with spaces; only zeroes if the text is absent.
-    Text,
-    /// Bytes that are neither a number nor text.
-    Bytes,
-    /// Reserved bytes, which are zero in records of this version.
-    Reserved,
-    /// The kind and the size, which follow from the record's name.
-    Known,
-}
-
 /// A field's value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Value {
@@ -85,52 +122,38 @@ impl<'a> Content<'a> {
     /// Reads the record whose lines are exactly `lines`.
     #[must_use]
     pub fn new(kind: LogKind, lines: &'a [Line]) -> Self {
-        let (view, known) = match kind {
-            LogKind::Commands => Command::parse(lines).map_or((View::Unknown, 0), |command| {
-                (
-                    View::Command(command),
-                    CommandKind::from_number(lines[0].0[0]).map_or(0, CommandKind::lines),
-                )
-            }),
-            LogKind::Events => Event::parse(lines).map_or((View::Unknown, 0), |event| {
-                (
-                    View::Event(event),
-                    EventKind::from_number(lines[0].0[0]).map_or(0, EventKind::lines),
-                )
-            }),
+        let view = match kind {
+            LogKind::Commands => Command::parse(lines).ok().map(View::Command),
+            LogKind::Events => Event::parse(lines).ok().map(View::Event),
         };
-        Self { view, surplus: &Line::bytes(lines)[usize::from(known) * LINE_BYTES..] }
+        let table = view.map(|_| &tables(kind)[&lines[0].0[0]]);
+        Self { view: view.unwrap_or(View::Unknown), table, bytes: Line::bytes(lines) }
     }
 
     /// The name of the record's kind.
     #[must_use]
-    pub const fn name(&self) -> &'static str {
-        match &self.view {
-            View::Command(command) => commands::name(command),
-            View::Event(event) => events::name(event),
-            View::Unknown => UNKNOWN,
-        }
+    pub fn name(&self) -> &'static str {
+        self.table.map_or(UNKNOWN, |table| &table.name)
     }
 
     /// Passes every field to `see`, in the order of the bytes.
     pub fn fields(&self, see: &mut dyn FnMut(Field<'a>)) {
-        let field = |name, form, bytes| Field { in_header: false, name, form, bytes };
-        let mut surplus = self.surplus;
-        match self.view {
-            View::Command(command) => {
-                commands::fields(command, see);
-                // Most orders have no third line, but all have the column, because a table has one
-                // set of columns.
-                if let Command::NewOrder(_) | Command::Replace(_) = command {
-                    let id = surplus.split_at(surplus.len().min(ClientOrderId::SIZE));
-                    see(field("client_order_id", Form::Text, id.0));
-                    surplus = id.1;
-                }
-            }
-            View::Event(event) => events::fields(event, see),
-            View::Unknown => return see(field("bytes", Form::Bytes, surplus)),
+        let mut rest = self.bytes;
+        let mut take = |in_header, name, form, size: usize| {
+            let bytes;
+            (bytes, rest) = rest.split_at(size.min(rest.len()));
+            see(Field { in_header, name, form, bytes });
+        };
+        let Some(table) = self.table else { return take(false, "bytes", Form::Bytes, usize::MAX) };
+        for column in &table.columns {
+            take(column.in_header, &column.name, column.form, column.size);
         }
-        see(field("surplus", Form::Reserved, surplus));
+        // Most orders have no third line, but all have the column, because a table has one set of
+        // columns.
+        if let View::Command(Command::NewOrder(_) | Command::Replace(_)) = self.view {
+            take(false, "client_order_id", Form::Text, ClientOrderId::SIZE);
+        }
+        take(false, "surplus", Form::Reserved, usize::MAX);
     }
 }
 
@@ -140,12 +163,7 @@ pub const UNKNOWN: &str = "Unknown";
 /// The names of all kinds of record in a log.
 #[must_use]
 pub fn kind_names(kind: LogKind) -> Vec<String> {
-    let mut names: Vec<_> = match kind {
-        LogKind::Commands => CommandKind::ALL.iter().map(|kind| format!("{kind:?}")).collect(),
-        LogKind::Events => EventKind::ALL.iter().map(|kind| format!("{kind:?}")).collect(),
-    };
-    names.push(UNKNOWN.to_owned());
-    names
+    tables(kind).values().map(|table| table.name.clone()).chain([UNKNOWN.to_owned()]).collect()
 }
 
 impl Field<'_> {
@@ -229,118 +247,15 @@ fn text(bytes: &[u8]) -> String {
     text
 }
 
-/// A type that has the same form in every field.
-trait OneForm {
-    const FORM: Form;
-}
-
-const fn form_of<T: OneForm>(_field: &T) -> Form {
-    T::FORM
-}
-
-macro_rules! one_form {
-    ($form:ident: $($name:ty),*) => {
-        $( impl OneForm for $name { const FORM: Form = Form::$form; } )*
-    };
-}
-one_form!(Unsigned: u8, u16, u32, u64, Nanos, Price, Quantity);
-one_form!(Unsigned: FirmId, PortId, AccountId, InstrumentId, CurrencyId, Epoch, Connection);
-one_form!(Unsigned: UserRefNum, OrderRef, MatchNumber);
-one_form!(Signed: i32, i64);
-one_form!(Text: Symbol, FirmCode, PortName, CurrencyCode, ClOrdId, ClientOrderId, SessionId);
-
-/// The form of a field; given after the field's name if its type does not determine it.
-macro_rules! form {
-    (reserved) => {
-        Form::Reserved
-    };
-    (reserved2) => {
-        Form::Reserved
-    };
-    ($field:ident) => {
-        super::form_of($field)
-    };
-    ($field:ident letter) => {
-        Form::Text
-    };
-    ($field:ident text) => {
-        Form::Text
-    };
-    ($field:ident bytes) => {
-        Form::Bytes
-    };
-    ($field:ident known) => {
-        Form::Known
-    };
-}
-
-/// Passes a field to `see`, or the fields that it consists of.
-macro_rules! show {
-    ($see:ident, $field:ident terms) => {
-        super::terms::fields($field, $see)
-    };
-    ($see:ident, $field:ident $( $form:ident )?) => {
-        $see(Field {
-            in_header: false,
-            name: stringify!($field),
-            form: form!($field $( $form )?),
-            bytes: $field.as_bytes(),
-        })
-    };
-}
-
-/// Defines the fields of a log's records. Omitting a kind or a field is a compile error.
-macro_rules! tables {
-    (
-        $view:ident
-        $header:ident { $( $common:ident $(: $common_form:ident)? ),* $(,)? }
-        $( $name:ident { $( $field:ident $(: $form:ident)? ),* $(,)? } )*
-    ) => {
-        /// The name of the record's kind.
-        pub(super) const fn name(record: &$view<'_>) -> &'static str {
-            match record {
-                $( $view::$name(_) => stringify!($name), )*
-            }
-        }
-
-        /// Passes every field to `see`, in the order of the bytes.
-        pub(super) fn fields<'a>(record: $view<'a>, see: &mut dyn FnMut(Field<'a>)) {
-            match record {
-                $( $view::$name($name { header, $( $field ),* }) => {
-                    common(header, see);
-                    $( show!(see, $field $( $form )?); )*
-                } )*
-            }
-        }
-
-        fn common<'a>(header: &'a $header, see: &mut dyn FnMut(Field<'a>)) {
-            let $header { $( $common ),* } = header;
-            $( see(Field {
-                in_header: true,
-                name: stringify!($common),
-                form: form!($common $( $common_form )?),
-                bytes: $common.as_bytes(),
-            }); )*
-        }
-    };
-}
-use form;
-use show;
-use tables;
-
 /// One record of every kind in a log, with zeroes after kind and size.
 #[must_use]
 pub fn one_of_each(kind: LogKind) -> Vec<Vec<Line>> {
-    let kinds: Vec<(u8, u8)> = match kind {
-        LogKind::Commands => CommandKind::ALL.iter().map(|&k| (k as u8, k.lines())).collect(),
-        LogKind::Events => EventKind::ALL.iter().map(|&k| (k as u8, k.lines())).collect(),
-    };
-    let record = |(number, lines): (u8, u8)| {
-        let mut record = vec![Line::ZERO; usize::from(lines)];
-        record[0].0[..2].copy_from_slice(&[number, lines]);
+    let record = |(&number, table): (&u8, &Table)| {
+        let mut record = vec![Line::ZERO; usize::from(table.lines)];
+        record[0].0[..2].copy_from_slice(&[number, table.lines]);
         record
     };
-    kinds.into_iter().map(record).collect()
+    tables(kind).iter().map(record).collect()
 }
 
 #[cfg(test)]

@@ -11,6 +11,8 @@ mod enums;
 pub mod event;
 mod frame;
 mod ids;
+#[doc(hidden)]
+pub mod layout;
 mod money;
 mod record;
 mod rules;

@@ -126,6 +126,15 @@ macro_rules! records {
                     $( Self::$name => $name::LINES, )*
                 }
             }
+
+            /// The fields of a record of this kind.
+            #[doc(hidden)]
+            #[must_use]
+            pub const fn fields(self) -> &'static [$crate::types::layout::Member] {
+                match self {
+                    $( Self::$name => <$name as $crate::types::layout::Layout>::FIELDS, )*
+                }
+            }
         }
 
         $(#[$view_doc])*

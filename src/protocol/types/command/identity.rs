@@ -2,19 +2,20 @@
 //! [`NewOrder`](super::NewOrder) or a [`Replace`](super::Replace). Commands without an id have no
 //! third line.
 
-use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
+use zerocopy::{FromBytes as _, IntoBytes as _};
 
 use super::{CommandHeader, CommandKind};
+use crate::types::layout::record;
 use crate::types::{ClientOrderId, LINE_BYTES, Line, RECORD_LINES_MAX};
 
-/// The third line of a command that enters an order. The command's header counts it.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct Identity {
-    /// The id of the new order; in a Replace, of the successor.
-    pub id: ClientOrderId,
-    /// Zero.
-    pub reserved: [u8; 28],
+record! {
+    /// The third line of a command that enters an order. The command's header counts it.
+    pub struct Identity {
+        /// The id of the new order; in a Replace, of the successor.
+        pub id: ClientOrderId,
+        /// Zero.
+        pub reserved: [u8; 28],
+    }
 }
 
 const _: () = assert!(size_of::<Identity>() == LINE_BYTES);

@@ -1,105 +1,99 @@
 //! The commands that change existing definitions: instruments, splits, port secrets, the time zone,
 //! and removed fees.
 
-use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
-
 use super::CommandHeader;
+use crate::types::layout::record;
 use crate::types::{FirmCode, PortName, Price, Symbol};
 
-/// Changes the definition of an instrument; every field is set. Symbol, lot size, tick size,
-/// reference price, market category and retirement change only while no day is open.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct InstrumentUpdate {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// The administrative port's request number.
-    pub request: u64,
-    /// The instrument's current symbol.
-    pub symbol: Symbol,
-    /// The symbol from now on.
-    pub new_symbol: Symbol,
-    /// The name to display, padded with spaces.
-    pub display_symbol: [u8; 16],
-    /// The smallest price step, in price units.
-    pub tick_size: u64,
-    /// The reference price before the next trade. If it equals the one that was set last, the price
-    /// of the last trade stays the reference.
-    pub reference_price: Price,
-    /// Shares per lot.
-    pub lot_size: u32,
-    /// ITCH market category.
-    pub market_category: u8,
-    /// ITCH issue classification.
-    pub product: u8,
-    /// Whether the instrument may be sold short: 0 no, 1 yes. A ban cancels open short sales.
-    pub short_allowed: u8,
-    /// Whether the instrument is retired: 0 no, 1 yes. A retired instrument is not traded and not
-    /// listed in the feed.
-    pub retired: u8,
-    /// Zero.
-    pub reserved: [u8; 40],
-}
+record! {
+    /// Changes the definition of an instrument; every field is set. Symbol, lot size, tick size,
+    /// reference price, market category and retirement change only while no day is open.
+    pub struct InstrumentUpdate {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The administrative port's request number.
+        pub request: u64,
+        /// The instrument's current symbol.
+        pub symbol: Symbol,
+        /// The symbol from now on.
+        pub new_symbol: Symbol,
+        /// The name to display, padded with spaces.
+        pub display_symbol: [u8; 16] as Text,
+        /// The smallest price step, in price units.
+        pub tick_size: u64,
+        /// The reference price before the next trade. If it equals the one that was set last, the
+        /// price of the last trade stays the reference.
+        pub reference_price: Price,
+        /// Shares per lot.
+        pub lot_size: u32,
+        /// ITCH market category.
+        pub market_category: u8 as Text,
+        /// ITCH issue classification.
+        pub product: u8 as Text,
+        /// Whether the instrument may be sold short: 0 no, 1 yes. A ban cancels open short sales.
+        pub short_allowed: u8,
+        /// Whether the instrument is retired: 0 no, 1 yes. A retired instrument is not traded and
+        /// not listed in the feed.
+        pub retired: u8,
+        /// Zero.
+        pub reserved: [u8; 40],
+    }
 
-/// Splits or consolidates the shares of an instrument, while no day is open. Positions and limits
-/// in shares are multiplied by the ratio and rounded towards zero; prices are divided by it.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct InstrumentSplit {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// The administrative port's request number.
-    pub request: u64,
-    /// The instrument.
-    pub symbol: Symbol,
-    /// The price step from now on, in price units; 0 = unchanged.
-    pub tick_size: u64,
-    /// The reference price from now on; 0 = the last price divided by the ratio.
-    pub reference_price: Price,
-    /// Number of new shares that replace ...
-    pub new_shares: u32,
-    /// ... this number of old shares.
-    pub old_shares: u32,
-    /// Shares per lot from now on; 0 = unchanged.
-    pub lot_size: u32,
-    /// The date of the split, as the decimal number YYYYMMDD. It must be later than that of the
-    /// instrument's last split, so that no split is carried out twice.
-    pub date: u32,
-    /// Zero.
-    pub reserved: [u8; 56],
-}
+    /// Splits or consolidates the shares of an instrument, while no day is open. Positions and
+    /// limits in shares are multiplied by the ratio and rounded towards zero; prices are divided by
+    /// it.
+    pub struct InstrumentSplit {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The administrative port's request number.
+        pub request: u64,
+        /// The instrument.
+        pub symbol: Symbol,
+        /// The price step from now on, in price units; 0 = unchanged.
+        pub tick_size: u64,
+        /// The reference price from now on; 0 = the last price divided by the ratio.
+        pub reference_price: Price,
+        /// Number of new shares that replace ...
+        pub new_shares: u32,
+        /// ... this number of old shares.
+        pub old_shares: u32,
+        /// Shares per lot from now on; 0 = unchanged.
+        pub lot_size: u32,
+        /// The date of the split, as the decimal number YYYYMMDD. It must be later than that of the
+        /// instrument's last split, so that no split is carried out twice.
+        pub date: u32,
+        /// Zero.
+        pub reserved: [u8; 56],
+    }
 
-/// Replaces the secret of a port. The old secret is no longer valid.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct SecretReplace {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// The administrative port's request number.
-    pub request: u64,
-    /// The verifier of the new secret; see [`PortDefine`](super::PortDefine).
-    pub verifier: [u8; 32],
-    /// The port.
-    pub port: PortName,
-    /// Whether the port's current session ends, as if its connection was lost: 0 no, 1 yes.
-    pub ends_session: u8,
-    /// Zero.
-    pub reserved: [u8; 57],
-}
+    /// Replaces the secret of a port. The old secret is no longer valid.
+    pub struct SecretReplace {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The administrative port's request number.
+        pub request: u64,
+        /// The verifier of the new secret; see [`PortDefine`](super::PortDefine).
+        pub verifier: [u8; 32],
+        /// The port.
+        pub port: PortName,
+        /// Whether the port's current session ends, as if its connection was lost: 0 no, 1 yes.
+        pub ends_session: u8,
+        /// Zero.
+        pub reserved: [u8; 57],
+    }
 
-/// Sets the time zone of the market's trading days. The engine only stores it: the sender of a
-/// [`DayStart`](super::DayStart) computes the midnight, and must name the same zone.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct TimeZone {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// The administrative port's request number.
-    pub request: u64,
-    /// IANA name, padded with spaces; blank = UTC.
-    pub name: [u8; Self::NAME_BYTES],
-    /// Zero.
-    pub reserved: [u8; 56],
+    /// Sets the time zone of the market's trading days. The engine only stores it: the sender of a
+    /// [`DayStart`](super::DayStart) computes the midnight, and must name the same zone.
+    pub struct TimeZone {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The administrative port's request number.
+        pub request: u64,
+        /// IANA name, padded with spaces; blank = UTC.
+        pub name: [u8; Self::NAME_BYTES] as Text,
+        /// Zero.
+        pub reserved: [u8; 56],
+    }
 }
 
 impl TimeZone {
@@ -113,20 +107,20 @@ impl TimeZone {
     }
 }
 
-/// Removes the fees set for a firm or a symbol: the next general fees apply again.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct FeeRemove {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// The administrative port's request number.
-    pub request: u64,
-    /// The instrument, if the scope has one; otherwise blank.
-    pub symbol: Symbol,
-    /// The firm, if the scope has one; otherwise blank.
-    pub firm: FirmCode,
-    /// A [`RiskScope`](crate::types::RiskScope): a firm or a symbol.
-    pub scope: u8,
-    /// Zero.
-    pub reserved: [u8; 19],
+record! {
+    /// Removes the fees set for a firm or a symbol: the next general fees apply again.
+    pub struct FeeRemove {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The administrative port's request number.
+        pub request: u64,
+        /// The instrument, if the scope has one; otherwise blank.
+        pub symbol: Symbol,
+        /// The firm, if the scope has one; otherwise blank.
+        pub firm: FirmCode,
+        /// A [`RiskScope`](crate::types::RiskScope): a firm or a symbol.
+        pub scope: u8 as Text,
+        /// Zero.
+        pub reserved: [u8; 19],
+    }
 }

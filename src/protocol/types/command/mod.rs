@@ -31,6 +31,7 @@ pub use self::requests::{
 pub use self::risk::{Fee, RiskLimit};
 pub use self::session::{PortDown, PortUp};
 pub use self::trade::{BustTrade, TradeCorrection};
+use super::layout::{layout, record};
 use super::record::records;
 use super::{
     AccountId, CurrencyCode, Epoch, FirmCode, LINE_BYTES, Line, Nanos, PortId, PortName, Price,
@@ -82,25 +83,24 @@ records! {
     54 TradeCorrection [3]
 }
 
-/// The common header of all commands.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable,
-)]
-#[repr(C)]
-pub struct CommandHeader {
-    /// A [`CommandKind`].
-    pub kind: u8,
-    /// Size in lines.
-    pub lines: u8,
-    /// The OUCH reject code of a malformed message, found by the gateway; 0 = well-formed.
-    pub form_error: u16,
-    /// The port that sent the command, none if the node itself created it (a term, a tick, the
-    /// market file).
-    pub port: PortId,
-    /// The epoch of that port's session.
-    pub epoch: Epoch,
-    /// When the gateway received the message. Only for measurements: it decides no outcome.
-    pub receive_time: Nanos,
+layout! {
+    /// The common header of all commands.
+    #[derive(Default, PartialEq, Eq)]
+    pub struct CommandHeader {
+        /// A [`CommandKind`].
+        pub kind: u8 as Known,
+        /// Size in lines.
+        pub lines: u8 as Known,
+        /// The OUCH reject code of a malformed message, found by the gateway; 0 = well-formed.
+        pub form_error: u16,
+        /// The port that sent the command, none if the node itself created it (a term, a tick, the
+        /// market file).
+        pub port: PortId,
+        /// The epoch of that port's session.
+        pub epoch: Epoch,
+        /// When the gateway received the message. Only for measurements: it decides no outcome.
+        pub receive_time: Nanos,
+    }
 }
 
 impl CommandHeader {
@@ -182,41 +182,39 @@ const _: () = {
     assert!(offset_of!(TradeCorrection, request) == request);
 };
 
-/// The first command after every start or election. Ports whose session was up enter their grace
-/// period; a grace period that was running starts again.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct TermStart {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// The term that begins.
-    pub term: u32,
-    /// The node that leads the term.
-    pub node: u32,
-    /// The shortest grace period of lost sessions from now on, in milliseconds: participants need
-    /// time to find the new leader.
-    pub term_grace_ms: u32,
-    /// Zero.
-    pub reserved: [u8; 28],
-}
+record! {
+    /// The first command after every start or election. Ports whose session was up enter their
+    /// grace period; a grace period that was running starts again.
+    pub struct TermStart {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The term that begins.
+        pub term: u32,
+        /// The node that leads the term.
+        pub node: u32,
+        /// The shortest grace period of lost sessions from now on, in milliseconds: participants
+        /// need time to find the new leader.
+        pub term_grace_ms: u32,
+        /// Zero.
+        pub reserved: [u8; 28],
+    }
 
-/// Starts a trading day: resets sequences and user reference numbers, and repeats every definition
-/// as an event.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct DayStart {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// The administrative port's request number.
-    pub request: u64,
-    /// Local midnight of the day, from which timestamps on the wire are counted.
-    pub midnight: Nanos,
-    /// The day as the decimal number YYYYMMDD.
-    pub date: u32,
-    /// The session id of all streams of the day.
-    pub session: SessionId,
-    /// Zero.
-    pub reserved: [u8; 74],
+    /// Starts a trading day: resets sequences and user reference numbers, and repeats every
+    /// definition as an event.
+    pub struct DayStart {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The administrative port's request number.
+        pub request: u64,
+        /// Local midnight of the day, from which timestamps on the wire are counted.
+        pub midnight: Nanos,
+        /// The day as the decimal number YYYYMMDD.
+        pub date: u32,
+        /// The session id of all streams of the day.
+        pub session: SessionId,
+        /// Zero.
+        pub reserved: [u8; 74],
+    }
 }
 
 impl DayStart {
@@ -237,83 +235,76 @@ impl DayStart {
     }
 }
 
-/// Ends the trading day: cancels all open orders and ends the day's sessions.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct DayEnd {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// The administrative port's request number.
-    pub request: u64,
-    /// Zero.
-    pub reserved: [u8; 32],
-}
+record! {
+    /// Ends the trading day: cancels all open orders and ends the day's sessions.
+    pub struct DayEnd {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The administrative port's request number.
+        pub request: u64,
+        /// Zero.
+        pub reserved: [u8; 32],
+    }
 
-/// Advances log time when no other command does, so that timers expire.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct Tick {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// Zero.
-    pub reserved: [u8; 40],
-}
+    /// Advances log time when no other command does, so that timers expire.
+    pub struct Tick {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// Zero.
+        pub reserved: [u8; 40],
+    }
 
-/// The leader's hash of the engine state after a command. Every node compares it with its own hash,
-/// and stops if they differ. The leader proposes it itself, after the frame that the hash includes.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct StateHash {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// The sequence of the last command included in the state.
-    pub at_sequence: u64,
-    /// The hash.
-    pub hash: u64,
-    /// Zero.
-    pub reserved: [u8; 24],
-}
+    /// The leader's hash of the engine state after a command. Every node compares it with its own
+    /// hash, and stops if they differ. The leader proposes it itself, after the frame that the hash
+    /// includes.
+    pub struct StateHash {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The sequence of the last command included in the state.
+        pub at_sequence: u64,
+        /// The hash.
+        pub hash: u64,
+        /// Zero.
+        pub reserved: [u8; 24],
+    }
 
-/// Activates a version of the engine's logic on every node, from this command on. The leader
-/// proposes it when all members support the version.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct ActivateVersion {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// The version.
-    pub version: u32,
-    /// Zero.
-    pub reserved: [u8; 36],
-}
+    /// Activates a version of the engine's logic on every node, from this command on. The leader
+    /// proposes it when all members support the version.
+    pub struct ActivateVersion {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The version.
+        pub version: u32,
+        /// Zero.
+        pub reserved: [u8; 36],
+    }
 
-/// The capacity of the venue. A command that exceeds it is refused, and refusals must be equal on
-/// all nodes. So the limits are not a node's configuration but the log's first command after the
-/// start of the first term.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct VenueLimits {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// Bytes in a segment of the event log.
-    pub event_segment_bytes: u64,
-    /// Resting orders in all books together: the sum of what the firms may have open.
-    pub orders: u32,
-    /// Balances, each of one account in one currency or instrument. Also the most transfers in a
-    /// day.
-    pub balances: u32,
-    /// Ports.
-    pub ports: u32,
-    /// Accounts.
-    pub accounts: u32,
-    /// Currencies.
-    pub currencies: u16,
-    /// Firms.
-    pub firms: u16,
-    /// Instruments.
-    pub instruments: u16,
-    /// Zero.
-    pub reserved: [u8; 74],
+    /// The capacity of the venue. A command that exceeds it is refused, and refusals must be equal
+    /// on all nodes. So the limits are not a node's configuration but the log's first command after
+    /// the start of the first term.
+    pub struct VenueLimits {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// Bytes in a segment of the event log.
+        pub event_segment_bytes: u64,
+        /// Resting orders in all books together: the sum of what the firms may have open.
+        pub orders: u32,
+        /// Balances, each of one account in one currency or instrument. Also the most transfers in
+        /// a day.
+        pub balances: u32,
+        /// Ports.
+        pub ports: u32,
+        /// Accounts.
+        pub accounts: u32,
+        /// Currencies.
+        pub currencies: u16,
+        /// Firms.
+        pub firms: u16,
+        /// Instruments.
+        pub instruments: u16,
+        /// Zero.
+        pub reserved: [u8; 74],
+    }
 }
 
 impl VenueLimits {
@@ -325,175 +316,163 @@ impl VenueLimits {
     }
 }
 
-/// Defines a currency.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct CurrencyDefine {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// The administrative port's request number.
-    pub request: u64,
-    /// The currency's code.
-    pub code: CurrencyCode,
-    /// Decimals of cash amounts, at least as many as those of any price in this currency.
-    pub cash_decimals: u8,
-    /// Zero.
-    pub reserved: [u8; 27],
-}
+record! {
+    /// Defines a currency.
+    pub struct CurrencyDefine {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The administrative port's request number.
+        pub request: u64,
+        /// The currency's code.
+        pub code: CurrencyCode,
+        /// Decimals of cash amounts, at least as many as those of any price in this currency.
+        pub cash_decimals: u8,
+        /// Zero.
+        pub reserved: [u8; 27],
+    }
 
-/// Defines a firm.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct FirmDefine {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// The administrative port's request number.
-    pub request: u64,
-    /// The firm's code.
-    pub code: FirmCode,
-    /// A [`SelfMatchKey`](super::SelfMatchKey): which of the firm's orders must not trade with each
-    /// other.
-    pub self_match_key: u8,
-    /// Zero.
-    pub reserved: [u8; 3],
-    /// The most open orders that the firm may have. 0 = the default: 100,000, or an eighth of the
-    /// venue's if that is less. The sum over all firms is at most the venue's.
-    pub open_orders_max: u32,
-    /// Zero.
-    pub reserved2: [u8; 20],
-}
+    /// Defines a firm.
+    pub struct FirmDefine {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The administrative port's request number.
+        pub request: u64,
+        /// The firm's code.
+        pub code: FirmCode,
+        /// A [`SelfMatchKey`](super::SelfMatchKey): which of the firm's orders must not trade with
+        /// each other.
+        pub self_match_key: u8,
+        /// Zero.
+        pub reserved: [u8; 3],
+        /// The most open orders that the firm may have. 0 = the default: 100,000, or an eighth of
+        /// the venue's if that is less. The sum over all firms is at most the venue's.
+        pub open_orders_max: u32,
+        /// Zero.
+        pub reserved2: [u8; 20],
+    }
 
-/// Defines a port: a login and its rules.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct PortDefine {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// The administrative port's request number.
-    pub request: u64,
-    /// HMAC-SHA256 under the cluster key, of the port's name and upper-cased secret. The secret
-    /// itself is not stored.
-    pub verifier: [u8; 32],
-    /// The login name, in upper case.
-    pub name: PortName,
-    /// The firm that the port belongs to.
-    pub firm: FirmCode,
-    /// A [`PortKind`](super::PortKind).
-    pub kind: u8,
-    /// A [`DisconnectPolicy`](super::DisconnectPolicy).
-    pub disconnect: u8,
-    /// How long a lost session may take to return before `disconnect` applies, in milliseconds.
-    pub grace_ms: u32,
-    /// The account of orders that name no account.
-    pub default_account: AccountId,
-    /// Orders and replaces that the port may send in a second of log time, rejected ones included;
-    /// 0 = no limit. Retransmissions are not counted, and cancels are never limited.
-    pub message_rate_max: u32,
-    /// Whether an order's group id selects its account: 0 no, 1 yes.
-    pub account_by_group: u8,
-    /// An [`OuchVersion`](super::OuchVersion). Ports that are not for order entry use 5.0.
-    pub ouch_version: u8,
-    /// Zero.
-    pub reserved: [u8; 2],
-    /// The most open orders that the port may have, 0 = only the firm's limit.
-    pub open_orders_max: u32,
-    /// Zero.
-    pub reserved2: [u8; 32],
-}
+    /// Defines a port: a login and its rules.
+    pub struct PortDefine {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The administrative port's request number.
+        pub request: u64,
+        /// HMAC-SHA256 under the cluster key, of the port's name and upper-cased secret. The secret
+        /// itself is not stored.
+        pub verifier: [u8; 32],
+        /// The login name, in upper case.
+        pub name: PortName,
+        /// The firm that the port belongs to.
+        pub firm: FirmCode,
+        /// A [`PortKind`](super::PortKind).
+        pub kind: u8 as Text,
+        /// A [`DisconnectPolicy`](super::DisconnectPolicy).
+        pub disconnect: u8 as Text,
+        /// How long a lost session may take to return before `disconnect` applies, in milliseconds.
+        pub grace_ms: u32,
+        /// The account of orders that name no account.
+        pub default_account: AccountId,
+        /// Orders and replaces that the port may send in a second of log time, rejected ones
+        /// included; 0 = no limit. Retransmissions are not counted, and cancels are never limited.
+        pub message_rate_max: u32,
+        /// Whether an order's group id selects its account: 0 no, 1 yes.
+        pub account_by_group: u8,
+        /// An [`OuchVersion`](super::OuchVersion). Ports that are not for order entry use 5.0.
+        pub ouch_version: u8,
+        /// Zero.
+        pub reserved: [u8; 2],
+        /// The most open orders that the port may have, 0 = only the firm's limit.
+        pub open_orders_max: u32,
+        /// Zero.
+        pub reserved2: [u8; 32],
+    }
 
-/// Opens an account.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct AccountOpen {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// The administrative port's request number.
-    pub request: u64,
-    /// The account's number.
-    pub account: AccountId,
-    /// The firm that the account belongs to.
-    pub firm: FirmCode,
-    /// An [`AccountStatus`](super::AccountStatus).
-    pub status: u8,
-    /// Whether the account may sell shares that it does not hold: 0 no, 1 yes.
-    pub short_allowed: u8,
-    /// The sub-account's group id, 0 = none.
-    pub group_id: u16,
-    /// Zero.
-    pub reserved: [u8; 20],
-}
+    /// Opens an account.
+    pub struct AccountOpen {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The administrative port's request number.
+        pub request: u64,
+        /// The account's number.
+        pub account: AccountId,
+        /// The firm that the account belongs to.
+        pub firm: FirmCode,
+        /// An [`AccountStatus`](super::AccountStatus).
+        pub status: u8 as Text,
+        /// Whether the account may sell shares that it does not hold: 0 no, 1 yes.
+        pub short_allowed: u8,
+        /// The sub-account's group id, 0 = none.
+        pub group_id: u16,
+        /// Zero.
+        pub reserved: [u8; 20],
+    }
 
-/// Changes an account's status and its right to sell short.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct AccountUpdate {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// The administrative port's request number.
-    pub request: u64,
-    /// The account's number.
-    pub account: AccountId,
-    /// An [`AccountStatus`](super::AccountStatus).
-    pub status: u8,
-    /// Whether the account may sell shares that it does not hold: 0 no, 1 yes.
-    pub short_allowed: u8,
-    /// Zero.
-    pub reserved: [u8; 26],
-}
+    /// Changes an account's status and its right to sell short.
+    pub struct AccountUpdate {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The administrative port's request number.
+        pub request: u64,
+        /// The account's number.
+        pub account: AccountId,
+        /// An [`AccountStatus`](super::AccountStatus).
+        pub status: u8 as Text,
+        /// Whether the account may sell shares that it does not hold: 0 no, 1 yes.
+        pub short_allowed: u8,
+        /// Zero.
+        pub reserved: [u8; 26],
+    }
 
-/// Deposits (positive) or withdraws (negative) cash or shares.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct Transfer {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// The administrative port's request number.
-    pub request: u64,
-    /// The operator's unique number for the transfer. A transfer whose reference was already
-    /// carried out on this day or the previous one is refused.
-    pub reference: u64,
-    /// The amount, in units of 10^-`cash_decimals` of the currency, or in whole shares.
-    pub amount: i64,
-    /// The currency code, padded with spaces, or the symbol.
-    pub asset: Symbol,
-    /// The account.
-    pub account: AccountId,
-    /// An [`AssetKind`](super::AssetKind).
-    pub asset_kind: u8,
-    /// Zero.
-    pub reserved: [u8; 3],
-}
+    /// Deposits (positive) or withdraws (negative) cash or shares.
+    pub struct Transfer {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The administrative port's request number.
+        pub request: u64,
+        /// The operator's unique number for the transfer. A transfer whose reference was already
+        /// carried out on this day or the previous one is refused.
+        pub reference: u64,
+        /// The amount, in units of 10^-`cash_decimals` of the currency, or in whole shares.
+        pub amount: i64,
+        /// The currency code, padded with spaces, or the symbol.
+        pub asset: Symbol,
+        /// The account.
+        pub account: AccountId,
+        /// An [`AssetKind`](super::AssetKind).
+        pub asset_kind: u8 as Text,
+        /// Zero.
+        pub reserved: [u8; 3],
+    }
 
-/// Defines an instrument.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct InstrumentDefine {
-    /// Common fields.
-    pub header: CommandHeader,
-    /// The administrative port's request number.
-    pub request: u64,
-    /// The trading symbol.
-    pub symbol: Symbol,
-    /// The name to display, padded with spaces.
-    pub display_symbol: [u8; 16],
-    /// The currency that the instrument settles in.
-    pub currency: CurrencyCode,
-    /// Shares per lot. Quantities are multiples of it.
-    pub lot_size: u32,
-    /// The smallest price step, in price units.
-    pub tick_size: u64,
-    /// The reference price before the first trade.
-    pub reference_price: Price,
-    /// Decimals of a price.
-    pub price_decimals: u8,
-    /// ITCH market category.
-    pub market_category: u8,
-    /// ITCH issue classification; `C` = common stock.
-    pub product: u8,
-    /// Whether the instrument may be sold short: 0 no, 1 yes.
-    pub short_allowed: u8,
-    /// Zero.
-    pub reserved: [u8; 44],
+    /// Defines an instrument.
+    pub struct InstrumentDefine {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The administrative port's request number.
+        pub request: u64,
+        /// The trading symbol.
+        pub symbol: Symbol,
+        /// The name to display, padded with spaces.
+        pub display_symbol: [u8; 16] as Text,
+        /// The currency that the instrument settles in.
+        pub currency: CurrencyCode,
+        /// Shares per lot. Quantities are multiples of it.
+        pub lot_size: u32,
+        /// The smallest price step, in price units.
+        pub tick_size: u64,
+        /// The reference price before the first trade.
+        pub reference_price: Price,
+        /// Decimals of a price.
+        pub price_decimals: u8,
+        /// ITCH market category.
+        pub market_category: u8 as Text,
+        /// ITCH issue classification; `C` = common stock.
+        pub product: u8 as Text,
+        /// Whether the instrument may be sold short: 0 no, 1 yes.
+        pub short_allowed: u8,
+        /// Zero.
+        pub reserved: [u8; 44],
+    }
 }
 
 impl InstrumentDefine {

@@ -27,7 +27,13 @@ impl Event<'_> {
             Event::TradingAction(event) => Some(event.request),
             Event::TradeBusted(event) => Some(event.request),
             Event::TradeCorrected(event) => Some(event.request),
-            _ => None,
+            crate::events! {
+                TermStarted TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
+                VersionActivated ShortSalesSet PortWentUp PortWentDown EntrySwitched AccountAnswered
+                Modified Accepted Rested Executed Canceled Rejected Replaced Reduced Restated
+                SelfMatchCanceled MassCanceled CrossTraded Indication CancelRejected FillBusted
+                FillCorrected Reprinted OrderIdentified
+            } => None,
         }
     }
 }

@@ -1,73 +1,67 @@
 //! Events about changes to an existing market: splits, short-sale bans, the time zone, and removed
 //! fees.
 
-use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
-
 use super::EventHeader;
+use crate::types::layout::record;
 use crate::types::{FirmCode, Symbol};
 
-/// The shares of the header's instrument were split. Events follow with its new definition, and
-/// with the positions and limits that changed.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct SharesSplit {
-    /// Common fields.
-    pub header: EventHeader,
-    /// The operator's request that caused the event, 0 = none.
-    pub request: u64,
-    /// Number of new shares that replace ...
-    pub new_shares: u32,
-    /// ... this number of old shares.
-    pub old_shares: u32,
-    /// The day that the split is for, YYYYMMDD.
-    pub date: u32,
-    /// Zero.
-    pub reserved: [u8; 4],
-}
+record! {
+    /// The shares of the header's instrument were split. Events follow with its new definition, and
+    /// with the positions and limits that changed.
+    pub struct SharesSplit {
+        /// Common fields.
+        pub header: EventHeader,
+        /// The operator's request that caused the event, 0 = none.
+        pub request: u64,
+        /// Number of new shares that replace ...
+        pub new_shares: u32,
+        /// ... this number of old shares.
+        pub old_shares: u32,
+        /// The day that the split is for, YYYYMMDD.
+        pub date: u32,
+        /// Zero.
+        pub reserved: [u8; 4],
+    }
 
-/// Whether the header's instrument may be sold short. The feed publishes it at the beginning of a
-/// day and after each change; participants and operators see it in the definition.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct ShortSalesSet {
-    /// Common fields.
-    pub header: EventHeader,
-    /// The instrument's symbol.
-    pub symbol: Symbol,
-    /// Whether short sales are allowed: 0 no, 1 yes.
-    pub allowed: u8,
-    /// Zero.
-    pub reserved: [u8; 15],
-}
+    /// Whether the header's instrument may be sold short. The feed publishes it at the beginning of
+    /// a day and after each change; participants and operators see it in the definition.
+    pub struct ShortSalesSet {
+        /// Common fields.
+        pub header: EventHeader,
+        /// The instrument's symbol.
+        pub symbol: Symbol,
+        /// Whether short sales are allowed: 0 no, 1 yes.
+        pub allowed: u8,
+        /// Zero.
+        pub reserved: [u8; 15],
+    }
 
-/// The time zone of the market's trading days; see [`TimeZone`](crate::types::command::TimeZone).
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct TimeZoneSet {
-    /// Common fields.
-    pub header: EventHeader,
-    /// The operator's request that caused the event, 0 = none.
-    pub request: u64,
-    /// IANA name, padded with spaces; blank = UTC.
-    pub name: [u8; 40],
-    /// Zero.
-    pub reserved: [u8; 40],
-}
+    /// The time zone of the market's trading days; see
+    /// [`TimeZone`](crate::types::command::TimeZone).
+    pub struct TimeZoneSet {
+        /// Common fields.
+        pub header: EventHeader,
+        /// The operator's request that caused the event, 0 = none.
+        pub request: u64,
+        /// IANA name, padded with spaces; blank = UTC.
+        pub name: [u8; 40] as Text,
+        /// Zero.
+        pub reserved: [u8; 40],
+    }
 
-/// The fees set for a firm or a symbol were removed.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
-#[repr(C, align(64))]
-pub struct FeeRemoved {
-    /// Common fields. The header's instrument is the scope's, if the scope has one.
-    pub header: EventHeader,
-    /// The operator's request that caused the event, 0 = none.
-    pub request: u64,
-    /// The instrument, or blank.
-    pub symbol: Symbol,
-    /// The firm, or blank.
-    pub firm: FirmCode,
-    /// A [`RiskScope`](crate::types::RiskScope).
-    pub scope: u8,
-    /// Zero.
-    pub reserved: [u8; 3],
+    /// The fees set for a firm or a symbol were removed.
+    pub struct FeeRemoved {
+        /// Common fields. The header's instrument is the scope's, if the scope has one.
+        pub header: EventHeader,
+        /// The operator's request that caused the event, 0 = none.
+        pub request: u64,
+        /// The instrument, or blank.
+        pub symbol: Symbol,
+        /// The firm, or blank.
+        pub firm: FirmCode,
+        /// A [`RiskScope`](crate::types::RiskScope).
+        pub scope: u8 as Text,
+        /// Zero.
+        pub reserved: [u8; 3],
+    }
 }

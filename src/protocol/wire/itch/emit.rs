@@ -148,7 +148,13 @@ pub fn emit_listed(
             let (order_ref, shares) = (e.shown_as.0.into(), e.quantity.0.into());
             put(&OrderCancel { header, order_ref, shares }, out)
         }
-        _ => return None,
+        crate::events! {
+            TermStarted DayEnded TimePassed Refused VenueLimitsSet StateConfirmed VersionActivated
+            CurrencyDefined FirmDefined PortDefined AccountDefined BalanceChanged FeeSet
+            RiskLimitSet CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved PortWentUp
+            PortWentDown EntrySwitched AccountAnswered Modified Rejected MassCanceled CancelRejected
+            FillBusted FillCorrected OrderIdentified
+        } => return None,
     })
 }
 

@@ -261,7 +261,13 @@ pub fn emit(event: &Event<'_>, stamp: &Stamp, out: &mut [u8; OUT_MAX]) -> Option
         Event::MassCanceled(e) => answers::mass_canceled(e, stamp, out),
         Event::EntrySwitched(e) => answers::entry_switched(e, stamp, out),
         Event::AccountAnswered(e) => answers::account_answered(e, stamp, out),
-        _ => return None,
+        crate::events! {
+            TermStarted DayStarted DayEnded TimePassed Refused VenueLimitsSet StateConfirmed
+            VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined BalanceChanged
+            InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet PriceBandSet SharesSplit
+            TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown Rested Reduced CrossTraded
+            Indication TradeBusted TradeCorrected Reprinted OrderIdentified
+        } => return None,
     })
 }
 

@@ -56,6 +56,7 @@ fn reason(code: u16) -> u8 {
 /// Writes the OUCH 4.2 message for `event` to the front of `out` and returns its size; `None` if
 /// there is no message for it. `event` must be in the stream of a port that uses OUCH 4.2.
 /// `token_of` returns the token of an order number.
+#[expect(clippy::too_many_lines, reason = "it names every kind of event")]
 pub fn emit(
     event: &Event<'_>,
     stamp: &Stamp,
@@ -180,7 +181,14 @@ pub fn emit(
             quantity: e.quantity.0.into(),
         }
         .as_bytes()),
-        _ => None,
+        crate::events! {
+            TermStarted DayStarted DayEnded TimePassed Refused VenueLimitsSet StateConfirmed
+            VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined BalanceChanged
+            InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet PriceBandSet SharesSplit
+            TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown EntrySwitched
+            AccountAnswered Rested Reduced Restated MassCanceled CrossTraded Indication TradeBusted
+            TradeCorrected Reprinted OrderIdentified
+        } => None,
     }
 }
 
