@@ -43,7 +43,10 @@ mod error;
 pub mod fields;
 mod index;
 mod indexed;
+mod limits;
 mod log;
+#[doc(hidden)]
+pub mod manifest;
 mod preparer;
 mod reader;
 mod recovery;
@@ -55,6 +58,8 @@ mod snapshots;
 mod stream;
 mod survey;
 mod syncer;
+#[doc(hidden)]
+pub mod trades;
 mod walk;
 mod writer;
 
@@ -65,6 +70,7 @@ pub use control::{Control, ControlError, ControlFile, MEMBERS_MAX, MemberRecord}
 pub use copy::{LogCopy, LogRange, OpenRange};
 pub use error::{Damage, StoreError};
 pub use indexed::IndexedWriter;
+pub use limits::venue_limits;
 pub use reader::{Frame, LogRecord, Reader, Records};
 pub use recovery::{CHECKED_AGAIN_BYTES, Landmark, Recovered, Torn, is_blank_log};
 pub use repair::{Mended, Repair, RepairError, repair};

@@ -72,12 +72,14 @@ pub use progress::{Progress, per_second};
 use recovery::{ServiceCounters, Services};
 pub use restart::{Restart, Resumed, resume_shadow};
 use retention::Retention;
-pub use retention::{ArchiveSignError, Below, REPORTED_FILE, archived, reported, reported_text};
+pub use retention::{ArchiveSignError, Below, archived, reported};
 use rialto_config as config;
 use rialto_config::{Config, ConfigError};
 #[doc(hidden)]
 pub use rialto_consensus::PeerState;
 use rialto_engine::Engine;
+pub use rialto_event_store::manifest::{REPORTED_FILE, reported_text};
+pub use rialto_event_store::venue_limits;
 use rialto_event_store::{BackgroundSync, Control, Durability, FailedSyncs, Reader, Watermark};
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{LINE_BYTES, Line, Nanos, Position};
@@ -87,7 +89,7 @@ use rialto_runtime::log::{error, info};
 use rialto_runtime::ring::Producer;
 use rialto_runtime::sys::file::is_volatile;
 use threads::{Running, in_order_of_stopping, start_threads, stop_in_order};
-pub use venue::{known_limits, venue_limits};
+pub use venue::known_limits;
 
 /// Makes the commands that define a market. Called only once the log is known to be empty.
 pub type MakeMarket = Box<dyn FnOnce() -> Result<Vec<Line>, ConfigError>>;

@@ -5,18 +5,14 @@
 //! Only the positions up to which the logs are archived are read. They count only if the manifest's
 //! hash is right and it belongs to these logs.
 
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
+use rialto_event_store::manifest::{Part, Sealed, Summary, manifests};
 use rialto_event_store::{Reader, StoreError};
 use rialto_protocol::types::{Position, chain_hash};
-use serde::Deserialize;
-use sha2::{Digest as _, Sha256};
 
 use super::Below;
-
-/// The file name of a manifest in a day's directory.
-const MANIFEST: &str = "manifest.json";
 
 /// Why an archive cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -53,29 +49,6 @@ pub enum ArchiveSignError {
     Store(#[from] StoreError),
 }
 
-#[derive(Deserialize)]
-struct Sealed {
-    manifest: Parts,
-    sha256: String,
-}
-
-/// How far both logs are stored elsewhere: in an archive, or in the reporter's database.
-#[derive(Deserialize)]
-pub(super) struct Parts {
-    events: Part,
-    commands: Part,
-}
-
-/// How far a log is stored elsewhere.
-#[derive(Deserialize)]
-struct Part {
-    last_sequence: u64,
-    /// Position of the frame with its last record.
-    sealed_below: u64,
-    /// The chain hash after that frame.
-    hash_after: String,
-}
-
 /// The positions below which both logs are archived in `directory`; `None` if nothing is archived.
 ///
 /// # Errors
@@ -87,28 +60,26 @@ pub fn archived(
 ) -> Result<Option<Below>, ArchiveSignError> {
     let Some((path, newest)) = newest(directory)? else { return Ok(None) };
     let wrong = |what| ArchiveSignError::Manifest { path, what };
-    newest.below(commands, events, wrong).map(Some)
+    below(&newest, commands, events, wrong).map(Some)
 }
 
-impl Parts {
-    /// The positions below which both logs are stored elsewhere. If a part belongs to another log,
-    /// `wrong` makes the error from its description.
-    pub(super) fn below(
-        &self,
-        commands: &mut Reader,
-        events: &mut Reader,
-        wrong: impl FnOnce(String) -> ArchiveSignError,
-    ) -> Result<Below, ArchiveSignError> {
-        for (part, log) in [(&self.commands, commands), (&self.events, events)] {
-            if !is_of(part, log)? {
-                let what = "it does not belong to the log in";
-                return Err(wrong(format!("{what} {}", log.directory().display())));
-            }
+/// The positions below which both logs are stored elsewhere. If a part belongs to another log,
+/// `wrong` makes the error from its description.
+pub(super) fn below(
+    summary: &Summary,
+    commands: &mut Reader,
+    events: &mut Reader,
+    wrong: impl FnOnce(String) -> ArchiveSignError,
+) -> Result<Below, ArchiveSignError> {
+    for (part, log) in [(&summary.commands, commands), (&summary.events, events)] {
+        if !is_of(part, log)? {
+            let what = "it does not belong to the log in";
+            return Err(wrong(format!("{what} {}", log.directory().display())));
         }
-        let [commands, events] =
-            [&self.commands, &self.events].map(|part| Position(part.sealed_below));
-        Ok(Below { commands, events })
     }
+    let [commands, events] =
+        [&summary.commands, &summary.events].map(|part| Position(part.sealed_below));
+    Ok(Below { commands, events })
 }
 
 /// Whether the log has the last frame of an archived part, or begins after it.
@@ -128,58 +99,18 @@ fn is_of(part: &Part, log: &mut Reader) -> Result<bool, StoreError> {
 }
 
 /// The manifest of the last archived day in `directory`.
-fn newest(directory: &Path) -> Result<Option<(PathBuf, Parts)>, ArchiveSignError> {
-    let failed = |path: &Path, source| ArchiveSignError::Io { path: path.to_owned(), source };
-    let entries = match fs::read_dir(directory) {
-        Ok(entries) => entries,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(failed(directory, error)),
+fn newest(directory: &Path) -> Result<Option<(PathBuf, Summary)>, ArchiveSignError> {
+    let files = match manifests(directory) {
+        Ok(files) => files,
+        Err((_, error)) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        Err((path, source)) => return Err(ArchiveSignError::Io { path, source }),
     };
-    let mut newest: Option<(PathBuf, Parts)> = None;
-    for entry in entries {
-        let entry = entry.map_err(|error| failed(directory, error))?;
-        if entry.file_name().to_string_lossy().starts_with('.') {
-            // An unfinished archive, which gets its final name last.
-            continue;
-        }
-        let path = entry.path().join(MANIFEST);
-        let text = match fs::read_to_string(&path) {
-            Ok(text) => text,
-            Err(error)
-                if matches!(
-                    error.kind(),
-                    io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
-                ) =>
-            {
-                continue;
-            }
-            Err(error) => return Err(failed(&path, error)),
-        };
-        let manifest =
-            parse(&text).map_err(|what| ArchiveSignError::Manifest { path: path.clone(), what })?;
-        let last = |manifest: &Parts| manifest.events.last_sequence;
-        if newest.as_ref().is_none_or(|(_, other)| last(&manifest) > last(other)) {
-            newest = Some((path, manifest));
+    let mut days = Vec::new();
+    for (path, file) in files {
+        match Sealed::<Summary>::parse(&file).and_then(|sealed| sealed.checked(&file)) {
+            Ok(summary) => days.push((path, summary)),
+            Err(what) => return Err(ArchiveSignError::Manifest { path, what }),
         }
     }
-    Ok(newest)
-}
-
-/// Parses a manifest and checks its hash. The hash is of the manifest's text without the two spaces
-/// by which the file indents it.
-fn parse(text: &str) -> Result<Parts, String> {
-    let sealed: Sealed = serde_json::from_str(text).map_err(|error| error.to_string())?;
-    let Sealed { manifest, sha256 } = sealed;
-    let body = text.strip_prefix("{\n  \"manifest\": ").and_then(|rest| rest.rsplit_once(",\n"));
-    let (body, _) = body.ok_or("its layout was changed")?;
-    if hash_text(&body.replace("\n  ", "\n")) == sha256 {
-        Ok(manifest)
-    } else {
-        Err("its SHA-256 does not match its text".to_owned())
-    }
-}
-
-/// The SHA-256 of a text, in hexadecimal digits.
-pub(super) fn hash_text(text: &str) -> String {
-    rialto_text::hex::encode(&Sha256::digest(text))
+    Ok(days.into_iter().max_by_key(|(_, summary)| summary.events.last_sequence))
 }

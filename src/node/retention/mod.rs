@@ -14,7 +14,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 pub use archive::{ArchiveSignError, archived};
-pub use reporter::{REPORTED_FILE, reported, reported_text};
+pub use reporter::reported;
 use rialto_config::{Config, Kept};
 use rialto_event_store::{
     ControlError, FailedSyncs, Reader, Retention as Newest, Retirement, SNAPSHOTS_KEPT,

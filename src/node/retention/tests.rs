@@ -2,11 +2,12 @@
 
 use std::fs;
 
+use rialto_event_store::manifest::{REPORTED_FILE, reported_text};
 use rialto_event_store::{LogKind, Options};
 use rialto_protocol::types::command::{CommandHeader, Tick};
 use rialto_protocol::types::{Cause, FrameKind, Nanos, Record as _};
+use sha2::{Digest as _, Sha256};
 
-use super::archive::hash_text;
 use super::*;
 
 /// Two logs of some frames each.
@@ -55,7 +56,7 @@ impl Site {
             "{{\n  \"format\": 1,\n  \"session\": \"2611230001\",\n  \"events\": {part},\n  \
              \"commands\": {part},\n  \"files\": []\n}}"
         );
-        let hash = hash_text(&body);
+        let hash = rialto_text::hex::encode(&Sha256::digest(&body));
         format!(
             "{{\n  \"manifest\": {},\n  \"sha256\": \"{hash}\"\n}}\n",
             body.replace('\n', "\n  ")

@@ -5,12 +5,13 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use rialto_event_store::trades::Origin;
 use rialto_event_store::{Causes, LogWalk, Reader, StoreError, WalkError, WalkStart};
 use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{Date, SessionId};
 use rialto_runtime::sys::file::{DirectoryLock, create_directory, sync_directory};
 
-use crate::extract::{Extractor, Origin, Refused};
+use crate::extract::{Extractor, Refused};
 use crate::file::Cut;
 use crate::names::Names;
 use crate::tables::Tables;
@@ -194,8 +195,8 @@ fn write(
                 let header = header.ok_or_else(|| "the event has no header".to_owned())?;
                 let cause = commands.cause(header.cause)?;
                 last_command = cause.sequence;
-                let time = frame.header.time;
-                extractor.take(&event, Origin { sequence: record.sequence, time, header, cause })
+                let (sequence, time, lines) = (record.sequence, frame.header.time, record.lines);
+                extractor.take(&event, Origin { sequence, time, header, cause, lines })
             })();
             taken.map_err(|error| refused(record.sequence, error))?;
         }

@@ -7,15 +7,8 @@
 use std::collections::BTreeMap;
 
 use rialto_engine::order_manager::Asset;
+use rialto_event_store::trades::Flow;
 use rialto_protocol::types::AccountId;
-
-/// The reason of a movement.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Flow {
-    /// A fill, or its bust or correction.
-    Trade,
-    Fee,
-}
 
 /// Movements and balance of one asset of an account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -6,8 +6,8 @@
 //! library.
 //!
 //! An archive is written under another name, read back completely, and then renamed. A directory
-//! with the final name and a manifest is therefore complete. `docs/operating/archive.md` describes every
-//! column.
+//! with the final name and a manifest is therefore complete. `docs/operating/archive.md` describes
+//! every column.
 
 mod copy;
 pub mod eod;
@@ -24,5 +24,6 @@ mod verify;
 
 pub use error::ArchiveError;
 pub use file::Cut;
-pub use manifest::{FileEntry, LogPart, MANIFEST, Manifest};
+pub use manifest::{FileEntry, LogPart, Manifest};
+pub use rialto_event_store::manifest::MANIFEST;
 pub use verify::{Verified, archives, read_rows, verify};

@@ -5,17 +5,13 @@ use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
 
+use rialto_event_store::manifest::{MANIFEST, Sealed, WRONG_HASH, seal};
 use rialto_event_store::{LogWalk, WalkStart};
 use rialto_protocol::types::Position;
 use rialto_runtime::sys::file::sync_directory;
-use rialto_text::hex;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use crate::ArchiveError;
-
-/// Name of the manifest's file.
-pub const MANIFEST: &str = "manifest.json";
 
 /// Format of the archives that this version writes.
 const FORMAT: u32 = 1;
@@ -61,7 +57,7 @@ impl LogPart {
     /// What was walked over, up to `last_sequence` in the last frame.
     pub(crate) fn of(walk: &LogWalk, last_sequence: u64) -> Self {
         let ((first_frame, hash_before), (sealed_below, hash_after)) = (walk.first(), walk.last());
-        let text = |hash: u64| hex::encode(&hash.to_be_bytes());
+        let text = |hash: u64| format!("{hash:016x}");
         Self {
             first_sequence: walk.after() + 1,
             last_sequence,
@@ -102,15 +98,6 @@ pub struct FileEntry {
     pub content: String,
 }
 
-/// The manifest as its file contains it.
-#[derive(Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Sealed {
-    manifest: Manifest,
-    /// SHA-256 of the manifest's text.
-    sha256: String,
-}
-
 impl Manifest {
     /// The manifest of a session's archive.
     pub(crate) const fn new(
@@ -142,16 +129,15 @@ impl Manifest {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(ArchiveError::io("read", &path)(error)),
         };
-        let sealed: Sealed = serde_json::from_slice(&text)
-            .map_err(|error| ArchiveError::damaged(&path, error.to_string()))?;
-        let Sealed { manifest, sha256 } = sealed;
+        let sealed = Sealed::<Self>::parse(&text);
+        let manifest = sealed.map_err(|what| ArchiveError::damaged(&path, what))?.manifest;
         if manifest.format != FORMAT {
             let format = manifest.format;
             let what = format!("it has format {format}, but this program reads format {FORMAT}");
             return Err(ArchiveError::damaged(&path, what));
         }
-        if manifest.hash() != sha256 || manifest.sealed() != text {
-            return Err(ArchiveError::damaged(&path, "its SHA-256 does not match its text"));
+        if seal(&manifest) != text {
+            return Err(ArchiveError::damaged(&path, WRONG_HASH));
         }
         Ok(Some(manifest))
     }
@@ -163,23 +149,11 @@ impl Manifest {
     pub(crate) fn write(&self, directory: &Path) -> Result<(), ArchiveError> {
         let (path, temporary) = (directory.join(MANIFEST), directory.join("manifest.part"));
         let written = File::create(&temporary).and_then(|mut file| {
-            file.write_all(&self.sealed())?;
+            file.write_all(&seal(self))?;
             file.sync_all()
         });
         written.map_err(ArchiveError::io("write", &temporary))?;
         fs::rename(&temporary, &path).map_err(ArchiveError::io("rename", &temporary))?;
         sync_directory(directory).map_err(ArchiveError::io("sync", directory))
-    }
-
-    fn hash(&self) -> String {
-        let text = serde_json::to_vec_pretty(self).expect("plain fields");
-        hex::encode(&Sha256::digest(text))
-    }
-
-    fn sealed(&self) -> Vec<u8> {
-        let sealed = Sealed { manifest: self.clone(), sha256: self.hash() };
-        let mut text = serde_json::to_vec_pretty(&sealed).expect("plain fields");
-        text.push(b'\n');
-        text
     }
 }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use rialto_protocol::events;
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{AccountId, CurrencyId, FirmId, InstrumentId, PortId};
 
@@ -68,7 +69,15 @@ impl Names {
             Event::AccountDefined(defined) => {
                 self.accounts.insert(defined.account.0, Text::of_record(&defined.firm.0));
             }
-            _ => {}
+            events! {
+                TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
+                StateConfirmed VersionActivated BalanceChanged TradingAction FeeSet RiskLimitSet
+                CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp
+                PortWentDown EntrySwitched AccountAnswered Modified Accepted Rested Executed
+                Canceled Rejected Replaced Reduced Restated SelfMatchCanceled MassCanceled
+                CrossTraded Indication TradeBusted TradeCorrected CancelRejected FillBusted
+                FillCorrected Reprinted OrderIdentified
+            } => {}
         }
     }
 

@@ -7,13 +7,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use crate::file::read;
-use crate::manifest::MANIFEST;
 use crate::rows::{
     BalanceRow, CashMovementRow, ExecutionRow, OrderRow, PositionMovementRow, TradeAmendmentRow,
     TradeRow,
 };
 use crate::table::Row;
-use crate::{ArchiveError, Manifest, copy};
+use crate::{ArchiveError, MANIFEST, Manifest, copy};
 
 /// A verified archive.
 #[derive(Clone, Debug)]

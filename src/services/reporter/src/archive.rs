@@ -4,12 +4,12 @@
 //! Every frame is checked, and the first must be the one that the database ends with. So a damaged
 //! manifest can hide a day, but not change one.
 
-use std::fs::{self, File};
-use std::io::{self, BufReader, ErrorKind, Read};
+use std::fs::File;
+use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 
+use rialto_event_store::manifest::{Entry, Part, Sealed, Summary, manifests};
 use rialto_event_store::{FrameStream, LogWalk, WalkError, WalkStart};
-use serde::Deserialize;
 
 use crate::{Location, ReportError};
 
@@ -20,58 +20,19 @@ pub(crate) type Copy = FrameStream<BufReader<Files>>;
 #[derive(Debug)]
 pub(crate) struct Day {
     directory: PathBuf,
-    manifest: Manifest,
-}
-
-/// The parts of a manifest that are needed here. `docs/operating/archive.md` describes the file.
-#[derive(Debug, Deserialize)]
-struct Manifest {
-    events: Part,
-    commands: Part,
-    files: Vec<Entry>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Part {
-    first_sequence: u64,
-    last_sequence: u64,
-}
-
-#[derive(Debug, Deserialize)]
-struct Entry {
-    name: String,
-    rows: u64,
-}
-
-#[derive(Deserialize)]
-struct Sealed {
-    manifest: Manifest,
+    manifest: Summary,
 }
 
 impl Day {
     /// The day with event `sequence`; `None` if it is not in the archive.
     pub(crate) fn with(archive: &Path, sequence: u64) -> Result<Option<Self>, ReportError> {
-        for entry in fs::read_dir(archive).map_err(ReportError::io("read", archive))? {
-            let entry = entry.map_err(ReportError::io("read", archive))?;
-            if entry.file_name().to_string_lossy().starts_with('.') {
-                // An unfinished archive, which gets its final name last.
-                continue;
-            }
-            let directory = entry.path();
-            let path = directory.join("manifest.json");
-            let text = match fs::read(&path) {
-                Ok(text) => text,
-                Err(error)
-                    if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) =>
-                {
-                    continue;
-                }
-                Err(error) => return Err(ReportError::io("read", &path)(error)),
-            };
-            let Sealed { manifest } = serde_json::from_slice(&text)
-                .map_err(|error| ReportError::Archive { path, what: error.to_string() })?;
-            let Part { first_sequence, last_sequence } = manifest.events;
-            if (first_sequence..=last_sequence).contains(&sequence) {
+        let files = manifests(archive).map_err(|(path, e)| ReportError::io("read", &path)(e))?;
+        for (path, file) in files {
+            let directory = path.parent().unwrap_or(archive).to_owned();
+            let sealed = Sealed::<Summary>::parse(&file);
+            let manifest = sealed.map_err(|what| ReportError::Archive { path, what })?.manifest;
+            if (manifest.events.first_sequence..=manifest.events.last_sequence).contains(&sequence)
+            {
                 return Ok(Some(Self { directory, manifest }));
             }
         }

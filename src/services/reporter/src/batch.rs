@@ -5,6 +5,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 
 use rialto_engine::order_manager::Asset;
+use rialto_event_store::trades::Flow;
 use rialto_protocol::types::{
     AccountId, CurrencyId, FirmId, InstrumentId, MatchNumber, Nanos, PortId, Price, Quantity,
 };
@@ -22,14 +23,6 @@ pub(crate) const fn columns_of(asset: Asset) -> (CurrencyId, InstrumentId) {
         Asset::Cash(currency) => (currency, InstrumentId::NONE),
         Asset::Shares(instrument) => (CurrencyId::NONE, instrument),
     }
-}
-
-/// The reason for a change of a balance.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Flow {
-    /// A trade, or its bust or correction.
-    Trade,
-    Fee,
 }
 
 /// The rows of a transaction.

@@ -61,14 +61,17 @@ impl Intake {
         let Self { source, extractor, logs, archive, database, .. } = self;
         let places = Places { logs, archive: archive.as_deref(), database };
         let mut is_at_end = false;
-        while !is_at_end && (source.taken.0 - before < EVENTS_MAX || !extractor.is_between_trades())
+        while !is_at_end
+            && (source.taken.0 - before < EVENTS_MAX || !extractor.trades.are_complete())
         {
             is_at_end = !source.take(extractor, places)?;
         }
-        if source.taken.0 == before || !extractor.is_between_trades() {
+        if source.taken.0 == before || !extractor.trades.are_complete() {
             return Ok(None);
         }
-        let Some(to) = source.place(extractor.day, extractor.fee_account) else { return Ok(None) };
+        let Some(to) = source.place(extractor.day, extractor.trades.fee_account) else {
+            return Ok(None);
+        };
         let batch = mem::replace(&mut extractor.batch, mem::take(&mut self.spare));
         Ok(Some(Transaction { batch, to, read: source.positions().0 }))
     }

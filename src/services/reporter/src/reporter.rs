@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::{fs, thread};
 
-use rialto_node::{REPORTED_FILE, reported_text};
+use rialto_event_store::manifest::{REPORTED_FILE, reported_text};
 use rialto_protocol::types::{Nanos, Position};
 
 use crate::intake::{EVENTS_MAX, Intake, Transaction};

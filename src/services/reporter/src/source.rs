@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use rialto_event_store::trades::Origin;
 use rialto_event_store::{
     Causes, Frame, Frames, LogWalk, Reader, StoreError, WalkError, WalkStart,
 };
@@ -9,7 +10,7 @@ use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{AccountId, Nanos, Position};
 
 use crate::archive::{self, Day};
-use crate::extract::{Extractor, Origin};
+use crate::extract::Extractor;
 use crate::rows::PositionRow;
 use crate::{Location, ReportError};
 
@@ -149,7 +150,7 @@ impl Source {
                 if places.archive.is_some() => {}
             (taken, _) => return taken,
         }
-        let place = self.place(extractor.day, extractor.fee_account);
+        let place = self.place(extractor.day, extractor.trades.fee_account);
         *self = Self::open(places, place.as_ref())?;
         Ok(true)
     }

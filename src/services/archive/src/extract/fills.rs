@@ -1,13 +1,11 @@
 //! Builds the rows of fills and transfers, with the movements of cash and shares.
 
 use rialto_engine::order_manager::Asset;
+use rialto_event_store::trades::{Flow, Settlement, Trade};
 use rialto_protocol::types::event::{BalanceChanged, Executed};
-use rialto_protocol::types::{
-    AccountId, AssetKind, Cross, CurrencyId, InstrumentId, Liquidity, MatchNumber, OrderRef, Side,
-};
+use rialto_protocol::types::{AssetKind, CurrencyId, InstrumentId};
 
 use super::{Extractor, Origin, Refused, moment, signed};
-use crate::ledger::Flow;
 use crate::names::Named;
 use crate::rows::{CashMovementRow, ExecutionRow, PositionMovementRow, TradeRow};
 use crate::table::Text;
@@ -44,103 +42,50 @@ impl Extractor {
             fee: event.fee,
             cash_decimals: currency.decimals,
         })?;
-        let (cash, shares) = if is_buy(event.side)? {
-            (-event.notional, i64::from(event.quantity.0))
-        } else {
-            (event.notional, -i64::from(event.quantity.0))
-        };
-        let side = Settled {
-            kind: self.actions.trade.clone(),
-            account: event.account,
-            instrument: event.header.instrument,
-            currency: event.currency,
-            order: event.order,
-            match_number: event.match_number,
-            cash,
-            fee: event.fee,
-            shares,
-        };
-        self.settle(&side, origin)?;
-        match self.half.take() {
-            None => self.half = Some(*event),
-            Some(first) => self.trade(&first, event, origin)?,
-        }
-        Ok(())
+        let (settlement, trade) = self.trades.executed(event)?;
+        self.settle(&self.actions.trade.clone(), &settlement, origin)?;
+        trade.map_or(Ok(()), |trade| self.trade(&trade, origin))
     }
 
-    /// Books the cash, fee and shares of one side of a trade.
-    pub(super) fn settle(&mut self, side: &Settled, origin: Origin<'_>) -> Result<(), Refused> {
-        self.move_cash(origin, side, side.account, Flow::Trade, side.cash)?;
-        if side.fee != 0 {
-            if self.fee_account.is_none() {
-                return Err(Refused::Event("a fee, but no account that receives fees".to_owned()));
-            }
-            self.move_cash(origin, side, side.account, Flow::Fee, -side.fee)?;
-            self.move_cash(origin, side, self.fee_account, Flow::Fee, side.fee)?;
+    /// Books the cash, fee and shares of one side of a trade, as movements of this `kind`.
+    pub(super) fn settle(
+        &mut self,
+        kind: &Text,
+        side: &Settlement,
+        origin: Origin<'_>,
+    ) -> Result<(), Refused> {
+        let &Settlement { party, shares, .. } = side;
+        let (order, match_number) = (signed(party.order.0), signed(party.match_number.0));
+        for (account, flow, amount) in side.cash_flows() {
+            let balance = self.ledger.flow(account, Asset::Cash(party.currency), flow, amount)?;
+            self.tables.cash_movements.push(CashMovementRow {
+                kind: if flow == Flow::Fee { &self.actions.fee } else { kind }.clone(),
+                account: account.0.into(),
+                amount,
+                balance,
+                order,
+                match_number,
+                ..self.cash_row(party.currency, origin)?
+            })?;
         }
-        if side.shares == 0 {
+        if shares == 0 {
             return Ok(());
         }
-        let asset = Asset::Shares(side.instrument);
-        let balance = self.ledger.flow(side.account, asset, Flow::Trade, side.shares)?;
+        let asset = Asset::Shares(party.instrument);
+        let balance = self.ledger.flow(party.account, asset, Flow::Trade, shares)?;
         Ok(self.tables.position_movements.push(PositionMovementRow {
-            kind: side.kind.clone(),
-            account: side.account.0.into(),
-            amount: side.shares,
-            balance,
-            order: signed(side.order.0),
-            match_number: signed(side.match_number.0),
-            ..self.position_row(side.instrument, origin)?
-        })?)
-    }
-
-    fn move_cash(
-        &mut self,
-        origin: Origin<'_>,
-        side: &Settled,
-        account: AccountId,
-        flow: Flow,
-        amount: i64,
-    ) -> Result<(), Refused> {
-        let balance = self.ledger.flow(account, Asset::Cash(side.currency), flow, amount)?;
-        let kind = match flow {
-            Flow::Trade => &side.kind,
-            Flow::Fee => &self.actions.fee,
-        };
-        Ok(self.tables.cash_movements.push(CashMovementRow {
             kind: kind.clone(),
-            account: account.0.into(),
-            amount,
+            account: party.account.0.into(),
+            amount: shares,
             balance,
-            order: signed(side.order.0),
-            match_number: signed(side.match_number.0),
-            ..self.cash_row(side.currency, origin)?
+            order,
+            match_number,
+            ..self.position_row(party.instrument, origin)?
         })?)
     }
 
-    fn trade(
-        &mut self,
-        first: &Executed,
-        second: &Executed,
-        origin: Origin<'_>,
-    ) -> Result<(), Refused> {
-        let belong = first.match_number == second.match_number
-            && first.order == second.contra
-            && first.contra == second.order
-            && (first.quantity, first.price, first.notional)
-                == (second.quantity, second.price, second.notional);
-        let (first_buys, second_buys) = (is_buy(first.side)?, is_buy(second.side)?);
-        if !belong || first_buys == second_buys {
-            return Err(Refused::Event("two sides that do not belong to one fill".to_owned()));
-        }
-        let (buyer, seller) = if first_buys { (first, second) } else { (second, first) };
-        let came = |side: &Executed| side.liquidity == Liquidity::Removed.byte();
-        let aggressor = match (came(buyer), came(seller)) {
-            (true, _) => Side::Buy.byte(),
-            (_, true) => Side::Sell.byte(),
-            _ => 0,
-        };
-        let cross = Liquidity::from_byte(buyer.liquidity).and_then(Liquidity::cross);
+    fn trade(&mut self, trade: &Trade, origin: Origin<'_>) -> Result<(), Refused> {
+        let Trade { buyer, seller } = trade;
         let Named { name: symbol, decimals: price_decimals } =
             self.names.instrument(buyer.header.instrument)?.clone();
         let currency = self.names.currency(buyer.currency)?.clone();
@@ -154,8 +99,8 @@ impl Extractor {
             currency: currency.name,
             notional: buyer.notional,
             cash_decimals: currency.decimals,
-            aggressor: self.names.character(aggressor),
-            cross: self.names.character(cross.map_or(0, Cross::byte)),
+            aggressor: self.names.character(trade.aggressor()),
+            cross: self.names.character(trade.cross()),
             buy_order: signed(buyer.order.0),
             buy_firm: self.names.firm(buyer.header.firm)?,
             buy_account: buyer.account.0.into(),
@@ -231,27 +176,4 @@ impl Extractor {
             ..PositionMovementRow::default()
         })
     }
-}
-
-/// The amounts of one side of a trade that is made, busted or corrected.
-pub(super) struct Settled {
-    /// Kind of the movement.
-    pub(super) kind: Text,
-    pub(super) account: AccountId,
-    pub(super) instrument: InstrumentId,
-    pub(super) currency: CurrencyId,
-    pub(super) order: OrderRef,
-    pub(super) match_number: MatchNumber,
-    /// Cash received, without the fee.
-    pub(super) cash: i64,
-    /// Fee paid.
-    pub(super) fee: i64,
-    /// Shares received.
-    pub(super) shares: i64,
-}
-
-pub(super) fn is_buy(side: u8) -> Result<bool, String> {
-    Side::from_byte(side)
-        .map(Side::is_buy)
-        .ok_or_else(|| format!("an order with the unknown side {side}"))
 }

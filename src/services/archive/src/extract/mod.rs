@@ -6,11 +6,11 @@ mod fills;
 mod orders;
 
 use rialto_engine::order_manager::Asset;
-use rialto_event_store::Cause;
-use rialto_protocol::types::event::{Event, EventHeader, Executed};
-use rialto_protocol::types::{AccountId, AssetKind, Nanos, RiskScope};
+use rialto_event_store::trades::{Origin, Trades};
+use rialto_protocol::events;
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{AccountId, AssetKind, Nanos};
 
-use self::busts::Amendment;
 use crate::ArchiveError;
 use crate::ledger::Ledger;
 use crate::names::{Named, Names};
@@ -24,22 +24,8 @@ pub(crate) struct Extractor {
     tables: Tables,
     names: Names,
     ledger: Ledger,
-    /// The account that receives fees; none until a fee is set.
-    fee_account: AccountId,
-    /// The first side of a fill, until the second one follows.
-    half: Option<Executed>,
-    /// The current bust or correction, until both sides have followed.
-    amendment: Option<Amendment>,
+    trades: Trades,
     actions: Actions,
-}
-
-/// Origin of an event.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Origin<'a> {
-    pub(crate) sequence: u64,
-    pub(crate) time: Nanos,
-    pub(crate) header: &'a EventHeader,
-    pub(crate) cause: Cause<'a>,
 }
 
 /// Why the rows of an event cannot be written.
@@ -65,28 +51,13 @@ impl From<ArchiveError> for Refused {
 
 impl Extractor {
     pub(crate) fn new(tables: Tables, names: Names) -> Self {
-        Self {
-            tables,
-            names,
-            ledger: Ledger::default(),
-            fee_account: AccountId::NONE,
-            half: None,
-            amendment: None,
-            actions: Actions::new(),
-        }
+        let trades = Trades::new(AccountId::NONE);
+        Self { tables, names, ledger: Ledger::default(), trades, actions: Actions::new() }
     }
 
     /// Writes the rows of an event.
     pub(crate) fn take(&mut self, event: &Event<'_>, origin: Origin<'_>) -> Result<(), Refused> {
-        if self.half.is_some() && !matches!(event, Event::Executed(_)) {
-            return Err(Refused::Event("a fill with only one side".to_owned()));
-        }
-        let is_of_a_bust = matches!(event, Event::FillBusted(_) | Event::FillCorrected(_));
-        if self.amendment.is_some() != is_of_a_bust {
-            return Err(Refused::Event(
-                "a bust or correction without both sides of its trade".to_owned(),
-            ));
-        }
+        self.trades.take(event, origin)?;
         match event {
             Event::Accepted(accepted) => self.accepted(accepted, origin),
             Event::Replaced(replaced) => self.replaced(replaced, origin),
@@ -100,8 +71,6 @@ impl Extractor {
             Event::Reduced(reduced) => self.reduced(reduced, origin),
             Event::CancelRejected(rejected) => self.cancel_rejected(rejected, origin),
             Event::Executed(executed) => self.executed(executed, origin),
-            Event::TradeBusted(busted) => self.trade_busted(busted, origin),
-            Event::TradeCorrected(corrected) => self.trade_corrected(corrected, origin),
             Event::FillBusted(busted) => self.fill_busted(busted, origin),
             Event::FillCorrected(corrected) => self.fill_corrected(corrected, origin),
             Event::BalanceChanged(changed) => self.balance_changed(changed, origin),
@@ -109,48 +78,22 @@ impl Extractor {
                 self.ledger.begin_day();
                 Ok(())
             }
-            Event::FeeSet(fee) => {
-                if fee.scope == RiskScope::Venue.byte() {
-                    self.fee_account = fee.account;
-                }
-                Ok(())
-            }
-            // `docs/operating/archive.md` explains why these events have no row.
-            Event::TermStarted(_)
-            | Event::DayEnded(_)
-            | Event::TimePassed(_)
-            | Event::StateConfirmed(_)
-            | Event::VersionActivated(_)
-            | Event::SystemMessage(_)
-            | Event::Refused(_)
-            | Event::VenueLimitsSet(_)
-            | Event::CurrencyDefined(_)
-            | Event::FirmDefined(_)
-            | Event::PortDefined(_)
-            | Event::AccountDefined(_)
-            | Event::InstrumentDefined(_)
-            | Event::TradingAction(_)
-            | Event::RiskLimitSet(_)
-            | Event::CalendarSet(_)
-            | Event::PriceBandSet(_)
-            | Event::SharesSplit(_)
-            | Event::TimeZoneSet(_)
-            | Event::FeeRemoved(_)
-            | Event::ShortSalesSet(_)
-            | Event::PortWentUp(_)
-            | Event::PortWentDown(_)
-            | Event::EntrySwitched(_)
-            | Event::AccountAnswered(_)
-            | Event::MassCanceled(_)
-            | Event::CrossTraded(_)
-            | Event::Reprinted(_)
-            | Event::Indication(_) => Ok(()),
+            // The row of a bust or correction is written after the events of both sides.
+            // `docs/operating/archive.md` explains why the other events have no row.
+            events! {
+                TradeBusted TradeCorrected FeeSet TermStarted DayEnded TimePassed StateConfirmed
+                VersionActivated SystemMessage Refused VenueLimitsSet CurrencyDefined FirmDefined
+                PortDefined AccountDefined InstrumentDefined TradingAction RiskLimitSet CalendarSet
+                PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp
+                PortWentDown EntrySwitched AccountAnswered MassCanceled CrossTraded Reprinted
+                Indication
+            } => Ok(()),
         }
     }
 
     /// Ends the day: writes the balances, and returns the tables.
     pub(crate) fn finish(mut self) -> Result<Tables, Refused> {
-        if self.half.is_some() || self.amendment.is_some() {
+        if !self.trades.are_complete() {
             return Err(Refused::Event("the day ends with an incomplete trade".to_owned()));
         }
         self.ledger.check_conserved()?;

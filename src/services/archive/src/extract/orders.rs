@@ -1,6 +1,7 @@
 //! Builds the rows of orders. Each event of an order is one row; columns that the event does not
 //! have are empty.
 
+use rialto_protocol::commands;
 use rialto_protocol::types::Quantity;
 use rialto_protocol::types::command::Command;
 use rialto_protocol::types::event::{
@@ -187,39 +188,13 @@ impl Extractor {
             Command::MassCancel(_) | Command::DisableEntry(_) | Command::EnableEntry(_) => {
                 return Ok(());
             }
-            other @ (Command::TermStart(_)
-            | Command::DayStart(_)
-            | Command::DayEnd(_)
-            | Command::Tick(_)
-            | Command::StateHash(_)
-            | Command::ActivateVersion(_)
-            | Command::VenueLimits(_)
-            | Command::CurrencyDefine(_)
-            | Command::FirmDefine(_)
-            | Command::PortDefine(_)
-            | Command::AccountOpen(_)
-            | Command::AccountUpdate(_)
-            | Command::Transfer(_)
-            | Command::InstrumentDefine(_)
-            | Command::InstrumentUpdate(_)
-            | Command::InstrumentSplit(_)
-            | Command::SecretReplace(_)
-            | Command::TimeZone(_)
-            | Command::Fee(_)
-            | Command::FeeRemove(_)
-            | Command::RiskLimit(_)
-            | Command::Calendar(_)
-            | Command::PriceBand(_)
-            | Command::PortUp(_)
-            | Command::PortDown(_)
-            | Command::Cancel(_)
-            | Command::Modify(_)
-            | Command::AccountQuery(_)
-            | Command::BustTrade(_)
-            | Command::TradeCorrection(_)
-            | Command::Halt(_)
-            | Command::Resume(_)
-            | Command::SetPhase(_)) => {
+            other @ (commands! {
+                TermStart DayStart DayEnd Tick StateHash ActivateVersion VenueLimits CurrencyDefine
+                FirmDefine PortDefine AccountOpen AccountUpdate Transfer InstrumentDefine
+                InstrumentUpdate InstrumentSplit SecretReplace TimeZone Fee FeeRemove RiskLimit
+                Calendar PriceBand PortUp PortDown Cancel Modify AccountQuery BustTrade
+                TradeCorrection Halt Resume SetPhase
+            }) => {
                 return Err(Refused::Event(format!(
                     "a rejected order that another command caused: {other:?}"
                 )));

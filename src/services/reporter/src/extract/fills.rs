@@ -1,29 +1,15 @@
-//! Builds the rows of trades and transfers, and records how they change balances.
+//! Builds the rows of trades, busts, corrections and transfers, and records how they change
+//! balances.
 
 use rialto_engine::order_manager::Asset;
+use rialto_event_store::trades::{Amended, Flow, Settlement, Trade};
+use rialto_protocol::types::AssetKind;
 use rialto_protocol::types::event::{BalanceChanged, Executed};
-use rialto_protocol::types::{
-    AccountId, AssetKind, Cross, CurrencyId, InstrumentId, Liquidity, Side,
-};
 
 use super::{Extractor, Origin};
-use crate::batch::{Flow, columns_of};
+use crate::batch::columns_of;
 use crate::cell::Letter;
-use crate::rows::{ExecutionRow, TradeRow, TransferRow};
-
-/// How one side of a trade, or its bust or correction, changes the balances of its account.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Settled {
-    pub(super) account: AccountId,
-    pub(super) instrument: InstrumentId,
-    pub(super) currency: CurrencyId,
-    /// Cash received, without the fee; negative if paid.
-    pub(super) cash: i64,
-    /// The fee that the account pays; negative for a rebate.
-    pub(super) fee: i64,
-    /// Shares received; negative if delivered.
-    pub(super) shares: i64,
-}
+use crate::rows::{AmendedRow, AmendmentRow, ExecutionRow, TradeRow, TransferRow};
 
 impl Extractor {
     pub(super) fn executed(&mut self, event: &Executed, origin: Origin<'_>) -> Result<(), String> {
@@ -48,59 +34,25 @@ impl Extractor {
             notional: event.notional,
             fee: event.fee,
         });
-        let quantity = i64::from(event.quantity.0);
-        let (cash, shares) = if is_buy(event.side)? {
-            (-event.notional, quantity)
-        } else {
-            (event.notional, -quantity)
-        };
-        let &Executed { account, currency, fee, .. } = event;
-        let instrument = event.header.instrument;
-        self.settle(&Settled { account, instrument, currency, cash, fee, shares })?;
-        match self.half.take() {
-            None => self.half = Some(*event),
-            Some(first) => self.trade(&first, event, origin)?,
+        let (settlement, trade) = self.trades.executed(event)?;
+        if let Some(trade) = trade {
+            self.trade(&trade, origin);
         }
-        Ok(())
+        self.settle(&settlement)
     }
 
     /// Books the cash, fee and shares of one side of a trade.
-    pub(super) fn settle(&mut self, side: &Settled) -> Result<(), String> {
-        let &Settled { account, instrument, currency, cash, fee, shares } = side;
-        let (day, cash_of) = (self.day, Asset::Cash(currency));
-        self.batch.flow((account, cash_of, day), Flow::Trade, cash)?;
-        if fee != 0 {
-            if self.fee_account.is_none() {
-                return Err("a fee, but no account that receives fees".to_owned());
-            }
-            self.batch.flow((account, cash_of, day), Flow::Fee, -fee)?;
-            self.batch.flow((self.fee_account, cash_of, day), Flow::Fee, fee)?;
+    fn settle(&mut self, side: &Settlement) -> Result<(), String> {
+        let &Settlement { party, shares, .. } = side;
+        for (account, flow, amount) in side.cash_flows() {
+            self.batch.flow((account, Asset::Cash(party.currency), self.day), flow, amount)?;
         }
-        self.batch.flow((account, Asset::Shares(instrument), day), Flow::Trade, shares)
+        let asset = Asset::Shares(party.instrument);
+        self.batch.flow((party.account, asset, self.day), Flow::Trade, shares)
     }
 
-    fn trade(
-        &mut self,
-        first: &Executed,
-        second: &Executed,
-        origin: Origin<'_>,
-    ) -> Result<(), String> {
-        let terms = |side: &Executed| (side.match_number, side.quantity, side.price, side.notional);
-        let belong = terms(first) == terms(second)
-            && first.order == second.contra
-            && first.contra == second.order;
-        let (first_buys, second_buys) = (is_buy(first.side)?, is_buy(second.side)?);
-        if !belong || first_buys == second_buys {
-            return Err("two sides that do not belong to one trade".to_owned());
-        }
-        let (buyer, seller) = if first_buys { (first, second) } else { (second, first) };
-        let came = |side: &Executed| side.liquidity == Liquidity::Removed.byte();
-        let aggressor = match (came(buyer), came(seller)) {
-            (true, _) => Side::Buy.byte(),
-            (_, true) => Side::Sell.byte(),
-            _ => 0,
-        };
-        let auction = Liquidity::from_byte(buyer.liquidity).and_then(Liquidity::cross);
+    fn trade(&mut self, trade: &Trade, origin: Origin<'_>) {
+        let Trade { buyer, seller } = trade;
         let instrument = buyer.header.instrument;
         let &Executed { match_number, price, quantity, currency, notional, .. } = buyer;
         let day = self.day;
@@ -114,8 +66,8 @@ impl Extractor {
             quantity,
             currency,
             notional,
-            aggressor: Letter(aggressor),
-            auction: Letter(auction.map_or(0, Cross::byte)),
+            aggressor: Letter(trade.aggressor()),
+            auction: Letter(trade.cross()),
             buy_order: buyer.order,
             buy_firm: buyer.header.firm,
             buy_account: buyer.account,
@@ -124,6 +76,50 @@ impl Extractor {
             sell_firm: seller.header.firm,
             sell_account: seller.account,
             sell_fee: seller.fee,
+        });
+    }
+
+    /// Books one side of a bust or correction. After the second side it adds the rows.
+    pub(super) fn amended(
+        &mut self,
+        side: &Settlement,
+        amended: Option<&Amended>,
+    ) -> Result<(), String> {
+        self.settle(side)?;
+        let Some((amendment, buyer, seller)) = amended else { return Ok(()) };
+        let action = if amendment.is_bust { "busted" } else { "corrected" };
+        let (match_number, price, notional) =
+            (amendment.terms.match_number, buyer.new.price, buyer.new.notional);
+        let (buy_fee, sell_fee) = (buyer.new.fee, seller.new.fee);
+        let row = AmendedRow { match_number, action, price, notional, buy_fee, sell_fee };
+        self.batch.amended.insert(match_number, row);
+        self.batch.amendments.push(AmendmentRow {
+            sequence: amendment.sequence,
+            day: self.day,
+            time: amendment.time,
+            command: amendment.command,
+            port: amendment.port,
+            request: amendment.request,
+            action,
+            reason: Letter(amendment.reason),
+            match_number,
+            instrument: amendment.header.instrument,
+            quantity: amendment.terms.quantity,
+            currency: buyer.party.currency,
+            old_price: buyer.old.price,
+            price,
+            old_notional: buyer.old.notional,
+            notional,
+            buy_order: buyer.party.order,
+            buy_account: buyer.party.account,
+            buy_old_fee: buyer.old.fee,
+            buy_fee,
+            sell_order: seller.party.order,
+            sell_account: seller.party.account,
+            sell_old_fee: seller.old.fee,
+            sell_fee,
+            // Both firms are zero, as in the rows that existing databases are reconciled against.
+            ..AmendmentRow::default()
         });
         Ok(())
     }
@@ -161,8 +157,4 @@ impl Extractor {
         }
         Ok(())
     }
-}
-
-pub(super) fn is_buy(side: u8) -> Result<bool, String> {
-    Side::from_byte(side).map(Side::is_buy).ok_or_else(|| format!("an order of side {side}"))
 }

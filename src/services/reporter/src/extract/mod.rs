@@ -2,15 +2,14 @@
 //! the account that receives fees, and the first part of an incomplete trade are kept.
 
 mod administration;
-mod amendments;
 mod fills;
 mod orders;
 
-use rialto_event_store::Cause;
-use rialto_protocol::types::event::{Event, EventHeader, Executed, TradeBusted, TradeCorrected};
-use rialto_protocol::types::{AccountId, Line, Nanos};
+use rialto_event_store::trades::{Origin, Trades};
+use rialto_protocol::events;
+use rialto_protocol::types::AccountId;
+use rialto_protocol::types::event::Event;
 
-use self::amendments::{Amendment, BUSTED, CORRECTED};
 use crate::batch::Batch;
 
 /// Turns the events of a log into rows.
@@ -19,34 +18,14 @@ pub(crate) struct Extractor {
     pub(crate) batch: Batch,
     /// The number of the trading day, from 1. Events after the end of a day belong to the next day.
     pub(crate) day: u64,
-    /// The account that receives fees; none before the first fee is set.
-    pub(crate) fee_account: AccountId,
-    /// The first side of a trade, until the event of the second.
-    half: Option<Executed>,
-    /// A bust or correction, until the events of both sides were read.
-    amendment: Option<Amendment>,
-}
-
-/// The position and the cause of an event.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Origin<'a> {
-    pub(crate) sequence: u64,
-    pub(crate) time: Nanos,
-    pub(crate) header: &'a EventHeader,
-    pub(crate) cause: Cause<'a>,
-    /// The complete record.
-    pub(crate) lines: &'a [Line],
+    /// Rows may be written only while these are complete.
+    pub(crate) trades: Trades,
 }
 
 impl Extractor {
     /// An extractor whose next event belongs to `day`.
     pub(crate) fn new(day: u64, fee_account: AccountId) -> Self {
-        Self { batch: Batch::default(), day, fee_account, half: None, amendment: None }
-    }
-
-    /// Whether every trade, bust and correction is complete. Only then the rows may be written.
-    pub(crate) const fn is_between_trades(&self) -> bool {
-        self.half.is_none() && self.amendment.is_none()
+        Self { batch: Batch::default(), day, trades: Trades::new(fee_account) }
     }
 
     /// Builds the rows of an event.
@@ -54,13 +33,7 @@ impl Extractor {
     /// # Errors
     /// If the event contradicts those before it.
     pub(crate) fn take(&mut self, event: &Event<'_>, origin: Origin<'_>) -> Result<(), String> {
-        if self.half.is_some() && !matches!(event, Event::Executed(_)) {
-            return Err("the other side of a trade is missing".to_owned());
-        }
-        let is_side = matches!(event, Event::FillBusted(_) | Event::FillCorrected(_));
-        if self.amendment.is_some() != is_side {
-            return Err("a bust or correction without the events of both sides".to_owned());
-        }
+        self.trades.take(event, origin)?;
         match event {
             Event::Accepted(event) => self.accepted(event, origin),
             Event::Replaced(event) => self.replaced(event, origin),
@@ -74,18 +47,15 @@ impl Extractor {
             Event::Reduced(event) => self.reduced(event, origin),
             Event::CancelRejected(event) => self.cancel_rejected(event, origin),
             Event::Executed(event) => return self.executed(event, origin),
-            Event::TradeBusted(busted) => {
-                self.audit(event, origin);
-                let TradeBusted { reason, request, terms, .. } = busted;
-                self.begin_amendment(BUSTED, (*reason, *request), terms, origin);
+            Event::TradeBusted(_) | Event::TradeCorrected(_) => self.audit(event, origin),
+            Event::FillBusted(event) => {
+                let (settlement, amended) = self.trades.busted(event)?;
+                return self.amended(&settlement, amended.as_ref());
             }
-            Event::TradeCorrected(corrected) => {
-                self.audit(event, origin);
-                let TradeCorrected { reason, request, terms, .. } = corrected;
-                self.begin_amendment(CORRECTED, (*reason, *request), terms, origin);
+            Event::FillCorrected(event) => {
+                let (settlement, amended) = self.trades.corrected(event)?;
+                return self.amended(&settlement, amended.as_ref());
             }
-            Event::FillBusted(event) => return self.fill_busted(event),
-            Event::FillCorrected(event) => return self.fill_corrected(event),
             Event::BalanceChanged(changed) => {
                 // Without a reference it is a statement at the start of a day, or the effect of a
                 // split.
@@ -94,7 +64,44 @@ impl Extractor {
                 }
                 return self.balance_changed(changed, origin);
             }
-            _ => self.administration(event, origin),
+            Event::DayStarted(started) => {
+                self.audit(event, origin);
+                self.day_started(started, origin);
+            }
+            Event::DayEnded(_) => {
+                self.action(event, origin);
+                self.day_ended(origin);
+            }
+            Event::CurrencyDefined(defined) => {
+                self.currency_defined(defined);
+                self.action(event, origin);
+            }
+            Event::FirmDefined(defined) => {
+                self.firm_defined(defined);
+                self.action(event, origin);
+            }
+            Event::PortDefined(defined) => {
+                self.port_defined(defined);
+                self.action(event, origin);
+            }
+            Event::AccountDefined(defined) => {
+                self.account_defined(defined);
+                self.action(event, origin);
+            }
+            Event::InstrumentDefined(defined) => {
+                self.instrument_defined(defined);
+                self.action(event, origin);
+            }
+            // These only state the time or the market.
+            events! {
+                TimePassed StateConfirmed SystemMessage AccountAnswered Indication CrossTraded
+                Reprinted
+            } => {}
+            events! {
+                TermStarted Refused VenueLimitsSet VersionActivated TradingAction FeeSet
+                RiskLimitSet CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved
+                ShortSalesSet PortWentUp PortWentDown EntrySwitched MassCanceled
+            } => self.action(event, origin),
         }
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! Builds the rows of orders, of their events, and of refused orders.
 
+use rialto_protocol::commands;
 use rialto_protocol::types::command::Command;
 use rialto_protocol::types::event::{
     Accepted, CancelRejected, Canceled, Modified, OrderIdentified, Reduced, Rejected, Replaced,
@@ -150,7 +151,13 @@ impl Extractor {
             Command::MassCancel(_) | Command::DisableEntry(_) | Command::EnableEntry(_) => {
                 (row, OptionsRow::default())
             }
-            other => {
+            other @ (commands! {
+                TermStart DayStart DayEnd Tick StateHash ActivateVersion VenueLimits CurrencyDefine
+                FirmDefine PortDefine AccountOpen AccountUpdate Transfer InstrumentDefine
+                InstrumentUpdate InstrumentSplit SecretReplace TimeZone Fee FeeRemove RiskLimit
+                Calendar PriceBand PortUp PortDown Cancel Modify AccountQuery BustTrade
+                TradeCorrection Halt Resume SetPhase
+            }) => {
                 return Err(format!("a rejected order that another command caused: {other:?}"));
             }
         };

@@ -4,8 +4,8 @@ use std::convert::Infallible;
 use std::path::Path;
 
 use rialto_engine::{ApplyError, Engine, IndexSeed};
+use rialto_event_store::venue_limits;
 use rialto_event_store::{Frame, Reader, Snapshots};
-use rialto_node::venue_limits;
 use rialto_protocol::types::{FrameHeader, FrameSink, Line, split_record};
 
 use crate::ReportError;

@@ -142,7 +142,7 @@ fn compare(
             let mut is_at_end = false;
             while !is_at_end
                 && source.taken.0 < day.end_sequence
-                && (source.taken.0 + 1 - first < EVENTS_MAX || !extractor.is_between_trades())
+                && (source.taken.0 + 1 - first < EVENTS_MAX || !extractor.trades.are_complete())
             {
                 is_at_end = !source.take_frame(&mut extractor)?;
             }

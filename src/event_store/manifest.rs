@@ -1,0 +1,143 @@
+//! The two files that say how far the logs are stored elsewhere: the manifest of an archived day,
+//! described in `docs/operating/archive.md`, and the reporter's file beside the logs.
+//!
+//! The archive defines all fields of a manifest. Other programs read only a [`Summary`] and ignore
+//! the rest, so they keep working with the manifests of a later version.
+
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use rialto_text::hex;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use sha2::{Digest as _, Sha256};
+
+use crate::Passed;
+
+
+/// Name of the manifest's file.
+pub const MANIFEST: &str = "manifest.json";
+
+/// The name of the reporter's file, in the directory of the logs.
+pub const REPORTED_FILE: &str = "reported";
+
+/// The parts of both logs in an archived day or in the reporter's database.
+#[derive(Debug, Deserialize)]
+pub struct Summary {
+    pub events: Part,
+    pub commands: Part,
+    /// The files of an archived day.
+    #[serde(default)]
+    pub files: Vec<Entry>,
+}
+
+/// Consecutive records of a log.
+#[derive(Debug, Deserialize)]
+pub struct Part {
+    /// Zero in the reporter's file.
+    #[serde(default)]
+    pub first_sequence: u64,
+    pub last_sequence: u64,
+    /// Position of the frame with the last record.
+    pub sealed_below: u64,
+    /// The chain hash after that frame.
+    pub hash_after: String,
+}
+
+/// A file of an archived day.
+#[derive(Debug, Deserialize)]
+pub struct Entry {
+    pub name: String,
+    pub rows: u64,
+}
+
+/// A manifest as its file contains it.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Sealed<M> {
+    pub manifest: M,
+    /// SHA-256 of the manifest's text, without the two spaces by which the file indents it.
+    sha256: String,
+}
+
+impl<M: DeserializeOwned> Sealed<M> {
+    /// Parses a file without checking its hash.
+    ///
+    /// # Errors
+    /// The text of the parser's error.
+    pub fn parse(file: &[u8]) -> Result<Self, String> {
+        serde_json::from_slice(file).map_err(|error| error.to_string())
+    }
+
+    /// Returns the manifest if its hash matches `file`, from which it was parsed.
+    ///
+    /// # Errors
+    /// A description of the damage.
+    pub fn checked(self, file: &[u8]) -> Result<M, String> {
+        let text = String::from_utf8_lossy(file);
+        let rest = text.strip_prefix("{\n  \"manifest\": ");
+        let (body, _) =
+            rest.and_then(|rest| rest.rsplit_once(",\n")).ok_or("its layout was changed")?;
+        if hex::encode(&Sha256::digest(body.replace("\n  ", "\n"))) == self.sha256 {
+            Ok(self.manifest)
+        } else {
+            Err(WRONG_HASH.to_owned())
+        }
+    }
+}
+
+/// Describes a file that differs from what [`seal`] returned.
+pub const WRONG_HASH: &str = "its SHA-256 does not match its text";
+
+/// The file of a manifest.
+///
+/// # Panics
+/// If `manifest` has no form in JSON.
+#[must_use]
+pub fn seal(manifest: &impl Serialize) -> Vec<u8> {
+    let sha256 = hex::encode(&Sha256::digest(serde_json::to_vec_pretty(manifest).expect("plain fields")));
+    let mut file = serde_json::to_vec_pretty(&Sealed { manifest, sha256 }).expect("plain fields");
+    file.push(b'\n');
+    file
+}
+
+/// A path that cannot be read, and the error of the operating system.
+pub type Unreadable = (PathBuf, io::Error);
+
+/// The path and the bytes of the manifest of each finished day in `archive`, in no order.
+///
+/// # Errors
+/// If the directory or a manifest cannot be read.
+pub fn manifests(archive: &Path) -> Result<Vec<(PathBuf, Vec<u8>)>, Unreadable> {
+    let failed = |error| (archive.to_owned(), error);
+    let mut found = Vec::new();
+    for entry in fs::read_dir(archive).map_err(failed)? {
+        let entry = entry.map_err(failed)?;
+        if entry.file_name().to_string_lossy().starts_with('.') {
+            // An unfinished day, which gets its final name last.
+            continue;
+        }
+        let path = entry.path().join(MANIFEST);
+        match fs::read(&path) {
+            Ok(file) => found.push((path, file)),
+            Err(e) if matches!(e.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {}
+            Err(error) => return Err((path, error)),
+        }
+    }
+    Ok(found)
+}
+
+/// The text of the reporter's file: for the event log and the command log, the last record in the
+/// database, and its frame.
+#[must_use]
+pub fn reported_text(events: (u64, Passed), commands: (u64, Passed)) -> String {
+    let part = |(last_sequence, (frame, hash)): (u64, Passed)| {
+        json!({
+            "last_sequence": last_sequence,
+            "sealed_below": frame.0,
+            "hash_after": format!("{hash:016x}"),
+        })
+    };
+    json!({ "events": part(events), "commands": part(commands) }).to_string()
+}
