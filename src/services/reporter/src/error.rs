@@ -1,4 +1,4 @@
-//! Errors of the reporter and of questions.
+//! Errors of the reporter and of queries.
 //!
 //! Each message names the file or database, the problem and the remedy.
 
@@ -10,7 +10,7 @@ use rialto_event_store::{StoreError, WalkError};
 
 use crate::{Location, LocationError, SealError};
 
-/// Why events cannot be stored, or a question cannot be answered.
+/// Why events cannot be stored, or a query cannot be answered.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ReportError {
@@ -110,7 +110,7 @@ pub enum ReportError {
         /// The newest that this program knows.
         known: i64,
     },
-    /// An earlier version of this program made the schema, and questions do not change it.
+    /// An earlier version of this program made the schema, and queries do not change it.
     #[error(
         "{database}: its schema is version {found}, older than this program's; rialto report run \
          brings it to version {known}"
@@ -120,7 +120,7 @@ pub enum ReportError {
         database: Location,
         /// The schema's version.
         found: i64,
-        /// The version that questions need.
+        /// The version that queries need.
         known: i64,
     },
     /// Another reporter writes into the database.
@@ -187,7 +187,7 @@ pub enum ReportError {
         /// The number.
         number: u64,
     },
-    /// The question does not have this filter.
+    /// The query does not have this filter.
     #[error("{option} does not belong to this question; leave it out")]
     NoSuchFilter {
         /// The option of the command line.

@@ -3,7 +3,7 @@
 //! and answers from it.
 //!
 //! `rialto report` runs this package's program, `rialto-reporter`. Programs that need the past of
-//! an exchange use this library: [`Reporter`] fills a database, [`Reports`] answers questions,
+//! an exchange use this library: [`Reporter`] fills a database, [`Reports`] answers queries,
 //! [`reconcile`] compares it with the log, and [`People`] keeps applicants.
 //!
 //! ```no_run

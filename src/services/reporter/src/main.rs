@@ -11,7 +11,7 @@ use rialto_runtime::logging::{LogArgs, fail};
 
 use self::commands::{ask, bench, people, run};
 
-/// Keeps orders, executions and balances in a database, and answers questions from it.
+/// Keeps orders, executions and balances in a database, and answers queries from it.
 #[derive(Debug, Parser)]
 #[command(name = "rialto report", version, arg_required_else_help = true)]
 struct Arguments {
@@ -60,7 +60,7 @@ enum Command {
     /// Applicants for accounts: list them, read or erase their personal data, record decisions.
     #[command(subcommand)]
     People(people::Command),
-    /// Measure how fast events are stored in a database, and how fast it answers questions.
+    /// Measure how fast events are stored in a database, and how fast it answers queries.
     Bench(bench::Args),
 }
 

@@ -1,4 +1,4 @@
-//! Questions, the views that answer them, and filters.
+//! Queries, the views that answer them, and filters.
 
 use std::fmt::Write as _;
 
@@ -6,7 +6,7 @@ use rialto_protocol::types::Date;
 
 use crate::answer::Value;
 
-/// A question. The view `report_` with its name answers it.
+/// A query. The view `report_` with its name answers it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Question {
     /// Orders, with their executed shares and their state.
@@ -58,7 +58,7 @@ pub(crate) struct Span {
     pub(crate) events: (i64, i64),
 }
 
-/// A question in SQL, with its parameters.
+/// A query in SQL, with its parameters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Statement {
     pub(crate) text: String,
@@ -103,7 +103,7 @@ impl Question {
         View { name, sequence, account, has_symbol }
     }
 
-    /// The option of the filter that this question does not have, if there is one.
+    /// The option of the filter that this query does not have, if there is one.
     pub(crate) fn misses(self, filter: &Filter) -> Option<&'static str> {
         let view = self.view();
         match filter {

@@ -75,7 +75,7 @@ pub(crate) fn keys() -> impl Iterator<Item = (&'static str, &'static str)> {
     })
 }
 
-/// An index for questions.
+/// An index for queries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Index {
     pub(crate) name: &'static str,

@@ -1,5 +1,5 @@
 //! The benchmark: how fast a log is stored in a database, and how fast the database answers
-//! questions.
+//! queries.
 
 mod market;
 
@@ -70,7 +70,7 @@ impl Bench<'_> {
         drop(reporter);
         let bytes = fs::metadata(self.directory.join("report.db")).map_or(0, |file| file.len());
 
-        say("questions are asked");
+        say("queries are timed");
         let questions = questions(database)?;
         let differences = if self.reconciles {
             say("the database is reconciled");
@@ -135,7 +135,7 @@ fn sizes(database: &Location) -> Result<Json, ReportError> {
     Ok(Json::Array(sizes))
 }
 
-/// The time that each question takes, in milliseconds: the fastest of three runs.
+/// The time that each query takes, in milliseconds: the fastest of three runs.
 fn questions(database: &Location) -> Result<Json, ReportError> {
     const ACCOUNT: Option<u32> = Some(4_711);
     let mut reports = Reports::open(database)?;

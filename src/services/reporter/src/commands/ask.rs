@@ -1,4 +1,4 @@
-//! The commands that answer questions.
+//! The commands that answer queries.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -9,7 +9,7 @@ use rialto_reporter::{Exported, Filter, Location, Question, Reconciled, ReportEr
 use super::output::{Format, Output, write_value};
 use super::{DATABASE, say};
 
-/// Arguments of a question.
+/// Arguments of a query.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
@@ -121,7 +121,7 @@ struct Days {
     to: Option<Date>,
 }
 
-/// Answers a question.
+/// Answers a query.
 pub(crate) fn run(question: Question, args: &Args) -> Result<(), ReportError> {
     let Args { from, account, symbol, days, limit, before } = args;
     let filter = Filter {

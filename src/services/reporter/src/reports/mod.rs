@@ -14,7 +14,7 @@ use crate::question::{Filter, Question, Span, Statement};
 use crate::store::{See, Store};
 use crate::{Location, ReportError};
 
-/// The database of a reporter, opened for questions. The reporter may write to it meanwhile.
+/// The database of a reporter, opened for queries. The reporter may write to it meanwhile.
 #[derive(Debug)]
 pub struct Reports {
     database: Store,
@@ -29,7 +29,7 @@ impl Reports {
         Ok(Self { database: Store::open_to_read(database)? })
     }
 
-    /// Answers a question: passes each row to `see`, and keeps none in memory.
+    /// Answers a query: passes each row to `see`, and keeps none in memory.
     ///
     /// # Errors
     /// [`ReportError::NoSuchFilter`], and errors of the database and of `see`.

@@ -157,7 +157,7 @@ fn known_version(found: i64, location: &Location) -> Result<i64, ReportError> {
     }
 }
 
-/// Checks that a schema has the version that questions need.
+/// Checks that a schema has the version that queries need.
 fn check_current(found: i64, location: &Location) -> Result<(), ReportError> {
     let known = crate::schema::newest();
     match found {

@@ -25,7 +25,7 @@ pub(crate) struct Sqlite {
 
 /// The time to wait for another program that has locked the file.
 const BUSY: Duration = Duration::from_secs(10);
-/// The number of statements that stay prepared: one for each table, and the latest questions.
+/// The number of statements that stay prepared: one for each table, and the latest queries.
 const STATEMENTS: usize = 64;
 /// The cache. It is this large because indexes by account are written at as many places as there
 /// are accounts.

@@ -40,7 +40,7 @@ pub(crate) struct Postgres {
 }
 
 /// From this number of events of a day on the server gets statistics, again after each doubling.
-/// Without them it answers questions by reading whole tables, until it makes some by itself.
+/// Without them it answers queries by reading whole tables, until it makes some by itself.
 const ANALYZED_FROM: u64 = 50_000;
 /// From this number of events on a batch is stored over both connections.
 const SHARED_FROM: u64 = 4_096;
@@ -250,7 +250,7 @@ impl Postgres {
         self.events.1 = ANALYZED_FROM.max(2 * self.events.0);
         let others = ["balances", "candles"].map(str::to_owned);
         let tables = partitions.into_iter().chain(others);
-        // If this fails, only questions take longer.
+        // If this fails, only queries take longer.
         let _ = self.execute_all(tables.map(|table| format!("ANALYZE {table}")).collect());
     }
 
