@@ -8,7 +8,7 @@ use rialto_archive::rows::TradeRow;
 
 use crate::exchange::Exchange;
 use crate::trading::eventful_day;
-use crate::{Scratch, rows_of};
+use crate::{Scratch, rows_of, said};
 
 /// What `hwconfig/setup.sh test` installs.
 const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/bin/python3");
@@ -27,12 +27,11 @@ fn duckdb_finds_the_same_trades() {
                    query = f\"SELECT COUNT(*), SUM(quantity), SUM(notional), MIN(symbol), \
                    CAST(MIN(time) AS DATE) FROM '{sys.argv[1]}/trades-*.parquet'\"\n\
                    print(*duckdb.sql(query).fetchall()[0])";
-    let output = Command::new(PYTHON).args(["-c", program]).arg(&archive).output().unwrap();
-    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    let (_, text) = said(Command::new(PYTHON).args(["-c", program]).arg(&archive));
 
     let trades = rows_of::<TradeRow>(&archive);
     let quantity: i64 = trades.iter().map(|trade| trade.quantity).sum();
     let notional: i64 = trades.iter().map(|trade| trade.notional).sum();
     let expected = format!("{} {quantity} {notional} ACME 2026-11-23\n", trades.len());
-    assert_eq!(said, expected);
+    assert_eq!(text, expected);
 }

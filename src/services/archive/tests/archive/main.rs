@@ -11,42 +11,22 @@ mod exchange;
 mod process;
 mod released;
 mod rows;
+mod scratch;
 mod trading;
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use rialto_archive::eod::{Outcome, archive};
 use rialto_archive::table::Row;
 use rialto_archive::{ArchiveError, Cut, Manifest, read_rows};
 
+use self::scratch::{Scratch, said, until};
+
 /// Small enough for several row groups and files of a short day.
 const SMALL: Cut = Cut { group_rows: 7, file_groups: 3 };
 
-/// A separate directory for a test, removed at the end.
-struct Scratch(PathBuf);
-
 impl Scratch {
-    fn new() -> Self {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let name = format!("rialto-archive-{}-{number}", std::process::id());
-        let path = Path::new("/dev/shm").join(name);
-        fs::create_dir_all(&path).unwrap();
-        Self(path)
-    }
-
-    /// Directory of the logs.
-    fn logs(&self) -> PathBuf {
-        self.0.join("logs")
-    }
-
-    /// Directory of the archives.
-    fn archives(&self) -> PathBuf {
-        self.0.join("archives")
-    }
-
     /// Directory of the archive of a session.
     fn archive_of(&self, session: &str) -> PathBuf {
         self.archives().join(session)
@@ -67,12 +47,6 @@ impl Scratch {
     /// Names of the entries in the directory of the archives.
     fn names(&self) -> Vec<String> {
         names_in(&self.archives())
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
     }
 }
 

@@ -1,14 +1,14 @@
 //! Tests the program: its output, and what remains after a full disk or `kill -9`.
 
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Stdio};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rialto_archive::verify;
 
-use crate::Scratch;
 use crate::exchange::Exchange;
 use crate::trading::eventful_day;
+use crate::{Scratch, said, until};
 
 fn program() -> Command {
     Command::new(env!("CARGO_BIN_EXE_rialto-archive"))
@@ -18,12 +18,6 @@ fn eod(scratch: &Scratch) -> Command {
     let mut command = program();
     command.arg("eod").arg(scratch.archives()).arg("--logs").arg(scratch.logs());
     command
-}
-
-#[track_caller]
-fn said(command: &mut Command) -> (Option<i32>, String) {
-    let Output { status, stdout, stderr } = command.output().unwrap();
-    (status.code(), String::from_utf8([stdout, stderr].concat()).unwrap())
 }
 
 #[test]
@@ -89,25 +83,28 @@ fn kill_9_at_any_moment_leaves_a_complete_archive_or_none() {
     exchange.end_day();
     let partial = scratch.archives().join(".partial-2611230001");
     let mut cut_short = 0;
-    for attempt in 0..12 {
+    let whole = scratch.archive_of("2611230001");
+    until("a run was cut short, and one ended or twelve were cut short", || {
         let mut child = eod(&scratch).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-        let given_up = Instant::now() + Duration::from_mins(1);
-        while !partial.exists() && child.try_wait().unwrap().is_none() {
-            assert!(Instant::now() < given_up, "the program neither writes nor ends");
-            thread::sleep(Duration::from_millis(1));
-        }
-        thread::sleep(Duration::from_millis(attempt * 40));
+        until("the program writes or ends", || {
+            partial.exists() || child.try_wait().unwrap().is_some()
+        });
+        thread::sleep(Duration::from_millis(cut_short * 40));
         child.kill().unwrap();
         child.wait().unwrap();
-        if scratch.archive_of("2611230001").exists() {
-            verify(&scratch.archive_of("2611230001")).unwrap();
-            break;
+        if !whole.exists() {
+            cut_short += 1;
+            return cut_short == 12;
         }
-        cut_short += 1;
-    }
-    assert!(cut_short > 0);
+        verify(&whole).unwrap();
+        if cut_short == 0 {
+            // On a busy host even the first kill can come too late.
+            std::fs::remove_dir_all(&whole).unwrap();
+        }
+        cut_short > 0
+    });
     let (status, text) = said(&mut eod(&scratch));
     assert_eq!(status, Some(0), "{text}");
     assert_eq!(scratch.names(), ["2611230001"]);
-    verify(&scratch.archive_of("2611230001")).unwrap();
+    verify(&whole).unwrap();
 }

@@ -3,8 +3,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Stdio;
-use std::thread;
 use std::time::Duration;
 
 use rialto_archive::eod::archive;
@@ -13,9 +11,9 @@ use rialto_reporter::{Location, Reporter};
 use rusqlite::Connection;
 
 use crate::exchange::{Exchange, day_end};
-use crate::process::{address, run, said};
+use crate::process::{address, kill_repeatedly, run};
 use crate::trading::eventful_day;
-use crate::{Scratch, catch_up};
+use crate::{Scratch, catch_up, said};
 
 /// Some thousand records in a file, so that a day has several.
 const CUT: Cut = Cut { group_rows: 1_000, file_groups: 5 };
@@ -80,7 +78,7 @@ fn catch_up_with(archive: Option<&Path>, scratch: &Scratch, database: &Location)
 fn what_the_node_has_removed_comes_from_the_archive() {
     let scratch = Scratch::new();
     let [whole, behind, new, killed] = ["whole", "behind", "new", "killed"]
-        .map(|name| Location::File(scratch.0.join(format!("{name}.db"))));
+        .map(|name| Location::File(scratch.join(&format!("{name}.db"))));
     let exchange = traded(&scratch, |day| {
         // This database is never late.
         catch_up(&scratch, &whole);
@@ -103,16 +101,9 @@ fn what_the_node_has_removed_comes_from_the_archive() {
         assert_equal(database, &whole);
     }
     // Killed at random moments, on both sides of the border.
-    let mut delay = 7_u64;
-    for _ in 0..15 {
-        let mut command = run(&scratch, &address(&killed));
-        command.arg("--archive").arg(scratch.archives());
-        let mut child = command.stderr(Stdio::null()).spawn().unwrap();
-        delay = delay * 37 % 101;
-        thread::sleep(Duration::from_millis(delay * 4));
-        child.kill().unwrap();
-        child.wait().unwrap();
-    }
+    let mut command = run(&scratch, &address(&killed));
+    command.arg("--archive").arg(scratch.archives());
+    kill_repeatedly(&mut command, 15, Duration::from_millis(4));
     catch_up_with(Some(&scratch.archives()), &scratch, &killed);
     assert_equal(&killed, &whole);
 }
@@ -134,7 +125,7 @@ fn a_day_that_is_missing_or_damaged_in_the_archive_is_named() {
     assert_eq!(status, Some(1));
     assert!(text.contains("2611230001") && text.contains("rialto archive verify"), "{text}");
     fs::write(&path, whole).unwrap();
-    let away = scratch.0.join("away");
+    let away = scratch.join("away");
     fs::rename(&first, &away).unwrap();
     let (status, text) = once();
     assert_eq!(status, Some(1));

@@ -4,6 +4,8 @@
 
 #[path = "../../../archive/tests/archive/exchange.rs"]
 mod exchange;
+#[path = "../../../archive/tests/archive/scratch.rs"]
+mod scratch;
 #[path = "../../../archive/tests/archive/trading.rs"]
 mod trading;
 
@@ -17,47 +19,17 @@ mod regulators;
 mod schema;
 mod server;
 
-use std::fs;
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
-
 use rialto_reporter::{
     Filter, Location, Question, Reconciled, Record, ReportError, Reporter, Reports, reconcile,
 };
 use serde_json::Value as Json;
 
-/// A separate directory for a test, removed at the end.
-struct Scratch(PathBuf);
+use self::scratch::{Scratch, said, until};
 
 impl Scratch {
-    fn new() -> Self {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let name = format!("rialto-reporter-{}-{number}", std::process::id());
-        let path = Path::new("/dev/shm").join(name);
-        fs::create_dir_all(&path).unwrap();
-        Self(path)
-    }
-
-    /// Directory of the logs.
-    fn logs(&self) -> PathBuf {
-        self.0.join("logs")
-    }
-
-    /// Directory of archived days.
-    fn archives(&self) -> PathBuf {
-        self.0.join("archives")
-    }
-
     /// A SQLite database.
     fn file(&self) -> Location {
-        Location::File(self.0.join("report.db"))
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
+        Location::File(self.join("report.db"))
     }
 }
 
@@ -81,7 +53,7 @@ fn rows<T>(answer: impl FnOnce(See<'_>) -> Result<T, ReportError>) -> Vec<Json> 
 /// Receives the rows of an answer.
 type See<'a> = &'a mut dyn FnMut(&Record<'_>) -> Result<(), ReportError>;
 
-/// The rows that answer a question.
+/// The rows that answer a query.
 fn ask(database: &Location, question: Question, filter: &Filter) -> Vec<Json> {
     rows(|see| Reports::open(database)?.ask(question, filter, see))
 }

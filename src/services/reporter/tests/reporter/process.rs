@@ -1,16 +1,16 @@
 //! Tests the program: killed at any moment, with a server that crashes, and with bad input.
 
 use std::fs;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rialto_reporter::{Filter, Location, Question, Reports};
 
 use crate::exchange::Exchange;
 use crate::server::Server;
 use crate::trading::eventful_day;
-use crate::{Scratch, ask, catch_up, reconciled};
+use crate::{Scratch, ask, catch_up, reconciled, said, until};
 
 pub(crate) fn program() -> Command {
     Command::new(env!("CARGO_BIN_EXE_rialto-reporter"))
@@ -36,13 +36,17 @@ pub(crate) fn address(database: &Location) -> String {
     }
 }
 
-#[track_caller]
-pub(crate) fn said(command: &mut Command) -> (Option<i32>, String) {
-    let Output { status, stdout, stderr } = command.output().unwrap();
-    (status.code(), String::from_utf8([stdout, stderr].concat()).unwrap())
+/// Starts a program repeatedly, and kills it after pseudo-random delays of up to 100 times `unit`.
+pub(crate) fn kill_repeatedly(command: &mut Command, times: u32, unit: Duration) {
+    let mut delay = 7;
+    for _ in 0..times {
+        let _killed = Running(command.stderr(Stdio::null()).spawn().unwrap());
+        delay = delay * 37 % 101;
+        thread::sleep(unit * delay);
+    }
 }
 
-/// The number of rows in the answer to each question.
+/// The number of rows in the answer to each query.
 fn count(database: &Location) -> [usize; 4] {
     let questions = [Question::Orders, Question::Executions, Question::Trades, Question::Rejects];
     questions.map(|question| ask(database, question, &Filter::default()).len())
@@ -55,15 +59,7 @@ fn survives_kills(database: &Location, orders: u32) {
     let mut exchange = Exchange::new(&scratch.logs());
     eventful_day(&mut exchange, orders);
     exchange.end_day();
-    let mut delay = 7_u64;
-    for _ in 0..30 {
-        let mut command = run(&scratch, &address(database));
-        let mut child = command.stderr(Stdio::null()).spawn().unwrap();
-        delay = delay * 37 % 101;
-        thread::sleep(Duration::from_millis(delay * 3));
-        child.kill().unwrap();
-        child.wait().unwrap();
-    }
+    kill_repeatedly(&mut run(&scratch, &address(database)), 30, Duration::from_millis(3));
     let (status, text) = said(run(&scratch, &address(database)).arg("--once"));
     assert_eq!(status, Some(0), "{text}");
 
@@ -101,19 +97,14 @@ fn a_server_that_crashes_and_comes_back_has_everything_once() {
         server.begin();
     }
     exchange.end_day();
-    let given_up = Instant::now() + Duration::from_mins(1);
-    let has_all = || {
+    until("the reporter has the end of the day", || {
+        assert!(reporter.0.try_wait().unwrap().is_none(), "the reporter ended");
         // The first reporter makes the tables.
         Reports::open(&database).is_ok()
             && ask(&database, Question::Audit, &Filter::default())
                 .last()
                 .is_some_and(|row| row["action"] == "DayEnded")
-    };
-    while !has_all() {
-        assert!(Instant::now() < given_up, "the reporter does not come back");
-        assert!(reporter.0.try_wait().unwrap().is_none(), "the reporter ended");
-        thread::sleep(Duration::from_millis(50));
-    }
+    });
     let done = reconciled(&scratch, &database);
     assert_eq!(done.differences, 0);
 }
@@ -157,12 +148,12 @@ fn bad_input_is_refused_with_its_remedy_and_changes_nothing() {
     assert!(text.contains("give this exchange a database of its own"), "{text}");
 
     // A file that is none of ours, and one that is no database.
-    let notes = scratch.0.join("notes.db");
+    let notes = scratch.join("notes.db");
     rusqlite::Connection::open(&notes).unwrap().execute_batch("CREATE TABLE notes (a)").unwrap();
     let (status, text) = once(&scratch, &notes.display().to_string());
     assert_eq!(status, Some(1));
     assert!(text.contains("holds something else than a reporter's tables"), "{text}");
-    let words = scratch.0.join("words");
+    let words = scratch.join("words");
     fs::write(&words, "Not a database, but a text that is long enough to be one. ".repeat(20))
         .unwrap();
     let (status, text) = once(&scratch, &words.display().to_string());
@@ -200,7 +191,7 @@ fn a_full_disk_is_waited_out() {
     let mut exchange = Exchange::new(&scratch.logs());
     eventful_day(&mut exchange, 5_000);
     exchange.end_day();
-    let small = scratch.0.join("small");
+    let small = scratch.join("small");
     fs::create_dir(&small).unwrap();
     // Runs in a separate mount namespace: the file system is too small at first, and grows while
     // the reporter waits.
@@ -209,15 +200,15 @@ fn a_full_disk_is_waited_out() {
                   8; sleep 0.05; done; mount -o remount,size=200m \"$small\"; \
                   until grep -q 'has all events' \"$said\"; do kill -0 $reporter || exit 7; sleep \
                   0.05; done; kill $reporter; cp \"$small\"/report.db* \"$saved\"";
-    let saved = scratch.0.join("saved");
+    let saved = scratch.join("saved");
     fs::create_dir(&saved).unwrap();
     let reporter = run(&scratch, &small.join("report.db").display().to_string());
     let mut command = Command::new("unshare");
     command.args(["--mount", "--map-root-user", "sh", "-c", script, "sh"]).arg(&small);
     command.arg(reporter.get_program()).args(reporter.get_args());
-    command.env("small", &small).env("saved", &saved).env("said", scratch.0.join("said"));
+    command.env("small", &small).env("saved", &saved).env("said", scratch.join("said"));
     let (status, text) = said(&mut command);
-    let its_words = fs::read_to_string(scratch.0.join("said")).unwrap_or_default();
+    let its_words = fs::read_to_string(scratch.join("said")).unwrap_or_default();
     assert_eq!(status, Some(0), "{text}{its_words}");
     let database = Location::File(saved.join("report.db"));
     let done = reconciled(&scratch, &database);
@@ -252,11 +243,11 @@ fn the_bench_makes_a_day_that_agrees_with_the_engine_to_the_last_unit() {
     let scratch = Scratch::new();
     let mut command = program();
     command.args(["bench", "--json", "--reconcile", "--events", "190000", "--dir"]);
-    let output = command.arg(scratch.0.join("bench")).output().unwrap();
+    let output = command.arg(scratch.join("bench")).output().unwrap();
     let measured: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(measured["differences"], 0, "{measured}");
     assert!(measured["orders"].as_u64().unwrap() > 10_000, "{measured}");
-    assert!(!scratch.0.join("bench").exists());
+    assert!(!scratch.join("bench").exists());
 }
 
 #[test]
@@ -277,12 +268,14 @@ fn each_day_is_reconciled_at_its_end_and_the_node_keeps_its_logs_until_then() {
     };
     let has_stored = |exchange: &Exchange| {
         let trades = exchange.trades().len();
-        until(|| Reports::open(&database).is_ok() && count(&database)[2] == trades);
+        until("all trades are stored", || {
+            Reports::open(&database).is_ok() && count(&database)[2] == trades
+        });
     };
     has_stored(&exchange);
     assert!(!reported.exists(), "the node keeps all logs of an open day");
     exchange.end_day();
-    until(|| reported.exists());
+    until("the day is reported", || reported.exists());
     let (days, compared, differences): (i64, i64, i64) = reconciled().unwrap();
     assert_eq!((days, differences), (1, 0));
     assert!(compared > 500, "{compared}");
@@ -297,17 +290,7 @@ fn each_day_is_reconciled_at_its_end_and_the_node_keeps_its_logs_until_then() {
                  (SELECT MAX(match_number) FROM trades)";
     assert_eq!(connection.execute(plant, []).unwrap(), 1);
     exchange.end_day();
-    until(|| reconciled().unwrap().0 == 2);
+    until("both days are reconciled", || reconciled().unwrap().0 == 2);
     assert!(reconciled().unwrap().2 > 0);
     assert_eq!(fs::read(&reported).unwrap(), told);
-}
-
-/// Waits for something that another process does.
-#[track_caller]
-fn until(mut has_happened: impl FnMut() -> bool) {
-    let given_up = Instant::now() + Duration::from_mins(2);
-    while !has_happened() {
-        assert!(Instant::now() < given_up, "it does not happen");
-        thread::sleep(Duration::from_millis(20));
-    }
 }

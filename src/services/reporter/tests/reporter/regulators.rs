@@ -10,10 +10,10 @@ use rusqlite::Connection;
 use serde_json::Value as Json;
 
 use crate::exchange::Exchange;
-use crate::process::{address, program, said};
+use crate::process::{address, program};
 use crate::server::Server;
 use crate::trading::{amend_some, day_of_order_types, eventful_day};
-use crate::{Scratch, ask, catch_up};
+use crate::{Scratch, ask, catch_up, said};
 
 /// The events of each file, by the name of their type.
 fn events(directory: &Path) -> BTreeMap<String, Vec<Json>> {
@@ -42,7 +42,7 @@ fn a_day_is_exported_completely_and_equally_from_both_databases() {
     let databases = [scratch.file(), server.database("regulators")];
     let exports = databases.each_ref().map(|database| {
         catch_up(&scratch, database);
-        let directory = scratch.0.join("out");
+        let directory = scratch.join("out");
         let files = export_day(database, "2026-11-23".parse().unwrap(), &directory).unwrap();
         let found = events(&directory);
         assert_eq!(files.len(), found.len());
@@ -50,7 +50,7 @@ fn a_day_is_exported_completely_and_equally_from_both_databases() {
             assert_eq!(fs::read_to_string(&file.path).unwrap().lines().count() as u64, file.events);
         }
         // The second day has every type of order; its chains are complete too.
-        export_day(database, "2026-11-24".parse().unwrap(), &scratch.0.join("second")).unwrap();
+        export_day(database, "2026-11-24".parse().unwrap(), &scratch.join("second")).unwrap();
         fs::remove_dir_all(directory).unwrap();
         found
     });
@@ -97,7 +97,7 @@ fn a_gap_in_the_events_of_an_order_stops_the_export_and_is_named() {
     let scratch = Scratch::new();
     let mut exchange = Exchange::new(&scratch.logs());
     eventful_day(&mut exchange, 300);
-    let (database, out) = (scratch.file(), scratch.0.join("out"));
+    let (database, out) = (scratch.file(), scratch.join("out"));
     let export = || {
         let mut command = program();
         command.args(["regulators", "--date", "2026-11-23", "--database", &address(&database)]);

@@ -4,22 +4,20 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt as _, chown};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
-use std::thread;
-use std::time::{Duration, Instant};
 
 use rialto_reporter::Location;
+use tempfile::TempDir;
+
+use crate::until;
 
 pub(crate) struct Server {
-    directory: PathBuf,
+    directory: TempDir,
     process: Option<Child>,
 }
 
 impl Server {
     pub(crate) fn start() -> Self {
-        let name = format!("rialto-pg-{}-{:?}", std::process::id(), thread::current().id());
-        let name: String = name.chars().filter(|c| !matches!(c, '(' | ')')).collect();
-        let directory = std::env::temp_dir().join(name);
-        fs::create_dir_all(&directory).unwrap();
+        let directory = TempDir::with_prefix("rialto-pg-").unwrap();
         if let Some((user, group)) = other_user() {
             chown(&directory, Some(user), Some(group)).unwrap();
         }
@@ -28,7 +26,7 @@ impl Server {
             .command("initdb")
             .args(["--auth=trust", "--username=reporter", "--encoding=UTF8", "--locale=C"])
             .args(["--no-sync", "-D"])
-            .arg(server.directory.join("data"))
+            .arg(server.directory.path().join("data"))
             .stdout(Stdio::null())
             .status();
         assert!(made.unwrap().success(), "initdb failed");
@@ -38,26 +36,22 @@ impl Server {
 
     /// Starts the server, again if it was stopped.
     pub(crate) fn begin(&mut self) {
-        let sockets = format!("unix_socket_directories={}", self.directory.display());
+        let sockets = format!("unix_socket_directories={}", self.directory.path().display());
         let mut command = self.command("postgres");
-        command.arg("-D").arg(self.directory.join("data"));
+        command.arg("-D").arg(self.directory.path().join("data"));
         // No network at all; and what a test writes need not survive the machine.
         for setting in ["listen_addresses=", &sockets, "fsync=off"] {
             command.args(["-c", setting]);
         }
-        let log = fs::File::create(self.directory.join("log")).unwrap();
+        let log = fs::File::create(self.directory.path().join("log")).unwrap();
         self.process = Some(command.stderr(log).stdout(Stdio::null()).spawn().unwrap());
-        let given_up = Instant::now() + Duration::from_mins(1);
-        while postgres::Config::connect(&self.config("postgres"), postgres::NoTls).is_err() {
-            assert!(Instant::now() < given_up, "the server does not start");
-            thread::sleep(Duration::from_millis(20));
-        }
+        until("PostgreSQL starts", || self.config("postgres").connect(postgres::NoTls).is_ok());
     }
 
     /// Stops the server as in a crash: connections end, and open transactions are lost.
     pub(crate) fn crash(&mut self) {
         if let Some(mut process) = self.process.take() {
-            let data = self.directory.join("data");
+            let data = self.directory.path().join("data");
             let mut stop = self.command("pg_ctl");
             stop.args(["stop", "-m", "immediate", "-D"]).arg(data).stdout(Stdio::null());
             assert!(stop.status().unwrap().success());
@@ -98,7 +92,6 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         self.crash();
-        let _ = fs::remove_dir_all(&self.directory);
     }
 }
 
