@@ -4,6 +4,7 @@
 mod archive;
 mod checkout;
 mod demo;
+mod order_terms;
 mod readme;
 mod simulation;
 mod tutorial;
