@@ -16,7 +16,6 @@ use sha2::{Digest as _, Sha256};
 
 use crate::Passed;
 
-
 /// Name of the manifest's file.
 pub const MANIFEST: &str = "manifest.json";
 
@@ -96,7 +95,8 @@ pub const WRONG_HASH: &str = "its SHA-256 does not match its text";
 /// If `manifest` has no form in JSON.
 #[must_use]
 pub fn seal(manifest: &impl Serialize) -> Vec<u8> {
-    let sha256 = hex::encode(&Sha256::digest(serde_json::to_vec_pretty(manifest).expect("plain fields")));
+    let sha256 =
+        hex::encode(&Sha256::digest(serde_json::to_vec_pretty(manifest).expect("plain fields")));
     let mut file = serde_json::to_vec_pretty(&Sealed { manifest, sha256 }).expect("plain fields");
     file.push(b'\n');
     file

@@ -1,7 +1,7 @@
 //! Answers: rows of a database, and their form for people and for programs.
 
-use rialto_config::decimal;
 use rialto_protocol::types::{Date, Nanos, Price};
+use rialto_text::decimal;
 use serde_json::{Map, Value as Json};
 
 /// A value of an answer. None is ever null: what is absent is 0, or empty text.

@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use rialto_config::decimal;
 use rialto_protocol::types::{Nanos, Price};
+use rialto_text::decimal;
 use serde_json::Value as Json;
 
 use super::Day;
