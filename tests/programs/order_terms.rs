@@ -39,7 +39,7 @@ const PLACES: &[(&str, &str, &[&str])] = &[
     ),
     (
         "the fast path",
-        "engine/order_manager/plain.rs",
+        "engine/order_manager/fast_path.rs",
         &["bbo_weight cl_ord_id customer_type locate_broker orig_user_ref_num shares_located"],
     ),
     ("Accepted", "engine/trading.rs", &["orig_user_ref_num"]),
