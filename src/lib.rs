@@ -40,12 +40,5 @@ pub mod cli {
 
         /// The commit of this build, and the version of DPDK.
         pub const BUILD: &str = env!("RIALTO_BUILD");
-
-        /// Private networks with nodes and brokers in them.
-        pub mod lab {
-            pub use rialto_lab::network::cluster::Cluster;
-            pub use rialto_lab::network::site::{BackendArg, Setup, TransportArg, secrets};
-            pub use rialto_lab::network::*;
-        }
     }
 }

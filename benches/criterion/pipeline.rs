@@ -12,7 +12,6 @@
 mod pipeline;
 
 use std::hint::black_box;
-use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
@@ -200,22 +199,15 @@ fn in_batches<F: FnMut()>(iterations: u64, mut make: impl FnMut() -> F) -> Durat
 /// A log in memory, which is removed with its writer.
 struct Log {
     writer: Writer,
-    directory: PathBuf,
+    _directory: tempfile::TempDir,
 }
 
 impl Log {
     fn open() -> (Self, Reader) {
-        let name = format!("rialto-bench-log-{}", std::process::id());
-        let directory = Path::new("/dev/shm").join(name);
+        let directory = tempfile::tempdir_in("/dev/shm").unwrap();
         let options = Options::new(LogKind::Events, SEGMENT_BYTES);
-        let (writer, _) = Writer::open(&directory, options).unwrap();
+        let (writer, _) = Writer::open(&directory.path().join("log"), options).unwrap();
         let reader = writer.reader();
-        (Self { writer, directory }, reader)
-    }
-}
-
-impl Drop for Log {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.directory);
+        (Self { writer, _directory: directory }, reader)
     }
 }

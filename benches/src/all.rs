@@ -12,7 +12,7 @@ use crate::harness::figures::Figures;
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
 use crate::harness::programs::{beside, this};
-use crate::harness::scratch::Scratch;
+use crate::harness::scratch;
 use crate::others::{CLUSTER, Other, REPORT};
 
 /// Arguments of `rialto bench all`.
@@ -46,8 +46,7 @@ pub(crate) const BENCHES: [&str; 11] = [
 /// Runs the benches, and prints their results.
 pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
     let Args { options, only } = args;
-    let name = format!("rialto-bench-all-{}", std::process::id());
-    let scratch = Scratch::make(&std::env::temp_dir().join(name))?;
+    let scratch = scratch(std::env::temp_dir(), "all")?;
     let host = Host::look(&[0])?;
     let (mut json, mut seconds) = (Map::new(), Map::new());
     let (mut text, mut failed) = (Vec::new(), Vec::new());

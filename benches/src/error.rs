@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 use rialto::agent::AgentError;
 use rialto::cli::CliError;
-use rialto::cli::bench::lab::LabError;
 use rialto::client::ClientError;
 use rialto::config::ConfigError;
 use rialto::consensus::udp::UdpError;
@@ -16,6 +15,7 @@ use rialto::event_store::StoreError;
 use rialto::market_data::views::ViewError;
 #[cfg(feature = "dpdk")]
 use rialto::sys::dpdk::DpdkError;
+use rialto_lab::network::LabError;
 
 /// Errors of the benches.
 #[derive(Debug, thiserror::Error)]

@@ -5,8 +5,10 @@
 //! A module here is a bench, with its arguments, its measurements and its report. The module
 //! `harness` is what they share, and makes of each result what the user wants.
 
+// For `println!` and its like, which do not panic on a closed pipe.
 #[macro_use]
-mod harness;
+extern crate rialto_admin;
+
 mod all;
 mod api;
 mod commit;
@@ -14,6 +16,7 @@ mod engine;
 mod error;
 mod feed;
 mod fix;
+mod harness;
 mod others;
 mod page;
 mod store;
@@ -26,7 +29,7 @@ use clap::{Parser, Subcommand};
 use rialto::cli::logging::{LogArgs, fail};
 
 use error::BenchError;
-use harness::{output, programs};
+use harness::programs;
 
 /// Measures Rialto on this machine.
 #[derive(Debug, Parser)]
@@ -104,9 +107,8 @@ fn main() -> ExitCode {
         fail("rialto", error);
         return ExitCode::FAILURE;
     }
-    match run(&arguments.bench) {
-        Ok(()) if output::is_written() => ExitCode::SUCCESS,
-        Ok(()) => ExitCode::FAILURE,
+    match run(&arguments.bench).and_then(|()| Ok(rialto_admin::written().map_err(Box::new)?)) {
+        Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             fail("rialto", error);
             ExitCode::FAILURE
@@ -160,8 +162,7 @@ mod tests {
         let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         let pages = pages.map(|page| fs::read_to_string(root.join(page)).unwrap());
         // The results that some of them read.
-        let name = format!("rialto-bench-before-{}.json", std::process::id());
-        let before = std::env::temp_dir().join(name);
+        let before = tempfile::NamedTempFile::new().unwrap().into_temp_path();
         let figure = Figure::lower([1.0]);
         fs::write(&before, json!({ "figures": { "a_ns": figure } }).to_string()).unwrap();
         let mut count = 0;
@@ -181,7 +182,6 @@ mod tests {
         fs::write(&before, "{}").unwrap();
         let line = ["rialto-bench", "wire", "--compare", before.to_str().unwrap()];
         let refused = Arguments::try_parse_from(line).unwrap_err().to_string();
-        fs::remove_file(before).unwrap();
         assert!(refused.contains("a result without figures"), "{refused}");
     }
 }

@@ -14,7 +14,7 @@ use crate::harness::figures::{Better, Figure, Figures};
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
 use crate::harness::programs::{beside, said};
-use crate::harness::scratch::Scratch;
+use crate::harness::scratch;
 
 /// The bench of another program.
 #[derive(Debug)]
@@ -102,8 +102,7 @@ impl Other {
     /// Runs the program, and returns its JSON object. Without arguments of the user, its files are
     /// in a directory that is removed afterwards.
     fn result(&self, mut command: Command, is_alone: bool) -> Result<Value, BenchError> {
-        let name = format!("rialto-bench-{}-{}", self.program, std::process::id());
-        let scratch = Scratch::make(&env::temp_dir().join(name))?;
+        let scratch = scratch(env::temp_dir(), self.program)?;
         if is_alone {
             command.current_dir(scratch.path());
         }

@@ -1,14 +1,14 @@
-//! `rialto bench training`: what `make dist` lets the programs do to count what they do most often.
-//! Writes the logs of a made day for `rialto log replay`, and runs the books and the engine.
+//! `rialto bench training`: the training run of `make dist` for profile-guided optimisation (PGO).
+//! Writes the logs of a synthetic day for `rialto log replay`, and runs the books and the engine.
 //!
-//! The day is another one than those that the benches measure: other numbers of instruments, firms
+//! The day differs from those that the benches measure: other numbers of instruments, firms
 //! and accounts, shorter books, smaller frames, and other random numbers.
 
 use std::path::{Path, PathBuf};
 
-use rialto::cli::bench::engine::{Appender, Crowd, Log, OurBooks, Workload, apply, run_once};
 use rialto::engine::{Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto::event_store::{LogKind, Options, Writer};
+use rialto_lab::workloads::{Appender, Crowd, Log, OurBooks, Workload, apply, run_once};
 
 use crate::error::BenchError;
 

@@ -142,28 +142,10 @@ mod tests {
 
     use super::super::Config;
     use super::*;
+    use crate::tests::MINIMAL;
 
     fn parse(recovery: &str) -> Result<Recovery, String> {
-        let text = format!(
-            r#"
-            [node]
-            id = 1
-            name = "n"
-            [logs]
-            directory = "logs"
-            [control]
-            directory = "control"
-            [order_entry]
-            backend = "kernel"
-            listen = "127.0.0.1:0"
-            allow = ["127.0.0.0/8"]
-            [feed]
-            group = "239.9.9.9:9100"
-            source = "10.9.0.1"
-            price_decimals = 2
-            {recovery}
-            "#
-        );
+        let text = format!("{MINIMAL}source = \"10.9.0.1\"\nprice_decimals = 2\n{recovery}");
         let config =
             Config::parse(Path::new("node.toml"), &text).map_err(|error| error.to_string())?;
         Ok(config.recovery().expect("it has the table").clone())

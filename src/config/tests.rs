@@ -10,7 +10,7 @@ use super::*;
 
 const EXAMPLE: &str = include_str!("../../hwconfig/demo.toml");
 
-const MINIMAL: &str = r#"
+pub(crate) const MINIMAL: &str = r#"
     [node]
     id = 1
     name = "n"

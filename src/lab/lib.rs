@@ -13,6 +13,8 @@ extern crate rialto_admin;
 pub mod demo;
 pub mod drill;
 pub mod network;
+mod rng;
+pub mod scratch;
 pub mod sim;
 pub mod soak;
 pub mod workloads;

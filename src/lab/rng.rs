@@ -1,19 +1,27 @@
-//! Pseudorandom choices from a seed. An equal seed gives equal choices, because neither a clock nor
-//! system randomness is used.
+//! The lab's RNG. A seed gives the same choices in every run and release, so the simulator, the
+//! workloads and the demo each keep their own way of reducing a number to a range.
 
 use rialto_protocol::types::Nanos;
 
-/// A generator of pseudorandom numbers (`SplitMix64`).
-#[derive(Clone, Debug)]
-pub(super) struct Chance(u64);
+const GOLDEN: u64 = 0x9E37_79B9_7F4A_7C15;
 
-impl Chance {
-    pub(super) const fn new(seed: u64) -> Self {
+/// Hashes two numbers: every bit of the result depends on every bit of both.
+pub(crate) const fn mix(left: u64, right: u64) -> u64 {
+    Rng(left.wrapping_add(right.wrapping_mul(GOLDEN))).next()
+}
+
+/// The `SplitMix64` generator of Steele, Lea and Flood.
+#[derive(Clone, Debug)]
+pub(crate) struct Rng(u64);
+
+impl Rng {
+    pub(crate) const fn new(seed: u64) -> Self {
         Self(seed)
     }
 
-    pub(super) const fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
+    #[inline]
+    pub(crate) const fn next(&mut self) -> u64 {
+        self.0 = self.0.wrapping_add(GOLDEN);
         let mut mixed = self.0;
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
         mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
@@ -21,27 +29,39 @@ impl Chance {
     }
 
     /// A number below `end`, which must not be zero.
-    pub(super) const fn below(&mut self, end: u64) -> u64 {
+    pub(crate) const fn below(&mut self, end: u64) -> u64 {
         self.next() % end
     }
 
+    /// A number below `end` without a division, for the workloads. The bias is at most 2^-32.
+    #[inline]
+    pub(crate) const fn scaled_below(&mut self, end: u64) -> u64 {
+        ((self.next() >> 32) * end) >> 32
+    }
+
+    /// A number below `end`, hashed with `end`, for the demo and the soak.
+    pub(crate) const fn mixed_below(&mut self, end: u64) -> u64 {
+        self.0 = self.0.wrapping_add(GOLDEN);
+        mix(self.0, end) % end
+    }
+
     /// A number from `low` to `high`.
-    pub(super) const fn between(&mut self, low: u64, high: u64) -> u64 {
+    pub(crate) const fn between(&mut self, low: u64, high: u64) -> u64 {
         low + self.below(high - low + 1)
     }
 
     /// A duration from `low` to `high` milliseconds.
-    pub(super) const fn millis(&mut self, low: u64, high: u64) -> Nanos {
+    pub(crate) const fn millis(&mut self, low: u64, high: u64) -> Nanos {
         Nanos::from_micros(self.between(low * 1000, high * 1000))
     }
 
     /// Returns `true` with a probability of `often` in a thousand.
-    pub(super) const fn permille(&mut self, often: u64) -> bool {
+    pub(crate) const fn permille(&mut self, often: u64) -> bool {
         self.below(1000) < often
     }
 
     /// One of the values in `from`.
-    pub(super) fn pick<T: Copy>(&mut self, from: &[T]) -> T {
+    pub(crate) fn pick<T: Copy>(&mut self, from: &[T]) -> T {
         from[usize::try_from(self.below(from.len() as u64)).expect("below a length")]
     }
 }

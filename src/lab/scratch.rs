@@ -1,20 +1,19 @@
-//! A directory for the files of a bench. It is removed when the bench ends, also by Ctrl-C.
+//! A directory that is removed when its command ends.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::exit;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
+use std::{fs, io};
 
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::flag;
 
-use crate::error::BenchError;
-
 /// The directory, which is removed when this is dropped.
-pub(crate) struct Scratch(PathBuf);
+#[derive(Debug)]
+pub struct Scratch(PathBuf);
 
 /// The directories that exist now.
 static MADE: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
@@ -27,16 +26,18 @@ const BY_SIGNAL: i32 = 128;
 
 impl Scratch {
     /// Makes the directory.
-    pub(crate) fn make(path: &Path) -> Result<Self, BenchError> {
-        static WATCH: Once = Once::new();
-        WATCH.call_once(remove_on_signal);
-        fs::create_dir(path).map_err(BenchError::file(path))?;
+    ///
+    /// # Errors
+    /// It exists or cannot be made.
+    pub fn make(path: &Path) -> io::Result<Self> {
+        fs::create_dir(path)?;
         made().push(path.to_owned());
         Ok(Self(path.to_owned()))
     }
 
     /// The path of the directory.
-    pub(crate) fn path(&self) -> &Path {
+    #[must_use]
+    pub fn path(&self) -> &Path {
         &self.0
     }
 }
@@ -45,7 +46,7 @@ impl Drop for Scratch {
     fn drop(&mut self) {
         made().retain(|path| *path != self.0);
         if let Err(error) = fs::remove_dir_all(&self.0) {
-            eprintln!("bench: cannot remove {}: {error}", self.0.display());
+            eprintln!("rialto: cannot remove {}: {error}", self.0.display());
         }
     }
 }
@@ -55,8 +56,8 @@ fn made() -> MutexGuard<'static, Vec<PathBuf>> {
 }
 
 /// Lets the first signal remove all directories before it ends this process. If the system refuses
-/// that, they stay.
-fn remove_on_signal() {
+/// that, they stay. For commands that do not handle signals themselves; call it once.
+pub fn remove_on_signal() {
     let signal = Arc::new(AtomicUsize::new(0));
     for (number, value) in [(SIGHUP, 1), (SIGINT, 2), (SIGTERM, 15)] {
         let _refused = flag::register_usize(number, Arc::clone(&signal), value);

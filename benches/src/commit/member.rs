@@ -3,16 +3,18 @@
 use std::path::Path;
 
 use rialto::consensus::{
-    CommandLog, Control, ControlState, Images, Members, Moment, Node, NodeId, Offer, PayloadMode,
+    CommandLog, ControlState, Images, Members, Moment, Node, NodeId, Offer, PayloadMode,
     STAGING_BYTES_MAX, Settings, StoreFailure, Timing,
 };
 use rialto::event_store::{Durability, LogKind, Options};
 use rialto::types::{ClusterKey, Nanos};
+use rialto_lab::sim::SimControl;
 
 use crate::error::BenchError;
+use crate::harness::nanos_since;
 
 /// A node of the benchmark.
-pub(super) type Member = Node<CommandLog, Kept>;
+pub(super) type Member = Node<CommandLog, SimControl>;
 
 const SEGMENT_BYTES: u64 = 64 << 20;
 
@@ -28,7 +30,7 @@ pub(super) fn member(
     let (log, _) = CommandLog::open(&path, options, Durability::Memory, &mut |_, _| ())?;
     let voters: Vec<u32> = (1..=hosts).collect();
     let members = Members::first(&voters, &[]);
-    let control = Kept(ControlState { term: 0, vote: 0, members, members_index: 0 });
+    let control = SimControl(ControlState { term: 0, vote: 0, members, members_index: 0 });
     let settings = Settings {
         cluster: 1,
         key: ClusterKey::new([7; ClusterKey::BYTES]),
@@ -56,27 +58,8 @@ pub(super) const fn timing() -> Timing {
 
 /// The current time for both clocks.
 pub(super) fn moment(since: std::time::Instant) -> Moment {
-    let now = Nanos(u64::try_from(since.elapsed().as_nanos()).unwrap_or(u64::MAX) + 1);
+    let now = Nanos(nanos_since(since) + 1);
     Moment { monotonic: now, wall: now }
-}
-
-/// A control state in memory.
-#[derive(Debug)]
-pub(super) struct Kept(ControlState);
-
-impl Control for Kept {
-    fn state(&self) -> &ControlState {
-        &self.0
-    }
-
-    fn save(&mut self, state: &ControlState) -> Result<(), StoreFailure> {
-        self.0 = state.clone();
-        Ok(())
-    }
-
-    fn refound(&mut self, state: &ControlState, _: NodeId) -> Result<(), StoreFailure> {
-        self.save(state)
-    }
 }
 
 /// No node lags so far that it needs an image.

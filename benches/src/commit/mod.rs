@@ -14,14 +14,14 @@ mod report;
 
 use std::path::{Path, PathBuf};
 
-use rialto::cli::bench::lab::{self, Lab};
 use rialto::types::{Line, Nanos};
+use rialto_lab::network::{self, Lab};
 
 use self::report::Report;
 use crate::error::BenchError;
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
-use crate::harness::scratch::Scratch;
+use crate::harness::scratch;
 use crate::harness::{Common, floors};
 use crate::store::pool;
 
@@ -76,10 +76,9 @@ impl Batches {
 pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let rounds = args.options.at_most(args.rounds, 3);
     let shorten = args.options.at_least(args.shorten, 10);
-    let name = format!("rialto-bench-commit-{}", std::process::id());
-    let memory = Scratch::make(&Path::new("/dev/shm").join(&name))?;
-    let disk = Scratch::make(&args.disk.join(&name))?;
-    lab::check(Lab::Nodes(3))?;
+    let memory = scratch("/dev/shm", "commit")?;
+    let disk = scratch(&args.disk, "commit")?;
+    network::check(Lab::Nodes(3))?;
     let mut report = Report::new(Host::look(&[0])?, rounds);
     let pool = pool(BATCH.into());
     let payloads = pool.into_iter().map(|(_, payload)| payload).collect();

@@ -1,5 +1,5 @@
 //! Measures the whole exchange with one and with three nodes: the time until an order is accepted,
-//! and the orders per second. Nodes and broker run in separate network namespaces.
+//! and the throughput. Nodes and broker run in separate network namespaces.
 //!
 //! It runs in a lab, and passes its results in a file.
 
@@ -8,17 +8,18 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use rialto::cli::CliError;
-use rialto::cli::bench::lab::{self, BackendArg, Cluster, Lab, Setup, TransportArg};
-use rialto::client::{Credentials, Incoming, SessionClient};
+use rialto::client::{Incoming, SessionClient};
 use rialto::config::secrets::PortSecrets;
-use rialto::types::{
-    PortName, PortSecret, Price, Quantity, SessionId, Side, Symbol, TimeInForce, UserRefNum,
-};
+use rialto::types::{Price, Quantity, SessionId, Side, Symbol, TimeInForce, UserRefNum};
 use rialto::wire::ouch::{Enter, Options, Outbound};
+use rialto_lab::network::cluster::Cluster;
+use rialto_lab::network::site::{self, BackendArg, Setup, TransportArg};
+use rialto_lab::network::{self, Lab};
 use serde::{Deserialize, Serialize};
 
 use crate::error::BenchError;
-use crate::harness::scratch::Scratch;
+use crate::harness::nanos_since;
+use crate::harness::scratch;
 
 /// Orders that are sent one at a time, and orders that are sent concurrently, up to [`WINDOW`] at a
 /// time.
@@ -60,15 +61,15 @@ pub(super) fn measure(
     nodes: u32,
     shorten: u32,
 ) -> Result<Served, BenchError> {
-    let logs = Scratch::make(&memory.join("wires"))?;
-    let files = Scratch::make(&disk.join("wires"))?;
+    let logs = scratch(memory, "wires")?;
+    let files = scratch(disk, "wires")?;
     let figures = files.path().join("figures");
-    let [dir, logs] = [&files, &logs].map(Scratch::path);
+    let [dir, logs] = [files.path(), logs.path()];
     let paths = [dir, logs, &figures].map(|path| path.display().to_string());
     let words = ["commit-nodes".to_owned()];
     let shorten = ["--shorten".to_owned(), shorten.to_string()];
     let arguments = words.into_iter().chain([nodes.to_string()]).chain(paths).chain(shorten);
-    if !lab::run(Lab::Nodes(nodes), arguments)?.success() {
+    if !network::run(Lab::Nodes(nodes), arguments)?.success() {
         return Err(BenchError::Inside);
     }
     let line = fs::read_to_string(&figures).map_err(BenchError::file(&figures))?;
@@ -81,10 +82,9 @@ pub(crate) fn run_nodes(args: &NodesArgs) -> Result<(), BenchError> {
     let (backend, transport) = (BackendArg::Kernel, TransportArg::Udp);
     let setup = Setup { nodes: *nodes, backend, transport, election_ms: 2_000, brokers: 1 };
     let mut cluster = Cluster::begin(&setup, dir, logs).map_err(Box::new)?;
-    let secrets = PortSecrets::read(&lab::secrets(dir))?;
-    let secret = PortName::new(PORT).and_then(|name| secrets.get(name)).map(PortSecret::reveal);
-    let credentials = secret.and_then(|secret| Credentials::new(PORT, &secret));
-    let credentials = credentials.ok_or_else(|| Box::new(CliError::Credentials))?;
+    let secrets = PortSecrets::read(&site::secrets(dir))?;
+    let credentials =
+        network::credentials(&secrets, PORT).ok_or_else(|| Box::new(CliError::Credentials))?;
     let address = cluster.sites[0].order_entry(&setup).into();
     let client = SessionClient::login(address, credentials, SessionId::BLANK, 1, PATIENCE)?;
     let mut broker = Broker { client, sent: 0, accepted: 0 };
@@ -114,7 +114,7 @@ impl Broker {
             while self.accepted < self.sent {
                 self.hear()?;
             }
-            latencies.push(u64::try_from(begin.elapsed().as_nanos()).unwrap_or(u64::MAX));
+            latencies.push(nanos_since(begin));
         }
         Ok(latencies)
     }

@@ -23,7 +23,7 @@ pub(super) struct Report {
     pub(super) round_trips: Vec<u64>,
     /// Time of each batch in nanoseconds.
     pub(super) over_udp: [(Setting, Vec<u64>); 3],
-    /// Commands per second in each round.
+    /// Throughput in commands per second, of each round.
     pub(super) rates: [(Setting, Vec<u64>); 2],
     /// By number of nodes.
     pub(super) over_wires: [(u32, Vec<Served>); 2],

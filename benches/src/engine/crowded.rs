@@ -5,7 +5,6 @@
 use std::convert::Infallible;
 use std::fs;
 
-use rialto::cli::bench::engine::{Crowd, MarketWriter, OPENING, TICK, apply, symbol};
 use rialto::engine::{Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto::order_manager::Capacity;
 use rialto::types::command::{CommandHeader, NewOrder};
@@ -13,6 +12,7 @@ use rialto::types::{
     Epoch, FRAME_COMMANDS_MAX, FrameHeader, FrameSink, Line, PortId, Price, Quantity, Side,
     TimeInForce, UserRefNum,
 };
+use rialto_lab::workloads::{Crowd, MarketWriter, OPENING, TICK, apply, symbol};
 use zerocopy::FromZeros;
 
 use crate::error::BenchError;

@@ -3,12 +3,12 @@
 use std::hint::black_box;
 use std::time::Instant;
 
-use rialto::cli::bench::engine::{
+use rialto::sys::cpu_time::thread_cpu_time;
+use rialto::types::{FRAME_COMMANDS_MAX, Line, Nanos};
+use rialto_lab::workloads::{
     Appender, Crowd, Kind, Log, Matcher, NaiveBooks, OurBooks, Run, SlabBooks, TradeHash, Workload,
     apply, execute, run_once,
 };
-use rialto::sys::cpu_time::thread_cpu_time;
-use rialto::types::{FRAME_COMMANDS_MAX, Line, Nanos};
 use serde_json::json;
 
 use super::report::{Figures, Report, Sparse};
@@ -53,7 +53,7 @@ pub(super) fn measure(args: &Args) -> Result<Report, BenchError> {
     Ok(report)
 }
 
-/// Measures only the way of requests through a node.
+/// Measures only the path of requests through a node.
 pub(super) fn path_alone(args: &Args) -> Result<Outcome, BenchError> {
     let (rounds, shorten) = size(args);
     let host = Host::look(&[args.core])?;

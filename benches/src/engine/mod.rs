@@ -36,7 +36,7 @@ pub(crate) struct Args {
     /// Also measure what each risk limit and fees cost, compared with no rules.
     #[arg(long)]
     limits: bool,
-    /// Measure only the way of requests through all agents of a node.
+    /// Measure only the path of requests through all agents of a node.
     #[arg(long, conflicts_with = "limits")]
     only_path: bool,
     /// The core for the agents of that node.

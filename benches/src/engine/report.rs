@@ -1,8 +1,8 @@
 //! The results of the engine bench: medians over the rounds, as JSON or as text.
 #![expect(clippy::float_arithmetic, reason = "figures for people: nanoseconds and ratios")]
 
-use rialto::cli::bench::engine::{Crowd, TradeHash};
 use rialto::types::Nanos;
+use rialto_lab::workloads::{Crowd, TradeHash};
 use rialto_runtime::quantile::{median, quantiles};
 use serde_json::{Map, Value, json};
 
@@ -10,7 +10,7 @@ use super::bulk::Bulk;
 use super::limits::Cost;
 use super::path::PathTimes;
 use crate::harness::distribution::Distribution;
-use crate::harness::figures::{Figure, float};
+use crate::harness::figures::{Figure, float, hundredths};
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
 
@@ -175,7 +175,7 @@ impl Report {
     }
 
     fn null(&self) -> f64 {
-        rounded(float(self.null_ns) / 1_000.0)
+        hundredths(float(self.null_ns) / 1_000.0)
     }
 }
 
@@ -221,7 +221,7 @@ impl Figures {
         self.limits.iter().map(|cost| {
             let [with, without] =
                 [&cost.with, &cost.without].map(|times| each(times, self.operations));
-            (cost.name.as_str(), rounded(with - without))
+            (cost.name.as_str(), hundredths(with - without))
         })
     }
 }
@@ -255,7 +255,7 @@ impl Sparse {
                 "matching_ns": matching,
                 "slab_ns": slab,
                 "naive_ns": naive,
-                "to_slab": rounded(matching / slab),
+                "to_slab": hundredths(matching / slab),
             });
             object.insert(phase.to_owned(), figures);
         }
@@ -303,10 +303,5 @@ fn hex(hash: TradeHash) -> String {
 
 /// The median time per operation, in nanoseconds.
 fn each(times: &[Nanos], operations: usize) -> f64 {
-    rounded(float(median(times).0) / float(operations.max(1) as u64))
-}
-
-/// Rounded to two decimals.
-fn rounded(value: f64) -> f64 {
-    (value * 100.0).round() / 100.0
+    hundredths(float(median(times).0) / float(operations.max(1) as u64))
 }

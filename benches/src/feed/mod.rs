@@ -13,7 +13,6 @@ mod services;
 use std::hint::black_box;
 use std::path::Path;
 
-use rialto::cli::bench::engine::{Crowd, Log, Workload};
 use rialto::engine::{Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto::event_store::{LogKind, Options, Reader, StoreError, Writer};
 use rialto::market_data::views::{Follower, TradeSettings, ViewError};
@@ -21,6 +20,7 @@ use rialto::matching::BookSide;
 use rialto::sys::cpu_time::thread_cpu_time;
 use rialto::types::event::Event;
 use rialto::types::{FRAME_COMMANDS_MAX, InstrumentId, Position};
+use rialto_lab::workloads::{Crowd, Log, Workload};
 use rialto_runtime::quantile::{median, quantiles};
 use serde_json::{Value, json};
 
@@ -31,7 +31,7 @@ use crate::harness::distribution::Distribution;
 use crate::harness::figures::{Figure, Figures, each, float};
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
-use crate::harness::scratch::Scratch;
+use crate::harness::scratch;
 
 /// Arguments of `rialto bench feed`.
 #[derive(Clone, Debug, clap::Args)]
@@ -86,8 +86,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let rounds = args.options.at_most(args.rounds, 3);
     let shorten = args.options.at_least(args.shorten, 20);
     let host = Host::look(&[0])?;
-    let name = format!("rialto-bench-feed-{}", std::process::id());
-    let memory = Scratch::make(&Path::new("/dev/shm").join(name))?;
+    let memory = scratch("/dev/shm", "feed")?;
     eprintln!("bench: event log");
     let count = COMMANDS / shorten as usize;
     let (events, from) = made(&memory.path().join("events"), PREFILLED, count)?;

@@ -19,6 +19,7 @@ use rialto::wire::mold::{PACKET_BYTES_MAX, Request};
 
 use super::publish::publish;
 use crate::error::BenchError;
+use crate::harness::nanos_since;
 use crate::harness::{PATIENCE, silence};
 
 /// The results.
@@ -110,7 +111,7 @@ fn ask(server: SocketAddr, end: SnapshotEnd, count: u32) -> Result<Vec<u64>, Ben
         subscriber
             .recv(&mut datagram)
             .map_err(|_| silence("answer to a request for lost messages"))?;
-        times.push(u64::try_from(begun.elapsed().as_nanos()).unwrap_or(u64::MAX));
+        times.push(nanos_since(begun));
     }
     Ok(times)
 }

@@ -12,6 +12,7 @@ use std::{io, thread};
 use rialto::client::{Incoming, SessionClient};
 use rialto::types::{Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
 use rialto::wire::ouch::{Cancel, Enter, Options};
+use rialto_runtime::quantile::quantiles;
 use serde::Serialize;
 use serde_json::json;
 
@@ -175,11 +176,9 @@ fn measure(args: &Args, spins: bool) -> io::Result<Measured> {
     })
 }
 
-fn times(mut nanos: Vec<u64>) -> Times {
-    nanos.sort_unstable();
-    let at = |index: usize| nanos.get(index).copied().unwrap_or(0);
-    let orders = nanos.len();
-    Times { p50_ns: at(orders / 2), p99_ns: at(orders * 99 / 100), orders }
+fn times(nanos: &[u64]) -> Times {
+    let [p50_ns, p99_ns] = quantiles(nanos, [500, 990]);
+    Times { p50_ns, p99_ns, orders: nanos.len() }
 }
 
 /// Interleaves orders over FIX, over OUCH and over relayed OUCH, so that all three see the same
@@ -203,7 +202,7 @@ fn latency(site: &Site, time: Duration) -> io::Result<[Times; 3]> {
         by_ouch.push(enter(&mut ouch, number)?);
         by_relay.push(enter(&mut relayed, number)?);
     }
-    Ok([by_fix, by_ouch, by_relay].map(times))
+    Ok([by_fix, by_ouch, by_relay].map(|nanos| times(&nanos)))
 }
 
 /// Enters an order over OUCH, and cancels it. Returns the time to its acceptance.

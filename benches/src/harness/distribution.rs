@@ -39,9 +39,8 @@ impl Distribution {
         distribution
     }
 
-    /// The distribution of times that were taken one directly after another. While one of them
-    /// takes long, no others begin; those that would have been due are added, one for each median
-    /// time, because a stall delays all that comes meanwhile.
+    /// The distribution of times that were taken back to back, corrected for coordinated omission
+    /// with the median as the expected interval: a stall delays all that would come meanwhile.
     pub(crate) fn back_to_back(times: &[u64]) -> Self {
         let mut distribution = Self::default();
         let interval = median(times).max(1);
@@ -178,7 +177,8 @@ mod tests {
 
     #[test]
     fn the_log_has_an_entry_for_each_distribution() {
-        let directory = std::env::temp_dir().join(format!("rialto-hlog-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let directory = scratch.path().join("new");
         let distributions = vec![
             ("dpdk.order".to_owned(), Distribution::of(&[1_000, 2_000])),
             ("dpdk.echo".to_owned(), Distribution::of(&[500])),
@@ -186,7 +186,6 @@ mod tests {
         write(&directory, "wire", "a host", &distributions).unwrap();
         let text = std::fs::read(directory.join("wire.hlog")).unwrap();
         let plot = std::fs::read_to_string(directory.join("wire.svg")).unwrap();
-        std::fs::remove_dir_all(&directory).unwrap();
         let entries = IntervalLogIterator::new(&text).filter_map(Result::ok);
         let tags = entries.filter_map(|entry| match entry {
             LogEntry::Interval(interval) => interval.tag().map(|tag| tag.as_str().to_owned()),

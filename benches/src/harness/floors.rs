@@ -1,4 +1,4 @@
-//! Floors: what this machine needs at least for the parts of an order's way. They are measured in
+//! Floors: what this machine needs at least for the parts of an order's path. They are measured in
 //! the same run as the figures, so that a slower machine is not taken for a slower exchange.
 
 use std::hint::black_box;

@@ -1,10 +1,6 @@
 //! What all benches share: their options, the description of the host, the schedule of samples, and
 //! what becomes of a result.
 
-// First, because the modules below use its macros.
-#[macro_use]
-pub(crate) mod output;
-
 pub(crate) mod compare;
 pub(crate) mod distribution;
 pub(crate) mod figures;
@@ -14,10 +10,12 @@ pub(crate) mod outcome;
 pub(crate) mod plot;
 pub(crate) mod programs;
 pub(crate) mod sampler;
-pub(crate) mod scratch;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::Once;
 use std::time::{Duration, Instant};
+
+use rialto_lab::scratch::{Scratch, remove_on_signal};
 
 use crate::error::BenchError;
 
@@ -56,6 +54,15 @@ impl Common {
     pub(crate) fn at_least<T: Ord>(&self, value: T, quick: T) -> T {
         if self.quick { value.max(quick) } else { value }
     }
+}
+
+/// Makes a directory in `parent` for the bench `name`. It is removed when the bench ends, also by
+/// Ctrl-C.
+pub(crate) fn scratch(parent: impl AsRef<Path>, name: &str) -> Result<Scratch, BenchError> {
+    static WATCH: Once = Once::new();
+    WATCH.call_once(remove_on_signal);
+    let path = parent.as_ref().join(format!("rialto-bench-{name}-{}", std::process::id()));
+    Scratch::make(&path).map_err(BenchError::file(&path))
 }
 
 /// Time limit for an answer on the loopback interface.

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use rialto::cli::CliError;
-use rialto::cli::bench::lab;
 use rialto::cli::logging::pass_on;
+use rialto_lab::network;
 
 use crate::error::BenchError;
 
@@ -27,7 +27,7 @@ pub(crate) fn beside(package: &'static str) -> Result<Command, BenchError> {
 
 /// This program in the brokers' namespace of a lab, which reaches the node only over the network.
 pub(crate) fn this_beyond_the_wire() -> Result<Command, BenchError> {
-    let command = lab::neighbour_beyond_the_wire(THIS)?;
+    let command = network::neighbour_beyond_the_wire(THIS)?;
     command.map_or_else(|| Err(missing(exe()?, THIS)), |command| Ok(logging_alike(command)))
 }
 

@@ -1,4 +1,4 @@
-//! Takes samples on a fixed schedule, whether or not the earlier ones were late.
+//! Takes samples on a fixed schedule (an open loop), which avoids coordinated omission.
 //!
 //! If the next sample only began when the last one has ended, a stall of the exchange would be in
 //! one sample, although it would have delayed all orders that arrive meanwhile. So every sample has

@@ -12,6 +12,7 @@ use rialto::types::{FRAME_COMMANDS_MAX, Line};
 
 use super::append::{append, pool};
 use crate::error::BenchError;
+use crate::harness::nanos_since;
 
 /// The results for one number of commands per sync.
 #[derive(Clone, Debug)]
@@ -61,9 +62,9 @@ fn batch(directory: &Path, commands: usize, syncs: u32) -> Result<Batch, BenchEr
         }
         let appended = Instant::now();
         writer.sync()?;
-        log.push(nanos(appended));
+        log.push(nanos_since(appended));
         writer.commit(chain.end);
-        busy += nanos(before.0);
+        busy += nanos_since(before.0);
         others.push(raw.write(chain.end.0 - before.1.0)?);
     }
     let done = u128::from(chain.next_sequence - 1) * 1_000_000_000 / u128::from(busy.max(1));
@@ -100,14 +101,10 @@ impl RawFile {
             self.file.write_all_at(Line::bytes(&self.payload), self.end)?;
             let before = Instant::now();
             self.file.sync_data()?;
-            Ok(nanos(before))
+            Ok(nanos_since(before))
         };
         let time = synced().map_err(BenchError::file(&self.path))?;
         self.end += bytes;
         Ok(time)
     }
-}
-
-fn nanos(since: Instant) -> u64 {
-    u64::try_from(since.elapsed().as_nanos()).unwrap_or(u64::MAX)
 }

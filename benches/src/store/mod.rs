@@ -17,10 +17,10 @@ use std::path::{Path, PathBuf};
 use std::thread;
 
 use rialto::agent::pin;
-use rialto::cli::bench::engine::{Crowd, Log, Workload};
 use rialto::engine::MEMORY_SEGMENT_BYTES;
 use rialto::event_store::{LogKind, Options, Writer};
 use rialto::types::FRAME_COMMANDS_MAX;
+use rialto_lab::workloads::{Crowd, Log, Workload};
 use serde::Deserialize;
 
 use self::report::Report;
@@ -29,7 +29,7 @@ use crate::harness::Common;
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
 use crate::harness::programs::{beside, said};
-use crate::harness::scratch::Scratch;
+use crate::harness::scratch;
 
 pub(crate) use append::pool;
 pub(crate) use tail::{ReaderArgs, run_reader};
@@ -87,12 +87,11 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
         ..args.clone()
     };
     let Args { rounds, shorten, cores, .. } = *args;
-    let name = format!("rialto-bench-store-{}", std::process::id());
-    let memory = Scratch::make(&Path::new("/dev/shm").join(&name))?;
+    let memory = scratch("/dev/shm", "store")?;
     let mut report = Report::new(Host::look(&[cores.writer, cores.reader])?, rounds);
     eprintln!("bench: disk");
     {
-        let disk = Scratch::make(&args.disk.join(name + "-disk"))?;
+        let disk = scratch(&args.disk, "store-disk")?;
         report.disk = disk::measure(disk.path(), shorten)?;
         report.disk_directory.clone_from(&args.disk);
     }

@@ -223,7 +223,7 @@ impl Restarts {
 }
 
 impl Timed {
-    /// Commands per second in the median round.
+    /// Throughput in commands per second, of the median round.
     fn per_second(&self) -> u64 {
         per_second(self.commands, self.median())
     }

@@ -5,14 +5,15 @@ use std::path::Path;
 use std::time::Instant;
 
 use rialto::cli::CliError;
-use rialto::cli::bench::engine::{Crowd, Log, Workload};
 use rialto::engine::{ApplyError, Engine, FrameList, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto::event_store::{Frame, LogKind, Options, SnapshotMark, Snapshots, Writer};
 use rialto::node::{Restart, Resumed};
 use rialto::types::FRAME_COMMANDS_MAX;
+use rialto_lab::workloads::{Crowd, Log, Workload};
 
 use super::{Args, FEW};
 use crate::error::BenchError;
+use crate::harness::nanos_since;
 
 /// Number of orders that rest when the snapshot is taken, and of commands after it.
 const RESTING: usize = 1_000_000;
@@ -55,7 +56,7 @@ pub(super) fn measure(directory: &Path, args: &Args) -> Result<Restarts, BenchEr
                 restarts.resting = engine.books().order_count();
                 let begun = Instant::now();
                 restarts.snapshot_bytes = engine.snapshot().len();
-                restarts.taken_ns = nanos(begun);
+                restarts.taken_ns = nanos_since(begun);
                 store(snapshots.directory(), &Frame { header, payload }, &engine)?;
             }
         }
@@ -70,10 +71,10 @@ pub(super) fn measure(directory: &Path, args: &Args) -> Result<Restarts, BenchEr
         let (commands, _) = open(&commands, LogKind::Commands)?;
         let (mut events, _) = open(&events, LogKind::Events)?;
         events.commit(events.chain().end);
-        restarts.logs_ns.push(nanos(begun));
+        restarts.logs_ns.push(nanos_since(begun));
         let resumed = restart.resume(&limits, commands.reader(), events.reader());
         let Resumed { mut engine, commands: mut since, .. } = resumed.map_err(refused)?;
-        restarts.engine_ns.push(nanos(begun));
+        restarts.engine_ns.push(nanos_since(begun));
         let begun = Instant::now();
         let mut made = FrameList::default();
         while let Some(frame) = since.next_frame()? {
@@ -83,7 +84,7 @@ pub(super) fn measure(directory: &Path, args: &Args) -> Result<Restarts, BenchEr
                 Err(ApplyError::Sink(never)) => match never {},
             }
         }
-        restarts.since_ns.push(nanos(begun));
+        restarts.since_ns.push(nanos_since(begun));
     }
     std::fs::remove_dir_all(&directory).map_err(BenchError::file(&directory))?;
     Ok(restarts)
@@ -108,8 +109,4 @@ pub(super) fn filled(shorten: u32, batch: usize, since: usize) -> Log {
     let crowd = if shorten == 1 { Crowd::FULL } else { FEW };
     let per_book = (RESTING / 100 / shorten as usize).max(1);
     Log::new(&Workload::mixed(0xA, 100, per_book, since), crowd, batch)
-}
-
-fn nanos(begun: Instant) -> u64 {
-    u64::try_from(begun.elapsed().as_nanos()).unwrap_or(u64::MAX)
 }

@@ -10,15 +10,16 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto::agent::real_time;
-use rialto::cli::bench::engine::{Appender, apply};
 use rialto::engine::{Engine, MEMORY_SEGMENT_BYTES};
 use rialto::event_store::{Frame, LogKind, Options, Writer};
 use rialto::sys::process::terminate;
 use rialto::types::{FrameHeader, Line, Nanos};
+use rialto_lab::workloads::{Appender, apply};
 
 use super::restart::{filled, store};
 use super::{Args, on_core};
 use crate::error::BenchError;
+use crate::harness::nanos_since;
 use crate::harness::programs::beside;
 
 /// Number of commands in a phase, each in its own frame, and the time between two of them.
@@ -121,7 +122,7 @@ fn phase(
         writer.commit(writer.chain().end);
         let begun = Instant::now();
         apply(engine, std::slice::from_ref(frame), appender);
-        times.push(u64::try_from(begun.elapsed().as_nanos()).unwrap_or(u64::MAX));
+        times.push(nanos_since(begun));
     }
     times.sort_unstable();
     Ok(times[times.len() * 99 / 100])

@@ -1,4 +1,4 @@
-//! The time of each step of an order's way through the node, which the node itself measures.
+//! The time of each step of an order's path through the node, which the node itself measures.
 //!
 //! Its timestamps are taken by software. They show where the node spends time, without the network.
 
@@ -9,7 +9,7 @@ use rialto::counters::CounterReader;
 
 use crate::error::BenchError;
 
-/// The steps of an order's way, in order.
+/// The steps of an order's path, in order.
 pub(super) const STEPS: [&str; 8] = [
     "receive (device, TCP)",
     "parse (session, to the ring)",

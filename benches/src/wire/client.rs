@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use rialto::agent::pin;
 use rialto::client::{ClientError, Credentials};
 use rialto::config::secrets::PortSecrets;
-use rialto::types::{PortName, Price, Quantity, SessionId, Side, Symbol, TimeInForce, UserRefNum};
+use rialto::types::{Price, Quantity, SessionId, Side, Symbol, TimeInForce, UserRefNum};
 use rialto::wire::ouch::{CANCEL_BYTES_MAX, Cancel, ENTER_BYTES_MAX, Enter, Options, Outbound};
 use rialto::wire::soup::{self, LoginRequest, Packet};
 use rialto_runtime::quantile::quantiles;
@@ -25,6 +25,7 @@ use super::ways::{DpdkWire, open};
 use super::ways::{KernelDatagrams, KernelWire, Wire};
 use crate::error::BenchError;
 use crate::harness::distribution::Distributions;
+use crate::harness::nanos_since;
 use crate::harness::sampler::Sampler;
 
 /// Arguments of `rialto bench wire-client`.
@@ -267,7 +268,7 @@ fn login_at_once<W: Wire>(
         session.is_let_in()?;
         logged_in.push(session);
     }
-    Ok((logged_in, u64::try_from(start.elapsed().as_nanos()).unwrap_or(u64::MAX)))
+    Ok((logged_in, nanos_since(start)))
 }
 
 fn keep_alive<W: Wire>(
@@ -484,10 +485,8 @@ pub(super) fn port_name(number: u32) -> String {
 
 pub(super) fn credentials(secrets: &PortSecrets, number: u32) -> io::Result<Credentials> {
     let name = port_name(number);
-    let secret = PortName::new(&name).and_then(|name| secrets.get(name));
-    let credentials = secret.and_then(|secret| Credentials::new(&name, &secret.reveal()));
     let none = || io::Error::new(ErrorKind::InvalidData, format!("no secret for port {name}"));
-    credentials.ok_or_else(none)
+    rialto_lab::network::credentials(secrets, &name).ok_or_else(none)
 }
 
 #[cfg(test)]

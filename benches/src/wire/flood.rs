@@ -15,8 +15,8 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use rialto::cli::bench::lab::NODE_INTERFACE;
 use rialto::counters::CounterReader;
+use rialto_lab::network::NODE_INTERFACE;
 use rialto_runtime::quantile::median;
 use serde_json::{Map, Value, json};
 
@@ -24,10 +24,10 @@ use super::client::Percentiles;
 use super::flood_generator::FLOODING;
 use super::flood_ring::Cost;
 use super::inside::{END_MAX, LISTEN, Run};
-use super::{BackendArg, Cores, Place, cores, in_lab};
+use super::{Cores, Link, Place, cores, in_lab};
 use crate::error::BenchError;
 use crate::harness::Common;
-use crate::harness::figures::{Figure, Figures, float};
+use crate::harness::figures::{Figure, Figures, float, micros};
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
 use crate::harness::programs::{said, this};
@@ -105,7 +105,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let Args { rounds, cores, .. } = *args;
     let host = Host::look(&[cores.node, cores.client])?;
     let place = Place { device: args.device.clone(), hugepages: false, cores };
-    let mut run = Run::new(&place, BackendArg::Dpdk, 2 * rounds, scratch, "flood")?;
+    let mut run = Run::new(&place, Link::Dpdk, 2 * rounds, scratch, "flood")?;
     eprintln!("bench: frames through a ring");
     let costs = through_ring(args, &mut run)?;
 
@@ -313,10 +313,6 @@ fn ratio(pairs: &[Pair], of: impl Fn(&Percentiles) -> u64) -> f64 {
     let hundredths = |pair: &Pair| of(&pair.flooded) * 100 / of(&pair.baseline).max(1);
     let median = median(&pairs.iter().map(hundredths).collect::<Vec<_>>());
     f64::from(u32::try_from(median).unwrap_or(u32::MAX)) / 100.0
-}
-
-fn micros(nanos: u64) -> f64 {
-    f64::from(u32::try_from(nanos / 100).unwrap_or(u32::MAX)) / 10.0
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! A session that always sends more than it may in one turn, and its effect on the orders of
-//! others.
+//! A session that always sends more than it may in one turn, and the head-of-line blocking
+//! that it causes for the orders of others.
 
 use std::time::{Duration, Instant};
 

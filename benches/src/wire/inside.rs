@@ -8,14 +8,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use rialto::cli::bench::lab::{
-    self, BROKERS_ADDRESS, Children, NODE_ADDRESS, NODE_PREFIX, ProcessId, Said,
-};
 use rialto::config::Config;
+use rialto_lab::network::files::{MarketFile, NodeFile};
+use rialto_lab::network::site::BackendArg;
+use rialto_lab::network::{self, BROKERS_ADDRESS, Children, NODE_ADDRESS, ProcessId, Said};
 
 use super::breakdown;
 use super::client::{Measured, port_name};
-use super::{BackendArg, Place, logs};
+use super::{Link, Place, logs};
 use crate::error::BenchError;
 use crate::harness::programs::{this, this_beyond_the_wire};
 
@@ -47,7 +47,7 @@ const BREAKDOWN_ORDERS: u32 = 2_000;
 /// A node and its client.
 pub(super) struct Run<'a> {
     place: &'a Place,
-    backend: BackendArg,
+    backend: Link,
     sessions: u32,
     dir: PathBuf,
     logs: PathBuf,
@@ -61,7 +61,7 @@ impl<'a> Run<'a> {
     /// Writes the files of the node.
     pub(super) fn new(
         place: &'a Place,
-        backend: BackendArg,
+        backend: Link,
         sessions: u32,
         scratch: &Path,
         name: &str,
@@ -170,7 +170,7 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn start_node(&mut self) -> Result<ProcessId, BenchError> {
-        let mut node = lab::rialto()?;
+        let mut node = network::rialto()?;
         node.arg("run").arg("--config").arg(self.dir.join("node.toml"));
         node.arg("--market").arg(self.dir.join("market.toml"));
         node.arg("--secrets").arg(self.dir.join("secrets")).args(["--bench-echo", ECHO_PORTS]);
@@ -238,12 +238,12 @@ impl<'a> Run<'a> {
 }
 
 /// The device of the client's end of the shared memory, if the backend uses it.
-pub(super) fn client_device(backend: BackendArg) -> Option<String> {
+pub(super) fn client_device(backend: Link) -> Option<String> {
     memif(backend, "client")
 }
 
 /// The device of one end of the shared memory.
-fn memif(backend: BackendArg, role: &str) -> Option<String> {
+fn memif(backend: Link, role: &str) -> Option<String> {
     (backend.name() == "memif").then(|| format!("net_memif0,role={role},socket=rialto-bench"))
 }
 
@@ -251,80 +251,56 @@ fn memif(backend: BackendArg, role: &str) -> Option<String> {
 const HUGE_PAGES: &str =
     "eal_args = [\"--no-pci\", \"--no-telemetry\", \"--in-memory\", \"-m\", \"128\"]\n";
 
-fn node_toml(place: &Place, backend: BackendArg, sessions: u32, dir: &Path, logs: &Path) -> String {
-    let [logs, control] =
-        [logs, &dir.join("control")].map(|path| toml::Value::from(path.to_string_lossy().as_ref()));
-    let name = if backend == BackendArg::Kernel { "kernel" } else { "dpdk" };
+fn node_toml(place: &Place, backend: Link, sessions: u32, dir: &Path, logs: &Path) -> String {
     let device = memif(backend, "server").unwrap_or_else(|| place.device.clone());
     let device = toml::Value::from(device);
     let memory = if place.hugepages { HUGE_PAGES } else { "" };
     let core = place.cores.node;
     let ports = sessions + GREEDY;
     let connections = ports + u32::from(ECHOES_MAX);
-    format!(
-        "# Made by `rialto bench`.\n\
-         [node]\nid = 1\nname = \"bench\"\n\
-         [logs]\ndirectory = {logs}\ndurability = \"memory\"\n\
-         [snapshots]\nevery_commands = 0\n\
-         [control]\ndirectory = {control}\n\
-         [order_entry]\nbackend = \"{name}\"\nlisten = \"{LISTEN}\"\nprefix = {NODE_PREFIX}\n\
-         allow = [\"10.9.0.0/24\"]\n\
-         connections_max = {connections}\nconnections_per_source_max = {connections}\n\
-         messages_per_second_max = {MESSAGES_PER_SECOND}\n\
+    let file = NodeFile {
+        id: 1,
+        name: "bench",
+        logs,
+        more_logs: "durability = \"memory\"\n",
+        control: &dir.join("control"),
+        more_control: "",
+        backend: if backend == Link::Kernel { BackendArg::Kernel } else { BackendArg::Dpdk },
+        listen: LISTEN,
+        allow: "10.9.0.0/24",
+        more_order_entry: &format!(
+            "connections_max = {connections}\nconnections_per_source_max = {connections}\n\
+             messages_per_second_max = {MESSAGES_PER_SECOND}\n"
+        ),
+        feed_source: NODE_ADDRESS,
+    };
+    file.with(&format!(
+        "[snapshots]\nevery_commands = 0\n\
          [capacity]\nports = {}\n\
          [dpdk]\ndevice = {device}\n{memory}\
-         [feed]\ngroup = \"239.9.9.9:9100\"\nsource = \"{NODE_ADDRESS}\"\n\
          [placement]\nidle = \"spin\"\n\
          threads = [{{ core = {core}, agents = \
          [\"order_entry\", \"sequencer\", \"engine\", \"market_data\", \"admin\"] }}]\n",
         ports + OPERATORS
-    )
+    ))
 }
 
 /// A market with two brokers, who have enough cash and shares for every order. The sessions' ports
 /// belong to them in turns.
 fn market_toml(sessions: u32) -> String {
-    let ports = (1..=sessions + GREEDY).map(|number| {
-        let name = port_name(number);
-        let (firm, account) = if number % 2 == 1 { ("ALFA", 1001) } else { ("BETA", 2001) };
-        format!(
-            "[[port]]\nname = \"{name}\"\nfirm = \"{firm}\"\nkind = \"order_entry\"\n\
-             disconnect = \"keep\"\ndefault_account = {account}\n"
-        )
-    });
-    MARKET.to_owned() + &ports.collect::<String>()
+    let mut market = MarketFile::default();
+    market.instrument("ACME", "25.00");
+    market.operator("ALFA");
+    let firms = [("ALFA", 1001), ("BETA", 2001)];
+    for (firm, account) in firms {
+        market.firm(firm, None);
+        market.account(account, firm, "1000000000.00", "ACME = 100000000");
+    }
+    for (number, (firm, account)) in (1..=sessions + GREEDY).zip(firms.iter().cycle()) {
+        market.port(&port_name(number), firm, account);
+    }
+    market.0
 }
-
-const MARKET: &str = r#"# Made by `rialto bench`.
-[[currency]]
-code = "USD"
-cash_decimals = 4
-[[firm]]
-code = "ALFA"
-[[firm]]
-code = "BETA"
-[[instrument]]
-symbol = "ACME"
-currency = "USD"
-tick_size = "0.01"
-reference_price = "25.00"
-[[account]]
-number = 1001
-firm = "ALFA"
-status = "approved"
-cash = { USD = "1000000000.00" }
-shares = { ACME = 100000000 }
-[[account]]
-number = 2001
-firm = "BETA"
-status = "approved"
-cash = { USD = "1000000000.00" }
-shares = { ACME = 100000000 }
-[[port]]
-name = "OPER01"
-firm = "ALFA"
-kind = "admin"
-"#;
 
 #[cfg(test)]
 mod tests {
@@ -337,7 +313,7 @@ mod tests {
     fn the_files_of_the_bench_are_valid_for_every_backend() {
         let cores = Cores { node: 3, client: 2 };
         let place = Place { device: "net_null0".to_owned(), hugepages: true, cores };
-        for (backend, sessions) in BackendArg::ALL.into_iter().zip([1, 1_000, 10_000]) {
+        for (backend, sessions) in Link::ALL.into_iter().zip([1, 1_000, 10_000]) {
             let [dir, logs] = ["/var/x", "/dev/shm/x"].map(Path::new);
             let text = node_toml(&place, backend, sessions, dir, logs);
             let config = Config::parse(Path::new("node.toml"), &text).unwrap();

@@ -28,7 +28,7 @@ mod ways;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use rialto::cli::bench::lab::{self, Lab};
+use rialto_lab::network::{self, Lab};
 
 use self::inside::Run;
 use self::report::{Backend, Report};
@@ -36,7 +36,7 @@ use crate::error::BenchError;
 use crate::harness::Common;
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
-use crate::harness::scratch::Scratch;
+use crate::harness::scratch;
 
 pub(crate) use client::{Args as ClientArgs, run as run_client};
 #[cfg(feature = "dpdk")]
@@ -58,7 +58,7 @@ pub(crate) use sessions::{Args as SessionsArgs, run as run_sessions};
     The node runs as a single thread that spins on its own core; the client spins on another core. \
     The client sends echoes and orders in turns, one at a time, with a pause in between. Each \
     figure is the median of the rounds, and each ratio is the median of the rounds' ratios. On a \
-    virtual wire (veth), most of the time is spent in the kernel, so compare only results of the \
+    veth pair, most of the time is spent in the kernel, so compare only results of the \
     same run.")]
 pub(crate) struct Args {
     #[command(flatten)]
@@ -71,8 +71,8 @@ pub(crate) struct Args {
     samples: u32,
     /// The connections to measure: a DPDK port on a veth pair, the kernel's sockets on the same
     /// pair, or shared memory between two DPDK ports (memif).
-    #[arg(long, value_enum, value_delimiter = ',', default_values_t = BackendArg::ALL)]
-    backends: Vec<BackendArg>,
+    #[arg(long, value_enum, value_delimiter = ',', default_values_t = Link::ALL)]
+    backends: Vec<Link>,
     /// The device of the DPDK port.
     #[arg(long, default_value = "net_af_packet0,iface=rialto0")]
     device: String,
@@ -110,7 +110,7 @@ fn cores(text: &str) -> Result<Cores, String> {
 
 /// How the client is connected to the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-enum BackendArg {
+enum Link {
     /// A DPDK port on a veth pair.
     #[cfg(feature = "dpdk")]
     Dpdk,
@@ -121,7 +121,7 @@ enum BackendArg {
     Memif,
 }
 
-impl BackendArg {
+impl Link {
     #[cfg(feature = "dpdk")]
     const ALL: [Self; 3] = [Self::Dpdk, Self::Kernel, Self::Memif];
     #[cfg(not(feature = "dpdk"))]
@@ -148,16 +148,16 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let mut report = Report::new(host, (rounds, samples), *cores);
     for &backend in backends {
         eprintln!("bench: {}", backend.name());
-        let kernel = backend == BackendArg::Kernel;
+        let kernel = backend == Link::Kernel;
         if kernel {
-            lab::give_address()?;
+            network::give_address()?;
         }
         let mut run = Run::new(&place, backend, 1, scratch, "figures")?;
         let measured = run.measure((rounds, samples), &[])?;
         let mut once = Run::new(&place, backend, 1, scratch, "breakdown")?;
         let steps = once.breakdown()?;
         if kernel {
-            lab::take_address()?;
+            network::take_address()?;
         }
         let service = once.config.service().filter(|_| !kernel);
         let pmd = service.map(|service| service.dpdk.driver().to_owned());
@@ -168,14 +168,13 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
 
 /// Runs this program again inside a lab, with the same arguments, and returns its result.
 fn in_lab() -> Result<Outcome, BenchError> {
-    lab::check(Lab::Wire)?;
-    let name = format!("rialto-bench-{}", std::process::id());
+    network::check(Lab::Wire)?;
     // The logs are in memory; other files of the node must be on a disk.
-    let [logs, scratch] = [Path::new("/dev/shm"), &std::env::temp_dir()].map(|at| at.join(&name));
-    let _made = [Scratch::make(&logs)?, Scratch::make(&scratch)?];
-    let inside = [OsString::from("--inside"), scratch.clone().into_os_string()];
-    let status = lab::run(Lab::Wire, std::env::args_os().skip(1).chain(inside))?;
-    if status.success() { Outcome::left_in(&scratch) } else { Err(BenchError::Inside) }
+    let made = [scratch("/dev/shm", "wire")?, scratch(std::env::temp_dir(), "wire")?];
+    let scratch = made[1].path();
+    let inside = [OsString::from("--inside"), scratch.into()];
+    let status = network::run(Lab::Wire, std::env::args_os().skip(1).chain(inside))?;
+    if status.success() { Outcome::left_in(scratch) } else { Err(BenchError::Inside) }
 }
 
 /// The directory for the logs of a bench with this scratch directory.

@@ -10,15 +10,15 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use rialto::cli::bench::lab::{self, BROKERS_ADDRESS, ProcessId};
+use rialto_lab::network::{self, BROKERS_ADDRESS, ProcessId};
 use serde_json::{Value, json};
 
 use super::inside::{LISTEN, Run, client_device};
 use super::rate_client::Traded;
-use super::{BackendArg, Cores, Place, cores, in_lab};
+use super::{Cores, Link, Place, cores, in_lab};
 use crate::error::BenchError;
 use crate::harness::Common;
-use crate::harness::figures::{Figure, Figures, float};
+use crate::harness::figures::{Figure, Figures, float, micros};
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
 use crate::harness::plot::{self, Point};
@@ -56,8 +56,8 @@ pub(crate) struct Args {
     batch: u32,
     /// How the brokers are connected: over a veth pair (dpdk or kernel), or over shared memory
     /// between two DPDK ports (memif). With memif, there is no subscriber of the feed.
-    #[arg(long, value_enum, default_value = BackendArg::ALL[0].name())]
-    backend: BackendArg,
+    #[arg(long, value_enum, default_value = Link::ALL[0].name())]
+    backend: Link,
     /// The device of the DPDK port.
     #[arg(long, default_value = "net_af_packet0,iface=rialto0,framecnt=4096")]
     device: String,
@@ -161,9 +161,9 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let Args { ref options, backend, cores, sessions, step_seconds, seconds, .. } = *args;
     let host = Host::look(&[cores.node, cores.client])?;
     let place = Place { device: args.device.clone(), hugepages: false, cores };
-    let kernel = backend == BackendArg::Kernel;
+    let kernel = backend == Link::Kernel;
     if kernel {
-        lab::give_address()?;
+        network::give_address()?;
     }
     let step = |rate, seconds, name: &str| {
         eprintln!("bench: {rate} orders per second for {seconds} s");
@@ -178,7 +178,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     }
     let longer = longest(&sweep, options.at_most(seconds, 3), step)?;
     if kernel {
-        lab::take_address()?;
+        network::take_address()?;
     }
     if let Some(path) = &args.plot {
         let points: Vec<_> = sweep.iter().map(point).collect();
@@ -234,7 +234,7 @@ fn figures(sweep: &[Step], longer: &[Step]) -> Figures {
 fn device(args: &Args) -> &str {
     if client_device(args.backend).is_some() {
         "net_memif"
-    } else if args.backend == BackendArg::Kernel {
+    } else if args.backend == Link::Kernel {
         "rialto0"
     } else {
         &args.device
@@ -281,7 +281,7 @@ fn words(line: &[&str]) -> Vec<String> {
 
 fn subscribe(run: &mut Run<'_>) -> Result<ProcessId, BenchError> {
     let subscribe = ["feed", "--group", GROUP, "--interface", BROKERS_ADDRESS, "--quiet", "--json"];
-    let mut command = lab::rialto_beyond_the_wire()?;
+    let mut command = network::rialto_beyond_the_wire()?;
     command.args(subscribe);
     let feed = run.children.start("feed", command)?;
     run.children.await_line(feed, "joined", PATIENCE)?;
@@ -362,11 +362,6 @@ fn table_of(args: &Args, sweep: &[Step], longer: &[Step]) -> String {
         None => "\nsustained: none of these rates".to_owned(),
     });
     lines.join("\n") + "\n"
-}
-
-fn micros(nanos: u64) -> f64 {
-    let tenths = u32::try_from(nanos / 100).unwrap_or(u32::MAX);
-    f64::from(tenths) / 10.0
 }
 
 #[cfg(test)]

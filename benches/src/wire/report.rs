@@ -9,7 +9,7 @@ use super::breakdown::STEPS;
 use super::client::{Measured, Percentiles, Round};
 use super::greedy::{BURST_ORDERS, BesideGreedy};
 use crate::harness::distribution::{Distribution, Distributions};
-use crate::harness::figures::{Figure, Figures, float};
+use crate::harness::figures::{Figure, Figures, float, hundredths};
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
 
@@ -144,10 +144,10 @@ impl Beside {
         };
         Some(Self {
             order: Micros::of(&all.iter().map(|(_, beside)| beside.order).collect::<Vec<_>>()),
-            ratio_p50: rounded(over(|(alone, it)| float(it.order.p50) / float(alone.p50))),
-            ratio_p99: rounded(over(|(alone, it)| float(it.order.p99) / float(alone.p99))),
+            ratio_p50: hundredths(over(|(alone, it)| float(it.order.p50) / float(alone.p50))),
+            ratio_p99: hundredths(over(|(alone, it)| float(it.order.p99) / float(alone.p99))),
             burst_orders: BURST_ORDERS,
-            burst_us: rounded(over(|(_, it)| float(it.burst.p50)) / 1e3),
+            burst_us: hundredths(over(|(_, it)| float(it.burst.p50)) / 1e3),
         })
     }
 }
@@ -156,7 +156,7 @@ impl Micros {
     /// The medians over these rounds.
     fn of(rounds: &[Percentiles]) -> Self {
         let over = |value: fn(&Percentiles) -> u64| {
-            rounded(median(rounds.iter().map(|round| float(value(round))).collect()) / 1e3)
+            hundredths(median(rounds.iter().map(|round| float(value(round))).collect()) / 1e3)
         };
         Self { p50_us: over(|round| round.p50), p99_us: over(|round| round.p99) }
     }
@@ -206,8 +206,8 @@ impl Backend {
                 .all(|round| round.datagram.is_some())
                 .then(|| micros(|round| round.datagram.unwrap_or_default())),
             order: micros(|round| round.order),
-            ratio_p50: rounded(over(|round| float(round.order.p50) / float(round.echo.p50))),
-            ratio_p99: rounded(over(|round| float(round.order.p99) / float(round.echo.p99))),
+            ratio_p50: hundredths(over(|round| float(round.order.p50) / float(round.echo.p50))),
+            ratio_p99: hundredths(over(|round| float(round.order.p99) / float(round.echo.p99))),
             added_ns_per_order: whole(added),
             beside_greedy: Beside::new(rounds),
             steps_ns: steps.map(|times| {
@@ -253,11 +253,6 @@ fn figures(rounds: &[Round]) -> Figures {
 #[expect(clippy::cast_possible_truncation, reason = "nanoseconds of an answer")]
 fn whole(nanos: f64) -> i64 {
     nanos as i64
-}
-
-/// Rounds to two decimals.
-fn rounded(value: f64) -> f64 {
-    (value * 100.0).round() / 100.0
 }
 
 fn median(mut values: Vec<f64>) -> f64 {

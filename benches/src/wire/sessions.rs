@@ -6,13 +6,13 @@
 //! sent directly after a burst of another session. The latter shows the effect of fair turns.
 #![expect(clippy::float_arithmetic, reason = "ratios in the result")]
 
-use rialto::cli::bench::lab;
+use rialto_lab::network;
 use serde_json::{Map, Value, json};
 
 use super::breakdown::gateway;
 use super::inside::{ECHOES_MAX, Run};
 use super::report::Backend;
-use super::{BackendArg, Cores, Place, cores, in_lab};
+use super::{Cores, Link, Place, cores, in_lab};
 use crate::error::BenchError;
 use crate::harness::Common;
 use crate::harness::host::Host;
@@ -28,8 +28,8 @@ use crate::harness::outcome::Outcome;
     from a separate run. The node spins, so this time is CPU time. Over a veth \
     pair, `send` includes the work of the client's kernel with the frame, on the node's core. \
     \"logins ms\" is the time until all sessions are logged in, if all request it at once. \
-    \"beside a greedy one\" is the time of an order that is sent directly after 256 orders of \
-    another session; \"burst us\" is the time until these are answered. The client has a socket \
+    \"beside a greedy one\" is head-of-line blocking: the latency of an order sent directly after \
+    256 orders of another session; \"burst us\" is the time until these are answered. The client has a socket \
     for each session and for up to 1,000 echoes, so 10,000 sessions need `ulimit -n 12000`.")]
 pub(crate) struct Args {
     #[command(flatten)]
@@ -48,8 +48,8 @@ pub(crate) struct Args {
     /// (memif). With memif, the node's core does no work for the client's kernel. But the memif
     /// client polls all connections at each step, so its orders are slow, and 10,000 sessions are
     /// too many.
-    #[arg(long, value_enum, default_value = BackendArg::ALL[0].name())]
-    backend: BackendArg,
+    #[arg(long, value_enum, default_value = Link::ALL[0].name())]
+    backend: Link,
     /// The device of the DPDK port.
     #[arg(long, default_value = "net_af_packet0,iface=rialto0,framecnt=8192")]
     device: String,
@@ -74,9 +74,9 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let most = options.at_most(u32::MAX, 1_000);
     let host = Host::look(&[cores.node, cores.client])?;
     let place = Place { device, hugepages: false, cores };
-    let kernel = backend == BackendArg::Kernel;
+    let kernel = backend == Link::Kernel;
     if kernel {
-        lab::give_address()?;
+        network::give_address()?;
     }
     let mut sessions: Vec<_> = sessions.into_iter().map(|sessions| sessions.min(most)).collect();
     sessions.dedup();
@@ -94,7 +94,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
         all.push(Measurement { sessions, cpu_ns_per_order, login_ns, times });
     }
     if kernel {
-        lab::take_address()?;
+        network::take_address()?;
     }
     let json = json_of(&host, args, each, &all);
     let figures = all.iter().flat_map(|of| of.times.figures(of.sessions.to_string())).collect();

@@ -38,16 +38,11 @@ pub(super) struct FilterArgs {
     port: Option<u32>,
     /// Only records about this instrument, including commands about orders that were entered for
     /// it.
-    #[arg(long, value_parser = symbol)]
+    #[arg(long, value_parser = crate::views::symbol)]
     symbol: Option<Symbol>,
     /// Only records of this kind, such as `NewOrder`; may be repeated.
     #[arg(long, value_name = "KIND")]
     pub(super) kind: Vec<String>,
-}
-
-fn symbol(text: &str) -> Result<Symbol, String> {
-    let symbol = Symbol::new(text).filter(|symbol| *symbol != Symbol::BLANK);
-    symbol.ok_or_else(|| "a symbol has 1 to 8 printable characters".to_owned())
 }
 
 /// Passes every matching record of a log to `see`. Without a match it fails.

@@ -36,7 +36,7 @@ struct NodeArgs {
 /// Number of symbols that an error names.
 const NAMED_MAX: usize = 8;
 
-fn symbol(text: &str) -> Result<Symbol, String> {
+pub(crate) fn symbol(text: &str) -> Result<Symbol, String> {
     let symbol = Symbol::new(text).filter(|symbol| *symbol != Symbol::BLANK);
     symbol.ok_or_else(|| "a symbol has 1 to 8 printable characters".to_owned())
 }

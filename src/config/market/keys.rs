@@ -4,6 +4,7 @@ use rialto_protocol::types::Price;
 
 use crate::decimal;
 use crate::error::{ConfigError, Source};
+use crate::table::quoted;
 
 /// One table of a list, such as `port[2]`, for the keys in its errors.
 pub(super) struct Keys<'a> {
@@ -62,8 +63,4 @@ impl<'a> Keys<'a> {
 
 pub(super) fn is_capital(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit())
-}
-
-pub(super) fn quoted(text: &str) -> String {
-    format!("{text:?}")
 }

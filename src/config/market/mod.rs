@@ -29,7 +29,7 @@ use twox_hash::XxHash3_64;
 use zerocopy::FromZeros as _;
 
 use self::instrument::Life;
-use self::keys::{Keys, is_capital, quoted};
+use self::keys::{Keys, is_capital};
 use self::table::{
     AccountTable, CurrencyTable, DisconnectWord, File, FirmTable, KindWord, PortTable,
     ProtocolWord, SelfMatchWord, StatusWord,
@@ -37,6 +37,7 @@ use self::table::{
 use super::error::{ConfigError, Source};
 use super::secrets::PortSecrets;
 use super::{Capacity, Config, Zone, decimal, read};
+use crate::table::quoted;
 
 /// A market, checked by [`Market::load`]: every name that it uses is defined exactly once.
 #[derive(Clone, Debug)]

@@ -54,10 +54,10 @@ pub(super) const READY: &str = "ready";
 
 const LOGIN_MAX: Duration = Duration::from_secs(10);
 const SECOND: Duration = Duration::from_secs(1);
-/// Orders sent between two looks at what came in, and messages taken between two orders.
+/// Orders sent between two polls for answers, and messages taken between two orders.
 const BURST_MAX: u64 = 32;
 const HEARD_MAX: usize = 256;
-/// Orders on their way at a time. More than that would fill the sockets' buffers both ways, and an
+/// Most orders in flight. More than that would fill the sockets' buffers both ways, and an
 /// exchange that waits for us to read cannot read from us.
 const UNANSWERED_MAX: u64 = 4_096;
 /// What is missed of the schedule is made up for, but no more than so much of it.
@@ -93,8 +93,7 @@ pub fn run(args: &Args) -> Result<(), BrokerError> {
 fn credentials(args: &Args) -> Result<Credentials, BrokerError> {
     let port = DemoMarket::port(args.broker);
     let secrets = PortSecrets::read(&args.secrets)?;
-    let known =
-        secrets.get(port).and_then(|secret| Credentials::new(&port.text(), &secret.reveal()));
+    let known = crate::network::credentials(&secrets, &port.text());
     known.ok_or_else(|| BrokerError::NoSecret { path: args.secrets.clone(), port })
 }
 
@@ -121,7 +120,7 @@ impl Schedule {
         u64::try_from(due).unwrap_or(u64::MAX).min(self.orders)
     }
 
-    /// Until the order behind the first `count` is due.
+    /// Until the order after the first `count` is due.
     fn until(&self, count: u64, elapsed: Duration) -> Duration {
         let nanos = self.interval.as_nanos() * u128::from(count + 1);
         let at = Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX));
@@ -259,7 +258,7 @@ impl Desk {
         Self { trader, counts: Counts::default(), latencies: Latencies::new(), unanswered: 0 }
     }
 
-    /// The next order, and one to take back.
+    /// The next order, and one to cancel.
     fn enter(&mut self, elapsed: Duration) -> (NewOrder, Option<UserRefNum>) {
         let order = self.trader.enter(elapsed);
         self.counts.orders += 1;

@@ -2,11 +2,11 @@
 //! whoever trades along and for whoever opens the web page, and an operator. All but the page's
 //! visitor are so rich that no order is ever refused for want of money.
 
-use std::fmt::Write as _;
-
+use rialto_config::decimal;
 use rialto_protocol::types::{PortName, Symbol};
 
 use super::trader::Instrument;
+use crate::network::files::MarketFile;
 
 /// What of the demo's market is variable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,18 +65,12 @@ impl DemoMarket {
 
     /// The market file.
     pub(super) fn toml(self) -> String {
-        let mut text = String::from("# Made by `rialto demo`.\n");
-        text.push_str("[[currency]]\ncode = \"USD\"\ncash_decimals = 4\n");
-        text.push_str("[[firm]]\ncode = \"XRLT\"\nopen_orders_max = 1\n");
+        let mut market = MarketFile::default();
+        market.firm("XRLT", Some(1));
         let open_orders_max = ORDERS / self.brokers;
         let instruments = self.instruments();
-        for Instrument { symbol, tick_size: _, reference_ticks } in &instruments {
-            let (dollars, cents) = (reference_ticks / 100, reference_ticks % 100);
-            let _infallible = writeln!(
-                text,
-                "[[instrument]]\nsymbol = \"{symbol}\"\ncurrency = \"USD\"\ntick_size = \"0.01\"\n\
-                 reference_price = \"{dollars}.{cents:02}\""
-            );
+        for Instrument { symbol, reference_ticks, .. } in &instruments {
+            market.instrument(symbol, &decimal::show(*reference_ticks, 2));
         }
         let of_each = |shares: u64| -> String {
             let shares = instruments.iter().map(|one| format!("{} = {shares}", one.symbol));
@@ -92,17 +86,12 @@ impl DemoMarket {
         for (account, (firm, port, open_orders_max)) in (ACCOUNT_FIRST..).zip(participants) {
             let is_visitor = account == self.visitors_account();
             let (cash, shares) = if is_visitor { &little } else { &much };
-            let _infallible = writeln!(
-                text,
-                "[[firm]]\ncode = \"{firm}\"\nopen_orders_max = {open_orders_max}\n\
-                 [[account]]\nnumber = {account}\nfirm = \"{firm}\"\nstatus = \"approved\"\n\
-                 cash = {{ USD = \"{cash}\" }}\nshares = {{ {shares} }}\n\
-                 [[port]]\nname = \"{port}\"\nfirm = \"{firm}\"\nkind = \"order_entry\"\n\
-                 disconnect = \"keep\"\ndefault_account = {account}"
-            );
+            market.firm(&firm, Some(open_orders_max));
+            market.account(account, &firm, cash, shares);
+            market.port(&port, &firm, account);
         }
-        text.push_str("[[port]]\nname = \"OPER01\"\nfirm = \"XRLT\"\nkind = \"admin\"\n");
-        text
+        market.operator("XRLT");
+        format!("# Made by `rialto demo`.\n{}", market.0)
     }
 }
 

@@ -21,7 +21,8 @@ use std::path::PathBuf;
 pub use broker::{Args as BrokerArgs, run as run_broker};
 pub use diff::{Args as DiffArgs, run as run_diff};
 pub use rialto_admin::error::{BrokerError, DemoError, Difference};
-pub(super) use walk::Dice;
+
+use crate::network::site::BackendArg;
 
 /// Arguments of `rialto demo`.
 #[derive(Clone, Debug, clap::Args)]
@@ -46,8 +47,8 @@ pub struct Args {
     /// Instruments.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=market::DemoMarket::SYMBOLS_MAX))]
     symbols: u64,
-    /// What carries order entry and feed.
-    #[arg(long, value_enum, default_value_t = BackendArg::default())]
+    /// Network backend of order entry and feed.
+    #[arg(long, value_enum, default_value_t = BACKEND)]
     backend: BackendArg,
     /// Where its files go [default: rialto/demo under the XDG state home].
     #[arg(long)]
@@ -55,17 +56,17 @@ pub struct Args {
     /// Prices and orders are the same for the same seed.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// The subscriber discards the N-th datagram, as a bad network would: what a gap does.
+    /// The subscriber discards the N-th datagram, to show the effect of a gap in the feed.
     #[arg(long, value_name = "N")]
     drop: Option<u64>,
-    /// Afterwards bring everything that happened into the database `report.db` in the directory;
+    /// Afterwards load all events into the database `report.db` in the directory;
     /// needs rialto-reporter beside this program.
     #[arg(long)]
     report: bool,
     /// Set inside the lab: the directory of the node's logs.
     #[arg(long, hide = true)]
     inside_with_logs: Option<PathBuf>,
-    /// Set inside the lab: the number of the open file on which the web page is served.
+    /// Set inside the lab: the file descriptor on which the web page is served.
     #[arg(long, hide = true)]
     page: Option<RawFd>,
 }
@@ -88,25 +89,8 @@ impl Args {
     }
 }
 
-/// What carries order entry and feed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, clap::ValueEnum)]
-enum BackendArg {
-    /// A DPDK port.
-    #[cfg_attr(feature = "dpdk", default)]
-    Dpdk,
-    /// Kernel sockets.
-    #[cfg_attr(not(feature = "dpdk"), default)]
-    Kernel,
-}
-
-impl BackendArg {
-    const fn name(self) -> &'static str {
-        match self {
-            Self::Dpdk => "dpdk",
-            Self::Kernel => "kernel",
-        }
-    }
-}
+const BACKEND: BackendArg =
+    if cfg!(feature = "dpdk") { BackendArg::Dpdk } else { BackendArg::Kernel };
 
 /// Runs the demo. The page's address, live lines and the result go to standard output, everything
 /// else to standard error.

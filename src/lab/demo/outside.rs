@@ -12,6 +12,7 @@ use rialto_runtime::sys::{file, process};
 use super::{Args, DemoError, SHORT, page};
 use crate::network;
 use crate::network::{Lab, LabError};
+use crate::scratch::Scratch;
 
 /// Log bytes for each Enter message, cancels and fills included, and generously.
 const BYTES_PER_ORDER: u64 = 768;
@@ -24,7 +25,7 @@ pub(super) fn run(args: &Args) -> Result<(), DemoError> {
     fs::create_dir_all(&dir).map_err(DemoError::file("make", &dir))?;
     let dir = fs::canonicalize(&dir).map_err(DemoError::file("find", &dir))?;
     network::check(Lab::Wire)?;
-    let (logs, duration) = Logs::make(args, &dir)?;
+    let (logs, duration) = make_logs(args, &dir)?;
     let listener = page::listen().and_then(|listener| Ok((process::hand_on(&listener)?, listener)));
     let (page, _listener) = listener.map_err(LabError::start("the listener of the web page"))?;
     let status = network::run(Lab::Wire, arguments(args, &dir, logs.path(), (duration, page)))?;
@@ -91,57 +92,39 @@ fn arguments(args: &Args, dir: &Path, logs: &Path, (duration, page): (u32, RawFd
     ["demo".to_owned()].into_iter().chain(words).collect()
 }
 
-/// The directory of the node's logs, removed when the demo is over.
-struct Logs(PathBuf);
-
-impl Logs {
-    /// In memory if they fit, else on the disk of `dir`. Returns how many seconds of trading fit as
-    /// well: a demo that goes on until somebody ends it takes half of the memory, and no more.
-    fn make(args: &Args, dir: &Path) -> Result<(Self, u32), DemoError> {
-        let memory = Path::new("/dev/shm");
-        let [in_memory, on_disk] = [memory, dir].map(|path| file::free_bytes(path).unwrap_or(0));
-        let (mut duration, rate) = args.pace();
-        let bytes_per_second = u64::from(rate).saturating_mul(BYTES_PER_ORDER);
-        if args.is_endless() {
-            let room = (in_memory / 2).saturating_sub(RESERVE_BYTES) / bytes_per_second;
-            duration = duration.min(u32::try_from(room).unwrap_or(u32::MAX)).max(SHORT.0);
-        }
-        let need = bytes_per_second.saturating_mul(duration.into()).saturating_add(RESERVE_BYTES);
-        let path = if in_memory >= need {
-            memory.join(format!("rialto-demo-{}", std::process::id()))
-        } else if on_disk >= need {
-            eprintln!(
-                "demo: the logs may need {} MiB and /dev/shm has {}: they go to {}, expect higher \
+/// Makes the directory of the node's logs: in memory if they fit, else on the disk of `dir`. Also
+/// returns how many seconds of trading fit: an endless demo takes at most half of the memory.
+fn make_logs(args: &Args, dir: &Path) -> Result<(Scratch, u32), DemoError> {
+    let memory = Path::new("/dev/shm");
+    let [in_memory, on_disk] = [memory, dir].map(|path| file::free_bytes(path).unwrap_or(0));
+    let (mut duration, rate) = args.pace();
+    let bytes_per_second = u64::from(rate).saturating_mul(BYTES_PER_ORDER);
+    if args.is_endless() {
+        let room = (in_memory / 2).saturating_sub(RESERVE_BYTES) / bytes_per_second;
+        duration = duration.min(u32::try_from(room).unwrap_or(u32::MAX)).max(SHORT.0);
+    }
+    let need = bytes_per_second.saturating_mul(duration.into()).saturating_add(RESERVE_BYTES);
+    let path = if in_memory >= need {
+        memory.join(format!("rialto-demo-{}", std::process::id()))
+    } else if on_disk >= need {
+        eprintln!(
+            "demo: the logs may need {} MiB and /dev/shm has {}: they go to {}, expect higher \
                  latencies",
-                need >> 20,
-                in_memory >> 20,
-                dir.display()
-            );
-            dir.join("logs")
-        } else {
-            return Err(DemoError::Space {
-                need_mib: need >> 20,
-                memory_mib: in_memory >> 20,
-                disk_mib: on_disk >> 20,
-                path: dir.to_owned(),
-            });
-        };
-        if path.exists() {
-            fs::remove_dir_all(&path).map_err(DemoError::file("empty", &path))?;
-        }
-        fs::create_dir(&path).map_err(DemoError::file("make", &path))?;
-        Ok((Self(path), duration))
+            need >> 20,
+            in_memory >> 20,
+            dir.display()
+        );
+        dir.join("logs")
+    } else {
+        return Err(DemoError::Space {
+            need_mib: need >> 20,
+            memory_mib: in_memory >> 20,
+            disk_mib: on_disk >> 20,
+            path: dir.to_owned(),
+        });
+    };
+    if path.exists() {
+        fs::remove_dir_all(&path).map_err(DemoError::file("empty", &path))?;
     }
-
-    fn path(&self) -> &Path {
-        &self.0
-    }
-}
-
-impl Drop for Logs {
-    fn drop(&mut self) {
-        if let Err(error) = fs::remove_dir_all(&self.0) {
-            eprintln!("demo: {} is left behind: {error}", self.0.display());
-        }
-    }
+    Ok((Scratch::make(&path).map_err(DemoError::file("make", &path))?, duration))
 }

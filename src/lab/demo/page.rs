@@ -19,7 +19,7 @@ use crate::network::{Children, LabError, ProcessId};
 const PROGRAM: &str = "rialto-api";
 /// The message if that program is missing.
 pub(super) const MISSING: &str = "demo: rialto-api is missing, so there is no web page; to build \
-    it: cargo build --release --package rialto-api";
+    it: cargo build --release --workspace --bin rialto-api";
 /// The first port that is tried for the page, and how many are tried in turn. If all are taken, the
 /// system chooses one.
 const PORT: u16 = 8_080;

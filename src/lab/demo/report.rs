@@ -17,7 +17,7 @@ pub(super) struct Counts {
     pub(super) accepted: u64,
     /// Rejections by OUCH reason.
     pub(super) rejected: BTreeMap<u16, u64>,
-    /// Fills, each counted by the broker whose order took.
+    /// Fills, each counted by the broker whose order took liquidity.
     pub(super) executions: u64,
     pub(super) canceled: u64,
     /// Orders left out because the broker was too far behind its schedule.
@@ -48,7 +48,7 @@ impl Counts {
 #[derive(Clone, Debug)]
 pub(super) struct Latencies(Histogram<u64>);
 
-/// Three digits: a microsecond in a millisecond.
+/// Three significant digits: a microsecond in a millisecond.
 const DIGITS: u8 = 3;
 /// Longer than that is counted as that.
 const LATENCY_MAX: Duration = Duration::from_mins(1);
@@ -176,7 +176,7 @@ pub(super) struct FeedResult {
     pub(super) messages: u64,
     #[serde(rename = "feed_gaps")]
     pub(super) gaps: u64,
-    /// Messages that were lost, and came when they were asked for again.
+    /// Messages that were lost and then retransmitted.
     #[serde(rename = "feed_recovered", default)]
     pub(super) recovered: u64,
     /// Bytes of its socket's receive buffer, as the kernel granted it.

@@ -15,29 +15,30 @@ use super::market::DemoMarket;
 use super::report::{FeedResult, Summary, Totals};
 use super::{Args, BackendArg, DemoError, broker, page};
 use crate::network;
+use crate::network::files::NodeFile;
+use crate::network::site::FEED;
 use crate::network::{
-    BROKERS_ADDRESS, Children, LabError, NODE_ADDRESS, NODE_PREFIX, ProcessId, SERVICES_ADDRESS,
+    BROKERS_ADDRESS, Children, LabError, NODE_ADDRESS, ProcessId, SERVICES_ADDRESS,
     SUBSCRIBERS_ADDRESS, Said,
 };
 
 pub(super) const ORDER_ENTRY: &str = "10.9.0.1:9001";
-const FEED_GROUP: &str = "239.9.9.9:9100";
 const FEED_REQUESTS: &str = "10.9.1.1:9101";
 /// What node and brokers say when they may be used, and what the subscriber's line begins with.
 const READY: &str = broker::READY;
 const FEED_READY: &str = "joined ";
 
 const SECOND: Duration = Duration::from_secs(1);
-/// Patience with a start, with an end, and with brokers that should have ended.
+/// Timeouts of a start, of an end, and of brokers that should have ended.
 pub(super) const START_MAX: Duration = Duration::from_mins(1);
 const END_MAX: Duration = Duration::from_mins(1);
 /// Until the last events have left the node.
 const QUIET: Duration = Duration::from_millis(500);
 /// Brokers report each second; so long after it, all of them have been heard.
 const HEARING: Duration = Duration::from_millis(150);
-/// How often a stop is looked for.
+/// Interval at which the stop flag is polled.
 const LOOK: Duration = Duration::from_millis(100);
-/// The subscriber's patience for the end of the feed.
+/// Timeout for the subscriber to see the end of the feed.
 const FEED_MAX: Duration = Duration::from_secs(5);
 
 pub(super) fn run(args: &Args, logs: &Path) -> Result<(), DemoError> {
@@ -115,22 +116,26 @@ impl Files {
 fn node_toml(args: &Args, logs: &Path, control: &Path) -> String {
     let Args { backend, symbols, brokers, .. } = args;
     let participants = DemoMarket { symbols: *symbols, brokers: *brokers }.participants();
-    let [logs, control] =
-        [logs, control].map(|path| toml::Value::from(path.to_string_lossy().as_ref()));
-    format!(
-        "# Made by `rialto demo`.\n\
-         [node]\nid = 1\nname = \"demo\"\n\
-         [logs]\ndirectory = {logs}\ndurability = \"memory\"\n\
-         [control]\ndirectory = {control}\n\
-         [order_entry]\nbackend = \"{}\"\nlisten = \"{ORDER_ENTRY}\"\nprefix = {NODE_PREFIX}\n\
-         allow = [\"{BROKERS_ADDRESS}\"]\n\
-         [feed]\ngroup = \"{FEED_GROUP}\"\nsource = \"{NODE_ADDRESS}\"\n\
-         [recovery]\nrequests = \"{FEED_REQUESTS}\"\nsnapshots = \"{SERVICES_ADDRESS}:9102\"\n\
+    let file = NodeFile {
+        id: 1,
+        name: "demo",
+        logs,
+        more_logs: "durability = \"memory\"\n",
+        control,
+        more_control: "",
+        backend: *backend,
+        listen: ORDER_ENTRY,
+        allow: BROKERS_ADDRESS,
+        more_order_entry: "",
+        feed_source: NODE_ADDRESS,
+    };
+    let text = file.with(&format!(
+        "[recovery]\nrequests = \"{FEED_REQUESTS}\"\nsnapshots = \"{SERVICES_ADDRESS}:9102\"\n\
          allow = [\"{SUBSCRIBERS_ADDRESS}\"]\n\
          [capacity]\ninstruments = {symbols}\naccounts = {participants}\nports = {}\n",
-        backend.name(),
         participants + 1
-    )
+    ));
+    format!("# Made by `rialto demo`.\n{text}")
 }
 
 /// The processes, and what they have said.
@@ -156,7 +161,7 @@ impl Show {
         feed.args([
             "feed",
             "--group",
-            FEED_GROUP,
+            &FEED.to_string(),
             "--interface",
             BROKERS_ADDRESS,
             "--quiet",
@@ -296,7 +301,7 @@ impl Show {
         compare(&files.node_books, &files.feed_books)
     }
 
-    /// Hears what is said for so long, or until `enough`.
+    /// Reads the output of the processes for so long, or until `enough`.
     fn listen(&mut self, limit: Duration, enough: impl Fn(&Self) -> bool) -> Result<(), DemoError> {
         let deadline = Instant::now() + limit;
         while !enough(self) {
@@ -311,7 +316,7 @@ impl Show {
         Ok(())
     }
 
-    /// Waits for the end of a process that was asked to end, and hears its last words.
+    /// Waits for the end of a process that was asked to end, and reads its last output.
     fn await_end(&mut self, awaited: ProcessId) -> Result<(), DemoError> {
         let deadline = Instant::now() + END_MAX;
         loop {
@@ -386,7 +391,7 @@ mod tests {
             rate: Some(1),
             brokers: 8,
             symbols: 100,
-            backend: BackendArg::default(),
+            backend: super::super::BACKEND,
             dir: None,
             seed: 1,
             drop: None,
@@ -397,7 +402,7 @@ mod tests {
         let text = node_toml(&args, Path::new("/dev/shm/logs"), Path::new("/var/control"));
         let config = Config::parse(Path::new("node.toml"), &text).unwrap();
         assert_eq!(config.service().unwrap().order_entry.listen.to_string(), ORDER_ENTRY);
-        assert_eq!(config.service().unwrap().feed.group.to_string(), FEED_GROUP);
+        assert_eq!(config.service().unwrap().feed.group, FEED);
         assert_eq!((config.capacity().ports, config.capacity().accounts), (11, 10));
     }
 }

@@ -1,12 +1,13 @@
-//! How a broker of the demo trades: what it enters next, at which price, and what it takes back.
-//! Decides from the walk, its dice and its own live orders; sends nothing and reads no clock.
+//! How a broker of the demo trades: what it enters next, at which price, and what it cancels.
+//! Decides from the walk, its RNG and its own live orders; sends nothing and reads no clock.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 
 use rialto_protocol::types::{Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
 
-use super::walk::{Dice, Walk};
+use super::walk::Walk;
+use crate::rng::{Rng, mix};
 
 /// An instrument of the demo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,9 +33,9 @@ pub(super) struct NewOrder {
 #[derive(Debug)]
 pub(super) struct Trader {
     walk: Walk,
-    dice: Dice,
+    rng: Rng,
     instruments: Vec<Instrument>,
-    /// What the exchange may still speak of.
+    /// Orders for which messages can still arrive.
     orders: HashMap<UserRefNum, OwnOrder>,
     /// Per instrument the orders that rest, oldest first, and that no cancel was sent for.
     resting: Vec<VecDeque<UserRefNum>>,
@@ -48,14 +49,14 @@ struct OwnOrder {
     entered: Duration,
 }
 
-/// A broker's orders resting in one instrument; the oldest beyond that are taken back. It bounds
+/// A broker's orders resting in one instrument; the oldest beyond that are canceled. It bounds
 /// the exchange's book and the broker's own tables.
 const RESTING_MAX: usize = 12;
 /// Of a hundred orders, those that cross the spread.
 const CROSSING_PERCENT: u64 = 15;
-/// Of a hundred crossing orders, those that do not wait for what is left.
+/// Of a hundred crossing orders, those that are immediate or cancel.
 const IMMEDIATE_PERCENT: u64 = 50;
-/// Of a hundred orders, those with which another is taken back.
+/// Of a hundred orders, those with which another is canceled.
 const CANCEL_PERCENT: u64 = 50;
 /// Passive orders lie within so many ticks behind the touch.
 const DEPTH_TICKS: u64 = 8;
@@ -67,7 +68,7 @@ impl Trader {
     pub(super) fn new(seed: u64, broker: u64, instruments: Vec<Instrument>) -> Self {
         Self {
             walk: Walk::new(seed),
-            dice: Dice::new(seed, broker),
+            rng: Rng::new(mix(seed, broker)),
             resting: vec![VecDeque::new(); instruments.len()],
             instruments,
             orders: HashMap::new(),
@@ -77,19 +78,19 @@ impl Trader {
 
     /// The next order, entered `elapsed` after the start.
     pub(super) fn enter(&mut self, elapsed: Duration) -> NewOrder {
-        let index = self.dice.below(self.instruments.len() as u64);
+        let index = self.rng.mixed_below(self.instruments.len() as u64);
         let instrument = self.instruments[usize::try_from(index).expect("a small number")];
         let middle = self.walk.ticks(index, instrument.reference_ticks, elapsed);
-        let side = if self.dice.chance(50) { Side::Buy } else { Side::Sell };
-        let crossing = self.dice.chance(CROSSING_PERCENT);
+        let side = if self.rng.mixed_below(100) < 50 { Side::Buy } else { Side::Sell };
+        let crossing = self.rng.mixed_below(100) < CROSSING_PERCENT;
         let (towards, lots) = if crossing {
-            (REACH_TICKS.cast_signed(), 1 + self.dice.below(3))
+            (REACH_TICKS.cast_signed(), 1 + self.rng.mixed_below(3))
         } else {
-            (-1 - self.dice.below(DEPTH_TICKS).cast_signed(), 1 + self.dice.below(5))
+            (-1 - self.rng.mixed_below(DEPTH_TICKS).cast_signed(), 1 + self.rng.mixed_below(5))
         };
         let towards = if side.is_buy() { towards } else { -towards };
         let ticks = middle.saturating_add_signed(towards).max(1);
-        let immediate = crossing && self.dice.chance(IMMEDIATE_PERCENT);
+        let immediate = crossing && self.rng.mixed_below(100) < IMMEDIATE_PERCENT;
         let quantity = u32::try_from(lots * ROUND_LOT).expect("a few lots");
 
         self.last = UserRefNum(self.last.0 + 1);
@@ -113,17 +114,17 @@ impl Trader {
         }
     }
 
-    /// What to take back after an order: the oldest where too many rest, sometimes another.
+    /// The order to cancel after an order: the oldest where too many rest, sometimes another.
     pub(super) fn cancel(&mut self, after: &NewOrder) -> Option<UserRefNum> {
         let instrument = self.orders.get(&after.user_ref_num)?.instrument;
         let resting = &mut self.resting[instrument];
         if resting.len() > RESTING_MAX {
             return resting.pop_front();
         }
-        if resting.is_empty() || !self.dice.chance(CANCEL_PERCENT) {
+        if resting.is_empty() || self.rng.mixed_below(100) >= CANCEL_PERCENT {
             return None;
         }
-        let which = self.dice.below(resting.len() as u64);
+        let which = self.rng.mixed_below(resting.len() as u64);
         resting.remove(usize::try_from(which).expect("a small number"))
     }
 

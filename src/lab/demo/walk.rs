@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use crate::rng::mix;
+
 /// Prices of the demo.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Walk {
@@ -38,7 +40,7 @@ impl Walk {
         (reference + moved).max(1).cast_unsigned()
     }
 
-    /// On a straight line between two turning points.
+    /// Linear interpolation between two turning points.
     fn swing(self, symbol: u64, number: u64, swing: &Swing, elapsed_ms: u64) -> i64 {
         let turn = elapsed_ms / swing.period_ms;
         let along = (elapsed_ms % swing.period_ms).cast_signed();
@@ -56,40 +58,10 @@ impl Walk {
     }
 }
 
-/// A generator of numbers that look random and are not: the demo is the same for the same seed.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Dice(u64);
-
-impl Dice {
-    pub(crate) fn new(seed: u64, broker: u64) -> Self {
-        Self(mix(seed, broker))
-    }
-
-    /// A number below `limit`, which is small: the bias of the remainder is nothing here.
-    pub(crate) fn below(&mut self, limit: u64) -> u64 {
-        self.0 = self.0.wrapping_add(GOLDEN);
-        mix(self.0, limit) % limit
-    }
-
-    /// `true` in `percent` cases of a hundred.
-    pub(crate) fn chance(&mut self, percent: u64) -> bool {
-        self.below(100) < percent
-    }
-}
-
-const GOLDEN: u64 = 0x9E37_79B9_7F4A_7C15;
-
-/// The finalizer of `SplitMix64` over both: every bit of the result hangs on every bit of the two.
-fn mix(left: u64, right: u64) -> u64 {
-    let mut z = left.wrapping_add(right.wrapping_mul(GOLDEN)).wrapping_add(GOLDEN);
-    z = (z ^ (z >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-    z = (z ^ (z >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-    z ^ (z >> 31)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::rng::Rng;
 
     const REFERENCE: u64 = 10_000;
 
@@ -117,14 +89,14 @@ mod tests {
     }
 
     #[test]
-    fn dice_are_even_enough_and_repeat() {
-        let mut dice = Dice::new(1, 2);
-        let thrown: Vec<_> = (0..10_000).map(|_| dice.below(4)).collect();
+    fn the_rng_is_uniform_and_repeats() {
+        let mut rng = Rng::new(mix(1, 2));
+        let drawn: Vec<_> = (0..10_000).map(|_| rng.mixed_below(4)).collect();
         for side in 0..4 {
-            let count = thrown.iter().filter(|&&number| number == side).count();
+            let count = drawn.iter().filter(|&&number| number == side).count();
             assert!((2_300..2_700).contains(&count), "{side}: {count}");
         }
-        let mut again = Dice::new(1, 2);
-        assert!(thrown.iter().all(|&number| number == again.below(4)));
+        let mut again = Rng::new(mix(1, 2));
+        assert!(drawn.iter().all(|&number| number == again.mixed_below(4)));
     }
 }

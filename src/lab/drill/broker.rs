@@ -10,12 +10,11 @@ use std::time::{Duration, Instant};
 use rialto_admin::CliError;
 use rialto_client::{ClientError, Credentials, Incoming, SessionClient};
 use rialto_config::secrets::PortSecrets;
-use rialto_protocol::types::{
-    PortName, Price, Quantity, SessionId, Side, Symbol, TimeInForce, UserRefNum,
-};
+use rialto_protocol::types::{Price, Quantity, SessionId, Side, Symbol, TimeInForce, UserRefNum};
 use rialto_protocol::wire::ouch::{Enter, Options, Outbound};
 
-use crate::network::site::ORDER_ENTRY;
+use crate::network::credentials;
+use crate::network::site::{ORDER_ENTRY, port};
 
 /// Limit of unacknowledged orders, in seconds of the broker's rate.
 const WINDOW_SECONDS: u32 = 2;
@@ -69,10 +68,7 @@ impl Broker {
         rate: u32,
         secrets: &PortSecrets,
     ) -> Result<Self, CliError> {
-        let port = format!("BRK{:02}", number + 1);
-        let secret = PortName::new(&port).and_then(|name| secrets.get(name));
-        let secret = secret.ok_or(CliError::Credentials)?.reveal();
-        let credentials = Credentials::new(&port, &secret).ok_or(CliError::Credentials)?;
+        let credentials = credentials(secrets, &port(number + 1)).ok_or(CliError::Credentials)?;
         let side = if number.is_multiple_of(2) { Side::Buy } else { Side::Sell };
         let rests = number | 1 < brokers;
         Ok(Self { credentials, rate, side, rests })
@@ -81,13 +77,7 @@ impl Broker {
     /// Trades until `stop` is set and all orders are acknowledged. Sends to `back` the time when
     /// the first new order on each new connection is acknowledged.
     pub(crate) fn trade(&self, stop: &AtomicBool, back: &Sender<Instant>) -> Traded {
-        let mut state = State {
-            session: SessionId::BLANK,
-            next_sequence: 1,
-            next_order: 1,
-            waiting: BTreeMap::new(),
-            traded: Traded::default(),
-        };
+        let mut state = State::new();
         let mut ended_by = None;
         loop {
             if stop.load(Ordering::Relaxed) {
@@ -179,6 +169,11 @@ impl Broker {
 }
 
 impl State {
+    fn new() -> Self {
+        let (waiting, traded) = Default::default();
+        Self { session: SessionId::BLANK, next_sequence: 1, next_order: 1, waiting, traded }
+    }
+
     /// Returns the number of the order that `message` answers, if any.
     fn hear(&mut self, message: &[u8]) -> Option<u32> {
         let number = match Outbound::parse(message).ok()? {
@@ -200,13 +195,7 @@ impl State {
 
 /// Reads all messages of a broker's day, and returns how often each of its orders was accepted.
 pub(crate) fn heard_of(broker: &Broker) -> Result<BTreeMap<u32, u32>, CliError> {
-    let state = State {
-        session: SessionId::BLANK,
-        next_sequence: 1,
-        next_order: 1,
-        waiting: BTreeMap::new(),
-        traded: Traded::default(),
-    };
+    let state = State::new();
     let given_up = Instant::now() + END_MAX;
     let mut client = loop {
         match broker.connect(&state) {

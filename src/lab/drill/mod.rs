@@ -9,15 +9,18 @@ pub(super) mod fault;
 pub(super) mod inside;
 mod outcome;
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use clap::ValueEnum as _;
 use rialto_admin::CliError;
 
 use self::fault::Fault;
 use crate::network;
 use crate::network::Lab;
 use crate::network::site::{BackendArg, Setup, TransportArg};
+use crate::scratch::Scratch;
 
 /// Arguments of `rialto cluster drill`.
 #[derive(Clone, Debug, clap::Args)]
@@ -77,6 +80,19 @@ impl Args {
         ]
     }
 
+    /// The options for the inner process.
+    fn options(&self) -> String {
+        let Self { kills, pauses, partitions, unplugs, brokers, rate, election_ms, .. } = self;
+        let transport = self.transport.to_possible_value().expect("no value is hidden");
+        format!(
+            "--kills {kills} --pauses {pauses} --partitions {partitions} --unplugs {unplugs} \
+             --brokers {brokers} --rate {rate} --election-ms {election_ms} --backend {} \
+             --transport {}",
+            self.backend.name(),
+            transport.get_name()
+        )
+    }
+
     const fn setup(&self) -> Setup {
         let Self { backend, transport, election_ms, brokers, .. } = *self;
         Setup { nodes: inside::NODES, backend, transport, election_ms, brokers }
@@ -87,72 +103,32 @@ impl Args {
 ///
 /// # Errors
 /// What the cluster lost or did twice, or why the drill could not run.
-///
-/// # Errors
-/// The network cannot be made, a process fails, or a check finds a fault.
 pub fn run(args: &Args) -> Result<(), CliError> {
     match &args.inside_with_logs {
-        None => outside(args),
+        None => outside("drill", &args.dir, args.json, || args.options()),
         Some(logs) => inside::run(args, logs),
     }
 }
 
-fn outside(args: &Args) -> Result<(), CliError> {
+/// Runs `rialto cluster NAME` with `options` in the lab of a cluster, with its logs in memory. The
+/// new directory `dir` stays if the command fails.
+pub(super) fn outside(
+    name: &str,
+    dir: &Path,
+    json: bool,
+    options: impl FnOnce() -> String,
+) -> Result<(), CliError> {
     network::check(Lab::Nodes(inside::NODES))?;
-    fs::create_dir(&args.dir).map_err(|error| {
-        io::Error::new(error.kind(), format!("{}: {error}", args.dir.display()))
-    })?;
-    let dir = args.dir.canonicalize()?;
-    let logs = Logs::new("drill")?;
-    let status = network::run(Lab::Nodes(inside::NODES), arguments(args, &dir, &logs.0))?;
-    if !status.success() {
-        return Err(CliError::Drill { dir: args.dir.clone() });
+    fs::create_dir(dir)
+        .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", dir.display())))?;
+    let absolute = dir.canonicalize()?;
+    let logs = format!("/dev/shm/rialto-{name}-{}", std::process::id());
+    let _removed_at_the_end = Scratch::make(Path::new(&logs))?;
+    let words = format!("cluster {name} {} --inside-with-logs {logs} --dir", options());
+    let words = words.split(' ').map(OsStr::new).chain([absolute.as_os_str()]);
+    let words = words.chain(json.then(|| OsStr::new("--json")));
+    if !network::run(Lab::Nodes(inside::NODES), words)?.success() {
+        return Err(CliError::Drill { dir: dir.to_owned() });
     }
-    Ok(fs::remove_dir_all(&dir)?)
-}
-
-/// The directory of the nodes' logs, removed when dropped.
-pub(super) struct Logs(pub(super) PathBuf);
-
-impl Logs {
-    /// Makes a directory in memory for the command `name`.
-    pub(super) fn new(name: &str) -> io::Result<Self> {
-        let path = PathBuf::from(format!("/dev/shm/rialto-{name}-{}", std::process::id()));
-        fs::create_dir(&path)?;
-        Ok(Self(path))
-    }
-}
-
-impl Drop for Logs {
-    fn drop(&mut self) {
-        if let Err(error) = fs::remove_dir_all(&self.0) {
-            eprintln!("rialto: cannot remove {}: {error}", self.0.display());
-        }
-    }
-}
-
-fn arguments(args: &Args, dir: &Path, logs: &Path) -> Vec<String> {
-    let Args { kills, pauses, partitions, unplugs, brokers, rate, election_ms, .. } = args;
-    let numbers = [
-        ("--kills", kills),
-        ("--pauses", pauses),
-        ("--partitions", partitions),
-        ("--unplugs", unplugs),
-        ("--brokers", brokers),
-        ("--rate", rate),
-        ("--election-ms", election_ms),
-    ];
-    let numbers = numbers.map(|(name, number)| [name.to_owned(), number.to_string()]);
-    let kinds = [("--backend", name(&args.backend)), ("--transport", name(&args.transport))];
-    let kinds = kinds.map(|(option, name)| [option.to_owned(), name]);
-    let paths = [("--dir", dir), ("--inside-with-logs", logs)];
-    let paths = paths.map(|(name, path)| [name.to_owned(), path.display().to_string()]);
-    let json = args.json.then(|| "--json".to_owned());
-    let words = ["cluster", "drill"].map(str::to_owned).into_iter();
-    words.chain(numbers.into_iter().chain(kinds).chain(paths).flatten()).chain(json).collect()
-}
-
-/// A value as written on the command line.
-fn name(value: &impl clap::ValueEnum) -> String {
-    value.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
+    Ok(fs::remove_dir_all(&absolute)?)
 }

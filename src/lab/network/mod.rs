@@ -11,6 +11,7 @@
 
 mod children;
 pub mod cluster;
+pub mod files;
 pub(super) mod nodes;
 pub mod site;
 
@@ -26,6 +27,9 @@ use std::{env, thread};
 pub use children::{Children, ProcessId, Said};
 pub use rialto_admin::error::LabError;
 use rialto_admin::programs::BENCH;
+use rialto_client::Credentials;
+use rialto_config::secrets::PortSecrets;
+use rialto_protocol::types::PortName;
 use signal_hook::consts::{SIGINT, SIGTERM};
 
 /// Script that makes the network and then runs the given command in it.
@@ -50,7 +54,7 @@ const LOOK: Duration = Duration::from_millis(50);
 /// The layout of a lab's network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lab {
-    /// One node, a network cable, and brokers at its other end.
+    /// One node, a veth pair, and brokers at its other end.
     Wire,
     /// A cluster of this many nodes with two switches.
     Nodes(u32),
@@ -118,6 +122,11 @@ fn signals() -> Result<Arc<AtomicBool>, LabError> {
         registered.map_err(LabError::start("the handling of signals"))?;
     }
     Ok(stop)
+}
+
+/// The login of a port, if `secrets` has it.
+pub fn credentials(secrets: &PortSecrets, port: &str) -> Option<Credentials> {
+    Credentials::new(port, &secrets.get(PortName::new(port)?)?.reveal())
 }
 
 /// A command that runs `rialto` in the node's namespace.

@@ -51,10 +51,10 @@ pub(crate) fn cut(network: Network, node: u32, is_cut: bool) -> Result<(), LabEr
         Network::Front => "front",
         Network::Back => "back",
     };
-    let cable = format!("{switch}{node}");
+    let veth = format!("{switch}{node}");
     if is_cut {
-        ip(&["link", "set", "dev", &cable, "nomaster"])
+        ip(&["link", "set", "dev", &veth, "nomaster"])
     } else {
-        ip(&["link", "set", "dev", &cable, "master", switch])
+        ip(&["link", "set", "dev", &veth, "master", switch])
     }
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use rialto_runtime::counters::CounterReader;
 
+use super::files::{MarketFile, NodeFile, quoted};
 use super::nodes::{FRONT, NETWORK, PREFIX, SERVICE, back_address, front_address};
 
 /// The address of order entry, which the leader has.
@@ -27,6 +28,16 @@ pub enum BackendArg {
     Kernel,
     /// A DPDK port.
     Dpdk,
+}
+
+impl BackendArg {
+    /// The name on the command line and in `node.toml`.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Kernel => "kernel",
+            Self::Dpdk => "dpdk",
+        }
+    }
 }
 
 /// Transport of the messages between nodes.
@@ -120,37 +131,35 @@ impl Site {
     /// The text of the node's configuration file.
     pub(crate) fn config_text(&self, setup: &Setup) -> String {
         let Self { host, dir, logs } = self;
-        let front = front_address(*host);
-        let listen = self.order_entry(setup);
         let is_cluster = setup.nodes > 1;
-        let entry = match setup.backend {
-            BackendArg::Kernel if is_cluster => {
-                format!("backend = \"kernel\"\ninterface = \"{FRONT}\"\n")
-            }
-            BackendArg::Kernel => "backend = \"kernel\"\n".to_owned(),
-            BackendArg::Dpdk => "backend = \"dpdk\"\n".to_owned(),
-        };
+        let moves = is_cluster && setup.backend == BackendArg::Kernel;
+        let interface = if moves { format!("interface = \"{FRONT}\"\n") } else { String::new() };
         let cluster = if is_cluster { self.cluster_text(setup) } else { String::new() };
         let dpdk = format!(
             "[dpdk]\neal_args = [\"--no-pci\", \"--no-telemetry\", \"--no-huge\", \"-m\", \"128\", \
              \"--no-shconf\"]\ndevice = \"net_af_packet0,iface={FRONT}\"\n"
         );
         let dpdk = if setup.backend == BackendArg::Dpdk { dpdk.as_str() } else { "" };
-        format!(
-            "[node]\nid = {host}\nname = \"lab-{host}\"\n\
-             [logs]\ndirectory = \"{}\"\ncommand_segment_mib = 16\nevent_segment_mib = 16\n\
-             [snapshots]\nevery_commands = 0\n\
-             [control]\ndirectory = \"{}\"\ncluster_key_file = \"{}\"\n\
-             [order_entry]\n{entry}listen = \"{listen}\"\nprefix = {PREFIX}\n\
-             allow = [\"{NETWORK}/{PREFIX}\"]\n\
-             connections_max = 64\nconnections_per_source_max = 64\n\
-             messages_per_second_max = 1000000\n{dpdk}\
-             [feed]\ngroup = \"{FEED}\"\nsource = \"{front}\"\n\
-             [capacity]\norders = {ORDERS}\nports = 64\naccounts = 64\ninstruments = 64\n{cluster}",
-            logs.display(),
-            dir.join(format!("control{host}")).display(),
-            cluster_key(dir).display(),
-        )
+        let file = NodeFile {
+            id: *host,
+            name: &format!("lab-{host}"),
+            logs,
+            more_logs: "command_segment_mib = 16\nevent_segment_mib = 16\n",
+            control: &dir.join(format!("control{host}")),
+            more_control: &format!("cluster_key_file = {}\n", quoted(&cluster_key(dir))),
+            backend: setup.backend,
+            listen: &self.order_entry(setup).to_string(),
+            allow: &format!("{NETWORK}/{PREFIX}"),
+            more_order_entry: &format!(
+                "{interface}connections_max = 64\nconnections_per_source_max = 64\n\
+                 messages_per_second_max = 1000000\n"
+            ),
+            feed_source: &front_address(*host).to_string(),
+        };
+        file.with(&format!(
+            "[snapshots]\nevery_commands = 0\n{dpdk}\
+             [capacity]\norders = {ORDERS}\nports = 64\naccounts = 64\ninstruments = 64\n{cluster}"
+        ))
     }
 
     fn cluster_text(&self, setup: &Setup) -> String {
@@ -188,26 +197,15 @@ pub(crate) const fn account(broker: u32) -> u32 {
 
 /// A market with one instrument, and brokers with balances that no drill can exhaust.
 pub(crate) fn market_text(brokers: u32) -> String {
-    let mut text = "[[currency]]\ncode = \"USD\"\ncash_decimals = 4\n\
-                    [[firm]]\ncode = \"XRLT\"\nopen_orders_max = 1\n\
-                    [[instrument]]\nsymbol = \"ACME\"\ncurrency = \"USD\"\ntick_size = \"0.01\"\n\
-                    reference_price = \"25.00\"\n\
-                    [[port]]\nname = \"OPER01\"\nfirm = \"XRLT\"\nkind = \"admin\"\n"
-        .to_owned();
-    let open_orders_max = ORDERS / brokers - 1;
+    let mut market = MarketFile::default();
+    market.firm("XRLT", Some(1));
+    market.instrument("ACME", "25.00");
+    market.operator("XRLT");
     for broker in 1..=brokers {
-        let _infallible = write!(
-            text,
-            "[[firm]]\ncode = \"BR{broker:02}\"\nopen_orders_max = {open_orders_max}\n\
-             [[account]]\nnumber = {}\nfirm = \"BR{broker:02}\"\nstatus = \"approved\"\n\
-             cash = {{ USD = \"1000000000000.00\" }}\nshares = {{ ACME = 1000000000000 }}\n\
-             [[port]]\nname = \"{}\"\nfirm = \"BR{broker:02}\"\n\
-             kind = \"order_entry\"\n\
-             disconnect = \"keep\"\ndefault_account = {}\n",
-            account(broker),
-            port(broker),
-            account(broker),
-        );
+        let firm = format!("BR{broker:02}");
+        market.firm(&firm, Some((ORDERS / brokers - 1).into()));
+        market.account(account(broker), &firm, "1000000000000.00", "ACME = 1000000000000");
+        market.port(&port(broker), &firm, account(broker));
     }
-    text
+    market.0
 }

@@ -10,8 +10,8 @@ use super::world::{Event, Host, SimNode, World};
 impl World {
     /// Brokers send orders to the serving leader. A new leader first announces its term.
     pub(super) fn enter_orders(&mut self) {
-        let often = if self.chance.permille(100) { (0, 2) } else { (5, 30) };
-        let after = self.chance.millis(often.0, often.1);
+        let often = if self.rng.permille(100) { (0, 2) } else { (5, 30) };
+        let after = self.rng.millis(often.0, often.1);
         self.schedule(after, Event::Orders);
         for host in 1..=u32::try_from(self.hosts.len()).expect("few") {
             let Host { node: Some(node), machine, announced, paused_until, .. } = self.host(host)
@@ -42,16 +42,16 @@ impl World {
     }
 
     fn enter_orders_at(&mut self, host: u32) {
-        let count = self.chance.between(1, 4);
+        let count = self.rng.between(1, 4);
         let repeats = self.plan.sabotage == Some(Sabotage::RepeatOrders) && self.next_order > 100;
         let first = if repeats { self.next_order - 1 } else { self.next_order };
         self.next_order = first + count;
         let numbers: Vec<_> = (first..self.next_order).collect();
-        let mut chance = self.chance.clone();
+        let mut rng = self.rng.clone();
         let machine = &self.host(host).machine;
         let payload: Vec<_> =
-            numbers.iter().map(|number| machine.order(*number, &mut chance)).collect();
-        self.chance = chance;
+            numbers.iter().map(|number| machine.order(*number, &mut rng)).collect();
+        self.rng = rng;
         if self.plan.sabotage == Some(Sabotage::AcknowledgeEarly) {
             self.checks.acknowledge(&numbers);
         }

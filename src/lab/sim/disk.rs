@@ -5,11 +5,10 @@
 use std::collections::VecDeque;
 use std::rc::Rc;
 
+use crate::rng::Rng;
 use rialto_consensus::{Control, ControlState, FrameLog, NodeId, StoreFailure};
 use rialto_protocol::types::{FrameChain, FrameHeader, Line, chain_hash};
 use zerocopy::IntoBytes;
-
-use super::chance::Chance;
 
 /// Segment size of the simulated log: small, so that frames often begin a new segment.
 const SEGMENT_BYTES: u64 = 1 << 20;
@@ -108,17 +107,17 @@ impl SimLog {
 
     /// Simulates a power loss: each frame that was not synced has its old contents, its new
     /// contents, or is torn. Then opens the log again.
-    pub(super) fn lose_power(&mut self, chance: &mut Chance) {
+    pub(super) fn lose_power(&mut self, rng: &mut Rng) {
         let mut found: Vec<_> = self.frames.range(..self.clean).cloned().collect();
         for at in self.clean..self.frames.len().max(self.disk.len()) {
-            let candidate = match chance.below(4) {
+            let candidate = match rng.below(4) {
                 0 => self.disk.get(at),
                 1 => None,
                 _ => self.frames.get(at),
             };
             let Some(frame) = candidate else { break };
-            if chance.permille(100) {
-                found.push(Rc::new(flipped(frame, chance)));
+            if rng.permille(100) {
+                found.push(Rc::new(flipped(frame, rng)));
                 break;
             }
             found.push(Rc::clone(frame));
@@ -129,13 +128,13 @@ impl SimLog {
     }
 
     /// Flips one bit of a durable frame. Returns `false` if there is none.
-    pub(super) fn flip_bit(&mut self, chance: &mut Chance) -> bool {
+    pub(super) fn flip_bit(&mut self, rng: &mut Rng) -> bool {
         if self.clean == 0 {
             return false;
         }
-        let at = usize::try_from(chance.below(self.clean as u64)).expect("below a length");
+        let at = usize::try_from(rng.below(self.clean as u64)).expect("below a length");
         let mut found: Vec<_> = self.frames.iter().cloned().collect();
-        found[at] = Rc::new(flipped(&found[at], chance));
+        found[at] = Rc::new(flipped(&found[at], rng));
         self.open(&found);
         assert!(self.frames.len() <= at, "a flipped bit of frame {} was not detected", at + 1);
         true
@@ -239,10 +238,10 @@ fn chain_behind(header: &FrameHeader, payload: &[Line]) -> FrameChain {
     }
 }
 
-fn flipped(frame: &Frame, chance: &mut Chance) -> (FrameHeader, Vec<Line>) {
+fn flipped(frame: &Frame, rng: &mut Rng) -> (FrameHeader, Vec<Line>) {
     let (mut header, mut payload) = frame.as_ref().clone();
     let bytes = size_of::<FrameHeader>() as u64 + u64::from(header.payload_bytes);
-    let (at, bit) = (usize::try_from(chance.below(bytes)).expect("small"), chance.below(8));
+    let (at, bit) = (usize::try_from(rng.below(bytes)).expect("small"), rng.below(8));
     match header.as_mut_bytes().get_mut(at) {
         Some(byte) => *byte ^= 1 << bit,
         None => Line::bytes_mut(&mut payload)[at - size_of::<FrameHeader>()] ^= 1 << bit,
@@ -252,7 +251,7 @@ fn flipped(frame: &Frame, chance: &mut Chance) -> (FrameHeader, Vec<Line>) {
 
 /// A simulated control file.
 #[derive(Debug)]
-pub(super) struct SimControl(pub(super) ControlState);
+pub struct SimControl(pub ControlState);
 
 impl Control for SimControl {
     fn state(&self) -> &ControlState {

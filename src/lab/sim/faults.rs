@@ -4,10 +4,10 @@ use rialto_consensus::Change;
 use rialto_event_store::Durability;
 use rialto_protocol::types::Nanos;
 
-use super::chance::Chance;
 use super::network::Network;
 use super::world::{Event, Host, SimNode, World};
 use super::{Sabotage, Trouble};
+use crate::rng::Rng;
 
 /// A fault with a duration.
 #[derive(Clone, Debug)]
@@ -27,11 +27,11 @@ pub(super) enum Fault {
 
 impl Network {
     /// Draws the rates of loss, duplication and delay that this seed has without faults.
-    pub(super) fn draw(chance: &mut Chance, no_repair: bool) -> Self {
+    pub(super) fn draw(rng: &mut Rng, no_repair: bool) -> Self {
         let mut network = Self { no_repair, ..Self::default() };
-        network.payload_loss = chance.pick(&[0, 5, 10, 50]);
-        network.doubled = chance.pick(&[0, 10]);
-        network.late = chance.pick(&[0, 10, 50]);
+        network.payload_loss = rng.pick(&[0, 5, 10, 50]);
+        network.doubled = rng.pick(&[0, 10]);
+        network.late = rng.pick(&[0, 10, 50]);
         network
     }
 
@@ -52,34 +52,34 @@ impl World {
                 Trouble::Lags => (1200, 1500),
                 Trouble::Clocks => (200, 600),
             };
-            let next = self.chance.millis(soonest, latest);
+            let next = self.rng.millis(soonest, latest);
             self.schedule(next, Event::Strike);
             return match trouble {
                 Trouble::Kills => self.kill_leader(),
                 Trouble::Lags => self.lag(),
-                Trouble::Clocks if self.chance.permille(250) => self.kill_leader(),
+                Trouble::Clocks if self.rng.permille(250) => self.kill_leader(),
                 Trouble::Clocks => {
                     let hosts = u64::try_from(self.hosts.len()).expect("few");
-                    let host = u32::try_from(self.chance.between(1, hosts)).expect("few");
+                    let host = u32::try_from(self.rng.between(1, hosts)).expect("few");
                     self.set_clock(host);
                 }
             };
         }
-        let next = self.chance.millis(50, 1200);
+        let next = self.rng.millis(50, 1200);
         self.schedule(next, Event::Strike);
         if self.operator.may_go_dark && 2 * self.now.second() > self.plan.seconds {
             return self.black_out();
         }
         let hosts = u32::try_from(self.hosts.len()).expect("few");
-        let any = u32::try_from(self.chance.between(1, hosts.into())).expect("few");
+        let any = u32::try_from(self.rng.between(1, hosts.into())).expect("few");
         let leader = self.leader();
-        let host = if self.chance.permille(400) { leader.unwrap_or(any) } else { any };
-        match self.chance.below(14) {
+        let host = if self.rng.permille(400) { leader.unwrap_or(any) } else { any };
+        match self.rng.below(14) {
             0 | 1 => self.crash(host),
             2 => self.lose_power(host),
             3 => self.flip_bit(host),
             4 => {
-                let span = self.chance.millis(10, 1500);
+                let span = self.rng.millis(10, 1500);
                 self.host_mut(host).paused_until = self.now.after(span);
             }
             5 => {
@@ -88,14 +88,14 @@ impl World {
                 self.suffer(Fault::Blocked(pairs));
             }
             6 => {
-                let inbound = self.chance.permille(500);
+                let inbound = self.rng.permille(500);
                 let others = (1..=hosts).filter(|other| *other != host);
                 let pair = |other| if inbound { (other, host) } else { (host, other) };
                 let pairs = others.map(pair).collect();
                 self.suffer(Fault::Blocked(pairs));
             }
             7 => {
-                let all = self.chance.permille(300);
+                let all = self.rng.permille(300);
                 self.suffer(Fault::Deaf(if all { (1..=hosts).collect() } else { vec![host] }));
             }
             8 => self.storm(),
@@ -109,7 +109,7 @@ impl World {
 
     /// Sets the wall clock of a host to a random time ahead of the simulated time.
     fn set_clock(&mut self, host: u32) {
-        let span = self.chance.millis(0, 5000);
+        let span = self.rng.millis(0, 5000);
         self.host_mut(host).ahead = span;
     }
 
@@ -132,7 +132,7 @@ impl World {
                 }
             }
         }
-        let span = self.chance.millis(50, 2000);
+        let span = self.rng.millis(50, 2000);
         self.schedule(span, Event::Heal(fault));
     }
 
@@ -174,10 +174,10 @@ impl World {
 
     fn storm(&mut self) {
         let before = self.network.weather();
-        self.network.loss = self.chance.between(0, 100);
-        self.network.payload_loss = self.chance.between(0, 400);
-        self.network.doubled = self.chance.between(0, 100);
-        self.network.late = self.chance.between(0, 200);
+        self.network.loss = self.rng.between(0, 100);
+        self.network.payload_loss = self.rng.between(0, 400);
+        self.network.doubled = self.rng.between(0, 100);
+        self.network.late = self.rng.between(0, 200);
         self.suffer(before);
     }
 
@@ -185,7 +185,7 @@ impl World {
     fn crash(&mut self, host: u32) {
         if self.host(host).node.is_some() {
             self.stop(host);
-            let span = self.chance.millis(20, 2000);
+            let span = self.rng.millis(20, 2000);
             self.schedule(span, Event::Start { host });
         }
     }
@@ -193,11 +193,11 @@ impl World {
     /// Pauses or slows down one follower, until the next fault of this kind.
     fn lag(&mut self) {
         let hosts = u64::try_from(self.hosts.len()).expect("few");
-        let host = u32::try_from(self.chance.between(1, hosts)).expect("few");
+        let host = u32::try_from(self.rng.between(1, hosts)).expect("few");
         if Some(host) == self.leader() {
             return;
         }
-        if self.chance.permille(500) {
+        if self.rng.permille(500) {
             self.host_mut(host).paused_until = self.now.after(Nanos::from_secs(1));
         } else {
             self.network.slow.insert(host);
@@ -218,18 +218,18 @@ impl World {
     /// machines.
     fn lose_power(&mut self, host: u32) {
         let is_durable = self.plan.durability == Durability::Disk;
-        let all = is_durable && self.chance.permille(300);
+        let all = is_durable && self.rng.permille(300);
         let hosts = u32::try_from(self.hosts.len()).expect("few");
         for host in if all { 1..=hosts } else { host..=host } {
             if self.host(host).node.is_none() || !(is_durable || self.may_lose(host)) {
                 continue;
             }
             self.crash(host);
-            let mut chance = self.chance.clone();
+            let mut rng = self.rng.clone();
             if let Some((log, _)) = &mut self.host_mut(host).disk {
-                log.lose_power(&mut chance);
+                log.lose_power(&mut rng);
             }
-            self.chance = chance;
+            self.rng = rng;
             if !is_durable {
                 self.lose_identity(host);
             }
@@ -245,11 +245,11 @@ impl World {
                 continue;
             }
             self.crash(host);
-            let mut chance = self.chance.clone();
+            let mut rng = self.rng.clone();
             if let Some((log, _)) = &mut self.host_mut(host).disk {
-                log.lose_power(&mut chance);
+                log.lose_power(&mut rng);
             }
-            self.chance = chance;
+            self.rng = rng;
             self.lose_identity(host);
         }
     }
@@ -260,9 +260,9 @@ impl World {
             return;
         }
         self.crash(host);
-        let mut chance = self.chance.clone();
-        let flipped = self.host_mut(host).disk.as_mut().is_some_and(|d| d.0.flip_bit(&mut chance));
-        self.chance = chance;
+        let mut rng = self.rng.clone();
+        let flipped = self.host_mut(host).disk.as_mut().is_some_and(|d| d.0.flip_bit(&mut rng));
+        self.rng = rng;
         if flipped {
             self.lose_identity(host);
         }
@@ -289,7 +289,7 @@ impl World {
             .find_map(|host| host.node.as_mut().filter(|node| node.is_serving()));
         let Some(node) = leader else { return };
         let voters = node.members().voters.clone();
-        node.transfer(self.chance.pick(&voters));
+        node.transfer(self.rng.pick(&voters));
     }
 
     /// Removes a member, which then asks to join again.

@@ -4,6 +4,7 @@
 use std::collections::VecDeque;
 use std::convert::Infallible;
 
+use crate::rng::Rng;
 use rialto_consensus::Sample;
 use rialto_engine::{Capacity, Engine, IndexSeed};
 use rialto_protocol::types::command::{
@@ -17,8 +18,6 @@ use rialto_protocol::types::{
 };
 use serde::{Deserialize, Serialize};
 use zerocopy::FromZeros;
-
-use super::chance::Chance;
 
 /// Number of brokers. Each has a port and an account.
 const BROKERS: u32 = 2;
@@ -193,18 +192,18 @@ impl Machine {
     }
 
     /// A broker's order with the unique number `number`.
-    pub(super) fn order(&self, number: u64, chance: &mut Chance) -> Vec<Line> {
-        let broker = u32::try_from(chance.below(BROKERS.into())).expect("small");
+    pub(super) fn order(&self, number: u64, rng: &mut Rng) -> Vec<Line> {
+        let broker = u32::try_from(rng.below(BROKERS.into())).expect("small");
         let epoch = self.epochs[broker as usize];
-        let side = chance.pick(&[Side::Buy, Side::Sell]);
-        let time = chance.pick(&[TimeInForce::Day, TimeInForce::ImmediateOrCancel]);
+        let side = rng.pick(&[Side::Buy, Side::Sell]);
+        let time = rng.pick(&[TimeInForce::Day, TimeInForce::ImmediateOrCancel]);
         let header = CommandHeader::new::<NewOrder>(PortId(broker + 1), epoch, Nanos(number));
         let order = NewOrder {
             header,
-            price: Price(99_0000 + chance.below(200) * 100),
+            price: Price(99_0000 + rng.below(200) * 100),
             symbol: symbol(),
             user_ref_num: UserRefNum(u32::try_from(number).expect("orders of a simulation")),
-            quantity: Quantity(u32::try_from(chance.between(1, 500)).expect("small")),
+            quantity: Quantity(u32::try_from(rng.between(1, 500)).expect("small")),
             side: side.byte(),
             time_in_force: time.byte(),
             display: b'Y',

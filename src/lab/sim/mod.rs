@@ -3,11 +3,10 @@
 //!
 //! Every choice comes from a seed, so a run that found a defect can be repeated with its number.
 //!
-//! A restarted node begins with its newest image. `docs/reference/performance.md` has the simulator's speed
-//! and its findings.
+//! A restarted node begins with its newest image. `docs/reference/performance.md` has the
+//! simulator's speed and its findings.
 
 mod brokers;
-mod chance;
 mod checks;
 mod disk;
 mod faults;
@@ -23,8 +22,10 @@ use rialto_consensus::PayloadMode;
 use rialto_event_store::Durability;
 use rialto_protocol::types::Nanos;
 
-use self::chance::Chance;
+#[doc(hidden)]
+pub use self::disk::SimControl;
 use self::world::World;
+use crate::rng::Rng;
 
 /// The plan of a simulation.
 #[derive(Clone, Debug)]
@@ -145,31 +146,27 @@ impl Plan {
     /// The plan for `seed`, which also decides the kind of cluster.
     #[must_use]
     pub fn new(seed: u64, seconds: u64) -> Self {
-        let mut chance = Chance::new(seed ^ 0x7061_6C6E);
+        let mut rng = Rng::new(seed ^ 0x7061_6C6E);
         Self {
             seed,
             seconds,
-            voters: if chance.permille(300) { 5 } else { 3 },
-            learners: u32::from(chance.permille(300)),
-            payload: if chance.permille(250) {
-                PayloadMode::Unicast
-            } else {
-                PayloadMode::Multicast
-            },
-            durability: if chance.permille(400) { Durability::Disk } else { Durability::Memory },
-            removes_voters: chance.permille(300),
+            voters: if rng.permille(300) { 5 } else { 3 },
+            learners: u32::from(rng.permille(300)),
+            payload: if rng.permille(250) { PayloadMode::Unicast } else { PayloadMode::Multicast },
+            durability: if rng.permille(400) { Durability::Disk } else { Durability::Memory },
+            removes_voters: rng.permille(300),
             only: None,
             blackout: false,
             replaces: false,
             sabotage: None,
         }
-        .with_operators(&mut chance)
+        .with_operators(&mut rng)
     }
 
     /// Adds the tasks of operators.
-    fn with_operators(self, chance: &mut Chance) -> Self {
-        let blackout = self.durability == Durability::Memory && chance.permille(250);
-        let replaces = !self.removes_voters && chance.permille(300);
+    fn with_operators(self, rng: &mut Rng) -> Self {
+        let blackout = self.durability == Durability::Memory && rng.permille(250);
+        let replaces = !self.removes_voters && rng.permille(300);
         Self { blackout, replaces, ..self }
     }
 

@@ -3,10 +3,9 @@
 
 use std::collections::BTreeSet;
 
+use crate::rng::Rng;
 use rialto_consensus::Transport;
 use rialto_protocol::types::Nanos;
-
-use super::chance::Chance;
 
 /// Offset of the kind byte in an envelope, and its value for a request for frames.
 const FETCH_KIND: (usize, u8) = (5, 33);
@@ -39,22 +38,22 @@ impl Network {
         (from, to): (u32, u32),
         is_stream: bool,
         message: &[u8],
-        chance: &mut Chance,
+        rng: &mut Rng,
     ) -> impl Iterator<Item = Nanos> + use<> {
         let loss = if is_stream { self.payload_loss } else { self.loss };
         let is_lost = self.blocked.contains(&(from, to))
             || (is_stream && self.deaf.contains(&to))
             || (self.no_repair && message.get(FETCH_KIND.0) == Some(&FETCH_KIND.1))
-            || chance.permille(loss);
-        let copies = if is_lost { 0 } else { 1 + usize::from(chance.permille(self.doubled)) };
-        let delays = [self.delay(to, chance), self.delay(to, chance)];
+            || rng.permille(loss);
+        let copies = if is_lost { 0 } else { 1 + usize::from(rng.permille(self.doubled)) };
+        let delays = [self.delay(to, rng), self.delay(to, rng)];
         delays.into_iter().take(copies)
     }
 
-    fn delay(&self, to: u32, chance: &mut Chance) -> Nanos {
-        let base = Nanos::from_micros(chance.between(50, 150));
-        let late = if chance.permille(self.late) { chance.millis(0, 20) } else { Nanos::ZERO };
-        let slow = if self.slow.contains(&to) { chance.millis(2, 30) } else { Nanos::ZERO };
+    fn delay(&self, to: u32, rng: &mut Rng) -> Nanos {
+        let base = Nanos::from_micros(rng.between(50, 150));
+        let late = if rng.permille(self.late) { rng.millis(0, 20) } else { Nanos::ZERO };
+        let slow = if self.slow.contains(&to) { rng.millis(2, 30) } else { Nanos::ZERO };
         base.after(late).after(slow)
     }
 }

@@ -108,7 +108,7 @@ impl World {
             None if votes => {
                 let others = self.operator.voters.iter().copied();
                 let others: Vec<_> = others.filter(|host| ![comes, leads].contains(host)).collect();
-                let goes = self.chance.pick(&others);
+                let goes = self.rng.pick(&others);
                 self.operator.voters.retain(|host| *host != goes);
                 self.operator.replacing = Some((comes, Some(goes)));
             }

@@ -10,7 +10,6 @@ use rialto_event_store::Durability;
 use rialto_protocol::types::{ClusterKey, Nanos};
 use twox_hash::XxHash3_64;
 
-use super::chance::Chance;
 use super::checks::Checks;
 use super::disk::{SimControl, SimLog};
 use super::faults::Fault;
@@ -19,6 +18,7 @@ use super::machine::{Machine, MachineState};
 use super::network::{Network, Outbox};
 use super::operator::Operator;
 use super::{Outcome, Plan, Sabotage};
+use crate::rng::Rng;
 
 /// Time after the last fault within which all nodes must converge.
 const CALM: Nanos = Nanos::from_secs(5);
@@ -83,7 +83,7 @@ pub(super) enum Event {
 #[derive(Debug)]
 pub(super) struct World {
     pub(super) plan: Plan,
-    pub(super) chance: Chance,
+    pub(super) rng: Rng,
     pub(super) hosts: Vec<Host>,
     pub(super) network: Network,
     pub(super) now: Nanos,
@@ -108,11 +108,11 @@ pub(super) struct World {
 
 impl World {
     pub(super) fn new(plan: Plan) -> Self {
-        let mut chance = Chance::new(plan.seed);
+        let mut rng = Rng::new(plan.seed);
         let network = if plan.only.is_some() {
             Network::default()
         } else {
-            Network::draw(&mut chance, plan.sabotage == Some(Sabotage::NoRepair))
+            Network::draw(&mut rng, plan.sabotage == Some(Sabotage::NoRepair))
         };
         let mut world = Self {
             hosts: Vec::new(),
@@ -132,7 +132,7 @@ impl World {
             incarnations: 0,
             images: 0,
             operator: Operator::new(&plan),
-            chance,
+            rng,
             plan,
         };
         let voters: Vec<_> = (1..=world.plan.voters).collect();
@@ -296,7 +296,7 @@ impl World {
             Ok(()) => self.schedule_wake(host),
             Err(NodeFailure::Store(_)) => {
                 self.stop(host);
-                let until = self.chance.millis(100, 1000);
+                let until = self.rng.millis(100, 1000);
                 self.schedule(until, Event::Start { host });
             }
             Err(NodeFailure::Moved { .. }) => {
@@ -337,7 +337,7 @@ impl World {
             let hosts = to.map_or(everyone, |to| to..=to);
             for host in hosts.filter(|host| *host != from) {
                 let way = (from, host);
-                let delays = self.network.delays(way, to.is_none(), &message, &mut self.chance);
+                let delays = self.network.delays(way, to.is_none(), &message, &mut self.rng);
                 for delay in delays {
                     let message = Rc::clone(&message);
                     self.schedule(delay, Event::Deliver { host, message });
@@ -394,7 +394,7 @@ impl World {
         }
         let takes_images = !matches!(plan.sabotage, Some(Sabotage::Astray(_)));
         if takes_images && machine.applied >= *next_image && machine.applied > 0 {
-            *next_image = machine.applied + self.chance.between(IMAGE_FRAMES.0, IMAGE_FRAMES.1);
+            *next_image = machine.applied + self.rng.between(IMAGE_FRAMES.0, IMAGE_FRAMES.1);
             checks.images(*id, machine.applied, machine.events(), machine.state_hash());
             let chain = node.log().chain_at(machine.applied).expect("just applied");
             let mut state = machine.state();
@@ -423,8 +423,8 @@ impl World {
         }
         if std::mem::take(&mut node.log_mut().wants_sync) {
             let event = Event::Synced { host, life: *life };
-            let slow = self.chance.permille(20);
-            let after = if slow { self.chance.millis(5, 50) } else { self.chance.millis(0, 2) };
+            let slow = self.rng.permille(20);
+            let after = if slow { self.rng.millis(5, 50) } else { self.rng.millis(0, 2) };
             self.schedule(after, event);
         }
     }

@@ -15,7 +15,6 @@ use super::Args;
 use super::companions::{Companions, must_run, read_on};
 use super::report::Report;
 use super::watch::disk_bytes;
-use crate::demo::Dice;
 use crate::drill::broker::{Broker, heard_of};
 use crate::drill::fault::Fault;
 use crate::drill::inside::{Drill, NODES, follow_feed};
@@ -24,6 +23,7 @@ use crate::network::cluster::{Cluster, SOON, slow};
 use crate::network::nodes::rialto_on;
 use crate::network::site;
 use crate::network::site::{BackendArg, Setup, TransportArg};
+use crate::rng::{Rng, mix};
 
 /// Undisturbed time between two faults, in seconds.
 const CALM: (u64, u64) = (2, 12);
@@ -135,12 +135,12 @@ struct Soak<'a> {
 impl Soak<'_> {
     /// Lets one part after another fail until the time is over.
     fn disturb(&mut self, backs: &Receiver<Instant>, ended: &AtomicBool) -> Result<(), CliError> {
-        let mut dice = Dice::new(self.report.seed, 0);
+        let mut rng = Rng::new(mix(self.report.seed, 0));
         let begun = Instant::now();
         let whole = Duration::from_secs(self.args.seconds);
         let (middle, end) = (begun + whole / 2, begun + whole);
         while Instant::now() < end && !ended.load(Ordering::Relaxed) {
-            let calm = Duration::from_secs(CALM.0 + dice.below(CALM.1 - CALM.0 + 1));
+            let calm = Duration::from_secs(CALM.0 + rng.mixed_below(CALM.1 - CALM.0 + 1));
             let until = end.min(Instant::now() + calm);
             while Instant::now() < until && !ended.load(Ordering::Relaxed) {
                 self.look()?;
@@ -150,7 +150,7 @@ impl Soak<'_> {
                 break;
             }
             let parts = if Instant::now() < middle { &KILLS[..] } else { &CUTS };
-            let part = parts[usize::try_from(dice.below(parts.len() as u64)).unwrap_or(0)];
+            let part = parts[usize::try_from(rng.mixed_below(parts.len() as u64)).unwrap_or(0)];
             eprint!("soak: {} s: ", begun.elapsed().as_secs());
             self.fail(part, backs)?;
         }

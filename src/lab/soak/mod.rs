@@ -10,16 +10,12 @@ mod inside;
 mod report;
 mod watch;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
-use std::{fs, io};
 
 use rialto_admin::CliError;
 
-use super::drill::Logs;
-use super::drill::inside::NODES;
-use crate::network;
-use crate::network::Lab;
+use crate::drill::outside;
 
 /// Arguments of `rialto cluster soak`.
 #[derive(Clone, Debug, clap::Args)]
@@ -58,45 +54,16 @@ pub struct Args {
 ///
 /// # Errors
 /// What was found, or why the soak could not run.
-///
-/// # Errors
-/// The network cannot be made, a process fails, or a check finds a fault.
 pub fn run(args: &Args) -> Result<(), CliError> {
-    match &args.inside_with_logs {
-        None => outside(args),
-        Some(logs) => inside::run(args, logs),
+    if let Some(logs) = &args.inside_with_logs {
+        return inside::run(args, logs);
     }
-}
-
-fn outside(args: &Args) -> Result<(), CliError> {
     companions::check()?;
-    network::check(Lab::Nodes(NODES))?;
-    fs::create_dir(&args.dir).map_err(|error| {
-        io::Error::new(error.kind(), format!("{}: {error}", args.dir.display()))
-    })?;
-    let dir = args.dir.canonicalize()?;
-    let logs = Logs::new("soak")?;
-    let time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let seed = args.seed.unwrap_or(time.as_secs());
-    eprintln!("soak: {} s with seed {seed}; to repeat its faults: --seed {seed}", args.seconds);
-    let status = network::run(Lab::Nodes(NODES), arguments(args, seed, &dir, &logs.0))?;
-    if !status.success() {
-        return Err(CliError::Drill { dir: args.dir.clone() });
-    }
-    Ok(fs::remove_dir_all(&dir)?)
-}
-
-fn arguments(args: &Args, seed: u64, dir: &Path, logs: &Path) -> Vec<String> {
-    let numbers = [
-        ("--seconds", args.seconds),
-        ("--seed", seed),
-        ("--brokers", args.brokers.into()),
-        ("--rate", args.rate.into()),
-    ];
-    let numbers = numbers.map(|(name, number)| [name.to_owned(), number.to_string()]);
-    let paths = [("--dir", dir), ("--inside-with-logs", logs)];
-    let paths = paths.map(|(name, path)| [name.to_owned(), path.display().to_string()]);
-    let json = args.json.then(|| "--json".to_owned());
-    let words = ["cluster", "soak"].map(str::to_owned).into_iter();
-    words.chain(numbers.into_iter().chain(paths).flatten()).chain(json).collect()
+    outside("soak", &args.dir, args.json, || {
+        let Args { seconds, brokers, rate, .. } = args;
+        let time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let seed = args.seed.unwrap_or(time.as_secs());
+        eprintln!("soak: {seconds} s with seed {seed}; to repeat its faults: --seed {seed}");
+        format!("--seconds {seconds} --seed {seed} --brokers {brokers} --rate {rate}")
+    })
 }

@@ -23,8 +23,8 @@ use rialto_protocol::types::{
 use zerocopy::{FromZeros, IntoBytes};
 
 use super::rules::{Repeats, Rules, group_of};
-use super::workload::SplitMix64;
 use super::{Kind, Operation, TICK, Trade, TradeHash, Workload};
+use crate::rng::Rng;
 
 /// Sealed frames, in order.
 pub type Frames = Vec<(FrameHeader, Vec<Line>)>;
@@ -336,7 +336,7 @@ pub fn symbol(instrument: u16) -> Symbol {
 /// Turns operations into commands: chooses the owner and the user reference number of each order.
 struct Orders<'a> {
     crowd: Crowd,
-    random: SplitMix64,
+    random: Rng,
     repeats: Repeats,
     epochs: &'a [Epoch],
     /// Port and user reference number, by order number.
@@ -348,7 +348,7 @@ impl<'a> Orders<'a> {
     fn new(crowd: Crowd, epochs: &'a [Epoch]) -> Self {
         let numbers = vec![vec![0]; crowd.ports as usize + 1];
         let names = vec![(PortId::NONE, UserRefNum(0))];
-        let (random, repeats) = (SplitMix64(0xE), Repeats::default());
+        let (random, repeats) = (Rng::new(0xE), Repeats::default());
         Self { crowd, random, repeats, epochs, names, numbers }
     }
 
@@ -434,7 +434,7 @@ impl<'a> Orders<'a> {
     }
 
     fn draw(&mut self, bound: u32) -> u32 {
-        u32::try_from(self.random.below(bound.into())).expect("below a u32")
+        u32::try_from(self.random.scaled_below(bound.into())).expect("below a u32")
     }
 }
 

@@ -8,6 +8,7 @@ use rialto_engine::matching::BookSide;
 
 use super::slab::SlabBooks;
 use super::{Kind, Matcher, Operation};
+use crate::rng::Rng;
 
 /// A list of operations. The first `prefilled` of them fill the books and are not timed.
 #[derive(Clone, Debug)]
@@ -85,7 +86,7 @@ impl Workload {
     /// If the machine cannot hold this many orders.
     #[must_use]
     pub fn sparse_book(orders: u32) -> (Self, [usize; 3]) {
-        let mut random = SplitMix64(0xC);
+        let mut random = Rng::new(0xC);
         let mut operations = Vec::with_capacity(orders as usize * 3 / 2 + 20);
         let mut order = Operation {
             kind: Kind::Enter,
@@ -103,7 +104,7 @@ impl Workload {
         }
         let mut live: Vec<u32> = (1..=orders).collect();
         for _ in 0..orders / 2 {
-            let at = random.below(live.len() as u64);
+            let at = random.scaled_below(live.len() as u64);
             let target = live.swap_remove(usize::try_from(at).expect("a place in memory"));
             operations.push(Operation { kind: Kind::Cancel, target, ..order });
         }
@@ -132,29 +133,10 @@ const fn scatter(number: u32) -> u32 {
     mixed ^ (mixed >> 12)
 }
 
-/// The `SplitMix64` generator of Steele, Lea and Flood.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct SplitMix64(pub(super) u64);
-
-impl SplitMix64 {
-    const fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        mixed ^ (mixed >> 31)
-    }
-
-    /// A number in `0..bound`, uniform except for an error of at most 2^-32 in each probability.
-    pub(super) const fn below(&mut self, bound: u64) -> u64 {
-        ((self.next() >> 32) * bound) >> 32
-    }
-
-    /// The sum of four uniform numbers: nearly normal, with mean 0 and standard deviation 37,800.
-    fn bell(&mut self) -> i64 {
-        let bits = self.next();
-        let lanes = (0..4).map(|lane| (bits >> (16 * lane)) & 0xFFFF).sum::<u64>();
-        lanes.cast_signed() - 2 * 0xFFFF
-    }
+/// The sum of four uniform numbers: nearly normal, with mean 0 and standard deviation 37,800.
+fn bell(bits: u64) -> i64 {
+    let lanes = (0..4).map(|lane| (bits >> (16 * lane)) & 0xFFFF).sum::<u64>();
+    lanes.cast_signed() - 2 * 0xFFFF
 }
 
 /// The generator's data of an order.
@@ -170,7 +152,7 @@ struct Row {
 }
 
 struct Generator {
-    random: SplitMix64,
+    random: Rng,
     follower: SlabBooks,
     /// By order number; number 0 is not used.
     rows: Vec<Row>,
@@ -203,7 +185,7 @@ impl Generator {
             Row { side: BookSide::Bids, instrument: 0, open: 0, executed: 0, place: u32::MAX };
         let numbers = u32::try_from(operations).expect("fewer than 2^32 operations");
         Self {
-            random: SplitMix64(seed),
+            random: Rng::new(seed),
             follower: SlabBooks::new(instruments, numbers),
             rows: vec![nobody],
             living: vec![Vec::new(); count],
@@ -224,9 +206,9 @@ impl Generator {
         let draw = self.random.next() >> 32;
         let book = self.activity.partition_point(|&end| end <= draw).min(self.mids.len() - 1);
         let mid = i128::from(self.mids[book]);
-        let step = (mid * i128::from(self.random.bell()) * STEP_SCALE) >> STEP_SHIFT;
+        let step = (mid * i128::from(bell(self.random.next())) * STEP_SCALE) >> STEP_SHIFT;
         self.mids[book] = u64::try_from(mid + step).expect("a mid is far from zero");
-        match self.random.below(100) {
+        match self.random.scaled_below(100) {
             0..50 => self.passive(book),
             50..90 => self.cancel(book),
             90..95 => self.replace(book),
@@ -287,7 +269,7 @@ impl Generator {
 
     fn distance(&mut self) -> u64 {
         let draw = self.random.next() >> 32;
-        if self.random.below(10) == 0 {
+        if self.random.scaled_below(10) == 0 {
             // Of these orders, 1 in `n` lies at least `n` ticks away.
             return ((1 << 32) / (draw + 1)).min(FAR_MAX);
         }
@@ -295,13 +277,13 @@ impl Generator {
     }
 
     fn quantity(&mut self, lots: u64) -> u32 {
-        let quantity = LOT * (1 + self.random.below(lots));
+        let quantity = LOT * (1 + self.random.scaled_below(lots));
         u32::try_from(quantity).expect("some thousands")
     }
 
     fn victim(&mut self, book: usize) -> Option<u32> {
         let living = &self.living[book];
-        let at = self.random.below(living.len() as u64);
+        let at = self.random.scaled_below(living.len() as u64);
         living.get(usize::try_from(at).expect("a place in memory")).copied()
     }
 
@@ -384,7 +366,7 @@ mod tests {
 
     #[test]
     fn splitmix_gives_the_published_numbers() {
-        let mut random = SplitMix64(1_234_567);
+        let mut random = Rng::new(1_234_567);
         let first = [random.next(), random.next(), random.next()];
         assert_eq!(
             first,

@@ -90,7 +90,7 @@ impl Server {
 
 fn client(address: SocketAddr, versions: &[&'static SupportedProtocolVersion]) -> Client {
     let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_file(CERTIFICATE).unwrap()).unwrap();
+    roots.add(pem::certificates(CERTIFICATE.as_ref()).unwrap().remove(0)).unwrap();
     let config = ClientConfig::builder_with_provider(Arc::new(default_provider()))
         .with_protocol_versions(versions)
         .unwrap()

@@ -102,8 +102,6 @@ const fn value_word(number: usize) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use std::path::PathBuf;
-
     use rialto_protocol::types::Nanos;
 
     use super::*;
@@ -118,28 +116,19 @@ mod tests {
         }
     }
 
-    struct Scratch(PathBuf);
+    struct Scratch(tempfile::TempDir);
 
     impl Scratch {
-        fn new(name: &str) -> Self {
-            let name = format!("rialto-counters-{name}-{}", std::process::id());
-            let path = std::env::temp_dir().join(name);
-            std::fs::create_dir_all(&path).unwrap();
-            Self(path)
+        fn new() -> Self {
+            Self(tempfile::tempdir().unwrap())
         }
 
         fn create(&self) -> CounterFile {
-            CounterFile::create(&self.0.join(COUNTERS_FILE), 7, Nanos(99)).unwrap()
+            CounterFile::create(&self.0.path().join(COUNTERS_FILE), 7, Nanos(99)).unwrap()
         }
 
         fn values(&self) -> Vec<(String, u64)> {
-            CounterReader::open(&self.0).unwrap().counters().collect()
-        }
-    }
-
-    impl Drop for Scratch {
-        fn drop(&mut self) {
-            let _ = std::fs::remove_dir_all(&self.0);
+            CounterReader::open(self.0.path()).unwrap().counters().collect()
         }
     }
 
@@ -149,11 +138,11 @@ mod tests {
 
     #[test]
     fn readers_see_the_last_published_values() {
-        let scratch = Scratch::new("read");
+        let scratch = Scratch::new();
         let mut file = scratch.create();
         let mut pair = file.block("stage", Pair::NAMES);
         let mut ring = file.block("ring", &["fill"]);
-        let reader = CounterReader::open(&scratch.0).unwrap();
+        let reader = CounterReader::open(scratch.0.path()).unwrap();
         assert_eq!((reader.node(), reader.started()), (7, Nanos(99)));
         assert_eq!(reader.process(), u64::from(std::process::id()));
 
@@ -187,7 +176,7 @@ mod tests {
 
     #[test]
     fn a_block_is_due_once_per_interval() {
-        let scratch = Scratch::new("due");
+        let scratch = Scratch::new();
         let mut block = scratch.create().block("stage", &["count"]).every(Nanos::SECOND);
         let due = [5, 5, 1_000_000_004, 1_000_000_005, 1_000_000_006, u64::MAX];
         let due = due.map(|now| block.is_due(Nanos(now)));
@@ -197,26 +186,26 @@ mod tests {
 
     #[test]
     fn the_file_of_a_stopped_node_can_be_read() {
-        let scratch = Scratch::new("stopped");
+        let scratch = Scratch::new();
         let mut file = scratch.create();
         let mut block = file.block("stage", &["count"]);
         assert!(block.is_due(Nanos(1)));
         block.put(8);
         drop(file);
-        assert!(CounterReader::open(&scratch.0).unwrap().is_running());
+        assert!(CounterReader::open(scratch.0.path()).unwrap().is_running());
         drop(block);
-        let reader = CounterReader::open(&scratch.0).unwrap();
+        let reader = CounterReader::open(scratch.0.path()).unwrap();
         assert!(!reader.is_running());
         assert_eq!(reader.counters().next(), Some(("stage.count".to_owned(), 8)));
     }
 
     #[test]
     fn a_restart_does_not_disturb_readers_of_the_old_file() {
-        let scratch = Scratch::new("again");
+        let scratch = Scratch::new();
         let mut first = scratch.create().block("stage", &["count"]);
         assert!(first.is_due(Nanos(1)));
         first.put(8);
-        let old = CounterReader::open(&scratch.0).unwrap();
+        let old = CounterReader::open(scratch.0.path()).unwrap();
         let _second = scratch.create().block("other", &["count"]);
         assert_eq!(scratch.values(), [("other.count".to_owned(), 0)]);
         assert_eq!(old.counters().next(), Some(("stage.count".to_owned(), 8)));
@@ -224,12 +213,12 @@ mod tests {
 
     #[test]
     fn the_shorter_file_of_an_earlier_release_can_be_read() {
-        let scratch = Scratch::new("short");
+        let scratch = Scratch::new();
         let mut block = scratch.create().block("stage", &["count"]);
         assert!(block.is_due(Nanos(1)));
         block.put(8);
         drop(block);
-        let path = scratch.0.join(COUNTERS_FILE);
+        let path = scratch.0.path().join(COUNTERS_FILE);
         let bytes = std::fs::read(&path).unwrap();
         std::fs::write(&path, &bytes[..65_536]).unwrap();
         assert_eq!(scratch.values(), [("stage.count".to_owned(), 8)]);
@@ -237,27 +226,27 @@ mod tests {
 
     #[test]
     fn errors_name_a_missing_or_foreign_file() {
-        let scratch = Scratch::new("foreign");
-        let path = scratch.0.join(COUNTERS_FILE);
-        let error = CounterReader::open(&scratch.0).unwrap_err().to_string();
+        let scratch = Scratch::new();
+        let path = scratch.0.path().join(COUNTERS_FILE);
+        let error = CounterReader::open(scratch.0.path()).unwrap_err().to_string();
         assert!(error.contains("no counters here"), "{error}");
         for bytes in [0, 65_536] {
             std::fs::write(&path, vec![b'x'; bytes]).unwrap();
-            let error = CounterReader::open(&scratch.0).unwrap_err().to_string();
+            let error = CounterReader::open(scratch.0.path()).unwrap_err().to_string();
             assert!(error.ends_with("counters: not a file of counters"), "{error}");
         }
         drop(scratch.create());
         let mut bytes = std::fs::read(&path).unwrap();
         bytes[8] = 1;
         std::fs::write(&path, bytes).unwrap();
-        let error = CounterReader::open(&scratch.0).unwrap_err().to_string();
+        let error = CounterReader::open(scratch.0.path()).unwrap_err().to_string();
         assert!(error.ends_with("format version 1, this program reads 2"), "{error}");
     }
 
     #[test]
     #[should_panic(expected = "more values than counter names")]
     fn more_values_than_names_panic() {
-        let scratch = Scratch::new("more");
+        let scratch = Scratch::new();
         let mut block = scratch.create().block("stage", &["count"]);
         block.put(1);
         block.put(2);

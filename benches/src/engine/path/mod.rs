@@ -1,6 +1,6 @@
-//! The way of an order through the whole node: from the bytes that the gateway receives to those of
-//! the answer that it sends, with all agents on one thread and the logs in memory. There is no
-//! network, so the times are the node's own.
+//! The path of an order through the whole node: from the bytes that the gateway receives to
+//! those of the answer that it sends, with all agents on one thread and the logs in memory. There is
+//! no network, so the times are the node's own.
 //!
 //! High percentiles of a shared machine show the machine. So the same requests are repeated in new
 //! nodes, in which they cause the same work: what the node itself does to delay a request happens
@@ -12,15 +12,14 @@ mod node;
 mod requests;
 
 use std::fs;
-use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto::agent::pin;
-use rialto::cli::bench::engine::Workload;
 use rialto::sys::prefault::prefaulted_room;
 use rialto::wire::ouch::Outbound;
 use rialto::wire::soup::{self, Packet};
+use rialto_lab::workloads::Workload;
 use rialto_runtime::quantile::{median, quantiles};
 use serde_json::{Value, json};
 
@@ -31,7 +30,7 @@ use crate::error::BenchError;
 use crate::harness::distribution::Distribution;
 use crate::harness::figures::{Figure, float, rounded};
 use crate::harness::nanos;
-use crate::harness::scratch::Scratch;
+use crate::harness::scratch;
 
 /// Timed requests in a round, and orders in each book before them.
 const REQUESTS: usize = 200_000;
@@ -66,7 +65,7 @@ struct Kernel {
     preemptions: u64,
 }
 
-/// Measures the way of requests through new nodes on `core`, one after another.
+/// Measures the path of requests through new nodes on `core`, one after another.
 pub(super) fn measure(rounds: u32, shorten: u32, core: usize) -> Result<PathTimes, BenchError> {
     let count = REQUESTS / shorten as usize;
     let workload = Workload::mixed(SEED, INSTRUMENTS, ORDERS_PER_BOOK, count);
@@ -74,8 +73,7 @@ pub(super) fn measure(rounds: u32, shorten: u32, core: usize) -> Result<PathTime
     let mut kernel = Kernel::default();
     let mut rounds_of_times = Vec::new();
     for _ in 0..rounds.max(ROUNDS_MIN) {
-        let name = format!("rialto-bench-path-{}", std::process::id());
-        let files = Scratch::make(&Path::new("/dev/shm").join(name))?;
+        let files = scratch("/dev/shm", "path")?;
         let cable = Cable::default();
         let mut node = Node::open(files.path(), &workload, &cable)?;
         // A thread of its own, so that those which prepare the logs stay on other cores.

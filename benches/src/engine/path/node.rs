@@ -4,7 +4,6 @@
 use std::path::Path;
 
 use rialto::agent::{Agent as _, Composite, ReadyFlag, Tracer};
-use rialto::cli::bench::engine::{OPENING, Workload, symbol};
 use rialto::config::market::Market;
 use rialto::config::secrets::{PortSecrets, load_or_create_cluster_key};
 use rialto::counters::{COUNTERS_FILE, CounterFile, CounterSet as _};
@@ -18,6 +17,8 @@ use rialto::sequencer::{Sequencer, SequencerCounters};
 use rialto::types::command::{CommandHeader, DayStart, TermStart};
 use rialto::types::{Date, Nanos, PortKind, PortName, RECORD_LINES_MAX, Record as _, SessionId};
 use rialto::wire::soup::{LOGIN_REQUEST_BYTES_MAX, LoginRequest};
+use rialto_lab::network::files::MarketFile;
+use rialto_lab::workloads::{OPENING, Workload, symbol};
 use zerocopy::FromZeros as _;
 
 use super::cable::Cable;
@@ -207,29 +208,18 @@ fn market_text(instruments: u16, orders_each: u32) -> String {
     let symbols: Vec<_> = (1..=instruments).map(|number| symbol(number).text()).collect();
     let shares = symbols.iter().map(|symbol| format!("{symbol} = 1000000000"));
     let shares = shares.collect::<Vec<_>>().join(", ");
-    let instruments = symbols.iter().map(|symbol| {
-        format!(
-            "[[instrument]]\nsymbol = \"{symbol}\"\ncurrency = \"USD\"\ntick_size = \"0.01\"\n\
-             reference_price = \"100.00\"\n"
-        )
-    });
-    let firms = (0..FIRMS).map(|firm| {
-        let account = FIRST_ACCOUNT + firm;
-        format!(
-            "[[firm]]\ncode = \"F{firm:03}\"\nopen_orders_max = {orders_each}\n\
-             [[account]]\nnumber = {account}\nfirm = \"F{firm:03}\"\nstatus = \"approved\"\n\
-             cash = {{ USD = \"10000000000.00\" }}\nshares = {{ {shares} }}\n"
-        )
-    });
-    let ports = (0..SESSIONS).map(|session| {
-        let (name, firm) = (port_name(session), session % FIRMS);
-        let account = FIRST_ACCOUNT + firm;
-        format!(
-            "[[port]]\nname = \"{name}\"\nfirm = \"F{firm:03}\"\nkind = \"order_entry\"\n\
-             disconnect = \"keep\"\ndefault_account = {account}\n"
-        )
-    });
-    CURRENCY.to_owned() + &instruments.chain(firms).chain(ports).collect::<String>() + RULES
+    let mut market = MarketFile::default();
+    for symbol in &symbols {
+        market.instrument(symbol, "100.00");
+    }
+    let code = |firm: usize| format!("F{firm:03}");
+    for firm in 0..FIRMS {
+        market.firm(&code(firm), Some(orders_each.into()));
+        market.account(FIRST_ACCOUNT + firm, &code(firm), "10000000000.00", &shares);
+    }
+    for session in 0..SESSIONS {
+        let firm = session % FIRMS;
+        market.port(&port_name(session), &code(firm), FIRST_ACCOUNT + firm);
+    }
+    market.0 + RULES
 }
-
-const CURRENCY: &str = "[[currency]]\ncode = \"USD\"\ncash_decimals = 4\n";

@@ -1,12 +1,12 @@
 //! The operations of a workload as packets that brokers send.
 
-use rialto::cli::bench::engine::{Kind, Operation, Workload, symbol};
 use rialto::matching::BookSide;
 use rialto::types::{Price, Quantity, Side, TimeInForce, UserRefNum};
 use rialto::wire::ouch::{
     CANCEL_BYTES_MAX, Cancel, ENTER_BYTES_MAX, Enter, Options, REPLACE_BYTES_MAX, Replace,
 };
 use rialto::wire::soup;
+use rialto_lab::workloads::{Kind, Operation, Workload, symbol};
 
 use super::node::SESSIONS;
 

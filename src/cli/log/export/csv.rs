@@ -122,16 +122,8 @@ fn write_value(value: &Value, line: &mut String) {
         Value::Unsigned(number) => write!(line, "{number}"),
         Value::Signed(number) => write!(line, "{number}"),
         Value::Bytes(digits) => write!(line, "{digits}"),
-        Value::Text(text) => {
-            line.push('"');
-            for character in text.chars() {
-                if character == '"' {
-                    line.push('"');
-                }
-                line.push(character);
-            }
-            write!(line, "\"")
-        }
+        // Text is always quoted and nothing else is, which no style of the `csv` crate does.
+        Value::Text(text) => write!(line, "\"{}\"", text.replace('"', "\"\"")),
         Value::None | Value::Silent => Ok(()),
     };
 }
