@@ -4,8 +4,6 @@
 //! mutations break. `tests/event_store` tests logs of several segments.
 
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use rialto::event_store::{LogKind, Options, Reader, Writer};
 use rialto::types::{
@@ -31,18 +29,18 @@ pub(crate) fn target(bytes: &[u8]) {
 }
 
 fn recover(bytes: &[u8]) {
-    let scratch = Scratch::new();
-    let segment = scratch.0.join("00000000.seg");
+    let scratch = tempfile::tempdir_in("/dev/shm").unwrap();
+    let segment = scratch.path().join("00000000.seg");
     let mut written = bytes.to_vec();
     written.resize(SEGMENT, 0);
     fs::write(&segment, &written).unwrap();
 
-    let opened = Writer::open(&scratch.0, Options::new(LogKind::Commands, SEGMENT_BYTES));
+    let opened = Writer::open(scratch.path(), Options::new(LogKind::Commands, SEGMENT_BYTES));
     let (mut writer, recovered) = match opened {
         Ok(opened) => opened,
         Err(error) => {
             let said = error.to_string();
-            assert!(said.contains(scratch.0.to_str().unwrap()), "{said}");
+            assert!(said.contains(scratch.path().to_str().unwrap()), "{said}");
             assert!(fs::read(&segment).unwrap() == written, "a refused log was changed: {said}");
             return;
         }
@@ -59,10 +57,10 @@ fn recover(bytes: &[u8]) {
     assert!(now[end..] == vec![0; now.len() - end], "the torn frame is still there");
 
     // As on another machine, which has no record of the committed position.
-    let _ = fs::remove_file(scratch.0.join("positions"));
-    assert_eq!(read_frames(Reader::open(&scratch.0).unwrap()), written[FIRST..end]);
+    let _ = fs::remove_file(scratch.path().join("positions"));
+    assert_eq!(read_frames(Reader::open(scratch.path()).unwrap()), written[FIRST..end]);
     let options = Options::new(LogKind::Commands, SEGMENT_BYTES);
-    let (_, again) = Writer::open(&scratch.0, options).unwrap();
+    let (_, again) = Writer::open(scratch.path(), options).unwrap();
     assert_eq!((again.chain, again.torn), (recovered.chain, None));
 }
 
@@ -112,24 +110,4 @@ fn resealed(bytes: &[u8]) -> Vec<u8> {
         at += FRAME_HEADER_BYTES + payload.len() * LINE_BYTES;
     }
     bytes
-}
-
-/// A directory in memory for one log.
-struct Scratch(PathBuf);
-
-impl Scratch {
-    fn new() -> Self {
-        static NEXT: AtomicU32 = AtomicU32::new(0);
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let name = format!("rialto-fuzz-{}-{number}", std::process::id());
-        let path = Path::new("/dev/shm").join(name);
-        fs::create_dir_all(&path).unwrap();
-        Self(path)
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
 }

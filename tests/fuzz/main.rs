@@ -1,6 +1,6 @@
 //! Fuzz targets: functions that take any bytes, must not panic, and check properties with
-//! assertions. The tests give them the files of `tests/corpus` and mutations of these. A
-//! coverage-guided fuzzer can include these files and call the same functions.
+//! assertions. The tests give them the files of `tests/corpus` and mutations of these.
+//! `guided.sh` gives the same functions to a coverage-guided fuzzer.
 
 #![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "the seed and bytes of a failure")]
