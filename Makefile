@@ -13,50 +13,56 @@ KILLS ?= 3
 # Seconds of `make soak`, and the seed of its faults: by default another one each time.
 SECONDS ?= $(or $(DURATION),1800)
 SEED ?=
+# The parts of `make test-long` to run: by default all.
+PARTS ?=
 
-# Where rustup puts cargo, for a shell that has not been told yet; and where set-up puts a newer CMake.
-export PATH := $(HOME)/.cargo/bin:$(CURDIR)/.cmake/bin:$(PATH)
+# Where rustup puts cargo, for a shell that has not been told yet; and where set-up puts its tools.
+export PATH := $(HOME)/.cargo/bin:$(CURDIR)/.cmake/bin:$(CURDIR)/target/tools/bin:$(PATH)
 # Aeron's C driver is built for machines of the last fifteen years, not for this very one.
 ifeq ($(shell uname -m),x86_64)
 export RUSTERON_C_MARCH ?= x86-64-v2
 endif
 MAKEFLAGS += --no-print-directory
-CARGO := cargo
+# With --workspace every dependency has the same features whichever programs are built, so none is
+# compiled twice.
+BUILD := cargo build --release --locked --workspace
+RIALTO := $${CARGO_TARGET_DIR:-target}/release/rialto
 .DEFAULT_GOAL := help
-.PHONY: help run cluster soak bench test dist deb setup setup-bench setup-test
+.PHONY: help run cluster soak bench check test test-long dist deb setup setup-bench setup-test
 
 help: ## this list
-	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "make %-7s %s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-9s %s\n", $$1, $$2 }' Makefile
 
-# Started directly: `cargo run` would build much of it again, with the features of `rialto` alone.
 run: setup ## build, then the demo with its web page; DURATION=60 RATE=20000 BACKEND=dpdk
-	@$(CARGO) build --release --locked --package rialto --package rialto-api --package rialto-hw
-	@$${CARGO_TARGET_DIR:-target}/release/rialto demo $(if $(DURATION),--duration $(DURATION)) \
+	@$(BUILD) --bin rialto --bin rialto-api --bin rialto-hw
+	@$(RIALTO) demo $(if $(DURATION),--duration $(DURATION)) \
 		$(if $(RATE),--rate $(RATE)) --backend $(BACKEND) --dir $(DIR)
 
 cluster: setup ## build, then three nodes whose leader is killed, stopped and cut off; KILLS=3
 	@rm -rf target/cluster
-	@$(CARGO) run --release --locked --package rialto -- cluster drill --kills $(KILLS) --dir target/cluster
+	@$(BUILD) --bin rialto
+	@$(RIALTO) cluster drill --kills $(KILLS) --dir target/cluster
 
 soak: setup ## build, then a cluster under load and random faults for 30 minutes; SECONDS=600 SEED=7
 	@rm -rf target/soak
-	@$(CARGO) build --release --locked --package rialto --package rialto-api --package rialto-reporter
-	@$${CARGO_TARGET_DIR:-target}/release/rialto cluster soak --seconds $(SECONDS) \
+	@$(BUILD) --bin rialto --bin rialto-api --bin rialto-reporter
+	@$(RIALTO) cluster soak --seconds $(SECONDS) \
 		$(if $(SEED),--seed $(SEED)) --dir target/soak
 
 # Not rialto-fix, which takes another minute to build: its benchmark is skipped, unless it was built before.
 bench: setup-bench ## build, then the benchmarks for a short time, in some ten minutes
-	@$(CARGO) build --release --locked --package rialto --package rialto-bench --package rialto-api \
-		--package rialto-reporter
-	@$${CARGO_TARGET_DIR:-target}/release/rialto bench all --quick
+	@$(BUILD) --bin rialto --bin rialto-bench --bin rialto-api --bin rialto-reporter
+	@$(RIALTO) bench all --quick
 
-# Clippy, the second clippy and doc share their compiled dependencies; only the tests need real code.
-test: setup-test ## everything a change must pass: format, lints, tests, documentation
-	$(CARGO) fmt --all --check
-	$(CARGO) clippy --workspace --all-targets --features aeron --locked -- -D warnings
-	$(CARGO) clippy --package rialto --all-targets --no-default-features --locked -- -D warnings
-	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --features aeron --locked
-	$(CARGO) test --workspace --features aeron --locked
+check: ## in minutes: format, lints, unit tests of what changed, golden stories, structure
+	@hwconfig/setup.sh check
+	@.ci/check.sh
+
+test: ## everything that a change must pass
+	@.ci/test.sh
+
+test-long: ## slow tests, new seeds, fuzzing, released programs, the package; PARTS="fuzz seeds"
+	@.ci/test-long.sh $(PARTS)
 
 dist: setup ## the programs rialto and rialto-bench, optimised for what they do most often
 	@hwconfig/dist.sh

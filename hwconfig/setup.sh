@@ -1,7 +1,8 @@
 #!/bin/sh
 # Makes this machine able to build and run Rialto: system packages and the Rust tool chain; with the
-# argument `bench`, able to run every benchmark; with `test`, able to test it too: programs of others
-# that speak the same protocols.
+# argument `bench`, able to run every benchmark; with `check`, able to lint it and run unit tests; with
+# `test`, able to test it too: programs of others that speak the same protocols; with `long`, able to
+# run `make test-long`.
 # Changes nothing that is there already; says what it does on stderr. Called by the Makefile.
 set -eu
 
@@ -12,7 +13,9 @@ DNF_PACKAGES="git make gcc pkgconf-pkg-config clang-devel dpdk-devel iproute eth
 # A command and the package that brings it. Node.js and npm often come from elsewhere than Debian.
 BENCH_COMMANDS="wrk:wrk"
 TEST_COMMANDS="tshark:tshark node:nodejs npm:npm python3:python3 chromium:chromium
-systemd-analyze:systemd valgrind:valgrind"
+systemd-analyze:systemd valgrind:valgrind shellcheck:shellcheck"
+# Where linters and commands of cargo are put that the system lacks.
+TOOLS=$(dirname "$0")/../target/tools
 # The least version of CMake that builds Aeron, and where one is put if the system's is older.
 CMAKE_MIN=3.30
 CMAKE=$(dirname "$0")/../.cmake
@@ -48,7 +51,7 @@ missing_commands() {
 
 missing_other_packages() {
     [ "$purpose" != bench ] || missing_commands "$BENCH_COMMANDS"
-    [ "$purpose" = test ] || return 0
+    case $purpose in run | bench) return 0 ;; esac
     missing_commands "$TEST_COMMANDS"
     python3 -c 'import ensurepip, venv' 2>/dev/null || printf 'python3-venv '
     # The header files with which QuickFIX is compiled.
@@ -144,6 +147,26 @@ install_python_packages() {
     printf '%s\n' "$wanted" >"$PYTHON/installed"
 }
 
+install_ruff() {
+    cmp -s "${0%/*}/ruff.txt" "$TOOLS/ruff.txt" && return 0
+    say "installing ruff in $TOOLS"
+    {
+        python3 -m venv "$TOOLS/python" &&
+            "$TOOLS/python/bin/pip" install --quiet --disable-pip-version-check \
+                --require-hashes --only-binary :all: --requirement "${0%/*}/ruff.txt" &&
+            mkdir -p "$TOOLS/bin" && ln -sf ../python/bin/ruff "$TOOLS/bin/ruff"
+    } >&2 || stop "ruff could not be installed, see above"
+    cp "${0%/*}/ruff.txt" "$TOOLS/ruff.txt"
+}
+
+# Its name and version.
+install_cargo_command() {
+    command -v "$1" >/dev/null || [ -x "$TOOLS/bin/$1" ] && return 0
+    say "installing $1 $2 in $TOOLS"
+    cargo install --locked --version "$2" --root "$TOOLS" "$1" >&2 ||
+        stop "$1 could not be installed, see above"
+}
+
 check_rust() {
     command -v cargo >/dev/null && return 0
     say "cargo is missing. Install rustup, then run make again:"
@@ -152,8 +175,8 @@ check_rust() {
 
 purpose=${1:-run}
 case $purpose in
-    run | bench | test) ;;
-    *) stop "usage: setup.sh [run|bench|test]" ;;
+    run | bench | check | test | long) ;;
+    *) stop "usage: setup.sh [run|bench|check|test|long]" ;;
 esac
 
 if command -v dpkg-query >/dev/null && command -v apt-get >/dev/null; then
@@ -162,4 +185,11 @@ else
     check_other_system
 fi
 check_rust
-[ "$purpose" != test ] || { install_npm_packages; install_python_packages; install_cmake; }
+case $purpose in run | bench) exit 0 ;; esac
+install_cmake
+install_ruff
+install_cargo_command cargo-nextest 0.9.143
+[ "$purpose" != check ] || exit 0
+install_npm_packages
+install_python_packages
+[ "$purpose" != long ] || install_cargo_command cargo-deny 0.19.0

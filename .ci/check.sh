@@ -1,0 +1,25 @@
+#!/usr/bin/env bash
+# `make check`: format, lints, the unit tests of the packages that changed, golden stories, structure.
+# shellcheck source=.ci/steps.sh
+source "$(dirname "$0")/steps.sh"
+
+# The commit with which the work tree is compared: by default the last one that was pushed.
+since=${SINCE:-$(git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD)}
+
+# The package that a file belongs to.
+package_of() {
+    local folder=$1
+    while folder=$(dirname "$folder") && [[ ! -e $folder/Cargo.toml ]]; do :; done
+    sed -n '/^name = /{s/name = "\(.*\)"/\1/p;q}' "$folder/Cargo.toml"
+}
+
+changed=$(git diff --name-only "$since" -- src benches; git ls-files --others --exclude-standard src benches)
+tests='binary(=architecture) | binary(=documents) | (package(=rialto-engine) & test(golden))'
+for package in $(for file in $changed; do package_of "$file"; done | sort -u); do
+    # It is in no workspace.
+    [[ $package == rialto-peers ]] || tests+=" | package(=$package)"
+done
+
+lint
+step "tests: $tests" cargo nextest run "${ALL[@]}" --lib --bins --test architecture --test documents \
+    --filterset "$tests"

@@ -1,0 +1,50 @@
+# shellcheck shell=bash
+# What the three tiers of tests share. Sourced by them.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+# The same packages and features everywhere, so that the tiers share what they compile.
+# shellcheck disable=SC2034 # used by the tiers
+ALL=(--workspace --features aeron --locked)
+
+times=()
+
+# step NAME COMMAND...: runs the command and notes how long it took.
+step() {
+    local name=$1 start=$SECONDS
+    shift
+    echo "== $name"
+    # Stays if the command fails, which ends the script.
+    times+=("FAILED  $name")
+    "$@"
+    times[-1]=$(printf '%4d s  %s' $((SECONDS - start)) "$name")
+}
+
+print_times() {
+    printf '%s\n' "${times[@]}" "$(printf '%4d s  in all' "$SECONDS")"
+}
+trap print_times EXIT
+
+# Scripts that are older than their linters.
+UNLINTED=(
+    ':!examples/ccxt/rialto.py'
+    ':!hwconfig/'{deb.sh,dist.sh,lab.sh,setup.sh,debian/boot.sh,debian/try.sh}
+    ':!src/services/api/tests/'{api/ccxt.py,schemathesis/hooks.py,schemathesis/run.sh}
+    ':!src/services/fix/tests/quickfix/day.py'
+    ':!src/services/hw/tests/fixtures'
+    ':!tests/parties/nasdaq_protocols/'{broker.py,subscriber.py}
+    ':!tests/released/make.sh'
+)
+
+lint_scripts() {
+    local list=(git ls-files -z --cached --others --exclude-standard --)
+    "${list[@]}" .ci/run '*.sh' "${UNLINTED[@]}" | xargs -0 shellcheck --external-sources
+    "${list[@]}" '*.py' "${UNLINTED[@]}" | xargs -0 -r ruff check --no-cache --line-length 100
+    "${list[@]}" '*.py' "${UNLINTED[@]}" | xargs -0 -r ruff format --no-cache --line-length 100 --check
+}
+
+lint() {
+    step "format" cargo fmt --all --check
+    step "lints of scripts" lint_scripts
+    step "clippy" cargo clippy "${ALL[@]}" --all-targets -- -D warnings
+}

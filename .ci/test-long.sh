@@ -1,0 +1,39 @@
+#!/usr/bin/env bash
+# `make test-long`: the checks that take too long for every change. Arguments name the parts to run;
+# the default is all of them.
+# shellcheck source=.ci/steps.sh
+source "$(dirname "$0")/steps.sh"
+
+PARTS=(features rustdoc tests seeds fuzz released package dependencies advisories)
+
+export RIALTO_SEED=${RIALTO_SEED:-$((RANDOM << 15 | RANDOM))}
+echo "RIALTO_SEED=$RIALTO_SEED"
+
+# The tests that make their inputs from RIALTO_SEED, which is always the same in `make test`.
+SEEDED='binary(=fuzz) | binary(=event_store) | package(=rialto-net) | package(=rialto-lab)'
+# Those that proptest gives new inputs in every run.
+PROPERTIES='package(=rialto-engine) | package(=rialto-protocol) | package(=rialto-gateway)'
+
+part() {
+    case $1 in
+        features) cargo clippy --workspace --no-default-features --locked --all-targets -- -D warnings ;;
+        rustdoc) RUSTDOCFLAGS="-D warnings" cargo doc "${ALL[@]}" --no-deps ;;
+        tests) cargo nextest run "${ALL[@]}" --profile long --filterset 'test(long::)' ;;
+        seeds)
+            PROPTEST_CASES=${PROPTEST_CASES:-1000} cargo nextest run "${ALL[@]}" --profile long \
+                --filterset "($SEEDED | $PROPERTIES) - test(long::)"
+            ;;
+        fuzz) tests/fuzz/guided.sh ;;
+        released) tests/released/programs.py ;;
+        package) PROFILE=dev hwconfig/deb.sh ;;
+        dependencies) cargo deny --workspace --all-features --locked check bans licenses sources ;;
+        advisories) cargo deny --workspace --all-features --locked check advisories ;;
+        *) echo "there is no part $1; the parts are: ${PARTS[*]}" >&2 && return 2 ;;
+    esac
+}
+
+step "set-up" hwconfig/setup.sh long
+[[ $# -gt 0 ]] || set -- "${PARTS[@]}"
+for name in "$@"; do
+    step "$name" part "$name"
+done

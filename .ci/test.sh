@@ -1,0 +1,17 @@
+#!/usr/bin/env bash
+# `make test`: everything that a change must pass.
+# shellcheck source=.ci/steps.sh
+source "$(dirname "$0")/steps.sh"
+
+step "set-up of the tools" hwconfig/setup.sh check
+# It waits for downloads and compiles QuickFIX on one core, so it runs beside the compiler.
+hwconfig/setup.sh test &
+third_parties=$!
+trap 'kill "$third_parties" 2>/dev/null || true; print_times' EXIT
+
+lint
+step "build" cargo nextest run "${ALL[@]}" --no-run
+step "set-up of third-party programs" wait "$third_parties"
+trap print_times EXIT
+step "examples in the documentation" cargo test "${ALL[@]}" --doc --quiet
+step "tests" cargo nextest run "${ALL[@]}"
