@@ -168,6 +168,22 @@ fn links_lead_somewhere_and_to_every_page() {
     assert_none(&broken);
 }
 
+#[test]
+fn sources_that_the_pages_name_exist() {
+    let mut broken = Vec::new();
+    for page in pages() {
+        for (index, line) in page.text.lines().enumerate() {
+            let quoted = line.split('`').skip(1).step_by(2);
+            let folders = ["src/", "tests/", "benches/", "examples/", "hwconfig/", "docs/"];
+            let paths = quoted.filter(|text| folders.iter().any(|folder| text.starts_with(folder)));
+            let missing =
+                paths.filter(|path| !path.contains(['*', ' ']) && !root().join(path).exists());
+            broken.extend(missing.map(|path| format!("{}:{}: no {path}", page.path, index + 1)));
+        }
+    }
+    assert_none(&broken);
+}
+
 /// A page of the documentation.
 struct Page {
     path: String,
@@ -184,7 +200,8 @@ struct Block {
 fn pages() -> Vec<Page> {
     let below = files_under(Path::new("docs")).into_iter();
     let below = below.map(|path| path.to_str().unwrap().to_owned());
-    let paths = ["README.md", "CONTRIBUTING.md"].map(str::to_owned).into_iter().chain(below);
+    let paths =
+        ["README.md", "CONTRIBUTING.md", "SECURITY.md"].map(str::to_owned).into_iter().chain(below);
     let is_page = |path: &String| Path::new(path).extension().is_some_and(|of| of == "md");
     paths.filter(is_page).map(|path| Page::read(&path)).collect()
 }
