@@ -23,6 +23,7 @@ const _: () = assert!(size_of::<Identity>() == LINE_BYTES);
 impl Identity {
     /// Returns the third line of a command, if it has one.
     #[must_use]
+    #[inline]
     pub fn view(record: &[Line]) -> Option<&Self> {
         let kind = CommandKind::from_number(record.first()?.0[0])?;
         let line = record.get(usize::from(kind.lines()))?;

@@ -118,12 +118,14 @@ impl CommandHeader {
 
     /// The header of the command that begins at `lines[0]`.
     #[must_use]
+    #[inline]
     pub fn view(lines: &[Line]) -> Option<&Self> {
         Self::ref_from_prefix(Line::bytes(lines)).ok().map(|(header, _)| header)
     }
 
     /// The same header, writable.
     #[must_use]
+    #[inline]
     pub fn view_mut(lines: &mut [Line]) -> Option<&mut Self> {
         Self::mut_from_prefix(Line::bytes_mut(lines)).ok().map(|(header, _)| header)
     }
@@ -144,12 +146,14 @@ pub struct AdminHeader {
 impl AdminHeader {
     /// The header of the administrative command that begins at `lines[0]`.
     #[must_use]
+    #[inline]
     pub fn view(lines: &[Line]) -> Option<&Self> {
         Self::ref_from_prefix(Line::bytes(lines)).ok().map(|(header, _)| header)
     }
 
     /// The same header, writable.
     #[must_use]
+    #[inline]
     pub fn view_mut(lines: &mut [Line]) -> Option<&mut Self> {
         Self::mut_from_prefix(Line::bytes_mut(lines)).ok().map(|(header, _)| header)
     }

@@ -144,6 +144,7 @@ impl EventHeader {
 
     /// The header of the event that begins at `lines[0]`.
     #[must_use]
+    #[inline]
     pub fn view(lines: &[Line]) -> Option<&Self> {
         let first = lines.first()?;
         Self::ref_from_prefix(&first.0).ok().map(|(header, _)| header)
@@ -151,6 +152,7 @@ impl EventHeader {
 
     /// The same header, writable.
     #[must_use]
+    #[inline]
     pub fn view_mut(lines: &mut [Line]) -> Option<&mut Self> {
         let first = lines.first_mut()?;
         Self::mut_from_prefix(&mut first.0).ok().map(|(header, _)| header)

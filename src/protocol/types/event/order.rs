@@ -379,6 +379,7 @@ macro_rules! attributed {
             /// The event with `firm` as the firm that the feed names; [`FirmId::NONE`] names none.
             #[must_use]
             #[doc(hidden)]
+            #[inline]
             pub const fn attributed_to(mut self, firm: FirmId) -> Self {
                 self.reserved = with_firm(self.reserved, $at, firm);
                 self
