@@ -7,7 +7,8 @@ use rialto_site::Scratch;
 
 use crate::{LAB, with_node_files};
 
-/// Tests the port of a node with these keys in `[order_entry]`. Returns whether it works, and what is said.
+/// Tests the port of a node with these keys in `[order_entry]`. Returns whether it works, and what
+/// is said.
 fn test(order_entry: &str, peer: &str) -> (bool, String) {
     let changes = format!("feed.source = '10.9.1.1'\norder_entry = {{ {order_entry} }}");
     let directory = with_node_files(Scratch::on_disk(), &changes);

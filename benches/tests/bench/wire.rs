@@ -1,5 +1,6 @@
 //! `rialto bench wire` and its relatives, with the program `rialto` beside `rialto-bench`. This
-//! also tests the whole path of an order over each kind of device, between a real node and a client.
+//! also tests the whole path of an order over each kind of device, between a real node and a
+//! client.
 
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt as _;

@@ -1,10 +1,11 @@
 //! The sequencer: gives each command its place and time in the command log.
 //!
 //! It merges the commands in its rings by receive time and cuts them into batches. A batch holds
-//! the commands that are waiting, at most [`FRAME_COMMANDS_MAX`](rialto_protocol::types::FRAME_COMMANDS_MAX);
-//! no timer delays it. Each batch becomes a frame with a log time. A node without a cluster commits
-//! the frames of a duty cycle at its end. The sequencer's only state is the end of the log, and the
-//! difference between log time and the other clocks.
+//! the commands that are waiting, at most
+//! [`FRAME_COMMANDS_MAX`](rialto_protocol::types::FRAME_COMMANDS_MAX); no timer delays it. Each
+//! batch becomes a frame with a log time. A node without a cluster commits the frames of a duty
+//! cycle at its end. The sequencer's only state is the end of the log, and the difference between
+//! log time and the other clocks.
 
 mod intake;
 
@@ -16,8 +17,8 @@ use rialto_runtime::agent::{Agent, AgentError, Alarm, LogClock, SystemClock, Tra
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::ring::Consumer;
 
-/// Shortest time without frames after which a [`Tick`](rialto_protocol::types::command::Tick) may advance log
-/// time.
+/// Shortest time without frames after which a [`Tick`](rialto_protocol::types::command::Tick) may
+/// advance log time.
 pub const TICK_INTERVAL: Nanos = Nanos::from_millis(10);
 
 /// Most frames written in one duty cycle.

@@ -225,8 +225,8 @@ impl LogMemory {
     }
 }
 
-/// Requests huge pages. Not all file systems support them (see `docs/reference/formats/log.md`); they only
-/// affect speed.
+/// Requests huge pages. Not all file systems support them (see `docs/reference/formats/log.md`);
+/// they only affect speed.
 fn want_huge_pages(map: &MmapRaw) {
     if !is_sparing() {
         let _ = map.advise(Advice::HugePage);

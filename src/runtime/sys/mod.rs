@@ -1,7 +1,7 @@
 //! Safe types over the operating system and foreign libraries: files, memory, devices.
 //!
-//! Except for `ring` and DPDK, this is the only module with `unsafe`, and each block has its proof. Nothing
-//! here knows orders, sessions or frames.
+//! Except for `ring` and DPDK, this is the only module with `unsafe`, and each block has its proof.
+//! Nothing here knows orders, sessions or frames.
 #![allow(unsafe_code)]
 
 pub mod alloc_count;

@@ -1,4 +1,5 @@
-//! The tables of an archive. `docs/operating/archive.md` has the unit and the source of each column.
+//! The tables of an archive. `docs/operating/archive.md` has the unit and the source of each
+//! column.
 //!
 //! See `docs/operating/archive.md`.
 

@@ -1,5 +1,5 @@
-//! What is written down is so: the tables of `docs/connecting/fix.md` are those of the program, its example
-//! trades, and all that the gateway sends is in the dictionary.
+//! What is written down is so: the tables of `docs/connecting/fix.md` are those of the program, its
+//! example trades, and all that the gateway sends is in the dictionary.
 
 use std::process::{Command, Output};
 

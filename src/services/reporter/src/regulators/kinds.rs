@@ -1,5 +1,5 @@
-//! The kinds of events in the export, with their fields. `docs/operating/reporter.md` says where each comes
-//! from.
+//! The kinds of events in the export, with their fields. `docs/operating/reporter.md` says where
+//! each comes from.
 
 use std::fmt::Write as _;
 
