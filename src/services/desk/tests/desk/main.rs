@@ -4,6 +4,7 @@
 
 mod actions;
 mod documents;
+mod files;
 mod interrupted;
 mod people;
 mod site;
