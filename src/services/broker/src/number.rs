@@ -3,6 +3,7 @@
 
 use rialto_market_data::views::Instrument;
 use rialto_protocol::types::{Nanos, Price};
+use rialto_text::decimal::trimmed;
 
 /// The decimal format of an instrument's prices.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,74 +49,13 @@ impl Scale {
 /// Formats a value in units of 10^-`decimals`, trimming trailing zeros down to `shown` decimals.
 #[must_use]
 pub fn decimal(value: i128, decimals: u8, shown: u8) -> String {
-    // Fast path in 64 bits. A book response has 80 decimals, and 128-bit divisions took half of its
-    // time.
-    if let Ok(magnitude) = u64::try_from(value.unsigned_abs())
-        && decimals <= SHORT_MAX
-    {
-        return short_decimal(value < 0, magnitude, decimals, shown);
-    }
-    let unit = 10_u128.pow(decimals.into());
-    let (whole, part) = (value.unsigned_abs() / unit, value.unsigned_abs() % unit);
-    let sign = if value < 0 { "-" } else { "" };
-    if decimals == 0 {
-        return format!("{sign}{whole}");
-    }
-    let width = usize::from(decimals);
-    let mut text = format!("{sign}{whole}.{part:0width$}");
-    let mut left = decimals;
-    while left > shown && text.ends_with('0') {
-        text.pop();
-        left -= 1;
-    }
-    if left == 0 {
-        text.pop();
-    }
-    text
-}
-
-/// The most decimals for which a 64-bit value fits in 22 characters.
-const SHORT_MAX: u8 = 18;
-
-fn short_decimal(is_negative: bool, mut magnitude: u64, mut decimals: u8, shown: u8) -> String {
-    while decimals > shown && magnitude.is_multiple_of(10) {
-        magnitude /= 10;
-        decimals -= 1;
-    }
-    let mut text = [0; 22];
-    let mut start = text.len();
-    let mut put = |byte| {
-        start -= 1;
-        text[start] = byte;
-    };
-    for place in 0_u8.. {
-        if place == decimals && place > 0 {
-            put(b'.');
-        }
-        put(b'0' + (magnitude % 10) as u8);
-        magnitude /= 10;
-        if magnitude == 0 && place >= decimals {
-            break;
-        }
-    }
-    if is_negative {
-        put(b'-');
-    }
-    text[start..].iter().map(|byte| char::from(*byte)).collect()
+    trimmed(value, decimals, shown)
 }
 
 /// Parses a decimal such as `85.05` into units of 10^-`decimals`. Further decimals must be zeros.
 #[must_use]
 pub fn parse(text: &str, decimals: u8) -> Option<u64> {
-    let (whole, part) = text.split_once('.').unwrap_or((text, "0"));
-    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
-    if !is_number(whole) || !is_number(part) || text.len() > 40 {
-        return None;
-    }
-    let part = part.trim_end_matches('0');
-    let zeros = usize::from(decimals).checked_sub(part.len())?;
-    let digits = format!("{whole}{part}{}", "0".repeat(zeros));
-    digits.parse().ok()
+    rialto_text::decimal::parse(text, decimals).ok().filter(|_| text.len() <= 40)
 }
 
 /// Converts to Unix time in milliseconds.

@@ -3,10 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use rialto_text::pem;
 use rustls::ServerConfig;
 use rustls::crypto::ring::default_provider;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::TlsAcceptor;
 
 use crate::failure::Failure;
@@ -22,10 +21,9 @@ pub fn acceptor(
     protocols: &[&[u8]],
 ) -> Result<TlsAcceptor, Failure> {
     let invalid = |path: &Path, why: String| Failure::File { path: path.to_owned(), why };
-    let chain = CertificateDer::pem_file_iter(certificate).and_then(Iterator::collect);
-    let chain: Vec<_> = chain.map_err(|error| invalid(certificate, error.to_string()))?;
-    let private_key =
-        PrivateKeyDer::from_pem_file(key).map_err(|error| invalid(key, error.to_string()))?;
+    let chain = pem::certificates(certificate);
+    let chain = chain.map_err(|error| invalid(certificate, error.to_string()))?;
+    let private_key = pem::private_key(key).map_err(|error| invalid(key, error.to_string()))?;
     let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
         .with_safe_default_protocol_versions()
         .and_then(|config| config.with_no_client_auth().with_single_cert(chain, private_key));

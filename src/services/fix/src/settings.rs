@@ -2,14 +2,14 @@
 //! trades through.
 
 use std::collections::HashSet;
-use std::fs;
 use std::net::IpAddr;
 use std::path::Path;
 
 use ironfix_core::types::CompId;
 use ironfix_session::SessionConfig;
-use rialto_broker::network::Network;
 use rialto_protocol::types::PortName;
+use rialto_text::cidr::Network;
+use rialto_text::{file, toml};
 use serde::Deserialize;
 
 use crate::Failure;
@@ -80,8 +80,9 @@ impl Settings {
 /// Reads and validates the sessions file.
 pub(crate) fn read(path: &Path) -> Result<Vec<Settings>, Failure> {
     let invalid = |why: String| Failure::File { path: path.to_owned(), why };
-    let text = fs::read_to_string(path).map_err(|error| invalid(error.to_string()))?;
-    let File { session } = toml::from_str(&text).map_err(|error| invalid(error.to_string()))?;
+    let text = file::read(path).map_err(|error| invalid(error.to_string()))?;
+    // The file has no secrets, but a user may add one, or pass the secrets file by mistake.
+    let File { session } = toml::parse_secret(&text).map_err(invalid)?;
     if session.is_empty() {
         return Err(invalid("there is no [[session]]".to_owned()));
     }
@@ -159,11 +160,29 @@ mod tests {
     }
 
     #[test]
+    fn the_file_may_be_utf16_and_errors_quote_no_secret() {
+        let directory = tempfile::TempDir::new().unwrap();
+        let path = directory.path().join("fix.toml");
+        let text = "\u{feff}[[session]]\r\ncomp_id = 'ALFA'\r\nport = 'ALFA01'\r\n\
+                    version = 'FIX.4.4'\r\nnetworks = ['::1']\r\n";
+        let utf16: Vec<_> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in [text.as_bytes(), &utf16] {
+            std::fs::write(&path, bytes).unwrap();
+            assert_eq!(read(&path).unwrap()[0].comp_id.as_str(), "ALFA");
+        }
+        for line in ["ALFA01 K7Q2M9X4", "ALFA01 = 'K7Q2M9X4'", "pass = K7Q2M9X4"] {
+            std::fs::write(&path, format!("{text}{line}")).unwrap();
+            let error = read(&path).unwrap_err().to_string();
+            assert!(error.contains("line 6") && !error.contains("K7Q2M9X4"), "{error}");
+        }
+    }
+
+    #[test]
     fn the_example_of_the_documentation_is_valid() {
         let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/connecting/fix.md");
-        let page = fs::read_to_string(page).unwrap();
+        let page = file::read(Path::new(page)).unwrap();
         let example = page.split("```text\n").nth(1).unwrap().split("```").next().unwrap();
-        let File { session } = toml::from_str(example).unwrap();
+        let File { session } = toml::parse_secret(example).unwrap();
         assert_eq!(session.len(), 1);
         for entry in session {
             entry.check().unwrap();
