@@ -46,13 +46,16 @@ fn over_dpdk_a_failed_leader_is_replaced_without_losing_an_order() {
 }
 
 #[cfg(feature = "aeron")]
-#[test]
-fn over_aeron_multicast_a_failed_leader_is_replaced_without_losing_an_order() {
-    drill("aeron", [1, 1, 1, 1], &["--transport", "aeron"]);
-}
+mod long {
+    use super::*;
 
-#[cfg(feature = "aeron")]
-#[test]
-fn over_aeron_unicast_a_failed_leader_is_replaced_without_losing_an_order() {
-    drill("aeron-unicast", [1, 1, 0, 1], &["--transport", "aeron-unicast"]);
+    #[test]
+    fn over_aeron_multicast_a_failed_leader_is_replaced_without_losing_an_order() {
+        drill("aeron", [1, 1, 1, 1], &["--transport", "aeron"]);
+    }
+
+    #[test]
+    fn over_aeron_unicast_a_failed_leader_is_replaced_without_losing_an_order() {
+        drill("aeron-unicast", [1, 1, 0, 1], &["--transport", "aeron-unicast"]);
+    }
 }

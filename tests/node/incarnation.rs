@@ -6,10 +6,10 @@ use std::fs;
 
 use rialto::event_store::{Control, ControlFile};
 use rialto::types::{Date, SessionId};
-use rialto_site::{Broker, Logs, Node, Setup, eventually};
+use rialto_site::{Broker, Logs, Node, Setup};
 
 use crate::operator::today;
-use crate::recovery::{control_of, lose_power};
+use crate::recovery::{control_of, fill_log, lose_power};
 use crate::replay::{Replay, read_log};
 
 /// A node with an order in its book, stopped in order.
@@ -104,7 +104,7 @@ fn a_new_incarnation_keeps_the_frames_before_a_hole_left_by_a_power_loss() {
     let mut node = traded();
     let control = node.site.disk.join("control/control");
     node.start_again();
-    eventually("ticks", || read_log(&node.site.commands()).0.len() > 20);
+    fill_log(&node, &mut Broker::login_at(&node, "BETA01", 0).unwrap(), 20);
     node.kill9();
     let commands = read_log(&node.site.commands()).0;
     let hole = &commands[commands.len() - 4].0;

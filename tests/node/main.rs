@@ -47,6 +47,7 @@ mod images;
 mod incarnation;
 mod lagging;
 mod late_subscribers;
+mod lossy;
 mod market;
 mod members;
 mod observe;

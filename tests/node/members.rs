@@ -75,47 +75,16 @@ fn a_member_is_not_removed_if_the_rest_is_no_quorum() {
 }
 
 #[test]
-fn when_all_nodes_lost_their_memory_an_operator_continues_with_the_longest_log() {
-    let mut cluster = Cluster::start(Logs::BehindOnDisk);
-    let leader = traded(&cluster);
-    let session = cluster.login("ALFA01", SessionId::BLANK, 1).1.client.session();
-    let (done, said) = cluster.asks(leader, &["recover-quorum"]);
-    assert!(!done && said.contains("the quorum is not lost"), "{said}");
-    for node in &mut cluster.nodes {
+fn a_quorum_lost_for_good_is_given_up_by_naming_the_lost_hosts() {
+    // A restart makes a node forget the others at once.
+    give_up_quorum(|node| {
         node.kill9();
-        lose_power(node);
-    }
-    for node in &mut cluster.nodes[..2] {
         node.launch(&[]);
-    }
-    // The third node may have a longer log.
-    let (done, said) = cluster.asks(0, &["recover-quorum"]);
-    assert!(!done && said.contains("hosts [3, 4] do not answer"), "{said}");
-    cluster.nodes[2].launch(&[]);
-    let mut said = Vec::new();
-    eventually("one of the nodes recovers the quorum", || {
-        // The learner never ran, so it must be declared lost.
-        said = (0..3).map(|at| cluster.asks(at, &["recover-quorum", "--lost", "4"])).collect();
-        said.iter().any(|(done, _)| *done)
     });
-    eventually("three vote again", || {
-        (0..3).all(|at| {
-            cluster.counter_if_any(at, "replica.voters") == Some(3)
-                && cluster.counter_if_any(at, "replica.votes") == Some(1)
-        })
-    });
-    // The day continues under another session, because the last messages may be lost.
-    let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    assert!(alfa.client.session() > session, "{said:?}");
-    alfa.buys(5, "ACME", "23.00");
-    alfa.must_hear(&["system S", "accepted #1 B 5 ACME 23.00"]);
-    for other in (0..3).filter(|other| *other != leader) {
-        cluster.comes_to_have(other, leader);
-    }
 }
 
-#[test]
-fn a_quorum_lost_for_good_is_given_up_by_naming_the_lost_hosts() {
+/// Kills both followers, and continues with the leader after `meanwhile`.
+fn give_up_quorum(meanwhile: fn(&mut Node)) {
     let mut cluster = Cluster::new("", [FAILOVER_MS; 2], &Setup::default());
     let leader = traded(&cluster);
     let lost = [(leader + 1) % 3, (leader + 2) % 3];
@@ -124,8 +93,12 @@ fn a_quorum_lost_for_good_is_given_up_by_naming_the_lost_hosts() {
     }
     eventually("the leader steps down", || cluster.counter(leader, "replica.leader") == 0);
     let [one, other] = lost.map(|node| (node + 1).to_string());
-    let (done, said) = cluster.asks(leader, &["recover-quorum", "--lost", &one]);
-    assert!(!done && said.contains("do not answer"), "{said}");
+    meanwhile(&mut cluster.nodes[leader]);
+    eventually("the host that is not named is missed", || {
+        let (done, said) = cluster.asks(leader, &["recover-quorum", "--lost", &one]);
+        assert!(!done, "{said}");
+        said.contains("do not answer") && !said.contains("hosts [4]")
+    });
     let (done, said) =
         cluster.asks(leader, &["recover-quorum", "--lost", &one, "--lost", &other, "--lost", "4"]);
     assert!(done && said.contains("are lost"), "{said}");
@@ -211,4 +184,53 @@ fn a_node_is_ready_once_there_is_a_quorum_and_followers_name_the_leader() {
     assert!(!done && said.contains(&format!("host {} leads", leader + 1)), "{said}");
     let (done, said) = halts(leader);
     assert!(done, "{said}");
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_running_node_gives_up_its_quorum_once_the_lost_hosts_have_been_silent_for_long() {
+        give_up_quorum(|_| ());
+    }
+
+    #[test]
+    fn when_all_nodes_lost_their_memory_an_operator_continues_with_the_longest_log() {
+        let mut cluster = Cluster::start(Logs::BehindOnDisk);
+        let leader = traded(&cluster);
+        let session = cluster.login("ALFA01", SessionId::BLANK, 1).1.client.session();
+        let (done, said) = cluster.asks(leader, &["recover-quorum"]);
+        assert!(!done && said.contains("the quorum is not lost"), "{said}");
+        for node in &mut cluster.nodes {
+            node.kill9();
+            lose_power(node);
+        }
+        for node in &mut cluster.nodes[..2] {
+            node.launch(&[]);
+        }
+        // The third node may have a longer log.
+        let (done, said) = cluster.asks(0, &["recover-quorum"]);
+        assert!(!done && said.contains("hosts [3, 4] do not answer"), "{said}");
+        cluster.nodes[2].launch(&[]);
+        let mut said = Vec::new();
+        eventually("one of the nodes recovers the quorum", || {
+            // The learner never ran, so it must be declared lost.
+            said = (0..3).map(|at| cluster.asks(at, &["recover-quorum", "--lost", "4"])).collect();
+            said.iter().any(|(done, _)| *done)
+        });
+        eventually("three vote again", || {
+            (0..3).all(|at| {
+                cluster.counter_if_any(at, "replica.voters") == Some(3)
+                    && cluster.counter_if_any(at, "replica.votes") == Some(1)
+            })
+        });
+        // The day continues under another session, because the last messages may be lost.
+        let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
+        assert!(alfa.client.session() > session, "{said:?}");
+        alfa.buys(5, "ACME", "23.00");
+        alfa.must_hear(&["system S", "accepted #1 B 5 ACME 23.00"]);
+        for other in (0..3).filter(|other| *other != leader) {
+            cluster.comes_to_have(other, leader);
+        }
+    }
 }

@@ -71,40 +71,6 @@ fn an_observer_follows_every_leader_and_its_logs_can_be_read() {
     follows_whoever_leads(Cluster::start_with(&observed()));
 }
 
-#[cfg(feature = "aeron")]
-#[test]
-fn over_aeron_an_observer_follows_every_leader_and_its_logs_can_be_read() {
-    let (_drivers, cluster) = crate::cluster::over_aeron(true, &observed());
-    follows_whoever_leads(cluster);
-}
-
-#[test]
-fn an_observer_takes_an_image_and_reports_up_to_where_its_state_equals_the_others() {
-    let mut cluster = images::cluster(&Setup { observes: true, ..setup() });
-    let number = images::flood(&cluster, 0);
-    let observer = cluster.start_learner();
-    images::begins_with_an_image(&cluster, observer);
-    let mut flood = Flood::login(&cluster.nodes[0], number);
-    let confirmed = |cluster: &Cluster| {
-        let text = cluster.nodes[observer].site.log_text();
-        text.lines().any(|line| line.contains("observing") && line.contains("at sequence 65"))
-    };
-    for _ in 0..BURSTS_MAX {
-        flood.burst();
-        if u64::from(flood.number) > SAMPLE_INTERVAL {
-            break;
-        }
-    }
-    eventually("the observer reports the equal state", || confirmed(&cluster));
-    let text = cluster.nodes[observer].site.log_text();
-    let said = text.lines().rfind(|line| line.contains("observing")).unwrap();
-    for word in ["position=", "frames=", "behind=", "leader=1"] {
-        assert!(said.contains(word), "{word} in {said}");
-    }
-    let books: Vec<_> = cluster.nodes.iter_mut().map(Node::stop_in_order).collect();
-    assert!(books.iter().all(|other| *other == books[0]));
-}
-
 #[test]
 fn a_damaged_log_of_an_observer_is_refused_and_copied_again_from_the_others() {
     let mut cluster = Cluster::start_with(&Setup { logs: Logs::BehindOnDisk, ..observed() });
@@ -183,4 +149,42 @@ fn a_node_started_in_the_wrong_role_is_told_what_to_change() {
         check.status.success() && said.contains("observer     serves no participants"),
         "{said}"
     );
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn an_observer_takes_an_image_and_reports_up_to_where_its_state_equals_the_others() {
+        let mut cluster = images::cluster(&Setup { observes: true, ..setup() });
+        let number = images::flood(&cluster, 0);
+        let observer = cluster.start_learner();
+        images::begins_with_an_image(&cluster, observer);
+        let mut flood = Flood::login(&cluster.nodes[0], number);
+        let confirmed = |cluster: &Cluster| {
+            let text = cluster.nodes[observer].site.log_text();
+            text.lines().any(|line| line.contains("observing") && line.contains("at sequence 65"))
+        };
+        for _ in 0..BURSTS_MAX {
+            flood.burst();
+            if u64::from(flood.number) > SAMPLE_INTERVAL {
+                break;
+            }
+        }
+        eventually("the observer reports the equal state", || confirmed(&cluster));
+        let text = cluster.nodes[observer].site.log_text();
+        let said = text.lines().rfind(|line| line.contains("observing")).unwrap();
+        for word in ["position=", "frames=", "behind=", "leader=1"] {
+            assert!(said.contains(word), "{word} in {said}");
+        }
+        let books: Vec<_> = cluster.nodes.iter_mut().map(Node::stop_in_order).collect();
+        assert!(books.iter().all(|other| *other == books[0]));
+    }
+
+    #[cfg(feature = "aeron")]
+    #[test]
+    fn over_aeron_an_observer_follows_every_leader_and_its_logs_can_be_read() {
+        let (_drivers, cluster) = crate::cluster::over_aeron(true, &observed());
+        follows_whoever_leads(cluster);
+    }
 }

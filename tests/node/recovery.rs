@@ -134,49 +134,6 @@ fn replay_without_an_order(commands: &FrameList) -> FrameList {
     replay(&commands).events
 }
 
-#[test]
-fn orders_of_an_absent_port_are_canceled_after_its_grace_period() {
-    // The first port, ALFA01, cannot be late. That a login stops the timer of the grace period is
-    // tested by the engine's stories.
-    let site = Site::new(&Setup { grace_ms: 200, ..Setup::default() });
-    site.change_market("grace_ms = 200", "grace_ms = 600000");
-    let mut node = Node::start_at(site);
-    let [alfa, beta, mut third] = ["ALFA01", "BETA01", "BETA02"].map(|port| {
-        let mut broker = Broker::login(&node, port);
-        broker.buys(100, "ACME", "24.01");
-        broker.buys(100, "ACME", "24.02");
-        broker.must_hear(&[
-            "system S",
-            "accepted #1 B 100 ACME 24.01",
-            "accepted #2 B 100 ACME 24.02",
-        ]);
-        broker
-    });
-
-    // A port that returns in time keeps its orders. A port that stays away loses them, even after a
-    // regular logout.
-    drop(alfa);
-    let mut alfa = Broker::login_at(&node, "ALFA01", 4).unwrap();
-    beta.client.logout().unwrap();
-    wait_for_cancels(&node, 2);
-    let mut beta = Broker::login_at(&node, "BETA01", 4).unwrap();
-    beta.must_hear(&["canceled #1 100 S", "canceled #2 100 S"]);
-    alfa.next_ref = 3;
-    alfa.mass_cancels(Symbol::BLANK, false);
-    alfa.must_hear(&["mass cancel #3 of ALFA all", "canceled #1 100 U", "canceled #2 100 U"]);
-    third.must_hear_nothing();
-
-    // Killing the node ends all sessions at once. Their grace period begins with the node's next
-    // start.
-    node.kill9();
-    node.start_again();
-    wait_for_cancels(&node, 6);
-    let mut third = Broker::login_at(&node, "BETA02", 5).unwrap();
-    third.must_hear(&["canceled #1 100 S", "canceled #2 100 S"]);
-    assert_eq!(node.stop_in_order().lines().count(), 3, "the books are empty");
-    Replay::equal_to_event_log(&node.site);
-}
-
 /// Waits until the event log has this number of canceled orders.
 fn wait_for_cancels(node: &Node, count: usize) {
     eventually("cancels", || {
@@ -314,6 +271,14 @@ fn commands_lost_from_memory_are_missed_while_their_events_exist() {
     alfa.must_hear_nothing();
 }
 
+/// Sends invalid orders until the command log has more than this many frames. An idle node would
+/// write one a second.
+pub(crate) fn fill_log(node: &Node, broker: &mut Broker, frames: usize) {
+    while read_log(&node.site.commands()).0.len() <= frames {
+        broker.must_hear_nothing();
+    }
+}
+
 /// Whether a frame has an order among its commands.
 pub(crate) fn holds_order((header, payload): &(FrameHeader, Vec<Line>)) -> bool {
     let frame = FrameList(vec![(*header, payload.clone())]);
@@ -398,7 +363,7 @@ fn after_a_power_loss_a_hole_in_durable_data_is_refused_and_a_later_one_is_cut()
     alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
     let accepted = read_log(&node.site.commands()).0.last().unwrap().0.start;
     eventually("the order is durable", || durable_now(&node) > accepted);
-    eventually("ticks after the order", || read_log(&node.site.commands()).0.len() > 20);
+    fill_log(&node, &mut alfa, 20);
     node.kill9();
     lose_power(&node);
     let before = control_of(&node);
@@ -419,7 +384,7 @@ fn after_a_power_loss_a_hole_in_durable_data_is_refused_and_a_later_one_is_cut()
     assert!(said.contains(&format!("position {position}")) && said.contains("damaged"), "{said}");
     assert!(control_of(&node) == before, "a refused start changes nothing");
 
-    // As if the power had failed some ticks earlier, when less was durable.
+    // As if the power had failed some frames earlier, when less was durable.
     let earlier = commands.len() - 8;
     let (header, _) = &commands[earlier];
     let lower = header.start.min(before.durable);
@@ -441,7 +406,7 @@ fn a_power_loss_in_memory_mode_is_repaired_even_if_the_first_start_after_it_fail
     let mut alfa = Broker::login(&node, "ALFA01");
     alfa.buys(100, "ACME", "24.00");
     alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
-    eventually("ticks after the order", || read_log(&node.site.commands()).0.len() > 5);
+    fill_log(&node, &mut alfa, 5);
     node.kill9();
     let before = control_of(&node).session;
     lose_power(&node);
@@ -470,4 +435,51 @@ fn a_power_loss_in_memory_mode_is_repaired_even_if_the_first_start_after_it_fail
     });
     assert_eq!(kept.count(), 1);
     Replay::equal_to_event_log(&node.site);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn orders_of_an_absent_port_are_canceled_after_its_grace_period() {
+        // The first port, ALFA01, cannot be late. That a login stops the timer of the grace period is
+        // tested by the engine's stories.
+        let site = Site::new(&Setup { grace_ms: 200, ..Setup::default() });
+        site.change_market("grace_ms = 200", "grace_ms = 600000");
+        let mut node = Node::start_at(site);
+        let [alfa, beta, mut third] = ["ALFA01", "BETA01", "BETA02"].map(|port| {
+            let mut broker = Broker::login(&node, port);
+            broker.buys(100, "ACME", "24.01");
+            broker.buys(100, "ACME", "24.02");
+            broker.must_hear(&[
+                "system S",
+                "accepted #1 B 100 ACME 24.01",
+                "accepted #2 B 100 ACME 24.02",
+            ]);
+            broker
+        });
+
+        // A port that returns in time keeps its orders. A port that stays away loses them, even after a
+        // regular logout.
+        drop(alfa);
+        let mut alfa = Broker::login_at(&node, "ALFA01", 4).unwrap();
+        beta.client.logout().unwrap();
+        wait_for_cancels(&node, 2);
+        let mut beta = Broker::login_at(&node, "BETA01", 4).unwrap();
+        beta.must_hear(&["canceled #1 100 S", "canceled #2 100 S"]);
+        alfa.next_ref = 3;
+        alfa.mass_cancels(Symbol::BLANK, false);
+        alfa.must_hear(&["mass cancel #3 of ALFA all", "canceled #1 100 U", "canceled #2 100 U"]);
+        third.must_hear_nothing();
+
+        // Killing the node ends all sessions at once. Their grace period begins with the node's next
+        // start.
+        node.kill9();
+        node.start_again();
+        wait_for_cancels(&node, 6);
+        let mut third = Broker::login_at(&node, "BETA02", 5).unwrap();
+        third.must_hear(&["canceled #1 100 S", "canceled #2 100 S"]);
+        assert_eq!(node.stop_in_order().lines().count(), 3, "the books are empty");
+        Replay::equal_to_event_log(&node.site);
+    }
 }

@@ -39,7 +39,11 @@ fn a_third_party_broker_trades_and_receives_the_same_bytes_at_each_login() {
     trades_and_hears_what_is_in_the_log(installed("node", "nodejs"), "soupbintcp/broker.js");
 }
 
-#[test]
-fn nasdaqs_own_client_trades_and_stays_connected_until_its_first_heartbeat() {
-    trades_and_hears_what_is_in_the_log(python(), "nasdaq_protocols/broker.py");
+mod long {
+    use super::*;
+
+    #[test]
+    fn nasdaqs_own_client_trades_and_stays_connected_until_its_first_heartbeat() {
+        trades_and_hears_what_is_in_the_log(python(), "nasdaq_protocols/broker.py");
+    }
 }

@@ -2,10 +2,8 @@
 //! have no access.
 
 use std::cell::Cell;
-use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{Ipv4Addr, UdpSocket};
 use std::process::Command;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto::client::{ClientError, Incoming};
@@ -15,7 +13,7 @@ use rialto::wire::ufo::{
     CLIENT_HEARTBEAT, Downstream, LOGOFF_REQUEST, LoginRequest, RetransmissionRequest, Upstream,
 };
 use rialto_site::{
-    Broker, Node, Random, SOON, Setup, Site, eventually, order, rialto, run, said, secret, wait_for,
+    Broker, Node, SOON, Setup, Site, eventually, order, rialto, run, said, secret, wait_for,
 };
 
 use crate::operator::{Operator, today};
@@ -157,7 +155,12 @@ fn sessions_over_udp_and_tcp_get_the_same_messages() {
 }
 
 #[test]
-fn the_stream_is_the_same_over_udp_and_tcp_from_any_message_and_after_a_restart() {
+fn the_stream_is_the_same_over_udp_and_tcp_from_some_messages_and_after_a_restart() {
+    read_stream_again(11);
+}
+
+/// Reads a stream from every `step`th message. Each login takes a second, since it takes over.
+fn read_stream_again(step: usize) {
     let mut node = Node::start();
     let mut alfa = Broker::login(&node, "ALFA01");
     for cents in 0..20 {
@@ -176,7 +179,7 @@ fn the_stream_is_the_same_over_udp_and_tcp_from_any_message_and_after_a_restart(
             node.kill9();
             node.start_again();
         }
-        for first in 1..=stream.len() + 1 {
+        for first in (1..=stream.len() + 1).step_by(step) {
             let mut again = Broker::login_over_ufo(&node, "ALFA01", first as u64);
             assert_eq!(again.client.next_sequence(), first as u64);
             for expected in &stream[first - 1..] {
@@ -430,95 +433,6 @@ fn the_rest_of_the_day_can_be_requested_after_its_end() {
     peer.must_hear(&["4: system E"]);
 }
 
-#[test]
-fn the_stream_is_complete_although_datagrams_are_lost_repeated_and_delayed() {
-    const ORDERS: u32 = 600;
-    let node = Node::start();
-    let seed = Random::seed();
-    let front = UdpSocket::bind("127.0.0.1:0").unwrap();
-    let through = front.local_addr().unwrap();
-    let is_over = AtomicBool::new(false);
-    thread::scope(|scope| {
-        scope.spawn(|| lossy(&front, node.site.ufo, Random(seed), &is_over));
-        // Ends the other thread even if this one panics.
-        let _over = Over(&is_over);
-        let mut alfa = Broker::login_over_ufo_to(&node, through, "ALFA01", 1);
-        let mut heard = Vec::new();
-        let until = Instant::now() + SOON * 2;
-        let mut number = 0;
-        // Wait for the answers to orders that arrived, and repeat the others.
-        while number < ORDERS {
-            assert!(Instant::now() < until, "{number} of {ORDERS} orders, seed {seed}");
-            for next in number + 1..=(number + 16).min(ORDERS) {
-                alfa.enters_as(next, order(Side::Buy, 1, "ACME", "20.00"));
-            }
-            match alfa.client.receive(Duration::from_millis(20)) {
-                Ok(Some(Incoming::Message { message, .. })) => heard.push(said(message)),
-                Ok(None) => {}
-                other => panic!("{other:?}"),
-            }
-            // The highest accepted number. Lower numbers were accepted as well, or never will be.
-            let taken = heard.last().and_then(|words| words.split(['#', ' ']).nth(2)?.parse().ok());
-            number = taken.unwrap_or(number);
-        }
-        // No order follows the one with the highest number, so the stream is complete.
-        let stream = port_stream(&read_log(&node.site.events()), "ALFA01");
-        let expected: Vec<_> = stream.iter().map(|message| said(message)).collect();
-        assert_eq!(heard, expected, "seed {seed}");
-        assert!(heard.len() > 30, "{} messages came through, seed {seed}", heard.len());
-    });
-}
-
-/// Sets the flag when it is dropped.
-struct Over<'a>(&'a AtomicBool);
-
-impl Drop for Over<'_> {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
-}
-
-/// Forwards datagrams between one client and the exchange, and loses, repeats and delays some of
-/// them.
-fn lossy(front: &UdpSocket, exchange: SocketAddr, mut random: Random, is_over: &AtomicBool) {
-    let back = UdpSocket::bind("127.0.0.1:0").unwrap();
-    back.connect(exchange).unwrap();
-    for socket in [front, &back] {
-        socket.set_nonblocking(true).unwrap();
-    }
-    let mut client = None;
-    let mut late: Vec<(bool, Vec<u8>)> = Vec::new();
-    let mut datagram = [0; 2_000];
-    while !is_over.load(Ordering::Relaxed) {
-        let mut came = Vec::new();
-        while let Ok((size, from)) = front.recv_from(&mut datagram) {
-            client = Some(from);
-            came.push((true, datagram[..size].to_vec()));
-        }
-        while let Ok(size) = back.recv(&mut datagram) {
-            came.push((false, datagram[..size].to_vec()));
-        }
-        thread::sleep(Duration::from_micros(200));
-        for (up, bytes) in came {
-            match random.below(10) {
-                0 => {}
-                1 => late.push((up, bytes)),
-                2 => late.extend([(up, bytes.clone()), (up, bytes)]),
-                _ => late.insert(0, (up, bytes)),
-            }
-        }
-        let keep = if random.below(4) == 0 { 0 } else { late.len().min(2) };
-        while late.len() > keep {
-            let (up, bytes) = late.remove(0);
-            let _ = match (up, client) {
-                (true, _) => back.send(&bytes),
-                (false, Some(client)) => front.send_to(&bytes, client),
-                (false, None) => Ok(0),
-            };
-        }
-    }
-}
-
 /// `rialto client` as ALFA01.
 fn client(node: &Node) -> Command {
     let mut client = rialto();
@@ -577,5 +491,10 @@ mod long {
         let mut back = Broker::login_over_ufo(&node, "BETA01", 3);
         back.must_hear(&["canceled #1 1 S"]);
         alive.must_hear_nothing();
+    }
+
+    #[test]
+    fn the_stream_is_the_same_over_udp_and_tcp_from_any_message_and_after_a_restart() {
+        read_stream_again(1);
     }
 }
