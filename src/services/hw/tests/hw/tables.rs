@@ -41,7 +41,7 @@ const CASES: &[(&str, &str, &str, i32)] = &[
     ("plan.sh", "e810-fresh", "plan --format sh --only swap,coalescing --nic ens3f0", 0),
     ("apply.service", "e810-fresh", "apply --emit-systemd --only swap,coalescing --nic ens3f0", 0),
     ("plan.sh", "e810-fresh", "apply --emit-sh --only swap,coalescing --nic ens3f0", 0),
-    ("../../../../hwconfig/sysctl.d/60-rialto.conf", "e810-fresh", "plan --format sysctl", 0),
+    ("../../../../../../hwconfig/sysctl.d/60-rialto.conf", "e810-fresh", "plan --format sysctl", 0),
     ("nothing-to-do.txt", "connectx-epyc", "plan", 0),
     ("topo-e810.txt", "e810-fresh", "topo", 0),
     ("topo-epyc.txt", "connectx-epyc", "topo", 0),
