@@ -50,7 +50,7 @@ pub(super) struct Machine {
     /// The last hashes of the engine's state, one after every [`SAMPLE_FRAMES`] frames.
     samples: VecDeque<Sample>,
     /// Whether the log contains a state hash of most nodes that differs from this machine's.
-    pub(super) is_astray: bool,
+    pub(super) has_diverged: bool,
 }
 
 /// Frames between two state hashes, and the number of hashes that are kept. The intervals of a real
@@ -92,7 +92,7 @@ impl Machine {
             epochs: state.epochs.map(Epoch),
             term: state.term,
             samples: VecDeque::new(),
-            is_astray: false,
+            has_diverged: false,
         }
     }
 
@@ -110,7 +110,7 @@ impl Machine {
             epochs: [Epoch::NONE; BROKERS as usize],
             term: 0,
             samples: VecDeque::new(),
-            is_astray: false,
+            has_diverged: false,
         }
     }
 
@@ -159,7 +159,7 @@ impl Machine {
             StateHash::view(record).filter(|_| kind(record) == StateHash::KIND)
         {
             let ours = self.samples.iter().find(|sample| sample.at == agreed.at_sequence);
-            self.is_astray |= ours.is_some_and(|ours| ours.hash != agreed.hash);
+            self.has_diverged |= ours.is_some_and(|ours| ours.hash != agreed.hash);
         } else if self.market < self.market_records {
             self.market += 1;
         } else if kind(record) == PortUp::KIND {

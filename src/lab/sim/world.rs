@@ -292,7 +292,7 @@ impl World {
             self.note_commit(host);
         }
         match result {
-            Ok(()) if self.host(host).machine.is_astray => self.halt(host),
+            Ok(()) if self.host(host).machine.has_diverged => self.halt(host),
             Ok(()) => self.schedule_wake(host),
             Err(NodeFailure::Store(_)) => {
                 self.stop(host);
@@ -382,10 +382,10 @@ impl World {
             if !checks.violations.is_empty() {
                 return;
             }
-            let is_astray = plan.sabotage == Some(Sabotage::Astray(host));
-            let skips = (plan.sabotage == Some(Sabotage::SkipCommand) && host == 1) || is_astray;
+            let has_diverged = plan.sabotage == Some(Sabotage::Astray(host));
+            let skips = (plan.sabotage == Some(Sabotage::SkipCommand) && host == 1) || has_diverged;
             let events = machine.apply(&header, payload, skips);
-            if !is_astray {
+            if !has_diverged {
                 checks.derives(*id, index, events);
             }
         }

@@ -11,7 +11,7 @@ use zerocopy::FromZeros;
 
 use crate::exchange::{ALFA, BETA, Exchange, SLOW};
 
-/// A day with everything that can happen to a plain order, followed by `more` random orders.
+/// A day with everything that can happen to a limit order, followed by `more` random orders.
 pub(crate) fn eventful_day(exchange: &mut Exchange, more: u32) -> SessionId {
     let session = exchange.start_day();
     // An order rests and is filled, the other side's rest is replaced and then canceled.
