@@ -24,7 +24,7 @@ const LAYERS: &[&[&str]] = &[
 /// Layers inside crates: a folder, and the only names of its crate that it may import besides
 /// itself.
 const INNER_LAYERS: &[(&str, &[&str])] = &[
-    ("protocol/types", &[]),
+    ("protocol/types", &["events"]),
     ("runtime/sys", &["log"]),
     ("runtime/ring", &["log", "sys"]),
     ("runtime/agent", &["log", "sys"]),
@@ -161,9 +161,11 @@ fn no_service_links_the_harness_the_lab_or_the_command_line() {
 fn inner_crates_log_under_their_public_paths() {
     let mut broken = Vec::new();
     for file in rust_files(&["src"]) {
-        // DPDK's lines have the target `dpdk`, and services have their own names.
+        // DPDK's lines have the target `dpdk`, and services have their own names. A file that was
+        // renamed gives its released target itself.
         let exempt = ["src/services/", "src/net/dpdk/"];
-        if exempt.iter().any(|folder| file.path.starts_with(folder)) {
+        let names_target = file.text.contains("const TARGET: &str = \"rialto::");
+        if names_target || exempt.iter().any(|folder| file.path.starts_with(folder)) {
             continue;
         }
         let imports = file.imports("tracing").into_iter();

@@ -7,6 +7,8 @@ use std::fs;
 use std::path::Path;
 use std::thread;
 
+use rialto_site::Random;
+
 /// The most changes in one mutation.
 const CHANGES_MAX: usize = 6;
 /// The largest size of an input.
@@ -73,13 +75,13 @@ fn mutate(input: &mut Vec<u8>, other: &[u8], random: &mut Random) {
     let length = 1 + random.below(64);
     match random.below(10) {
         0 => input.truncate(at),
-        1 => input.extend((0..length).map(|_| random.byte())),
+        1 => input.extend(random.bytes(length)),
         2 => {
             let from = random.below(other.len().max(1));
             input.truncate(at);
             input.extend_from_slice(other.get(from..).unwrap_or_default());
         }
-        _ if input.is_empty() => input.push(random.byte()),
+        _ if input.is_empty() => input.extend(random.bytes(1)),
         3 => {
             let end = (at + length).min(input.len());
             input.drain(at..end);
@@ -96,27 +98,7 @@ fn mutate(input: &mut Vec<u8>, other: &[u8], random: &mut Random) {
         }
         6 => input[at] = BOUNDARIES[random.below(BOUNDARIES.len())],
         7 => input[at] = input[at].wrapping_add([1, 0xFF][random.below(2)]),
-        8 => input[at] = random.byte(),
+        8 => input[at] = random.bytes(1)[0],
         _ => input[at] ^= 1 << random.below(8),
-    }
-}
-
-/// A generator that needs no crate (`SplitMix64`).
-struct Random(u64);
-
-impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-        mixed ^ (mixed >> 31)
-    }
-
-    fn below(&mut self, bound: usize) -> usize {
-        usize::try_from(self.next() % bound as u64).unwrap()
-    }
-
-    fn byte(&mut self) -> u8 {
-        self.next().to_be_bytes()[0]
     }
 }

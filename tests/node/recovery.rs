@@ -442,8 +442,8 @@ mod long {
 
     #[test]
     fn orders_of_an_absent_port_are_canceled_after_its_grace_period() {
-        // The first port, ALFA01, cannot be late. That a login stops the timer of the grace period is
-        // tested by the engine's stories.
+        // The first port, ALFA01, cannot be late. That a login stops the timer of the grace period
+        // is tested by the engine's stories.
         let site = Site::new(&Setup { grace_ms: 200, ..Setup::default() });
         site.change_market("grace_ms = 200", "grace_ms = 600000");
         let mut node = Node::start_at(site);
@@ -459,8 +459,8 @@ mod long {
             broker
         });
 
-        // A port that returns in time keeps its orders. A port that stays away loses them, even after a
-        // regular logout.
+        // A port that returns in time keeps its orders. A port that stays away loses them, even
+        // after a regular logout.
         drop(alfa);
         let mut alfa = Broker::login_at(&node, "ALFA01", 4).unwrap();
         beta.client.logout().unwrap();
@@ -472,8 +472,8 @@ mod long {
         alfa.must_hear(&["mass cancel #3 of ALFA all", "canceled #1 100 U", "canceled #2 100 U"]);
         third.must_hear_nothing();
 
-        // Killing the node ends all sessions at once. Their grace period begins with the node's next
-        // start.
+        // Killing the node ends all sessions at once. Their grace period begins with the node's
+        // next start.
         node.kill9();
         node.start_again();
         wait_for_cancels(&node, 6);

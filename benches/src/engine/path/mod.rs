@@ -1,6 +1,6 @@
 //! The path of an order through the whole node: from the bytes that the gateway receives to
-//! those of the answer that it sends, with all agents on one thread and the logs in memory. There is
-//! no network, so the times are the node's own.
+//! those of the answer that it sends, with all agents on one thread and the logs in memory. There
+//! is no network, so the times are the node's own.
 //!
 //! High percentiles of a shared machine show the machine. So the same requests are repeated in new
 //! nodes, in which they cause the same work: what the node itself does to delay a request happens
