@@ -7,6 +7,7 @@ source "$(dirname "$0")/steps.sh"
 PARTS=(features rustdoc tests seeds fuzz released package dependencies advisories)
 
 export RIALTO_SEED=${RIALTO_SEED:-$((RANDOM << 15 | RANDOM))}
+export PROPTEST_RNG_SEED=$RIALTO_SEED
 echo "RIALTO_SEED=$RIALTO_SEED"
 
 # The tests that make their inputs from RIALTO_SEED, which is always the same in `make test`.
@@ -22,6 +23,10 @@ part() {
         seeds)
             PROPTEST_CASES=${PROPTEST_CASES:-1000} cargo nextest run "${ALL[@]}" --profile long \
                 --filterset "($SEEDED | $PROPERTIES) - test(long::)"
+            ;;
+        # Not among PARTS: the host must have reserved them, and no test changes the host.
+        hugepages)
+            cargo nextest run "${ALL[@]}" --features rialto-bench/test-hugepages --test bench huge
             ;;
         fuzz) tests/fuzz/guided.sh ;;
         released) tests/released/programs.py ;;

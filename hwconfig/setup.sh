@@ -13,8 +13,7 @@ DNF_PACKAGES="git make gcc pkgconf-pkg-config clang-devel dpdk-devel iproute eth
 # A command and the package that brings it. Node.js and npm often come from elsewhere than Debian.
 BENCH_COMMANDS="wrk:wrk"
 TEST_COMMANDS="tshark:tshark node:nodejs npm:npm python3:python3 chromium:chromium
-systemd-analyze:systemd valgrind:valgrind shellcheck:shellcheck openssl:openssl
-prometheus:prometheus"
+systemd-analyze:systemd valgrind:valgrind shellcheck:shellcheck openssl:openssl curl:curl"
 # Where linters and commands of cargo are put that the system lacks.
 TOOLS=$(dirname "$0")/../target/tools
 # The least version of CMake that builds Aeron, and where one is put if the system's is older.
@@ -160,6 +159,17 @@ install_ruff() {
     cp "${0%/*}/ruff.txt" "$TOOLS/ruff.txt"
 }
 
+# Only the program: installing the package would start a service.
+install_prometheus() {
+    command -v prometheus >/dev/null || [ -x "$TOOLS/bin/prometheus" ] && return 0
+    say "unpacking Debian's prometheus in $TOOLS"
+    (
+        cd "$TOOLS" && apt-get -qq -o APT::Sandbox::User="$(id -un)" download prometheus &&
+            dpkg-deb --fsys-tarfile prometheus_*.deb | tar -x --strip-components=2 ./usr/bin/prometheus &&
+            rm prometheus_*.deb
+    ) >&2 || stop "no prometheus: run apt-get update, or put the program on the PATH"
+}
+
 # Its name and version.
 install_cargo_command() {
     command -v "$1" >/dev/null || [ -x "$TOOLS/bin/$1" ] && return 0
@@ -193,4 +203,5 @@ install_cargo_command cargo-nextest 0.9.143
 [ "$purpose" != check ] || exit 0
 install_npm_packages
 install_python_packages
+install_prometheus
 [ "$purpose" != long ] || install_cargo_command cargo-deny 0.19.0
