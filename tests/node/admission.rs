@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use rialto::wire::ufo::Upstream;
-use rialto_site::{Broker, Node, SOON, Setup, Site, eventually};
+use rialto_site::{Broker, Node, SOON, Setup, Site, eventually, must_say};
 
 use crate::raw::{Raw, login_packet};
 use crate::ufo::{MOMENT, Peer, again, login};
@@ -63,8 +63,7 @@ fn the_access_file_changes_who_may_connect_and_from_where_ports_log_in() {
     let [alfa, beta] = ["ALFA01", "BETA01"].map(|port| login_packet(&node, port, 1));
     let (mut blocked, accepted) = login_from(&node, 3, &alfa);
     assert!(accepted);
-    let mut other = Broker::login(&node, "BETA02");
-    other.must_hear(&["system S"]);
+    let mut other = Broker::greeted(&node, "BETA02");
 
     says("block = [\"127.0.0.3\"]", "access.changes");
     blocked.must_hear(&["system S"]);
@@ -134,8 +133,7 @@ fn a_node_does_not_start_with_an_invalid_or_missing_access_file() {
     let (mut node, file) = told();
     node.stop_in_order();
     fs::write(&file, "block = [\"127.0.0.3/8\"]").unwrap();
-    let said = node.fails_to_start();
-    assert!(said.contains("block[0] = \"127.0.0.3/8\": must have no address bits"), "{said}");
+    must_say(&node.fails_to_start(), &["block[0] = \"127.0.0.3/8\": must have no address bits"]);
     fs::remove_file(&file).unwrap();
     assert!(node.fails_to_start().contains("access.toml: cannot be read"));
 }

@@ -1,23 +1,19 @@
 //! Auctions in a whole node: an operator starts them, brokers trade in them, and the feed gives the
 //! same books.
 
+use rialto::agent::real_time;
 use rialto::types::Side;
 use rialto::wire::ouch::Enter;
-use rialto_site::{Broker, Node, Setup, Site, order};
+use rialto_site::{Broker, Node, Outcome as _, Setup, order};
 
 use crate::feed::Subscriber;
-use crate::operator::now;
 use crate::replay::{Replay, last_feed_sequence, read_log};
 
 #[test]
 fn an_operator_starts_an_auction_and_participants_and_feed_agree() {
-    let site = Site::new(&Setup::default());
-    let mut subscriber = Subscriber::join(&site);
-    let mut node = Node::start_at(site);
-    let mut alfa = Broker::login(&node, "ALFA01");
-    let mut beta = Broker::login(&node, "BETA01");
-    alfa.must_hear(&["system S"]);
-    beta.must_hear(&["system S"]);
+    let (mut subscriber, mut node) = Subscriber::with_node(&Setup::default());
+    let mut alfa = Broker::greeted(&node, "ALFA01");
+    let mut beta = Broker::greeted(&node, "BETA01");
 
     assert_eq!(node.market(&["phase", "pre-open", "--symbol", "ACME"]), (true, "done\n".into()));
     let bid = alfa.buys(100, "ACME", "25.10");
@@ -36,22 +32,19 @@ fn an_operator_starts_an_auction_and_participants_and_feed_agree() {
     beta.must_hear(&["executed #1 50 25.10 O", "executed #1 70 25.10 O"]);
 
     assert!(node.market(&["halt", "--symbol", "ACME", "--reason", "T1"]).0);
-    let (done, said) = node.market(&["halt", "--symbol", "ACME"]);
-    assert!(!done && said.contains("phase does not allow this"), "{said}");
+    node.market(&["halt", "--symbol", "ACME"]).must_fail_with("phase does not allow this");
     beta.sells(10, "ACME", "25.00");
     beta.must_hear(&["rejected #2 0x07"]);
     // This auction outlasts the test, so the operator ends it.
     assert!(node.market(&["resume", "--symbol", "ACME", "--auction-ms", "3600000"]).0);
-    beta.sells(10, "ACME", "25.00");
-    beta.must_hear(&["accepted #3 S 10 ACME 25.00"]);
+    beta.offers(10, "ACME", "25.00");
     assert!(node.market(&["phase", "continuous", "--symbol", "ACME"]).0);
     beta.must_hear(&["executed #3 10 25.10 H"]);
     alfa.must_hear(&["executed #1 10 25.10 H"]);
     // This one is ended by its timer. The order trades in it or after it.
     assert!(node.market(&["halt", "--symbol", "ACME"]).0);
     assert!(node.market(&["resume", "--symbol", "ACME", "--auction-ms", "200"]).0);
-    beta.sells(10, "ACME", "25.10");
-    beta.must_hear(&["accepted #4 S 10 ACME 25.10"]);
+    beta.offers(10, "ACME", "25.10");
     assert!(beta.hears().starts_with("executed #4 10 25.10"));
 
     subscriber.listen_until(last_feed_sequence(&read_log(&node.site.events())));
@@ -65,11 +58,10 @@ fn an_operator_starts_an_auction_and_participants_and_feed_agree() {
 #[test]
 fn requests_dated_in_the_future_do_not_block_later_ones_and_repeated_ones_run_once() {
     let mut node = Node::start();
-    let hour_ahead = (now().0 / 1_000 + 3_600_000_000).to_string();
+    let hour_ahead = (real_time().0 / 1_000 + 3_600_000_000).to_string();
     let halt = ["halt", "--symbol", "ACME", "--request", &hour_ahead];
     assert_eq!(node.market(&halt), (true, "done\n".into()));
-    let (done, said) = node.market(&halt);
-    assert!(!done && said.contains("already answered"), "{said}");
+    node.market(&halt).must_fail_with("already answered");
     assert_eq!(node.market(&["phase", "closed", "--symbol", "ACME"]), (true, "done\n".into()));
     assert_eq!(node.market(&["phase", "continuous"]), (true, "done\n".into()));
     node.stop_in_order();

@@ -5,8 +5,8 @@ use rialto::types::{SessionId, Side};
 use rialto::wire::soup::{LoginAccepted, LoginReject, Packet};
 use rialto_site::{Broker, CONNECTIONS_MAX, Node, Random, Setup, Site, order};
 
-use crate::raw::{Raw, enter_packet, login_packet, unsequenced};
-use crate::replay::Replay;
+use crate::raw::{Raw, enter_message, enter_packet, login_packet, unsequenced};
+use crate::replay::stop_and_replay;
 
 /// The bytes of a packet.
 fn packet(packet: Packet<'_>) -> Vec<u8> {
@@ -18,8 +18,7 @@ fn packet(packet: Packet<'_>) -> Vec<u8> {
 #[test]
 fn a_connection_that_does_not_begin_with_a_login_is_closed() {
     let mut node = Node::start();
-    let mut beta = Broker::login(&node, "BETA01");
-    beta.must_hear(&["system S"]);
+    let mut beta = Broker::greeted(&node, "BETA01");
     let mut malformed_login = login_packet(&node, "ALFA01", 1);
     *malformed_login.last_mut().unwrap() = b'x';
     let cases: &[&[u8]] = &[
@@ -41,8 +40,7 @@ fn a_connection_that_does_not_begin_with_a_login_is_closed() {
         &packet(Packet::SequencedData(b"A")),
     ];
     for case in cases {
-        let mut raw = Raw::connect(node.site.order_entry);
-        raw.sends(case);
+        let mut raw = Raw::sending(&node, case);
         raw.must_be_closed();
         beta.must_hear_nothing();
     }
@@ -53,9 +51,8 @@ fn a_connection_that_does_not_begin_with_a_login_is_closed() {
 #[test]
 fn a_protocol_violation_ends_the_session_and_the_port_can_log_in_again() {
     let mut node = Node::start();
-    let mut beta = Broker::login(&node, "BETA01");
-    beta.must_hear(&["system S"]);
-    let mut good = enter_packet(1, order(Side::Buy, 100, "ACME", "25.00"))[3..].to_vec();
+    let mut beta = Broker::greeted(&node, "BETA01");
+    let mut good = enter_message(1, order(Side::Buy, 100, "ACME", "25.00"));
     good[0] = b'O';
     let longer = [&good[..], b"\0"].concat();
     let cases: &[&[u8]] = &[
@@ -96,8 +93,7 @@ fn a_protocol_violation_ends_the_session_and_the_port_can_log_in_again() {
 #[test]
 fn a_request_that_asks_for_nothing_gets_no_answer() {
     let mut node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
     for (kind, length) in [(b'M', 10), (b'C', 19), (b'D', 11), (b'E', 11)] {
         let mut message = vec![0; length];
         message[0] = kind;
@@ -114,8 +110,7 @@ fn a_request_that_asks_for_nothing_gets_no_answer() {
 #[test]
 fn an_operator_who_sends_invalid_commands_is_disconnected() {
     let mut node = Node::start();
-    let mut beta = Broker::login(&node, "BETA01");
-    beta.must_hear(&["system S"]);
+    let mut beta = Broker::greeted(&node, "BETA01");
     let mut tick = [0; 64];
     tick[..2].copy_from_slice(&[4, 1]);
     let mut order = [0; 128];
@@ -124,9 +119,7 @@ fn an_operator_who_sends_invalid_commands_is_disconnected() {
     longer[..2].copy_from_slice(&[3, 1]);
     let cases: &[&[u8]] = &[b"", b"?", &[0; 64], &tick, &order, &longer, &[3, 1, 0], &[3; 256]];
     for case in cases {
-        let mut raw = Raw::connect(node.site.admin);
-        raw.sends(&login_packet(&node, "OPER01", 0));
-        assert!(raw.hears().unwrap().starts_with("login accepted"));
+        let mut raw = Raw::connect(node.site.admin).logged_in(&node, "OPER01", 0);
         raw.sends(&unsequenced(case));
         raw.must_be_closed();
         beta.must_hear_nothing();
@@ -141,8 +134,7 @@ fn connections_full_of_garbage_do_not_affect_others() {
     let seed = Random::seed();
     let mut random = Random(seed);
     let mut node = Node::start();
-    let mut beta = Broker::login(&node, "BETA01");
-    beta.must_hear(&["system S"]);
+    let mut beta = Broker::greeted(&node, "BETA01");
     let mut open = Vec::new();
     for number in 0..CONNECTIONS {
         let mut garbage = match random.below(3) {
@@ -174,8 +166,7 @@ fn connections_full_of_garbage_do_not_affect_others() {
     let mut alfa = Broker::login_at(&node, "ALFA01", 0).unwrap();
     alfa.next_ref = u32::MAX - 1;
     alfa.must_hear_nothing();
-    let books = node.stop_in_order();
-    assert_eq!(Replay::equal_to_event_log(&node.site).books(), books);
+    stop_and_replay(&mut node);
 }
 
 #[test]
@@ -184,11 +175,9 @@ fn orders_with_random_fields_are_answered() {
     let seed = Random::seed();
     let mut random = Random(seed);
     let mut node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
     for number in 1..=ORDERS {
-        let mut message =
-            enter_packet(number, order(Side::Buy, 100, "ACME", "25.00"))[3..].to_vec();
+        let mut message = enter_message(number, order(Side::Buy, 100, "ACME", "25.00"));
         // One to three bytes of an otherwise valid order are random, or all after its number.
         for _ in 0..=random.below(3) {
             let at = 5 + random.below(message.len() - 7);
@@ -212,22 +201,20 @@ fn orders_with_random_fields_are_answered() {
         answers += u32::from(heard.starts_with("accepted") || heard.starts_with("rejected"));
     }
     assert_eq!(answers, ORDERS);
-    let books = node.stop_in_order();
-    assert_eq!(Replay::equal_to_event_log(&node.site).books(), books);
+    stop_and_replay(&mut node);
 }
 
 #[test]
 fn connections_beyond_the_limit_are_closed_and_existing_sessions_continue() {
     let mut node = Node::start();
-    let mut beta = Broker::login(&node, "BETA01");
-    beta.must_hear(&["system S"]);
+    let mut beta = Broker::greeted(&node, "BETA01");
     let idle: Vec<_> = (1..CONNECTIONS_MAX).map(|_| Raw::connect(node.site.order_entry)).collect();
     Raw::connect(node.site.order_entry).must_be_closed();
     beta.must_hear_nothing();
     drop(idle);
     // A place becomes free when the exchange notices that one of the connections closed.
     beta.must_hear_nothing();
-    Broker::login(&node, "ALFA01").must_hear(&["system S"]);
+    Broker::greeted(&node, "ALFA01");
     node.stop_in_order();
 }
 
@@ -240,9 +227,7 @@ fn connections_from_networks_that_are_not_allowed_are_closed_at_once() {
     stranger.must_be_closed();
 
     // All addresses in 127.0.0.0/8 belong to this host.
-    let mut broker = Raw::connect_from(2, node.site.order_entry);
-    broker.sends(&login_packet(&node, "ALFA01", 1));
-    assert!(broker.hears().unwrap().starts_with("login accepted"));
+    let mut broker = Raw::connect_from(2, node.site.order_entry).logged_in(&node, "ALFA01", 1);
     broker.must_hear(&["system S"]);
     node.stop_in_order();
     assert_eq!(

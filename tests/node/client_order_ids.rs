@@ -11,7 +11,7 @@ use rialto_site::{Broker, Logs, Node, Setup, order, rialto, succeeds};
 
 use crate::cluster::Cluster;
 use crate::released::site_of;
-use crate::replay::{Replay, read_log};
+use crate::replay::{read_log, stop_and_replay};
 
 const ORDERS: u32 = 8;
 
@@ -45,8 +45,7 @@ fn order_sent_again_after_a_restart_is_accepted_once() {
             if is_known {
                 first.must_hear(&[&format!("accepted #{number} B 100 ACME 20.00")]);
             }
-            node.kill9();
-            node.start_again();
+            node.crash_and_restart();
             let mut second = Broker::login_at(&node, "ALFA02", 0).unwrap();
             enters_with(&mut second, 2 * number, one, id(number));
             let refused = format!("rejected #{} 0x80", 2 * number);
@@ -56,8 +55,7 @@ fn order_sent_again_after_a_restart_is_accepted_once() {
             enters_with(&mut second, 2 * number + 1, one, id(number));
             second.must_hear(&[&format!("rejected #{} 0x80", 2 * number + 1)]);
         }
-        node.stop_in_order();
-        let replay = Replay::equal_to_event_log(&node.site);
+        let replay = stop_and_replay(&mut node);
         assert_eq!(replay.engine.books().order_count(), ORDERS as usize);
         each_happened_once(&replay.events, ORDERS);
     }
@@ -96,8 +94,7 @@ fn order_sent_again_after_a_failover_is_accepted_once() {
     assert!(["accepted #2 B 100 ACME 20.00", "rejected #2 0x80"].contains(&&*answer), "{answer}");
     enters_with(&mut second, 3, one, id(2));
     second.must_hear(&["rejected #3 0x80"]);
-    cluster.nodes[leader].start_again();
-    cluster.comes_to_have(leader, next);
+    cluster.restart_behind(leader, next);
     each_happened_once(&read_log(&cluster.nodes[next].site.events()), 2);
     cluster.stop();
 }
@@ -124,6 +121,5 @@ fn client_order_ids_are_rejected_until_version_2_is_active() {
     }
     enters_with(&mut alfa, number + 1, one, id(1));
     alfa.must_hear(&[&format!("rejected #{} 0x80", number + 1)]);
-    node.stop_in_order();
-    Replay::equal_to_event_log(&node.site);
+    stop_and_replay(&mut node);
 }

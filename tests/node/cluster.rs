@@ -10,12 +10,12 @@ use rialto::client::{ClientError, FeedSocket};
 use rialto::config::secrets::load_or_create_cluster_key;
 use rialto::types::{Position, SessionId};
 use rialto_site::{
-    Broker, FAILOVER_MS, Logs, Node, NodeConfig, PLACEMENTS, Port, QUICK_MS, SOON, STEADY_MS,
-    Scratch, Setup, Site, counter, eventually, rialto, run, wait_for,
+    Broker, FAILOVER_MS, Logs, Node, NodeConfig, Outcome as _, PLACEMENTS, Port, QUICK_MS, SOON,
+    STEADY_MS, Scratch, Setup, Site, counter, eventually, must_say, rialto, run, wait_for,
 };
 
 use crate::recovery::{control_of, durable_now, lose_power};
-use crate::replay::{Replay, read_log};
+use crate::replay::{Replay, damage_at, read_log};
 
 /// The host that is a learner.
 const LEARNER: u32 = 4;
@@ -111,11 +111,18 @@ impl Cluster {
         self.nodes[at].start_again();
     }
 
+    /// Logs in as ALFA01 at the node that serves, and checks that the first message is the start of
+    /// the day. Returns the node's index and the session.
+    pub(crate) fn greeted(&self) -> (usize, Broker) {
+        let (leader, mut alfa) = self.login("ALFA01", SessionId::BLANK, 1);
+        alfa.must_hear(&["system S"]);
+        (leader, alfa)
+    }
+
     /// Has an order accepted. Returns the leader and the session.
     pub(crate) fn traded(&self) -> (usize, Broker) {
-        let (leader, mut alfa) = self.login("ALFA01", SessionId::BLANK, 1);
-        alfa.buys(100, "ACME", "24.00");
-        alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+        let (leader, mut alfa) = self.greeted();
+        alfa.bids(100, "ACME", "24.00");
         (leader, alfa)
     }
 
@@ -125,11 +132,15 @@ impl Cluster {
         let commands = self.nodes[node].site.commands();
         let frames = read_log(&commands).0;
         let at = frames[frames.len() / 2].0.start;
-        let segment = commands.join("00000000.seg");
-        let mut bytes = fs::read(&segment).unwrap();
-        bytes[usize::try_from(at.0).unwrap() + 70] ^= 4;
-        fs::write(&segment, bytes).unwrap();
+        damage_at(&commands, at, |bytes| bytes[70] ^= 4);
         at
+    }
+
+    /// Removes the logs and the control files of a stopped node.
+    pub(crate) fn empty(&self, at: usize) {
+        let site = &self.nodes[at].site;
+        fs::remove_dir_all(&site.logs).unwrap();
+        fs::remove_dir_all(site.disk.join("control")).unwrap();
     }
 
     /// Starts the learner, and returns its index.
@@ -166,9 +177,7 @@ impl Cluster {
 
     /// Runs a `rialto cluster` command at node `at`, which must succeed, and returns its output.
     pub(crate) fn command(&self, at: usize, command: &str) -> String {
-        let (done, said) = self.asks(at, &[command]);
-        assert!(done, "{said}");
-        said
+        self.asks(at, &[command]).must_succeed()
     }
 
     /// Runs a `rialto cluster` command with arguments. Returns whether it succeeded, and its
@@ -200,6 +209,13 @@ impl Cluster {
         }
     }
 
+    /// Starts a stopped node again, and waits until it has everything that `leader` has now.
+    #[track_caller]
+    pub(crate) fn restart_behind(&mut self, at: usize, leader: usize) {
+        self.nodes[at].start_again();
+        self.comes_to_have(at, leader);
+    }
+
     pub(crate) fn stop(mut self) {
         let books: Vec<_> = self.nodes.iter_mut().map(Node::stop_in_order).collect();
         for (node, books) in self.nodes.iter().zip(&books) {
@@ -227,14 +243,12 @@ fn a_killed_leader_is_replaced_and_every_session_continues() {
     let placement = PLACEMENTS[2];
     let setup = Setup { placement, snapshot_every: 100, ..Setup::default() };
     let mut cluster = Cluster::start_with(&setup);
-    let (mut leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    alfa.must_hear(&["system S"]);
+    let (mut leader, mut alfa) = cluster.greeted();
     let session = alfa.client.session();
     let mut heard = 1;
     for round in 1..=3 {
         for _ in 0..20 {
-            let number = alfa.buys(100, "ACME", "24.00");
-            alfa.must_hear(&[&format!("accepted #{number} B 100 ACME 24.00")]);
+            alfa.bids(100, "ACME", "24.00");
             heard += 1;
         }
         let killed = leader;
@@ -244,8 +258,7 @@ fn a_killed_leader_is_replaced_and_every_session_continues() {
         assert_ne!(leader, killed);
         assert_eq!(alfa.client.session(), session, "in round {round}");
         alfa.next_ref = next_ref;
-        cluster.nodes[killed].start_again();
-        cluster.comes_to_have(killed, leader);
+        cluster.restart_behind(killed, leader);
     }
     // No order was lost or doubled.
     let number = alfa.buys(5, "ACME", "23.00");
@@ -277,11 +290,9 @@ pub(crate) fn over_aeron(elects: bool, setup: &Setup) -> ((Scratch, Port), Clust
 #[test]
 fn over_aeron_a_killed_leader_is_replaced() {
     let ((drivers, _port), mut cluster) = over_aeron(true, &Setup::default());
-    let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    alfa.must_hear(&["system S"]);
+    let (leader, mut alfa) = cluster.greeted();
     for _ in 0..200 {
-        let number = alfa.buys(100, "ACME", "24.00");
-        alfa.must_hear(&[&format!("accepted #{number} B 100 ACME 24.00")]);
+        alfa.bids(100, "ACME", "24.00");
     }
     cluster.nodes[leader].kill9();
     let (next, mut all) = cluster.login("ALFA01", SessionId::BLANK, 1);
@@ -290,8 +301,7 @@ fn over_aeron_a_killed_leader_is_replaced() {
     for number in 1..=200 {
         all.must_hear(&[&format!("accepted #{number} B 100 ACME 24.00")]);
     }
-    cluster.nodes[leader].start_again();
-    cluster.comes_to_have(leader, next);
+    cluster.restart_behind(leader, next);
     let learner = cluster.start_learner();
     cluster.comes_to_have(learner, next);
     cluster.stop();
@@ -336,12 +346,8 @@ fn a_node_that_lost_its_logs_returns_as_a_new_incarnation_and_votes_again() {
     eventually("the log is durable", || durable_now(&cluster.nodes[lost]) > Position::FIRST);
     cluster.nodes[lost].kill9();
     fs::remove_dir_all(&cluster.nodes[lost].site.logs).unwrap();
-    let said = {
-        let node = &mut cluster.nodes[lost];
-        node.site.founds = false;
-        node.fails_to_start()
-    };
-    assert!(said.contains("durable up to position"), "{said}");
+    cluster.nodes[lost].site.founds = false;
+    must_say(&cluster.nodes[lost].fails_to_start(), &["durable up to position"]);
     cluster.rejoin(lost, &["--new-incarnation"]);
     cluster.comes_to_have(lost, leader);
     assert!(cluster.counter(lost, "replica.incarnation") > before);
@@ -350,8 +356,7 @@ fn a_node_that_lost_its_logs_returns_as_a_new_incarnation_and_votes_again() {
     cluster.nodes[leader].kill9();
     let (next, _) = cluster.login("ALFA01", SessionId::BLANK, 1);
     assert_ne!(next, leader);
-    cluster.nodes[leader].start_again();
-    cluster.comes_to_have(leader, next);
+    cluster.restart_behind(leader, next);
     cluster.stop();
 }
 
@@ -359,8 +364,7 @@ fn a_node_that_lost_its_logs_returns_as_a_new_incarnation_and_votes_again() {
 fn with_manual_failover_no_node_leads_until_an_operator_promotes_one() {
     let mut cluster =
         Cluster::new("failover = 'manual'", [STEADY_MS, FAILOVER_MS], &Setup::default());
-    let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    alfa.must_hear(&["system S"]);
+    let (leader, _alfa) = cluster.greeted();
     let [one, other] = [(leader + 1) % 3, (leader + 2) % 3];
     cluster.comes_to_have(one, leader);
     cluster.comes_to_have(other, leader);
@@ -378,16 +382,14 @@ fn with_manual_failover_no_node_leads_until_an_operator_promotes_one() {
     });
     let (next, _) = cluster.login("ALFA01", SessionId::BLANK, 1);
     assert_eq!(next, one);
-    cluster.nodes[leader].start_again();
-    cluster.comes_to_have(leader, next);
+    cluster.restart_behind(leader, next);
     cluster.stop();
 }
 
 #[test]
 fn a_leader_hands_over_on_request_and_when_it_stops() {
     let mut cluster = Cluster::new("failover = 'manual'", [STEADY_MS; 2], &Setup::default());
-    let (first, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    alfa.must_hear(&["system S"]);
+    let (first, mut alfa) = cluster.greeted();
     assert!(cluster.command(first, "status").contains(" leads in term 1\n"));
     for other in [(first + 1) % 3, (first + 2) % 3] {
         cluster.comes_to_have(other, first);
@@ -396,25 +398,21 @@ fn a_leader_hands_over_on_request_and_when_it_stops() {
     alfa.must_be_disconnected();
     let (second, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 0);
     assert_ne!(second, first);
-    let number = alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&[&format!("accepted #{number} B 100 ACME 24.00")]);
+    alfa.bids(100, "ACME", "24.00");
     cluster.comes_to_have(first, second);
     cluster.nodes[second].stop_in_order();
     let (third, _) = cluster.login("ALFA01", SessionId::BLANK, 1);
     assert_ne!(third, second);
-    cluster.nodes[second].start_again();
-    cluster.comes_to_have(second, third);
+    cluster.restart_behind(second, third);
     cluster.stop();
 }
 
 #[test]
 fn with_disk_durability_acknowledged_orders_are_on_the_disks_of_a_quorum() {
     let mut cluster = Cluster::start(Logs::OnDisk);
-    let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    alfa.must_hear(&["system S"]);
+    let (leader, mut alfa) = cluster.greeted();
     for _ in 0..20 {
-        let number = alfa.buys(100, "ACME", "24.00");
-        alfa.must_hear(&[&format!("accepted #{number} B 100 ACME 24.00")]);
+        alfa.bids(100, "ACME", "24.00");
     }
     let follower = (leader + 1) % 3;
     cluster.nodes[leader].kill9();
@@ -428,16 +426,14 @@ fn with_disk_durability_acknowledged_orders_are_on_the_disks_of_a_quorum() {
     for number in 1..=20 {
         all.must_hear(&[&format!("accepted #{number} B 100 ACME 24.00")]);
     }
-    cluster.nodes[leader].start_again();
-    cluster.comes_to_have(leader, next);
+    cluster.restart_behind(leader, next);
     cluster.stop();
 }
 
 #[test]
 fn a_paused_leader_follows_the_new_one() {
     let cluster = Cluster::new("", [FAILOVER_MS; 2], &Setup::default());
-    let (paused, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    alfa.must_hear(&["system S"]);
+    let (paused, mut alfa) = cluster.greeted();
     cluster.nodes[paused].suspend();
     // The outcome of this order is unknown.
     alfa.buys(100, "ACME", "24.00");
@@ -460,16 +456,14 @@ fn a_paused_leader_follows_the_new_one() {
 #[test]
 fn after_a_pause_of_all_nodes_the_leader_needs_a_new_election() {
     let cluster = Cluster::new("", [FAILOVER_MS; 2], &Setup::default());
-    let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    alfa.must_hear(&["system S"]);
+    let (leader, mut alfa) = cluster.greeted();
     let term = cluster.counter(leader, "replica.term");
     cluster.nodes.iter().for_each(Node::suspend);
     // The pause lasts longer than the election timeout.
     thread::sleep(Duration::from_millis(FAILOVER_MS.into()) * 5 / 4);
     cluster.nodes.iter().for_each(|node| node.signal("CONT"));
     alfa.must_be_disconnected();
-    let (next, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    alfa.must_hear(&["system S"]);
+    let (next, _alfa) = cluster.greeted();
     eventually("a later term begins", || cluster.counter(next, "replica.term") > term);
     cluster.stop();
 }
@@ -485,8 +479,7 @@ fn a_learner_receives_everything_and_does_not_vote() {
     cluster.nodes[leader].kill9();
     let (next, _) = cluster.login("ALFA01", SessionId::BLANK, 1);
     cluster.comes_to_have(learner, next);
-    cluster.nodes[leader].start_again();
-    cluster.comes_to_have(leader, next);
+    cluster.restart_behind(leader, next);
     cluster.stop();
 }
 
@@ -495,19 +488,14 @@ fn an_emptied_node_does_not_create_its_cluster_a_second_time() {
     let mut cluster = Cluster::start(Logs::InMemory);
     cluster.login("ALFA01", SessionId::BLANK, 1);
     cluster.nodes[0].kill9();
-    for directory in
-        [cluster.nodes[0].site.logs.clone(), cluster.nodes[0].site.disk.join("control")]
-    {
-        fs::remove_dir_all(directory).unwrap();
-    }
+    cluster.empty(0);
     let secrets = fs::read(cluster.nodes[0].site.secrets()).unwrap();
     cluster.nodes[0].launch(&[]);
     cluster.nodes[0].must_fail();
     assert!(cluster.nodes[0].site.log_text().contains("another node knows host 1 in incarnation"));
     // Started without a market, the node joins the cluster again.
     fs::write(cluster.nodes[0].site.secrets(), secrets).unwrap();
-    fs::remove_dir_all(&cluster.nodes[0].site.logs).unwrap();
-    fs::remove_dir_all(cluster.nodes[0].site.disk.join("control")).unwrap();
+    cluster.empty(0);
     cluster.nodes[0].site.founds = false;
     cluster.rejoin(0, &[]);
     cluster.stop();
@@ -540,8 +528,7 @@ fn a_node_that_lost_power_with_everything_on_disk_keeps_its_incarnation() {
     let before = control_of(&cluster.nodes[down]);
     assert!(before.durable > Position::FIRST && before.durable_sequence > 1, "{before:?}");
     lose_power(&cluster.nodes[down]);
-    cluster.nodes[down].start_again();
-    cluster.comes_to_have(down, leader);
+    cluster.restart_behind(down, leader);
     assert_eq!(cluster.counter(down, "replica.incarnation"), u64::from(before.incarnation));
     let logs = fs::read_dir(&cluster.nodes[down].site.logs).unwrap();
     let aside = logs
@@ -558,8 +545,7 @@ fn a_damaged_log_is_refused_and_a_new_incarnation_copies_it_from_the_others() {
     cluster.comes_to_have(damaged, leader);
     cluster.nodes[damaged].kill9();
     let at = cluster.flip_a_bit(damaged).to_string();
-    let said = cluster.nodes[damaged].fails_to_start();
-    assert!(said.contains(&at), "{at} in {said}");
+    must_say(&cluster.nodes[damaged].fails_to_start(), &[&at]);
     cluster.rejoin(damaged, &["--new-incarnation"]);
     cluster.comes_to_have(damaged, leader);
     cluster.stop();
@@ -574,12 +560,10 @@ fn a_node_refuses_to_start_with_the_log_of_another_kind_of_setup() {
     let mut alone = NodeConfig::read(&path);
     let section = alone.0.remove("cluster").unwrap();
     alone.write(&path).unwrap();
-    let said = cluster.nodes[0].fails_to_start();
-    assert!(said.contains("put the [cluster] section back"), "{said}");
+    must_say(&cluster.nodes[0].fails_to_start(), &["put the [cluster] section back"]);
 
     let mut node = Node::start();
     node.stop_in_order();
     node.site.configure(&format!("cluster = {section}"));
-    let said = node.fails_to_start();
-    assert!(said.contains("was written by a node without a cluster"), "{said}");
+    must_say(&node.fails_to_start(), &["was written by a node without a cluster"]);
 }

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use rialto_site::{Node, Running, Setup, Site, eventually, rialto, succeeds};
+use rialto_site::{Node, Running, Setup, Site, eventually, must_say, rialto, succeeds};
 use serde_json::Value;
 
 use crate::client::client;
@@ -63,12 +63,8 @@ fn both_logs_can_be_read_while_the_node_writes_them_and_afterwards() {
     eventually("the client's logout", || says("PortDown {"));
     for running in [true, false] {
         let (commands, events) = (dump(node.site.commands()), dump(node.site.events()));
-        for word in ["TermStart {", "DayStart {", "PortUp {", "NewOrder {", "PortDown {"] {
-            assert!(commands.contains(word), "{word} is not in {commands}");
-        }
-        for word in ["TermStarted {", "InstrumentDefined {", "Accepted {", "Rejected {"] {
-            assert!(events.contains(word), "{word} is not in {events}");
-        }
+        must_say(&commands, &["TermStart {", "DayStart {", "PortUp {", "NewOrder {", "PortDown {"]);
+        must_say(&events, &["TermStarted {", "InstrumentDefined {", "Accepted {", "Rejected {"]);
         assert!(!commands.contains("Tick {"));
         if running {
             node.stop_in_order();

@@ -5,6 +5,8 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use rialto_site::{Broker, Node, Setup, Site, eventually, signal};
 
+use crate::snapshots::is_running;
+
 #[test]
 fn a_node_starts_its_companions_again_and_trades_without_them() {
     let mut site = Site::new(&Setup::default());
@@ -42,26 +44,18 @@ fn a_node_starts_its_companions_again_and_trades_without_them() {
         log.contains("rialto-api: not there") && log.contains("the API server is started again")
     });
 
-    let (mut alfa, mut beta) = (Broker::login(&node, "ALFA01"), Broker::login(&node, "BETA01"));
-    alfa.must_hear(&["system S"]);
-    beta.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
+    let _beta = Broker::greeted(&node, "BETA01");
     alfa.buys(700, "GLOBX", "110.00");
     assert!(alfa.hears().starts_with("accepted"));
 
     let (pid, _) = starts().remove(1);
-    let is_running = || {
-        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-        stat.contains("sleep") && !stat.contains(") Z ")
-    };
-    assert!(is_running());
+    assert!(is_running(&pid));
     node.stop_in_order();
-    assert!(!is_running(), "the reporter ends with its node");
+    assert!(!is_running(&pid), "the reporter ends with its node");
     node.start_again();
     eventually("the reporter starts with the node", || starts().len() == 3);
     let (pid, _) = starts().remove(2);
     node.kill9();
-    eventually("the reporter ends with a killed node", || {
-        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-        !stat.contains("sleep") || stat.contains(") Z ")
-    });
+    eventually("the reporter ends with a killed node", || !is_running(&pid));
 }

@@ -6,7 +6,7 @@ use rialto::client::ClientError;
 use rialto::types::event::Event;
 use rialto::types::{AccountStatus, AssetKind, SessionId, Side};
 use rialto::wire::soup::LoginReject;
-use rialto_site::{Broker, Node, immediate, order, rialto};
+use rialto_site::{Broker, Node, Outcome as _, immediate, order, rialto};
 
 use crate::operator::{Operator, today};
 use crate::raw::{Raw, enter_packet, login_packet};
@@ -65,8 +65,7 @@ fn a_day_ends_and_the_next_one_begins() {
     operator.must_hear(&["2: refused Day"]);
 
     // A restart between two days does not open the market.
-    node.kill9();
-    node.start_again();
+    node.crash_and_restart();
     is_refused(&node, "ALFA01", SessionId::BLANK, 1);
     reads_the_end_of_the_day(&node, first_day);
     let mut operator = Operator::login(&node);
@@ -111,9 +110,8 @@ fn a_slow_reader_receives_the_whole_day_after_its_end() {
     const ORDERS: u32 = 100_000;
     let node = Node::start();
     let mut operator = Operator::login(&node);
-    let mut beta = Broker::login(&node, "BETA01");
-    beta.sells(1, "ACME", "30.00");
-    beta.must_hear(&["system S", "accepted #1 S 1 ACME 30.00"]);
+    let mut beta = Broker::greeted(&node, "BETA01");
+    beta.offers(1, "ACME", "30.00");
     let mut slow = Raw::with_small_buffer(node.site.order_entry);
     slow.sends(&login_packet(&node, "ALFA01", 1));
     for number in 1..ORDERS {
@@ -126,8 +124,7 @@ fn a_slow_reader_receives_the_whole_day_after_its_end() {
     beta.must_hear(&["system E"]);
     beta.must_hear_the_end();
 
-    assert!(slow.hears().unwrap().starts_with("login accepted"));
-    slow.must_hear(&["system S"]);
+    slow.must_be_greeted();
     for number in 1..ORDERS {
         assert_eq!(slow.hears().unwrap(), format!("accepted #{number} B 1 ACME 0.01 dead"));
     }
@@ -164,18 +161,15 @@ fn balances_of_the_day(node: &Node) -> Vec<(u32, &'static str, i64)> {
 #[test]
 fn the_command_line_ends_and_starts_days() {
     let mut node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
     let (first, second) = (today().session(1), today().session(2));
     assert_eq!(node.market(&["day-end"]), (true, format!("day of session {first} ended\n")));
     alfa.must_hear(&["system E"]);
     alfa.must_hear_the_end();
-    let (done, said) = node.market(&["day-end"]);
-    assert!(!done && said.contains("refused"), "{said}");
+    node.market(&["day-end"]).must_fail_with("refused");
     let (done, said) = node.market(&["day-start"]);
     assert!(done && said.contains(&second.to_string()), "{said}");
-    let (done, said) = node.market(&["day-start"]);
-    assert!(!done && said.contains("refused"), "{said}");
+    node.market(&["day-start"]).must_fail_with("refused");
     assert_eq!(Broker::login(&node, "ALFA01").client.session(), second);
 
     let mut wrong = rialto();
@@ -209,8 +203,7 @@ fn a_transfer_happens_once_for_each_reference_and_each_request() {
     ]);
 
     // The node is killed before the operator reads the answer; repeating the request is safe.
-    node.kill9();
-    node.start_again();
+    node.crash_and_restart();
     let mut operator = Operator::login(&node);
     operator.next_request = 3;
     operator.transfers(1001, -800, 79);
@@ -239,8 +232,7 @@ fn held_cash_cannot_be_withdrawn_and_deposited_cash_can_be_traded() {
     operator.must_hear(&["1: refused Balance"]);
     operator.transfers(1001, 1_000_000, 102);
     operator.must_hear(&[&format!("2: account 1001 +1000000 is {}", CASH + 1_000_000)]);
-    alfa.buys(2, "ACME", "100.00");
-    alfa.must_hear(&["accepted #3 B 2 ACME 100.00"]);
+    alfa.bids(2, "ACME", "100.00");
     alfa.cancels(1, 0);
     alfa.must_hear(&["canceled #1 999999 U"]);
     operator.transfers(1001, -CASH + 1_000_000, 103);
@@ -253,12 +245,11 @@ fn held_cash_cannot_be_withdrawn_and_deposited_cash_can_be_traded() {
 fn a_suspended_account_loses_its_orders_and_cannot_enter_new_ones() {
     let node = Node::start();
     let mut operator = Operator::login(&node);
-    let mut alfa = Broker::login(&node, "ALFA01");
-    let mut beta = Broker::login(&node, "BETA01");
-    alfa.buys(100, "ACME", "25.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 25.00"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
+    let mut beta = Broker::greeted(&node, "BETA01");
+    alfa.bids(100, "ACME", "25.00");
     beta.sells(30, "ACME", "25.00");
-    beta.must_hear(&["system S", "accepted #1 S 30 ACME 25.00", "executed #1 30 25.00 R"]);
+    beta.must_hear(&["accepted #1 S 30 ACME 25.00", "executed #1 30 25.00 R"]);
     alfa.must_hear(&["executed #1 30 25.00 A"]);
     operator.updates(1001, AccountStatus::Suspended);
     operator.must_hear(&["1: account 1001 Suspended"]);
@@ -266,8 +257,7 @@ fn a_suspended_account_loses_its_orders_and_cannot_enter_new_ones() {
     alfa.buys(100, "ACME", "25.00");
     alfa.must_hear(&["rejected #2 0x0C"]);
     // None of its orders is left to trade with or to cancel.
-    beta.sells(30, "ACME", "25.00");
-    beta.must_hear(&["accepted #2 S 30 ACME 25.00"]);
+    beta.offers(30, "ACME", "25.00");
     alfa.cancels(1, 0);
     operator.updates(1001, AccountStatus::Approved);
     operator.must_hear(&["2: account 1001 Approved"]);
@@ -279,7 +269,7 @@ fn a_suspended_account_loses_its_orders_and_cannot_enter_new_ones() {
 fn the_secrets_of_a_market_are_shown_once_and_not_stored() {
     let mut node = Node::start();
     let secrets = fs::read_to_string(node.site.secrets()).unwrap();
-    Broker::login(&node, "ALFA01").must_hear(&["system S"]);
+    Broker::greeted(&node, "ALFA01");
     node.stop_in_order();
     let log = node.site.log_text();
     let segments = [node.site.commands(), node.site.events()].map(|log| log.join("00000000.seg"));

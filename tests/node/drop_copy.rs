@@ -88,8 +88,7 @@ fn a_drop_copy_continues_from_any_message_even_after_a_restart() {
     let _brokers = trade(&node);
     for restart in [false, true] {
         if restart {
-            node.kill9();
-            node.start_again();
+            node.crash_and_restart();
         }
         for first in 1..=COPIES.len() + 1 {
             let mut reader = Broker::login_at(&node, "ALFADC", first as u64).unwrap();

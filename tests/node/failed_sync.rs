@@ -6,10 +6,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use rialto::event_store::Control;
-use rialto_site::{Broker, Logs, Node, Setup, Site, eventually, installed};
+use rialto_site::{Broker, Logs, Node, Setup, Site, eventually, installed, must_say};
 
 use crate::recovery::{control_of, durable_now};
-use crate::replay::{Replay, read_log};
+use crate::replay::{Replay, damage_at, read_log};
 
 /// A library that makes syncs of the command log fail while the file named in `DISK_FAILS` exists.
 const DISK: &str = r#"
@@ -71,13 +71,11 @@ fn site(logs: Logs) -> (Site, PathBuf) {
 fn refused(logs: Logs) -> (Node, PathBuf) {
     let (site, fails) = site(logs);
     let mut node = Node::start_at(site);
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
     if logs == Logs::BehindOnDisk {
         eventually("the beginning of the log is durable", || durable_now(&node).0 > 0);
     }
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["accepted #1 B 100 ACME 24.00"]);
+    alfa.bids(100, "ACME", "24.00");
     fs::write(&fails, b"").unwrap();
     node.must_fail();
     let said = node.site.log_text();
@@ -90,8 +88,7 @@ fn pages_that_the_disk_failed_to_store_are_written_again_at_the_next_start() {
     for logs in [Logs::BehindOnDisk, Logs::OnDisk] {
         let (mut node, fails) = refused(logs);
         // The node does not start while the disk fails.
-        let said = node.fails_to_start();
-        assert!(said.contains("commands/00000000.seg: the disk did not take"), "{said}");
+        must_say(&node.fails_to_start(), &["commands/00000000.seg: the disk did not take"]);
         fs::remove_file(fails).unwrap();
         node.start_again();
         node.site.await_log("writing its end to the disk again");
@@ -115,10 +112,7 @@ fn if_failed_pages_are_lost_from_memory_too_the_day_continues_under_a_new_sessio
     let before = control_of(&node).session;
     // As if the kernel had dropped the last page from memory.
     let last = read_log(&node.site.commands()).0.last().unwrap().0.start;
-    let segment = node.site.commands().join("00000000.seg");
-    let mut bytes = fs::read(&segment).unwrap();
-    bytes[usize::try_from(last.0).unwrap()..].fill(0);
-    fs::write(&segment, bytes).unwrap();
+    damage_at(&node.site.commands(), last, |bytes| bytes.fill(0));
     node.start_again();
     node.site.await_log("some commands are lost from memory too");
     node.stop_in_order();
@@ -140,7 +134,7 @@ fn unmount(log: &Path) {
 #[test]
 fn a_new_mount_is_treated_like_a_reboot_that_may_have_lost_commits() {
     let mut node = Node::start_with(&Setup { logs: Logs::BehindOnDisk, ..Setup::default() });
-    Broker::login(&node, "ALFA01").must_hear(&["system S"]);
+    Broker::greeted(&node, "ALFA01");
     node.kill9();
     let before = control_of(&node).session;
     node.start_again();

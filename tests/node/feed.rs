@@ -29,6 +29,12 @@ impl Subscriber {
         Self { socket, order, books, ended: false }
     }
 
+    /// Joins the feed of a new node, and then starts the node.
+    pub(crate) fn with_node(setup: &Setup) -> (Self, Node) {
+        let site = Site::new(setup);
+        (Self::join(&site), Node::start_at(site))
+    }
+
     /// Receives a datagram. Returns false if none arrives in time.
     fn listen(&mut self, patience: Duration) -> bool {
         let Some(datagram) = self.socket.receive(patience).unwrap() else { return false };
@@ -82,8 +88,7 @@ fn rebuild_every_book(setup: &Setup) {
     let traffic = Traffic::start(&node, 11);
     for _ in 0..3 {
         traffic.wait(3_000);
-        node.kill9();
-        node.start_again();
+        node.crash_and_restart();
     }
     traffic.wait(1_000);
     traffic.finish();
@@ -103,9 +108,8 @@ fn rebuild_every_book(setup: &Setup) {
 #[test]
 fn stopping_a_node_under_load_leaves_logs_books_and_feed_consistent() {
     for placement in PLACEMENTS {
-        let site = Site::new(&Setup { placement, ..Setup::default() });
-        let mut subscriber = Subscriber::join(&site);
-        let mut node = Node::start_at(site);
+        let (mut subscriber, mut node) =
+            Subscriber::with_node(&Setup { placement, ..Setup::default() });
         let traffic = Traffic::start(&node, 12);
         traffic.wait(2_000);
         let books = node.stop_in_order();
@@ -124,9 +128,7 @@ fn a_restarted_node_announces_no_messages_before_it_has_repeated_them() {
     // every position of the last old frame among the eight.
     const STARTS: usize = 9;
     let mut node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let _alfa = Broker::with_a_bid(&node);
     for _ in 0..STARTS {
         let subscriber = hears_all_of_a_restart(&mut node, 10);
         assert_eq!((subscriber.books.orders(), subscriber.ended), (1, false));
@@ -159,9 +161,7 @@ fn hears_all_of_a_restart(node: &mut Node, messages: u64) -> Subscriber {
 
 #[test]
 fn a_subscriber_detects_a_lost_datagram() {
-    let site = Site::new(&Setup::default());
-    let mut subscriber = Subscriber::join(&site);
-    let mut node = Node::start_at(site);
+    let (mut subscriber, mut node) = Subscriber::with_node(&Setup::default());
     let mut alfa = Broker::login(&node, "ALFA01");
     // The messages of the day's beginning have arrived; the next one is lost.
     subscriber.listen_until(12);
@@ -180,9 +180,7 @@ fn a_subscriber_detects_a_lost_datagram() {
 
 #[test]
 fn a_silent_feed_sends_heartbeats_and_an_ended_day_its_end_of_session() {
-    let site = Site::new(&Setup::default());
-    let mut subscriber = Subscriber::join(&site);
-    let node = Node::start_at(site);
+    let (mut subscriber, node) = Subscriber::with_node(&Setup::default());
     subscriber.listen_until(12);
     let next = subscriber.order.next_sequence();
     // The interval is tested in `rialto-market-data`, with an injected clock.
@@ -193,9 +191,7 @@ fn a_silent_feed_sends_heartbeats_and_an_ended_day_its_end_of_session() {
         assert_eq!((packet.session, packet.sequence), (today().session(1), next));
     }
 
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let _alfa = Broker::with_a_bid(&node);
     let mut operator = Operator::login(&node);
     operator.ends_the_day();
     eventually("end of session", || {

@@ -12,15 +12,13 @@ fn a_mass_cancel_removes_the_orders_of_a_port_or_of_its_whole_firm() {
         let mut node = Node::start();
         let mut copies = Broker::login(&node, "ALFADC");
         let [mut one, mut two] = ["ALFA01", "ALFA02"].map(|port| login(&node, port));
-        let mut other = Broker::login(&node, "BETA01");
+        let mut other = Broker::greeted(&node, "BETA01");
         one.buys(100, "ACME", "24.00");
         one.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
-        one.sells(10, "GLOBX", "120.00");
-        one.must_hear(&["accepted #2 S 10 GLOBX 120.00"]);
+        one.offers(10, "GLOBX", "120.00");
         two.sells(50, "ACME", "26.00");
         two.must_hear(&["system S", "accepted #1 S 50 ACME 26.00"]);
-        other.buys(20, "ACME", "23.00");
-        other.must_hear(&["system S", "accepted #1 B 20 ACME 23.00"]);
+        other.bids(20, "ACME", "23.00");
 
         one.mass_cancels(Symbol::new("ACME").unwrap(), false);
         one.must_hear(&["mass cancel #3 of ALFA ACME", "canceled #1 100 U"]);
@@ -107,8 +105,7 @@ fn while_a_firm_has_entry_disabled_its_new_orders_are_rejected() {
         );
 
         // A restart of the node does not enable entry.
-        node.kill9();
-        node.start_again();
+        node.crash_and_restart();
         let [mut copies, mut one] = [("ALFADC", copies), ("ALFA01", one)].map(|(port, before)| {
             let again = Broker::login_at(&node, port, before.client.next_sequence()).unwrap();
             Broker { next_ref: before.next_ref, ..again }
@@ -120,8 +117,7 @@ fn while_a_firm_has_entry_disabled_its_new_orders_are_rejected() {
         // Any port of the firm may enable entry again.
         one.switches_entry(true);
         one.must_hear(&["entry #5 enabled of *"]);
-        one.buys(100, "ACME", "24.00");
-        one.must_hear(&["accepted #6 B 100 ACME 24.00"]);
+        one.bids(100, "ACME", "24.00");
         must_copy(
             &mut copies,
             &[

@@ -44,9 +44,7 @@ fn enters_until(alfa: &mut Broker, answer: &str) -> u32 {
 #[test]
 fn a_node_with_a_nearly_full_disk_rejects_orders_but_not_cancels() {
     let mut node = Node::start_with(&setup());
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let mut alfa = Broker::with_a_bid(&node);
     let filler = fill(&node, 90);
     enters_until(&mut alfa, "rejected");
     alfa.cancels(1, 0);
@@ -63,8 +61,7 @@ fn a_node_with_a_nearly_full_disk_rejects_orders_but_not_cancels() {
 #[test]
 fn a_leader_with_a_full_disk_hands_over_and_the_next_leader_accepts_orders() {
     let cluster = Cluster::new("", [FAILOVER_MS; 2], &setup());
-    let (full, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    alfa.must_hear(&["system S"]);
+    let (full, _alfa) = cluster.greeted();
     fill(&cluster.nodes[full], 95);
     eventually("another node leads", || {
         let (leader, _) = cluster.login("ALFA01", SessionId::BLANK, 0);

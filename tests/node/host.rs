@@ -5,7 +5,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
 use rialto::counters::CounterReader;
-use rialto_site::{Node, Setup, Site, eventually, fails};
+use rialto_site::{Node, Setup, Site, eventually, fails, must_say};
 
 const FAILS: &str = r#"{"checks":[
     {"id":"clocksource","status":"fail","current":"hpet","wanted":"tsc"},
@@ -79,11 +79,10 @@ fn checks_do_not_delay_the_start() {
 #[test]
 fn a_node_that_requires_the_checks_starts_only_if_none_fails() {
     let site = install("require", Some(&format!("echo '{FAILS}'; exit 2")));
-    let said = fails(&mut site.command());
-    assert!(said.contains("the host is unfit") && said.contains("clocksource: hpet"), "{said}");
+    must_say(&fails(&mut site.command()), &["the host is unfit", "clocksource: hpet"]);
     assert!(!site.commands().exists(), "a refused start must leave no log");
     let said = fails(&mut install("require", None).command());
-    assert!(said.contains("the host was not checked") && said.contains("rialto-hw"), "{said}");
+    must_say(&said, &["the host was not checked", "rialto-hw"]);
     let node = Node::start_at(install("require", Some(&format!("echo '{WARNS}'"))));
     await_totals(&node, [0, 1, 0, 0]);
 }

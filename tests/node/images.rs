@@ -88,8 +88,7 @@ fn a_node_that_needs_removed_frames_takes_an_image_and_can_lead() {
     assert_eq!(leader, 0);
     alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
     alfa.next_ref = 2;
-    alfa.buys(5, "ACME", "23.00");
-    alfa.must_hear(&["accepted #2 B 5 ACME 23.00"]);
+    alfa.bids(5, "ACME", "23.00");
     let committed = cluster.counter(0, "replica.committed_index");
     eventually("the order arrives", || cluster.counter(2, "replica.committed_index") >= committed);
     cluster.nodes[1].start_again();

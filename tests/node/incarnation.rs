@@ -6,18 +6,16 @@ use std::fs;
 
 use rialto::event_store::{Control, ControlFile};
 use rialto::types::{Date, SessionId};
-use rialto_site::{Broker, Logs, Node, Setup};
+use rialto_site::{Broker, Logs, Node, Outcome as _, Setup, must_say};
 
 use crate::operator::today;
 use crate::recovery::{control_of, fill_log, lose_power};
-use crate::replay::{Replay, read_log};
+use crate::replay::{Replay, damage_at, read_log, stop_and_replay};
 
 /// A node with an order in its book, stopped in order.
 fn traded() -> Node {
     let mut node = Node::start_with(&Setup { logs: Logs::BehindOnDisk, ..Setup::default() });
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let alfa = Broker::with_a_bid(&node);
     assert_eq!(alfa.client.session(), today().session(1));
     node.stop_in_order();
     node
@@ -32,8 +30,7 @@ fn change_control(node: &Node, change: impl FnOnce(Control) -> Control) {
 
 /// The current session, in which a broker has received only the day's beginning.
 fn session_of(node: &Node) -> SessionId {
-    let mut alfa = Broker::login(node, "ALFA01");
-    alfa.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(node, "ALFA01");
     alfa.must_hear_nothing();
     alfa.client.session()
 }
@@ -44,11 +41,10 @@ fn a_node_misses_its_durable_log_and_a_new_incarnation_starts_a_new_session() {
     let before = control_of(&node);
     fs::remove_dir_all(&node.site.logs).unwrap();
     let said = node.fails_to_start();
-    for word in
-        [&node.site.logs.display().to_string(), "durable up to position", "--new-incarnation"]
-    {
-        assert!(said.contains(word), "{word} is not in: {said}");
-    }
+    must_say(
+        &said,
+        &[&node.site.logs.display().to_string(), "durable up to position", "--new-incarnation"],
+    );
     assert!(said.contains(&before.durable.to_string()), "{said}");
     assert!(control_of(&node) == before, "a refused start changes nothing");
 
@@ -71,8 +67,7 @@ fn a_killed_node_misses_its_removed_log_too() {
     node.start_again();
     node.kill9();
     fs::remove_dir_all(&node.site.logs).unwrap();
-    let said = node.fails_to_start();
-    assert!(said.contains("durable up to position"), "{said}");
+    must_say(&node.fails_to_start(), &["durable up to position"]);
 }
 
 #[test]
@@ -108,11 +103,8 @@ fn a_new_incarnation_keeps_the_frames_before_a_hole_left_by_a_power_loss() {
     node.kill9();
     let commands = read_log(&node.site.commands()).0;
     let hole = &commands[commands.len() - 4].0;
-    let segment = node.site.commands().join("00000000.seg");
-    let mut bytes = fs::read(&segment).unwrap();
-    let start = usize::try_from(hole.start.0).unwrap();
-    bytes[start..start + usize::try_from(hole.frame_bytes()).unwrap()].fill(0);
-    fs::write(&segment, bytes).unwrap();
+    let size = usize::try_from(hole.frame_bytes()).unwrap();
+    damage_at(&node.site.commands(), hole.start, |bytes| bytes[..size].fill(0));
     // The machine went down, and the files that have the durable position are lost.
     fs::remove_file(&control).unwrap();
     fs::remove_file(node.site.commands().join("positions")).unwrap();
@@ -130,8 +122,7 @@ fn an_unnecessary_new_incarnation_only_changes_the_session() {
     let mut node = traded();
     node.start_again_with(&["--new-incarnation"]);
     assert_eq!(session_of(&node), today().session(2));
-    node.stop_in_order();
-    Replay::equal_to_event_log(&node.site);
+    stop_and_replay(&mut node);
 }
 
 #[test]
@@ -145,10 +136,8 @@ fn after_the_last_session_id_of_a_day_the_next_day_must_begin() {
     assert_eq!(session_of(&node), today().session(9_999));
 
     // An operator is told that this was the last session of the day.
-    let (done, said) = node.market(&["day-end"]);
-    assert!(done, "{said}");
-    let (done, said) = node.market(&["day-start"]);
-    assert!(!done && said.contains("already had 9999 sessions"), "{said}");
+    node.market(&["day-end"]).must_succeed();
+    node.market(&["day-start"]).must_fail_with("already had 9999 sessions");
     node.stop_in_order();
 }
 
@@ -164,8 +153,7 @@ fn a_node_that_needs_a_session_after_the_last_one_takes_the_next_days_first() {
     let tomorrow = today().session_behind(today().session(Date::GENERATION_MAX)).1;
     assert_eq!(session, tomorrow);
     assert!(session > today().session(9_999));
-    node.stop_in_order();
-    Replay::equal_to_event_log(&node.site);
+    stop_and_replay(&mut node);
 }
 
 #[test]

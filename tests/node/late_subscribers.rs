@@ -65,13 +65,11 @@ fn a_late_subscriber_gets_every_book_after_the_leader_is_killed() {
     let feed = Some(SocketAddrV4::new(Ipv4Addr::new(239, 255, 71, 2), port.address.port()));
     let setup = Setup { recovery: true, feed, ..Setup::default() };
     let mut cluster = Cluster::start_with(&setup);
-    let (leader, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    alfa.must_hear(&["system S"]);
+    let (leader, mut alfa) = cluster.greeted();
     let session = alfa.client.session();
     let trade = |alfa: &mut Broker, count| {
         for _ in 0..count {
-            let number = alfa.buys(100, "ACME", "24.00");
-            alfa.must_hear(&[&format!("accepted #{number} B 100 ACME 24.00")]);
+            alfa.bids(100, "ACME", "24.00");
         }
     };
     trade(&mut alfa, 50);
@@ -112,11 +110,9 @@ fn the_second_line_has_the_messages_of_the_first() {
     let join = |group| FeedSocket::join(group, Ipv4Addr::LOCALHOST).unwrap();
     let [mut first, mut second] = [join(site.feed), join(site.second_line())];
     let node = Node::start_at(site);
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.must_hear(&["system S"]);
-    for number in 1..=50 {
-        alfa.buys(100, "ACME", "24.00");
-        alfa.must_hear(&[&format!("accepted #{number} B 100 ACME 24.00")]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
+    for _ in 1..=50 {
+        alfa.bids(100, "ACME", "24.00");
     }
     let last = last_feed_sequence(&read_log(&node.site.events()));
     assert_eq!(messages(&mut first, last), messages(&mut second, last));
@@ -134,9 +130,7 @@ fn answer(socket: &UdpSocket, request: &[u8], patience: Duration) -> Option<Vec<
 #[test]
 fn a_valid_request_gets_one_datagram_and_an_invalid_one_none() {
     let node = node();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let _alfa = Broker::with_a_bid(&node);
     let last = last_feed_sequence(&read_log(&node.site.events()));
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     socket.connect(node.site.requests).unwrap();

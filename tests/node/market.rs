@@ -6,24 +6,13 @@ use std::fs;
 use rialto::client::{ClientError, Credentials};
 use rialto::types::SessionId;
 use rialto::wire::soup::LoginReject;
-use rialto_site::{Broker, Node, Setup, Site};
+use rialto_site::{Broker, Node, Outcome as _, Setup, Site};
 use serde_json::Value;
 
-#[track_caller]
-fn done(node: &Node, arguments: &[&str]) -> String {
-    let (done, said) = node.market(arguments);
-    assert!(done, "{said}");
-    said
-}
-
-#[track_caller]
-fn refused(node: &Node, arguments: &[&str], why: &str) {
-    let (done, said) = node.market(arguments);
-    assert!(!done && said.contains(why), "{said}");
-}
+use crate::replay::stop_and_replay;
 
 fn shown(node: &Node) -> Value {
-    serde_json::from_str(&done(node, &["show", "--json"])).unwrap()
+    serde_json::from_str(&node.market(&["show", "--json"]).must_succeed()).unwrap()
 }
 
 /// An account's balance of an asset, in the exchange's units.
@@ -39,10 +28,10 @@ fn transfers_happen_once_for_each_reference() {
     let mut node = Node::start();
     let (cash, shares) = (balance(&node, 1001, "USD"), balance(&node, 1001, "ACME"));
     let deposit = ["deposit", "1001", "250.50", "usd", "--reference", "17"];
-    assert_eq!(done(&node, &deposit), "deposited 250.50 USD to account 1001\n");
+    assert_eq!(node.market(&deposit).must_succeed(), "deposited 250.50 USD to account 1001\n");
     assert_eq!(balance(&node, 1001, "USD"), cash + 2_505_000);
-    assert!(done(&node, &deposit).contains("was already carried out"));
-    done(&node, &["withdraw", "1001", "40", "ACME", "--reference", "18"]);
+    assert!(node.market(&deposit).must_succeed().contains("was already carried out"));
+    node.market(&["withdraw", "1001", "40", "ACME", "--reference", "18"]).must_succeed();
     assert_eq!(
         (balance(&node, 1001, "USD"), balance(&node, 1001, "ACME")),
         (cash + 2_505_000, shares - 40)
@@ -63,7 +52,7 @@ fn transfers_happen_once_for_each_reference() {
         ),
         (["deposit", "7777", "1", "USD", "--reference", "22"], "there is no account 7777"),
     ] {
-        refused(&node, &arguments, why);
+        node.market(&arguments).must_fail_with(why);
     }
     node.stop_in_order();
     // The node's log has the port, the request and the result.
@@ -78,13 +67,11 @@ fn transfers_happen_once_for_each_reference() {
 fn a_port_gets_a_new_secret_and_the_old_one_becomes_invalid() {
     let node = Node::start();
     let old = node.site.credentials("ALFA01");
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.must_hear(&["system S"]);
-    let said = done(&node, &["secret", "alfa01"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
+    let said = node.market(&["secret", "alfa01"]).must_succeed();
     let secret = said.lines().find_map(|line| line.strip_prefix("port ALFA01 secret ")).unwrap();
     // The open session continues.
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["accepted #1 B 100 ACME 24.00"]);
+    alfa.bids(100, "ACME", "24.00");
     let login =
         |credentials| Broker::login_to(node.site.order_entry, credentials, SessionId::BLANK, 0);
     let refused = login(old);
@@ -92,7 +79,8 @@ fn a_port_gets_a_new_secret_and_the_old_one_becomes_invalid() {
     let new = Credentials::new("ALFA01", secret).unwrap();
 
     let file = node.site.disk.join("again");
-    done(&node, &["secret", "ALFA02", "--end-session", "--new-secrets", file.to_str().unwrap()]);
+    node.market(&["secret", "ALFA02", "--end-session", "--new-secrets", file.to_str().unwrap()])
+        .must_succeed();
     assert!(fs::read_to_string(&file).unwrap().starts_with("ALFA02 "));
     drop(alfa);
     assert!(login(new).is_ok());
@@ -101,10 +89,9 @@ fn a_port_gets_a_new_secret_and_the_old_one_becomes_invalid() {
 #[test]
 fn a_market_shows_its_phases_prices_balances_and_sessions() {
     let node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.sells(100, "ACME", "25.10");
-    alfa.must_hear(&["system S", "accepted #1 S 100 ACME 25.10"]);
-    done(&node, &["halt", "--symbol", "GLOBX"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
+    alfa.offers(100, "ACME", "25.10");
+    node.market(&["halt", "--symbol", "GLOBX"]).must_succeed();
     let shown = shown(&node);
     let of = |list: &str, key: &str, name: &str| {
         let rows = shown[list].as_array().unwrap();
@@ -119,7 +106,7 @@ fn a_market_shows_its_phases_prices_balances_and_sessions() {
     let port = of("ports", "port", "ALFA01");
     assert!(port["logged_in"] == true && port["from"].as_str().unwrap().starts_with("127.0.0.1:"));
     assert_eq!(of("ports", "port", "BETA01")["logged_in"], false);
-    let text = done(&node, &["show"]);
+    let text = node.market(&["show"]).must_succeed();
     let line =
         |words: &[&str]| text.lines().any(|line| words.iter().all(|word| line.contains(word)));
     assert!(line(&["ACME", "continuous", "25.0000", "25.1000"]), "{text}");
@@ -146,8 +133,7 @@ fn short_sale_bans_apply_at_once_and_splits_and_new_names_between_two_days() {
     site.change_market("status = \"approved\"", "status = \"approved\"\nshort_allowed = true");
     site.change_market("tick_size", "short_allowed = true\ntick_size");
     let mut node = Node::start_at(site);
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
     let shares = balance(&node, 1001, "ACME");
     let file = changed(
         &node,
@@ -162,28 +148,26 @@ fn short_sale_bans_apply_at_once_and_splits_and_new_names_between_two_days() {
             ("GLOBX = ", "\"GLB.A\" = "),
         ],
     );
-    refused(&node, &["apply", "--market", &file], "possible only between two trading days");
-    let said = done(&node, &["plan", "--market", &file]);
+    node.market(&["apply", "--market", &file])
+        .must_fail_with("possible only between two trading days");
+    let said = node.market(&["plan", "--market", &file]).must_succeed();
     assert!(said.contains("split 2:1 of 2026-12-01 (once the day has ended)"), "{said}");
     assert!(!said.contains("short_allowed"), "{said}");
-    done(&node, &["day-end"]);
+    node.market(&["day-end"]).must_succeed();
     alfa.must_hear(&["system E"]);
     alfa.must_hear_the_end();
-    done(&node, &["apply", "--market", &file]);
-    assert_eq!(done(&node, &["plan", "--market", &file]), "nothing to change\n");
+    node.market(&["apply", "--market", &file]).must_succeed();
+    assert_eq!(node.market(&["plan", "--market", &file]).must_succeed(), "nothing to change\n");
     assert_eq!(balance(&node, 1001, "ACME"), 2 * shares);
-    done(&node, &["day-start"]);
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.must_hear(&["system S"]);
+    node.market(&["day-start"]).must_succeed();
+    let mut alfa = Broker::greeted(&node, "ALFA01");
     alfa.buys(10, "GLB.A", "100.00");
     alfa.buys(10, "GLOBX", "100.00");
     alfa.must_hear(&["accepted #1 B 10 GLB.A 100.00", "rejected #2 0x17"]);
     // Restarts and replays apply the same changes from the log.
-    node.kill9();
-    node.start_again();
-    assert_eq!(done(&node, &["plan", "--market", &file]), "nothing to change\n");
-    node.stop_in_order();
-    crate::replay::Replay::equal_to_event_log(&node.site);
+    node.crash_and_restart();
+    assert_eq!(node.market(&["plan", "--market", &file]).must_succeed(), "nothing to change\n");
+    stop_and_replay(&mut node);
 }
 
 #[test]
@@ -199,8 +183,8 @@ fn trading_days_follow_the_markets_time_zone() {
     let first = day();
     assert_eq!(midnight(&first) % 86_400, 10 * 3_600, "14 hours ahead of UTC");
     assert_eq!(shown(&node)["time_zone"], "Pacific/Kiritimati");
-    done(&node, &["day-end"]);
-    let said = done(&node, &["day-start"]);
+    node.market(&["day-end"]).must_succeed();
+    let said = node.market(&["day-start"]).must_succeed();
     assert!(said.starts_with("day 20") && said.contains(" started, session "), "{said}");
     assert_eq!(midnight(&day()) % 86_400, 10 * 3_600);
 }
@@ -211,6 +195,7 @@ fn an_empty_market_file_changes_nothing() {
     let file = node.site.disk.join("empty.toml");
     fs::write(&file, "").unwrap();
     for command in ["plan", "apply"] {
-        refused(&node, &[command, "--market", file.to_str().unwrap()], "defines nothing");
+        node.market(&[command, "--market", file.to_str().unwrap()])
+            .must_fail_with("defines nothing");
     }
 }

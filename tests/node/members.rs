@@ -1,9 +1,9 @@
 //! Members join and leave while brokers trade, a quorum is lost, and all nodes are upgraded.
 
-use std::fs;
-
 use rialto::types::SessionId;
-use rialto_site::{FAILOVER_MS, Logs, Node, QUICK_MS, Setup, eventually, rialto, run, wait_for};
+use rialto_site::{
+    FAILOVER_MS, Logs, Node, Outcome as _, QUICK_MS, Setup, eventually, rialto, run, wait_for,
+};
 
 use crate::cluster::Cluster;
 use crate::recovery::lose_power;
@@ -25,15 +25,13 @@ fn a_host_is_replaced_by_another_while_brokers_trade() {
     let goes_host = u32::try_from(goes).unwrap() + 1;
 
     // Only the leader changes the members, and only for valid requests.
-    let (done, said) = cluster.asks(stays, &["add", &cluster.host(5)]);
-    assert!(!done && said.contains("does not lead"), "{said}");
-    let (done, said) = cluster.asks(leader, &["remove", "5"]);
-    assert!(!done && said.contains("host 5 is not a member"), "{said}");
-    let (done, said) = cluster.asks(leader, &["remove", &(leader + 1).to_string()]);
-    assert!(!done && said.contains("run `rialto cluster transfer` first"), "{said}");
+    cluster.asks(stays, &["add", &cluster.host(5)]).must_fail_with("does not lead");
+    cluster.asks(leader, &["remove", "5"]).must_fail_with("host 5 is not a member");
+    cluster
+        .asks(leader, &["remove", &(leader + 1).to_string()])
+        .must_fail_with("run `rialto cluster transfer` first");
 
-    let (done, said) = cluster.asks(leader, &["add", &cluster.host(5)]);
-    assert!(done, "{said}");
+    cluster.asks(leader, &["add", &cluster.host(5)]).must_succeed();
     let members = [1, 2, 3].map(|host| if host == goes_host { 5 } else { host });
     let site = cluster.site(&Setup { host: 5, ..Setup::default() }, QUICK_MS, [&members, &[]]);
     cluster.nodes.push(Node::start_at(site));
@@ -43,8 +41,7 @@ fn a_host_is_replaced_by_another_while_brokers_trade() {
             && cluster.counter(stays, "replica.voters") == 4
     });
     cluster.comes_to_have(new, leader);
-    let (done, said) = cluster.asks(leader, &["remove", &goes_host.to_string()]);
-    assert!(done, "{said}");
+    cluster.asks(leader, &["remove", &goes_host.to_string()]).must_succeed();
     eventually("three voters", || cluster.counter(stays, "replica.voters") == 3);
     cluster.nodes[goes].kill9();
 
@@ -104,15 +101,11 @@ fn give_up_quorum(meanwhile: fn(&mut Node)) {
     assert!(done && said.contains("are lost"), "{said}");
     // A single node does not serve brokers. The lost nodes return without data.
     for node in lost {
-        let site = &mut cluster.nodes[node].site;
-        site.founds = false;
-        for directory in [site.logs.clone(), site.disk.join("control")] {
-            fs::remove_dir_all(directory).unwrap();
-        }
+        cluster.nodes[node].site.founds = false;
+        cluster.empty(node);
         cluster.rejoin(node, &[]);
     }
-    let (_, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
-    alfa.must_hear(&["system S"]);
+    cluster.greeted();
 }
 
 #[test]
@@ -137,14 +130,11 @@ fn all_nodes_are_upgraded_one_by_one_without_losing_a_message() {
     cluster.nodes[old].stop_in_order();
     cluster.nodes[old].start_again();
     caught_up(&cluster, old, new);
-    alfa.buys(5, "ACME", "23.00");
-    alfa.must_hear(&["accepted #2 B 5 ACME 23.00"]);
+    alfa.bids(5, "ACME", "23.00");
     // The cluster activates a version that all nodes know, and refuses others.
     eventually("all versions are known", || cluster.asks(new, &["activate", "1"]).0);
-    let (done, said) = cluster.asks(new, &["activate", "99"]);
-    assert!(!done && said.contains("version 99 is not supported by nodes"), "{said}");
-    let (done, said) = cluster.asks(old, &["activate", "1"]);
-    assert!(!done && said.contains("does not lead"), "{said}");
+    cluster.asks(new, &["activate", "99"]).must_fail_with("version 99 is not supported by nodes");
+    cluster.asks(old, &["activate", "1"]).must_fail_with("does not lead");
     cluster.comes_to_have(old, new);
 }
 
@@ -180,10 +170,8 @@ fn a_node_is_ready_once_there_is_a_quorum_and_followers_name_the_leader() {
         let words = ["market", "halt", "--port", "OPER01", "--secrets", &secrets, "--config"];
         run(rialto().args(words).arg(cluster.nodes[node].site.config()))
     };
-    let (done, said) = halts(follower);
-    assert!(!done && said.contains(&format!("host {} leads", leader + 1)), "{said}");
-    let (done, said) = halts(leader);
-    assert!(done, "{said}");
+    halts(follower).must_fail_with(&format!("host {} leads", leader + 1));
+    halts(leader).must_succeed();
 }
 
 mod long {
@@ -199,8 +187,7 @@ mod long {
         let mut cluster = Cluster::start(Logs::BehindOnDisk);
         let leader = traded(&cluster);
         let session = cluster.login("ALFA01", SessionId::BLANK, 1).1.client.session();
-        let (done, said) = cluster.asks(leader, &["recover-quorum"]);
-        assert!(!done && said.contains("the quorum is not lost"), "{said}");
+        cluster.asks(leader, &["recover-quorum"]).must_fail_with("the quorum is not lost");
         for node in &mut cluster.nodes {
             node.kill9();
             lose_power(node);
@@ -209,8 +196,7 @@ mod long {
             node.launch(&[]);
         }
         // The third node may have a longer log.
-        let (done, said) = cluster.asks(0, &["recover-quorum"]);
-        assert!(!done && said.contains("hosts [3, 4] do not answer"), "{said}");
+        cluster.asks(0, &["recover-quorum"]).must_fail_with("hosts [3, 4] do not answer");
         cluster.nodes[2].launch(&[]);
         let mut said = Vec::new();
         eventually("one of the nodes recovers the quorum", || {

@@ -7,7 +7,9 @@ use std::thread;
 use std::time::Duration;
 
 use rialto::types::SessionId;
-use rialto_site::{Logs, Node, QUICK_MS, Setup, eventually, fails, rialto, succeeds};
+use rialto_site::{
+    Logs, Node, Outcome as _, QUICK_MS, Setup, eventually, fails, must_say, rialto, succeeds,
+};
 
 use crate::cluster::Cluster;
 use crate::images;
@@ -36,9 +38,8 @@ fn follows_whoever_leads(mut cluster: Cluster) {
     eventually("the observer is a learner", || cluster.counter(observer, "replica.learners") == 1);
 
     // Other processes read both logs while the observer writes them.
-    for number in 2..=50 {
-        alfa.buys(100, "ACME", "24.00");
-        alfa.must_hear(&[&format!("accepted #{number} B 100 ACME 24.00")]);
+    for _ in 2..=50 {
+        alfa.bids(100, "ACME", "24.00");
     }
     cluster.comes_to_have(observer, leader);
     let site = &cluster.nodes[observer].site;
@@ -51,18 +52,14 @@ fn follows_whoever_leads(mut cluster: Cluster) {
     let (next, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 51);
     alfa.must_hear(&["accepted #50 B 100 ACME 24.00"]);
     alfa.next_ref = 51;
-    alfa.buys(5, "ACME", "23.00");
-    alfa.must_hear(&["accepted #51 B 5 ACME 23.00"]);
+    alfa.bids(5, "ACME", "23.00");
     cluster.comes_to_have(observer, next);
 
     cluster.nodes[observer].kill9();
-    alfa.buys(6, "ACME", "23.00");
-    alfa.must_hear(&["accepted #52 B 6 ACME 23.00"]);
-    cluster.nodes[observer].start_again();
-    cluster.comes_to_have(observer, next);
+    alfa.bids(6, "ACME", "23.00");
+    cluster.restart_behind(observer, next);
     assert_eq!(cluster.counter(observer, "replica.votes"), 0);
-    cluster.nodes[leader].start_again();
-    cluster.comes_to_have(leader, next);
+    cluster.restart_behind(leader, next);
     cluster.stop();
 }
 
@@ -79,8 +76,7 @@ fn a_damaged_log_of_an_observer_is_refused_and_copied_again_from_the_others() {
     cluster.comes_to_have(observer, leader);
     cluster.nodes[observer].kill9();
     let at = cluster.flip_a_bit(observer).to_string();
-    let said = cluster.nodes[observer].fails_to_start();
-    assert!(said.contains(&at), "{at} in {said}");
+    must_say(&cluster.nodes[observer].fails_to_start(), &[&at]);
     cluster.nodes[observer].start_again_with(&["--new-incarnation"]);
     cluster.comes_to_have(observer, leader);
     cluster.stop();
@@ -91,8 +87,7 @@ fn an_observer_never_votes_or_leads_even_on_request() {
     let mut cluster = Cluster::steady(Logs::InMemory);
     let (leader, _) = cluster.traded();
     // As if the operator had forgotten the option for a host that only learns.
-    let (done, said) = cluster.asks(leader, &["add", &cluster.host(5)]);
-    assert!(done, "{said}");
+    cluster.asks(leader, &["add", &cluster.host(5)]).must_succeed();
     let site = cluster.site(&Setup { host: 5, ..observed() }, QUICK_MS, [&[1, 2, 3], &[5, 4]]);
     cluster.nodes.push(Node::start_at(site));
     let observer = cluster.nodes.len() - 1;
@@ -113,8 +108,7 @@ fn an_observer_never_votes_or_leads_even_on_request() {
     let lost = ["1", "2", "3", "4"].map(|host| ["--lost", host]);
     let recover = [&["recover-quorum"], lost.as_flattened()].concat();
     for words in [&["promote"][..], &recover] {
-        let (done, said) = cluster.asks(observer, words);
-        assert!(!done && said.contains("this node only observes"), "{said}");
+        cluster.asks(observer, words).must_fail_with("this node only observes");
     }
     assert_eq!(cluster.counter(observer, "replica.term"), term);
 }
@@ -124,8 +118,10 @@ fn a_node_started_in_the_wrong_role_is_told_what_to_change() {
     let mut cluster = Cluster::start_with(&observed());
     let voter = cluster.nodes[0].site.config();
     let said = fails(rialto().arg("observe").arg("--config").arg(&voter));
-    assert!(said.contains("cluster.members = { host = 1, address = "), "{said}");
-    assert!(said.contains("move this line to cluster.learners"), "{said}");
+    must_say(
+        &said,
+        &["cluster.members = { host = 1, address = ", "move this line to cluster.learners"],
+    );
     // It is not enough to change the configuration file of a voter.
     let leader = cluster.login("ALFA01", SessionId::BLANK, 1).0;
     let voter = (leader + 1) % 3;
@@ -137,12 +133,12 @@ fn a_node_started_in_the_wrong_role_is_told_what_to_change() {
     let text = text.replace(&own, "NEITHER").replace(&other, &own).replace("NEITHER", &other);
     fs::write(&file, text).unwrap();
     let said = fails(rialto().arg("observe").arg("--config").arg(&file));
-    assert!(said.contains("has a vote that the cluster needs"), "{said}");
+    must_say(&said, &["has a vote that the cluster needs"]);
 
     let observer = cluster.start_learner();
     let file = cluster.nodes[observer].site.config();
     let said = fails(rialto().arg("run").arg("--config").arg(&file));
-    assert!(said.contains("start it with `rialto observe`"), "{said}");
+    must_say(&said, &["start it with `rialto observe`"]);
     let check = rialto().args(["config", "check"]).arg(&file).output().unwrap();
     let said = String::from_utf8(check.stdout).unwrap();
     assert!(
@@ -174,9 +170,7 @@ mod long {
         eventually("the observer reports the equal state", || confirmed(&cluster));
         let text = cluster.nodes[observer].site.log_text();
         let said = text.lines().rfind(|line| line.contains("observing")).unwrap();
-        for word in ["position=", "frames=", "behind=", "leader=1"] {
-            assert!(said.contains(word), "{word} in {said}");
-        }
+        must_say(said, &["position=", "frames=", "behind=", "leader=1"]);
         let books: Vec<_> = cluster.nodes.iter_mut().map(Node::stop_in_order).collect();
         assert!(books.iter().all(|other| *other == books[0]));
     }

@@ -1,6 +1,7 @@
 //! An operator's session on the administrative port of a running node. It turns received events
 //! into short texts, which tests compare.
 
+use rialto::agent::real_time;
 use rialto::client::{ClientError, Incoming, SessionClient};
 use rialto::types::command::{AccountUpdate, CommandHeader, DayEnd, DayStart, Transfer};
 use rialto::types::event::Event;
@@ -115,13 +116,7 @@ impl Operator {
 
 /// The date of a trading day that a node would start now.
 pub(crate) fn today() -> Date {
-    Date::of(now())
-}
-
-/// The time of the system's clock.
-pub(crate) fn now() -> Nanos {
-    let since_epoch = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
-    Nanos(u64::try_from(since_epoch.as_nanos()).unwrap())
+    Date::of(real_time())
 }
 
 /// An event for operators as text.

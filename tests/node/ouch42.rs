@@ -1,9 +1,7 @@
 //! OUCH 4.2: ports whose orders have tokens trade with ports of OUCH 5.0.
 
-use std::net::SocketAddr;
-
-use rialto::client::{Incoming, Protocol, SessionClient};
-use rialto::types::{Quantity, SessionId, Side, Symbol};
+use rialto::client::{Incoming, SessionClient};
+use rialto::types::{Quantity, Side, Symbol};
 use rialto::wire::ouch::{self, Options};
 use rialto::wire::ouch42::{Cancel, Enter, Modify, Outbound, Replace, Token};
 use rialto_site::{Broker, Node, SOON, Setup, eventually, price};
@@ -19,19 +17,7 @@ struct Older {
 
 impl Older {
     fn login(node: &Node, port: &str) -> Self {
-        Self::login_by(Protocol::Soup, node.site.order_entry, node, port, 1)
-    }
-
-    fn login_by(
-        protocol: Protocol,
-        address: SocketAddr,
-        node: &Node,
-        port: &str,
-        sequence: u64,
-    ) -> Self {
-        let (credentials, blank) = (node.site.credentials(port), SessionId::BLANK);
-        let client = SessionClient::login_by(protocol, address, credentials, blank, sequence, SOON);
-        Self { client: client.unwrap() }
+        Self { client: Broker::login(node, port).client }
     }
 
     fn sends(&mut self, message: &[u8]) {
@@ -122,11 +108,11 @@ fn said42(message: &[u8]) -> String {
 fn brokers_of_both_versions_trade_with_each_other() {
     let node = Node::start();
     let mut older = Older::login(&node, "ALFA42");
-    let mut beta = Broker::login(&node, "BETA01");
+    let mut beta = Broker::greeted(&node, "BETA01");
     older.sells("MORNING-0001", 100, "25.00");
     older.must_hear(&["system S", "accepted MORNING-0001 S 100 ACME 25.00 L"]);
     beta.buys(40, "ACME", "25.00");
-    beta.must_hear(&["system S", "accepted #1 B 40 ACME 25.00", "executed #1 40 25.00 R"]);
+    beta.must_hear(&["accepted #1 B 40 ACME 25.00", "executed #1 40 25.00 R"]);
     older.must_hear(&["executed MORNING-0001 40 25.00 A"]);
     older.replaces("MORNING-0001", "X", 100, "26.00");
     older.must_hear(&["replaced MORNING-0001 by X S 60 26.00"]);
@@ -145,7 +131,7 @@ fn brokers_of_both_versions_trade_with_each_other() {
     older.must_hear(&["rejected LATER N", "accepted FOK B 9 ACME 25.00 D"]);
 
     // With another OUCH 4.2 port, which uses UDP.
-    let mut other = Older::login_by(Protocol::Ufo, node.site.ufo, &node, "BETA42", 1);
+    let mut other = Older { client: Broker::login_over_ufo(&node, "BETA42", 1).client };
     other.sells("1", 5, "24.00");
     other.must_hear(&["system S", "accepted 1 S 5 ACME 24.00 L"]);
     older.buys("Y", 5, "24.00");
@@ -206,11 +192,10 @@ fn the_stream_of_a_port_is_the_same_after_a_restart_and_from_any_message() {
     ];
     older.must_hear(&day);
     for _ in 0..2 {
-        node.kill9();
-        node.start_again();
+        node.crash_and_restart();
         for sequence in 1..=day.len() {
-            let (soup, to) = (Protocol::Soup, node.site.order_entry);
-            let mut again = Older::login_by(soup, to, &node, "ALFA42", sequence as u64);
+            let client = Broker::login_at(&node, "ALFA42", sequence as u64).unwrap().client;
+            let mut again = Older { client };
             again.must_hear(&day[sequence - 1..]);
         }
     }

@@ -18,7 +18,8 @@ use rialto::wire::mold::{Body, Packet};
 use rialto_site::{Broker, COMPOSITE, Node, PLACEMENTS, SOON, Setup, Site, eventually};
 
 use crate::replay::{
-    Replay, assert_same_frames, copy_files, last_feed_sequence, new_engine, port_stream, read_log,
+    assert_same_frames, copy_files, last_feed_sequence, new_engine, port_stream, read_log,
+    stop_and_replay,
 };
 use crate::traffic::Traffic;
 
@@ -29,8 +30,7 @@ fn after_some_trade(placement: &'static str) -> Node {
     let mut node = Node::start_with(&Setup { placement, ..Setup::default() });
     let traffic = Traffic::start(&node, 3);
     traffic.wait(3_000);
-    node.kill9();
-    node.start_again();
+    node.crash_and_restart();
     traffic.wait(1_000);
     let traders = traffic.finish();
     for mut trader in traders {
@@ -43,8 +43,7 @@ fn after_some_trade(placement: &'static str) -> Node {
 fn a_node_trades_and_recovers_under_every_placement() {
     for placement in PLACEMENTS {
         let mut node = after_some_trade(placement);
-        let books = node.stop_in_order();
-        assert_eq!(Replay::equal_to_event_log(&node.site).books(), books);
+        let books = stop_and_replay(&mut node).books();
         assert!(books.lines().count() > 3, "the books are not empty");
     }
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use rialto::types::Nanos;
-use rialto_site::{Broker, Node, Setup, Site, WAYS, eventually, fails, rialto, said};
+use rialto_site::{Broker, Node, Setup, Site, WAYS, eventually, fails, must_say, rialto, said};
 
 use crate::tools::market;
 
@@ -60,9 +60,8 @@ fn orders_above_a_ports_rate_are_rejected_and_accepted_again_in_the_next_second(
         alfa.cancels(accepted[0], 0);
         alfa.must_hear(&[&format!("canceled #{} 100 U", accepted[0])]);
         for broker in [&mut same_firm, &mut beta] {
-            for number in 1..=2 * RATE {
-                broker.buys(100, "ACME", "24.00");
-                broker.must_hear(&[&format!("accepted #{number} B 100 ACME 24.00")]);
+            for _ in 1..=2 * RATE {
+                broker.bids(100, "ACME", "24.00");
             }
         }
         // The session can enter orders again in the next second.
@@ -89,18 +88,16 @@ fn a_market_whose_rates_exceed_what_the_gateway_reads_is_refused() {
     let mut check = rialto();
     check.args(["config", "check"]).arg(site.config()).arg("--market").arg(site.market());
     for command in [&mut site.command(), &mut check] {
-        let said = fails(command);
-        assert!(said.contains(rule), "{said}");
+        must_say(&fails(command), &[rule]);
     }
 
     // A running node refuses such a market, too.
     let node = Node::start();
     reads(&node.site, 500);
     for what in ["plan", "apply"] {
-        let said = fails(&mut market(&node, what, &site.market()));
-        assert!(said.contains(rule), "{said}");
+        must_say(&fails(&mut market(&node, what, &site.market())), &[rule]);
     }
-    Broker::login(&node, "ALFA01").must_hear(&["system S"]);
+    Broker::greeted(&node, "ALFA01");
 }
 
 #[test]

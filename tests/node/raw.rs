@@ -51,6 +51,13 @@ impl Raw {
         SockRef::from(&self.stream).set_recv_buffer_size(1 << 20).unwrap();
     }
 
+    /// Connects to order entry, and sends these bytes first.
+    pub(crate) fn sending(node: &Node, bytes: &[u8]) -> Self {
+        let mut raw = Self::connect(node.site.order_entry);
+        raw.sends(bytes);
+        raw
+    }
+
     /// Connects and logs in.
     pub(crate) fn login(node: &Node, port: &str, sequence: u64) -> Self {
         Self::connect(node.site.order_entry).logged_in(node, port, sequence)
@@ -136,6 +143,13 @@ impl<S: Read + Write> Raw<S> {
         assert_eq!(heard, expected);
     }
 
+    /// Receives the acceptance of a login, and the start of the day.
+    #[track_caller]
+    pub(crate) fn must_be_greeted(&mut self) {
+        assert!(self.hears().unwrap().starts_with("login accepted"));
+        self.must_hear(&["system S"]);
+    }
+
     /// Checks that the exchange closes the connection without sending anything else.
     #[track_caller]
     pub(crate) fn must_be_closed(&mut self) {
@@ -165,8 +179,13 @@ pub(crate) fn unsequenced(message: &[u8]) -> Vec<u8> {
 
 /// The packet of an order.
 pub(crate) fn enter_packet(number: u32, order: Enter) -> Vec<u8> {
+    unsequenced(&enter_message(number, order))
+}
+
+/// The message of an order.
+pub(crate) fn enter_message(number: u32, order: Enter) -> Vec<u8> {
     let mut message = [0; ENTER_BYTES_MAX];
     let order = Enter { user_ref_num: number.into(), ..order };
     let size = order.emit(&Options::default(), &mut message);
-    unsequenced(&message[..size])
+    message[..size].to_vec()
 }

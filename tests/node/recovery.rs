@@ -15,10 +15,12 @@ use rialto::types::event::Event;
 use rialto::types::{AccountId, AssetKind, Epoch, FrameHeader, Line, Position, Side, Symbol};
 use rialto::wire::ouch::Outbound;
 use rialto_site::{
-    Broker, Logs, Node, Random, SOON, Setup, Site, eventually, rialto, said, succeeds,
+    Broker, Logs, Node, Random, SOON, Setup, Site, eventually, must_say, rialto, said, succeeds,
 };
 
-use crate::replay::{Replay, copy_files, port_stream, read_log, replay, terms};
+use crate::replay::{
+    Replay, copy_files, damage_at, port_stream, read_log, replay, stop_and_replay, terms,
+};
 use crate::tools::counters;
 use crate::traffic::{Trader, Traffic};
 
@@ -146,9 +148,7 @@ fn wait_for_cancels(node: &Node, count: usize) {
 #[test]
 fn an_orderly_stop_ends_connections_and_keeps_everything() {
     let mut node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let mut alfa = Broker::with_a_bid(&node);
     let books = node.stop_in_order();
     alfa.must_be_disconnected();
     node.start_again();
@@ -167,12 +167,10 @@ fn a_log_of_many_segments_is_recovered() {
     let mut node = Node::start_with(&Setup { segment_mib: 1, ..Setup::default() });
     let traffic = Traffic::start(&node, 7);
     traffic.wait(40_000);
-    node.kill9();
-    node.start_again();
+    node.crash_and_restart();
     traffic.finish();
     assert!(fs::read_dir(node.site.commands()).unwrap().count() > 4, "few segments");
-    let books = node.stop_in_order();
-    assert_eq!(Replay::equal_to_event_log(&node.site).books(), books);
+    stop_and_replay(&mut node);
 }
 
 #[test]
@@ -196,8 +194,7 @@ fn a_session_continued_after_every_kill_has_no_gap() {
                 break;
             }
         }
-        node.kill9();
-        node.start_again();
+        node.crash_and_restart();
     }
     assert_eq!(whole, port_stream(&read_log(&node.site.events()), "ALFA01"));
 }
@@ -207,16 +204,13 @@ fn a_log_on_disk_is_recovered_and_refused_if_it_ends_before_the_durable_position
     let mut node = Node::start_with(&Setup { logs: Logs::OnDisk, ..Setup::default() });
     let traffic = Traffic::start(&node, 5);
     traffic.wait(1_000);
-    node.kill9();
-    node.start_again();
+    node.crash_and_restart();
     traffic.finish();
-    let books = node.stop_in_order();
-    assert_eq!(Replay::equal_to_event_log(&node.site).books(), books);
+    stop_and_replay(&mut node);
 
     let last = read_log(&node.site.commands()).0.last().unwrap().0.start;
     lose_from(last, &node.site.commands());
-    let said = node.fails_to_start();
-    assert!(said.contains(&format!("position {last}")) && said.contains("damaged"), "{said}");
+    must_say(&node.fails_to_start(), &[&format!("position {last}"), "damaged"]);
 }
 
 #[test]
@@ -230,15 +224,10 @@ fn a_damaged_command_log_is_refused_until_it_is_repaired_from_a_copy() {
     copy_files(&log, &copy);
     let commands = read_log(&log).0;
     let [damaged, last] = [commands.len() / 2, commands.len() - 1].map(|at| commands[at].0.start);
-    let segment = log.join("00000000.seg");
-    let mut bytes = fs::read(&segment).unwrap();
-    bytes[usize::try_from(damaged.0).unwrap() + 70] ^= 4;
-    bytes[usize::try_from(last.0).unwrap()..].fill(0);
-    fs::write(&segment, bytes).unwrap();
+    damage_at(&log, damaged, |bytes| bytes[70] ^= 4);
+    damage_at(&log, last, |bytes| bytes.fill(0));
     let said = node.fails_to_start();
-    for words in [&format!("the frame at position {damaged}"), "rialto log repair --from"] {
-        assert!(said.contains(words), "{words} is not in: {said}");
-    }
+    must_say(&said, &[&format!("the frame at position {damaged}"), "rialto log repair --from"]);
     let mut repair = rialto();
     repair.args(["log", "repair"]).arg(&log).arg("--from").arg(&copy);
     let said = succeeds(&mut repair);
@@ -254,20 +243,16 @@ fn a_damaged_command_log_is_refused_until_it_is_repaired_from_a_copy() {
 #[test]
 fn commands_lost_from_memory_are_missed_while_their_events_exist() {
     let mut node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let _alfa = Broker::with_a_bid(&node);
     node.stop_in_order();
     let commands = read_log(&node.site.commands());
     let order = commands.0.iter().find(|frame| holds_order(frame)).unwrap().0.start;
     lose_from(order, &node.site.commands());
-    let said = node.fails_to_start();
-    assert!(said.contains("commands were lost"), "{said}");
+    must_say(&node.fails_to_start(), &["commands were lost"]);
     // If the events are removed as well, the node starts with a market without the order.
     fs::remove_dir_all(node.site.events()).unwrap();
     node.start_again();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
     alfa.must_hear_nothing();
 }
 
@@ -358,9 +343,7 @@ fn a_log_in_the_page_cache_is_synced_in_the_background_and_the_durable_position_
 #[test]
 fn after_a_power_loss_a_hole_in_durable_data_is_refused_and_a_later_one_is_cut() {
     let mut node = Node::start_with(&Setup { logs: Logs::BehindOnDisk, ..Setup::default() });
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let mut alfa = Broker::with_a_bid(&node);
     let accepted = read_log(&node.site.commands()).0.last().unwrap().0.start;
     eventually("the order is durable", || durable_now(&node) > accepted);
     fill_log(&node, &mut alfa, 20);
@@ -403,9 +386,7 @@ fn after_a_power_loss_a_hole_in_durable_data_is_refused_and_a_later_one_is_cut()
 #[test]
 fn a_power_loss_in_memory_mode_is_repaired_even_if_the_first_start_after_it_fails() {
     let mut node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let mut alfa = Broker::with_a_bid(&node);
     fill_log(&node, &mut alfa, 5);
     node.kill9();
     let before = control_of(&node).session;
@@ -414,14 +395,11 @@ fn a_power_loss_in_memory_mode_is_repaired_even_if_the_first_start_after_it_fail
     let commands = read_log(&node.site.commands()).0;
     let (hole, behind) =
         (commands[commands.len() - 3].0.start, commands[commands.len() - 2].0.start);
-    let segment = node.site.commands().join("00000000.seg");
-    let mut bytes = fs::read(&segment).unwrap();
-    bytes[usize::try_from(hole.0).unwrap()..usize::try_from(behind.0).unwrap()].fill(0);
-    fs::write(&segment, bytes).unwrap();
+    let size = usize::try_from(behind.0 - hole.0).unwrap();
+    damage_at(&node.site.commands(), hole, |bytes| bytes[..size].fill(0));
 
     let taken = TcpListener::bind(node.site.order_entry).unwrap();
-    let said = node.fails_to_start();
-    assert!(said.contains("order entry"), "{said}");
+    must_say(&node.fails_to_start(), &["order entry"]);
     drop(taken);
     let failed = control_of(&node);
     assert!(failed.cut && failed.session > before, "{failed:?}");
@@ -474,8 +452,7 @@ mod long {
 
         // Killing the node ends all sessions at once. Their grace period begins with the node's
         // next start.
-        node.kill9();
-        node.start_again();
+        node.crash_and_restart();
         wait_for_cancels(&node, 6);
         let mut third = Broker::login_at(&node, "BETA02", 5).unwrap();
         third.must_hear(&["canceled #1 100 S", "canceled #2 100 S"]);

@@ -6,11 +6,12 @@ use std::fs::{self, File, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use rialto::event_store::{Control, Snapshots};
+use rialto::event_store::Control;
 use rialto::types::SessionId;
 use rialto_site::{Broker, Logs, Node, Setup, Site, rialto, succeeds};
 
-use crate::replay::{Replay, copy_files, read_log};
+use crate::replay::{Replay, copy_files, read_log, stop_and_replay};
+use crate::snapshots::snapshots_of;
 
 /// Size of a segment in these logs. The stored files are truncated after the last frame.
 const SEGMENT_BYTES: u64 = 1 << 20;
@@ -63,14 +64,10 @@ fn logs_of_format_1_are_valid_and_give_the_same_events_byte_for_byte() {
 
 #[test]
 fn a_node_starts_from_each_snapshot_of_format_1_and_trades() {
-    let snapshots = |site: &Site| {
-        let found = Snapshots::new(&site.logs.join("snapshots")).newest_first().unwrap();
-        assert_eq!(found.len(), 2);
-        found
-    };
     for place in 0..2 {
         let site = site_of("format-1");
-        let found = snapshots(&site);
+        let found = snapshots_of(&site);
+        assert_eq!(found.len(), 2);
         found[..place].iter().for_each(|newer| fs::remove_file(newer).unwrap());
         let mut node = Node::start_at(site);
         let begins = format!("begins with a snapshot path={}", found[place].display());
@@ -81,7 +78,6 @@ fn a_node_starts_from_each_snapshot_of_format_1_and_trades() {
         alfa.next_ref = 1_000;
         alfa.buys(10, "ACME", "24.95");
         alfa.must_hear(&["accepted #1000 B 10 ACME 24.95", "executed #1000 10 24.95 R"]);
-        let books = node.stop_in_order();
-        assert_eq!(Replay::equal_to_event_log(&node.site).books(), books);
+        stop_and_replay(&mut node);
     }
 }

@@ -10,10 +10,10 @@ use rialto::types::command::Command;
 use rialto::types::event::{Event, EventHeader};
 use rialto::types::{
     BookDumpHeader, BookDumpOrder, FrameHeader, FrameSink as _, Line, Nanos, PortId, PortName,
-    write_book_dump,
+    Position, write_book_dump,
 };
 use rialto::wire::ouch;
-use rialto_site::Site;
+use rialto_site::{Node, Site};
 
 /// All committed frames of the log in `directory`.
 pub(crate) fn read_log(directory: &Path) -> FrameList {
@@ -86,6 +86,23 @@ impl Replay {
         write_book_dump(&mut text, header, orders).unwrap();
         text
     }
+}
+
+/// Stops a node in order, and checks that a replay of its commands gives its events and its books.
+#[track_caller]
+pub(crate) fn stop_and_replay(node: &mut Node) -> Replay {
+    let books = node.stop_in_order();
+    let replay = Replay::equal_to_event_log(&node.site);
+    assert_eq!(replay.books(), books);
+    replay
+}
+
+/// Changes the first segment of a log. `change` gets the bytes from `position` on.
+pub(crate) fn damage_at(log: &Path, position: Position, change: impl FnOnce(&mut [u8])) {
+    let segment = log.join("00000000.seg");
+    let mut bytes = fs::read(&segment).unwrap();
+    change(&mut bytes[usize::try_from(position.0).unwrap()..]);
+    fs::write(&segment, bytes).unwrap();
 }
 
 /// Compares frame by frame, so that a failure shows only the first difference.

@@ -2,15 +2,14 @@
 //! can read its whole day, the feed continues without a gap, and damage in the old segments affects
 //! only sessions that request them.
 
-use std::fs;
-
 use rialto::event_store::Snapshots;
 use rialto::types::Side;
 use rialto_site::{Broker, Node, Setup, Site, eventually, immediate, order, rialto};
 
 use crate::feed::Subscriber;
 use crate::raw::{Raw, enter_packet};
-use crate::replay::{Replay, last_feed_sequence, port_stream, read_log};
+use crate::replay::{damage_at, last_feed_sequence, port_stream, read_log, stop_and_replay};
+use crate::snapshots::snapshots_of;
 
 /// Number of messages of the busy port before the snapshot: many times the interval between the
 /// positions that a gateway keeps, and more bytes of events than are checked again.
@@ -21,10 +20,8 @@ const SEGMENT_BYTES: u64 = 1 << 20;
 fn killed_at_noon(site: Site) -> Node {
     let mut node = Node::start_at(site);
     let mut busy = Raw::login(&node, "ALFA02", 0);
-    let mut rests = Broker::login(&node, "ALFA01");
-    rests.must_hear(&["system S"]);
-    rests.sells(100, "ACME", "25.00");
-    rests.must_hear(&["accepted #1 S 100 ACME 25.00"]);
+    let mut rests = Broker::greeted(&node, "ALFA01");
+    rests.offers(100, "ACME", "25.00");
     for number in 1..=ORDERS {
         busy.sends(&enter_packet(number, immediate(order(Side::Buy, 1, "GLOBX", "0.01"))));
         if number % 1_000 == 0 {
@@ -34,7 +31,7 @@ fn killed_at_noon(site: Site) -> Node {
         }
     }
     let last_taken = || {
-        let newest = Snapshots::new(&node.site.logs.join("snapshots")).newest_first().unwrap();
+        let newest = snapshots_of(&node.site);
         newest.first().map_or(0, |path| Snapshots::mark(path).unwrap().commands.next_sequence)
     };
     eventually("a snapshot after the orders", || last_taken() > u64::from(ORDERS));
@@ -88,8 +85,7 @@ fn a_node_started_from_a_snapshot_reads_no_older_segment_and_serves_the_whole_da
     for _ in 2..ORDERS {
         other.hears_bytes();
     }
-    let books = node.stop_in_order();
-    assert_eq!(Replay::equal_to_event_log(&node.site).books(), books);
+    let books = stop_and_replay(&mut node).books();
     subscriber.listen_until(last_feed_sequence(&read_log(&node.site.events())));
     let dump = |books: &str| books.lines().skip(1).map(str::to_owned).collect::<Vec<_>>();
     assert_eq!(dump(&subscriber.books()), dump(&books));
@@ -103,10 +99,7 @@ fn a_damaged_frame_before_the_snapshot_affects_only_sessions_that_request_it() {
     let (first_segment, _) = events
         .split_at(events.iter().position(|(header, _)| header.start.0 > SEGMENT_BYTES).unwrap());
     let start = first_segment[first_segment.len() / 2].0.start;
-    let segment = log.join("00000000.seg");
-    let mut bytes = fs::read(&segment).unwrap();
-    bytes[usize::try_from(start.0).unwrap()..][..64].fill(0);
-    fs::write(&segment, bytes).unwrap();
+    damage_at(&log, start, |bytes| bytes[..64].fill(0));
 
     node.start_again();
     let mut asks = Raw::login(&node, "ALFA02", 1);

@@ -12,12 +12,13 @@ use rialto::event_store::{LogWalk, Reader, Snapshots, WalkStart};
 use rialto::node::{REPORTED_FILE, reported_text};
 use rialto::types::event::Event;
 use rialto::types::{FrameSink as _, Side};
-use rialto_site::{Broker, Node, Setup, Site, eventually, order, rialto, succeeds};
+use rialto_site::{Broker, Node, Setup, Site, eventually, must_say, order, rialto, succeeds};
 
 use crate::operator::{Operator, today};
 use crate::raw::{Raw, enter_packet};
 use crate::recovery::{control_of, holds_order, lose_from, lose_power};
 use crate::replay::{Replay, read_log, replay};
+use crate::snapshots::snapshots_of;
 
 /// Number of orders in a burst. About five bursts fill a segment of the command log.
 const BURST: u32 = 2_000;
@@ -70,7 +71,7 @@ impl Witness {
         let own = site.disk.join("own-snapshots");
         let _ = fs::remove_dir_all(&own);
         fs::create_dir(&own).unwrap();
-        for path in Snapshots::new(&site.logs.join("snapshots")).newest_first().unwrap() {
+        for path in snapshots_of(site) {
             fs::copy(&path, own.join(path.file_name().unwrap())).unwrap();
         }
         succeeds(rialto().args(["log", "replay"]).arg(site.commands()).arg("--snapshot").arg(&own));
@@ -134,25 +135,17 @@ fn days_in(log: &Path) -> usize {
     starts.count()
 }
 
-fn files(site: &Site) -> [PathBuf; 2] {
-    let files = Snapshots::new(&site.logs.join("snapshots")).newest_first().unwrap();
-    files.try_into().unwrap()
-}
-
 #[test]
 fn a_node_removes_segments_that_are_not_needed_and_continues_from_a_snapshot() {
     let mut node = Node::start_with(&setup());
     let mut witness = Witness::new();
     witness.reads_on(&node.site);
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let _alfa = Broker::with_a_bid(&node);
     let mut flood = Flood::login(&node, 0);
     flood.until(&node, &mut witness, |site| first_is_gone(&site.commands()));
     // The events stay, because sessions can replay the day from its beginning.
     assert!(!first_is_gone(&node.site.events()));
-    node.kill9();
-    node.start_again();
+    node.crash_and_restart();
     node.site.await_log("begins with a snapshot");
     Broker::login(&node, "ALFA01").must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
     let books = node.stop_in_order();
@@ -164,7 +157,7 @@ fn a_node_removes_segments_that_are_not_needed_and_continues_from_a_snapshot() {
 
     // With a damaged snapshot the node starts from the previous one; with two damaged snapshots it
     // does not start.
-    let [newest, _] = files(&node.site);
+    let [newest, _] = <[PathBuf; 2]>::try_from(snapshots_of(&node.site)).unwrap();
     let whole = fs::read(&newest).unwrap();
     fs::write(&newest, &whole[..whole.len() / 2]).unwrap();
     node.start_again();
@@ -172,7 +165,7 @@ fn a_node_removes_segments_that_are_not_needed_and_continues_from_a_snapshot() {
     Broker::login(&node, "ALFA01").must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
     assert_eq!(node.stop_in_order(), books);
     witness.agrees_with(&node.site);
-    let left = Snapshots::new(&node.site.logs.join("snapshots")).newest_first().unwrap();
+    let left = snapshots_of(&node.site);
     let wholes: Vec<_> = left.into_iter().map(|path| (fs::read(&path).unwrap(), path)).collect();
     for (bytes, path) in &wholes {
         let mut bytes = bytes.clone();
@@ -181,11 +174,10 @@ fn a_node_removes_segments_that_are_not_needed_and_continues_from_a_snapshot() {
     }
     let said = node.fails_to_start();
     let newest = wholes[0].1.display().to_string();
-    for words in
-        ["were retired", "none in", "its content is damaged", &newest, "restore a snapshot"]
-    {
-        assert!(said.contains(words), "{words} is not in: {said}");
-    }
+    must_say(
+        &said,
+        &["were retired", "none in", "its content is damaged", &newest, "restore a snapshot"],
+    );
     for (bytes, path) in &wholes {
         fs::write(path, bytes).unwrap();
     }
@@ -218,8 +210,7 @@ fn the_events_of_a_day_are_removed_after_the_next_day_has_begun() {
     alfa.must_hear(&["system S", "accepted #1 S 30 ACME 26.00"]);
     let mut flood = Flood::login(&node, 0);
     flood.until(&node, &mut witness, |site| first_is_gone(&site.events()));
-    node.kill9();
-    node.start_again();
+    node.crash_and_restart();
     // Events of the previous day in the first segment are ignored.
     let mut alfa = Broker::login(&node, "ALFA01");
     assert_eq!(alfa.client.session(), today().session(2));
@@ -264,13 +255,10 @@ fn a_node_killed_at_any_time_continues_as_if_it_had_not_been_interrupted() {
 fn after_a_power_loss_a_log_without_its_first_segments_keeps_all_durable_data() {
     let mut node = Node::start_with(&setup());
     let mut witness = Witness::new();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let mut alfa = Broker::with_a_bid(&node);
     let mut flood = Flood::login(&node, 0);
     flood.until(&node, &mut witness, |site| first_is_gone(&site.commands()));
-    alfa.buys(1, "ACME", "23.00");
-    alfa.must_hear(&["accepted #2 B 1 ACME 23.00"]);
+    alfa.bids(1, "ACME", "23.00");
     node.kill9();
     witness.reads_on(&node.site);
     let before = control_of(&node).session;
@@ -283,8 +271,7 @@ fn after_a_power_loss_a_log_without_its_first_segments_keeps_all_durable_data() 
 
     node.start_again();
     node.site.await_log("begins with a snapshot");
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
     alfa.buys(1, "ACME", "22.00");
     let said = alfa.hears();
     assert!(said.starts_with("accepted") && said.ends_with("B 1 ACME 22.00"), "{said}");
@@ -303,10 +290,7 @@ fn days_that_are_not_archived_are_kept() {
     for _ in 0..8 {
         flood.burst();
     }
-    eventually("two snapshots", || {
-        let files = Snapshots::new(&node.site.logs.join("snapshots")).newest_first().unwrap();
-        files.len() == 2
-    });
+    eventually("two snapshots", || snapshots_of(&node.site).len() == 2);
     for _ in 0..4 {
         flood.burst();
         thread::sleep(Duration::from_millis(300));
@@ -327,10 +311,7 @@ fn segments_are_kept_until_the_reporter_has_read_them() {
     for _ in 0..8 {
         flood.burst();
     }
-    eventually("two snapshots", || {
-        let files = Snapshots::new(&node.site.logs.join("snapshots")).newest_first().unwrap();
-        files.len() == 2
-    });
+    eventually("two snapshots", || snapshots_of(&node.site).len() == 2);
     // With its next look at the logs the node counts the events of this burst, and removes nothing.
     let behind = || node.stat("reporter.behind_bytes");
     let before = Reader::open(&node.site.events()).unwrap().committed();

@@ -7,7 +7,7 @@ use std::path::Path;
 use rialto::event_store::{LogKind, Options, Writer};
 use rialto::types::command::{CommandHeader, Tick};
 use rialto::types::{Cause, FrameKind, Line, Nanos, Position, Record as _};
-use rialto_site::{Broker, Node, Setup, eventually};
+use rialto_site::{Broker, Node, Setup, eventually, must_say};
 
 use crate::replay::Replay;
 
@@ -38,9 +38,7 @@ fn retire(directory: &Path, kind: LogKind) {
 #[test]
 fn removed_events_are_derived_again_and_removed_commands_are_reported() {
     let mut node = Node::start_with(&Setup { segment_mib: 1, ..Setup::default() });
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let _alfa = Broker::with_a_bid(&node);
     let books = node.stop_in_order();
     retire(&node.site.events(), LogKind::Events);
     node.start_again();
@@ -54,7 +52,8 @@ fn removed_events_are_derived_again_and_removed_commands_are_reported() {
 
     retire(&node.site.commands(), LogKind::Commands);
     let said = node.fails_to_start();
-    for words in ["begins with sequence", "were retired", "there is none", "restore a snapshot"] {
-        assert!(said.contains(words), "{words} is not in: {said}");
-    }
+    must_say(
+        &said,
+        &["begins with sequence", "were retired", "there is none", "restore a snapshot"],
+    );
 }

@@ -35,8 +35,7 @@ fn a_replay_from_any_message_gives_the_rest_of_the_stream() {
     let restarted = [false, true];
     for restart in restarted {
         if restart {
-            node.kill9();
-            node.start_again();
+            node.crash_and_restart();
         }
         for first in 1..=stream.len() + 1 {
             let mut again = Broker::login_at(&node, "ALFA01", first as u64).unwrap();
@@ -57,8 +56,7 @@ fn a_half_closed_connection_is_closed_at_once_and_its_complete_packets_count() {
     let buy = |number| enter_packet(number, order(Side::Buy, 100, "ACME", "25.00"));
     let part = buy(2)[..10].to_vec();
     for part in [&login_packet(&node, "ALFA01", 0)[..20], b"\0", b""] {
-        let mut raw = Raw::connect(node.site.order_entry);
-        raw.sends(part);
+        let mut raw = Raw::sending(&node, part);
         raw.stream.shutdown(Shutdown::Write).unwrap();
         raw.must_be_closed();
     }
@@ -87,8 +85,7 @@ fn a_login_with_impossible_values_is_refused_without_effect_on_others() {
             Err(error) => panic!("{error}"),
         }
     };
-    let mut bystander = Broker::login(&node, "BETA01");
-    bystander.must_hear(&["system S"]);
+    let mut bystander = Broker::greeted(&node, "BETA01");
     let day = Broker::login(&node, "ALFA01").client.session().to_string();
     assert_eq!(login(alfa, &day, 2), None, "the next message");
     assert_eq!(login(alfa, "", 3), Some(LoginReject::SessionNotAvailable));
@@ -113,10 +110,9 @@ fn a_login_with_impossible_values_is_refused_without_effect_on_others() {
 #[test]
 fn a_refused_login_is_answered_and_the_connection_is_closed() {
     let node = Node::start();
-    let mut raw = Raw::connect(node.site.order_entry);
     let mut login = login_packet(&node, "ALFA01", 1);
     login[9..19].fill(b'X');
-    raw.sends(&login);
+    let mut raw = Raw::sending(&node, &login);
     raw.must_hear(&["login rejected NotAuthorized"]);
     raw.must_be_closed();
 }
@@ -124,14 +120,12 @@ fn a_refused_login_is_answered_and_the_connection_is_closed() {
 #[test]
 fn name_and_secret_ignore_case() {
     let node = Node::start();
-    let mut raw = Raw::connect(node.site.order_entry);
-    raw.sends(&login_packet(&node, "ALFA01", 1).to_ascii_lowercase());
+    let mut raw = Raw::sending(&node, &login_packet(&node, "ALFA01", 1).to_ascii_lowercase());
     // The packet's type is a letter, too, and must be upper case.
     raw.must_be_closed();
     let mut login = login_packet(&node, "ALFA01", 1);
     login[3..19].make_ascii_lowercase();
-    let mut raw = Raw::connect(node.site.order_entry);
-    raw.sends(&login);
+    let mut raw = Raw::sending(&node, &login);
     assert!(raw.hears().unwrap().starts_with("login accepted"));
 }
 
@@ -142,10 +136,8 @@ fn a_heartbeat_before_the_login_and_padding_with_nul_bytes_are_accepted() {
     for byte in login[3..].iter_mut().filter(|byte| **byte == b' ') {
         *byte = 0;
     }
-    let mut raw = Raw::connect(node.site.order_entry);
-    raw.sends(&[&CLIENT_HEARTBEAT[..], &login].concat());
-    assert!(raw.hears().unwrap().starts_with("login accepted"));
-    raw.must_hear(&["system S"]);
+    let mut raw = Raw::sending(&node, &[&CLIENT_HEARTBEAT[..], &login].concat());
+    raw.must_be_greeted();
     node.stop_in_order();
     assert_eq!(node.counter("order_entry", "violations"), 0);
 }
@@ -153,9 +145,7 @@ fn a_heartbeat_before_the_login_and_padding_with_nul_bytes_are_accepted() {
 #[test]
 fn a_newer_login_takes_over_the_session() {
     let node = Node::start();
-    let mut first = Broker::login(&node, "ALFA01");
-    first.buys(100, "ACME", "24.00");
-    first.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let mut first = Broker::with_a_bid(&node);
     let mut second = Broker::login(&node, "ALFA01");
     first.must_be_disconnected();
     second.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
@@ -169,8 +159,7 @@ fn two_clients_that_compete_for_a_port_do_not_disturb_others() {
     /// Time for which a session keeps its port before a newer login can take it over.
     const INTERVAL: Nanos = Nanos::from_millis(250);
     let node = Node::start();
-    let mut beta = Broker::login(&node, "BETA01");
-    beta.must_hear(&["system S"]);
+    let mut beta = Broker::greeted(&node, "BETA01");
     let logins = AtomicU32::new(0);
     let is_over = || logins.load(Ordering::Relaxed) >= LOGINS;
     let quarrel = || {
@@ -205,8 +194,7 @@ fn two_clients_that_compete_for_a_port_do_not_disturb_others() {
     }
     let took_over = begun[..LOGINS as usize].windows(2);
     assert!(took_over.into_iter().all(|pair| pair[1].since(pair[0]) >= INTERVAL), "{begun:?}");
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
     alfa.must_hear_nothing();
 }
 
@@ -256,14 +244,12 @@ fn the_split_of_the_bytes_does_not_matter() {
 #[test]
 fn orders_sent_directly_after_the_login_are_accepted() {
     let node = Node::start();
-    let mut raw = Raw::connect(node.site.order_entry);
     let mut bytes = login_packet(&node, "ALFA01", 1);
     for number in 1..=200 {
         bytes.extend(enter_packet(number, order(Side::Buy, 1, "ACME", "24.00")));
     }
-    raw.sends(&bytes);
-    assert!(raw.hears().unwrap().starts_with("login accepted"));
-    raw.must_hear(&["system S"]);
+    let mut raw = Raw::sending(&node, &bytes);
+    raw.must_be_greeted();
     for number in 1..=200 {
         raw.must_hear(&[&format!("accepted #{number} B 1 ACME 24.00")]);
     }
@@ -272,17 +258,15 @@ fn orders_sent_directly_after_the_login_are_accepted() {
 #[test]
 fn orders_sent_before_the_connection_is_closed_are_accepted() {
     let node = Node::start();
-    let mut raw = Raw::connect(node.site.order_entry);
     let mut bytes = login_packet(&node, "ALFA01", 1);
     for number in 1..=200 {
         bytes.extend(enter_packet(number, order(Side::Buy, 1, "ACME", "24.00")));
     }
-    raw.sends(&bytes);
+    let mut raw = Raw::sending(&node, &bytes);
     raw.stream.shutdown(Shutdown::Write).unwrap();
     // Some answers may be missing, because the exchange does not wait for a client that closes.
     while raw.hears().is_some() {}
-    let mut again = Broker::login(&node, "ALFA01");
-    again.must_hear(&["system S"]);
+    let mut again = Broker::greeted(&node, "ALFA01");
     for number in 1..=200 {
         again.must_hear(&[&format!("accepted #{number} B 1 ACME 24.00")]);
     }
@@ -295,8 +279,7 @@ fn a_logout_closes_the_connection_and_the_port_can_log_in_again() {
     raw.must_hear(&["system S"]);
     raw.sends(&LOGOUT_REQUEST);
     raw.must_be_closed();
-    let mut again = Broker::login(&node, "ALFA01");
-    again.must_hear(&["system S"]);
+    let mut again = Broker::greeted(&node, "ALFA01");
     again.must_hear_nothing();
 }
 
@@ -317,16 +300,9 @@ fn a_client_that_is_silent_for_the_timeout_of_its_login_is_disconnected() {
     let mut other = Broker::login(&node, "ALFA01");
     let Credentials { name, secret } = node.site.credentials("BETA01");
     let (session, heartbeat_timeout_ms) = (SessionId::BLANK, Some(2_000));
-    let mut raw = Raw::connect(node.site.order_entry);
-    raw.sends(&login_bytes(&LoginRequest {
-        name,
-        secret,
-        session,
-        sequence: 1,
-        heartbeat_timeout_ms,
-    }));
-    assert!(raw.hears().unwrap().starts_with("login accepted"));
-    raw.must_hear(&["system S"]);
+    let request = LoginRequest { name, secret, session, sequence: 1, heartbeat_timeout_ms };
+    let mut raw = Raw::sending(&node, &login_bytes(&request));
+    raw.must_be_greeted();
     raw.must_be_closed();
     // The default timeout of the older session has not ended.
     other.must_hear(&["system S"]);
@@ -340,9 +316,8 @@ fn a_reader_that_stops_gets_everything_later_and_delays_nobody() {
     // More messages than the kernel buffers for a connection, which is 4 MiB here.
     const ORDERS: u32 = 100_000;
     let mut node = Node::start();
-    let mut beta = Broker::login(&node, "BETA01");
-    beta.sells(1, "ACME", "30.00");
-    beta.must_hear(&["system S", "accepted #1 S 1 ACME 30.00"]);
+    let mut beta = Broker::greeted(&node, "BETA01");
+    beta.offers(1, "ACME", "30.00");
     let mut slow = Raw::with_small_buffer(node.site.order_entry);
     slow.sends(&login_packet(&node, "ALFA01", 1));
     for number in 1..=ORDERS {
@@ -357,8 +332,7 @@ fn a_reader_that_stops_gets_everything_later_and_delays_nobody() {
     beta.must_hear(&["executed #1 1 30.00 A"]);
 
     slow.widens_its_buffer();
-    assert!(slow.hears().unwrap().starts_with("login accepted"));
-    slow.must_hear(&["system S"]);
+    slow.must_be_greeted();
     for number in 1..=ORDERS {
         let heard = slow.hears();
         let due = format!("accepted #{number} B 1 ACME 0.01 dead");
@@ -385,8 +359,7 @@ mod long {
     #[test]
     fn the_default_timeouts_end_silent_connections_but_not_a_client_that_sends_heartbeats() {
         let node = Node::start();
-        let mut alive = Broker::login(&node, "ALFA02");
-        alive.must_hear(&["system S"]);
+        let mut alive = Broker::greeted(&node, "ALFA02");
         let mut never_logs_in = Raw::connect(node.site.order_entry);
         let mut logs_in = Raw::login(&node, "ALFA01", 0);
         eventually("both connections time out", || {

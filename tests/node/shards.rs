@@ -3,11 +3,11 @@
 
 use rialto::types::{Quantity, Side, Symbol};
 use rialto::wire::ouch42;
-use rialto_site::{Broker, Node, Setup, Site, eventually, fails, order, price, rialto};
+use rialto_site::{Broker, Node, Setup, Site, eventually, fails, must_say, order, price, rialto};
 use zerocopy::IntoBytes as _;
 
 use crate::raw::{Raw, enter_packet, login_packet, unsequenced};
-use crate::replay::{Replay, port_stream, read_log};
+use crate::replay::{port_stream, read_log, stop_and_replay};
 
 const SHARDS: usize = 3;
 /// Each shard on its own thread, or all agents on one thread.
@@ -92,8 +92,7 @@ fn sessions_on_different_shards_trade_and_a_drop_copy_on_a_third_one_follows() {
         };
         assert!(shown("order_entry.logins", "3") && shown("order_entry.1.logins", "1"), "{said}");
 
-        let books = node.stop_in_order();
-        assert_eq!(Replay::equal_to_event_log(&node.site).books(), books);
+        stop_and_replay(&mut node);
     }
 }
 
@@ -117,8 +116,7 @@ fn a_newer_login_on_any_shard_takes_over_and_can_read_from_any_message() {
         session = newer;
     }
     // Logins can also continue from a later message, and after a restart.
-    node.kill9();
-    node.start_again();
+    node.crash_and_restart();
     for host in hosts {
         let mut again = login_from(&node, host, "ALFA01", 5);
         again.must_hear(&told[4..].iter().map(String::as_str).collect::<Vec<_>>());
@@ -229,7 +227,7 @@ fn blocked_hosts_are_blocked_on_every_shard() {
     for host in hosts {
         Raw::connect_from(host, node.site.order_entry).must_be_closed();
     }
-    Broker::login(&node, "BETA02").must_hear(&["system S"]);
+    Broker::greeted(&node, "BETA02");
 }
 
 #[test]
@@ -238,6 +236,5 @@ fn a_node_does_not_share_the_address_of_another_node() {
     let other = Site::new(&setup());
     let theirs = node.site.order_entry;
     other.configure(&format!("order_entry.listen = '{theirs}'"));
-    let said = fails(&mut other.command());
-    assert!(said.contains(&format!("cannot listen on {theirs}")), "{said}");
+    must_say(&fails(&mut other.command()), &[&format!("cannot listen on {theirs}")]);
 }

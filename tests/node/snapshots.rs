@@ -11,9 +11,9 @@ use std::thread;
 
 use rialto::engine::FrameList;
 use rialto::event_store::{Frame, Reader, SnapshotMark, Snapshots};
-use rialto_site::{Broker, Node, SOON, Setup, Site, Small, eventually, rialto, signal};
+use rialto_site::{Broker, Node, SOON, Setup, Site, Small, eventually, rialto, signal, wait_for};
 
-use crate::replay::{Replay, new_engine, read_log};
+use crate::replay::{Replay, new_engine, read_log, stop_and_replay};
 
 /// Stores a snapshot of a stopped node, taken `before_end` frames before the end of its log.
 fn take_snapshot(site: &Site, before_end: usize) -> PathBuf {
@@ -37,9 +37,7 @@ fn take_snapshot(site: &Site, before_end: usize) -> PathBuf {
 #[test]
 fn a_node_started_from_a_snapshot_equals_one_that_applied_every_command() {
     let mut node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let _alfa = Broker::with_a_bid(&node);
     node.stop_in_order();
     let older = take_snapshot(&node.site, 2);
     let newest = take_snapshot(&node.site, 0);
@@ -47,16 +45,14 @@ fn a_node_started_from_a_snapshot_equals_one_that_applied_every_command() {
 
     node.start_again();
     node.site.await_log("begins with a snapshot");
-    let mut beta = Broker::login(&node, "BETA01");
+    let mut beta = Broker::greeted(&node, "BETA01");
     beta.sells(30, "ACME", "24.00");
-    beta.must_hear(&["system S", "accepted #1 S 30 ACME 24.00", "executed #1 30 24.00 R"]);
-    node.kill9();
-    node.start_again();
+    beta.must_hear(&["accepted #1 S 30 ACME 24.00", "executed #1 30 24.00 R"]);
+    node.crash_and_restart();
     let mut beta = Broker::login(&node, "BETA01");
     let said = ["system S", "accepted #1 S 30 ACME 24.00", "executed #1 30 24.00 R"];
     beta.must_hear(&said);
-    let books = node.stop_in_order();
-    assert_eq!(Replay::equal_to_event_log(&node.site).books(), books);
+    let books = stop_and_replay(&mut node).books();
 
     // Each snapshot is damaged in another way.
     fs::write(&newest, b"RLSNAPS1").unwrap();
@@ -107,14 +103,19 @@ fn shadow_pid(site: &Site) -> String {
     rest.lines().next().unwrap().trim().to_owned()
 }
 
-fn is_running(pid: &str) -> bool {
+pub(crate) fn is_running(pid: &str) -> bool {
     // A zombie process no longer runs, although it still has an entry in `/proc`.
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     stat.rsplit_once(") ").is_some_and(|(_, fields)| !fields.starts_with('Z'))
 }
 
+/// The snapshots of a node, the newest first.
+pub(crate) fn snapshots_of(site: &Site) -> Vec<PathBuf> {
+    Snapshots::new(&site.logs.join("snapshots")).newest_first().unwrap()
+}
+
 fn newest(site: &Site) -> Option<PathBuf> {
-    Snapshots::new(&site.logs.join("snapshots")).newest_first().unwrap().into_iter().next()
+    snapshots_of(site).into_iter().next()
 }
 
 fn sequence_of(snapshot: &Path) -> u64 {
@@ -123,20 +124,14 @@ fn sequence_of(snapshot: &Path) -> u64 {
 
 /// Waits for a snapshot of a later command than `after`. Returns its command.
 fn await_snapshot(site: &Site, after: u64) -> u64 {
-    let mut found = 0;
-    eventually("a snapshot", || {
-        found = newest(site).map_or(0, |path| sequence_of(&path));
-        found > after
-    });
-    found
+    wait_for("a snapshot", || newest(site).map(|path| sequence_of(&path)).filter(|at| *at > after))
 }
 
 #[test]
 fn a_killed_node_starts_from_the_snapshot_of_its_shadow_engine() {
     let mut node = Node::start_with(&Setup { snapshot_every: 20, ..Setup::default() });
-    let (mut alfa, mut beta) = (Broker::login(&node, "ALFA01"), Broker::login(&node, "BETA01"));
-    alfa.must_hear(&["system S"]);
-    beta.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
+    let mut beta = Broker::greeted(&node, "BETA01");
     let first = await_snapshot(&node.site, 0);
     trade(&mut alfa, &mut beta, 30);
     alfa.buys(700, "GLOBX", "110.00");
@@ -148,9 +143,8 @@ fn a_killed_node_starts_from_the_snapshot_of_its_shadow_engine() {
 
     node.start_again();
     node.site.await_log("begins with a snapshot");
-    let (mut alfa, mut beta) = (Broker::login(&node, "ALFA02"), Broker::login(&node, "BETA02"));
-    alfa.must_hear(&["system S"]);
-    beta.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(&node, "ALFA02");
+    let mut beta = Broker::greeted(&node, "BETA02");
     trade(&mut alfa, &mut beta, 5);
     node.site.await_log_times("started the shadow engine", 2);
     let shadow = shadow_pid(&node.site);
@@ -182,9 +176,8 @@ fn a_killed_node_starts_from_the_snapshot_of_its_shadow_engine() {
 #[test]
 fn a_shadow_engine_killed_while_writing_leaves_no_invalid_snapshot_and_is_restarted() {
     let mut node = Node::start_with(&Setup { snapshot_every: 200, ..Setup::default() });
-    let (mut alfa, mut beta) = (Broker::login(&node, "ALFA01"), Broker::login(&node, "BETA01"));
-    alfa.must_hear(&["system S"]);
-    beta.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
+    let mut beta = Broker::greeted(&node, "BETA01");
     // The snapshot must be larger than a pipe's capacity.
     for _ in 0..RESTING {
         alfa.buys(1, "GLOBX", "110.00");
@@ -231,9 +224,8 @@ fn a_shadow_engine_killed_while_writing_leaves_no_invalid_snapshot_and_is_restar
 #[test]
 fn a_stopped_shadow_engine_delays_no_order_and_continues_later() {
     let mut node = Node::start_with(&Setup { snapshot_every: 20, ..Setup::default() });
-    let (mut alfa, mut beta) = (Broker::login(&node, "ALFA01"), Broker::login(&node, "BETA01"));
-    alfa.must_hear(&["system S"]);
-    beta.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
+    let mut beta = Broker::greeted(&node, "BETA01");
     await_snapshot(&node.site, 0);
     let shadow = shadow_pid(&node.site);
     signal(shadow.parse().unwrap(), "STOP");
@@ -243,8 +235,7 @@ fn a_stopped_shadow_engine_delays_no_order_and_continues_later() {
     // A snapshot that includes the trades made meanwhile.
     await_snapshot(&node.site, last.max(300));
     assert_eq!(shadow_pid(&node.site), shadow);
-    let books = node.stop_in_order();
-    assert_eq!(Replay::equal_to_event_log(&node.site).books(), books);
+    stop_and_replay(&mut node);
 }
 
 #[test]
@@ -252,9 +243,8 @@ fn a_node_without_room_for_snapshots_trades_and_starts_from_its_log() {
     // There is room for the first snapshot, but not for one with many orders.
     let small = Some(Small::Snapshots { kib: 96 });
     let mut node = Node::start_with(&Setup { snapshot_every: 200, small, ..Setup::default() });
-    let (mut alfa, mut beta) = (Broker::login(&node, "ALFA01"), Broker::login(&node, "BETA01"));
-    alfa.must_hear(&["system S"]);
-    beta.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
+    let mut beta = Broker::greeted(&node, "BETA01");
     trade_until(&node, "snapshot of command ", 1, (&mut alfa, &mut beta));
     for _ in 0..RESTING {
         alfa.buys(1, "GLOBX", "110.00");

@@ -10,18 +10,15 @@ use rialto::event_store::{LogKind, Options, Writer};
 use rialto::types::command::{CommandHeader, TermStart};
 use rialto::types::event::Event;
 use rialto::types::{Cause, FrameKind, Nanos, Record as _, Side};
-use rialto_site::{Broker, Node, Setup, Site, Small, fails, order, rialto};
+use rialto_site::{Broker, Node, Setup, Site, Small, fails, must_say, order, rialto};
 
 use crate::raw::{Raw, enter_packet};
-use crate::replay::read_log;
+use crate::replay::{read_log, stop_and_replay};
 
 /// Checks that the command fails with all these words in its error, and leaves no files.
 #[track_caller]
 fn fails_before_anything_starts(site: &Site, command: &mut Command, words: &[&str]) {
-    let said = fails(command);
-    for word in words {
-        assert!(said.contains(word), "{word:?} is not in: {said}");
-    }
+    must_say(&fails(command), words);
     assert!(!site.logs.exists() && !site.disk.join("control").exists());
     assert!(!site.secrets().exists());
 }
@@ -80,9 +77,7 @@ fn an_empty_log_requires_a_market() {
     let site = Site::new(&Setup::default());
     let mut without_market = rialto();
     without_market.arg("run").arg("--config").arg(site.config());
-    let said = fails(&mut without_market);
-    assert!(said.contains("--market FILE"), "{said}");
-    assert!(said.contains(&site.logs.display().to_string()), "{said}");
+    must_say(&fails(&mut without_market), &["--market FILE", &site.logs.display().to_string()]);
     // The failed start leaves no log: repeating it fails in the same way, and a start with a market
     // succeeds.
     assert!(fails(&mut without_market).contains("--market FILE"));
@@ -120,7 +115,7 @@ fn a_service_starts_again_with_the_arguments_of_its_first_start() {
     let arguments = arguments.each_ref().map(String::as_str);
     node.start_again_with(&arguments);
     assert_eq!(fs::read(node.site.secrets()).unwrap(), secrets);
-    Broker::login(&node, "ALFA01").must_hear(&["system S"]);
+    Broker::greeted(&node, "ALFA01");
     node.stop_in_order();
     assert!(!node.site.log_text().contains("the market file differs"));
 
@@ -137,7 +132,7 @@ fn a_service_starts_again_with_the_arguments_of_its_first_start() {
     fs::write(node.site.market(), "[[firm").unwrap();
     node.start_again_with(&arguments);
     node.site.await_log("the market file is invalid and ignored");
-    Broker::login(&node, "ALFA01").must_hear(&["system S"]);
+    Broker::greeted(&node, "ALFA01");
 }
 
 #[test]
@@ -150,8 +145,7 @@ fn a_secrets_file_is_never_overwritten_and_a_failed_start_leaves_none() {
         command
     };
     fs::write(site.secrets(), "theirs").unwrap();
-    let said = fails(&mut start());
-    assert!(said.contains("is never overwritten"), "{said}");
+    must_say(&fails(&mut start()), &["is never overwritten"]);
     assert_eq!(fs::read_to_string(site.secrets()).unwrap(), "theirs");
     fs::remove_file(site.secrets()).unwrap();
 
@@ -161,13 +155,12 @@ fn a_secrets_file_is_never_overwritten_and_a_failed_start_leaves_none() {
     };
     let before = files();
     let taken = std::net::TcpListener::bind(site.admin).unwrap();
-    let said = fails(&mut start());
-    assert!(said.contains("administration"), "{said}");
+    must_say(&fails(&mut start()), &["administration"]);
     assert_eq!(files(), before, "the failed start left a secrets file");
     drop(taken);
     // The same start succeeds when the address is free.
     let node = Node::start_at(site);
-    Broker::login(&node, "ALFA01").must_hear(&["system S"]);
+    Broker::greeted(&node, "ALFA01");
 }
 
 #[test]
@@ -198,23 +191,26 @@ fn a_node_is_ready_only_when_all_of_a_large_market_is_defined() {
         .skip(begun)
         .filter(|(_, record)| matches!(Event::parse(record), Ok(Event::AccountDefined(_))));
     assert!(defined.count() >= ACCOUNTS as usize);
-    Broker::login(&node, "LAST01").must_hear(&["system S"]);
+    Broker::greeted(&node, "LAST01");
 }
 
 #[test]
 fn a_second_node_on_the_same_log_is_refused() {
     let node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
     let said = fails(&mut node.site.command());
-    assert!(said.contains(&node.site.disk.join("control").display().to_string()), "{said}");
-    assert!(said.contains("another node has its control file here"), "{said}");
+    must_say(
+        &said,
+        &[
+            &node.site.disk.join("control").display().to_string(),
+            "another node has its control file here",
+        ],
+    );
     // A node with other addresses but the same log is refused, too.
     let other = Site::new(&Setup::default());
     other.configure(&format!("logs.directory = '{}'", node.site.logs.display()));
-    let mut command = rialto();
-    let said = fails(command.arg("run").arg("--config").arg(other.config()));
-    assert!(said.contains("another process has this log open"), "{said}");
+    let said = fails(rialto().arg("run").arg("--config").arg(other.config()));
+    must_say(&said, &["another process has this log open"]);
     // The first node is not affected.
     alfa.must_hear_nothing();
 }
@@ -224,8 +220,7 @@ fn an_address_in_use_is_named() {
     let site = Site::new(&Setup::default());
     for (address, what) in [(site.order_entry, "order entry"), (site.admin, "administration")] {
         let _taken = std::net::TcpListener::bind(address).unwrap();
-        let said = fails(&mut site.command());
-        assert!(said.contains(what) && said.contains(&address.to_string()), "{said}");
+        must_say(&fails(&mut site.command()), &[what, &address.to_string()]);
         fs::remove_dir_all(&site.logs).unwrap();
     }
 }
@@ -236,8 +231,7 @@ fn a_file_system_too_small_for_the_logs_is_reported_with_the_size_needed() {
     for mib in [1, 6, 10] {
         let site = Site::new(&Setup { small: Some(Small::Logs { mib }), ..Setup::default() });
         let said = fails(&mut site.command());
-        assert!(said.contains(&site.logs.display().to_string()), "{said}");
-        assert!(said.contains("16777216 bytes needed") && said.contains("make room"), "{said}");
+        must_say(&said, &[&site.logs.display().to_string(), "16777216 bytes needed", "make room"]);
         assert!(!site.disk.join("control").exists(), "the refused start created control files");
     }
 }
@@ -283,10 +277,9 @@ fn a_log_that_ends_within_the_markets_definition_is_refused() {
     drop(log);
     let mut with_market = node.site.command();
     let said = fails(with_market.arg("--market").arg(node.site.market()));
-    assert!(said.contains("ends before its first day"), "{said}");
+    must_say(&said, &["ends before its first day"]);
     let said = fails(rialto().arg("run").arg("--config").arg(node.site.config()));
-    assert!(said.contains("ends before its first day"), "{said}");
-    assert!(said.contains(&node.site.logs.display().to_string()), "{said}");
+    must_say(&said, &["ends before its first day", &node.site.logs.display().to_string()]);
 }
 
 #[test]
@@ -296,16 +289,13 @@ fn a_missing_cluster_key_is_named() {
     let key = node.site.disk.join("control/cluster.key");
     fs::remove_file(&key).unwrap();
     let said = fails(&mut node.site.command());
-    assert!(said.contains(&key.display().to_string()), "{said}");
-    assert!(said.contains("No such file") && said.contains("copy it from the node"), "{said}");
+    must_say(&said, &[&key.display().to_string(), "No such file", "copy it from the node"]);
 }
 
 #[test]
 fn a_damaged_command_log_is_refused_and_not_changed() {
     let mut node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let _alfa = Broker::with_a_bid(&node);
     node.stop_in_order();
     let damage = |segment: &Path| {
         let whole = fs::read(segment).unwrap();
@@ -318,9 +308,8 @@ fn a_damaged_command_log_is_refused_and_not_changed() {
     let commands = node.site.commands().join("00000000.seg");
     let whole = damage(&commands);
     let damaged = first_mib(&commands);
-    let mut start = rialto();
-    let said = fails(start.arg("run").arg("--config").arg(node.site.config()));
-    assert!(said.contains(&node.site.commands().display().to_string()), "{said}");
+    let said = fails(rialto().arg("run").arg("--config").arg(node.site.config()));
+    must_say(&said, &[&node.site.commands().display().to_string()]);
     assert_eq!(first_mib(&commands), damaged, "the refused start changed the log");
     fs::write(&commands, &whole).unwrap();
 
@@ -337,17 +326,14 @@ fn first_mib(path: &Path) -> Vec<u8> {
 #[test]
 fn the_limits_at_the_beginning_of_a_log_override_the_configuration() {
     let mut node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    let _alfa = Broker::with_a_bid(&node);
     node.stop_in_order();
     node.site.configure(
         "capacity.orders = 2048\nlogs = { command_segment_mib = 2, event_segment_mib = 8 }",
     );
     node.start_again();
     Broker::login(&node, "ALFA01").must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
-    node.stop_in_order();
-    crate::replay::Replay::equal_to_event_log(&node.site);
+    stop_and_replay(&mut node);
 }
 
 #[cfg(feature = "dpdk")]

@@ -10,13 +10,13 @@ use std::thread;
 
 use rialto::types::Side;
 use rialto::wire::soup::{self, LOGOUT_REQUEST, Packet};
-use rialto_site::{Broker, Node, Setup, Site, eventually, fails, installed, order};
+use rialto_site::{Broker, Node, Setup, Site, eventually, fails, installed, must_say, order};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
 use crate::raw::{Raw, enter_packet, login_packet};
-use crate::replay::Replay;
+use crate::replay::stop_and_replay;
 
 const CERTIFICATE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/tls/certificate.pem");
 const PLACEMENT: &str = r#"
@@ -56,8 +56,7 @@ fn sell(number: u32) -> Vec<u8> {
 #[test]
 fn tls_sessions_trade_with_others_and_continue_after_a_restart() {
     let mut node = Node::start_with(&setup());
-    let mut beta = Broker::login(&node, "BETA01");
-    beta.must_hear(&["system S"]);
+    let mut beta = Broker::greeted(&node, "BETA01");
     let mut alfa = login(&node, "ALFA01", 1);
     alfa.sends(&sell(1));
     let told = ["system S", "accepted #1 S 100 ACME 25.00"];
@@ -80,8 +79,7 @@ fn tls_sessions_trade_with_others_and_continue_after_a_restart() {
     alfa.sends(&LOGOUT_REQUEST);
     assert_eq!(alfa.hears(), None);
 
-    node.kill9();
-    node.start_again();
+    node.crash_and_restart();
     let mut again = login(&node, "ALFA01", 1);
     again.must_hear(&[told[0], told[1], executed]);
     drop((again, copy));
@@ -89,8 +87,7 @@ fn tls_sessions_trade_with_others_and_continue_after_a_restart() {
     eventually("a connection", || node.stat("order_entry_tls.tls.established") == 1);
     eventually("its end", || node.stat("order_entry_tls.tls.connections") == 0);
     eventually("a login", || node.stat("order_entry_tls.logins") == 1);
-    let books = node.stop_in_order();
-    assert_eq!(Replay::equal_to_event_log(&node.site).books(), books);
+    stop_and_replay(&mut node);
 }
 
 #[test]
@@ -203,6 +200,5 @@ fn openssls_client_can_log_in() {
 fn a_node_without_a_valid_tls_key_does_not_start() {
     let site = Site::new(&setup());
     site.configure(&format!("order_entry.tls.key = '{CERTIFICATE}'"));
-    let said = fails(&mut site.command());
-    assert!(said.contains("certificate.pem: cannot read a PEM private key"), "{said}");
+    must_say(&fails(&mut site.command()), &["certificate.pem: cannot read a PEM private key"]);
 }

@@ -9,7 +9,8 @@ use rialto::client::Credentials;
 use rialto::config::secrets::PortSecrets;
 use rialto::types::{PortName, SessionId};
 use rialto_site::{
-    Broker, Logs, Node, Running, Scratch, Setup, Site, eventually, rialto, run, succeeds,
+    Broker, Logs, Node, Outcome as _, Running, Scratch, Setup, Site, eventually, must_say, rialto,
+    run, succeeds,
 };
 use serde_json::Value;
 
@@ -32,12 +33,11 @@ fn await_counter(node: &Node, name: &str, expected: u64) {
 
 /// Sells 100 ACME at 25.00, of which another firm buys 40.
 pub(crate) fn trade(node: &Node) {
-    let mut alfa = Broker::login(node, "ALFA01");
-    let mut beta = Broker::login(node, "BETA01");
-    alfa.sells(100, "ACME", "25.00");
-    alfa.must_hear(&["system S", "accepted #1 S 100 ACME 25.00"]);
+    let mut alfa = Broker::greeted(node, "ALFA01");
+    let mut beta = Broker::greeted(node, "BETA01");
+    alfa.offers(100, "ACME", "25.00");
     beta.buys(40, "ACME", "25.00");
-    beta.must_hear(&["system S", "accepted #1 B 40 ACME 25.00", "executed #1 40 25.00 R"]);
+    beta.must_hear(&["accepted #1 B 40 ACME 25.00", "executed #1 40 25.00 R"]);
     alfa.must_hear(&["executed #1 40 25.00 A"]);
 }
 
@@ -103,8 +103,8 @@ fn counters_can_be_watched_with_their_rates() {
 #[test]
 fn without_a_node_there_are_no_counters() {
     let directory = Scratch::on_disk();
-    let (done, said) = run(rialto().arg("stat").arg(&*directory));
-    assert!(!done && said.contains("no counters here; give the logs directory"), "{said}");
+    run(rialto().arg("stat").arg(&*directory))
+        .must_fail_with("no counters here; give the logs directory");
 }
 
 #[test]
@@ -122,9 +122,7 @@ fn logs_can_be_verified_while_the_node_runs_and_after_it_stopped() {
     let said = succeeds(rialto().args(["log", "verify"]).arg(&log));
     assert!(said.starts_with("sound: ") && !said.contains("in use"), "{said}");
     let text = succeeds(rialto().args(["log", "info"]).arg(&log));
-    for words in ["commands, not in use", "2 of 4 MiB", "00000001.seg: blank", "1 to 1\n"] {
-        assert!(text.contains(words), "{words:?} is not in: {text}");
-    }
+    must_say(&text, &["commands, not in use", "2 of 4 MiB", "00000001.seg: blank", "1 to 1\n"]);
 
     // Flip a bit in the payload of the first frame.
     let segment =
@@ -177,8 +175,8 @@ fn verify_needs_the_control_file_to_detect_the_loss_of_durable_commands() {
     assert!(info["durable"].as_u64().unwrap() <= info["end"].as_u64().unwrap());
     let mut info = rialto();
     info.args(["log", "info"]).arg(node.site.events());
-    let (done, said) = run(info.arg("--control").arg(node.site.disk.join("control/control")));
-    assert!(!done && said.contains("not a command log"), "{said}");
+    run(info.arg("--control").arg(node.site.disk.join("control/control")))
+        .must_fail_with("not a command log");
 }
 
 #[test]
@@ -298,8 +296,7 @@ fn a_market_file_is_planned_and_applied_while_the_exchange_trades() {
     assert_eq!(succeeds(&mut market(&node, "plan", &wider)), "nothing to change\n");
     node.start_again();
     assert_eq!(succeeds(&mut market(&node, "plan", &wider)), "nothing to change\n");
-    let (done, said) = run(&mut market(&node, "plan", &same));
-    assert!(done, "{said}");
+    let said = run(&mut market(&node, "plan", &same)).must_succeed();
     assert_eq!(
         said,
         "~ account 1001: suspended -> approved\n  \
@@ -312,8 +309,7 @@ fn a_market_file_is_planned_and_applied_while_the_exchange_trades() {
          1 change; 6 definitions that the file does not mention are kept\n"
     );
     node.stop_in_order();
-    let (done, said) = run(&mut market(&node, "apply", &same));
-    assert!(!done && said.contains("cannot connect"), "{said}");
+    run(&mut market(&node, "apply", &same)).must_fail_with("cannot connect");
 }
 
 #[test]
@@ -321,9 +317,8 @@ fn secrets_of_new_ports_are_shown_once_and_overwrite_no_file() {
     let node = Node::start();
     let wider = wider_market(&node);
     let before = fs::read(node.site.secrets()).unwrap();
-    let (done, said) =
-        run(market(&node, "apply", &wider).arg("--new-secrets").arg(node.site.secrets()));
-    assert!(!done && said.contains("is never overwritten"), "{said}");
+    run(market(&node, "apply", &wider).arg("--new-secrets").arg(node.site.secrets()))
+        .must_fail_with("is never overwritten");
     assert_eq!(fs::read(node.site.secrets()).unwrap(), before);
     let said = succeeds(&mut market(&node, "apply", &wider));
     let secret = said.lines().find_map(|line| line.strip_prefix("port GAMA01 secret ")).unwrap();
@@ -343,13 +338,9 @@ fn changes_that_are_not_allowed_are_refused_before_any_change_is_made() {
     let path = node.site.disk.join("other.toml");
     fs::write(&path, other).unwrap();
     for what in ["plan", "apply"] {
-        let (done, said) = run(&mut market(&node, what, &path));
-        assert!(!done);
-        for words in [
-            "currency[0].cash_decimals = 6: is 4 in the log, and cannot be changed",
-            "instrument[0].price_decimals = 3: is 4 in the log, and cannot be changed",
-        ] {
-            assert!(said.contains(words), "{said}");
+        let said = run(&mut market(&node, what, &path)).must_fail_with("cannot be changed");
+        for change in ["currency[0].cash_decimals = 6", "instrument[0].price_decimals = 3"] {
+            must_say(&said, &[&format!("{change}: is 4 in the log, and cannot be changed")]);
         }
     }
     let same = node.site.market();

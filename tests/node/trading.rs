@@ -7,15 +7,11 @@ use rialto_site::{Broker, Node, PLACEMENTS, Setup, eventually, immediate, order}
 #[test]
 fn both_sides_of_a_trade_are_informed() {
     let mut node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    let mut beta = Broker::login(&node, "BETA01");
-    alfa.must_hear(&["system S"]);
-    beta.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
+    let mut beta = Broker::greeted(&node, "BETA01");
 
-    alfa.sells(100, "ACME", "25.00");
-    alfa.must_hear(&["accepted #1 S 100 ACME 25.00"]);
-    beta.buys(60, "ACME", "25.10");
-    beta.must_hear(&["accepted #1 B 60 ACME 25.10"]);
+    alfa.offers(100, "ACME", "25.00");
+    beta.bids(60, "ACME", "25.10");
     let (resting, incoming) = (alfa.hears_bytes(), beta.hears_bytes());
     let (Ok(Outbound::Executed(resting, _)), Ok(Outbound::Executed(incoming, _))) =
         (Outbound::parse(&resting), Outbound::parse(&incoming))
@@ -108,10 +104,9 @@ fn a_replaced_order_trades_under_its_new_number_after_the_others() {
 #[test]
 fn an_immediate_order_trades_what_it_can_and_never_rests() {
     let mut node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
+    let mut alfa = Broker::greeted(&node, "ALFA01");
     let mut beta = Broker::login(&node, "BETA01");
-    alfa.sells(100, "ACME", "25.00");
-    alfa.must_hear(&["system S", "accepted #1 S 100 ACME 25.00"]);
+    alfa.offers(100, "ACME", "25.00");
     beta.enters(immediate(order(Side::Buy, 150, "ACME", "25.00")));
     beta.enters(immediate(order(Side::Buy, 10, "ACME", "25.00")));
     beta.must_hear(&[
@@ -129,10 +124,9 @@ fn an_immediate_order_trades_what_it_can_and_never_rests() {
 #[test]
 fn an_order_is_reduced_and_canceled() {
     let mut node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
+    let mut alfa = Broker::greeted(&node, "ALFA01");
     let mut beta = Broker::login(&node, "BETA01");
-    alfa.buys(100, "GLOBX", "112.50");
-    alfa.must_hear(&["system S", "accepted #1 B 100 GLOBX 112.50"]);
+    alfa.bids(100, "GLOBX", "112.50");
     beta.sells(30, "GLOBX", "112.50");
     alfa.must_hear(&["executed #1 30 112.50 A"]);
     // Reduce to 80 shares, of which 30 are executed.
@@ -146,10 +140,9 @@ fn an_order_is_reduced_and_canceled() {
 #[test]
 fn unnecessary_cancels_get_no_answer() {
     let node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
+    let mut alfa = Broker::greeted(&node, "ALFA01");
     let mut other = Broker::login(&node, "ALFA02");
-    alfa.buys(100, "ACME", "24.00");
-    alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+    alfa.bids(100, "ACME", "24.00");
     alfa.cancels(7, 0); // an unknown order
     alfa.cancels(1, 100); // removes no shares
     alfa.cancels(1, 200); // more shares than the order has
@@ -166,8 +159,7 @@ fn unnecessary_cancels_get_no_answer() {
 #[test]
 fn an_invalid_order_is_rejected_with_a_reason_and_uses_its_number() {
     let node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
     let good = order(Side::Buy, 100, "ACME", "25.00");
     let broken = [
         (0x17, order(Side::Buy, 100, "NOSUCH", "25.00")),
@@ -197,8 +189,7 @@ fn an_invalid_order_is_rejected_with_a_reason_and_uses_its_number() {
 #[test]
 fn a_number_that_is_not_higher_than_the_last_one_gets_no_answer() {
     let node = Node::start();
-    let mut alfa = Broker::login(&node, "ALFA01");
-    alfa.must_hear(&["system S"]);
+    let mut alfa = Broker::greeted(&node, "ALFA01");
     let buy = order(Side::Buy, 100, "ACME", "24.00");
     alfa.enters_as(5, buy);
     alfa.must_hear(&["accepted #5 B 100 ACME 24.00"]);
@@ -237,8 +228,7 @@ fn each_instrument_has_its_own_book() {
 fn the_latency_of_orders_is_measured_by_stage() {
     for placement in PLACEMENTS {
         let mut node = Node::start_with(&Setup { placement, ..Setup::default() });
-        let mut alfa = Broker::login(&node, "ALFA01");
-        alfa.must_hear(&["system S"]);
+        let mut alfa = Broker::greeted(&node, "ALFA01");
         eventually("orders are traced", || {
             let number = alfa.buys(100, "ACME", "24.00");
             let accepted = format!("accepted #{number} B 100 ACME 24.00");

@@ -8,15 +8,16 @@ use std::time::{Duration, Instant};
 
 use rialto::client::{ClientError, Incoming};
 use rialto::types::{SessionId, Side};
-use rialto::wire::ouch::{ENTER_BYTES_MAX, Enter, Options};
 use rialto::wire::ufo::{
     CLIENT_HEARTBEAT, Downstream, LOGOFF_REQUEST, LoginRequest, RetransmissionRequest, Upstream,
 };
 use rialto_site::{
-    Broker, Node, SOON, Setup, Site, eventually, order, rialto, run, said, secret, wait_for,
+    Broker, Node, Outcome as _, SOON, Setup, Site, eventually, must_say, order, rialto, run, said,
+    secret, wait_for,
 };
 
 use crate::operator::{Operator, today};
+use crate::raw::enter_message;
 use crate::replay::{port_stream, read_log};
 
 /// How long a test listens for an answer that must not come, or before it repeats a login.
@@ -131,21 +132,18 @@ pub(crate) fn again(sequence: u32, count: u16) -> Upstream<'static> {
 
 /// An order to buy ACME at a price that no seller accepts.
 fn buy(number: u32) -> Vec<u8> {
-    let mut message = [0; ENTER_BYTES_MAX];
-    let order = Enter { user_ref_num: number.into(), ..order(Side::Buy, 1, "ACME", "20.00") };
-    let size = order.emit(&Options::default(), &mut message);
-    message[..size].to_vec()
+    enter_message(number, order(Side::Buy, 1, "ACME", "20.00"))
 }
 
 #[test]
 fn sessions_over_udp_and_tcp_get_the_same_messages() {
     let node = Node::start();
     let mut alfa = Broker::login_over_ufo(&node, "ALFA01", 1);
-    let mut beta = Broker::login(&node, "BETA01");
+    let mut beta = Broker::greeted(&node, "BETA01");
     alfa.sells(100, "ACME", "25.00");
     alfa.must_hear(&["system S", "accepted #1 S 100 ACME 25.00"]);
     beta.buys(40, "ACME", "25.00");
-    beta.must_hear(&["system S", "accepted #1 B 40 ACME 25.00", "executed #1 40 25.00 R"]);
+    beta.must_hear(&["accepted #1 B 40 ACME 25.00", "executed #1 40 25.00 R"]);
     alfa.must_hear(&["executed #1 40 25.00 A"]);
     alfa.replaces(1, 100, "26.00");
     alfa.must_hear(&["replaced #1 by #2 S 60 ACME 26.00"]);
@@ -176,8 +174,7 @@ fn read_stream_again(step: usize) {
     assert_eq!(stream.len(), 22);
     for restart in [false, true] {
         if restart {
-            node.kill9();
-            node.start_again();
+            node.crash_and_restart();
         }
         for first in (1..=stream.len() + 1).step_by(step) {
             let mut again = Broker::login_over_ufo(&node, "ALFA01", first as u64);
@@ -208,8 +205,7 @@ fn a_drop_copy_is_read_over_udp_and_accepts_no_orders() {
 #[test]
 fn the_newest_login_has_the_port_over_udp_and_tcp() {
     let node = Node::start();
-    let mut over_tcp = Broker::login(&node, "ALFA01");
-    over_tcp.must_hear(&["system S"]);
+    let mut over_tcp = Broker::greeted(&node, "ALFA01");
     let peer = Peer::login(&node, "ALFA01");
     over_tcp.must_be_disconnected();
     let newer = Peer::login(&node, "ALFA01");
@@ -444,9 +440,7 @@ fn client(node: &Node) -> Command {
 #[test]
 fn the_client_command_trades_over_udp() {
     let node = Node::start();
-    let (done, said) = run(client(&node).arg("buy 100 ACME 20.50"));
-    assert!(done, "{said}");
-    assert!(said.contains("accepted") && said.contains("20.50"), "{said}");
+    must_say(&run(client(&node).arg("buy 100 ACME 20.50")).must_succeed(), &["accepted", "20.50"]);
 }
 
 #[test]
@@ -455,8 +449,7 @@ fn over_udp_a_price_with_the_wrong_decimals_is_refused() {
     site.change_market("symbol = \"INITECH\"", "symbol = \"INITECH\"\nprice_decimals = 2");
     let node = Node::start_at(site);
     let buys = |more: &[&str]| run(client(&node).arg("buy 1 INITECH 7.15").args(more));
-    let (done, said) = buys(&[]);
-    assert!(!done && said.contains("InvalidPrice"), "{said}");
+    buys(&[]).must_fail_with("InvalidPrice");
     let (done, said) = buys(&["--decimals", "2"]);
     assert!(done && said.contains("INITECH at 7.15 as order"), "{said}");
 }

@@ -29,6 +29,22 @@ impl Broker {
         Self::login_at(node, port, 1).unwrap()
     }
 
+    /// Logs in, and checks that the first message is the start of the day.
+    #[track_caller]
+    pub fn greeted(node: &Node, port: &str) -> Self {
+        let mut broker = Self::login(node, port);
+        broker.must_hear(&["system S"]);
+        broker
+    }
+
+    /// Logs in as ALFA01, and has its first order accepted: 100 ACME at 24.00.
+    #[track_caller]
+    pub fn with_a_bid(node: &Node) -> Self {
+        let mut alfa = Self::greeted(node, "ALFA01");
+        alfa.bids(100, "ACME", "24.00");
+        alfa
+    }
+
     /// Logs in, and receives the messages from `sequence` on, 0 = from the next one.
     pub fn login_at(node: &Node, port: &str, sequence: u64) -> Result<Self, ClientError> {
         let credentials = node.site.credentials(port);
@@ -67,6 +83,20 @@ impl Broker {
     /// Sells with a day order, and returns the order's number.
     pub fn sells(&mut self, quantity: u32, symbol: &str, at: &str) -> u32 {
         self.enters(order(Side::Sell, quantity, symbol, at))
+    }
+
+    /// As [`Broker::buys`], and checks that the next message accepts the order.
+    #[track_caller]
+    pub fn bids(&mut self, quantity: u32, symbol: &str, at: &str) {
+        let number = self.buys(quantity, symbol, at);
+        assert_eq!(self.hears(), format!("accepted #{number} B {quantity} {symbol} {at}"));
+    }
+
+    /// As [`Broker::sells`], and checks that the next message accepts the order.
+    #[track_caller]
+    pub fn offers(&mut self, quantity: u32, symbol: &str, at: &str) {
+        let number = self.sells(quantity, symbol, at);
+        assert_eq!(self.hears(), format!("accepted #{number} S {quantity} {symbol} {at}"));
     }
 
     /// Enters an order with the next number, and returns that number.

@@ -39,9 +39,7 @@ pub fn run(command: &mut Command) -> (bool, String) {
 /// As [`run`], for a command that must succeed.
 #[track_caller]
 pub fn succeeds(command: &mut Command) -> String {
-    let (done, said) = run(command);
-    assert!(done, "{said}");
-    said
+    run(command).must_succeed()
 }
 
 /// Runs a command that must fail by itself with status 1, and returns its error output.
@@ -55,6 +53,38 @@ pub fn fails(command: &mut Command) -> String {
     let said = String::from_utf8(stderr).unwrap();
     assert_eq!(status.code(), Some(1), "{said}");
     said
+}
+
+/// Checks that a text contains each of these parts.
+#[track_caller]
+pub fn must_say(said: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(said.contains(part), "{part:?} is not in: {said}");
+    }
+}
+
+/// Checks of what [`run`] returns.
+pub trait Outcome {
+    /// The command succeeded. Returns its output.
+    #[track_caller]
+    fn must_succeed(self) -> String;
+    /// The command failed, and its output contains `why`. Returns the output.
+    #[track_caller]
+    fn must_fail_with(self, why: &str) -> String;
+}
+
+impl Outcome for (bool, String) {
+    fn must_succeed(self) -> String {
+        let (done, said) = self;
+        assert!(done, "{said}");
+        said
+    }
+
+    fn must_fail_with(self, why: &str) -> String {
+        let (done, said) = self;
+        assert!(!done && said.contains(why), "{said}");
+        said
+    }
 }
 
 /// Sends a signal, such as `TERM`, to a process.

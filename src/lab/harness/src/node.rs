@@ -109,6 +109,12 @@ impl Node {
         self.process.take().expect("the node is running").kill();
     }
 
+    /// Kills the node, starts it again, and waits until it is ready.
+    pub fn crash_and_restart(&mut self) {
+        self.kill9();
+        self.start_again();
+    }
+
     /// The path under which this test reaches a file that the node sees as `path`.
     pub fn sees(&self, path: &Path) -> PathBuf {
         format!("/proc/{}/root{}", self.process().id(), path.display()).into()
