@@ -6,7 +6,7 @@ use rialto::client::ClientError;
 use rialto::types::event::Event;
 use rialto::types::{AccountStatus, AssetKind, SessionId, Side};
 use rialto::wire::soup::LoginReject;
-use rialto_site::{Broker, Node, Outcome as _, immediate, order, rialto};
+use rialto_site::{Broker, Node, Outcome as _, immediate, order, rialto, run};
 
 use crate::operator::{Operator, today};
 use crate::raw::{Raw, enter_packet, login_packet};
@@ -174,9 +174,7 @@ fn the_command_line_ends_and_starts_days() {
 
     let mut wrong = rialto();
     wrong.args(["market", "day-end", "--port", "OPER01", "--secret", "WRONG", "--admin"]);
-    let output = wrong.arg(node.site.admin.to_string()).output().unwrap();
-    assert!(!output.status.success());
-    assert!(String::from_utf8(output.stderr).unwrap().contains("login refused"));
+    run(wrong.arg(node.site.admin.to_string())).must_fail_with("login refused");
     node.stop_in_order();
 }
 

@@ -1,6 +1,6 @@
 //! `rialto cluster drill`: whatever happens to a leader, no order is lost or doubled.
 
-use rialto_site::{Scratch, rialto};
+use rialto_site::{Scratch, prints, rialto};
 use serde_json::Value;
 
 /// Runs a drill with these numbers of faults, and returns its report.
@@ -18,9 +18,7 @@ fn drill(name: &str, [kills, pauses, partitions, unplugs]: [u32; 4], more: &[&st
     for (fault, times) in times {
         command.arg(fault).arg(times.to_string());
     }
-    let output = command.output().unwrap();
-    let said = String::from_utf8(output.stdout).unwrap();
-    assert!(output.status.success(), "{said}{}", String::from_utf8_lossy(&output.stderr));
+    let said = prints(&mut command);
     let report: Value = serde_json::from_str(&said).unwrap();
     for (key, value) in [("kills", kills), ("lost", 0), ("doubled", 0), ("rejected", 0)] {
         assert_eq!(report[key], value, "{said}");

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use rialto::types::SessionId;
 use rialto_site::{
-    Logs, Node, Outcome as _, QUICK_MS, Setup, eventually, fails, must_say, rialto, succeeds,
+    Logs, Node, Outcome as _, QUICK_MS, Setup, eventually, fails, must_say, prints, rialto,
+    succeeds,
 };
 
 use crate::cluster::Cluster;
@@ -139,12 +140,8 @@ fn a_node_started_in_the_wrong_role_is_told_what_to_change() {
     let file = cluster.nodes[observer].site.config();
     let said = fails(rialto().arg("run").arg("--config").arg(&file));
     must_say(&said, &["start it with `rialto observe`"]);
-    let check = rialto().args(["config", "check"]).arg(&file).output().unwrap();
-    let said = String::from_utf8(check.stdout).unwrap();
-    assert!(
-        check.status.success() && said.contains("observer     serves no participants"),
-        "{said}"
-    );
+    let said = prints(rialto().args(["config", "check"]).arg(&file));
+    must_say(&said, &["observer     serves no participants"]);
 }
 
 mod long {

@@ -4,7 +4,7 @@
 use std::io;
 use std::process::{Command, Output, Stdio};
 
-use rialto_site::{Broker, Node, rialto};
+use rialto_site::{Broker, Node, prints, rialto};
 
 use crate::client;
 
@@ -63,7 +63,6 @@ fn every_command_with_output_ends_quietly_if_the_pipe_is_closed() {
     // The commands were carried out: the second day has begun.
     let log = node.site.commands();
     node.stop_in_order();
-    let dump = command(&["log", "dump"]).arg(log).output().unwrap();
-    let dump = String::from_utf8(dump.stdout).unwrap();
+    let dump = prints(command(&["log", "dump"]).arg(log));
     assert_eq!((dump.matches("DayStart {").count(), dump.matches("DayEnd {").count()), (2, 1));
 }

@@ -4,7 +4,9 @@
 
 use rialto::event_store::Snapshots;
 use rialto::types::Side;
-use rialto_site::{Broker, Node, Setup, Site, eventually, immediate, order, rialto};
+use rialto_site::{
+    Broker, Node, Outcome as _, Setup, Site, eventually, immediate, order, rialto, run,
+};
 
 use crate::feed::Subscriber;
 use crate::raw::{Raw, enter_packet};
@@ -114,8 +116,5 @@ fn a_damaged_frame_before_the_snapshot_affects_only_sessions_that_request_it() {
     node.stop_in_order();
     assert_eq!(node.counter("order_entry", "unreadable"), 1);
 
-    let mut verify = rialto();
-    let output = verify.args(["log", "verify"]).arg(&log).output().unwrap();
-    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    assert!(!output.status.success() && said.contains(&start.to_string()), "{said}");
+    run(rialto().args(["log", "verify"]).arg(&log)).must_fail_with(&start.to_string());
 }

@@ -12,7 +12,9 @@ use rialto::event_store::{LogWalk, Reader, Snapshots, WalkStart};
 use rialto::node::{REPORTED_FILE, reported_text};
 use rialto::types::event::Event;
 use rialto::types::{FrameSink as _, Side};
-use rialto_site::{Broker, Node, Setup, Site, eventually, must_say, order, rialto, succeeds};
+use rialto_site::{
+    Broker, Node, Setup, Site, eventually, fails, must_say, order, rialto, succeeds,
+};
 
 use crate::operator::{Operator, today};
 use crate::raw::{Raw, enter_packet};
@@ -150,10 +152,8 @@ fn a_node_removes_segments_that_are_not_needed_and_continues_from_a_snapshot() {
     Broker::login(&node, "ALFA01").must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
     let books = node.stop_in_order();
     assert_eq!(witness.agrees_with(&node.site).books(), books);
-    let mut command = rialto();
-    let refused = command.args(["log", "replay"]).arg(node.site.commands()).output().unwrap();
-    let said = String::from_utf8(refused.stderr).unwrap();
-    assert!(said.contains("were retired") && said.contains("--snapshot"), "{said}");
+    let said = fails(rialto().args(["log", "replay"]).arg(node.site.commands()));
+    must_say(&said, &["were retired", "--snapshot"]);
 
     // With a damaged snapshot the node starts from the previous one; with two damaged snapshots it
     // does not start.

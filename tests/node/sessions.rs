@@ -32,8 +32,7 @@ fn a_replay_from_any_message_gives_the_rest_of_the_stream() {
     let stream = port_stream(&read_log(&node.site.events()), "ALFA01");
     assert_eq!(stream.len(), 23);
 
-    let restarted = [false, true];
-    for restart in restarted {
+    for restart in [false, true] {
         if restart {
             node.crash_and_restart();
         }
@@ -241,14 +240,17 @@ fn the_split_of_the_bytes_does_not_matter() {
     assert_eq!(node.counter("order_entry", "violations"), 0);
 }
 
+/// Sends a login and 200 orders in one piece.
+fn logs_in_with_200_orders(node: &Node) -> Raw {
+    let orders =
+        (1..=200).flat_map(|number| enter_packet(number, order(Side::Buy, 1, "ACME", "24.00")));
+    Raw::sending(node, &[login_packet(node, "ALFA01", 1), orders.collect()].concat())
+}
+
 #[test]
 fn orders_sent_directly_after_the_login_are_accepted() {
     let node = Node::start();
-    let mut bytes = login_packet(&node, "ALFA01", 1);
-    for number in 1..=200 {
-        bytes.extend(enter_packet(number, order(Side::Buy, 1, "ACME", "24.00")));
-    }
-    let mut raw = Raw::sending(&node, &bytes);
+    let mut raw = logs_in_with_200_orders(&node);
     raw.must_be_greeted();
     for number in 1..=200 {
         raw.must_hear(&[&format!("accepted #{number} B 1 ACME 24.00")]);
@@ -258,11 +260,7 @@ fn orders_sent_directly_after_the_login_are_accepted() {
 #[test]
 fn orders_sent_before_the_connection_is_closed_are_accepted() {
     let node = Node::start();
-    let mut bytes = login_packet(&node, "ALFA01", 1);
-    for number in 1..=200 {
-        bytes.extend(enter_packet(number, order(Side::Buy, 1, "ACME", "24.00")));
-    }
-    let mut raw = Raw::sending(&node, &bytes);
+    let mut raw = logs_in_with_200_orders(&node);
     raw.stream.shutdown(Shutdown::Write).unwrap();
     // Some answers may be missing, because the exchange does not wait for a client that closes.
     while raw.hears().is_some() {}

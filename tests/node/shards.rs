@@ -3,7 +3,9 @@
 
 use rialto::types::{Quantity, Side, Symbol};
 use rialto::wire::ouch42;
-use rialto_site::{Broker, Node, Setup, Site, eventually, fails, must_say, order, price, rialto};
+use rialto_site::{
+    Broker, Node, Setup, Site, eventually, fails, must_say, order, price, prints, rialto,
+};
 use zerocopy::IntoBytes as _;
 
 use crate::raw::{Raw, enter_packet, login_packet, unsequenced};
@@ -85,8 +87,7 @@ fn sessions_on_different_shards_trade_and_a_drop_copy_on_a_third_one_follows() {
         assert_eq!(by_shard(&node, "logins"), [1; SHARDS]);
         eventually("orders are counted", || by_shard(&node, "messages_in") == [1, 1, 0]);
         assert_eq!(by_shard(&node, "kernel.refused"), [0; SHARDS]);
-        let said = rialto().arg("stat").arg(&node.site.logs).output().unwrap();
-        let said = String::from_utf8(said.stdout).unwrap();
+        let said = prints(rialto().arg("stat").arg(&node.site.logs));
         let shown = |name: &str, value: &str| {
             said.lines().any(|line| line.split_whitespace().eq([name, value]))
         };

@@ -11,7 +11,9 @@ use std::thread;
 
 use rialto::engine::FrameList;
 use rialto::event_store::{Frame, Reader, SnapshotMark, Snapshots};
-use rialto_site::{Broker, Node, SOON, Setup, Site, Small, eventually, rialto, signal, wait_for};
+use rialto_site::{
+    Broker, Node, SOON, Setup, Site, Small, eventually, prints, rialto, signal, wait_for,
+};
 
 use crate::replay::{Replay, new_engine, read_log, stop_and_replay};
 
@@ -160,8 +162,7 @@ fn a_killed_node_starts_from_the_snapshot_of_its_shadow_engine() {
         let mut command = rialto();
         command.args(["log", "replay"]).arg(node.site.commands());
         command.arg("--snapshot").arg(&own).args(["--to", to]);
-        let output = command.output().unwrap();
-        let said = String::from_utf8(output.stdout).unwrap();
+        let said = prints(&mut command);
         assert!(said.starts_with("snapshot of command ") && said.lines().count() == 1, "{said}");
     }
     let files = Snapshots::new(&own).newest_first().unwrap();

@@ -2,9 +2,9 @@
 //! for Python, unmodified, frame orders that are written by hand. `hwconfig/setup.sh test` installs
 //! them.
 
-use std::process::{Command, Output};
+use std::process::Command;
 
-use rialto_site::{Node, installed, python};
+use rialto_site::{Node, installed, prints, python};
 
 use crate::replay::{bytes_of, port_stream, read_log};
 
@@ -22,14 +22,10 @@ fn trades_and_hears_what_is_in_the_log(mut command: Command, broker: &str) {
         let text = str::from_utf8(text).unwrap();
         text.trim_end().to_owned()
     }));
-    let Output { status, stdout, stderr } =
-        command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
-    let stderr = String::from_utf8_lossy(&stderr);
-    assert!(status.success(), "the broker's last words, {status}:\n{stderr}");
+    let heard = prints(&mut command);
 
     node.stop_in_order();
     assert_eq!(node.counter("order_entry", "violations"), 0);
-    let heard = String::from_utf8(stdout).unwrap();
     let heard: Vec<_> = heard.lines().map(bytes_of).collect();
     assert_eq!(heard, port_stream(&read_log(&node.site.events()), "ALFA01"));
 }

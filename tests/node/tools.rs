@@ -1,21 +1,20 @@
 //! Operators' tools on running and stopped nodes: counters, logs and the market.
 
 use std::fs;
-use std::os::unix::fs::FileExt as _;
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Command;
 
 use rialto::client::Credentials;
 use rialto::config::secrets::PortSecrets;
-use rialto::types::{PortName, SessionId};
+use rialto::types::{PortName, Position, SessionId};
 use rialto_site::{
-    Broker, Logs, Node, Outcome as _, Running, Scratch, Setup, Site, eventually, must_say, rialto,
-    run, succeeds,
+    Broker, Logs, Node, Outcome as _, Running, Scratch, Setup, Site, eventually, fails, must_say,
+    rialto, run, succeeds,
 };
 use serde_json::Value;
 
 use crate::recovery::{lose_from, lose_power};
-use crate::replay::read_log;
+use crate::replay::{damage_at, read_log};
 
 pub(crate) fn json(text: &str) -> Value {
     serde_json::from_str(text).unwrap_or_else(|error| panic!("{error}: {text}"))
@@ -125,15 +124,8 @@ fn logs_can_be_verified_while_the_node_runs_and_after_it_stopped() {
     must_say(&text, &["commands, not in use", "2 of 4 MiB", "00000001.seg: blank", "1 to 1\n"]);
 
     // Flip a bit in the payload of the first frame.
-    let segment =
-        fs::File::options().read(true).write(true).open(log.join("00000000.seg")).unwrap();
-    let mut byte = [0];
-    segment.read_exact_at(&mut byte, 140).unwrap();
-    segment.write_all_at(&[byte[0] ^ 1], 140).unwrap();
-    let Output { status, stderr, .. } =
-        rialto().args(["log", "verify"]).arg(&log).output().unwrap();
-    let said = String::from_utf8(stderr).unwrap();
-    assert_eq!(status.code(), Some(1), "{said}");
+    damage_at(&log, Position(140), |bytes| bytes[0] ^= 1);
+    let said = fails(rialto().args(["log", "verify"]).arg(&log));
     assert!(said.contains("the frame at position 64, after index 0") && said.contains("checksum"));
     let info = json(&succeeds(rialto().args(["log", "info", "--json"]).arg(&log)));
     assert_eq!(info["frames"], 0);
@@ -146,11 +138,7 @@ fn verify_needs_the_control_file_to_detect_the_loss_of_durable_commands() {
     trade(&node);
     node.stop_in_order();
     let (log, control) = (node.site.commands(), node.site.disk.join("control/control"));
-    let verify = |args: &[&Path]| {
-        let mut command = rialto();
-        command.args(["log", "verify"]).arg(&log).args(args);
-        run(&mut command)
-    };
+    let verify = |args: &[&Path]| run(rialto().args(["log", "verify"]).arg(&log).args(args));
     let knowing = [Path::new("--control"), &control];
     let (sound, said) = verify(&[]);
     assert!(sound && said.contains("see --control"), "{said}");
@@ -265,11 +253,7 @@ fn a_market_file_is_planned_and_applied_while_the_exchange_trades() {
     assert_eq!(succeeds(&mut market(&node, "plan", &wider)), planned);
 
     let new_secrets = node.site.disk.join("new-secrets");
-    let apply = || {
-        let mut command = market(&node, "apply", &wider);
-        command.arg("--new-secrets").arg(&new_secrets);
-        succeeds(&mut command)
-    };
+    let apply = || succeeds(market(&node, "apply", &wider).arg("--new-secrets").arg(&new_secrets));
     assert_eq!(apply(), CHANGES.join(": done\n") + ": done\n9 changes\n");
     assert_eq!(apply(), "nothing to change\n");
     assert_eq!(succeeds(&mut market(&node, "plan", &wider)), "nothing to change\n");

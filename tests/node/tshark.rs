@@ -17,7 +17,7 @@ use rialto::types::event::{Event, EventHeader, InstrumentDefined};
 use rialto::wire::itch::{self, Listing};
 use rialto::wire::ufo::Downstream;
 use rialto_site::{
-    NodeConfig, Running, SMALL_MARKET, Scratch, eventually, installed, rialto, secret,
+    NodeConfig, Running, SMALL_MARKET, Scratch, eventually, installed, prints, rialto, secret,
     start_node_in, succeeds,
 };
 
@@ -261,9 +261,7 @@ impl Capture {
 
     /// The output of tshark for the capture.
     fn tshark(&self, arguments: &[&str]) -> String {
-        let output = self.tshark_command(arguments).output().expect("tshark can be started");
-        assert!(output.status.success(), "{output:?}");
-        String::from_utf8(output.stdout).unwrap()
+        prints(&mut self.tshark_command(arguments))
     }
 
     /// The values of these fields for each frame that passes the filter. Several values of a field

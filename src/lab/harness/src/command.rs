@@ -42,6 +42,16 @@ pub fn succeeds(command: &mut Command) -> String {
     run(command).must_succeed()
 }
 
+/// Runs a command that must succeed, and returns its output without its error output.
+#[track_caller]
+pub fn prints(command: &mut Command) -> String {
+    let output = command.output();
+    let Output { status, stdout, stderr } = output.unwrap_or_else(|e| panic!("{command:?}: {e}"));
+    let [stdout, stderr] = [&stdout, &stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    assert!(status.success(), "{command:?}, {status}: {stdout}{stderr}");
+    stdout.into_owned()
+}
+
 /// Runs a command that must fail by itself with status 1, and returns its error output.
 #[track_caller]
 pub fn fails(command: &mut Command) -> String {

@@ -53,7 +53,7 @@ pub use wait::SOON;
 pub use {
     broker::{Broker, WAYS, immediate, order, price, said},
     cluster::{FAILOVER_MS, QUICK_MS, STEADY_MS, counter},
-    command::{Outcome, fails, installed, must_say, python, rialto, run, signal, succeeds},
+    command::{Outcome, fails, installed, must_say, prints, python, rialto, run, signal, succeeds},
     config::NodeConfig,
     node::Node,
     port::Port,

@@ -2,34 +2,26 @@
 
 use std::fmt::Write as _;
 
+use rialto_lab::network::files::MarketFile;
+
 use crate::Setup;
 
 /// Two firms with ports for three instruments, and an operator.
 pub(crate) fn market_text(setup: &Setup) -> String {
     let grace_ms = setup.grace_ms;
-    let mut text = "[[currency]]\ncode = \"USD\"\ncash_decimals = 4\n".to_owned();
+    let mut market = MarketFile::default();
     for firm in ["ALFA", "BETA", "XRLT"] {
-        writeln!(text, "[[firm]]\ncode = \"{firm}\"").unwrap();
+        market.firm(firm, None);
     }
     for (symbol, price) in [("ACME", "25.00"), ("GLOBX", "112.50"), ("INITECH", "7.15")] {
-        writeln!(
-            text,
-            "[[instrument]]\nsymbol = \"{symbol}\"\ncurrency = \"USD\"\ntick_size = \"0.01\"\n\
-             reference_price = \"{price}\""
-        )
-        .unwrap();
+        market.instrument(symbol, price);
     }
     for (number, firm) in [(1001, "ALFA"), (2001, "BETA")] {
-        writeln!(
-            text,
-            "[[account]]\nnumber = {number}\nfirm = \"{firm}\"\nstatus = \"approved\"\n\
-             cash = {{ USD = \"100000000.00\" }}\n\
-             shares = {{ ACME = 1000000, GLOBX = 1000000, INITECH = 1000000 }}"
-        )
-        .unwrap();
+        let shares = "ACME = 1000000, GLOBX = 1000000, INITECH = 1000000";
+        market.account(number, firm, "100000000.00", shares);
         for port in ["01", "02"] {
             writeln!(
-                text,
+                market.0,
                 "[[port]]\nname = \"{firm}{port}\"\nfirm = \"{firm}\"\nkind = \"order_entry\"\n\
                  disconnect = \"cancel\"\ngrace_ms = {grace_ms}\ndefault_account = {number}"
             )
@@ -40,13 +32,13 @@ pub(crate) fn market_text(setup: &Setup) -> String {
         [("ALFA", 1001), ("BETA", 2001)].into_iter().filter(|_| setup.older_ports)
     {
         writeln!(
-            text,
+            market.0,
             "[[port]]\nname = \"{firm}42\"\nfirm = \"{firm}\"\nkind = \"order_entry\"\n\
              protocol = \"ouch42\"\ngrace_ms = {grace_ms}\ndefault_account = {account}"
         )
         .unwrap();
     }
-    text.push_str("[[port]]\nname = \"ALFADC\"\nfirm = \"ALFA\"\nkind = \"drop_copy\"\n");
-    text.push_str("[[port]]\nname = \"OPER01\"\nfirm = \"XRLT\"\nkind = \"admin\"\n");
-    text
+    market.0.push_str("[[port]]\nname = \"ALFADC\"\nfirm = \"ALFA\"\nkind = \"drop_copy\"\n");
+    market.operator("XRLT");
+    market.0
 }

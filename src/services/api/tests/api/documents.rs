@@ -3,9 +3,9 @@
 
 use std::collections::HashSet;
 use std::fs;
-use std::process::{Command, Output};
+use std::process::Command;
 
-use rialto_site::{installed, python};
+use rialto_site::{installed, prints, python};
 
 use crate::site::Site;
 
@@ -30,10 +30,7 @@ fn the_examples_with_curl_python_and_ccxt_trade() {
         command.args(["-c", text]).env("KEY", &key).env("SECRET", &secret);
         command.env("PYTHONPATH", CLIENTS).env("PYTHONDONTWRITEBYTECODE", "1");
         command.env("RIALTO", format!("http://{}", site.address));
-        let Output { status, stdout, stderr } = command.output().unwrap();
-        let [stdout, stderr] = [stdout, stderr].map(|bytes| String::from_utf8(bytes).unwrap());
-        assert!(status.success(), "{text}: {stdout}{stderr}");
-        stdout
+        prints(&mut command)
     };
     let placed = run(Command::new("bash"), &example("sh", "X-SIGNATURE"));
     assert!(placed.contains("\"status\":\"NEW\""), "{placed}");
@@ -49,8 +46,7 @@ fn the_examples_with_curl_python_and_ccxt_trade() {
 
 #[test]
 fn the_committed_document_is_that_of_the_program() {
-    let printed = Command::new(env!("CARGO_BIN_EXE_rialto-api")).arg("openapi").output().unwrap();
-    let printed = String::from_utf8(printed.stdout).unwrap();
+    let printed = prints(Command::new(env!("CARGO_BIN_EXE_rialto-api")).arg("openapi"));
     assert!(printed == OPENAPI, "write it anew: rialto api openapi > api/openapi.json");
     // Programs that are made of the document have a function for each id.
     let ids: Vec<_> = OPENAPI.lines().filter(|line| line.contains("\"operationId\"")).collect();

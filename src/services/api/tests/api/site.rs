@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::Command;
 
-use rialto_site::{Broker, Exchange, Plan, Running, eventually};
+use rialto_site::{Broker, Exchange, Plan, Running, eventually, prints};
 use serde_json::{Value, json};
 
 use crate::caller::Caller;
@@ -112,8 +112,7 @@ fn start_api(exchange: &Exchange, arguments: &[&str]) -> Running {
 fn make_key(exchange: &Exchange, scope: &str) -> (String, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-api"));
     command.args(["key", "--account", "1001", "--network", "127.0.0.0/8", "--scope", scope]);
-    let output = command.args(["--keys", &exchange.path("keys.toml")]).output().unwrap();
-    let text = String::from_utf8(output.stdout).unwrap();
+    let text = prints(command.args(["--keys", &exchange.path("keys.toml")]));
     let words: Vec<_> = text.split_whitespace().collect();
     let &["id", id, "secret", secret] = &words[..] else { panic!("{text}") };
     (id.to_owned(), secret.to_owned())

@@ -8,7 +8,7 @@ use std::process::{Command, Output};
 use rialto::cli::market::Administration;
 use rialto::types::PortName;
 use rialto_reporter::{Filter, Location, OpenKey, Question, Reporter, Reports};
-use rialto_site::{Exchange, Plan, Running};
+use rialto_site::{Exchange, Plan, Running, prints};
 use serde_json::Value;
 
 /// The staff, with their scopes.
@@ -37,8 +37,7 @@ impl Site {
         let hire = |(name, scopes): (&'static str, &[&str])| {
             let mut arguments = vec!["person", name, "--staff", &staff];
             arguments.extend(scopes.iter().flat_map(|scope| ["--scope", scope]));
-            let Output { stdout, .. } = program().args(arguments).output().unwrap();
-            let secret = String::from_utf8(stdout).unwrap();
+            let secret = prints(program().args(arguments));
             (name, secret.trim_start_matches("secret ").trim().to_owned())
         };
         let secrets = STAFF.map(hire).into_iter().collect();

@@ -1,9 +1,9 @@
 //! What is written down is so: the tables of `docs/connecting/fix.md` are those of the program, its
 //! example trades, and all that the gateway sends is in the dictionary.
 
-use std::process::{Command, Output};
+use std::process::Command;
 
-use rialto_site::python;
+use rialto_site::{prints, python};
 
 use crate::site::Site;
 
@@ -14,8 +14,7 @@ fn page() -> String {
 
 #[test]
 fn the_tables_are_those_of_the_program() {
-    let printed = Command::new(env!("CARGO_BIN_EXE_rialto-fix")).arg("messages").output().unwrap();
-    let printed = String::from_utf8(printed.stdout).unwrap();
+    let printed = prints(Command::new(env!("CARGO_BIN_EXE_rialto-fix")).arg("messages"));
     let page = page();
     let begin = page.find("## Messages from the broker").unwrap();
     let end = page[begin..].find("\n## Limits").unwrap();
@@ -33,8 +32,5 @@ fn the_example_trades() {
     let mut command = python();
     command.args(["-c", example]).env("PASSWORD", site.secret("ALFA01"));
     command.env("PORT", site.address.port().to_string()).current_dir(&site.exchange.directory);
-    let Output { status, stdout, stderr } = command.output().unwrap();
-    let [stdout, stderr] = [stdout, stderr].map(|bytes| String::from_utf8(bytes).unwrap());
-    assert!(status.success(), "{stdout}{stderr}");
-    assert_eq!(stdout, "New 100 at 24\nCanceled 0 at 24\n");
+    assert_eq!(prints(&mut command), "New 100 at 24\nCanceled 0 at 24\n");
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::broker::{Broker, Message, now};
-use crate::log::{facts, leader};
+use crate::log::facts;
 use crate::site::Site;
 
 /// A broker who keeps his messages, and sends them again when he is asked.
@@ -138,11 +138,7 @@ fn orders_outlive_a_gateway_that_is_killed() {
 
 #[test]
 fn orders_outlive_a_leader_that_is_killed() {
-    let mut site = Site::of_cluster();
-    let leader = leader(&site.events());
-    if leader == 2 {
-        site.follow_node(3);
-    }
+    let (mut site, leader) = Site::of_cluster();
     let (orders, accepted) = (BTreeMap::new(), BTreeMap::new());
     let mut careful = Careful { broker: site.alfa(), orders, accepted };
     for number in 0..100 {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rialto_site::installed;
 
 use crate::client::{Client, value};
-use crate::log::{Fact, facts, leader};
+use crate::log::{Fact, facts};
 use crate::site::Site;
 
 /// The reports must be what the log has: each event once, in its order.
@@ -50,11 +50,7 @@ fn quickfix_trades_while_the_gateway_is_killed() {
 #[test]
 fn quickfix_trades_while_the_leader_is_killed() {
     const ORDERS: usize = 600;
-    let mut site = Site::of_cluster();
-    let leader = leader(&site.events());
-    if leader == 2 {
-        site.follow_node(3);
-    }
+    let (mut site, leader) = Site::of_cluster();
     let mut client = quickfix(&site, ORDERS);
     client.read(150);
     site.exchange.node(leader).kill();

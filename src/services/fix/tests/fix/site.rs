@@ -11,6 +11,7 @@ use rialto::counters::CounterReader;
 use rialto_site::{Exchange, Plan, Port, Running};
 
 use crate::broker::Broker;
+use crate::log::leader;
 
 /// Further ports for the market: ALFA's account 1001 trades here over FIX, BETA's by OUCH.
 const PORTS: &str = "
@@ -70,9 +71,15 @@ impl Site {
     }
 
     /// With a cluster of three nodes, whose leader has the address for orders. The gateway reads
-    /// the log of the second node.
-    pub(crate) fn of_cluster() -> Self {
-        Self::of_nodes(3, &[])
+    /// the log of a follower. Returns the leader, too.
+    pub(crate) fn of_cluster() -> (Self, u16) {
+        let mut site = Self::of_nodes(3, &[]);
+        let leader = leader(&site.events());
+        if leader == site.followed {
+            site.followed = 3;
+            site.restart_gateway();
+        }
+        (site, leader)
     }
 
     fn of_nodes(nodes: u16, arguments: &[&str]) -> Self {
@@ -118,12 +125,6 @@ impl Site {
     pub(crate) fn restart_gateway(&mut self) {
         self.kill_gateway();
         self.start_gateway();
-    }
-
-    /// Has the gateway read the log of another node.
-    pub(crate) fn follow_node(&mut self, host: u16) {
-        self.followed = host;
-        self.restart_gateway();
     }
 
     /// The event log that the gateway reads.
