@@ -3,7 +3,7 @@
 use rialto::event_store::{BackgroundSync, Reader, Watermark, Writer};
 use rialto::types::Position;
 
-use super::{SEGMENT, Scratch, append, commit_all, open};
+use super::{SEGMENT, Scratch, append, append_to, commit, commit_all, open};
 
 const PAGE: u64 = 4096;
 const NOTHING: Watermark = Watermark { position: Position::FIRST, sequence: 1 };
@@ -24,8 +24,7 @@ fn pages_before_the_writers_page_are_durable_up_to_the_last_whole_frame() {
     let mut log = follow(&scratch, NOTHING);
     let mut ends = vec![NOTHING];
     for frame in 0..3_000 {
-        append(&mut writer, 1 + frame % 64);
-        commit_all(&mut writer);
+        commit(&mut writer, 1 + frame % 64);
         ends.push(end(&writer));
         let page = Position(writer.committed().0 / PAGE * PAGE);
         let expected = ends.iter().rfind(|end| end.position <= page);
@@ -55,12 +54,9 @@ fn frames_that_are_not_committed_are_not_durable() {
 fn syncing_continues_from_the_durable_position_and_includes_data_only_in_memory() {
     let scratch = Scratch::on_disk();
     let (mut writer, _) = open(&scratch.0).unwrap();
-    append(&mut writer, 7);
-    commit_all(&mut writer);
+    commit(&mut writer, 7);
     let durable = follow(&scratch, NOTHING).sync_all().unwrap();
-    while writer.chain().end.0 < 3 * SEGMENT {
-        append(&mut writer, 300);
-    }
+    append_to(&mut writer, 3 * SEGMENT, 300);
     commit_all(&mut writer);
     drop(writer);
 

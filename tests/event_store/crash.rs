@@ -5,7 +5,7 @@
 use std::fs;
 use std::path::PathBuf;
 
-use super::{SEGMENT, Scratch, append, commit_all, next_frame, open};
+use super::{SEGMENT, Scratch, append, commit, commit_all, new_log, next_frame, open};
 use rialto::event_store::Recovered;
 use rialto::types::{FRAME_HEADER_BYTES, FrameHeader, FrameSink as _, Line, Position};
 use zerocopy::IntoBytes as _;
@@ -35,11 +35,9 @@ fn played(before: &[u8], stores: &Stores, mut count: usize) -> Vec<u8> {
 /// Opens a log after a simulated reboot, and checks that it can be continued.
 fn reopened(scratch: &Scratch, what: &str) -> Recovered {
     let (mut writer, recovered) = open(&scratch.0).unwrap_or_else(|e| panic!("{what}: {e}"));
-    append(&mut writer, 3);
-    commit_all(&mut writer);
+    commit(&mut writer, 3);
     let end = *writer.chain();
-    drop(writer);
-    scratch.forget_positions();
+    scratch.reboot(writer);
     let (_, again) = open(&scratch.0).unwrap_or_else(|e| panic!("{what}, a second time: {e}"));
     assert_eq!((again.chain, again.torn), (end, None), "{what}");
     recovered
@@ -49,8 +47,7 @@ fn reopened(scratch: &Scratch, what: &str) -> Recovered {
 fn dies_at_every_byte(scratch: &Scratch, count: u16) {
     let (writer, before) = open(&scratch.0).unwrap();
     let (header, payload) = next_frame(&writer, count);
-    drop(writer);
-    scratch.forget_positions();
+    scratch.reboot(writer);
     let whole = scratch.contents();
     let path = scratch.segment(header.start.0 / SEGMENT);
     let segment = fs::read(&path).unwrap();
@@ -72,8 +69,7 @@ fn dies_at_every_byte(scratch: &Scratch, count: u16) {
 
 #[test]
 fn a_process_that_dies_within_a_frame_leaves_the_log_before_it_or_with_it() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     for _ in 0..3 {
         append(&mut writer, 4);
     }
@@ -87,8 +83,7 @@ fn a_process_that_dies_within_the_first_frame_of_a_log_or_segment_does_too() {
     drop(open(&scratch.0).unwrap());
     dies_at_every_byte(&scratch, 1);
 
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     while next_frame(&writer, 1).0.start.0 < SEGMENT {
         append(&mut writer, 300);
     }
@@ -124,10 +119,8 @@ fn frames_written_in_their_place_are_those_that_are_appended() {
 
 #[test]
 fn a_process_that_dies_while_it_fills_a_frame_in_its_place_leaves_the_log_before_it() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
-    append(&mut writer, 4);
-    commit_all(&mut writer);
+    let (scratch, mut writer) = new_log();
+    commit(&mut writer, 4);
     let end = *writer.chain();
     writer.room(end.next_start()).unwrap().fill(Line([7; 64]));
     drop(writer);
@@ -141,13 +134,11 @@ fn a_process_that_dies_while_it_fills_a_frame_in_its_place_leaves_the_log_before
 
 #[test]
 fn a_process_that_dies_while_it_prepares_a_segment_leaves_a_log_that_opens() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     for _ in 0..3 {
         append(&mut writer, 4);
     }
-    drop(writer);
-    scratch.forget_positions();
+    scratch.reboot(writer);
     let whole = scratch.contents();
     let path: PathBuf = scratch.segment(1);
     let header = fs::read(&path).unwrap()[..64].to_vec();

@@ -83,8 +83,7 @@ fn a_log_that_was_cut_and_continued_equals_one_without_the_cut_frames() {
             assert_eq!(log.chain(), never.chain(), "{cut} cut behind {kept}");
             assert!(segments(&scratch, &log) == segments(&plain, &never), "{cut} behind {kept}");
             let end = *log.chain();
-            drop(log);
-            scratch.forget_positions();
+            scratch.reboot(log);
             let (_, recovered) = open(&scratch.0);
             assert_eq!((recovered.chain, recovered.torn), (end, None));
         }
@@ -126,8 +125,7 @@ fn a_process_that_dies_at_any_byte_of_a_cut_leaves_a_log_that_opens() {
     let scratch = Scratch::new();
     let log = log_of(&scratch, &[(1, 3); 8]);
     let cut: Vec<_> = (5..=8).map(|index| *log.header(index).unwrap()).collect();
-    drop(log);
-    scratch.forget_positions();
+    scratch.reboot(log);
     let whole = scratch.contents();
     let mut segment = fs::read(scratch.segment(0)).unwrap();
     let mut left = 8;
@@ -146,8 +144,7 @@ fn a_process_that_dies_at_any_byte_of_a_cut_leaves_a_log_that_opens() {
             assert_eq!(recovered.frames, left, "died at byte {at}");
             append(&mut log, 2, 1);
             let end = *log.chain();
-            drop(log);
-            scratch.forget_positions();
+            scratch.reboot(log);
             assert_eq!(open(&scratch.0).1.chain, end, "died at byte {at}");
         }
     }

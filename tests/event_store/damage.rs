@@ -11,19 +11,17 @@ use rialto::event_store::{
 use rialto::types::{Cause, FrameChain, FrameError, FrameHeader, FrameKind, Line, Nanos, Position};
 use zerocopy::{FromBytes as _, IntoBytes as _};
 
-use super::{SEGMENT, Scratch, append, commit_all, open, options};
+use super::{SEGMENT, Scratch, append, append_to, commit, commit_all, new_log, open, options};
 
 const FRAMES: u64 = 5;
 
 /// A log of an earlier boot with five frames of two records each, and the positions of the frames
 /// and of the end.
 fn old_log() -> (Scratch, Vec<Position>) {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     let mut starts: Vec<_> = (0..FRAMES).map(|_| append(&mut writer, 2)).collect();
     starts.push(writer.chain().end);
-    drop(writer);
-    scratch.forget_positions();
+    scratch.reboot(writer);
     (scratch, starts)
 }
 
@@ -44,8 +42,7 @@ fn assert_torn(scratch: &Scratch, starts: &[Position], what: &str) {
     assert_eq!(recovered.frames, FRAMES - 1, "{what}");
     assert_eq!(recovered.chain.end, last, "{what}");
     assert_eq!(recovered.torn.as_ref().map(|torn| torn.position), Some(last), "{what}");
-    append(&mut writer, 1);
-    commit_all(&mut writer);
+    commit(&mut writer, 1);
     drop(writer);
     let (writer, recovered) = open(&scratch.0).unwrap();
     assert_eq!((recovered.frames, recovered.torn), (FRAMES, None), "{what}");
@@ -122,8 +119,7 @@ fn a_flipped_bit_cuts_the_last_frame_but_an_earlier_one_refuses_the_log() {
 
 #[test]
 fn a_damaged_last_frame_is_refused_if_it_was_committed_in_this_boot() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     append(&mut writer, 2);
     let last = append(&mut writer, 2);
     commit_all(&mut writer);
@@ -148,15 +144,13 @@ fn a_damaged_last_frame_is_refused_if_it_is_known_to_be_durable() {
 
 #[test]
 fn a_torn_frame_at_the_start_of_a_segment_is_cut_and_replaced() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     let first = Position(SEGMENT + 64);
     let mut end = writer.chain().end;
     while append(&mut writer, 300) != first {
         end = writer.chain().end;
     }
-    drop(writer);
-    scratch.forget_positions();
+    scratch.reboot(writer);
     flip(&scratch.segment(1), 1_000);
     let (mut writer, recovered) = open(&scratch.0).unwrap();
     assert_eq!(recovered.chain.end, end);
@@ -250,13 +244,9 @@ fn a_log_is_blank_until_its_first_frame() {
 /// A log of an earlier boot with frames in segments 0 to 3, and the position of the first frame in
 /// each.
 fn log_of_four_segments() -> (Scratch, Vec<Position>) {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
-    while writer.chain().end.0 < 3 * SEGMENT + 1_000 {
-        append(&mut writer, 300);
-    }
-    drop(writer);
-    scratch.forget_positions();
+    let (scratch, mut writer) = new_log();
+    append_to(&mut writer, 3 * SEGMENT + 1_000, 300);
+    scratch.reboot(writer);
     let starts = (0..4).map(|number| Position(number * SEGMENT + 64)).collect();
     (scratch, starts)
 }
@@ -326,8 +316,7 @@ fn a_log_opens_only_with_its_own_segment_size_and_kind() {
 
 #[test]
 fn a_second_writer_is_refused_while_the_first_is_open() {
-    let scratch = Scratch::new();
-    let (writer, _) = open(&scratch.0).unwrap();
+    let (scratch, writer) = new_log();
     let error = open(&scratch.0).unwrap_err();
     assert!(matches!(&error, StoreError::Locked { path } if *path == scratch.0));
     drop(writer);
@@ -367,14 +356,10 @@ fn too_little_disk_space_is_reported_with_both_sizes() {
 
 #[test]
 fn frames_long_before_a_landmark_are_not_checked_again_in_the_same_boot() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
-    while writer.chain().end.0 < CHECKED_AGAIN_BYTES + 3 * SEGMENT {
-        append(&mut writer, 250);
-    }
+    let (scratch, mut writer) = new_log();
+    append_to(&mut writer, CHECKED_AGAIN_BYTES + 3 * SEGMENT, 250);
     let landmark = Landmark::of(writer.chain());
-    append(&mut writer, 250);
-    commit_all(&mut writer);
+    commit(&mut writer, 250);
     let end = *writer.chain();
     drop(writer);
     let checked = |landmark| {

@@ -3,6 +3,8 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod background;
+#[path = "../../src/services/reporter/src/bench/commands.rs"]
+mod commands;
 mod crash;
 mod cutting;
 mod damage;
@@ -54,6 +56,12 @@ impl Scratch {
         fs::remove_file(self.0.join("positions")).unwrap();
     }
 
+    /// Closes the log, and leaves it as a log of an earlier boot.
+    fn reboot<W>(&self, writer: W) {
+        drop(writer);
+        self.forget_positions();
+    }
+
     /// The contents of every file.
     fn contents(&self) -> Vec<(PathBuf, Vec<u8>)> {
         let paths = fs::read_dir(&self.0).unwrap().map(|entry| entry.unwrap().path());
@@ -78,6 +86,13 @@ fn options() -> Options {
 
 fn open(directory: &Path) -> Result<(Writer, Recovered), StoreError> {
     Writer::open(directory, options())
+}
+
+/// An empty log in memory.
+fn new_log() -> (Scratch, Writer) {
+    let scratch = Scratch::new();
+    let (writer, _) = open(&scratch.0).unwrap();
+    (scratch, writer)
 }
 
 /// The record with this sequence: one to three lines with unique contents.
@@ -107,6 +122,19 @@ fn append(writer: &mut Writer, count: u16) -> Position {
     let (header, payload) = next_frame(writer, count);
     writer.append(&header, &payload).unwrap();
     header.start
+}
+
+/// Appends frames of `count` records until the log reaches `end`.
+fn append_to(writer: &mut Writer, end: u64, count: u16) {
+    while writer.chain().end.0 < end {
+        append(writer, count);
+    }
+}
+
+/// Appends a frame of `count` records, and commits the log.
+fn commit(writer: &mut Writer, count: u16) {
+    append(writer, count);
+    commit_all(writer);
 }
 
 fn commit_all(writer: &mut Writer) {

@@ -13,7 +13,7 @@ use std::time::Duration;
 use rialto::event_store::{Landmark, Reader, SnapshotMark, Snapshots, StoreError, WriterState};
 use rialto::types::{FrameChain, Position};
 
-use super::{SEGMENT, Scratch, append, commit_all, next_frame, open, record};
+use super::{SEGMENT, Scratch, append, commit, commit_all, new_log, next_frame, open, record};
 
 const PART: &str = "RIALTO_STORE_TEST_PART";
 const DIRECTORY: &str = "RIALTO_STORE_TEST_DIRECTORY";
@@ -107,8 +107,7 @@ fn append_until_killed(directory: &Path, kept: u64) {
     let retirement = writer.retirement();
     let mut stdout = std::io::stdout();
     for frame in 0..1_000_000_u32 {
-        append(&mut writer, 1 + u16::try_from(frame % 64).unwrap());
-        commit_all(&mut writer);
+        commit(&mut writer, 1 + u16::try_from(frame % 64).unwrap());
         retirement.below(Position(writer.committed().0.saturating_sub(kept)));
         writeln!(stdout, "committed {}.", writer.chain().next_sequence - 1).unwrap();
     }
@@ -116,12 +115,10 @@ fn append_until_killed(directory: &Path, kept: u64) {
 
 #[test]
 fn another_process_reads_committed_frames() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     let child = run("read", &scratch.0, &[]).stdout(Stdio::piped()).spawn().unwrap();
     for _ in 0..300 {
-        append(&mut writer, 64);
-        commit_all(&mut writer);
+        commit(&mut writer, 64);
         thread::sleep(Duration::from_micros(200));
     }
     append(&mut writer, 7);

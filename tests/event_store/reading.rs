@@ -9,10 +9,12 @@ use std::time::Duration;
 use proptest::prelude::*;
 use rialto::event_store::{Damage, LogKind, Options, Reader, StoreError, Writer};
 use rialto::types::{
-    Cause, FRAME_PAYLOAD_BYTES_MAX, FrameError, FrameHeader, FrameKind, FrameSink, Line, Position,
+    Cause, FRAME_PAYLOAD_BYTES_MAX, FrameError, FrameHeader, FrameKind, Line, Position,
 };
 
-use super::{SEGMENT, Scratch, append, commit_all, next_frame, open, record};
+use super::{
+    SEGMENT, Scratch, append, append_to, commit, commit_all, new_log, next_frame, open, record,
+};
 
 /// All records that `reader` can read now, as (sequence, position). Each is compared with the
 /// written record.
@@ -32,12 +34,9 @@ fn read_on(reader: &mut Reader) -> Vec<(u64, Position)> {
 
 #[test]
 fn frames_in_many_segments_are_read_by_the_writers_and_by_other_readers() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     let mut here = writer.reader();
-    while writer.chain().end.0 < 5 * SEGMENT {
-        append(&mut writer, 100);
-    }
+    append_to(&mut writer, 5 * SEGMENT, 100);
     commit_all(&mut writer);
     let mut there = Reader::open(&scratch.0).unwrap();
     let seen = read_on(&mut here);
@@ -74,12 +73,10 @@ fn frames_cannot_be_read_before_they_are_committed() {
 
 #[test]
 fn a_log_of_an_earlier_boot_is_read_to_its_end_and_locked_for_writers_meanwhile() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     append(&mut writer, 2);
     append(&mut writer, 1);
-    drop(writer);
-    scratch.forget_positions();
+    scratch.reboot(writer);
     let before = scratch.contents();
     let mut reader = Reader::open(&scratch.0).unwrap();
     assert_eq!(read_on(&mut reader).len(), 3);
@@ -91,15 +88,11 @@ fn a_log_of_an_earlier_boot_is_read_to_its_end_and_locked_for_writers_meanwhile(
 
 #[test]
 fn opening_a_log_of_an_earlier_boot_checks_only_its_last_segment() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
-    while writer.chain().end.0 < 5 * SEGMENT {
-        append(&mut writer, 100);
-    }
+    let (scratch, mut writer) = new_log();
+    append_to(&mut writer, 5 * SEGMENT, 100);
     commit_all(&mut writer);
     let (end, last) = (writer.chain().end, writer.chain().next_sequence - 1);
-    drop(writer);
-    scratch.forget_positions();
+    scratch.reboot(writer);
     let mut walked = Vec::new();
     let see = &mut |at: Position, all: Position| walked.push((at.0 / SEGMENT, all));
     let mut reader = Reader::open_watched(&scratch.0, see).unwrap();
@@ -114,8 +107,7 @@ fn opening_a_log_of_an_earlier_boot_checks_only_its_last_segment() {
 #[test]
 fn frames_of_an_earlier_boot_are_checked_when_they_are_read() {
     let [scratch, other] = [0, 1].map(|salt| {
-        let scratch = Scratch::new();
-        let (mut writer, _) = open(&scratch.0).unwrap();
+        let (scratch, mut writer) = new_log();
         while writer.chain().end.0 < 4 * SEGMENT {
             let (header, mut payload) = next_frame(&writer, 100);
             payload[0].0[63] ^= salt;
@@ -125,13 +117,17 @@ fn frames_of_an_earlier_boot_are_checked_when_they_are_read() {
             writer.append(&header, &payload).unwrap();
         }
         commit_all(&mut writer);
-        drop(writer);
-        scratch.forget_positions();
+        scratch.reboot(writer);
         scratch
     });
     let wrong = |error| match error {
         StoreError::Unreadable { position, damage: Damage::Frame(error), .. } => (position, error),
         error => panic!("{error}"),
+    };
+    let first_error = |reader: &mut Reader| loop {
+        if let Err(error) = reader.next_frame() {
+            break error;
+        }
     };
     let second = Position(SEGMENT + 64);
 
@@ -140,12 +136,7 @@ fn frames_of_an_earlier_boot_are_checked_when_they_are_read() {
     flipped[64 + 64 + 5] ^= 1;
     fs::write(scratch.segment(1), flipped).unwrap();
     let mut reader = Reader::open(&scratch.0).unwrap();
-    let error = loop {
-        if let Err(error) = reader.next_frame() {
-            break error;
-        }
-    };
-    assert_eq!(wrong(error), (second, FrameError::PayloadChecksum));
+    assert_eq!(wrong(first_error(&mut reader)), (second, FrameError::PayloadChecksum));
     let error = reader.frame_containing(second).unwrap_err();
     assert_eq!(wrong(error), (second, FrameError::PayloadChecksum));
     // Frames without damage can still be read.
@@ -155,19 +146,13 @@ fn frames_of_an_earlier_boot_are_checked_when_they_are_read() {
 
     fs::write(scratch.segment(1), fs::read(other.segment(1)).unwrap()).unwrap();
     let mut reader = Reader::open(&scratch.0).unwrap();
-    let error = loop {
-        if let Err(error) = reader.next_frame() {
-            break error;
-        }
-    };
-    assert_eq!(wrong(error), (second, FrameError::Chain));
+    assert_eq!(wrong(first_error(&mut reader)), (second, FrameError::Chain));
 }
 
 #[test]
 fn concurrent_readers_see_every_frame_once_and_none_before_its_commit() {
     const FRAMES: u64 = 20_000;
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     let allowed = Arc::new(AtomicU64::new(0));
     let threads: Vec<_> = [writer.reader(), Reader::open(&scratch.0).unwrap()]
         .into_iter()
@@ -205,8 +190,7 @@ fn concurrent_readers_see_every_frame_once_and_none_before_its_commit() {
 
 #[test]
 fn any_record_is_found_by_its_position_with_the_header_of_its_frame() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     for frame in 0..2_000 {
         append(&mut writer, 1 + frame % 17);
     }
@@ -233,8 +217,7 @@ fn any_record_is_found_by_its_position_with_the_header_of_its_frame() {
 
 #[test]
 fn seeking_finds_the_frame_at_a_position_or_the_next_one() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     let mut starts = Vec::new();
     while writer.chain().end.0 < 2 * SEGMENT {
         starts.push(append(&mut writer, 50));
@@ -256,8 +239,7 @@ fn seeking_finds_the_frame_at_a_position_or_the_next_one() {
     let end = writer.chain().end;
     assert_eq!(next_after(end), None);
     assert!(matches!(reader.seek(end.plus(64)), Err(StoreError::NotCommitted { .. })));
-    append(&mut writer, 1);
-    commit_all(&mut writer);
+    commit(&mut writer, 1);
     assert_eq!(reader.next_frame().unwrap().unwrap().header.start, end);
 }
 
@@ -287,8 +269,7 @@ fn a_log_is_continued_at_its_end_even_after_the_longest_frames() {
 #[test]
 fn the_next_segment_is_prepared_in_advance() {
     const PATIENCE_MAX: Duration = Duration::from_secs(10);
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     let mut patience = Duration::from_millis(50);
     let mut in_time = 0;
     while in_time < 3 {

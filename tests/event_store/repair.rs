@@ -10,23 +10,21 @@ use std::time::Duration;
 use rialto::event_store::{Damage, Mended, Reader, Repair, RepairError, StoreError, repair};
 use rialto::types::{Cause, FrameKind, Nanos, Position};
 
-use super::{SEGMENT, Scratch, append, open, record};
+use super::{SEGMENT, Scratch, append, new_log, open, record};
 
 type Contents = Vec<(PathBuf, Vec<u8>)>;
 
 /// A log of four segments that no process has open, with the positions of its frames and of its
 /// end.
 fn log() -> (Scratch, Vec<Position>) {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     let mut starts = Vec::new();
     while writer.chain().end.0 < 3 * SEGMENT + 50_000 {
         let small = starts.len() < 8 || writer.chain().end.0 > 3 * SEGMENT;
         starts.push(append(&mut writer, if small { 2 } else { 300 }));
     }
     starts.push(writer.chain().end);
-    drop(writer);
-    scratch.forget_positions();
+    scratch.reboot(writer);
     (scratch, starts)
 }
 
@@ -199,8 +197,7 @@ fn a_damaged_copy_is_refused_with_the_position_of_its_damage() {
 
 /// A log of three frames, followed by `others` frames with contents that depend on their number.
 fn story(others: u16) -> (Scratch, Vec<Position>) {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     let mut starts: Vec<_> = (0..3).map(|_| append(&mut writer, 4)).collect();
     for _ in 0..others {
         let mut chain = *writer.chain();
@@ -210,8 +207,7 @@ fn story(others: u16) -> (Scratch, Vec<Position>) {
         writer.append(&header, &payload).unwrap();
         starts.push(header.start);
     }
-    drop(writer);
-    scratch.forget_positions();
+    scratch.reboot(writer);
     (scratch, starts)
 }
 

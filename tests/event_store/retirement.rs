@@ -12,13 +12,12 @@ use rialto::event_store::{
 };
 use rialto::types::{Nanos, Position};
 
-use super::{SEGMENT, Scratch, append, commit_all, open, options, record};
+use super::{SEGMENT, Scratch, commit, new_log, open, options, record};
 
 /// Appends and commits until the log reaches `end`.
 fn fill_to(writer: &mut Writer, end: u64) {
     while writer.chain().end.0 < end {
-        append(writer, 200);
-        commit_all(writer);
+        commit(writer, 200);
     }
 }
 
@@ -52,8 +51,7 @@ fn read_on(reader: &mut Reader) -> (u64, u64) {
 
 #[test]
 fn a_log_without_its_first_segments_is_continued_recovered_and_read() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     fill_to(&mut writer, 4 * SEGMENT + 100);
     retire(&scratch, &mut writer, 3 * SEGMENT + 500, 0..3);
     let next = writer.chain().next_sequence;
@@ -88,8 +86,7 @@ fn a_log_without_its_first_segments_is_continued_recovered_and_read() {
 
 #[test]
 fn a_reader_that_needs_a_removed_segment_is_told_where_it_can_continue() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     let mut early = Reader::open(&scratch.0).unwrap();
     fill_to(&mut writer, SEGMENT / 2);
     // The reader holds the first segment, which stays readable for it.
@@ -136,8 +133,7 @@ fn a_reader_that_needs_a_removed_segment_is_told_where_it_can_continue() {
 
 #[test]
 fn any_sequence_can_be_found_including_the_next_one() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     let mut reader = writer.reader();
     reader.seek_to_sequence(1).unwrap();
     assert!(reader.next_frame().unwrap().is_none());
@@ -159,8 +155,7 @@ fn any_sequence_can_be_found_including_the_next_one() {
 
 #[test]
 fn the_file_of_a_removed_segment_is_reused_unless_a_reader_holds_it() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     fill_to(&mut writer, 2 * SEGMENT + 100);
     let inode = |number| fs::metadata(scratch.segment(number)).unwrap().ino();
     // This reader holds the first segment as long as it exists.
@@ -181,8 +176,7 @@ fn the_file_of_a_removed_segment_is_reused_unless_a_reader_holds_it() {
     // The reused file is a normal segment.
     fill_to(&mut writer, 7 * SEGMENT);
     let (begins, next) = (writer.reader().beginning(), writer.chain().next_sequence);
-    drop(writer);
-    scratch.forget_positions();
+    scratch.reboot(writer);
     let (_, recovered) = open(&scratch.0).unwrap();
     assert_eq!((recovered.chain.next_sequence, recovered.torn), (next, None));
     let found = survey(&scratch.0, |_| ()).unwrap();
@@ -191,10 +185,8 @@ fn the_file_of_a_removed_segment_is_reused_unless_a_reader_holds_it() {
 
 #[test]
 fn concurrent_readers_see_every_record_or_an_error_while_segments_are_removed() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
-    append(&mut writer, 200);
-    commit_all(&mut writer);
+    let (scratch, mut writer) = new_log();
+    commit(&mut writer, 200);
     let retirement = writer.retirement();
     let last = 300_000;
     let threads: Vec<_> = (0..3_u64)
@@ -237,8 +229,7 @@ fn concurrent_readers_see_every_record_or_an_error_while_segments_are_removed() 
         })
         .collect();
     while writer.chain().next_sequence <= last {
-        append(&mut writer, 200);
-        commit_all(&mut writer);
+        commit(&mut writer, 200);
         let committed = writer.committed().0;
         retirement.below(Position(committed.saturating_sub(3 * SEGMENT)));
     }
@@ -250,8 +241,7 @@ fn concurrent_readers_see_every_record_or_an_error_while_segments_are_removed() 
 
 #[test]
 fn a_log_without_its_first_segments_is_synced_from_its_beginning() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     fill_to(&mut writer, 2 * SEGMENT + 100);
     // Nothing was synced before, and the first segment no longer exists.
     retire(&scratch, &mut writer, SEGMENT, 0..1);
@@ -269,12 +259,10 @@ fn a_log_without_its_first_segments_is_synced_from_its_beginning() {
 
 #[test]
 fn a_derived_log_is_cut_to_the_end_of_its_source_and_the_rest_is_saved() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     let mut ends = Vec::new();
     for _ in 0..5 {
-        append(&mut writer, 200);
-        commit_all(&mut writer);
+        commit(&mut writer, 200);
         ends.push(*writer.chain());
     }
     drop(writer);
@@ -297,8 +285,7 @@ fn a_derived_log_is_cut_to_the_end_of_its_source_and_the_rest_is_saved() {
 
 #[test]
 fn a_retention_policy_keeps_at_least_its_bytes_and_its_time() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     fill_to(&mut writer, 5 * SEGMENT + 100);
     let mut reader = writer.reader();
     let mut first_of = |number: u64| {
@@ -319,14 +306,12 @@ fn a_retention_policy_keeps_at_least_its_bytes_and_its_time() {
 
 #[test]
 fn files_left_by_a_process_that_died_while_removing_segments_do_no_harm() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     fill_to(&mut writer, 3 * SEGMENT + 100);
     let old: Vec<_> = (0..2).map(|number| fs::read(scratch.segment(number)).unwrap()).collect();
     retire(&scratch, &mut writer, 2 * SEGMENT, 0..2);
     let (begins, next) = (writer.reader().beginning(), writer.chain().next_sequence);
-    drop(writer);
-    scratch.forget_positions();
+    scratch.reboot(writer);
     // The new beginning was written, but the old files still exist, and a file for reuse was only
     // partly cleared.
     for (number, bytes) in old.iter().enumerate() {
@@ -339,19 +324,16 @@ fn files_left_by_a_process_that_died_while_removing_segments_do_no_harm() {
     assert_eq!((recovered.chain.next_sequence, recovered.torn), (next, None));
     assert!(!scratch.segment(0).exists() && !scratch.segment(1).exists());
     fill_to(&mut writer, 8 * SEGMENT);
-    drop(writer);
-    scratch.forget_positions();
+    scratch.reboot(writer);
     assert_eq!(open(&scratch.0).unwrap().1.torn, None);
 }
 
 #[test]
 fn a_log_without_its_first_segments_needs_its_beginning_file() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     fill_to(&mut writer, 3 * SEGMENT + 100);
     retire(&scratch, &mut writer, 2 * SEGMENT, 0..2);
-    drop(writer);
-    scratch.forget_positions();
+    scratch.reboot(writer);
     let path = scratch.0.join("beginning");
     let beginning = fs::read(&path).unwrap();
     for bit in 0..beginning.len() * 8 {
@@ -377,8 +359,7 @@ fn a_log_without_its_first_segments_needs_its_beginning_file() {
 
 #[test]
 fn a_log_without_its_first_segments_is_repaired_from_an_older_copy_but_not_the_reverse() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     fill_to(&mut writer, 4 * SEGMENT + 100);
     let copy = Scratch::new();
     for number in 0..5 {
@@ -386,8 +367,7 @@ fn a_log_without_its_first_segments_is_repaired_from_an_older_copy_but_not_the_r
     }
     retire(&scratch, &mut writer, 2 * SEGMENT, 0..2);
     let end = writer.chain().end;
-    drop(writer);
-    scratch.forget_positions();
+    scratch.reboot(writer);
     let whole = fs::read(scratch.segment(3)).unwrap();
     let mut bytes = whole.clone();
     bytes[70_000..90_000].fill(9);

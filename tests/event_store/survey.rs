@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt as _;
 use rialto::event_store::{Damage, Known, StoreError, Survey, survey, survey_knowing};
 use rialto::types::{FrameError, Position};
 
-use super::{SEGMENT, Scratch, append, commit_all, open};
+use super::{SEGMENT, Scratch, append, append_to, commit, new_log};
 
 fn look(scratch: &Scratch) -> Survey {
     survey(&scratch.0, |_| ()).unwrap()
@@ -20,12 +20,10 @@ fn facts(survey: &Survey) -> (u64, u64, bool, Option<Position>, Position) {
 
 #[test]
 fn a_log_in_use_is_surveyed_up_to_its_commit_position() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     assert_eq!(facts(&look(&scratch)), (0, 0, true, Some(Position::FIRST), Position::FIRST));
     append(&mut writer, 3);
-    append(&mut writer, 4);
-    commit_all(&mut writer);
+    commit(&mut writer, 4);
     let committed = writer.committed();
     append(&mut writer, 5);
     let found = look(&scratch);
@@ -37,11 +35,8 @@ fn a_log_in_use_is_surveyed_up_to_its_commit_position() {
 
 #[test]
 fn a_log_without_a_writer_is_surveyed_to_its_end_segment_by_segment() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
-    while writer.chain().end.0 < SEGMENT {
-        append(&mut writer, 500);
-    }
+    let (scratch, mut writer) = new_log();
+    append_to(&mut writer, SEGMENT, 500);
     let end = writer.chain().end;
     drop(writer);
     let mut steps = 0;
@@ -62,10 +57,8 @@ fn a_log_without_a_writer_is_surveyed_to_its_end_segment_by_segment() {
 
 #[test]
 fn a_torn_end_is_reported_and_not_changed() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
-    append(&mut writer, 3);
-    commit_all(&mut writer);
+    let (scratch, mut writer) = new_log();
+    commit(&mut writer, 3);
     let torn = append(&mut writer, 4);
     drop(writer);
     let file = fs::File::options().write(true).open(scratch.segment(0)).unwrap();
@@ -80,12 +73,10 @@ fn a_torn_end_is_reported_and_not_changed() {
 
 #[test]
 fn damage_is_reported_with_the_frames_before_it() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     append(&mut writer, 3);
     let damaged = append(&mut writer, 4);
-    append(&mut writer, 5);
-    commit_all(&mut writer);
+    commit(&mut writer, 5);
     let file = fs::File::options().write(true).open(scratch.segment(0)).unwrap();
     file.write_all_at(&[0xff], damaged.0 + 100).unwrap();
     let name = |found: &Survey| match &found.damage {
@@ -105,12 +96,10 @@ fn damage_is_reported_with_the_frames_before_it() {
 
 #[test]
 fn a_lost_end_is_detected_only_with_the_durable_position() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = open(&scratch.0).unwrap();
+    let (scratch, mut writer) = new_log();
     let frames: Vec<_> = (0..4).map(|_| append(&mut writer, 3)).collect();
     let end = writer.chain().end;
-    drop(writer);
-    scratch.forget_positions();
+    scratch.reboot(writer);
     // A power loss left the second frame blank, because its page was not on the disk yet.
     let mut bytes = fs::read(scratch.segment(0)).unwrap();
     let at = |position: Position| usize::try_from(position.0).unwrap();

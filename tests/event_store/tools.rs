@@ -12,7 +12,7 @@ use rialto::types::{Price, Symbol};
 use serde_json::Value;
 
 use super::venue::{OPENING, OPENING_COMMANDS, STEP, Venue};
-use super::{SEGMENT, Scratch};
+use super::{SEGMENT, Scratch, commit, new_log};
 
 /// Exit status, standard output and standard error.
 type Said = (Option<i32>, String, String);
@@ -42,6 +42,15 @@ fn fails(arguments: &[&str], path: &Path, status: i32, words: &str) {
 fn export(path: &Path, filters: &[&str]) -> Vec<Value> {
     let lines = succeeds(&[&["export"], filters].concat(), path);
     lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+/// A venue with three rounds, in which one order has a higher price.
+fn dearer_venue() -> Venue {
+    Venue::with(3, |order| {
+        if order.user_ref_num.0 == 6 {
+            order.price = Price(260_000);
+        }
+    })
 }
 
 fn sequences(records: &[Value]) -> Vec<u64> {
@@ -181,11 +190,7 @@ fn a_csv_file_has_one_kind_of_record_and_a_directory_has_one_file_for_each() {
 #[test]
 fn two_logs_are_equal_or_differ_in_a_named_field() {
     let (one, same) = (Venue::with_rounds(3), Venue::with_rounds(3));
-    let dearer = Venue::with(3, |order| {
-        if order.user_ref_num.0 == 6 {
-            order.price = Price(260_000);
-        }
-    });
+    let dearer = dearer_venue();
     let diff = |one: &Path, other: &Path| log(&["diff", other.to_str().unwrap()], one);
     let (status, said, _) = diff(&one.commands(), &same.commands());
     assert_eq!(status, Some(0));
@@ -302,11 +307,7 @@ fn a_replay_gives_the_events_in_the_event_log() {
 #[test]
 fn a_replay_reports_where_the_event_log_differs() {
     let venue = Venue::with_rounds(3);
-    let dearer = Venue::with(3, |order| {
-        if order.user_ref_num.0 == 6 {
-            order.price = Price(260_000);
-        }
-    });
+    let dearer = dearer_venue();
     let replay = |events: &Venue| {
         log(&["replay", "--events", events.events().to_str().unwrap()], &venue.commands())
     };
@@ -403,10 +404,8 @@ fn an_empty_log_has_no_records_to_print() {
 
 #[test]
 fn a_log_without_the_venues_limits_is_not_replayed() {
-    let scratch = Scratch::new();
-    let (mut writer, _) = super::open(&scratch.0).unwrap();
-    super::append(&mut writer, 3);
-    super::commit_all(&mut writer);
+    let (scratch, mut writer) = new_log();
+    commit(&mut writer, 3);
     fails(&["replay"], &scratch.0, 1, "does not begin with the exchange's limits");
 }
 
@@ -421,18 +420,10 @@ fn filters_without_a_match_are_an_error() {
         ["--until", "1970-01-02"],
         ["--kind", "Halt"],
     ] {
-        fails(
-            &["export", filter[0], filter[1]],
-            &commands,
-            1,
-            "no record of this log matches the filters",
-        );
-        fails(
-            &["dump", filter[0], filter[1]],
-            &commands,
-            1,
-            "no record of this log matches the filters",
-        );
+        for tool in ["export", "dump"] {
+            let words = "no record of this log matches the filters";
+            fails(&[tool, filter[0], filter[1]], &commands, 1, words);
+        }
     }
     fails(
         &["export", "--kind", "Executed"],
@@ -489,8 +480,7 @@ fn a_log_in_use_is_exported_up_to_its_commit_position() {
     let scratch = Scratch::new();
     let (mut writer, _) =
         Writer::open(&scratch.0, Options::new(LogKind::Commands, SEGMENT)).unwrap();
-    super::append(&mut writer, 3);
-    super::commit_all(&mut writer);
+    commit(&mut writer, 3);
     super::append(&mut writer, 4);
     assert_eq!(sequences(&export(&scratch.0, &[])), [1, 2, 3]);
     super::commit_all(&mut writer);

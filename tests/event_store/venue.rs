@@ -9,6 +9,7 @@ use rialto::types::*;
 use zerocopy::FromZeros as _;
 
 use super::{SEGMENT, Scratch};
+use crate::commands::At;
 
 /// Both logs, completely committed and without a writer.
 pub(crate) struct Venue(Scratch);
@@ -62,9 +63,10 @@ impl Venue {
             for (n, side, symbol, quantity) in
                 [(1, Side::Sell, "ACME", 30), (2, Side::Buy, "ACME", 20), (3, Side::Buy, "ZETA", 5)]
             {
+                let session = (PortId(port(n)), logs.epochs[port(n) as usize - 1]);
                 let mut order =
-                    order(logs.epochs[port(n) as usize - 1], number(n), side, symbol, quantity);
-                order.header.port = PortId(port(n));
+                    At(OPENING).order(session, number(n).0, side, (quantity, symbol, 250_000));
+                order.cl_ord_id = ClOrdId::new("a \"b\", c").unwrap();
                 change(&mut order);
                 logs.push(&order);
             }
@@ -98,24 +100,6 @@ impl Venue {
 /// The port of a round's order. The orders to buy ACME come from the second port.
 fn port(order: u32) -> u32 {
     if order == 2 { 2 } else { 1 }
-}
-
-fn order(epoch: Epoch, number: UserRefNum, side: Side, symbol: &str, quantity: u32) -> NewOrder {
-    NewOrder {
-        header: CommandHeader::new::<NewOrder>(PortId(1), epoch, OPENING),
-        price: Price(250_000),
-        symbol: Symbol::new(symbol).unwrap(),
-        user_ref_num: number,
-        quantity: Quantity(quantity),
-        side: side.byte(),
-        time_in_force: TimeInForce::Day.byte(),
-        display: b'Y',
-        capacity: b'A',
-        intermarket_sweep: b'N',
-        cross_type: b'N',
-        cl_ord_id: ClOrdId::new("a \"b\", c").unwrap(),
-        ..NewOrder::new_zeroed()
-    }
 }
 
 /// Both logs while they are written.
@@ -171,74 +155,22 @@ impl Logs {
     }
 
     fn open_market(&mut self) {
-        let usd = CurrencyCode::new("USD").unwrap();
-        let firm = FirmCode::new("ALFA").unwrap();
+        let at = At(OPENING);
         let header = CommandHeader::internal::<TermStart>(OPENING);
         self.push(&TermStart { header, term: 1, node: 1, ..TermStart::new_zeroed() });
         self.push(&limits());
-        let header = CommandHeader::internal::<CurrencyDefine>(OPENING);
-        self.push(&CurrencyDefine {
-            header,
-            code: usd,
-            cash_decimals: 4,
-            ..CurrencyDefine::new_zeroed()
-        });
-        let header = CommandHeader::internal::<FirmDefine>(OPENING);
-        self.push(&FirmDefine { header, code: firm, ..FirmDefine::new_zeroed() });
-        let account = AccountId(1);
-        self.push(&AccountOpen {
-            header: CommandHeader::internal::<AccountOpen>(OPENING),
-            account,
-            firm,
-            status: AccountStatus::Approved.byte(),
-            short_allowed: 1,
-            ..AccountOpen::new_zeroed()
-        });
+        self.push(&at.currency("USD", 4));
+        self.push(&at.firm("ALFA"));
+        self.push(&AccountOpen { short_allowed: 1, ..at.account(1, "ALFA") });
         for name in ["ALFA01", "ALFA02"] {
-            self.push(&PortDefine {
-                header: CommandHeader::internal::<PortDefine>(OPENING),
-                name: PortName::new(name).unwrap(),
-                firm,
-                kind: PortKind::OrderEntry.byte(),
-                disconnect: DisconnectPolicy::Keep.byte(),
-                default_account: account,
-                ..PortDefine::new_zeroed()
-            });
+            self.push(&at.port(name, "ALFA", 1));
         }
         for symbol in ["ACME", "ZETA"] {
-            self.push(&InstrumentDefine {
-                header: CommandHeader::internal::<InstrumentDefine>(OPENING),
-                symbol: Symbol::new(symbol).unwrap(),
-                currency: usd,
-                price_decimals: 4,
-                lot_size: 1,
-                tick_size: 100,
-                short_allowed: 1,
-                ..InstrumentDefine::new_zeroed()
-            });
+            self.push(&InstrumentDefine { short_allowed: 1, ..at.instrument(symbol, "USD", 100) });
         }
-        for (reference, asset_kind, asset, amount) in [
-            (1, AssetKind::Cash, "USD", 100_000_000_000_000),
-            (2, AssetKind::Shares, "ACME", 100_000_000),
-        ] {
-            self.push(&Transfer {
-                header: CommandHeader::internal::<Transfer>(OPENING),
-                reference,
-                amount,
-                asset: Symbol::new(asset).unwrap(),
-                account,
-                asset_kind: asset_kind.byte(),
-                ..Transfer::new_zeroed()
-            });
-        }
-        let date = Date::of(OPENING);
-        self.push(&DayStart {
-            header: CommandHeader::internal::<DayStart>(OPENING),
-            midnight: date.midnight(),
-            date: date.number(),
-            session: date.session(1),
-            ..DayStart::new_zeroed()
-        });
+        self.push(&at.transfer(1, 1, "USD", 100_000_000_000_000));
+        self.push(&at.transfer(2, 1, "ACME", 100_000_000));
+        self.push(&at.day(Date::of(OPENING)));
         for port in 1..=2 {
             let header = CommandHeader::new::<PortUp>(PortId(port), Epoch::NONE, OPENING);
             let epoch = self.push(&PortUp { header, ..PortUp::new_zeroed() });

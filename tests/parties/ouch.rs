@@ -186,13 +186,15 @@ fn nanoseconds(time: NaiveTime) -> u64 {
     since_midnight.num_nanoseconds().unwrap().cast_unsigned()
 }
 
-proptest! {
-    #[test]
-    fn slouch_decodes_an_accepted(order in orders(), answer in answers(), price: u64) {
-        let accepted = Accepted {
-            kind: Accepted::KIND,
+/// Checks an Accepted or a Replaced. They differ only in their user reference numbers, which are
+/// given by their index in the order, Rialto's field and slouch's method.
+macro_rules! check_answer {
+    ($ours:ident as $theirs:ident, $values:expr, $($index:tt: $field:ident as $getter:ident),+) => {
+        let (order, answer, price): (Order, Answer, u64) = $values;
+        let message = $ours {
+            kind: $ours::KIND,
             timestamp: answer.timestamp.into(),
-            user_ref_num: order.numbers[0].into(),
+            $($field: order.numbers[$index].into(),)+
             side: order.side.0,
             quantity: order.quantity.into(),
             symbol: order.symbol,
@@ -207,10 +209,10 @@ proptest! {
             cl_ord_id: order.cl_ord_id,
         };
         let mut out = [0; OUT_MAX];
-        let size = accepted.emit(&answer.options.0, &mut out);
-        let OuchResponse::OrderAccepted(read) = read(&out[..size]) else { panic!("another type") };
+        let size = message.emit(&answer.options.0, &mut out);
+        let OuchResponse::$theirs(read) = read(&out[..size]) else { panic!("another type") };
         prop_assert_eq!(nanoseconds(read.timestamp()), answer.timestamp);
-        prop_assert_eq!(read.user_ref_num().val(), order.numbers[0]);
+        $(prop_assert_eq!(read.$getter().val(), order.numbers[$index]);)+
         prop_assert_eq!(read.side(), order.side.1);
         prop_assert_eq!(read.quantity(), order.quantity);
         prop_assert_eq!(read.symbol().encode(), order.symbol.0);
@@ -224,47 +226,20 @@ proptest! {
         prop_assert_eq!(read.order_state(), answer.order_state.1);
         prop_assert_eq!(read.order_token().encode(), order.cl_ord_id.0);
         prop_assert_eq!(read.options(), &answer.options.1);
+    };
+}
+
+proptest! {
+    #[test]
+    fn slouch_decodes_an_accepted(order in orders(), answer in answers(), price: u64) {
+        check_answer!(Accepted as OrderAccepted, (order, answer, price),
+            0: user_ref_num as user_ref_num);
     }
 
     #[test]
     fn slouch_decodes_a_replaced(order in orders(), answer in answers(), price: u64) {
-        let replaced = Replaced {
-            kind: Replaced::KIND,
-            timestamp: answer.timestamp.into(),
-            orig_user_ref_num: order.numbers[0].into(),
-            user_ref_num: order.numbers[1].into(),
-            side: order.side.0,
-            quantity: order.quantity.into(),
-            symbol: order.symbol,
-            price: price.into(),
-            time_in_force: order.time_in_force.0,
-            display: order.display.0,
-            order_ref: answer.order_ref.into(),
-            capacity: order.capacity.0,
-            intermarket_sweep: order.sweep.0,
-            cross_type: order.cross_type.0,
-            order_state: answer.order_state.0,
-            cl_ord_id: order.cl_ord_id,
-        };
-        let mut out = [0; OUT_MAX];
-        let size = replaced.emit(&answer.options.0, &mut out);
-        let OuchResponse::OrderReplaced(read) = read(&out[..size]) else { panic!("another type") };
-        prop_assert_eq!(nanoseconds(read.timestamp()), answer.timestamp);
-        prop_assert_eq!(read.old_ref_num().val(), order.numbers[0]);
-        prop_assert_eq!(read.new_ref_num().val(), order.numbers[1]);
-        prop_assert_eq!(read.side(), order.side.1);
-        prop_assert_eq!(read.quantity(), order.quantity);
-        prop_assert_eq!(read.symbol().encode(), order.symbol.0);
-        prop_assert_eq!(read.price().val(), price);
-        prop_assert_eq!(read.time_in_force(), order.time_in_force.1);
-        prop_assert_eq!(read.display(), order.display.1);
-        prop_assert_eq!(read.order_ref_num(), answer.order_ref);
-        prop_assert_eq!(read.capacity(), order.capacity.1);
-        prop_assert_eq!(read.intermarket_sweep(), order.sweep.1);
-        prop_assert_eq!(read.cross_type(), order.cross_type.1);
-        prop_assert_eq!(read.order_state(), answer.order_state.1);
-        prop_assert_eq!(read.order_token().encode(), order.cl_ord_id.0);
-        prop_assert_eq!(read.options(), &answer.options.1);
+        check_answer!(Replaced as OrderReplaced, (order, answer, price),
+            0: orig_user_ref_num as old_ref_num, 1: user_ref_num as new_ref_num);
     }
 
     #[test]

@@ -90,6 +90,12 @@ impl World {
         self.host.poll(self.pipeline.core.now);
     }
 
+    fn run(&mut self, cycles: usize) {
+        for _ in 0..cycles {
+            self.cycle();
+        }
+    }
+
     /// Runs cycles until the client has received `count` more messages, and returns the number of
     /// cycles.
     fn hears(&mut self, client: &mut Client, count: usize) -> usize {
@@ -256,9 +262,7 @@ fn unfinished_logins_are_disconnected_and_cost_only_what_they_send() {
     let mut world = World::new();
     let mut honest = world.login("ALFA01", 40_000);
     let strangers: Vec<_> = (1..=STRANGERS).map(|n| world.host.connect(40_000 + n)).collect();
-    for _ in 0..100 {
-        world.cycle();
-    }
+    world.run(100);
     assert_eq!(world.pipeline.gateway.counters().connections, 1 + u64::from(STRANGERS));
     // One byte each second, so that the login request is complete too late.
     let login = world.pipeline.login("BETA01");
@@ -267,9 +271,7 @@ fn unfinished_logins_are_disconnected_and_cost_only_what_they_send() {
         for &stranger in &strangers {
             assert_eq!(world.host.send(stranger, &[*byte]), 1);
         }
-        for _ in 0..20 {
-            world.cycle();
-        }
+        world.run(20);
         world.pipeline.wait(Nanos::from_millis(500));
         honest.enters(Side::Buy);
         let cycles = world.hears(&mut honest, 1);
@@ -327,9 +329,7 @@ fn simultaneous_logins_are_accepted_by_turns() {
     let mut world = World::with_ports(SESSIONS);
     let connect = |number: u16| world.host.connect(40_000 + number);
     let connections: Vec<_> = (0..u16::try_from(SESSIONS).unwrap()).map(connect).collect();
-    for _ in 0..100 {
-        world.cycle();
-    }
+    world.run(100);
     assert_eq!(world.pipeline.gateway.counters().connections, SESSIONS as u64);
     for (number, &connection) in connections.iter().enumerate() {
         let login = world.pipeline.login(&port_name(number));
@@ -342,9 +342,7 @@ fn simultaneous_logins_are_accepted_by_turns() {
         assert!(cycles <= SESSIONS / TURNS + CYCLES_MAX, "{:?}", world.pipeline.gateway.counters());
     }
     let mut packet = [0; 64];
-    for _ in 0..CYCLES_MAX {
-        world.cycle();
-    }
+    world.run(CYCLES_MAX);
     for connection in connections {
         assert!(world.host.receive(connection, &mut packet) > 0);
         assert!(matches!(soup::parse(&packet, 64), Ok(Some((Packet::LoginAccepted(_), _)))));
@@ -519,9 +517,7 @@ fn login_in_progress_ends_when_its_port_is_restricted_to_other_networks() {
     ));
     gateway.do_work(world.pipeline.core.now).unwrap();
     assert_eq!(gateway.counters().logins, 1, "only the honest client's login");
-    for _ in 0..CYCLES_MAX {
-        world.cycle();
-    }
+    world.run(CYCLES_MAX);
     assert_eq!(world.pipeline.gateway.counters().expelled, 1);
     honest.enters(Side::Buy);
     world.hears(&mut honest, 1);

@@ -3,6 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 mod agents;
+#[path = "../../src/services/reporter/src/bench/commands.rs"]
+mod commands;
 mod datagrams;
 mod hostile;
 mod network;

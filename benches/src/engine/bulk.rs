@@ -7,15 +7,15 @@ use std::convert::Infallible;
 use rialto::engine::{Capacity, CommandFrames, Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto::sys::cpu_time::thread_cpu_time;
 use rialto::types::command::{
-    AccountOpen, CommandHeader, CurrencyDefine, DayStart, DisableEntry, FirmDefine,
-    InstrumentDefine, MassCancel, NewOrder, PortDefine, PortUp, Tick, Transfer, VenueLimits,
+    CommandHeader, DisableEntry, FirmDefine, MassCancel, NewOrder, PortUp, Tick, VenueLimits,
 };
 use rialto::types::{
-    AccountId, AccountStatus, AssetKind, CurrencyCode, Date, DisconnectPolicy, Epoch, FirmCode,
-    FrameHeader, FrameSink, Line, Nanos, PortId, PortKind, PortName, Price, Quantity, Record,
-    SessionId, Side, Symbol, TimeInForce, UserRefNum,
+    Date, Epoch, FirmCode, FrameHeader, FrameSink, Line, Nanos, PortId, Price, Quantity, Record,
+    Side, Symbol, TimeInForce, UserRefNum,
 };
 use zerocopy::FromZeros;
+
+use super::commands::At;
 
 /// Open orders of the firm.
 pub(super) const ORDERS: u32 = 100_000;
@@ -93,7 +93,7 @@ struct Book {
 }
 
 /// Discards the events: the cost of a log is measured elsewhere.
-struct Nowhere;
+pub(super) struct Nowhere;
 
 impl FrameSink for Nowhere {
     type Error = Infallible;
@@ -131,20 +131,7 @@ impl Book {
     }
 
     fn order(&self) -> NewOrder {
-        NewOrder {
-            header: CommandHeader::new::<NewOrder>(PORT, self.epoch, OPENING),
-            price: Price(100_000),
-            symbol: symbol("ACME"),
-            user_ref_num: self.next,
-            quantity: Quantity(1),
-            side: Side::Buy.byte(),
-            time_in_force: TimeInForce::Day.byte(),
-            display: b'Y',
-            capacity: b'A',
-            intermarket_sweep: b'N',
-            cross_type: b'N',
-            ..FromZeros::new_zeroed()
-        }
+        At(OPENING).order((PORT, self.epoch), self.next.0, Side::Buy, (1, "ACME", 100_000))
     }
 
     fn mass_cancel(&self, of: &str) -> MassCancel {
@@ -181,67 +168,19 @@ fn symbol(name: &str) -> Symbol {
 }
 
 fn define(commands: &mut CommandFrames, limits: &VenueLimits, orders: u32) {
-    let usd = CurrencyCode::new("USD").expect("a name");
-    let firm = FirmCode::new("ALFA").expect("a name");
-    let account = AccountId(1);
+    let at = At(OPENING);
     commands.push(limits);
-    commands.push(&CurrencyDefine {
-        header: CommandHeader::internal::<CurrencyDefine>(OPENING),
-        code: usd,
-        cash_decimals: 4,
-        ..FromZeros::new_zeroed()
-    });
-    commands.push(&FirmDefine {
-        header: CommandHeader::internal::<FirmDefine>(OPENING),
-        code: firm,
-        open_orders_max: orders,
-        ..FromZeros::new_zeroed()
-    });
-    commands.push(&PortDefine {
-        header: CommandHeader::internal::<PortDefine>(OPENING),
-        name: PortName::new("ALFA01").expect("a name"),
-        firm,
-        kind: PortKind::OrderEntry.byte(),
-        disconnect: DisconnectPolicy::Keep.byte(),
-        default_account: account,
-        ..FromZeros::new_zeroed()
-    });
-    commands.push(&AccountOpen {
-        header: CommandHeader::internal::<AccountOpen>(OPENING),
-        account,
-        firm,
-        status: AccountStatus::Approved.byte(),
-        ..FromZeros::new_zeroed()
-    });
+    commands.push(&at.currency("USD", 4));
+    commands.push(&FirmDefine { open_orders_max: orders, ..at.firm("ALFA") });
+    commands.push(&at.port("ALFA01", "ALFA", 1));
+    commands.push(&at.account(1, "ALFA"));
     for name in ["ACME", "BOLT"] {
-        commands.push(&InstrumentDefine {
-            header: CommandHeader::internal::<InstrumentDefine>(OPENING),
-            symbol: symbol(name),
-            currency: usd,
-            price_decimals: 4,
-            lot_size: 1,
-            tick_size: 100,
-            ..FromZeros::new_zeroed()
-        });
+        commands.push(&at.instrument(name, "USD", 100));
     }
-    for (reference, kind, asset) in [(1, AssetKind::Cash, "USD"), (2, AssetKind::Shares, "ACME")] {
-        commands.push(&Transfer {
-            header: CommandHeader::internal::<Transfer>(OPENING),
-            reference,
-            amount: 1 << 50,
-            asset: symbol(asset),
-            account,
-            asset_kind: kind.byte(),
-            ..FromZeros::new_zeroed()
-        });
+    for (reference, asset) in [(1, "USD"), (2, "ACME")] {
+        commands.push(&at.transfer(reference, 1, asset, 1 << 50));
     }
-    commands.push(&DayStart {
-        header: CommandHeader::internal::<DayStart>(OPENING),
-        midnight: Date::of(OPENING).midnight(),
-        date: 20_260_302,
-        session: SessionId::new("2603020001").expect("ten characters"),
-        ..FromZeros::new_zeroed()
-    });
+    commands.push(&at.day(Date::of(OPENING)));
 }
 
 #[cfg(test)]

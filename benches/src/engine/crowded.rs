@@ -2,19 +2,16 @@
 //!
 //! Measures the growth of the memory that the system has given to this process.
 
-use std::convert::Infallible;
 use std::fs;
 
 use rialto::engine::{Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto::order_manager::Capacity;
-use rialto::types::command::{CommandHeader, NewOrder};
-use rialto::types::{
-    Epoch, FRAME_COMMANDS_MAX, FrameHeader, FrameSink, Line, PortId, Price, Quantity, Side,
-    TimeInForce, UserRefNum,
-};
+use rialto::types::command::NewOrder;
+use rialto::types::{Epoch, FRAME_COMMANDS_MAX, PortId, Side};
 use rialto_lab::workloads::{Crowd, MarketWriter, OPENING, TICK, apply, symbol};
-use zerocopy::FromZeros;
 
+use super::bulk::Nowhere;
+use super::commands::At;
 use crate::error::BenchError;
 
 const CROWD: Crowd = Crowd { firms: 100, ports: 200, accounts: 1_000 };
@@ -22,17 +19,6 @@ const INSTRUMENTS: u16 = 100;
 /// Number of prices on each side of each book.
 const PRICES: u64 = 1_000;
 const PAGE_BYTES: u64 = 4_096;
-
-/// Discards events.
-struct Nowhere;
-
-impl FrameSink for Nowhere {
-    type Error = Infallible;
-
-    fn frame(&mut self, _header: &FrameHeader, _payload: &[Line]) -> Result<(), Infallible> {
-        Ok(())
-    }
-}
 
 /// Fills an engine that is made for `orders` orders, and returns the memory it then takes, in
 /// bytes.
@@ -80,20 +66,9 @@ fn order(number: u64, epochs: &[Epoch]) -> NewOrder {
     };
     let port = PortId(at + 1);
     let instrument = u16::try_from(number % u64::from(INSTRUMENTS)).expect("a remainder") + 1;
-    NewOrder {
-        header: CommandHeader::new::<NewOrder>(port, epochs[at as usize], OPENING),
-        price: Price(price),
-        symbol: symbol(instrument),
-        user_ref_num: UserRefNum(short(number / u64::from(CROWD.ports)) + 1),
-        quantity: Quantity(100),
-        side: side.byte(),
-        time_in_force: TimeInForce::Day.byte(),
-        display: b'Y',
-        capacity: b'A',
-        intermarket_sweep: b'N',
-        cross_type: b'N',
-        ..NewOrder::new_zeroed()
-    }
+    let number = short(number / u64::from(CROWD.ports)) + 1;
+    let terms = (100, &*symbol(instrument).text(), price);
+    At(OPENING).order((port, epochs[at as usize]), number, side, terms)
 }
 
 /// The memory that the system has given to this process, in bytes.

@@ -6,6 +6,8 @@
 //! a request takes through all agents of a node.
 
 mod bulk;
+#[path = "../../../src/services/reporter/src/bench/commands.rs"]
+mod commands;
 mod crowded;
 mod limits;
 mod measure;

@@ -6,18 +6,20 @@ use std::convert::Infallible;
 use rialto::engine::{Capacity, CommandFrames, Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto::sys::alloc_count::counted;
 use rialto::types::command::{
-    AccountOpen, AccountUpdate, ActivateVersion, BustTrade, CommandHeader, CurrencyDefine, DayEnd,
-    DayStart, FirmDefine, Identity, InstrumentDefine, NewOrder, PortDefine, PortDown, PortUp,
-    RiskLimit, SetPhase, Tick, TradeCorrection, Transfer,
+    AccountOpen, AccountUpdate, ActivateVersion, BustTrade, CommandHeader, DayEnd, DayStart,
+    FirmDefine, Identity, InstrumentDefine, NewOrder, PortDefine, PortDown, PortUp, RiskLimit,
+    SetPhase, Tick, TradeCorrection,
 };
 use rialto::types::event::{Event, Executed};
 use rialto::types::{
-    AccountId, AccountStatus, AssetKind, BustReason, ClOrdId, ClientOrderId, CurrencyCode, Date,
+    AccountId, AccountStatus, BustReason, ClOrdId, ClientOrderId, CurrencyCode, Date,
     DisconnectPolicy, DownReason, Epoch, FirmCode, FrameHeader, FrameSink, Line, MatchNumber,
-    Nanos, Phase, PortId, PortKind, PortName, Price, Quantity, Record, RiskKey, RiskScope,
-    SessionId, Side, Symbol, TimeInForce, TradeSide, TradeTerms, UserRefNum, split_record,
+    Nanos, Phase, PortId, Price, Quantity, Record, RiskKey, RiskScope, SessionId, Side, Symbol,
+    TimeInForce, TradeSide, TradeTerms, UserRefNum, split_record,
 };
 use zerocopy::FromZeros;
+
+use crate::commands::At;
 
 const CAPACITY: Capacity = Capacity {
     orders: 2_048,
@@ -225,52 +227,20 @@ impl Venue {
             allocations: 0,
             heard: Heard::default(),
         };
-        let firm = FirmCode::new("ALFA").unwrap();
-        let currency = CurrencyCode::new("USD").unwrap();
+        let at = At(OPENING);
         venue.give(&limits);
-        venue.give(&CurrencyDefine {
-            header: CommandHeader::internal::<CurrencyDefine>(OPENING),
-            code: currency,
-            cash_decimals: 4,
-            ..CurrencyDefine::new_zeroed()
-        });
-        venue.give(&FirmDefine {
-            header: CommandHeader::internal::<FirmDefine>(OPENING),
-            code: firm,
-            open_orders_max: 2_048,
-            ..FirmDefine::new_zeroed()
-        });
+        venue.give(&at.currency("USD", 4));
+        venue.give(&FirmDefine { open_orders_max: 2_048, ..at.firm("ALFA") });
         for name in ["ALFA01", "ALFA02"] {
-            venue.give(&PortDefine {
-                header: CommandHeader::internal::<PortDefine>(OPENING),
-                name: PortName::new(name).unwrap(),
-                firm,
-                kind: PortKind::OrderEntry.byte(),
-                disconnect: DisconnectPolicy::Cancel.byte(),
-                ..PortDefine::new_zeroed()
-            });
+            let disconnect = DisconnectPolicy::Cancel.byte();
+            venue.give(&PortDefine { disconnect, ..at.port(name, "ALFA", 0) });
         }
         for account in 1..=4 {
-            venue.give(&AccountOpen {
-                header: CommandHeader::internal::<AccountOpen>(OPENING),
-                account: AccountId(account),
-                firm,
-                status: AccountStatus::Approved.byte(),
-                short_allowed: 1,
-                ..AccountOpen::new_zeroed()
-            });
+            venue.give(&AccountOpen { short_allowed: 1, ..at.account(account, "ALFA") });
         }
-        for instrument in 0..150 {
-            venue.give(&InstrumentDefine {
-                header: CommandHeader::internal::<InstrumentDefine>(OPENING),
-                symbol: symbol(instrument),
-                currency,
-                price_decimals: 4,
-                lot_size: 1,
-                tick_size: 1,
-                short_allowed: 1,
-                ..InstrumentDefine::new_zeroed()
-            });
+        for number in 0..150 {
+            let instrument = at.instrument(&symbol(number).text(), "USD", 1);
+            venue.give(&InstrumentDefine { short_allowed: 1, ..instrument });
         }
         venue.give(&day(20_260_302));
         venue.allocations = 0;
@@ -340,15 +310,7 @@ impl Venue {
     }
 
     fn transfer(&mut self, reference: u64, account: u32) {
-        self.give(&Transfer {
-            header: CommandHeader::internal::<Transfer>(OPENING),
-            reference,
-            amount: 1_000_000,
-            asset: Symbol::new("USD").unwrap(),
-            account: AccountId(account),
-            asset_kind: AssetKind::Cash.byte(),
-            ..Transfer::new_zeroed()
-        });
+        self.give(&At(OPENING).transfer(reference, account, "USD", 1_000_000));
     }
 }
 
@@ -357,31 +319,13 @@ fn symbol(instrument: u32) -> Symbol {
 }
 
 fn day(date: u32) -> DayStart {
-    DayStart {
-        header: CommandHeader::internal::<DayStart>(OPENING),
-        midnight: Date::of(OPENING).midnight(),
-        date,
-        session: SessionId::new(&format!("{:06}0001", date % 1_000_000)).unwrap(),
-        ..DayStart::new_zeroed()
-    }
+    let session = SessionId::new(&format!("{:06}0001", date % 1_000_000)).unwrap();
+    DayStart { date, session, ..At(OPENING).day(Date::of(OPENING)) }
 }
 
 /// A short sale at a price of its own, so that nothing trades and every level is used.
 fn order(epoch: Epoch, channel: u8, number: u32, account: u32, instrument: u32) -> NewOrder {
-    NewOrder {
-        header: CommandHeader::new::<NewOrder>(ORDER_ENTRY, epoch, OPENING),
-        price: Price(u64::from(channel) * 8 + u64::from(number)),
-        symbol: symbol(instrument),
-        user_ref_num: UserRefNum(number),
-        quantity: Quantity(1),
-        account: AccountId(account),
-        user_ref_idx: channel,
-        side: Side::SellShort.byte(),
-        time_in_force: TimeInForce::Day.byte(),
-        display: b'Y',
-        capacity: b'A',
-        intermarket_sweep: b'N',
-        cross_type: b'N',
-        ..NewOrder::new_zeroed()
-    }
+    let terms = (1, &*symbol(instrument).text(), u64::from(channel) * 8 + u64::from(number));
+    let order = At(OPENING).order((ORDER_ENTRY, epoch), number, Side::SellShort, terms);
+    NewOrder { account: AccountId(account), user_ref_idx: channel, ..order }
 }

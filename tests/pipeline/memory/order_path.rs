@@ -9,14 +9,12 @@ use rialto::net::device::Device;
 use rialto::net::{ClientConnection, ClientHost, MemoryDevice, NetEvent, StackConfig, Transport};
 use rialto::sys::alloc_count::{counted, counted_bytes, counted_held, uncounted};
 use rialto::types::command::{CommandHeader, NewOrder, PortUp, SetPhase};
-use rialto::types::{
-    Epoch, Line, Nanos, Phase, PortId, Price, Quantity, Record, Side, Symbol, TimeInForce,
-    UserRefNum,
-};
+use rialto::types::{Epoch, Line, Nanos, Phase, PortId, Price, Record, Side, TimeInForce};
 use zerocopy::FromZeros as _;
 
 use super::exchange::{Exchange, SEGMENT_BYTES, Wire};
 use crate::agents::Core;
+use crate::commands::At;
 use crate::network::{
     THEIRS, connect, host, kernel, loopback, send_datagram, stack, tcp, tcp_and_udp,
 };
@@ -150,21 +148,10 @@ fn nothing_is_allocated_in_an_auction() {
         give(phase(Phase::PreOpen).lines());
         for step in 0..30 {
             number += 1;
-            let order = NewOrder {
-                header: CommandHeader::new::<NewOrder>(port, epoch, Nanos::ZERO),
-                price: if step < 2 { Price::MARKET } else { Price(250_000 + step * 100) },
-                symbol: Symbol::new("ACME").unwrap(),
-                user_ref_num: UserRefNum(number),
-                quantity: Quantity(100),
-                side: if number % 2 == 0 { b'B' } else { b'S' },
-                time_in_force: TimeInForce::Day.byte(),
-                display: b'Y',
-                capacity: b'A',
-                intermarket_sweep: b'N',
-                cross_type: if step < 10 { b'O' } else { b'N' },
-                ..NewOrder::new_zeroed()
-            };
-            give(order.lines());
+            let price = if step < 2 { Price::MARKET.0 } else { 250_000 + step * 100 };
+            let side = if number % 2 == 0 { Side::Buy } else { Side::Sell };
+            let order = At(Nanos::ZERO).order((port, epoch), number, side, (100, "ACME", price));
+            give(NewOrder { cross_type: if step < 10 { b'O' } else { b'N' }, ..order }.lines());
         }
         give(phase(Phase::Continuous).lines());
         give(phase(Phase::Closed).lines());

@@ -14,7 +14,7 @@ use rialto::market_data::{FeedCounters, MarketData, MarketDataConfig};
 use rialto::net::DATAGRAM_LINES_MAX;
 use rialto::ring::{Consumer, ring};
 use rialto::sequencer::{Sequencer, SequencerCounters};
-use rialto::types::command::{CommandHeader, DayStart, TermStart};
+use rialto::types::command::{CommandHeader, TermStart};
 use rialto::types::{Date, Nanos, PortKind, PortName, RECORD_LINES_MAX, Record as _, SessionId};
 use rialto::wire::soup::{LOGIN_REQUEST_BYTES_MAX, LoginRequest};
 use rialto_lab::network::files::MarketFile;
@@ -22,6 +22,7 @@ use rialto_lab::workloads::{OPENING, Workload, symbol};
 use zerocopy::FromZeros as _;
 
 use super::cable::Cable;
+use crate::engine::commands::At;
 use crate::error::BenchError;
 
 /// Sessions of brokers.
@@ -112,14 +113,7 @@ impl Node {
             EngineAgent::recover(engine, past, existing, events, published, &mut |_| ())?;
 
         let (requests_in, requests) = ring(RING_LINES, RECORD_LINES_MAX);
-        let today = Date::of(OPENING);
-        let day = DayStart {
-            header: CommandHeader::internal::<DayStart>(OPENING),
-            midnight: today.midnight(),
-            date: today.number(),
-            session: today.session(1),
-            ..DayStart::new_zeroed()
-        };
+        let day = At(OPENING).day(Date::of(OPENING));
         let definitions = market.commands(&key, &secrets, OPENING).concat();
         let proposals = [limits.lines(), &definitions[..], day.lines()].concat();
         let start = TermStart {

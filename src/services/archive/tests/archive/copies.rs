@@ -8,9 +8,10 @@ use rialto::types::{Line, Position};
 use rialto_archive::{LogPart, Manifest, verify};
 use zerocopy::IntoBytes as _;
 
-use crate::exchange::{Exchange, day_end};
+use crate::SMALL;
+use crate::exchange::day_end;
+use crate::scratch::{ended_day, open_day};
 use crate::trading::eventful_day;
-use crate::{SMALL, Scratch};
 
 /// The frames of a part of a log, one after the other.
 fn frames(log: &Path, part: &LogPart) -> Vec<u8> {
@@ -28,9 +29,7 @@ fn frames(log: &Path, part: &LogPart) -> Vec<u8> {
 
 #[test]
 fn an_archive_has_all_frames_of_both_logs() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 100);
+    let (scratch, mut exchange) = open_day(100);
     // The frame that ends the first day also has a transfer of the second.
     exchange.push(&day_end());
     let transfer = exchange.transfer_of(1, "USD", 42);
@@ -60,10 +59,7 @@ fn an_archive_has_all_frames_of_both_logs() {
 
 #[test]
 fn archived_days_can_go_from_the_logs() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 10_000);
-    exchange.end_day();
+    let (scratch, mut exchange) = ended_day(10_000);
     scratch.eod(SMALL_FILES).unwrap();
     let archive = scratch.archive_of("2611230001");
     exchange.release(&Manifest::read(&archive).unwrap().unwrap());

@@ -6,18 +6,14 @@ use std::path::{Path, PathBuf};
 
 use rialto_archive::{ArchiveError, Cut, verify};
 
-use crate::exchange::Exchange;
-use crate::trading::eventful_day;
+use crate::scratch::ended_day;
 use crate::{Scratch, names_in};
 
 /// Small enough for two files of orders with two row groups each.
 const CUT: Cut = Cut { group_rows: 16, file_groups: 2 };
 
 fn archived() -> (Scratch, PathBuf) {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 20);
-    exchange.end_day();
+    let (scratch, _exchange) = ended_day(20);
     scratch.eod(CUT).unwrap();
     let archive = scratch.archive_of("2611230001");
     verify(&archive).unwrap();
@@ -123,10 +119,7 @@ fn a_damaged_archive_does_not_count_as_archived() {
 
 #[test]
 fn a_damaged_log_is_not_archived() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 20);
-    exchange.end_day();
+    let (scratch, _exchange) = ended_day(20);
     for (log, at) in [("events", 9_000), ("commands", 3_000)] {
         let path = scratch.logs().join(log).join("00000000.seg");
         let file = fs::File::options().read(true).write(true).open(path).unwrap();

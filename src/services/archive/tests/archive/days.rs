@@ -7,14 +7,13 @@ use rialto_archive::rows::{CashMovementRow, ExecutionRow, OrderRow, TradeRow};
 use rialto_archive::{ArchiveError, Cut, Manifest, verify};
 
 use crate::exchange::{ALFA, Exchange, day_end};
+use crate::scratch::{ended_day, new_exchange, open_day};
 use crate::trading::eventful_day;
 use crate::{SMALL, Scratch, rows_of};
 
 #[test]
 fn a_day_that_is_open_is_refused_and_nothing_is_written() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 0);
+    let (scratch, mut exchange) = open_day(0);
     let error = scratch.eod(SMALL).unwrap_err().to_string();
     assert!(error.contains("2611230001 is still open") && error.contains("day-end"), "{error}");
     assert!(scratch.names().is_empty());
@@ -29,10 +28,7 @@ fn a_day_that_is_open_is_refused_and_nothing_is_written() {
 
 #[test]
 fn an_archive_tells_a_node_which_segments_it_can_delete() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 0);
-    exchange.end_day();
+    let (scratch, _exchange) = ended_day(0);
     let logs = ["commands", "events"].map(|of| Reader::open(&scratch.logs().join(of)).unwrap());
     let [mut commands, mut events] = logs;
     let mut sealed = || archived(&scratch.archives(), &mut commands, &mut events).unwrap();
@@ -54,8 +50,7 @@ fn a_log_without_a_day_has_nothing_to_archive() {
 
 #[test]
 fn the_archive_of_a_day_without_orders_has_the_opening_balances() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
+    let (scratch, mut exchange) = new_exchange();
     exchange.start_day();
     exchange.end_day();
     assert_eq!(scratch.eod(Cut::USUAL).unwrap(), ["archived 2611230001"]);
@@ -83,10 +78,7 @@ fn the_archive_of_a_day_without_orders_has_the_opening_balances() {
 
 #[test]
 fn archiving_again_only_verifies() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 100);
-    exchange.end_day();
+    let (scratch, _exchange) = ended_day(100);
     scratch.eod(SMALL).unwrap();
     let manifest = scratch.archive_of("2611230001").join("manifest.json");
     let before = std::fs::metadata(&manifest).unwrap();
@@ -99,8 +91,7 @@ fn archiving_again_only_verifies() {
 
 #[test]
 fn several_days_are_archived_in_order_without_gaps() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
+    let (scratch, mut exchange) = new_exchange();
     for _ in 0..3 {
         eventful_day(&mut exchange, 50);
         exchange.end_day();
@@ -124,8 +115,7 @@ fn several_days_are_archived_in_order_without_gaps() {
 
 #[test]
 fn a_command_after_the_end_of_a_day_belongs_to_the_next_archive() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
+    let (scratch, mut exchange) = new_exchange();
     exchange.start_day();
     exchange.push(&day_end());
     let transfer = exchange.transfer_of(1, "USD", 42);
@@ -147,10 +137,7 @@ fn a_command_after_the_end_of_a_day_belongs_to_the_next_archive() {
 
 #[test]
 fn days_of_another_log_are_refused() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 0);
-    exchange.end_day();
+    let (scratch, _exchange) = ended_day(0);
     scratch.eod(SMALL).unwrap();
     // Another log with the same market and the same session id, once longer and once shorter.
     for more in [200, 0] {
@@ -191,8 +178,7 @@ fn a_command_log_of_another_node_is_refused() {
 
 #[test]
 fn only_one_process_archives_into_a_directory() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
+    let (scratch, mut exchange) = new_exchange();
     exchange.start_day();
     exchange.end_day();
     std::fs::create_dir_all(scratch.archives()).unwrap();

@@ -6,19 +6,15 @@ use std::process::Command;
 use rialto_archive::Cut;
 use rialto_archive::rows::TradeRow;
 
-use crate::exchange::Exchange;
-use crate::trading::eventful_day;
-use crate::{Scratch, rows_of, said};
+use crate::scratch::ended_day;
+use crate::{rows_of, said};
 
 /// What `hwconfig/setup.sh test` installs.
 const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/bin/python3");
 
 #[test]
 fn duckdb_finds_the_same_trades() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 2_000);
-    exchange.end_day();
+    let (scratch, _exchange) = ended_day(2_000);
     scratch.eod(Cut::USUAL).unwrap();
     let archive = scratch.archive_of("2611230001");
 

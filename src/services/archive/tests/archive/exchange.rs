@@ -8,23 +8,26 @@ use rialto::engine::{Capacity, Engine, IndexSeed};
 use rialto::event_store::{LogKind, Options, Reader, Writer};
 use rialto::order_manager::Asset;
 use rialto::types::command::{
-    AccountOpen, ActivateVersion, BustTrade, Cancel, CommandHeader, CurrencyDefine, DayEnd,
-    DayStart, Fee, FirmDefine, Halt, Identity, InstrumentDefine, NewOrder, PortDefine, PortUp,
-    Replace, Resume, SetPhase, Tick, TradeCorrection, Transfer,
+    ActivateVersion, BustTrade, Cancel, CommandHeader, DayEnd, Fee, FirmDefine, Halt, Identity,
+    InstrumentDefine, NewOrder, PortDefine, PortUp, Replace, Resume, SetPhase, Tick,
+    TradeCorrection, Transfer,
 };
 use rialto::types::event::{Event, TradeSearch};
 use rialto::types::{
-    AccountId, AccountStatus, AssetKind, BustReason, Cause, ClOrdId, ClientOrderId, CurrencyCode,
-    Date, DisconnectPolicy, Epoch, FirmCode, FrameKind, Line, MatchNumber, Nanos, Phase, PortId,
-    PortKind, PortName, Position, Price, Quantity, Record, RiskScope, SelfMatchKey, SessionId,
-    Side, Symbol, TimeInForce, TradeTerms, UserRefNum,
+    AccountId, BustReason, Cause, ClOrdId, ClientOrderId, Date, Epoch, FrameKind, Line,
+    MatchNumber, Nanos, Phase, PortId, Position, Price, Quantity, Record, RiskScope, SelfMatchKey,
+    SessionId, Side, Symbol, TimeInForce, TradeTerms, UserRefNum,
 };
 use rialto_archive::Manifest;
 use zerocopy::FromZeros;
 
+use crate::commands::At;
+
 const SEGMENT_BYTES: u64 = 1 << 20;
 /// 2026-11-23 14:30 UTC.
 const OPENING: Nanos = Nanos(1_795_444_200_000_000_000);
+/// The operators' commands have no receive time.
+const OPERATOR: At = At(Nanos::ZERO);
 
 /// Port of the firm ALFA.
 pub(crate) const ALFA: PortId = PortId(1);
@@ -123,13 +126,7 @@ impl Exchange {
     /// Starts the next day, with sessions of all ports.
     pub(crate) fn start_day(&mut self) -> SessionId {
         let session = self.date.session(1);
-        self.give(&DayStart {
-            header: internal::<DayStart>(),
-            midnight: self.date.midnight(),
-            date: self.date.number(),
-            session,
-            ..DayStart::new_zeroed()
-        });
+        self.give(&OPERATOR.day(self.date));
         for port in [ALFA, BETA, SLOW] {
             let header = CommandHeader::new::<PortUp>(port, Epoch::NONE, self.now);
             let epoch = Epoch(self.push(&PortUp { header, ..PortUp::new_zeroed() }));
@@ -153,22 +150,9 @@ impl Exchange {
     pub(crate) fn order(&self, port: PortId, number: u32, side: Side, what: &str) -> NewOrder {
         let mut words = what.split(' ');
         let mut word = || words.next().unwrap();
-        let (quantity, symbol, price) = (word(), word(), word());
-        NewOrder {
-            header: self.header::<NewOrder>(port),
-            price: Price(price.parse().unwrap()),
-            symbol: Symbol::new(symbol).unwrap(),
-            user_ref_num: UserRefNum(number),
-            quantity: Quantity(quantity.parse().unwrap()),
-            side: side.byte(),
-            time_in_force: TimeInForce::Day.byte(),
-            display: b'Y',
-            capacity: b'A',
-            intermarket_sweep: b'N',
-            cross_type: b'N',
-            cl_ord_id: ClOrdId::new(&format!("id {number}")).unwrap(),
-            ..NewOrder::new_zeroed()
-        }
+        let terms = (word().parse().unwrap(), word(), word().parse().unwrap());
+        let order = At(self.now).order((port, self.epochs[&port]), number, side, terms);
+        NewOrder { cl_ord_id: ClOrdId::new(&format!("id {number}")).unwrap(), ..order }
     }
 
     pub(crate) fn buy(&mut self, port: PortId, number: u32, what: &str) {
@@ -226,17 +210,7 @@ impl Exchange {
 
     pub(crate) fn transfer_of(&mut self, account: u32, asset: &str, amount: i64) -> Transfer {
         self.reference += 1;
-        let is_cash = ["USD", "KRW"].contains(&asset);
-        let kind = if is_cash { AssetKind::Cash } else { AssetKind::Shares };
-        Transfer {
-            header: internal::<Transfer>(),
-            reference: self.reference,
-            amount,
-            asset: Symbol::new(asset).unwrap(),
-            account: AccountId(account),
-            asset_kind: kind.byte(),
-            ..Transfer::new_zeroed()
-        }
+        OPERATOR.transfer(self.reference, account, asset, amount)
     }
 
     /// Busts a trade.
@@ -321,59 +295,22 @@ impl Exchange {
     }
 
     fn define(&mut self) {
-        for (code, cash_decimals) in [("USD", 6), ("KRW", 0)] {
-            let code = CurrencyCode::new(code).unwrap();
-            let header = internal::<CurrencyDefine>();
-            self.give(&CurrencyDefine {
-                header,
-                code,
-                cash_decimals,
-                ..CurrencyDefine::new_zeroed()
-            });
-        }
+        self.give(&OPERATOR.currency("USD", 6));
+        self.give(&OPERATOR.currency("KRW", 0));
         for (code, key) in [("ALFA", SelfMatchKey::None), ("BETA", SelfMatchKey::Firm)] {
-            self.give(&FirmDefine {
-                header: internal::<FirmDefine>(),
-                code: FirmCode::new(code).unwrap(),
-                self_match_key: key.byte(),
-                ..FirmDefine::new_zeroed()
-            });
+            self.give(&FirmDefine { self_match_key: key.byte(), ..OPERATOR.firm(code) });
         }
-        for (name, firm, account, rate) in
-            [("ALFA01", "ALFA", 1, 0), ("BETA01", "BETA", 2, 0), ("BETA02", "BETA", 2, 2)]
-        {
-            self.give(&PortDefine {
-                header: internal::<PortDefine>(),
-                name: PortName::new(name).unwrap(),
-                firm: FirmCode::new(firm).unwrap(),
-                kind: PortKind::OrderEntry.byte(),
-                disconnect: DisconnectPolicy::Keep.byte(),
-                default_account: AccountId(account),
-                message_rate_max: rate,
-                ..PortDefine::new_zeroed()
-            });
-        }
+        self.give(&OPERATOR.port("ALFA01", "ALFA", 1));
+        self.give(&OPERATOR.port("BETA01", "BETA", 2));
+        self.give(&PortDefine { message_rate_max: 2, ..OPERATOR.port("BETA02", "BETA", 2) });
         for (account, firm) in [(1, "ALFA"), (2, "BETA"), (9, "ALFA")] {
-            self.give(&AccountOpen {
-                header: internal::<AccountOpen>(),
-                account: AccountId(account),
-                firm: FirmCode::new(firm).unwrap(),
-                status: AccountStatus::Approved.byte(),
-                ..AccountOpen::new_zeroed()
-            });
+            self.give(&OPERATOR.account(account, firm));
         }
         for (symbol, currency, price_decimals) in
             [("ACME", "USD", 4), ("BOLT", "USD", 2), ("DOTS", "KRW", 0)]
         {
-            self.give(&InstrumentDefine {
-                header: internal::<InstrumentDefine>(),
-                symbol: Symbol::new(symbol).unwrap(),
-                currency: CurrencyCode::new(currency).unwrap(),
-                price_decimals,
-                lot_size: 1,
-                tick_size: 1,
-                ..InstrumentDefine::new_zeroed()
-            });
+            let instrument = OPERATOR.instrument(symbol, currency, 1);
+            self.give(&InstrumentDefine { price_decimals, ..instrument });
         }
         self.give(&Fee {
             header: internal::<Fee>(),

@@ -3,6 +3,8 @@
 
 #![allow(clippy::unwrap_used)]
 
+#[path = "../../../reporter/src/bench/commands.rs"]
+mod commands;
 mod copies;
 mod damage;
 mod days;

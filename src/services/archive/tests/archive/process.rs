@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use rialto_archive::verify;
 
-use crate::exchange::Exchange;
-use crate::trading::eventful_day;
+use crate::scratch::{ended_day, must_end, open_day};
 use crate::{Scratch, said, until};
 
 fn program() -> Command {
@@ -22,12 +21,8 @@ fn eod(scratch: &Scratch) -> Command {
 
 #[test]
 fn the_program_reports_archived_days_and_later_nothing_new() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 0);
-    let (status, text) = said(&mut eod(&scratch));
-    assert_eq!(status, Some(1));
-    assert!(text.contains("rialto: the day of session 2611230001 is still open"), "{text}");
+    let (scratch, mut exchange) = open_day(0);
+    must_end(&said(&mut eod(&scratch)), 1, "rialto: the day of session 2611230001 is still open");
     exchange.end_day();
     let (status, text) = said(&mut eod(&scratch));
     assert_eq!(status, Some(0), "{text}");
@@ -40,17 +35,12 @@ fn the_program_reports_archived_days_and_later_nothing_new() {
         assert_eq!(status, Some(0), "{text}");
         assert!(text.starts_with("verified: "), "{text}");
     }
-    let (status, text) = said(program().arg("verify").arg(scratch.logs()));
-    assert_eq!(status, Some(1));
-    assert!(text.contains("no archive here"), "{text}");
+    must_end(&said(program().arg("verify").arg(scratch.logs())), 1, "no archive here");
 }
 
 #[test]
 fn a_full_disk_leaves_no_archive() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 3_000);
-    exchange.end_day();
+    let (scratch, _exchange) = ended_day(3_000);
     std::fs::create_dir_all(scratch.archives()).unwrap();
     // Runs in a separate mount namespace with a small file system, then with a sufficient one.
     let script = "mount -t tmpfs -o size=$1 small \"$2\" && shift 2 && \"$@\"; echo status $?; \
@@ -77,10 +67,7 @@ fn a_full_disk_leaves_no_archive() {
 
 #[test]
 fn kill_9_at_any_moment_leaves_a_complete_archive_or_none() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 4_000);
-    exchange.end_day();
+    let (scratch, _exchange) = ended_day(4_000);
     let partial = scratch.archives().join(".partial-2611230001");
     let mut cut_short = 0;
     let whole = scratch.archive_of("2611230001");

@@ -14,6 +14,7 @@ use rialto_archive::rows::{
 use rialto_archive::table::{Row, Text, Values};
 
 use crate::exchange::{ALFA, Exchange};
+use crate::scratch::{new_exchange, open_day};
 use crate::trading::{REFUSED_REQUEST, amend_some, day_of_busts, day_of_order_types, eventful_day};
 use crate::{SMALL, Scratch, rows_of};
 
@@ -40,9 +41,7 @@ fn show<R: Row>(row: R) -> String {
 const MEDIUM: Cut = Cut { group_rows: 200, file_groups: 2 };
 
 fn archived(more: u32) -> (Scratch, Exchange) {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, more);
+    let (scratch, mut exchange) = open_day(more);
     if more > 0 {
         amend_some(&mut exchange);
     }
@@ -372,8 +371,7 @@ fn the_rows_of_a_busy_day_match_its_events_in_order() {
 
 #[test]
 fn busts_and_corrections_have_rows_and_movements() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
+    let (scratch, mut exchange) = new_exchange();
     day_of_busts(&mut exchange);
     exchange.end_day();
     assert_eq!(scratch.eod(SMALL).unwrap(), ["archived 2611230001"]);
@@ -392,8 +390,7 @@ fn busts_and_corrections_have_rows_and_movements() {
 
 #[test]
 fn every_type_of_order_has_complete_rows() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
+    let (scratch, mut exchange) = new_exchange();
     day_of_order_types(&mut exchange);
     exchange.end_day();
     assert_eq!(scratch.eod(SMALL).unwrap(), ["archived 2611230001"]);
@@ -407,8 +404,7 @@ fn every_type_of_order_has_complete_rows() {
 
 #[test]
 fn client_order_id_is_a_row_after_the_accepted_order() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
+    let (scratch, mut exchange) = new_exchange();
     exchange.activate(2);
     exchange.start_day();
     for number in [1, 2] {

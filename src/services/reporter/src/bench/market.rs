@@ -6,20 +6,21 @@ use std::path::Path;
 use rialto_engine::{Capacity, CommandFrames, Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto_event_store::{LogKind, Options, Writer};
 use rialto_protocol::types::command::{
-    AccountOpen, Cancel, CommandHeader, CurrencyDefine, DayEnd, DayStart, Fee, FirmDefine,
-    InstrumentDefine, NewOrder, PortDefine, PortUp, Transfer,
+    Cancel, CommandHeader, DayEnd, Fee, FirmDefine, NewOrder, PortUp,
 };
 use rialto_protocol::types::{
-    AccountId, AccountStatus, AssetKind, CurrencyCode, Date, DisconnectPolicy, Epoch,
-    FRAME_COMMANDS_MAX, FirmCode, Nanos, PortId, PortKind, PortName, Price, Quantity, Record,
-    RiskScope, Side, Symbol, TimeInForce, UserRefNum,
+    AccountId, Date, Epoch, FRAME_COMMANDS_MAX, Nanos, PortId, Record, RiskScope, Side,
+    TimeInForce, UserRefNum,
 };
 use zerocopy::FromZeros as _;
 
+use super::commands::At;
 use crate::ReportError;
 
 /// 2026-11-23 14:30 UTC.
 const OPENING: Nanos = Nanos(1_795_444_200_000_000_000);
+/// The operators' commands have no receive time.
+const OPERATOR: At = At(Nanos::ZERO);
 const ACCOUNTS: u32 = 10_000;
 const INSTRUMENTS: u32 = 100;
 const PORTS: u32 = 8;
@@ -102,22 +103,11 @@ impl Market {
         let price = MIDDLE.strict_add_signed(better * 100);
         let number = self.numbers[port as usize];
         self.numbers[port as usize] += 1;
-        let order = NewOrder {
-            header: self.header::<NewOrder>(port),
-            price: Price(price),
-            symbol: symbol(instrument),
-            user_ref_num: UserRefNum(number),
-            quantity: Quantity(100 * (1 + self.below(9))),
-            account: AccountId(account),
-            side: side.byte(),
-            time_in_force: time_in_force.byte(),
-            display: b'Y',
-            capacity: b'A',
-            intermarket_sweep: b'N',
-            cross_type: b'N',
-            ..NewOrder::new_zeroed()
-        };
-        self.push(&order)?;
+        let session = (PortId(port + 1), self.epochs[port as usize]);
+        let terms = (100 * (1 + self.below(9)), &*symbol(instrument), price);
+        let order = At(self.now).order(session, number, side, terms);
+        let (account, time_in_force) = (AccountId(account), time_in_force.byte());
+        self.push(&NewOrder { account, time_in_force, ..order })?;
         self.orders += 1;
         if self.below(ORDERS_PER_CANCEL) == 0 {
             let earlier = number.saturating_sub(1 + self.below(1_000)).max(1);
@@ -163,51 +153,16 @@ impl Market {
     }
 
     fn define(&mut self) -> Result<(), ReportError> {
-        let (currency, firm) = (CurrencyCode::new("USD"), FirmCode::new("FIRM"));
-        let (currency, firm) = (currency.unwrap_or_default(), firm.unwrap_or_default());
-        let header = internal::<CurrencyDefine>();
-        let cash_decimals = 6;
-        let defined = CurrencyDefine {
-            header,
-            code: currency,
-            cash_decimals,
-            ..CurrencyDefine::new_zeroed()
-        };
-        self.push(&defined)?;
-        let header = internal::<FirmDefine>();
-        let open_orders_max = 1 << 19;
-        let defined =
-            FirmDefine { header, code: firm, open_orders_max, ..FirmDefine::new_zeroed() };
-        self.push(&defined)?;
+        self.push(&OPERATOR.currency("USD", 6))?;
+        self.push(&FirmDefine { open_orders_max: 1 << 19, ..OPERATOR.firm("FIRM") })?;
         for port in 0..PORTS {
-            self.push(&PortDefine {
-                header: internal::<PortDefine>(),
-                name: PortName::new(&format!("PORT{port:02}")).unwrap_or_default(),
-                firm,
-                kind: PortKind::OrderEntry.byte(),
-                disconnect: DisconnectPolicy::Keep.byte(),
-                ..PortDefine::new_zeroed()
-            })?;
+            self.push(&OPERATOR.port(&format!("PORT{port:02}"), "FIRM", 0))?;
         }
         for account in 1..=ACCOUNTS + 1 {
-            self.push(&AccountOpen {
-                header: internal::<AccountOpen>(),
-                account: AccountId(account),
-                firm,
-                status: AccountStatus::Approved.byte(),
-                ..AccountOpen::new_zeroed()
-            })?;
+            self.push(&OPERATOR.account(account, "FIRM"))?;
         }
         for instrument in 0..INSTRUMENTS {
-            self.push(&InstrumentDefine {
-                header: internal::<InstrumentDefine>(),
-                symbol: symbol(instrument),
-                currency,
-                price_decimals: 4,
-                lot_size: 1,
-                tick_size: 1,
-                ..InstrumentDefine::new_zeroed()
-            })?;
+            self.push(&OPERATOR.instrument(&symbol(instrument), "USD", 1))?;
         }
         self.push(&Fee {
             header: internal::<Fee>(),
@@ -218,44 +173,23 @@ impl Market {
             ..Fee::new_zeroed()
         })?;
         for account in 1..=ACCOUNTS {
-            self.deposit(account, "USD", AssetKind::Cash, CASH)?;
+            self.deposit(account, "USD", CASH)?;
             for nth in 0..TRADED {
-                let asset = symbol((account + nth * STRIDE) % INSTRUMENTS).text();
-                self.deposit(account, &asset, AssetKind::Shares, SHARES)?;
+                let asset = symbol((account + nth * STRIDE) % INSTRUMENTS);
+                self.deposit(account, &asset, SHARES)?;
             }
         }
         self.seal()
     }
 
-    fn deposit(
-        &mut self,
-        account: u32,
-        asset: &str,
-        kind: AssetKind,
-        amount: i64,
-    ) -> Result<(), ReportError> {
+    fn deposit(&mut self, account: u32, asset: &str, amount: i64) -> Result<(), ReportError> {
         self.reference += 1;
-        self.push(&Transfer {
-            header: internal::<Transfer>(),
-            reference: self.reference,
-            amount,
-            asset: Symbol::new(asset).unwrap_or_default(),
-            account: AccountId(account),
-            asset_kind: kind.byte(),
-            ..Transfer::new_zeroed()
-        })?;
+        self.push(&OPERATOR.transfer(self.reference, account, asset, amount))?;
         Ok(())
     }
 
     fn start_day(&mut self) -> Result<(), ReportError> {
-        let date = Date::of(self.now);
-        self.push(&DayStart {
-            header: internal::<DayStart>(),
-            midnight: date.midnight(),
-            date: date.number(),
-            session: date.session(1),
-            ..DayStart::new_zeroed()
-        })?;
+        self.push(&OPERATOR.day(Date::of(self.now)))?;
         for port in 0..PORTS {
             let header = CommandHeader::new::<PortUp>(PortId(port + 1), Epoch::NONE, self.now);
             let epoch = self.push(&PortUp { header, ..PortUp::new_zeroed() })?;
@@ -287,8 +221,8 @@ impl Market {
 const TRADED: u32 = 5;
 const STRIDE: u32 = 17;
 
-fn symbol(instrument: u32) -> Symbol {
-    Symbol::new(&format!("SYM{instrument:02}")).unwrap_or_default()
+fn symbol(instrument: u32) -> String {
+    format!("SYM{instrument:02}")
 }
 
 fn internal<C: Record>() -> CommandHeader {

@@ -1,6 +1,7 @@
 //! The benchmark: how fast a log is stored in a database, and how fast the database answers
 //! queries.
 
+mod commands;
 mod market;
 
 use std::fs::{self, File};

@@ -7,6 +7,7 @@ use rialto_reporter::{Filter, Location, Question, Reports, reconcile};
 use serde_json::Value as Json;
 
 use crate::exchange::{ALFA, Exchange};
+use crate::scratch::{ended_day, new_exchange, open_day};
 use crate::server::Server;
 use crate::trading::{amend_some, day_of_busts, day_of_order_types, eventful_day};
 use crate::{Scratch, ask, catch_up, reconciled, rows};
@@ -47,8 +48,7 @@ pub(crate) fn told(rows: &[Json], columns: &str) -> String {
 
 #[test]
 fn everyone_has_in_the_database_what_the_engine_says() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
+    let (scratch, mut exchange) = new_exchange();
     let server = Server::start();
     let databases = [scratch.file(), server.database("balances")];
     let check = |exchange: &Exchange| {
@@ -80,10 +80,7 @@ fn everyone_has_in_the_database_what_the_engine_says() {
 
 #[test]
 fn trades_orders_and_executions_are_told_with_names_and_decimals() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 0);
-    exchange.end_day();
+    let (scratch, _exchange) = ended_day(0);
     in_both(&scratch, |database| {
         let trades = ask(database, Question::Trades, &Filter::default());
         let columns =
@@ -113,8 +110,7 @@ fn trades_orders_and_executions_are_told_with_names_and_decimals() {
 
 #[test]
 fn an_order_has_the_long_id_that_its_client_gave_it() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
+    let (scratch, mut exchange) = new_exchange();
     exchange.activate(2);
     exchange.start_day();
     let order = exchange.order(ALFA, 1, Side::Buy, "10 ACME 250000");
@@ -129,9 +125,7 @@ fn an_order_has_the_long_id_that_its_client_gave_it() {
 
 #[test]
 fn the_life_of_an_order_has_those_that_it_replaced_and_that_replaced_it() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 0);
+    let (scratch, _exchange) = open_day(0);
     in_both(&scratch, |database| {
         let filter = Filter { account: Some(2), ..Filter::default() };
         let orders = ask(database, Question::Orders, &filter);
@@ -158,10 +152,7 @@ fn the_life_of_an_order_has_those_that_it_replaced_and_that_replaced_it() {
 
 #[test]
 fn a_statement_goes_from_the_opening_balance_to_the_closing_one() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 0);
-    exchange.end_day();
+    let (scratch, mut exchange) = ended_day(0);
     exchange.transfer(1, "USD", 7);
     exchange.start_day();
     let first: Date = "2026-11-23".parse().unwrap();
@@ -205,8 +196,7 @@ fn a_statement_goes_from_the_opening_balance_to_the_closing_one() {
 
 #[test]
 fn busted_trades_are_in_no_candle_and_no_gain() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
+    let (scratch, mut exchange) = new_exchange();
     day_of_busts(&mut exchange);
     in_both(&scratch, |database| {
         let candles = ask(database, Question::Candles, &Filter::default());
@@ -223,10 +213,7 @@ fn busted_trades_are_in_no_candle_and_no_gain() {
 
 #[test]
 fn a_planted_cent_and_a_planted_share_are_found() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 100);
-    exchange.end_day();
+    let (scratch, _exchange) = ended_day(100);
     let database = scratch.file();
     catch_up(&scratch, &database);
     let Location::File(path) = &database else { panic!("a file") };

@@ -12,6 +12,7 @@ use rusqlite::Connection;
 
 use crate::exchange::{Exchange, day_end};
 use crate::process::{address, kill_repeatedly, run};
+use crate::scratch::must_end;
 use crate::trading::eventful_day;
 use crate::{Scratch, catch_up, said};
 
@@ -91,9 +92,11 @@ fn what_the_node_has_removed_comes_from_the_archive() {
 
     // Without the archive there is a hole, and the error names the remedy.
     for database in [&behind, &new] {
-        let (status, text) = said(run(&scratch, &address(database)).arg("--once"));
-        assert_eq!(status, Some(1));
-        assert!(text.contains("Name the archive of rialto archive eod with --archive"), "{text}");
+        must_end(
+            &said(run(&scratch, &address(database)).arg("--once")),
+            1,
+            "Name the archive of rialto archive eod with --archive",
+        );
     }
     // A database that is behind, and a new one.
     for database in [&behind, &new] {
@@ -127,9 +130,7 @@ fn a_day_that_is_missing_or_damaged_in_the_archive_is_named() {
     fs::write(&path, whole).unwrap();
     let away = scratch.join("away");
     fs::rename(&first, &away).unwrap();
-    let (status, text) = once();
-    assert_eq!(status, Some(1));
-    assert!(text.contains("begins with record"), "{text}");
+    must_end(&once(), 1, "begins with record");
     fs::rename(&away, &first).unwrap();
     let (status, text) = once();
     assert_eq!(status, Some(0), "{text}");

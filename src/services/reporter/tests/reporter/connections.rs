@@ -3,10 +3,10 @@
 use postgres::Client;
 use rialto_reporter::{Filter, Location, Question, Reporter};
 
-use crate::exchange::Exchange;
+use crate::scratch::{ended_day, open_day};
 use crate::server::Server;
 use crate::trading::{amend_some, eventful_day};
-use crate::{Scratch, ask, catch_up, reconciled};
+use crate::{ask, catch_up, reconciled};
 
 /// Random orders of a day, whose events are enough for both connections.
 const ORDERS: u32 = 5_000;
@@ -20,9 +20,7 @@ fn client(database: &Location) -> Client {
 fn orders_that_are_ahead_of_the_other_rows_are_stored_again() {
     let server = Server::start();
     let database = server.database("ahead");
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 100);
+    let (scratch, mut exchange) = open_day(100);
     amend_some(&mut exchange);
     catch_up(&scratch, &database);
     let mut client = client(&database);
@@ -59,10 +57,7 @@ fn one_connection_is_enough() {
     let Location::Server(config) = &database else { panic!("a server") };
     let mut config = config.clone();
     config.user("alone");
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, ORDERS);
-    exchange.end_day();
+    let (scratch, mut exchange) = ended_day(ORDERS);
     catch_up(&scratch, &Location::Server(config));
     assert_eq!(reconciled(&scratch, &database).differences, 0);
     let trades = ask(&database, Question::Trades, &Filter::default());

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used)]
 
+#[path = "../../src/bench/commands.rs"]
+mod commands;
 #[path = "../../../archive/tests/archive/exchange.rs"]
 mod exchange;
 #[path = "../../../archive/tests/archive/scratch.rs"]

@@ -4,9 +4,10 @@ use rialto::types::Nanos;
 use rialto_reporter::{Past, Reports};
 
 use crate::answers::{in_both, told};
-use crate::exchange::{ALFA, Exchange};
-use crate::trading::{day_of_busts, eventful_day};
-use crate::{Scratch, rows};
+use crate::exchange::ALFA;
+use crate::rows;
+use crate::scratch::{ended_day, new_exchange};
+use crate::trading::day_of_busts;
 
 /// All of an account's past, in one page.
 fn all_of(account: u32) -> Past {
@@ -16,10 +17,7 @@ fn all_of(account: u32) -> Past {
 
 #[test]
 fn pages_of_orders_and_executions_together_are_all_of_them() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 0);
-    exchange.end_day();
+    let (scratch, mut exchange) = ended_day(0);
     exchange.start_day();
     exchange.buy(ALFA, 9, "10 ACME 250000");
     exchange.end_day();
@@ -56,8 +54,7 @@ fn pages_of_orders_and_executions_together_are_all_of_them() {
 
 #[test]
 fn executions_have_their_present_price_and_say_whether_they_were_busted() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
+    let (scratch, mut exchange) = new_exchange();
     day_of_busts(&mut exchange);
     in_both(&scratch, |database| {
         let mut reports = Reports::open(database).unwrap();

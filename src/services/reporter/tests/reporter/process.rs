@@ -8,6 +8,7 @@ use std::time::Duration;
 use rialto_reporter::{Filter, Location, Question, Reports};
 
 use crate::exchange::Exchange;
+use crate::scratch::{ended_day, must_end, open_day};
 use crate::server::Server;
 use crate::trading::eventful_day;
 use crate::{Scratch, ask, catch_up, reconciled, said, until};
@@ -55,10 +56,7 @@ fn count(database: &Location) -> [usize; 4] {
 /// Kills reporters at random moments, and compares the result with a database that was filled
 /// without interruption.
 fn survives_kills(database: &Location, orders: u32) {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, orders);
-    exchange.end_day();
+    let (scratch, _exchange) = ended_day(orders);
     kill_repeatedly(&mut run(&scratch, &address(database)), 30, Duration::from_millis(3));
     let (status, text) = said(run(&scratch, &address(database)).arg("--once"));
     assert_eq!(status, Some(0), "{text}");
@@ -86,9 +84,7 @@ fn thirty_kills_lose_and_double_nothing_on_a_server() {
 fn a_server_that_crashes_and_comes_back_has_everything_once() {
     let mut server = Server::start();
     let database = server.database("crashes");
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 2_000);
+    let (scratch, mut exchange) = open_day(2_000);
     let mut reporter =
         Running(run(&scratch, &address(&database)).stderr(Stdio::null()).spawn().unwrap());
     for round in 1..=3 {
@@ -125,12 +121,12 @@ fn bad_input_is_refused_with_its_remedy_and_changes_nothing() {
     let file = address(&scratch.file());
     let once = |scratch: &Scratch, database: &str| said(run(scratch, database).arg("--once"));
     // No log yet, and no database.
-    let (status, text) = once(&scratch, &file);
-    assert_eq!(status, Some(1));
-    assert!(text.contains("No such file"), "{text}");
-    let (status, text) = said(program().args(["trades", "--database", "/nowhere/report.db"]));
-    assert_eq!(status, Some(1));
-    assert!(text.contains("no database here; rialto report run makes it"), "{text}");
+    must_end(&once(&scratch, &file), 1, "No such file");
+    must_end(
+        &said(program().args(["trades", "--database", "/nowhere/report.db"])),
+        1,
+        "no database here; rialto report run makes it",
+    );
 
     let mut exchange = Exchange::new(&scratch.logs());
     eventful_day(&mut exchange, 10);
@@ -139,26 +135,22 @@ fn bad_input_is_refused_with_its_remedy_and_changes_nothing() {
     let other = Scratch::new();
     let mut stranger = Exchange::new(&other.logs());
     eventful_day(&mut stranger, 0);
-    let (status, text) = once(&other, &file);
-    assert_eq!(status, Some(1));
-    assert!(text.contains("ends before event"), "{text}");
+    must_end(&once(&other, &file), 1, "ends before event");
     eventful_day_of_another_kind(&mut stranger);
-    let (status, text) = once(&other, &file);
-    assert_eq!(status, Some(1));
-    assert!(text.contains("give this exchange a database of its own"), "{text}");
+    must_end(&once(&other, &file), 1, "give this exchange a database of its own");
 
     // A file that is none of ours, and one that is no database.
     let notes = scratch.join("notes.db");
     rusqlite::Connection::open(&notes).unwrap().execute_batch("CREATE TABLE notes (a)").unwrap();
-    let (status, text) = once(&scratch, &notes.display().to_string());
-    assert_eq!(status, Some(1));
-    assert!(text.contains("holds something else than a reporter's tables"), "{text}");
+    must_end(
+        &once(&scratch, &notes.display().to_string()),
+        1,
+        "holds something else than a reporter's tables",
+    );
     let words = scratch.join("words");
     fs::write(&words, "Not a database, but a text that is long enough to be one. ".repeat(20))
         .unwrap();
-    let (status, text) = once(&scratch, &words.display().to_string());
-    assert_eq!(status, Some(1));
-    assert!(text.contains("the file is no SQLite database"), "{text}");
+    must_end(&once(&scratch, &words.display().to_string()), 1, "the file is no SQLite database");
 
     // A schema of the future.
     let connection = rusqlite::Connection::open(&file).unwrap();
@@ -187,10 +179,7 @@ fn eventful_day_of_another_kind(exchange: &mut Exchange) {
 
 #[test]
 fn a_full_disk_is_waited_out() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 5_000);
-    exchange.end_day();
+    let (scratch, _exchange) = ended_day(5_000);
     let small = scratch.join("small");
     fs::create_dir(&small).unwrap();
     // Runs in a separate mount namespace: the file system is too small at first, and grows while
@@ -217,9 +206,7 @@ fn a_full_disk_is_waited_out() {
 
 #[test]
 fn it_goes_on_with_the_log_of_another_node() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 200);
+    let (scratch, mut exchange) = open_day(200);
     let database = scratch.file();
     catch_up(&scratch, &database);
     exchange.end_day();

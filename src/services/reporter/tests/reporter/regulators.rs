@@ -9,11 +9,11 @@ use rialto_reporter::{Filter, Question, export_day};
 use rusqlite::Connection;
 use serde_json::Value as Json;
 
-use crate::exchange::Exchange;
 use crate::process::{address, program};
+use crate::scratch::{must_end, open_day};
 use crate::server::Server;
-use crate::trading::{amend_some, day_of_order_types, eventful_day};
-use crate::{Scratch, ask, catch_up, said};
+use crate::trading::{amend_some, day_of_order_types};
+use crate::{ask, catch_up, said};
 
 /// The events of each file, by the name of their type.
 fn events(directory: &Path) -> BTreeMap<String, Vec<Json>> {
@@ -31,9 +31,7 @@ fn events(directory: &Path) -> BTreeMap<String, Vec<Json>> {
 
 #[test]
 fn a_day_is_exported_completely_and_equally_from_both_databases() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 2_000);
+    let (scratch, mut exchange) = open_day(2_000);
     amend_some(&mut exchange);
     exchange.end_day();
     day_of_order_types(&mut exchange);
@@ -94,22 +92,16 @@ fn a_day_is_exported_completely_and_equally_from_both_databases() {
 
 #[test]
 fn a_gap_in_the_events_of_an_order_stops_the_export_and_is_named() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 300);
+    let (scratch, mut exchange) = open_day(300);
     let (database, out) = (scratch.file(), scratch.join("out"));
     let export = || {
         let mut command = program();
         command.args(["regulators", "--date", "2026-11-23", "--database", &address(&database)]);
         said(command.arg("--out").arg(&out))
     };
-    let (status, text) = export();
-    assert_eq!(status, Some(1));
-    assert!(text.contains("rialto report run makes it"), "{text}");
+    must_end(&export(), 1, "rialto report run makes it");
     catch_up(&scratch, &database);
-    let (status, text) = export();
-    assert_eq!(status, Some(1));
-    assert!(text.contains("no such trading day has ended here"), "{text}");
+    must_end(&export(), 1, "no such trading day has ended here");
     exchange.end_day();
     catch_up(&scratch, &database);
 
@@ -135,7 +127,5 @@ fn a_gap_in_the_events_of_an_order_stops_the_export_and_is_named() {
             .execute_batch(&format!("INSERT INTO {table} SELECT * FROM saved; DROP TABLE saved"))
             .unwrap();
     }
-    let (status, text) = export();
-    assert_eq!(status, Some(0), "{text}");
-    assert!(text.contains("20261123_OrderAccepted.jsonl: "), "{text}");
+    must_end(&export(), 0, "20261123_OrderAccepted.jsonl: ");
 }

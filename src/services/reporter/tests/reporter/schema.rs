@@ -7,6 +7,7 @@ use std::path::Path;
 use rialto_reporter::{Filter, Location, Question, Reports};
 
 use crate::exchange::Exchange;
+use crate::scratch::open_day;
 use crate::server::Server;
 use crate::trading::eventful_day;
 use crate::{Scratch, ask, catch_up, reconciled};
@@ -79,9 +80,7 @@ fn a_database_has_its_indexes_once_it_has_caught_up() {
         "trades_of_instrument",
         "transfers_of_account",
     ];
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 0);
+    let (scratch, mut exchange) = open_day(0);
     let file = scratch.file();
     let in_file = || -> Vec<String> {
         let Location::File(path) = &file else { panic!("a file") };
@@ -138,9 +137,7 @@ const BY_DAY: [&str; 10] = [
 
 #[test]
 fn a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_version() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 100);
+    let (scratch, mut exchange) = open_day(100);
     let server = Server::start();
     let database = server.database("earlier");
     catch_up(&scratch, &database);
@@ -174,9 +171,7 @@ fn a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_vers
 
 #[test]
 fn a_database_of_the_first_version_is_brought_to_this_one() {
-    let scratch = Scratch::new();
-    let mut exchange = Exchange::new(&scratch.logs());
-    eventful_day(&mut exchange, 0);
+    let (scratch, mut exchange) = open_day(0);
     let database = scratch.file();
     catch_up(&scratch, &database);
     let trades = ask(&database, Question::Trades, &Filter::default());
