@@ -3,26 +3,19 @@
 
 use std::path::Path;
 
-use rialto::agent::{Agent as _, Composite, ReadyFlag, Tracer};
+use rialto::agent::{Agent as _, Composite, Tracer};
 use rialto::config::market::Market;
-use rialto::config::secrets::{PortSecrets, load_or_create_cluster_key};
-use rialto::counters::{COUNTERS_FILE, CounterFile, CounterSet as _};
-use rialto::engine::{Capacity, Engine, EngineAgent, EngineCounters, EngineGauges, IndexSeed};
-use rialto::event_store::{Durability, LogKind, Options, Writer};
-use rialto::gateway::{Gateway, GatewayConfig, GatewayCounters, Traces};
-use rialto::market_data::{FeedCounters, MarketData, MarketDataConfig};
-use rialto::net::DATAGRAM_LINES_MAX;
+use rialto::config::secrets::PortSecrets;
+use rialto::counters::{COUNTERS_FILE, CounterFile};
+use rialto::engine::Capacity;
+use rialto::gateway::{GatewayConfig, Traces};
 use rialto::ring::{Consumer, ring};
-use rialto::sequencer::{Sequencer, SequencerCounters};
-use rialto::types::command::{CommandHeader, TermStart};
-use rialto::types::{Date, Nanos, PortKind, PortName, RECORD_LINES_MAX, Record as _, SessionId};
-use rialto::wire::soup::{LOGIN_REQUEST_BYTES_MAX, LoginRequest};
+use rialto::types::Nanos;
 use rialto_lab::network::files::MarketFile;
 use rialto_lab::workloads::{OPENING, Workload, symbol};
-use zerocopy::FromZeros as _;
 
 use super::cable::Cable;
-use crate::engine::commands::At;
+use super::stages::{Core, login};
 use crate::error::BenchError;
 
 /// Sessions of brokers.
@@ -35,9 +28,7 @@ const CYCLE: Nanos = Nanos::from_micros(10);
 const OPENING_CYCLES: usize = 1_000;
 /// Small, so that the logs continue in new segments while orders are measured.
 const SEGMENT_BYTES: u64 = 16 << 20;
-const RING_LINES: usize = 16 * 1024;
 const TRACE_LINES: usize = 1_024;
-const TERM: u32 = 1;
 /// Also the account that receives the fees.
 const FIRST_ACCOUNT: usize = 1_000;
 
@@ -90,67 +81,19 @@ impl Node {
         };
         let text = market_text(workload.instruments, orders_each);
         let market = Market::parse(Path::new("market of the bench"), &text)?;
-        let key = load_or_create_cluster_key(&directory.join("cluster.key"))?;
-        let secrets = PortSecrets::generate(market.port_names())?;
-
         let file = |source| BenchError::File { path: directory.to_owned(), source };
-        let mut counters =
+        let counters =
             CounterFile::create(&directory.join(COUNTERS_FILE), 1, OPENING).map_err(file)?;
-        let log = |name: &str, kind| {
-            Writer::open(&directory.join(name), Options::new(kind, SEGMENT_BYTES))
-        };
-        let (commands, _) = log("commands", LogKind::Commands)?;
-        let (events, _) = log("events", LogKind::Events)?;
-        let tail = events.reader();
+        let mut core = Core::within(directory, counters, &market, &capacity, SEGMENT_BYTES, 7)?;
         let tracer = Tracer::new();
-
-        let limits = capacity.limits(SEGMENT_BYTES);
-        let engine = Engine::new(&limits, IndexSeed::new([7; IndexSeed::BYTES]));
-        let names = [EngineCounters::NAMES, EngineGauges::NAMES].concat();
-        let published = counters.block("engine", &names);
-        let (past, existing) = (commands.reader(), tail.clone());
-        let (engine, _) =
-            EngineAgent::recover(engine, past, existing, events, published, &mut |_| ())?;
-
-        let (requests_in, requests) = ring(RING_LINES, RECORD_LINES_MAX);
-        let day = At(OPENING).day(Date::of(OPENING));
-        let definitions = market.commands(&key, &secrets, OPENING).concat();
-        let proposals = [limits.lines(), &definitions[..], day.lines()].concat();
-        let start = TermStart {
-            header: CommandHeader::internal::<TermStart>(OPENING),
-            term: TERM,
-            node: 1,
-            ..TermStart::new_zeroed()
-        };
-        let published = counters.block("sequencer", SequencerCounters::NAMES);
-        let inputs = vec![requests];
-        let sequencer =
-            Sequencer::new(commands, Durability::Memory, &start, &proposals, inputs, published);
-
-        let (datagrams_in, datagrams) = ring(RING_LINES, DATAGRAM_LINES_MAX);
-        let group = "239.9.9.9:9100".parse().expect("an address and a port");
-        let feed = MarketDataConfig { group, term: TERM, ready: ReadyFlag::default() };
-        let published = counters.block("market_data", FeedCounters::NAMES);
-        let market_data = MarketData::new(feed, tail.clone(), datagrams_in, published);
-
         let (times_in, times) = ring(TRACE_LINES, 1);
         let config = GatewayConfig {
-            day: None,
-            serves: PortKind::OrderEntry,
-            shard: 0,
-            term: TERM,
-            cluster_key: key,
             messages_per_second_max: Some(1_000_000),
-            networks: None,
             traces: Some(Traces::new(tracer.clone(), times_in)),
-            ufo_sessions_max: 0,
-            ready: ReadyFlag::default(),
+            ..core.gateway_config()
         };
-        let published = counters.block("order_entry", GatewayCounters::NAMES);
-        let (transport, history) = (cable.transport(), tail.clone());
-        let datagrams = Some(datagrams);
-        let gateway =
-            Gateway::new(config, transport, requests_in, datagrams, tail, history, published);
+        let (gateway, market_data) = core.fronts(config, cable.transport());
+        let Core { sequencer, engine, secrets, .. } = core;
 
         // As in a node with all agents on one thread: answers leave right after the engine.
         let agents = Composite::new(vec![
@@ -178,18 +121,7 @@ impl Node {
 
     /// The packet with which a session logs in.
     pub(super) fn login(&self, session: usize) -> Vec<u8> {
-        let name = PortName::new(&port_name(session)).expect("six characters");
-        let secret = self.secrets.get(name).expect("all ports have a secret").reveal();
-        let request = LoginRequest {
-            name,
-            secret: SessionId::new(&secret).expect("ten characters").0,
-            session: SessionId::BLANK,
-            sequence: 0,
-            heartbeat_timeout_ms: None,
-        };
-        let mut packet = [0; LOGIN_REQUEST_BYTES_MAX];
-        let length = request.emit(&mut packet);
-        packet[..length].to_vec()
+        login(&self.secrets, &port_name(session), 0)
     }
 }
 

@@ -122,11 +122,8 @@ fn bad_input_is_refused_with_its_remedy_and_changes_nothing() {
     let once = |scratch: &Scratch, database: &str| said(run(scratch, database).arg("--once"));
     // No log yet, and no database.
     must_end(&once(&scratch, &file), 1, "No such file");
-    must_end(
-        &said(program().args(["trades", "--database", "/nowhere/report.db"])),
-        1,
-        "no database here; rialto report run makes it",
-    );
+    let ended = said(program().args(["trades", "--database", "/nowhere/report.db"]));
+    must_end(&ended, 1, "no database here; rialto report run makes it");
 
     let mut exchange = Exchange::new(&scratch.logs());
     eventful_day(&mut exchange, 10);
@@ -142,11 +139,8 @@ fn bad_input_is_refused_with_its_remedy_and_changes_nothing() {
     // A file that is none of ours, and one that is no database.
     let notes = scratch.join("notes.db");
     rusqlite::Connection::open(&notes).unwrap().execute_batch("CREATE TABLE notes (a)").unwrap();
-    must_end(
-        &once(&scratch, &notes.display().to_string()),
-        1,
-        "holds something else than a reporter's tables",
-    );
+    let ended = once(&scratch, &notes.display().to_string());
+    must_end(&ended, 1, "holds something else than a reporter's tables");
     let words = scratch.join("words");
     fs::write(&words, "Not a database, but a text that is long enough to be one. ".repeat(20))
         .unwrap();
@@ -155,14 +149,8 @@ fn bad_input_is_refused_with_its_remedy_and_changes_nothing() {
     // A schema of the future.
     let connection = rusqlite::Connection::open(&file).unwrap();
     connection.execute_batch("UPDATE schema_version SET version = 1000").unwrap();
-    for (status, text) in
-        [once(&scratch, &file), said(program().args(["trades", "--database", &file]))]
-    {
-        assert_eq!(status, Some(1));
-        assert!(
-            text.contains("its schema is version 1000, and this program knows none after"),
-            "{text}"
-        );
+    for ended in [once(&scratch, &file), said(program().args(["trades", "--database", &file]))] {
+        must_end(&ended, 1, "its schema is version 1000, and this program knows none after");
     }
     // No server at this address.
     let (status, text) = once(&scratch, "postgres://me:secret@127.0.0.1:1/none");

@@ -1,0 +1,141 @@
+//! Builds the agents of a node for one thread and simulated time. The tests of the pipeline include
+//! this file too; whoever includes it names the type `Failure`.
+#![allow(dead_code, reason = "several programs include this file, and each uses a part of it")]
+
+use std::fmt::Debug;
+use std::path::Path;
+
+use rialto::agent::ReadyFlag;
+use rialto::config::market::Market;
+use rialto::config::secrets::{PortSecrets, load_or_create_cluster_key};
+use rialto::counters::{CounterFile, CounterSet as _};
+use rialto::engine::{Capacity, Engine, EngineAgent, EngineCounters, EngineGauges, IndexSeed};
+use rialto::event_store::{Durability, LogKind, Options, Reader, Writer};
+use rialto::gateway::{Gateway, GatewayConfig, GatewayCounters};
+use rialto::market_data::{FeedCounters, MarketData, MarketDataConfig};
+use rialto::net::{DATAGRAM_LINES_MAX, Transport};
+use rialto::ring::{Producer, ring};
+use rialto::sequencer::{Sequencer, SequencerCounters};
+use rialto::types::command::{CommandHeader, DayStart, TermStart};
+use rialto::types::{
+    ClusterKey, Date, Nanos, PortKind, PortName, RECORD_LINES_MAX, Record as _, SessionId,
+};
+use rialto::wire::soup::{LOGIN_REQUEST_BYTES_MAX, LoginRequest};
+use rialto_lab::workloads::OPENING;
+use rialto_site::Scratch;
+use zerocopy::FromZeros as _;
+
+use super::Failure;
+
+const TERM: u32 = 1;
+const RING_LINES: usize = 16 * 1024;
+
+/// Sequencer and engine with their logs, and a ring that leads to the sequencer.
+pub(crate) struct Core {
+    pub(crate) commands: Producer,
+    pub(crate) sequencer: Sequencer,
+    pub(crate) engine: EngineAgent,
+    pub(crate) events: Reader,
+    counters: CounterFile,
+    pub(crate) now: Nanos,
+    pub(super) secrets: PortSecrets,
+    key: ClusterKey,
+    /// The directory of the files, if it is to be removed with them.
+    pub(super) scratch: Option<Scratch>,
+}
+
+impl Core {
+    /// With all files in `directory`. The first cycles define the market and start its day.
+    pub(super) fn within(
+        directory: &Path,
+        mut counters: CounterFile,
+        market: &Market,
+        capacity: &Capacity,
+        segment_bytes: u64,
+        seed: u8,
+    ) -> Result<Self, Failure> {
+        let key = load_or_create_cluster_key(&directory.join("cluster.key"))?;
+        let secrets = PortSecrets::generate(market.port_names())?;
+        let log = |name: &str, kind| {
+            Writer::open(&directory.join(name), Options::new(kind, segment_bytes))
+        };
+        let (command_log, _) = log("commands", LogKind::Commands)?;
+        let (event_log, _) = log("events", LogKind::Events)?;
+        let events = event_log.reader();
+
+        let limits = capacity.limits(segment_bytes);
+        let engine = Engine::new(&limits, IndexSeed::new([seed; IndexSeed::BYTES]));
+        let names = [EngineCounters::NAMES, EngineGauges::NAMES].concat();
+        let published = counters.block("engine", &names);
+        let (past, existing) = (command_log.reader(), events.clone());
+        let (engine, _) =
+            EngineAgent::recover(engine, past, existing, event_log, published, &mut |_| ())?;
+
+        let today = Date::of(OPENING);
+        let day = DayStart {
+            header: CommandHeader::internal::<DayStart>(OPENING),
+            midnight: today.midnight(),
+            date: today.number(),
+            session: today.session(1),
+            ..DayStart::new_zeroed()
+        };
+        let definitions = market.commands(&key, &secrets, OPENING).concat();
+        let proposals = [limits.lines(), &definitions[..], day.lines()].concat();
+        let header = CommandHeader::internal::<TermStart>(OPENING);
+        let start = TermStart { header, term: TERM, node: 1, ..TermStart::new_zeroed() };
+        let published = counters.block("sequencer", SequencerCounters::NAMES);
+        let (commands, requests) = ring(RING_LINES, RECORD_LINES_MAX);
+        let inputs = vec![requests];
+        let sequencer =
+            Sequencer::new(command_log, Durability::Memory, &start, &proposals, inputs, published);
+        let (now, scratch) = (OPENING, None);
+        Ok(Self { commands, sequencer, engine, events, counters, now, secrets, key, scratch })
+    }
+
+    /// Order entry without limits, traces and UFO.
+    pub(super) fn gateway_config(&self) -> GatewayConfig {
+        GatewayConfig {
+            day: None,
+            serves: PortKind::OrderEntry,
+            shard: 0,
+            term: TERM,
+            cluster_key: self.key.clone(),
+            messages_per_second_max: None,
+            networks: None,
+            traces: None,
+            ufo_sessions_max: 0,
+            ready: ReadyFlag::default(),
+        }
+    }
+
+    /// The agents around the core. The gateway takes over the ring to the sequencer.
+    pub(super) fn fronts<T: Transport + Debug>(
+        &mut self,
+        config: GatewayConfig,
+        transport: T,
+    ) -> (Gateway<T>, MarketData) {
+        let commands = std::mem::replace(&mut self.commands, ring(1, 1).0);
+        let (datagrams_in, datagrams) = ring(RING_LINES, DATAGRAM_LINES_MAX);
+        let group = "239.9.9.9:9100".parse().expect("an address and a port");
+        let feed = MarketDataConfig { group, term: TERM, ready: ReadyFlag::default() };
+        let published = self.counters.block("market_data", FeedCounters::NAMES);
+        let market_data = MarketData::new(feed, self.events.clone(), datagrams_in, published);
+        let [tail, history] = [self.events.clone(), self.events.clone()];
+        let published = self.counters.block("order_entry", GatewayCounters::NAMES);
+        let gateway =
+            Gateway::new(config, transport, commands, Some(datagrams), tail, history, published);
+        (gateway, market_data)
+    }
+}
+
+/// The login packet of a port that requests the messages of the day from `sequence` on.
+pub(super) fn login(secrets: &PortSecrets, port: &str, sequence: u64) -> Vec<u8> {
+    let name = PortName::new(port).expect("six characters");
+    let secret = secrets.get(name).expect("all ports have a secret").reveal();
+    let secret = SessionId::new(&secret).expect("ten characters").0;
+    let (session, heartbeat_timeout_ms) = (SessionId::BLANK, None);
+    let request = LoginRequest { name, secret, session, sequence, heartbeat_timeout_ms };
+    let mut packet = [0; LOGIN_REQUEST_BYTES_MAX];
+    let length = request.emit(&mut packet);
+    packet[..length].to_vec()
+}
