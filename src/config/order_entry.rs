@@ -236,35 +236,21 @@ mod tests {
     use std::path::Path;
 
     use crate::Config;
+    use crate::tests::MINIMAL;
 
     #[test]
     fn an_address_that_moves_with_the_leader_allows_one_shard() {
         let text = |shards: u8| {
-            format!(
-                r#"
-                [node]
-                id = 1
-                name = "n"
-                [logs]
-                directory = "logs"
-                [control]
-                directory = "control"
-                [order_entry]
-                backend = "kernel"
-                listen = "10.9.0.1:9001"
-                interface = "eth1"
-                shards = {shards}
-                allow = ["10.9.0.0/24"]
-                [feed]
-                group = "239.9.9.9:9100"
+            let shared = format!("\"10.9.0.1:9001\"\ninterface = \"eth1\"\nshards = {shards}");
+            MINIMAL.replace("\"127.0.0.1:0\"", &shared).replace("127.0.0.0/8", "10.9.0.0/24")
+                + r#"
                 [cluster]
                 members = [
-                    {{ host = 1, address = "10.9.1.1:9200" }},
-                    {{ host = 2, address = "10.9.1.2:9200" }},
-                    {{ host = 3, address = "10.9.1.3:9200" }},
+                    { host = 1, address = "10.9.1.1:9200" },
+                    { host = 2, address = "10.9.1.2:9200" },
+                    { host = 3, address = "10.9.1.3:9200" },
                 ]
                 "#
-            )
         };
         let parse = |shards| Config::parse(Path::new("node.toml"), &text(shards));
         let one = parse(1).unwrap();

@@ -122,13 +122,20 @@ impl Place {
     }
 }
 
+/// An event at a place, with these fields and zero in all others.
+macro_rules! event_at {
+    ($place:ident, $type:ident { $($field:ident $(: $value:expr)?),* $(,)? }) => {
+        event::$type {
+            header: $place.header::<event::$type>(),
+            $($field $(: $value)?,)*
+            ..event::$type::new_zeroed()
+        }
+    };
+}
+
 prop_compose! {
     fn system_events()(place in places(), code in select(&SYSTEM_CODES[..])) -> Case {
-        let event = event::SystemMessage {
-            header: place.header::<event::SystemMessage>(),
-            code: code.0.byte(),
-            ..event::SystemMessage::new_zeroed()
-        };
+        let event = event_at!(place, SystemMessage { code: code.0.byte() });
         place.case(event.lines(), b'S', Body::SystemEvent { event: code.1 })
     }
 }
@@ -140,14 +147,12 @@ prop_compose! {
         (market_category, their_category) in select(&MARKET_CATEGORIES[..]),
         (product, their_classification) in select(&PRODUCTS[..]),
     ) -> Case {
-        let event = event::InstrumentDefined {
-            header: place.header::<event::InstrumentDefined>(),
+        let event = event_at!(place, InstrumentDefined {
             symbol: place.symbol,
             lot_size,
             market_category,
             product,
-            ..event::InstrumentDefined::new_zeroed()
-        };
+        });
         let directory = itchy::StockDirectory {
             stock: padded(place.symbol),
             market_category: their_category,
@@ -174,13 +179,11 @@ prop_compose! {
         (state, trading_state) in select(&TRADING_STATES[..]),
         reason in "[A-Z0-9]{4}",
     ) -> Case {
-        let event = event::TradingAction {
-            header: place.header::<event::TradingAction>(),
+        let event = event_at!(place, TradingAction {
             symbol: place.symbol,
             reason: reason.as_bytes().try_into().unwrap(),
             state: state.byte(),
-            ..event::TradingAction::new_zeroed()
-        };
+        });
         let reason = itchy::ArrayString4::from(&reason).unwrap();
         let stock = padded(place.symbol);
         place.case(event.lines(), b'H', Body::TradingAction { stock, trading_state, reason })
@@ -207,35 +210,29 @@ prop_compose! {
         };
         let tag = if is_named { b'F' } else { b'A' };
         if traded {
-            let event = event::Rested {
-                header: place.header::<event::Rested>(),
+            let event = event_at!(place, Rested {
                 order: OrderRef(order),
                 price: Price(price),
                 quantity: Quantity(shares),
                 side: side.byte(),
-                ..event::Rested::new_zeroed()
-            };
+            });
             return place.case(event.lines(), tag, Body::AddOrder(add));
         }
-        let event = event::Accepted {
-            header: place.header::<event::Accepted>(),
+        let event = event_at!(place, Accepted {
             price: Price(price),
             shown: Quantity(shares),
             side: side.byte(),
-            ..event::Accepted::new_zeroed()
-        };
+        });
         place.case(event.lines(), tag, Body::AddOrder(add))
     }
 }
 
 prop_compose! {
     fn short_sale_rules()(place in places(), allowed: bool) -> Case {
-        let event = event::ShortSalesSet {
-            header: place.header::<event::ShortSalesSet>(),
+        let event = event_at!(place, ShortSalesSet {
             symbol: place.symbol,
             allowed: u8::from(allowed),
-            ..event::ShortSalesSet::new_zeroed()
-        };
+        });
         let stock = padded(place.symbol);
         let action =
             if allowed { itchy::RegShoAction::None } else { itchy::RegShoAction::Intraday };
@@ -249,13 +246,11 @@ prop_compose! {
         reference in 1_u64..,
         (executed, match_number) in any::<(u32, u64)>(),
     ) -> Case {
-        let event = event::Executed {
-            header: place.header::<event::Executed>(),
+        let event = event_at!(place, Executed {
             shown_as: OrderRef(reference),
             quantity: Quantity(executed),
             match_number: MatchNumber(match_number),
-            ..event::Executed::new_zeroed()
-        };
+        });
         let body = Body::OrderExecuted { reference, executed, match_number };
         place.case(event.lines(), b'E', body)
     }
@@ -268,14 +263,12 @@ prop_compose! {
         (order, shares, match_number) in any::<(u64, u32, u64)>(),
         price in 0..=Price::MAX.0,
     ) -> Case {
-        let event = event::Executed {
-            header: place.header::<event::Executed>(),
+        let event = event_at!(place, Executed {
             order: OrderRef(order),
             price: Price(price),
             quantity: Quantity(shares),
             match_number: MatchNumber(match_number),
-            ..event::Executed::new_zeroed()
-        };
+        });
         let trade = itchy::NonCrossTrade {
             reference: 0,
             side: itchy::Side::Buy,
@@ -292,19 +285,12 @@ prop_compose! {
     /// A bust or correction of a trade.
     fn broken_trades()(place in places(), match_number: u64, corrected: bool) -> Case {
         let body = Body::BrokenTrade { match_number };
-        let mut event = event::TradeBusted {
-            header: place.header::<event::TradeBusted>(),
-            ..event::TradeBusted::new_zeroed()
-        };
+        let mut event = event_at!(place, TradeBusted {});
         event.terms.print_number = MatchNumber(match_number);
         if !corrected {
             return place.case(event.lines(), b'B', body);
         }
-        let event = event::TradeCorrected {
-            header: place.header::<event::TradeCorrected>(),
-            terms: event.terms,
-            ..event::TradeCorrected::new_zeroed()
-        };
+        let event = event_at!(place, TradeCorrected { terms: event.terms });
         place.case(event.lines(), b'B', body)
     }
 }
@@ -316,13 +302,11 @@ prop_compose! {
         (reference, cancelled) in any::<(u64, u32)>(),
         leaves in prop_oneof![Just(0), 1_u32..],
     ) -> Case {
-        let event = event::Canceled {
-            header: place.header::<event::Canceled>(),
+        let event = event_at!(place, Canceled {
             order: OrderRef(reference),
             decrement: Quantity(cancelled),
             leaves: Quantity(leaves),
-            ..event::Canceled::new_zeroed()
-        };
+        });
         if leaves == 0 {
             place.case(event.lines(), b'D', Body::DeleteOrder { reference })
         } else {
@@ -339,14 +323,12 @@ prop_compose! {
         price in 0..=Price::MAX.0,
         rests: bool,
     ) -> Case {
-        let event = event::Replaced {
-            header: place.header::<event::Replaced>(),
+        let event = event_at!(place, Replaced {
             original_shown_as: OrderRef(reference),
             price: Price(price),
             shown: Quantity(if rests { shares } else { 0 }),
             rests: rests.into(),
-            ..event::Replaced::new_zeroed()
-        };
+        });
         if !rests {
             return place.case(event.lines(), b'D', Body::DeleteOrder { reference });
         }

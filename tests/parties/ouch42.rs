@@ -87,6 +87,13 @@ fn token(text: &str) -> Token {
     Token::new(text).unwrap()
 }
 
+/// A message about the order TOK1, with these fields and zero in all others.
+macro_rules! of_first {
+    ($type:ident { $($field:ident: $value:expr),+ $(,)? }) => {
+        $type { token: token("TOK1"), $($field: $value,)+ ..$type::new_zeroed() }
+    };
+}
+
 fn accepted() -> Accepted {
     Accepted {
         kind: b'A',
@@ -145,60 +152,34 @@ fn tshark_decodes_every_message() {
     let cancel = rialto::wire::ouch42::Cancel::new(token("TOK1"), Quantity(50));
     let modify = Modify::new(token("TOK1"), Side::Sell, Quantity(50));
     let (accepted, replaced) = (accepted(), replaced());
-    let canceled = Canceled {
-        kind: b'C',
-        token: token("TOK1"),
-        quantity: 60.into(),
-        reason: b'U',
-        ..Canceled::new_zeroed()
-    };
-    let prevented = AiqCanceled {
+    let canceled = of_first!(Canceled { kind: b'C', quantity: 60.into(), reason: b'U' });
+    let prevented = of_first!(AiqCanceled {
         kind: b'D',
-        token: token("TOK1"),
         quantity: 60.into(),
         reason: b'Q',
         prevented: 40.into(),
         price: PRICE.into(),
         liquidity: b'R',
-        ..AiqCanceled::new_zeroed()
-    };
-    let executed = Executed {
+    });
+    let executed = of_first!(Executed {
         kind: b'E',
-        token: token("TOK1"),
         quantity: 40.into(),
         price: PRICE.into(),
         liquidity: b'A',
         match_number: NUMBER.into(),
-        ..Executed::new_zeroed()
-    };
-    let broken = BrokenTrade {
-        kind: b'B',
-        token: token("TOK1"),
-        match_number: NUMBER.into(),
-        reason: b'E',
-        ..BrokenTrade::new_zeroed()
-    };
-    let corrected = TradeCorrection {
+    });
+    let broken = of_first!(BrokenTrade { kind: b'B', match_number: NUMBER.into(), reason: b'E' });
+    let corrected = of_first!(TradeCorrection {
         kind: b'F',
-        token: token("TOK1"),
         quantity: 40.into(),
         price: PRICE.into(),
         liquidity: b'A',
         match_number: NUMBER.into(),
         reason: b'E',
-        ..TradeCorrection::new_zeroed()
-    };
-    let rejected =
-        Rejected { kind: b'J', token: token("TOK1"), reason: b'S', ..Rejected::new_zeroed() };
-    let not_canceled =
-        CancelRejected { kind: b'I', token: token("TOK1"), ..CancelRejected::new_zeroed() };
-    let modified = Modified {
-        kind: b'M',
-        token: token("TOK1"),
-        side: b'S',
-        quantity: 50.into(),
-        ..Modified::new_zeroed()
-    };
+    });
+    let rejected = of_first!(Rejected { kind: b'J', reason: b'S' });
+    let not_canceled = of_first!(CancelRejected { kind: b'I' });
+    let modified = of_first!(Modified { kind: b'M', side: b'S', quantity: 50.into() });
     let began = SystemEvent { kind: b'S', code: b'S', ..SystemEvent::new_zeroed() };
 
     let columns = ["ouch.packet_type", "ouch.order_token", "ouch.existing_order_token"];

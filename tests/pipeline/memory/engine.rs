@@ -33,6 +33,14 @@ const CAPACITY: Capacity = Capacity {
 const ORDER_ENTRY: PortId = PortId(1);
 const OPENING: Nanos = Nanos::from_secs(1_772_461_800);
 
+/// A command of no session, with these fields and zero in all others.
+macro_rules! internal {
+    ($type:ident { $($field:ident $(: $value:expr)?),* $(,)? }) => {{
+        let header = CommandHeader::internal::<$type>(OPENING);
+        $type { header, $($field $(: $value)?,)* ..$type::new_zeroed() }
+    }};
+}
+
 #[test]
 fn nothing_is_allocated_after_the_market_is_defined() {
     let mut venue = Venue::open();
@@ -49,21 +57,18 @@ fn nothing_is_allocated_after_the_market_is_defined() {
     assert_eq!(venue.engine.books().order_count(), 2_048);
     // An account loses its orders, then the session is lost, then the day ends and the next one
     // starts.
-    venue.give(&AccountUpdate {
-        header: CommandHeader::internal::<AccountUpdate>(OPENING),
+    venue.give(&internal!(AccountUpdate {
         account: AccountId(1),
         status: AccountStatus::Suspended.byte(),
         short_allowed: 1,
-        ..AccountUpdate::new_zeroed()
-    });
+    }));
     venue.give(&PortDown {
         header: CommandHeader::new::<PortDown>(ORDER_ENTRY, epoch, OPENING),
         reason: DownReason::Lost.byte(),
         ..PortDown::new_zeroed()
     });
     venue.now = venue.now.after(Nanos::SECOND);
-    let header = CommandHeader::internal::<Tick>(OPENING);
-    venue.give(&Tick { header, ..Tick::new_zeroed() });
+    venue.give(&internal!(Tick {}));
     assert_eq!(venue.engine.books().order_count(), 0);
     venue.next_day(20_260_303);
     assert!(venue.engine.day().is_some());
@@ -81,15 +86,12 @@ fn busts_and_corrections_allocate_nothing() {
         let number = UserRefNum(number + 1);
         venue.give(&NewOrder { side: Side::Buy.byte(), user_ref_num: number, ..buy });
         let terms = venue.heard.terms(20_260_302);
-        let header = CommandHeader::internal::<TradeCorrection>(OPENING);
         let price = Price(terms.price.0 + 1);
         let reason = BustReason::Consent.byte();
-        let correction =
-            TradeCorrection { header, terms, price, reason, ..TradeCorrection::new_zeroed() };
+        let correction = internal!(TradeCorrection { terms, price, reason });
         venue.give(&correction);
-        let header = CommandHeader::internal::<BustTrade>(OPENING);
         let terms = venue.heard.corrected.unwrap();
-        venue.give(&BustTrade { header, terms, reason, ..BustTrade::new_zeroed() });
+        venue.give(&internal!(BustTrade { terms, reason }));
         assert_eq!(venue.heard.busted, Some(terms));
     }
     assert_eq!(venue.allocations, 0);
@@ -127,8 +129,7 @@ fn risk_limits_and_auctions_allocate_nothing() {
 #[test]
 fn client_order_ids_and_their_removal_at_the_start_of_a_day_allocate_nothing() {
     let mut venue = Venue::open();
-    let header = CommandHeader::internal::<ActivateVersion>(OPENING);
-    venue.give(&ActivateVersion { header, version: 2, ..ActivateVersion::new_zeroed() });
+    venue.give(&internal!(ActivateVersion { version: 2 }));
     for (date, orders) in [(20_260_303, 10), (20_260_304, 10_000), (20_260_305, 1)] {
         venue.next_day(date);
         let epoch = venue.log_in();
@@ -268,8 +269,7 @@ impl Venue {
     }
 
     fn next_day(&mut self, date: u32) {
-        let header = CommandHeader::internal::<DayEnd>(OPENING);
-        self.give(&DayEnd { header, ..DayEnd::new_zeroed() });
+        self.give(&internal!(DayEnd {}));
         self.give(&day(date));
     }
 
@@ -287,26 +287,19 @@ impl Venue {
             RiskKey::GrossExposure | RiskKey::NetExposure => 1_000_000_000,
             _ => 1_000_000,
         };
-        let venue = RiskLimit {
-            header: CommandHeader::internal::<RiskLimit>(OPENING),
+        let venue = internal!(RiskLimit {
             scope: RiskScope::Venue.byte(),
             key: key.byte(),
             value,
             currency: CurrencyCode::new(currency).unwrap_or(CurrencyCode::BLANK),
-            ..RiskLimit::new_zeroed()
-        };
+        });
         self.give(&venue);
         let firm = FirmCode::new("ALFA").unwrap();
         self.give(&RiskLimit { scope: RiskScope::Firm.byte(), firm, ..venue });
     }
 
     fn phase(&mut self, phase: Phase) {
-        self.give(&SetPhase {
-            header: CommandHeader::internal::<SetPhase>(OPENING),
-            symbol: symbol(0),
-            phase: phase.byte(),
-            ..SetPhase::new_zeroed()
-        });
+        self.give(&internal!(SetPhase { symbol: symbol(0), phase: phase.byte() }));
     }
 
     fn transfer(&mut self, reference: u64, account: u32) {

@@ -35,6 +35,14 @@ pub(crate) const BETA: PortId = PortId(2);
 /// Port that may send two messages per second.
 pub(crate) const SLOW: PortId = PortId(3);
 
+/// A command of no session, with these fields and zero in all others.
+macro_rules! internal {
+    ($type:ident { $($field:ident $(: $value:expr)?),* $(,)? }) => {{
+        let header = CommandHeader::internal::<$type>(Nanos::ZERO);
+        $type { header, $($field $(: $value)?,)* ..$type::new_zeroed() }
+    }};
+}
+
 pub(crate) struct Exchange {
     engine: Engine,
     commands: Writer,
@@ -79,8 +87,7 @@ impl Exchange {
 
     /// Activates a version of the engine's rules.
     pub(crate) fn activate(&mut self, version: u32) {
-        let header = internal::<ActivateVersion>();
-        self.give(&ActivateVersion { header, version, ..ActivateVersion::new_zeroed() });
+        self.give(&internal!(ActivateVersion { version }));
     }
 
     /// Enters an order with a client order id.
@@ -120,7 +127,7 @@ impl Exchange {
 
     pub(crate) fn wait(&mut self, seconds: u64) {
         self.now = self.now.after(Nanos::from_secs(seconds));
-        self.give(&Tick { header: internal::<Tick>(), ..Tick::new_zeroed() });
+        self.give(&internal!(Tick {}));
     }
 
     /// Starts the next day, with sessions of all ports.
@@ -189,18 +196,15 @@ impl Exchange {
     /// Halts and resumes an instrument, which begins an auction of one second.
     pub(crate) fn begin_auction(&mut self, symbol: &str) {
         let symbol = Symbol::new(symbol).unwrap();
-        self.give(&Halt { header: internal::<Halt>(), symbol, ..Halt::new_zeroed() });
-        let header = internal::<Resume>();
-        self.give(&Resume { header, symbol, auction_ms: 1_000, ..Resume::new_zeroed() });
+        self.give(&internal!(Halt { symbol }));
+        self.give(&internal!(Resume { symbol, auction_ms: 1_000 }));
     }
 
     pub(crate) fn set_phase(&mut self, symbol: &str, phase: Phase) {
-        self.give(&SetPhase {
-            header: internal::<SetPhase>(),
+        self.give(&internal!(SetPhase {
             symbol: Symbol::new(symbol).unwrap(),
             phase: phase.byte(),
-            ..SetPhase::new_zeroed()
-        });
+        }));
     }
 
     pub(crate) fn transfer(&mut self, account: u32, asset: &str, amount: i64) {
@@ -215,23 +219,19 @@ impl Exchange {
 
     /// Busts a trade.
     pub(crate) fn bust(&mut self, trade: u64) {
-        self.give(&BustTrade {
-            header: internal::<BustTrade>(),
+        self.give(&internal!(BustTrade {
             terms: self.terms_of(trade),
             reason: BustReason::Erroneous.byte(),
-            ..BustTrade::new_zeroed()
-        });
+        }));
     }
 
     /// Corrects the price of a trade.
     pub(crate) fn correct(&mut self, trade: u64, price: u64) {
-        self.give(&TradeCorrection {
-            header: internal::<TradeCorrection>(),
+        self.give(&internal!(TradeCorrection {
             terms: self.terms_of(trade),
             price: Price(price),
             reason: BustReason::Consent.byte(),
-            ..TradeCorrection::new_zeroed()
-        });
+        }));
     }
 
     /// The current terms of a trade.
@@ -312,14 +312,12 @@ impl Exchange {
             let instrument = OPERATOR.instrument(symbol, currency, 1);
             self.give(&InstrumentDefine { price_decimals, ..instrument });
         }
-        self.give(&Fee {
-            header: internal::<Fee>(),
+        self.give(&internal!(Fee {
             account: AccountId(9),
             maker_rate: -200,
             taker_rate: 300,
             scope: RiskScope::Venue.byte(),
-            ..Fee::new_zeroed()
-        });
+        }));
         for account in [1, 2] {
             for asset in ["USD", "KRW", "ACME", "BOLT", "DOTS"] {
                 self.transfer(account, asset, 1_000_000_000_000);
@@ -329,9 +327,5 @@ impl Exchange {
 }
 
 pub(crate) fn day_end() -> DayEnd {
-    DayEnd { header: internal::<DayEnd>(), ..DayEnd::new_zeroed() }
-}
-
-fn internal<C: Record>() -> CommandHeader {
-    CommandHeader::internal::<C>(Nanos::ZERO)
+    internal!(DayEnd {})
 }
