@@ -9,7 +9,7 @@ use std::time::Duration;
 use proptest::prelude::*;
 use rialto::event_store::{Damage, LogKind, Options, Reader, StoreError, Writer};
 use rialto::types::{
-    Cause, FRAME_PAYLOAD_BYTES_MAX, FrameError, FrameHeader, FrameKind, Line, Position,
+    Cause, FRAME_PAYLOAD_BYTES_MAX, FrameError, FrameHeader, FrameKind, FrameSink, Line, Position,
 };
 
 use super::{

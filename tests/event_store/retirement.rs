@@ -285,7 +285,7 @@ fn a_derived_log_is_cut_to_the_end_of_its_source_and_the_rest_is_saved() {
 
 #[test]
 fn a_retention_policy_keeps_at_least_its_bytes_and_its_time() {
-    let (scratch, mut writer) = new_log();
+    let (_scratch, mut writer) = new_log();
     fill_to(&mut writer, 5 * SEGMENT + 100);
     let mut reader = writer.reader();
     let mut first_of = |number: u64| {

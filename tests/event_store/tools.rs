@@ -7,12 +7,11 @@ use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use rialto::event_store::{LogKind, Options, Writer};
 use rialto::types::{Price, Symbol};
 use serde_json::Value;
 
 use super::venue::{OPENING, OPENING_COMMANDS, STEP, Venue};
-use super::{SEGMENT, Scratch, commit, new_log};
+use super::{Scratch, commit, new_log};
 
 /// Exit status, standard output and standard error.
 type Said = (Option<i32>, String, String);
@@ -477,9 +476,7 @@ fn a_command_ends_quietly_if_its_output_pipe_is_closed() {
 
 #[test]
 fn a_log_in_use_is_exported_up_to_its_commit_position() {
-    let scratch = Scratch::new();
-    let (mut writer, _) =
-        Writer::open(&scratch.0, Options::new(LogKind::Commands, SEGMENT)).unwrap();
+    let (scratch, mut writer) = new_log();
     commit(&mut writer, 3);
     super::append(&mut writer, 4);
     assert_eq!(sequences(&export(&scratch.0, &[])), [1, 2, 3]);

@@ -122,40 +122,33 @@ fn byte(byte: u8) -> Text {
 /// for other events.
 fn beginning(event: &Event<'_>, sequence: i64, row: &OrderRow) -> Option<OrderRow> {
     let shown_as = |shown: Quantity| if shown.is_zero() { 0 } else { sequence };
+    // Both events have these fields under the same names.
+    macro_rules! terms {
+        ($e:ident) => {
+            OrderRow {
+                order: sequence,
+                shown_as: shown_as($e.shown),
+                user_ref_num: $e.user_ref_num.0.into(),
+                side: byte($e.side),
+                price: $e.price.0.cast_signed(),
+                quantity: $e.quantity.0.into(),
+                shown: $e.shown.0.into(),
+                max_floor: $e.max_floor.0.into(),
+                min_quantity: $e.min_quantity.0.into(),
+                time_in_force: byte($e.time_in_force),
+                expire_time_s: $e.expire_time_s.into(),
+                display: byte($e.display),
+                ..blank(row)
+            }
+        };
+    }
     match event {
-        Event::Accepted(e) => Some(OrderRow {
-            action: "accepted".into(),
-            order: sequence,
-            shown_as: shown_as(e.shown),
-            user_ref_num: e.user_ref_num.0.into(),
-            side: byte(e.side),
-            price: e.price.0.cast_signed(),
-            quantity: e.quantity.0.into(),
-            shown: e.shown.0.into(),
-            max_floor: e.max_floor.0.into(),
-            min_quantity: e.min_quantity.0.into(),
-            time_in_force: byte(e.time_in_force),
-            expire_time_s: e.expire_time_s.into(),
-            display: byte(e.display),
-            ..blank(row)
-        }),
+        Event::Accepted(e) => Some(OrderRow { action: "accepted".into(), ..terms!(e) }),
         Event::Replaced(e) => Some(OrderRow {
             action: "replaced".into(),
-            order: sequence,
-            shown_as: shown_as(e.shown),
             original: e.original.0.cast_signed(),
             original_shown_as: e.original_shown_as.0.cast_signed(),
-            user_ref_num: e.user_ref_num.0.into(),
-            side: byte(e.side),
-            price: e.price.0.cast_signed(),
-            quantity: e.quantity.0.into(),
-            shown: e.shown.0.into(),
-            max_floor: e.max_floor.0.into(),
-            min_quantity: e.min_quantity.0.into(),
-            time_in_force: byte(e.time_in_force),
-            expire_time_s: e.expire_time_s.into(),
-            display: byte(e.display),
-            ..blank(row)
+            ..terms!(e)
         }),
         _ => None,
     }

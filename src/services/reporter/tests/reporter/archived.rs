@@ -92,11 +92,8 @@ fn what_the_node_has_removed_comes_from_the_archive() {
 
     // Without the archive there is a hole, and the error names the remedy.
     for database in [&behind, &new] {
-        must_end(
-            &said(run(&scratch, &address(database)).arg("--once")),
-            1,
-            "Name the archive of rialto archive eod with --archive",
-        );
+        let ended = said(run(&scratch, &address(database)).arg("--once"));
+        must_end(&ended, 1, "Name the archive of rialto archive eod with --archive");
     }
     // A database that is behind, and a new one.
     for database in [&behind, &new] {

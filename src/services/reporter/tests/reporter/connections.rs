@@ -57,7 +57,7 @@ fn one_connection_is_enough() {
     let Location::Server(config) = &database else { panic!("a server") };
     let mut config = config.clone();
     config.user("alone");
-    let (scratch, mut exchange) = ended_day(ORDERS);
+    let (scratch, exchange) = ended_day(ORDERS);
     catch_up(&scratch, &Location::Server(config));
     assert_eq!(reconciled(&scratch, &database).differences, 0);
     let trades = ask(&database, Question::Trades, &Filter::default());
