@@ -48,7 +48,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 250, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_short_way_changes_nothing_of_a_trading_day(
+    fn the_fast_path_changes_nothing_of_a_trading_day(
         steps in steps(150),
         rule in 0_u8..4,
         has_fees: bool,
@@ -64,7 +64,7 @@ proptest! {
     }
 
     #[test]
-    fn the_short_way_changes_nothing_of_random_commands(
+    fn the_fast_path_changes_nothing_of_random_commands(
         mutants in prop::collection::vec(mutant(), 1..150),
     ) {
         let mut world = owners();
