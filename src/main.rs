@@ -44,7 +44,7 @@ enum Command {
     Stat(cli::stat::Args),
     /// Show in a terminal what a node does: latency, queues, books, sessions, cluster, network.
     Top(cli::programs::Args),
-    /// Serve the counters of a node to Prometheus, and say whether the node works.
+    /// Serve the counters of a node to Prometheus, and answer health probes.
     Metrics(cli::programs::Args),
     /// Print, verify, compare, repair and replay logs.
     Log(cli::log::Args),
@@ -63,11 +63,11 @@ enum Command {
     Market(cli::market::Args),
     /// Archive trading days that have ended as Parquet files, and verify archives.
     Archive(cli::programs::Args),
-    /// Keep orders, executions and balances in a database, and answer questions from it.
+    /// Keep orders, executions and balances in a database, and query it.
     Report(cli::programs::Args),
     /// Serve REST, WebSocket and the web page of the exchange.
     Api(cli::programs::Args),
-    /// Open accounts and administer a node as the exchange's staff, with a second person where
+    /// Open accounts and administer a node as the exchange's staff, with four-eyes approval where
     /// money or trades change.
     Desk(cli::programs::Args),
     /// Accept FIX sessions of brokers, and trade for them.
