@@ -94,8 +94,8 @@ def main(arguments):
         if target["kind"] == ["bin"]:
             environment[f"CARGO_BIN_EXE_{target['name']}"] = str(TARGET / "debug" / target["name"])
     everything = ["--workspace", "--features", "aeron"]
-    cargo("check", *everything, "--all-targets", cwd=TREE, env=environment)
     if not is_run:
+        cargo("check", *everything, "--all-targets", cwd=TREE, env=environment)
         return
     cargo("nextest", "run", *everything, "--locked", "--no-run")
     for place, ours in INSTALLED.items():
