@@ -75,6 +75,11 @@ use crate::order_manager::{Guess, OrderManager};
 /// It needs no file, device or thread. A market, a day and a trade:
 ///
 /// ```
+/// # mod rialto {
+/// #     pub use rialto_engine as engine;
+/// #     pub use rialto_engine::matching;
+/// #     pub use rialto_protocol::types;
+/// # }
 /// use rialto::engine::{
 ///     Capacity, CommandFrames, Engine, FrameList, IndexSeed, MEMORY_SEGMENT_BYTES,
 /// };

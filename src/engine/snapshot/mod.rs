@@ -55,6 +55,10 @@ impl Engine {
     /// The state after the last command frame, as bytes.
     ///
     /// ```
+    /// # mod rialto {
+    /// #     pub use rialto_engine as engine;
+    /// #     pub use rialto_protocol::types;
+    /// # }
     /// # use rialto::engine::{Capacity, CommandFrames, Engine, FrameList, IndexSeed};
     /// # use rialto::types::Nanos;
     /// # let limits = Capacity::SMALL.limits(1 << 20);

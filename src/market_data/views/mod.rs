@@ -6,6 +6,12 @@
 //! that writes the log or in another process. Views never write to a log and never slow its writer.
 //!
 //! ```no_run
+//! # mod rialto {
+//! #     pub use rialto_event_store as event_store;
+//! #     pub use rialto_market_data as market_data;
+//! #     pub use rialto_engine::matching;
+//! #     pub use rialto_protocol::types;
+//! # }
 //! use std::path::Path;
 //!
 //! use rialto::event_store::Reader;

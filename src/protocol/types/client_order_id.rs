@@ -14,6 +14,9 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 /// [`ClOrdId`](super::ClOrdId) may be the same for many orders.
 ///
 /// ```
+/// # mod rialto {
+/// #     pub use rialto_protocol::types;
+/// # }
 /// use rialto::types::ClientOrderId;
 ///
 /// let id = ClientOrderId::new("3f0c2f1e-8d43-4a7e-9d57-0c3d1a5b7e21").unwrap();
