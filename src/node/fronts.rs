@@ -12,6 +12,7 @@ use rialto_net as net;
 #[cfg(feature = "dpdk")]
 use rialto_net::dpdk::QueueStats;
 use rialto_net::ipv4::Ipv4Network;
+#[cfg(feature = "dpdk")]
 use rialto_net::steering::{PLACES, Spread, Steering};
 #[cfg(feature = "tls")]
 use rialto_net::tls::{Tls, TlsCounters};

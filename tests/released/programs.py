@@ -28,8 +28,11 @@ INSTALLED = {
     "tests/parties/soupbintcp/node_modules": "tests/parties/soupbintcp/node_modules",
     "fix/tests/jspurefix/node_modules": "src/services/fix/tests/jspurefix/node_modules",
 }
-# Tests that read the layout of the sources or a wording, neither of which is promised.
+# The tests that --run leaves out.
 LEFT_OUT = [
+    # It reserves huge pages on the host.
+    "test(huge_pages) & package(=released-rialto-bench)",
+    # These read the layout of the sources or a wording, neither of which is promised.
     "binary(=architecture)",
 ]
 
