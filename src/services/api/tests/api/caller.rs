@@ -1,5 +1,5 @@
 //! A caller: plain HTTP over a socket, so that what is sent is what the test says, and the
-//! signature as `docs/connecting/api.md` has it.
+//! signature as `docs/connecting/signatures.md` has it.
 
 use std::collections::HashMap;
 use std::io::{Read as _, Write as _};

@@ -1,4 +1,4 @@
-//! What is written down is so: the examples of `docs/connecting/api.md` run, and the committed
+//! What is written down is so: the examples of `docs/connecting` run, and the committed
 //! `OpenAPI` document is that of the program.
 
 use std::collections::HashSet;
@@ -9,13 +9,14 @@ use rialto_site::{installed, prints, python};
 
 use crate::site::Site;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/connecting/api.md");
+const PAGES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/connecting");
 const CLIENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../examples/ccxt");
 const OPENAPI: &str = include_str!("../../openapi.json");
 
 /// The first block of code in this language that has `word`.
 pub(crate) fn example(language: &str, word: &str) -> String {
-    let page = fs::read_to_string(PAGE).unwrap();
+    let read = |name| fs::read_to_string(format!("{PAGES}/{name}.md")).unwrap();
+    let page = ["api", "signatures", "streams"].map(read).concat();
     let begin = format!("```{language}\n");
     let blocks = page.split(&begin).skip(1);
     let mut blocks = blocks.filter_map(|block| block.split("```").next());

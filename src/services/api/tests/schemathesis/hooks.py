@@ -1,4 +1,4 @@
-"""Signs the requests that schemathesis makes, as docs/connecting/api.md says. The environment has KEY and SECRET."""
+"""Signs the requests that schemathesis makes, as docs/connecting/signatures.md says. The environment has KEY and SECRET."""
 
 import hashlib
 import hmac
