@@ -14,8 +14,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
-use crate::application::PEER;
 use crate::counters::COUNTS;
+use crate::hooks::PEER;
 use crate::journal::lock;
 use crate::session::Session;
 

@@ -29,9 +29,10 @@ use crate::counters::Files;
 use crate::journal::Journal;
 use crate::listener::Listener;
 use crate::log_follower::LogFollower;
+use crate::ouch_link::OuchLink;
 use crate::outbox::Outbox;
 use crate::rules::dictionaries;
-use crate::session::{OuchLink, Session};
+use crate::session::Session;
 use crate::session_state::{RequestKey, SessionState};
 use crate::settings::{self, Settings};
 

@@ -1,4 +1,4 @@
-//! A broker's FIX session, which outlives its connections, and its OUCH link to the exchange.
+//! A broker's FIX session, which outlives its connections.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
@@ -7,14 +7,10 @@ use std::{fmt, io};
 
 use ironfix_core::message::MsgType;
 use ironfix_engine::{Connection, EngineError};
-use rialto_broker::ledger::Answer;
-use rialto_broker::session::SessionHandler;
-use rialto_client::{ClientError, SessionClient};
-use rialto_protocol::types::{Nanos, PortKind, PortSecret, Quantity, UserRefNum};
-use rialto_protocol::wire::ouch::{Cancel, Enter, MassCancel, Options, REQUEST_BYTES_MAX, Replace};
+use rialto_protocol::types::{Nanos, PortKind, PortSecret};
 use rialto_runtime::agent::real_time;
-use tokio::sync::{Notify, mpsc, oneshot, watch};
-use tokio::time::{sleep, timeout};
+use tokio::sync::{Notify, mpsc, watch};
+use tokio::time::timeout;
 
 use crate::counters::COUNTS;
 use crate::encode;
@@ -22,21 +18,12 @@ use crate::execution_reports::Port;
 use crate::journal::{Journal, lock};
 use crate::log_follower::LogFollower;
 use crate::market_data::Subscriptions;
-use crate::report::{BusinessReject, Report};
-use crate::session_state::{Entry, Request, RequestKey, SessionState};
+use crate::ouch_link::LinkState;
+use crate::session_state::{Entry, RequestKey, SessionState};
 use crate::settings::Settings;
 
 /// The released name, which `RUST_LOG` filters match.
 const LOG_TARGET: &str = "rialto_fix::member";
-
-/// Limit on a session's pending requests. At the limit, its inbound messages are no longer
-/// processed.
-pub(crate) const PENDING_MAX: usize = 65_536;
-/// How long a request may wait for an OUCH session before it is rejected.
-const OUCH_WAIT_MAX: Duration = Duration::from_secs(10);
-
-/// Polling interval of a session that is at [`PENDING_MAX`].
-const BACKPRESSURE_POLL: Duration = Duration::from_millis(10);
 
 /// How long a connection's first messages may wait for its logon to complete.
 const LOGON_WAIT_MAX: Duration = Duration::from_millis(500);
@@ -52,17 +39,14 @@ pub(crate) struct Session {
     pub(crate) journal: Arc<Journal>,
     /// Whether the journal existed at startup.
     had_journal: bool,
-    requests: mpsc::Sender<RequestKey>,
+    pub(crate) link: LinkState,
     /// Whether the OUCH session is ready for requests.
     pub(crate) is_up: Arc<AtomicBool>,
-    ouch_ready: Mutex<Option<oneshot::Sender<Answer>>>,
     has_reports: Notify,
     connection: watch::Sender<Option<Connection>>,
     /// Held for the active connection. A new connection waits until the previous one has ended.
     connection_lock: tokio::sync::Mutex<()>,
     log_follower: OnceLock<Arc<LogFollower>>,
-    /// The last `ExecID` that the gateway generated itself.
-    last_exec_id: AtomicU64,
     pub(crate) subscriptions: Subscriptions,
     /// Inbound messages rejected during the current connection.
     pub(crate) rejected_count: AtomicU64,
@@ -85,7 +69,7 @@ impl Session {
         state: Arc<Mutex<SessionState>>,
         (journal, had_journal): (Journal, bool),
     ) -> (Self, mpsc::Receiver<RequestKey>) {
-        let (requests, queue) = mpsc::channel(PENDING_MAX);
+        let (link, queue) = LinkState::new();
         let session = Self {
             index,
             settings,
@@ -93,14 +77,12 @@ impl Session {
             state,
             journal: Arc::new(journal),
             had_journal,
-            requests,
+            link,
             is_up: Arc::new(AtomicBool::new(false)),
-            ouch_ready: Mutex::new(None),
             has_reports: Notify::new(),
             connection: watch::Sender::new(None),
             connection_lock: tokio::sync::Mutex::new(()),
             log_follower: OnceLock::new(),
-            last_exec_id: AtomicU64::new(0),
             subscriptions: Subscriptions::default(),
             rejected_count: AtomicU64::new(0),
             is_logout_due: AtomicBool::new(false),
@@ -159,13 +141,6 @@ impl Session {
         }
     }
 
-    /// Backpressure: waits until the session is below [`PENDING_MAX`].
-    pub(crate) async fn await_capacity(&self) {
-        while self.session_state().backlog().0 >= PENDING_MAX {
-            sleep(BACKPRESSURE_POLL).await;
-        }
-    }
-
     /// The session's gauges: logged on, OUCH session up, pending requests, queued reports.
     pub(crate) fn gauges(&self) -> [u64; 4] {
         let (requests, reports) = self.session_state().backlog();
@@ -178,59 +153,6 @@ impl Session {
     pub(crate) fn enqueue(&self, entry: Entry) {
         self.session_state().enqueue(entry);
         self.has_reports.notify_one();
-    }
-
-    pub(crate) fn remove_request(&self, key: RequestKey) {
-        self.session_state().remove_request(key);
-    }
-
-    /// The event log has the answer to the Account Query that starts an OUCH session.
-    pub(crate) fn on_ouch_ready(&self, answer: Answer) {
-        if let Some(ouch_ready) = lock(&self.ouch_ready).take() {
-            // Fails if the OUCH session was lost meanwhile.
-            let _session_lost = ouch_ready.send(answer);
-        }
-    }
-
-    pub(crate) fn awaits_exchange(&self) -> bool {
-        lock(&self.ouch_ready).is_some() || self.session_state().awaits_exchange()
-    }
-
-    /// A unique `ExecID` for a report without a log event: the time, forced to rise strictly.
-    pub(crate) fn next_exec_id(&self, time: Nanos) -> u64 {
-        let next = |last: u64| Some(time.0.max(last + 1));
-        let last = self.last_exec_id.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next);
-        time.0.max(last.unwrap_or(0) + 1)
-    }
-
-    /// Forwards a pending request to the exchange.
-    pub(crate) fn send(&self, key: RequestKey) {
-        // If the queue is full, the next OUCH session sends the request, unless it is rejected
-        // first.
-        if self.requests.try_send(key).is_err() {
-            tracing::warn!(
-                target: LOG_TARGET,
-                "{}: the queue of requests to the exchange is full",
-                self.settings.comp_id
-            );
-        }
-    }
-
-    /// Rejects the requests that have waited too long for an OUCH session.
-    pub(crate) fn reject_stale(&self) {
-        if self.is_up.load(Ordering::Relaxed) {
-            return;
-        }
-        let stale = self.session_state().take_stale(OUCH_WAIT_MAX);
-        if !stale.is_empty() {
-            self.log_follower().read().reports.reject_unsent(self, stale);
-        }
-    }
-
-    /// Queues a `BusinessMessageReject`.
-    pub(crate) fn reject_business(&self, reject: BusinessReject) {
-        self.rejected_count.fetch_add(1, Ordering::Relaxed);
-        self.enqueue(Entry { report: Report::BusinessReject(Box::new(reject)), answers: None });
     }
 
     /// The current connection, once its logon is complete; `None` if it has ended.
@@ -319,78 +241,6 @@ impl Session {
                 }
             }
         }
-    }
-}
-
-/// Sends a FIX session's requests over its OUCH session.
-#[derive(Debug)]
-pub(crate) struct OuchLink(pub(crate) Arc<Session>);
-
-impl OuchLink {
-    fn send_one(
-        &self,
-        client: &mut SessionClient,
-        next: &mut u32,
-        key: RequestKey,
-    ) -> Result<(), ClientError> {
-        let mut state = self.0.session_state();
-        let Some(pending) = state.mark_sent(key, *next) else { return Ok(()) };
-        let number = *next;
-        match &pending.request {
-            Request::Enter(order, options) => {
-                *next += 1;
-                client.enter(&Enter { user_ref_num: number.into(), ..*order }, options)
-            }
-            Request::Replace { by, options, .. } => {
-                *next += 1;
-                client.replace(&Replace { user_ref_num: number.into(), ..*by }, options)
-            }
-            Request::MassCancel { message, options, .. } => {
-                *next += 1;
-                let mut bytes = [0; REQUEST_BYTES_MAX];
-                let message = MassCancel { user_ref_num: number.into(), ..*message };
-                let size = message.emit(options, &mut bytes);
-                client.send(&bytes[..size])
-            }
-            Request::Cancel { user_ref_num, .. } => client.cancel(
-                &Cancel::new(UserRefNum(*user_ref_num), Quantity::ZERO),
-                &Options::default(),
-            ),
-            Request::Local => Ok(()),
-        }
-    }
-}
-
-impl SessionHandler for OuchLink {
-    type Job = RequestKey;
-
-    fn begin(&self) -> oneshot::Receiver<Answer> {
-        COUNTS.exchange_sessions.add(1);
-        let (sender, receiver) = oneshot::channel();
-        *lock(&self.0.ouch_ready) = Some(sender);
-        receiver
-    }
-
-    fn heard(&self) {
-        self.0.log_follower().follow();
-    }
-
-    /// Resends the unanswered requests. The exchange detects duplicates by their client order ids.
-    fn resume(&self, client: &mut SessionClient, next: &mut u32) -> Result<(), ClientError> {
-        let unanswered = self.0.session_state().take_unanswered();
-        for key in unanswered {
-            self.send_one(client, next, key)?;
-        }
-        Ok(())
-    }
-
-    fn send(
-        &self,
-        client: &mut SessionClient,
-        next: &mut u32,
-        key: RequestKey,
-    ) -> Result<(), ClientError> {
-        self.send_one(client, next, key)
     }
 }
 
