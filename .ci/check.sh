@@ -15,11 +15,13 @@ package_of() {
 
 changed=$(git diff --name-only "$since" -- src benches; git ls-files --others --exclude-standard src benches)
 tests='binary(=architecture) | binary(=documents) | (package(=rialto-engine) & test(golden))'
+targets=(--lib --test architecture --test documents)
+# Only these programs have unit tests of their own.
+if grep -qE '^(src/services|benches)/' <<<"$changed"; then targets+=(--bins); fi
 for package in $(for file in $changed; do package_of "$file"; done | sort -u); do
     # It is in no workspace.
     [[ $package == rialto-peers ]] || tests+=" | package(=$package)"
 done
 
 lint
-step "tests: $tests" cargo nextest run "${ALL[@]}" --lib --bins --test architecture --test documents \
-    --filterset "$tests"
+step "tests: $tests" cargo nextest run "${ALL[@]}" "${targets[@]}" --filterset "$tests"
