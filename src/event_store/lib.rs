@@ -36,6 +36,7 @@ mod background;
 mod beginning;
 mod control;
 mod copy;
+mod cursor;
 #[doc(hidden)]
 pub mod difference;
 mod error;
@@ -58,6 +59,7 @@ mod snapshots;
 mod stream;
 mod survey;
 mod syncer;
+mod tail;
 #[doc(hidden)]
 pub mod trades;
 mod walk;
@@ -68,6 +70,8 @@ pub use background::{BackgroundSync, Watermark};
 pub use control::FailedSyncs;
 pub use control::{Control, ControlError, ControlFile, MEMBERS_MAX, MemberRecord};
 pub use copy::{LogCopy, LogRange, OpenRange};
+#[doc(hidden)]
+pub use cursor::{Cursor, Place};
 pub use error::{Damage, StoreError};
 pub use indexed::IndexedWriter;
 pub use limits::venue_limits;
@@ -83,5 +87,7 @@ pub use snapshots::{SNAPSHOTS_KEPT, SnapshotFileError, SnapshotMark, Snapshots};
 pub use stream::{FrameStream, Frames};
 pub use survey::{Known, SegmentSurvey, Survey, survey, survey_knowing};
 pub use syncer::Syncer;
+#[doc(hidden)]
+pub use tail::{LogTail, Stall, TailState};
 pub use walk::{Cause, Causes, LogWalk, Passed, WalkError, WalkStart};
 pub use writer::{Durability, Options, Writer, check_space};

@@ -300,6 +300,14 @@ impl Reader {
         }
         Ok(frame)
     }
+
+    /// The frame that ends at `end`; `None` at the beginning of the log.
+    pub(super) fn frame_before(&mut self, end: Position) -> Result<Option<Frame<'_>>, StoreError> {
+        if end <= self.beginning().end {
+            return Ok(None);
+        }
+        self.frame_containing(Position(end.0 - 1)).map(Some)
+    }
 }
 
 impl<'a> Frame<'a> {

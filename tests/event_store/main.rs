@@ -14,6 +14,7 @@ mod reading;
 mod repair;
 mod retirement;
 mod survey;
+mod tailing;
 mod tools;
 mod venue;
 

@@ -7,8 +7,8 @@ use std::thread;
 use std::time::Duration;
 
 use rialto::event_store::{
-    BackgroundSync, Known, Options, Reader, RepairError, Retention, StoreError, Watermark, Writer,
-    is_blank_log, repair, survey, survey_knowing,
+    BackgroundSync, Cursor, Known, Options, Place, Reader, RepairError, Retention, StoreError,
+    Watermark, Writer, is_blank_log, repair, survey, survey_knowing,
 };
 use rialto::types::{Nanos, Position};
 
@@ -47,6 +47,24 @@ fn read_on(reader: &mut Reader) -> (u64, u64) {
         }
     }
     (first.unwrap_or(next), next)
+}
+
+#[test]
+fn a_cursor_in_a_removed_segment_is_found_only_if_nothing_after_it_is_gone() {
+    let (scratch, mut writer) = new_log();
+    fill_to(&mut writer, 2 * SEGMENT);
+    let (mut reader, mut cursors) = (writer.reader(), Vec::new());
+    while let Some(frame) = reader.next_frame().unwrap().filter(|f| f.end().0 <= SEGMENT) {
+        cursors.push(Cursor::after(&frame));
+    }
+    drop(reader);
+    retire(&scratch, &mut writer, SEGMENT + 500, 0..1);
+    let log = Reader::open(&scratch.0).unwrap();
+    let [.., earlier, last] = cursors[..] else { panic!("a segment has many frames") };
+    let Place::Found(mut reader) = last.find(&log).unwrap() else { panic!("nothing is missing") };
+    assert_eq!(read_on(&mut reader).0, last.sequence + 1);
+    let place = earlier.find(&log).unwrap();
+    assert!(matches!(place, Place::Retired { first } if first == last.sequence + 1), "{place:?}");
 }
 
 #[test]

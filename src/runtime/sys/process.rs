@@ -6,7 +6,20 @@
 
 use std::io;
 use std::os::fd::{AsRawFd, FromRawFd as _, OwnedFd, RawFd};
-use std::process::Child;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Command};
+
+/// Replaces this process by a new run of its program, with the same arguments and process id.
+/// Returns only if that fails. Call it on the main thread, which alone ends with the parent.
+#[doc(hidden)]
+#[must_use]
+pub fn execute_again() -> io::Error {
+    // After an upgrade only `/proc` still has the file of the running program.
+    let program = std::env::current_exe().ok().filter(|path| path.exists());
+    let mut arguments = std::env::args_os();
+    let mut command = Command::new(program.unwrap_or_else(|| "/proc/self/exe".into()));
+    command.arg0(arguments.next().unwrap_or_default()).args(arguments).exec()
+}
 
 /// Sends SIGTERM, which asks the child to stop in order. Does nothing if it has ended.
 ///
