@@ -4,13 +4,15 @@
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::os::fd::AsFd as _;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use rialto_client::{ClientError, Credentials, Incoming, SessionClient};
 use rialto_protocol::types::SessionId;
-use rialto_protocol::wire::ouch::AccountQuery;
+use rialto_protocol::types::event::Event;
+use rialto_protocol::wire::ouch::{AccountQuery, Options, REQUEST_BYTES_MAX};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};
@@ -29,6 +31,18 @@ const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 const IDLE_POLL: Duration = Duration::from_millis(500);
 /// Jobs sent per flush.
 const BATCH_MAX: usize = 64;
+/// How long a request may stay unanswered before a barrier follows it.
+const BARRIER_DELAY: Duration = Duration::from_millis(2);
+/// The `UserRefIdx` of barriers. On channel 0, a late barrier of an earlier session would pass for
+/// the initial Account Query of the next.
+const BARRIER_CHANNEL: u8 = 255;
+
+/// Whether this event answers a barrier of the port in its header: see
+/// [`SessionHandler::needs_barrier`].
+#[must_use]
+pub const fn is_barrier(event: &Event<'_>) -> bool {
+    matches!(event, Event::AccountAnswered(answer) if answer.user_ref_idx == BARRIER_CHANNEL)
+}
 
 /// The application's side of a [`ReconnectingSession`]: encodes its requests and watches the event
 /// log for responses.
@@ -52,6 +66,17 @@ pub trait SessionHandler: Send + Sync + 'static {
     /// If sending fails.
     fn resume(&self, _session: &mut SessionClient, _next: &mut u32) -> Result<(), ClientError> {
         Ok(())
+    }
+
+    /// Called some milliseconds after jobs were sent. Returns whether one of them still lacks its
+    /// response and needs a barrier behind it.
+    ///
+    /// The engine ignores a cancel or replace that has no effect, but answers an Account Query in
+    /// order. So once the event log has the barrier's response ([`is_barrier`]), the requests sent
+    /// before this call will never get another. Barriers are answered in order; those that are
+    /// still open at [`Answer::Ready`] were lost with their session.
+    fn needs_barrier(&self) -> bool {
+        false
     }
 
     /// Queues a job's message, and increments `next` if the message uses that `UserRefNum`.
@@ -138,7 +163,10 @@ impl<T: SessionHandler> ReconnectingSession<T> {
         let queried_at = Instant::now();
         let mut next = 0;
         let mut batch = Vec::with_capacity(BATCH_MAX);
+        let mut barrier = pin!(sleep(Duration::ZERO));
+        let mut is_barrier_due = false;
         loop {
+            let mut has_sent = false;
             tokio::select! {
                 ready = socket.readable() => {
                     ready.map_err(io)?;
@@ -152,6 +180,7 @@ impl<T: SessionHandler> ReconnectingSession<T> {
                         next = number;
                         self.handler.resume(&mut session, &mut next)?;
                         session.flush()?;
+                        has_sent = true;
                         self.is_up.store(true, Ordering::Relaxed);
                         tracing::info!("{}: OUCH session up", self.credentials.name);
                     }
@@ -161,9 +190,17 @@ impl<T: SessionHandler> ReconnectingSession<T> {
                         self.handler.send(&mut session, &mut next, job)?;
                     }
                     session.flush()?;
+                    has_sent = true;
                     // Catch up on other events while the exchange works, so that the response does
                     // not queue behind them.
                     self.handler.heard();
+                }
+                () = &mut barrier, if is_barrier_due => {
+                    is_barrier_due = false;
+                    self.handler.heard();
+                    if self.handler.needs_barrier() {
+                        send_barrier(&mut session)?;
+                    }
                 }
                 () = sleep(IDLE_POLL) => {
                     if next == 0 && queried_at.elapsed() > ANSWER_MAX {
@@ -173,8 +210,20 @@ impl<T: SessionHandler> ReconnectingSession<T> {
                     while session.receive(Duration::ZERO)?.is_some() {}
                 }
             }
+            if has_sent && !is_barrier_due {
+                barrier.as_mut().reset((Instant::now() + BARRIER_DELAY).into());
+                is_barrier_due = true;
+            }
         }
     }
+}
+
+fn send_barrier(session: &mut SessionClient) -> Result<(), ClientError> {
+    let options = Options { user_ref_idx: BARRIER_CHANNEL, ..Options::default() };
+    let mut message = [0; REQUEST_BYTES_MAX];
+    let length = AccountQuery::emit(&options, &mut message);
+    session.send(&message[..length])?;
+    session.flush()
 }
 
 /// A duplicate of the session's socket, registered with the runtime for readiness.
