@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use rialto_event_store::Reader;
+use rialto_event_store::{LogTail, TailState};
 use rialto_market_data::views::{Follower, ViewError};
 use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{
@@ -99,10 +99,10 @@ impl Market {
         let state = State { lacks, is_reading: true, ..State::default() };
         let market = Self { state: Arc::new(Mutex::new(state)), stop: Arc::default() };
         let (state, stop) = (Arc::clone(&market.state), Arc::clone(&market.stop));
-        let events = logs.join("events");
+        let logs = logs.to_owned();
         thread::Builder::new()
             .name("market".to_owned())
-            .spawn(move || run(&events, &state, &stop))?;
+            .spawn(move || run(&logs, &state, &stop))?;
         Ok(market)
     }
 
@@ -123,9 +123,9 @@ fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
     state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn run(events: &Path, state: &Mutex<State>, stop: &AtomicBool) {
+fn run(logs: &Path, state: &Mutex<State>, stop: &AtomicBool) {
     while !stop.load(Ordering::Relaxed) {
-        let ended = follow(events, state, stop);
+        let ended = follow(logs, state, stop);
         let lacks =
             ended.map_or_else(|error| Some(error.to_string()), |why| why.map(str::to_owned));
         *lock(state) = State { lacks, ..State::default() };
@@ -136,20 +136,24 @@ fn run(events: &Path, state: &Mutex<State>, stop: &AtomicBool) {
 /// Follows the log until it cannot be read or `stop` is set. Returns why there is nothing to
 /// follow.
 fn follow(
-    events: &Path,
+    logs: &Path,
     state: &Mutex<State>,
     stop: &AtomicBool,
 ) -> Result<Option<&'static str>, ViewError> {
-    if !events.is_dir() {
+    if !logs.join("events").is_dir() {
         return Ok(Some("there is no event log"));
     }
-    let log = Reader::open(events)?;
-    // Release a log that is not live: a reader's lock would keep a node from opening it.
-    if !log.is_live() {
+    let Some(mut tail) = LogTail::open(logs)? else {
         return Ok(Some("the node has not run since the last boot"));
-    }
-    lock(state).follower = Some(Follower::new(log)?);
+    };
+    lock(state).follower = Some(Follower::new(tail.events())?);
     while !stop.load(Ordering::Relaxed) {
+        let stall = match tail.state() {
+            TailState::Live => None,
+            TailState::Stalled(stall) => Some(format!("not current: {stall}")),
+            // Nothing here outlives the log, so it is simply opened again.
+            TailState::Replaced => return Ok(Some("the logs were replaced; reading the new ones")),
+        };
         let mut state = lock(state);
         let State { lacks, is_reading, follower: Some(follower), activity } = &mut *state else {
             break;
@@ -160,7 +164,8 @@ fn follow(
         let (at, end) = (follower.events().position().0, follower.events().committed().0);
         if applied < FRAMES_MAX {
             *is_reading = false;
-            *lacks = follower.view().day().is_none().then(|| "no trading day has begun".to_owned());
+            let has_no_day = follower.view().day().is_none();
+            *lacks = stall.or_else(|| has_no_day.then(|| "no trading day has begun".to_owned()));
         } else if *is_reading {
             *lacks = Some(format!("catching up with the event log: {} MiB left", (end - at) >> 20));
         }
