@@ -7,8 +7,8 @@ use std::io::{self, Read as _, Write as _};
 use std::path::Path;
 
 const UTF8_MARK: &[u8] = b"\xEF\xBB\xBF";
-const UTF16_LITTLE_MARK: &[u8] = b"\xFF\xFE";
-const UTF16_BIG_MARK: &[u8] = b"\xFE\xFF";
+pub(crate) const UTF16_LITTLE_MARK: &[u8] = b"\xFF\xFE";
+pub(crate) const UTF16_BIG_MARK: &[u8] = b"\xFE\xFF";
 
 /// Reads and decodes the file. Line ends stay as they are: `str::lines` and TOML take CRLF.
 ///
@@ -46,6 +46,12 @@ fn decode(bytes: Vec<u8>) -> Result<String, String> {
     if let Some(text) = bytes.strip_prefix(UTF16_BIG_MARK) {
         return from_utf16(text, u16::from_be_bytes);
     }
+    from_utf8(bytes, 1)
+}
+
+/// Decodes bytes that begin in the line with the number `first`.
+pub(crate) fn from_utf8(bytes: Vec<u8>, first: usize) -> Result<String, String> {
+    let line_of = |before: &[u8]| first + before.split(|&byte| byte == b'\n').count() - 1;
     if let Some(at) = bytes.iter().position(|&byte| byte == 0) {
         let line = line_of(&bytes[..at]);
         return Err(format!(
@@ -68,16 +74,11 @@ fn decode(bytes: Vec<u8>) -> Result<String, String> {
     })
 }
 
-fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, String> {
+pub(crate) fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, String> {
     let (pairs, rest) = bytes.as_chunks::<2>();
     let units: Vec<_> = pairs.iter().map(|&pair| unit(pair)).collect();
     let text = String::from_utf16(&units).ok().filter(|_| rest.is_empty());
     text.ok_or_else(|| "is damaged UTF-16: save the file as UTF-8".to_owned())
-}
-
-/// Number of the line in which `bytes` ends, from 1.
-fn line_of(bytes: &[u8]) -> usize {
-    bytes.split(|&byte| byte == b'\n').count()
 }
 
 #[cfg(test)]

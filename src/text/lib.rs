@@ -4,8 +4,11 @@
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 pub mod cidr;
+pub mod csv;
 pub mod decimal;
 pub mod file;
 pub mod hex;
+pub mod lines;
 pub mod pem;
+pub mod program;
 pub mod toml;

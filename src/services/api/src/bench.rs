@@ -39,9 +39,7 @@ pub(crate) fn run(Args { seconds, rate, clients, json }: &Args) -> Result<(), Fa
         .args(json.then_some("--json"))
         .exec();
     let why = match error.kind() {
-        io::ErrorKind::NotFound => "this program runs the benchmark and is missing; to build it: \
-            cargo build --release --package rialto-bench"
-            .to_owned(),
+        io::ErrorKind::NotFound => rialto_text::program::missing("rialto-bench"),
         _ => error.to_string(),
     };
     Err(Failure::File { path, why })

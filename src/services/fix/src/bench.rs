@@ -1,8 +1,8 @@
 //! `rialto fix bench`: an alias of `rialto bench fix`, so that the gateway links no test harness.
 
-use std::env;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
+use std::{env, io};
 
 use rialto_runtime::logging::pass_on;
 
@@ -37,9 +37,9 @@ pub(crate) fn run(Args { seconds, sessions, window, json }: &Args) -> Result<(),
     let mut command = Command::new(&path);
     let error =
         pass_on(&mut command).args(options.split(' ')).args(json.then_some("--json")).exec();
-    let why = format!(
-        "cannot be run: {error}; build it with cargo build --release --package rialto-bench, and \
-         put it beside this program"
-    );
+    let why = match error.kind() {
+        io::ErrorKind::NotFound => rialto_text::program::missing("rialto-bench"),
+        _ => error.to_string(),
+    };
     Err(Failure::File { path, why })
 }
