@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use rialto_admin::CliError;
 use rialto_event_store::LogRecord;
 use rialto_event_store::fields::{Content, Value};
+use rialto_text::csv::{as_text, is_formula};
 
 use super::super::LogError;
 
@@ -111,19 +112,28 @@ pub(super) fn write_row(record: &LogRecord<'_>, content: &Content<'_>, line: &mu
     content.fields(&mut |field| {
         if field.has_column() {
             line.push(',');
-            write_value(&field.value(), line);
+            write_value(field.value(), line);
         }
     });
     line.push('\n');
 }
 
-fn write_value(value: &Value, line: &mut String) {
+fn write_value(value: Value, line: &mut String) {
     let _infallible = match value {
         Value::Unsigned(number) => write!(line, "{number}"),
         Value::Signed(number) => write!(line, "{number}"),
         Value::Bytes(digits) => write!(line, "{digits}"),
         // Text is always quoted and nothing else is, which no style of the `csv` crate does.
-        Value::Text(text) => write!(line, "\"{}\"", text.replace('"', "\"\"")),
+        Value::Text(text) => write!(line, "\"{}\"", cell(text).replace('"', "\"\"")),
         Value::None | Value::Silent => Ok(()),
     };
+}
+
+/// Keeps a text from being a formula. An apostrophe of the text's own that could be taken for this
+/// mark is escaped as other bytes are, so different texts give different cells.
+pub(super) fn cell(text: String) -> String {
+    match text.strip_prefix('\'') {
+        Some(rest) if is_formula(rest) => format!("\\x27{rest}"),
+        _ => as_text(text),
+    }
 }

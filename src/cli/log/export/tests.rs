@@ -5,9 +5,10 @@ use proptest::prelude::*;
 use rialto_event_store::fields::{Content, Field, Form, one_of_each};
 use rialto_event_store::{LogKind, LogRecord};
 use rialto_protocol::types::{Cause, FrameChain, FrameHeader, FrameKind, Line, Nanos, Position};
+use rialto_text::csv::is_formula;
 use serde_json::Value as Json;
 
-use super::csv::{write_columns, write_row};
+use super::csv::{cell, write_columns, write_row};
 use super::json;
 
 fn frame() -> FrameHeader {
@@ -121,7 +122,11 @@ fn from_csv(columns: &str, row: &str, content: &Content<'_>) -> Vec<u8> {
                 Form::Signed => cell.parse::<i64>().unwrap().into(),
                 Form::Text if !quoted => Json::Null,
                 Form::Reserved if cell.is_empty() => return None,
-                _ => Json::String(cell.clone()),
+                _ => {
+                    assert!(!is_formula(cell), "{cell}");
+                    let marked = cell.strip_prefix('\'').filter(|rest| is_formula(rest));
+                    Json::String(marked.unwrap_or(cell).to_owned())
+                }
             })
         });
         bytes.extend(bytes_of(&field, written.as_ref()));
@@ -136,6 +141,8 @@ fn byte() -> impl Strategy<Value = u8> {
         3 => Just(b' '),
         2 => Just(b'"'),
         2 => Just(b'\\'),
+        2 => Just(b'\''),
+        2 => Just(b'='),
         1 => Just(b','),
         1 => Just(b'\n'),
         4 => any::<u8>()
@@ -207,4 +214,11 @@ fn json_and_csv_look_as_documented() {
     );
     assert!(row.starts_with("7,18446744073709551615,128,9,2,Rejected,1,,3,0,"), "{row}");
     assert!(row.ends_with(",5,0,0,,\"say \"\"x\\\\\"\"\\x0a\",,\n"), "{row}");
+}
+
+#[test]
+fn a_formula_gets_an_apostrophe_that_no_text_can_imitate() {
+    for (text, written) in [("=1+1", "'=1+1"), ("'=1+1", r"\x27=1+1"), ("'tis", "'tis")] {
+        assert_eq!(cell(text.to_owned()), written);
+    }
 }
