@@ -192,3 +192,38 @@ fn a_refused_login_gives_the_reason_and_an_ended_day_can_be_read() {
     node.site.await_log("login refused: no trading day is open");
     node.site.await_log("login refused: too many failures, wait");
 }
+
+/// Runs the client with a script on standard input. Returns whether it succeeded, the quantities of
+/// the accepted orders, and its own messages.
+fn scripted(node: &Node, sequence: &str, script: &[u8]) -> (bool, Vec<u64>, String) {
+    let file = node.site.disk.join("orders.txt");
+    std::fs::write(&file, script).unwrap();
+    let mut command = command(node, "ALFA01");
+    command.args(["--json", "--sequence", sequence]).stdin(std::fs::File::open(file).unwrap());
+    let Output { status, stdout, stderr } = command.output().unwrap();
+    let messages = serde_json::Deserializer::from_slice(&stdout).into_iter::<Value>();
+    let accepted = messages.map(Result::unwrap).filter(|message| message["type"] == "accepted");
+    let quantities = accepted.map(|message| message["quantity"].as_u64().unwrap()).collect();
+    (status.success(), quantities, String::from_utf8(stderr).unwrap())
+}
+
+#[test]
+fn a_script_is_entered_whole_or_fails_with_the_cause() {
+    let node = Node::start();
+    let windows = "\u{feff}buy 1 ACME 20.01\r\nbuy 2 ACME 20.02\r\n";
+    let utf16: Vec<_> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for script in [windows.as_bytes(), &utf16] {
+        let (succeeded, entered, said) = scripted(&node, "0", script);
+        assert_eq!((succeeded, entered), (true, vec![1, 2]), "{said}");
+    }
+    let latin = b"buy 1 ACME 20.01\nbuy 2\xA0ACME 20.02\nbuy 3 ACME 20.03\n";
+    let (succeeded, entered, said) = scripted(&node, "0", latin);
+    assert_eq!((succeeded, entered), (false, vec![1]), "{said}");
+    assert!(said.contains("standard input: line 2 holds the byte 0xA0"), "{said}");
+
+    // The stream of an ended day can be read, but takes no order.
+    assert!(node.market(&["day-end"]).0);
+    assert!(scripted(&node, "1", b"\nquit\n").0);
+    let (succeeded, _, said) = scripted(&node, "1", b"buy 4 ACME 20.04\n");
+    assert!(!succeeded && said.contains("the session has ended: not sent"), "{said}");
+}

@@ -96,7 +96,8 @@ rialto client --connect 10.9.0.1:9001 --user BRKR01 sell 100 ACME market\n  \
 rialto client --connect 10.9.0.1:9001 --user BRKR01          then type orders, end with quit\n\n\
 After a lost connection, continue with the session and the sequence printed last:\n  \
 rialto client --connect 10.9.0.1:9001 --user BRKR01 --session 2611220001 --sequence 17\n\n\
-The exit status is 1 if the exchange refused or ignored an order or request.";
+The exit status is 1 if the exchange refused or ignored an order or request, or if a line of \
+standard input cannot be read.";
 
 fn parse_session(text: &str) -> Result<SessionId, String> {
     SessionId::new(text).ok_or_else(|| "a session id has up to ten letters or digits".to_owned())

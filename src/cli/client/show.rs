@@ -1,7 +1,7 @@
 //! Formats OUCH messages as text for people and as JSON for programs.
 
 use rialto_admin::units::{show_price, show_time};
-use rialto_protocol::types::{BustReason, FirmCode, RejectReason, Side};
+use rialto_protocol::types::{BustReason, FirmCode, Price, RejectReason, Side};
 use rialto_protocol::wire::ouch::{CancelRejected, EntryAnswer, Options, Outbound};
 use serde_json::{Value, json};
 
@@ -20,6 +20,16 @@ pub(super) fn timestamp(message: &Outbound<'_>) -> Option<u64> {
     Some(timestamp.get())
 }
 
+/// The limit of an order, as it is typed.
+fn limit(price: u64, decimals: u8) -> String {
+    if price == Price::MARKET.0 { "market".to_owned() } else { show_price(price, decimals) }
+}
+
+/// The remark on an order that is accepted, but never open.
+const fn state(order_state: u8) -> &'static str {
+    if order_state == b'D' { ", dead: canceled without a trade" } else { "" }
+}
+
 /// A line of text for people.
 pub(super) fn text(sequence: u64, message: &Outbound<'_>, decimals: u8) -> String {
     let (timestamp, what) = match message {
@@ -32,9 +42,9 @@ pub(super) fn text(sequence: u64, message: &Outbound<'_>, decimals: u8) -> Strin
                 side(m.side),
                 m.quantity,
                 m.symbol,
-                show_price(m.price.get(), decimals),
+                limit(m.price.get(), decimals),
                 m.order_ref,
-                if m.order_state == b'D' { ", dead" } else { "" },
+                state(m.order_state),
             ),
         ),
         Outbound::Replaced(m, _) => (
@@ -46,9 +56,9 @@ pub(super) fn text(sequence: u64, message: &Outbound<'_>, decimals: u8) -> Strin
                 side(m.side),
                 m.quantity,
                 m.symbol,
-                show_price(m.price.get(), decimals),
+                limit(m.price.get(), decimals),
                 m.order_ref,
-                if m.order_state == b'D' { ", dead" } else { "" },
+                state(m.order_state),
             ),
         ),
         Outbound::Executed(m, _) => (
@@ -376,6 +386,10 @@ mod tests {
             text(1, &Outbound::Accepted(&accepted, &[]), 4),
             "1 09:30:00.000000001 accepted  ref 7 buy 100 ACME at 10.5000 as order 42"
         );
+        let market = Accepted { price: Price::MARKET.0.into(), order_state: b'D', ..accepted };
+        let shown = text(1, &Outbound::Accepted(&market, &[]), 4);
+        let end = "buy 100 ACME at market as order 42, dead: canceled without a trade";
+        assert!(shown.ends_with(end), "{shown}");
         let bytes = [&b"E\0\0\0\0\0\0\0\0\0\0\0\x07\0\0\0\x64"[..], &[0; 17]].concat();
         let mut executed = bytes;
         executed[25] = b'R';

@@ -5,10 +5,10 @@
 //! The command fails if the exchange did not carry out every request.
 
 use std::collections::HashMap;
-use std::io::{self, BufRead as _, ErrorKind, IsTerminal as _, Write};
+use std::io::{self, ErrorKind, IsTerminal as _, Write};
 use std::sync::mpsc::{self, Receiver, TryRecvError};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{iter, thread};
 
 use rialto_admin::CliError;
 use rialto_client::{ClientError, SessionClient};
@@ -18,6 +18,7 @@ use rialto_protocol::wire::ouch::{
     REQUEST_BYTES_MAX,
 };
 use rialto_runtime::agent::StopFlag;
+use rialto_text::lines::Lines;
 
 use super::action::{self, Action, Limit, Order};
 use super::exchange::{Decimals, Disconnect, Exchange, Item};
@@ -36,7 +37,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// After this time without an answer the client finds out whether the exchange ignored a request.
 const SILENCE: Duration = Duration::from_secs(1);
-/// If standard output is closed, the client ends when no line has arrived for this time.
+/// If standard output is closed or the session has ended, the client ends when no line has arrived
+/// for this time.
 const LAST_LINES: Duration = Duration::from_millis(300);
 /// Decimals of prices, if neither the user nor the exchange tells their number.
 const DECIMALS: u8 = 4;
@@ -93,8 +95,9 @@ impl<'a, W: Write> Terminal<'a, W> {
         self.catch_up(stop)?;
         // A person at a terminal has seen the refusals. Scripts need the exit status.
         let is_person = given.is_empty() && io::stdin().is_terminal();
+        let mut unreadable = None;
         if given.is_empty() {
-            self.converse(&keyboard(), stop)?;
+            unreadable = self.converse(&keyboard(), is_person, stop)?;
         } else {
             self.prove(given)?;
             for &action in given {
@@ -107,6 +110,9 @@ impl<'a, W: Write> Terminal<'a, W> {
         self.note(&format!("logged out of session {session}, next message {}", self.next))?;
         if !self.is_over {
             self.exchange.client.logout()?;
+        }
+        if let Some(error) = unreadable {
+            return Err(invalid(format!("standard input: {error}; no later line was sent")));
         }
         let Requests { made, failed, .. } = self.requests;
         if failed == 0 || is_person { Ok(()) } else { Err(CliError::NotDone { failed, made }) }
@@ -124,12 +130,21 @@ impl<'a, W: Write> Terminal<'a, W> {
         Ok(())
     }
 
-    /// Handles typed lines and incoming messages until the input or the session ends.
-    fn converse(&mut self, lines: &Receiver<String>, stop: &StopFlag) -> Result<(), CliError> {
+    /// Handles typed lines and incoming messages until the input or the session ends. A script
+    /// also ends at a line that cannot be read, whose error is returned: later lines may depend on
+    /// that line.
+    fn converse(
+        &mut self,
+        lines: &Receiver<io::Result<String>>,
+        is_person: bool,
+        stop: &StopFlag,
+    ) -> Result<Option<io::Error>, CliError> {
         let mut heard_at = Instant::now();
         while !stop.is_set() && !self.is_over {
             match lines.try_recv() {
-                Ok(line) => {
+                Ok(Err(error)) if is_person => self.refuse(&error)?,
+                Ok(Err(error)) => return Ok(Some(error)),
+                Ok(Ok(line)) => {
                     heard_at = Instant::now();
                     match action::parse(&line) {
                         _ if line.trim().is_empty() => {}
@@ -150,7 +165,17 @@ impl<'a, W: Write> Terminal<'a, W> {
                 }
             }
         }
-        Ok(())
+        if self.is_over && !is_person {
+            let mut rest = iter::from_fn(|| lines.recv_timeout(LAST_LINES).ok());
+            match rest.find(|line| !line.as_ref().is_ok_and(|line| line.trim().is_empty())) {
+                Some(Err(error)) => return Ok(Some(error)),
+                Some(Ok(line)) if !matches!(action::parse(&line), Ok(Action::Quit)) => {
+                    self.refuse(&format!("the session has ended: not sent from {line:?} on"))?;
+                }
+                _ => {}
+            }
+        }
+        Ok(None)
     }
 
     /// Prints messages until none has arrived for `quiet`.
@@ -524,10 +549,10 @@ fn shown(id: ClientOrderId) -> String {
 }
 
 /// The lines of standard input, until it ends. The thread that reads them ends with the process.
-fn keyboard() -> Receiver<String> {
+fn keyboard() -> Receiver<io::Result<String>> {
     let (sender, receiver) = mpsc::sync_channel(64);
     thread::spawn(move || {
-        for line in io::stdin().lock().lines().map_while(Result::ok) {
+        for line in Lines::new(io::stdin().lock()) {
             if sender.send(line).is_err() {
                 return;
             }

@@ -327,7 +327,7 @@ fn listen(stop: &Arc<AtomicBool>) -> Arc<AtomicBool> {
     let go = Arc::new(AtomicBool::new(false));
     let (heard, end) = (Arc::clone(&go), Arc::clone(stop));
     thread::spawn(move || {
-        for _line in io::stdin().lock().lines().map_while(Result::ok) {
+        for _line in io::stdin().lock().split(b'\n').map_while(Result::ok) {
             heard.store(true, Ordering::Relaxed);
         }
         end.store(true, Ordering::Relaxed);

@@ -2,11 +2,12 @@
 //! or the feed, so it cannot share their faults.
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader};
+use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
 
 use rialto_admin::CliError;
 use rialto_admin::error::Difference;
+use rialto_text::lines::Lines;
 
 /// Arguments of `rialto books-diff`.
 #[derive(Debug, clap::Args)]
@@ -43,9 +44,11 @@ fn difference(args: &Args) -> io::Result<Option<Difference>> {
 }
 
 fn open(path: &Path) -> io::Result<impl Iterator<Item = io::Result<String>>> {
-    let named =
-        |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
-    Ok(BufReader::new(File::open(path).map_err(named)?).lines())
+    let named = move |error: io::Error| {
+        io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+    };
+    let lines = Lines::new(BufReader::new(File::open(path).map_err(named)?));
+    Ok(lines.map(move |line| line.map_err(named)))
 }
 
 #[cfg(test)]
@@ -64,6 +67,7 @@ mod tests {
     #[test]
     fn equal_dumps_have_no_difference() {
         assert_eq!(compare("sequence 7\nACME B 1\n", "sequence 7\nACME B 1\n"), None);
+        assert_eq!(compare("sequence 7\nACME B 1\n", "\u{feff}sequence 7\r\nACME B 1"), None);
     }
 
     #[test]

@@ -78,7 +78,8 @@ impl Children {
         let say = self.say.clone();
         thread::spawn(move || {
             // Sending fails only if the receiver was dropped, when all processes are being ended.
-            for line in BufReader::new(output).lines().map_while(Result::ok) {
+            for line in BufReader::new(output).split(b'\n').map_while(Result::ok) {
+                let line = String::from_utf8_lossy(&line).into_owned();
                 let _nobody_listens = say.send((id, Said::Line(line)));
             }
             let _nobody_listens = say.send((id, Said::End));
