@@ -52,6 +52,10 @@ impl Asked {
         let Some(Question { kind, subject, .. }) = self.0.remove(place) else { return };
         match refused {
             None => info!(operator = %name, request, command = ?kind, %subject, "command done"),
+            // `rialto market day-start` learns the market's zone in this way, and asks again.
+            Some((_, reason)) if reason == Refusal::TimeZone.byte() => {
+                info!(operator = %name, request, command = ?kind, "market's time zone sent");
+            }
             Some((_, reason)) => {
                 let why = Refusal::from_byte(reason).map_or("refused", Refusal::why);
                 warn!(operator = %name, request, command = ?kind, %subject, why, "command refused");

@@ -187,6 +187,14 @@ fn trading_days_follow_the_markets_time_zone() {
     let said = node.market(&["day-start"]).must_succeed();
     assert!(said.starts_with("day 20") && said.contains(" started, session "), "{said}");
     assert_eq!(midnight(&day()) % 86_400, 10 * 3_600);
+
+    node.market(&["day-end"]).must_succeed();
+    node.market(&["day-start", "--date", "2099-01-01"]).must_fail_with("in Pacific/Kiritimati");
+    let date = said.split(' ').nth(1).unwrap();
+    let said = node.market(&["day-start", "--date", date]).must_succeed();
+    assert!(said.starts_with(&format!("day {date} started")), "{said}");
+    node.site.await_log("market's time zone sent");
+    assert!(!node.site.log_text().contains("command refused"), "{}", node.site.log_text());
 }
 
 #[test]

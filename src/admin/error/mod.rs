@@ -12,7 +12,7 @@ use std::time::Duration;
 pub use demo::{BrokerError, DemoError, Difference};
 pub use lab::LabError;
 pub use log::LogError;
-use rialto_protocol::types::{AccountId, Date, Refusal};
+use rialto_protocol::types::{AccountId, Date, Refusal, SessionId};
 pub use views::ViewsError;
 
 /// Why a command failed. The texts are shown to the user who ran the command.
@@ -124,6 +124,17 @@ pub enum CliError {
         /// The market's time zone.
         zone: String,
     },
+    /// The day to start is before the day of the last session.
+    #[error(
+        "{date} cannot be started: a later day has already had the session {last} (YYMMDD and a \
+         number); start that day again, or a later one"
+    )]
+    DayPassed {
+        /// The requested day.
+        date: Date,
+        /// The last session.
+        last: SessionId,
+    },
     /// The market's time zone is unknown to this version.
     #[error("this version does not know the market's time zone, {0}: use a newer version")]
     UnknownZone(String),
@@ -183,10 +194,7 @@ pub enum CliError {
         path: PathBuf,
     },
     /// The program of a subcommand is missing.
-    #[error(
-        "{}: not there. It is a program of its own; build it with cargo build --release --package \
-         {package}, and put it beside this one", path.display()
-    )]
+    #[error("{}: {}", path.display(), rialto_text::program::missing(package))]
     NoProgram {
         /// Where the program is expected.
         path: PathBuf,

@@ -3,7 +3,7 @@
 
 use rialto_config::Zone;
 use rialto_engine::DAY_LENGTH_MAX;
-use rialto_protocol::types::command::{CommandHeader, DayEnd, DayStart};
+use rialto_protocol::types::command::{CommandHeader, DayEnd, DayStart, TimeZone};
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{Date, Nanos, Record, Refusal, SessionId};
 use rialto_runtime::agent::real_time;
@@ -24,43 +24,35 @@ pub(super) fn end(operator: &Operator) -> Result<(), CliError> {
 }
 
 /// Starts a day in the market's time zone. The first attempt assumes UTC; if the market has another
-/// zone, the node's refusal tells which.
+/// zone, the node's refusal tells which. A date is refused only in the zone that the node has told.
 pub(super) fn start(operator: &Operator, date: Option<Date>) -> Result<(), CliError> {
     let mut session = operator.login(SessionId::BLANK, 0)?;
     let mut requests = operator.requests();
-    let mut zone = Zone::UTC;
+    let mut known: Option<Zone> = None;
     let (date, day, answered) = loop {
-        let now = real_time();
-        let (today, begun) = zone.today(now);
-        let date = date.unwrap_or(today);
-        let midnight = if date == today { begun } else { zone.midnight(date) };
-        if midnight > now || now.since(midnight) >= DAY_LENGTH_MAX {
-            return Err(CliError::NotToday { date, today, zone: zone.name().to_owned() });
-        }
-        let generation = date.generation_after(session.session());
-        let generation = generation.ok_or(CliError::NoMoreSessions(date))?;
-        let day = DayStart {
-            header: CommandHeader::internal::<DayStart>(Nanos::ZERO),
-            midnight,
-            date: date.number(),
-            session: date.session(generation),
-            ..DayStart::new_zeroed()
+        let zone = known.clone().unwrap_or(Zone::UTC);
+        let attempt = match command(date, &zone, real_time(), session.session()) {
+            Err(error) if known.is_some() => return Err(error),
+            attempt => attempt,
         };
-        let command = day.in_zone(&zone.record());
+        let sent = attempt.as_ref().map_or_else(|_| zone_probe(), |(_, day)| *day);
         let mut told = None;
-        let answered = requests.ask_seeing(&mut session, command.lines(), &mut |event| {
+        let answered = requests.ask_seeing(&mut session, sent.lines(), &mut |event| {
             if let Event::TimeZoneSet(set) = event {
                 told = Some(set.name);
             }
         });
         match (answered, told) {
             (Err(CliError::Refused(Some(Refusal::TimeZone))), Some(name)) => {
+                let markets = Zone::of_record(&name).filter(|zone| known.as_ref() != Some(zone));
                 let name = || String::from_utf8_lossy(&name).trim_end().to_owned();
-                let markets = Zone::of_record(&told.expect("there is one"));
-                let markets = markets.filter(|markets| *markets != zone);
-                zone = markets.ok_or_else(|| CliError::UnknownZone(name()))?;
+                known = Some(markets.ok_or_else(|| CliError::UnknownZone(name()))?);
             }
-            (answered, _) => break (date, day, answered?),
+            (Err(error @ CliError::Refused(Some(Refusal::Day))), _) => return Err(error),
+            (answered, _) => {
+                let (date, day) = attempt?;
+                break (date, day, answered?);
+            }
         }
     };
     // The operator's own session restarts with the day, so the answer is in the new session.
@@ -72,4 +64,62 @@ pub(super) fn start(operator: &Operator, date: Option<Date>) -> Result<(), CliEr
     }
     println!("day {date} started, session {}", session.session());
     Ok(())
+}
+
+/// The command that starts `date`, by default today, at the time `now`, after the session `last`.
+fn command(
+    date: Option<Date>,
+    zone: &Zone,
+    now: Nanos,
+    last: SessionId,
+) -> Result<(Date, DayStart), CliError> {
+    let (today, begun) = zone.today(now);
+    let date = date.unwrap_or(today);
+    let midnight = if date == today { begun } else { zone.midnight(date) };
+    if midnight > now || now.since(midnight) >= DAY_LENGTH_MAX {
+        return Err(CliError::NotToday { date, today, zone: zone.name().to_owned() });
+    }
+    let session = date.session(date.generation_after(last).ok_or(CliError::NoMoreSessions(date))?);
+    if session.0 < last.0 {
+        return Err(CliError::DayPassed { date, last });
+    }
+    let header = CommandHeader::internal::<DayStart>(Nanos::ZERO);
+    let day = DayStart { header, midnight, date: date.number(), session, ..DayStart::new_zeroed() };
+    Ok((date, day.in_zone(&zone.record())))
+}
+
+/// A command that starts no day: it has no date, and a zone that no market has. So the node's
+/// refusal tells the market's zone.
+fn zone_probe() -> DayStart {
+    let header = CommandHeader::internal::<DayStart>(Nanos::ZERO);
+    DayStart { header, ..DayStart::new_zeroed() }.in_zone(&[b'?'; TimeZone::NAME_BYTES])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_date_is_judged_in_the_markets_zone() {
+        // 2026-01-14 23:50 UTC is the morning of the 15th in Tokyo.
+        let now = Nanos::from_secs(1_768_434_600);
+        let start = |date: &str, zone, last| {
+            let (zone, last) = (Zone::named(zone).unwrap(), SessionId::new(last).unwrap());
+            match command(date.parse().ok(), &zone, now, last) {
+                Ok((_, day)) => day.session.to_string(),
+                Err(error) => error.to_string(),
+            }
+        };
+        assert_eq!(start("2026-01-15", "Asia/Tokyo", "2601140001"), "2601150001");
+        assert_eq!(
+            start("2026-01-15", "UTC", "2601140001"),
+            "2026-01-15 cannot be started now: in UTC it is 2026-01-14"
+        );
+        assert_eq!(start("2026-01-14", "Asia/Tokyo", "2601140001"), "2601140002");
+        assert_eq!(
+            start("2026-01-14", "Asia/Tokyo", "2601150001"),
+            "2026-01-14 cannot be started: a later day has already had the session 2601150001 \
+             (YYMMDD and a number); start that day again, or a later one"
+        );
+    }
 }

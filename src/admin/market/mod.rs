@@ -32,11 +32,13 @@ enum Command {
     /// Start a trading day: a new session, sequences from 1, all definitions repeated.
     #[command(after_help = "Examples:\n  \
         rialto market day-start --port OPER01 --secrets secrets.txt\n  \
-        rialto market day-start --port OPER01 --secret K3YK3YK3YK --date 2026-11-23")]
+        rialto market day-start --port OPER01 --secret K3YK3YK3YK \\\n      \
+        --date \"$(TZ=Asia/Seoul date +%F)\"")]
     DayStart {
         #[command(flatten)]
         operator: Operator,
-        /// The date of the day; by default today in the market's time zone.
+        /// The day's date in the market's time zone: today, which is the default, or yesterday if
+        /// no later day was started.
         #[arg(long, value_name = "YYYY-MM-DD")]
         date: Option<Date>,
     },
