@@ -50,6 +50,7 @@ pub fn run(args: &Args) -> Result<(), CliError> {
         let market = Market::load(path)?;
         market.can_begin()?;
         market.fits(&config)?;
+        market.prices_can_rise(&config)?;
         println!("market       {}", market.summary());
     }
     Ok(())

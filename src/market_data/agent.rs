@@ -17,6 +17,7 @@ use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::info;
 use rialto_runtime::ring::Producer;
 
+use super::capped::CapAlarm;
 use super::messages::Messages;
 
 /// Number of feed messages repeated after a start: more than the ring and the device can hold
@@ -78,6 +79,7 @@ pub struct MarketData {
     stage: Stage,
     feed: Feed,
     published: CounterBlock,
+    alarm: CapAlarm,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -134,6 +136,7 @@ impl MarketData {
             stage: Stage::CatchingUp,
             feed,
             published,
+            alarm: CapAlarm::new(CounterBlock::none()),
         }
     }
 
@@ -142,6 +145,14 @@ impl MarketData {
     #[must_use]
     pub fn with_price_decimals(mut self, decimals: u8) -> Self {
         self.feed.messages = Messages::new(decimals);
+        self
+    }
+
+    /// Sets the block for [`CapCounters`](crate::CapCounters).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_cap_counters(mut self, published: CounterBlock) -> Self {
+        self.alarm = CapAlarm::new(published);
         self
     }
 
@@ -186,6 +197,7 @@ impl MarketData {
         if self.published.is_due(now) {
             self.feed.counters.ring_lines = self.feed.out.waiting() as u64;
             self.feed.counters.publish(&mut self.published);
+            self.alarm.check(self.feed.messages.capped.get(), now);
         }
     }
 
@@ -333,9 +345,12 @@ impl Feed {
             let at = (record.sequence, frame.header.time);
             if packet.push(self.messages.message(&event, header, at)).is_err() {
                 self.send_packet(now);
+                // The message is written a second time, but its prices count once.
+                let capped = self.messages.capped.get();
                 let packet = self.packet.as_mut().expect("made above");
                 let pushed = packet.push(self.messages.message(&event, header, at));
                 pushed.expect("an empty packet takes any message");
+                self.messages.capped.set(capped);
             }
             self.counters.messages += 1;
         }

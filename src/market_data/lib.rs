@@ -5,12 +5,14 @@
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 mod agent;
+mod capped;
 mod firms;
 mod messages;
 pub mod recovery;
 pub mod views;
 
 pub use agent::{FeedCounters, HEARTBEAT_INTERVAL, MarketData, MarketDataConfig, REPEAT_MAX};
+pub use capped::CapCounters;
 
 #[cfg(test)]
 mod tests;

@@ -1,10 +1,12 @@
 //! Turns events into feed messages. The publisher, the second line and the answers to requests for
 //! lost messages use it, so that they all send the same bytes.
 
+use std::cell::Cell;
+
 use rialto_protocol::types::event::{Event, EventHeader, InstrumentDefined};
 use rialto_protocol::types::{Nanos, Rules, SessionId, Standing};
 use rialto_protocol::wire::itch;
-use rialto_protocol::wire::itch::Listing;
+use rialto_protocol::wire::itch::{Capped, Listing};
 
 use super::firms::Firms;
 
@@ -18,6 +20,8 @@ pub(super) struct Messages {
     rules: Rules,
     price_decimals: u8,
     message: [u8; itch::OUT_MAX],
+    /// The prices in all messages so far that were too high for the feed.
+    pub(super) capped: Cell<Capped>,
 }
 
 /// State of the current trading day.
@@ -41,6 +45,7 @@ impl Messages {
             rules: Rules::FIRST,
             price_decimals,
             message,
+            capped: Cell::new(Capped::NONE),
         }
     }
 
@@ -127,7 +132,8 @@ impl Messages {
             ..*listing
         };
         let time = time.since(midnight).0;
-        let size = itch::emit_listed(event, sequence, time, listing, &mut self.message);
+        let (capped, out) = (&self.capped, &mut self.message);
+        let size = itch::emit_noting_caps(event, sequence, time, listing, capped, out);
         &self.message[..size.unwrap_or(0)]
     }
 }

@@ -3,8 +3,8 @@
 
 use rialto_engine::{EngineCounters, EngineGauges};
 use rialto_gateway::GatewayCounters;
-use rialto_market_data::FeedCounters;
 use rialto_market_data::recovery::{RequestsCounters, SnapshotsCounters};
+use rialto_market_data::{CapCounters, FeedCounters};
 use rialto_net::KernelCounters;
 #[cfg(feature = "dpdk")]
 use rialto_net::dpdk::QueueStats;
@@ -36,7 +36,7 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         ("shadow", CompanionCounters::NAMES.to_vec()),
         ("host", HostCounters::NAMES.to_vec()),
         ("access", AccessCounters::NAMES.to_vec()),
-        ("market_data", FeedCounters::NAMES.to_vec()),
+        ("market_data", [FeedCounters::NAMES, CapCounters::NAMES].concat()),
         ("recovery.second_line", FeedCounters::NAMES.to_vec()),
         ("recovery.requests", RequestsCounters::NAMES.to_vec()),
         ("recovery.snapshots", SnapshotsCounters::NAMES.to_vec()),

@@ -5,7 +5,7 @@ use rialto_engine::Engine;
 use rialto_engine::order_manager::Instrument;
 use rialto_event_store::Durability;
 use rialto_gateway::{GatewayConfig, GatewayCounters, Traces};
-use rialto_market_data::{FeedCounters, MarketData, MarketDataConfig};
+use rialto_market_data::{CapCounters, FeedCounters, MarketData, MarketDataConfig};
 use rialto_net::{DATAGRAM_LINES_MAX, KernelConfig, KernelCounters, KernelTransport};
 use rialto_protocol::types::{Nanos, PortKind, Price, RECORD_LINES_MAX, Rules, SessionId};
 use rialto_protocol::wire::itch::Listing;
@@ -211,6 +211,7 @@ pub(super) fn wire(
     let feed = MarketDataConfig { group: service.feed.group, term, ready: feed_ready };
     let published = counters.block(Stage::MarketData.name(), FeedCounters::NAMES);
     let mut market_data = MarketData::new(feed, events, datagrams_in, published)
+        .with_cap_counters(counters.block(Stage::MarketData.name(), CapCounters::NAMES))
         .with_price_decimals(service.feed.price_decimals);
     if let Some(standing) = standing {
         market_data = market_data.resume(standing)?;

@@ -7,7 +7,9 @@ use std::time::Duration;
 use rialto::client::{BookBuilder, FeedItem, FeedOrder, FeedSocket};
 use rialto::types::{BookDumpHeader, SessionId};
 use rialto::wire::mold::{Body, Packet};
-use rialto_site::{Broker, Node, PLACEMENTS, SOON, Setup, Site, eventually};
+use rialto_site::{
+    Broker, Node, PLACEMENTS, SOON, Setup, Site, eventually, fails, must_say, rialto,
+};
 
 use crate::operator::{Operator, today};
 use crate::replay::{Replay, last_feed_sequence, read_log};
@@ -210,4 +212,20 @@ fn a_silent_feed_sends_heartbeats_and_an_ended_day_its_end_of_session() {
     subscriber.listen_until(9);
     assert!(subscriber.order.is_complete() && !subscriber.ended);
     assert_eq!(subscriber.books.instruments(), 3);
+}
+
+#[test]
+fn a_price_that_is_too_high_for_the_feed_is_counted_and_warned_of() {
+    let site = Site::new(&Setup::default());
+    let high = "price_decimals = 2\nreference_price = \"420000.00\"";
+    site.change_market("reference_price = \"7.15\"", high);
+    let mut check = rialto();
+    check.args(["config", "check"]).arg(site.config()).arg("--market").arg(site.market());
+    must_say(&fails(&mut check), &["INITECH: reference_price", "set feed.price_decimals = 3"]);
+
+    let node = Node::start_at(site);
+    let bids = ["buy 1 INITECH 429496.72", "buy 1 INITECH 429496.73"];
+    rialto_site::succeeds(crate::client::command(&node, "ALFA01").args(bids));
+    node.site.await_log("instrument=INITECH price=429496.73 sent=429496.7295 prices=1");
+    assert_eq!(node.stat("market_data.prices_capped"), 1);
 }

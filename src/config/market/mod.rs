@@ -169,6 +169,45 @@ impl Market {
         Ok(())
     }
 
+    /// Checks that every reference price can double before it is too high for the node's feed. A
+    /// node does not require this, so that a market whose prices have risen still starts.
+    ///
+    /// # Errors
+    /// [`ConfigError::Rule`], which names the price and the number of decimals that suits it.
+    #[doc(hidden)]
+    pub fn prices_can_rise(&self, config: &Config) -> Result<(), ConfigError> {
+        config.service().map_or(Ok(()), |service| self.has_headroom(service.feed.price_decimals))
+    }
+
+    fn has_headroom(&self, feed_decimals: u8) -> Result<(), ConfigError> {
+        let is_high = |instrument: &InstrumentDefine, feed_decimals| {
+            let &InstrumentDefine { price_decimals, reference_price, .. } = instrument;
+            let listing = Listing { price_decimals, feed_decimals, ..Listing::NONE };
+            listing.feed_price(reference_price) > u32::MAX / 2
+        };
+        let first_high = |decimals| self.instruments.iter().find(|row| is_high(row, decimals));
+        let Some(high) = first_high(feed_decimals) else { return Ok(()) };
+        let suits = |&decimals: &u8| {
+            first_high(decimals).is_none() && self.prices_are_told(decimals).is_ok()
+        };
+        let remedy = match (0..feed_decimals).rev().find(suits) {
+            Some(decimals) => format!("set feed.price_decimals = {decimals}"),
+            None => {
+                "lower feed.price_decimals and raise the tick sizes that are finer than it, or \
+                     split the shares"
+                    .to_owned()
+            }
+        };
+        let key = format_args!("instrument {}: reference_price", high.symbol);
+        let rule = format_args!(
+            "must be at most {}, half of the highest price that the feed can show with the node's \
+             feed.price_decimals = {feed_decimals}, so that the price can rise: {remedy}",
+            decimal::show((u32::MAX / 2).into(), feed_decimals),
+        );
+        let value = quoted(&decimal::show(high.reference_price.0, high.price_decimals));
+        Err(Source::new(&self.path).broken(key, value, rule))
+    }
+
     /// Checks that a node with this capacity has room for the market.
     ///
     /// # Errors

@@ -103,6 +103,28 @@ fn a_market_larger_than_the_node_is_refused() {
 }
 
 #[test]
+fn a_reference_price_must_be_able_to_double_in_the_feed() {
+    let checked = |reference_price: &str, other_tick: &str| {
+        let text = format!(
+            "[[currency]]\ncode = \"KRW\"\ncash_decimals = 4\n\
+             [[instrument]]\nsymbol = \"BIO\"\ncurrency = \"KRW\"\n\
+             price_decimals = 0\ntick_size = \"1\"\nreference_price = \"{reference_price}\"\n\
+             [[instrument]]\nsymbol = \"LOW\"\ncurrency = \"KRW\"\ntick_size = \"{other_tick}\"\n\
+             reference_price = \"5\"\n"
+        );
+        parse(&text).unwrap().has_headroom(4).map_err(|error| error.to_string())
+    };
+    assert_eq!(checked("214748", "1"), Ok(()));
+    assert_eq!(
+        checked("214749", "1").unwrap_err(),
+        "market.toml: instrument BIO: reference_price = \"214749\": must be at most 214748.3647, \
+         half of the highest price that the feed can show with the node's feed.price_decimals = 4, \
+         so that the price can rise: set feed.price_decimals = 3"
+    );
+    assert!(checked("214749", "0.0001").unwrap_err().ends_with("or split the shares"));
+}
+
+#[test]
 fn prices_that_the_feed_cannot_represent_are_refused() {
     let told = |currency: &str, instrument: &str, feed_decimals| {
         let text = format!(

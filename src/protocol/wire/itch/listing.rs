@@ -1,5 +1,7 @@
 //! Facts about an instrument or order that its feed messages need, but its event does not contain.
 
+use std::cell::Cell;
+
 use crate::types::{FirmCode, Price, Rules, Symbol};
 
 /// The default number of price decimals in the feed, which ITCH readers assume.
@@ -16,6 +18,23 @@ pub struct Listing {
     pub feed_decimals: u8,
     /// The firm that the message names with the order, blank for an anonymous order.
     pub firm: FirmCode,
+}
+
+/// The prices that were too high for the feed, and were sent as its highest price.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct Capped {
+    /// Their number.
+    pub count: u64,
+    /// The instrument of the last one.
+    pub listing: Listing,
+    /// The last one, in the decimals of its instrument.
+    pub price: Price,
+}
+
+impl Capped {
+    /// No price was too high.
+    pub const NONE: Self = Self { count: 0, listing: Listing::NONE, price: Price(0) };
 }
 
 impl Listing {
@@ -39,10 +58,26 @@ impl Listing {
     /// express is rounded down, or limited to the highest price that four bytes hold.
     #[must_use]
     pub fn feed_price(&self, price: Price) -> u32 {
+        u32::try_from(self.scaled(price)).unwrap_or(u32::MAX)
+    }
+
+    /// As [`Listing::feed_price`], and notes a price that is limited in `capped`.
+    pub(super) fn noted_price(&self, price: Price, capped: &Cell<Capped>) -> u32 {
+        u32::try_from(self.scaled(price)).unwrap_or_else(|_| self.cap(price, capped))
+    }
+
+    #[cold]
+    fn cap(&self, price: Price, capped: &Cell<Capped>) -> u32 {
+        capped.set(Capped { count: capped.get().count + 1, listing: *self, price });
+        u32::MAX
+    }
+
+    /// The price in the decimals of the feed, rounded down.
+    fn scaled(&self, price: Price) -> u64 {
         let power = |exponent: u8| 10_u64.saturating_pow(exponent.into());
         let (has, shows) = (self.price_decimals, self.feed_decimals);
         let price = price.0.saturating_mul(power(shows.saturating_sub(has)));
-        u32::try_from(price / power(has.saturating_sub(shows))).unwrap_or(u32::MAX)
+        price / power(has.saturating_sub(shows))
     }
 
     /// Whether the feed can express this price exactly.

@@ -20,8 +20,8 @@ pub use self::broken::BrokenTrade;
 pub use self::cross::{CrossTrade, Imbalance, OrderExecutedWithPrice};
 #[expect(deprecated, reason = "third-party programs may use it")]
 pub use self::emit::emit;
-pub use self::emit::emit_listed;
-pub use self::listing::{Listing, PRICE_DECIMALS};
+pub use self::emit::{emit_listed, emit_noting_caps};
+pub use self::listing::{Capped, Listing, PRICE_DECIMALS};
 pub use self::short_sales::ShortSaleRestriction;
 use crate::types::{InstrumentId, Symbol};
 
