@@ -16,6 +16,20 @@ fn twenty_clusters_keep_their_guarantees_and_converge() {
     simulate(first..first + FEW);
 }
 
+#[test]
+fn a_run_that_finds_nothing_logs_nothing_of_its_clocks() {
+    let said = |levels: Option<&str>| {
+        let mut sim = rialto_site::rialto();
+        sim.args(["sim", "--seeds", "2", "--seconds", "20"]).env_remove("RUST_LOG");
+        let done = sim.envs(levels.map(|levels| ("RUST_LOG", levels))).output().unwrap();
+        assert!(done.status.success());
+        String::from_utf8(done.stderr).unwrap()
+    };
+    assert!(said(Some("info")).contains("log time"), "these seeds set clocks wrong");
+    let said = said(None);
+    assert!(said.lines().all(|line| line.starts_with("sim: ")), "{said}");
+}
+
 mod long {
     use std::num::NonZero;
     use std::thread;
