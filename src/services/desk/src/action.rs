@@ -54,7 +54,7 @@ pub(crate) enum Action {
         /// The application's number.
         application: u64,
     },
-    /// Create an API key for an account and revoke its other keys.
+    /// Create an API key for an account, with the networks of its other keys, and revoke those.
     Key {
         /// The account.
         account: u32,
@@ -262,12 +262,37 @@ impl Action {
         }
     }
 
-    /// Whether the action needs four-eyes approval, as all changes to money or trades do.
+    /// Whether the action always needs four-eyes approval, as all changes to money or trades do.
     #[must_use]
     pub(crate) const fn needs_approval(&self) -> bool {
         matches!(
             self,
             Self::Deposit(_) | Self::Withdraw(_) | Self::Bust { .. } | Self::Correct { .. }
+        )
+    }
+
+    /// Whether the action is prepared from the node's logs.
+    pub(crate) const fn reads_logs(&self) -> bool {
+        !matches!(
+            self,
+            Self::Reject { .. }
+                | Self::Halt { .. }
+                | Self::Resume { .. }
+                | Self::Phase { .. }
+                | Self::Block { .. }
+                | Self::Unblock { .. }
+        )
+    }
+
+    /// Whether the action takes rights away. Such an action cannot wait for the logs to be current:
+    /// a runaway algorithm may be the reason why they lag.
+    pub(crate) const fn is_urgent(&self) -> bool {
+        matches!(
+            self,
+            Self::Suspend { .. }
+                | Self::StopFirm { .. }
+                | Self::Secret { .. }
+                | Self::Key { read_only: true, .. }
         )
     }
 

@@ -1,25 +1,33 @@
 //! API keys of accounts, in the file that `rialto api serve --keys` reads.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Table, value};
 
+use crate::desk::Credential;
 use crate::error::DeskError;
 use crate::files::{DENY_ALL_BUT_GROUP_READ, read_private, replace};
 use crate::staff::random_hex;
 
-/// A new API key with its secret.
-#[derive(Clone, Debug)]
-pub(crate) struct Key {
-    pub(crate) id: String,
-    pub(crate) secret: String,
+/// Checks that keys can be added to the file.
+pub(crate) fn check_file(path: &Path) -> Result<(), DeskError> {
+    keys(&mut read_private(path, DENY_ALL_BUT_GROUP_READ)?, path).map(drop)
 }
 
-/// Creates a key for an account, and revokes the account's other keys.
-pub(crate) fn rotate(path: &Path, account: u32, may_trade: bool) -> Result<Key, DeskError> {
+/// Creates a key for an account, and revokes the account's other keys. The new key keeps their
+/// networks and their suspension.
+pub(crate) fn rotate(path: &Path, account: u32, may_trade: bool) -> Result<Credential, DeskError> {
     let mut file = read_private(path, DENY_ALL_BUT_GROUP_READ)?;
-    let key = Key { id: random_hex::<8>()?, secret: random_hex::<32>()? };
     let keys = keys(&mut file, path)?;
+    let old: Vec<_> = keys.iter().filter(|key| belongs_to(key, account)).collect();
+    let is_suspended =
+        old.iter().any(|key| key.get("suspended").and_then(Item::as_bool) == Some(true));
+    let networks = inherited_networks(&old, may_trade).ok_or_else(|| DeskError::Content {
+        path: path.to_owned(),
+        why: format!("the networks of account {account} must be a list such as [\"192.0.2.0/24\"]"),
+    })?;
+    let key = Credential { id: random_hex::<8>()?, secret: random_hex::<32>()?, networks };
     keys.retain(|key| !belongs_to(key, account));
     let mut entry = Table::new();
     entry["id"] = value(&key.id);
@@ -27,9 +35,35 @@ pub(crate) fn rotate(path: &Path, account: u32, may_trade: bool) -> Result<Key, 
     entry["account"] = value(i64::from(account));
     let scopes: &[&str] = if may_trade { &["read", "trade"] } else { &["read"] };
     entry["scopes"] = value(scopes.iter().copied().collect::<Array>());
+    if !key.networks.is_empty() {
+        entry["networks"] = value(key.networks.iter().collect::<Array>());
+    }
+    if is_suspended {
+        entry["suspended"] = value(true);
+    }
     keys.push(entry);
     replace(path, &file.to_string(), |_| Ok(()))?;
     Ok(key)
+}
+
+/// The networks of a key that replaces the keys `old`. It trades only from where they could trade,
+/// and is limited if any of them was. `None` if a list of networks is malformed.
+fn inherited_networks(old: &[&Table], may_trade: bool) -> Option<Vec<String>> {
+    let (mut all, mut trading) = (BTreeSet::new(), BTreeSet::new());
+    for key in old {
+        let networks = strings(key, "networks")?;
+        if may_trade && strings(key, "scopes").is_some_and(|scopes| scopes.contains(&"trade")) {
+            trading.extend(networks.clone());
+        }
+        all.extend(networks);
+    }
+    Some(if trading.is_empty() { all } else { trading }.into_iter().map(str::to_owned).collect())
+}
+
+/// A list of strings in a key's table; `None` if `name` is something else.
+fn strings<'a>(key: &'a Table, name: &str) -> Option<Vec<&'a str>> {
+    let Some(list) = key.get(name) else { return Some(Vec::new()) };
+    list.as_array()?.iter().map(toml_edit::Value::as_str).collect()
 }
 
 /// Suspends or reinstates the keys of an account.
@@ -49,12 +83,42 @@ pub(crate) fn suspend(path: &Path, account: u32, is_suspended: bool) -> Result<(
 
 fn keys<'a>(file: &'a mut DocumentMut, path: &Path) -> Result<&'a mut ArrayOfTables, DeskError> {
     let keys = file.entry("key").or_insert(Item::ArrayOfTables(ArrayOfTables::new()));
-    keys.as_array_of_tables_mut().ok_or_else(|| DeskError::Content {
-        path: path.to_owned(),
-        why: "write each key as a table [[key]], as `rialto api key` does".to_owned(),
-    })
+    let invalid = |why: String| DeskError::Content { path: path.to_owned(), why };
+    let keys = keys.as_array_of_tables_mut().ok_or_else(|| {
+        invalid("write each key as a table [[key]], as `rialto api key` does".to_owned())
+    })?;
+    // Such a key may be the one that is to be revoked.
+    let ownerless = keys.iter().position(|key| !key.get("account").is_some_and(Item::is_integer));
+    if let Some(index) = ownerless {
+        let number = index + 1;
+        return Err(invalid(format!("[[key]] number {number}: account must be a number")));
+    }
+    Ok(keys)
 }
 
 fn belongs_to(key: &Table, account: u32) -> bool {
     key.get("account").and_then(Item::as_integer) == Some(i64::from(account))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_key_trades_only_from_where_the_old_ones_could() {
+        let key = |scope, networks| format!("[[key]]\nscopes = [\"{scope}\"]\n{networks}\n");
+        let office = key("trade", "networks = [\"192.0.2.0/24\"]");
+        let auditor = key("read", "networks = [\"198.51.100.0/24\"]");
+        let inherited = |old: &[&str], may_trade| {
+            let file: DocumentMut = old.concat().parse().unwrap();
+            let old: Vec<_> = file["key"].as_array_of_tables().unwrap().iter().collect();
+            inherited_networks(&old, may_trade).map(|networks| networks.join(" "))
+        };
+        assert_eq!(inherited(&[&key("trade", "")], true).unwrap(), "");
+        assert_eq!(inherited(&[&office, &auditor], true).unwrap(), "192.0.2.0/24");
+        assert_eq!(inherited(&[&office, &auditor], false).unwrap(), "192.0.2.0/24 198.51.100.0/24");
+        assert_eq!(inherited(&[&key("read", ""), &office], false).unwrap(), "192.0.2.0/24");
+        assert_eq!(inherited(&[&auditor], true).unwrap(), "198.51.100.0/24");
+        assert_eq!(inherited(&[&key("trade", "networks = \"192.0.2.0/24\"")], true), None);
+    }
 }

@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 use std::fs::File;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use rialto_runtime::agent::real_time;
 use rusqlite::{Connection, OptionalExtension as _, params};
@@ -11,6 +12,8 @@ use rusqlite::{Connection, OptionalExtension as _, params};
 use crate::action::Action;
 use crate::case::{Case, Event, Proposal, Step, apply_row};
 use crate::error::DeskError;
+use crate::onboarding::subject;
+use crate::refusals::Refusals;
 
 /// `event` is one of the names of [`Event`]. `step` counts the commands of an action from 1.
 /// `request` is the command's request number in the node's logs.
@@ -28,6 +31,7 @@ CREATE TABLE IF NOT EXISTS audit (
     data TEXT NOT NULL
 ) STRICT;
 CREATE INDEX IF NOT EXISTS audit_of_action ON audit (action, entry);
+CREATE INDEX IF NOT EXISTS audit_of_event ON audit (event);
 CREATE INDEX IF NOT EXISTS audit_of_subject ON audit (subject, action) WHERE subject <> '';
 CREATE UNIQUE INDEX IF NOT EXISTS audit_decisions ON audit (action)
     WHERE event IN ('approved', 'declined');
@@ -41,11 +45,19 @@ CREATE TRIGGER IF NOT EXISTS audit_is_not_shortened BEFORE DELETE ON audit
     BEGIN SELECT RAISE(ABORT, 'rows of the audit table are never removed'); END;
 ";
 
+/// The number in the column `action` of rows that belong to no action.
+const NO_ACTION: u64 = 0;
+/// The most bytes in the text of a refused request.
+const DENIED_TEXT_MAX: usize = 500;
+/// How long to wait for another program that writes the database.
+const BUSY: Duration = Duration::from_secs(5);
+
 /// The open database.
 #[derive(Debug)]
 pub(crate) struct AuditLog {
     connection: Connection,
     path: PathBuf,
+    refusals: Refusals,
     /// Locked, so that only one desk at a time executes actions.
     _lock: File,
 }
@@ -62,13 +74,68 @@ impl AuditLog {
         }
         let open = || {
             let connection = Connection::open(path)?;
-            // Write-ahead: each row is durable before its command is sent.
+            connection.busy_timeout(BUSY)?;
+            // In this mode a reader never blocks the desk.
+            let mode: String =
+                connection
+                    .pragma_update_and_check(None, "journal_mode", "WAL", |row| row.get(0))?;
+            // Each row is durable before its command is sent.
             connection.pragma_update(None, "synchronous", "EXTRA")?;
             connection.execute_batch(SCHEMA)?;
-            Ok(connection)
+            Ok((connection, mode))
         };
-        let connection = open().map_err(|source| Self::error(path, source))?;
-        Ok(Self { connection, path: path.to_owned(), _lock: lock })
+        let unfit = |why: &str| DeskError::Content { path: path.to_owned(), why: why.to_owned() };
+        let (connection, mode) =
+            open().map_err(|source: rusqlite::Error| match source.sqlite_error_code() {
+                Some(rusqlite::ErrorCode::DatabaseBusy) => {
+                    unfit("another program has locked this database; close it, and start again")
+                }
+                _ => Self::error(path, source),
+            })?;
+        if mode != "wal" {
+            return Err(unfit("SQLite has no WAL mode here; move the file to a local file system"));
+        }
+        let refusals = Refusals::new(Instant::now());
+        let audit_log = Self { connection, path: path.to_owned(), refusals, _lock: lock };
+        audit_log.checkpoint();
+        Ok(audit_log)
+    }
+
+    /// Moves all rows from the WAL file into the database file, so that a copy of that file alone
+    /// is complete. Waits for no reader: the rows are durable anyway, and a later call moves them.
+    fn checkpoint(&self) {
+        let connection = &self.connection;
+        let moved = connection
+            .busy_timeout(Duration::ZERO)
+            .and_then(|()| connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |_| Ok(())));
+        if let Err(error) = moved.and(connection.busy_timeout(BUSY)) {
+            tracing::warn!("{}: checkpoint failed: {error}", self.path.display());
+        }
+    }
+
+    /// Periodic work: records how many refused requests got no row, and repeats a checkpoint that a
+    /// reader has held up.
+    pub(crate) fn maintain(&mut self, now: Instant) -> Result<(), DeskError> {
+        for (name, count) in self.refusals.end_period(now) {
+            let text = format!("{count} more refused requests in the last hour");
+            self.append((NO_ACTION, Event::Denied, &name), (0, 0), &text)?;
+        }
+        self.checkpoint();
+        Ok(())
+    }
+
+    /// Records that a staff member read the personal data of an application.
+    pub(crate) fn record_read(&mut self, name: &str, application: u64) -> Result<(), DeskError> {
+        self.append((NO_ACTION, Event::Read, name), (0, 0), &subject(application))
+    }
+
+    /// Records a refused request, or only counts it if the caller has had too many.
+    pub(crate) fn record_denied(&mut self, name: &str, text: &str) -> Result<(), DeskError> {
+        if !self.refusals.count(name) {
+            return Ok(());
+        }
+        let text = &text[..text.floor_char_boundary(DENIED_TEXT_MAX)];
+        self.append((NO_ACTION, Event::Denied, name), (0, 0), text)
     }
 
     fn error(path: &Path, source: rusqlite::Error) -> DeskError {
@@ -87,8 +154,8 @@ impl AuditLog {
     pub(crate) fn propose(
         &mut self,
         proposal: &Proposal,
-        person: &str,
-        reason: &str,
+        (person, reason): (&str, &str),
+        needs_approval: bool,
     ) -> Result<u64, DeskError> {
         let subject = proposal.action.subject();
         self.check_unique(&subject)?;
@@ -98,10 +165,11 @@ impl AuditLog {
         let data = serde_json::to_string(proposal).expect("strings and numbers serialise");
         let transaction = self.connection.unchecked_transaction().map_err(self.failed())?;
         self.insert((number, Event::Proposed, person), (0, 0), (&subject, reason, &data))?;
-        if !proposal.action.needs_approval() {
+        if !needs_approval {
             self.insert((number, Event::Approved, person), (0, 0), ("", "", ""))?;
         }
         transaction.commit().map_err(self.failed())?;
+        self.checkpoint();
         Ok(number)
     }
 
@@ -135,7 +203,9 @@ impl AuditLog {
         (step, request): (usize, u64),
         text: &str,
     ) -> Result<(), DeskError> {
-        self.insert((action, event, person), (step, request), ("", text, ""))
+        self.insert((action, event, person), (step, request), ("", text, ""))?;
+        self.checkpoint();
+        Ok(())
     }
 
     fn insert(
@@ -212,6 +282,18 @@ impl AuditLog {
             Action::Admit { application, .. } => Ok(Some(application)),
             _ => Ok(None),
         }
+    }
+
+    /// Whether `suspend`, and not `reinstate`, is what the node last executed for an account.
+    pub(crate) fn is_suspended(&self, account: u32) -> Result<bool, DeskError> {
+        let numbers = self.numbers(&format!(
+            "SELECT action FROM audit WHERE event = 'carried out' AND action IN (SELECT action \
+             FROM audit WHERE event = 'proposed' AND json_extract(data, '$.action.kind') IN \
+             ('suspend', 'reinstate') AND json_extract(data, '$.action.account') = {account}) \
+             ORDER BY request DESC LIMIT 1"
+        ))?;
+        let Some(&number) = numbers.first() else { return Ok(false) };
+        Ok(matches!(self.case(number)?.action, Action::Suspend { .. }))
     }
 
     /// The subjects of all actions that were not declined and did not fail.

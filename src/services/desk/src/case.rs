@@ -28,10 +28,14 @@ pub(crate) enum Event {
     Done,
     /// As `Done`, but the node refused at least one command.
     Failed,
+    /// A staff member read an applicant's personal data. The row belongs to no action.
+    Read,
+    /// The desk refused a request. The row belongs to no action.
+    Denied,
 }
 
 impl Event {
-    const ALL: [(Self, &str); 8] = [
+    const ALL: [(Self, &str); 10] = [
         (Self::Proposed, "proposed"),
         (Self::Approved, "approved"),
         (Self::Declined, "declined"),
@@ -40,6 +44,8 @@ impl Event {
         (Self::Refused, "refused"),
         (Self::Done, "done"),
         (Self::Failed, "failed"),
+        (Self::Read, "read"),
+        (Self::Denied, "denied"),
     ];
 
     pub(crate) fn name(self) -> &'static str {

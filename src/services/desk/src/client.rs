@@ -118,7 +118,10 @@ impl Client {
     fn print_response(&self, response: &ActionResponse) -> Result<(), DeskError> {
         self.print(response, |text| {
             case(text, &response.case);
-            if let Some(Credential { id, secret }) = &response.shown {
+            if let Some(Credential { id, secret, networks }) = &response.shown {
+                if !networks.is_empty() {
+                    let _infallible = writeln!(text, "from   {}", escape(&networks.join(", ")));
+                }
                 let _infallible = writeln!(text, "id     {id}\nsecret {secret}");
             }
             if response.case.state == "proposed" {
@@ -176,14 +179,15 @@ impl Client {
     }
 
     fn secret(&self) -> Result<String, DeskError> {
-        let secret = match &self.secret {
-            Some(path) => rialto_text::file::read(path)
-                .map_err(|source| DeskError::File { path: path.clone(), source })?,
-            None => env::var(SECRET).map_err(|_| {
+        let Some(path) = &self.secret else {
+            let text = env::var(SECRET).map_err(|_| {
                 DeskError::Desk(format!("no credentials: set {SECRET}, or pass --secret FILE"))
-            })?,
+            })?;
+            return secret_in(&text).map_err(|why| DeskError::Desk(format!("{SECRET}: {why}")));
         };
-        Ok(secret.trim().to_owned())
+        let text = rialto_text::file::read(path);
+        let text = text.map_err(|source| DeskError::File { path: path.clone(), source })?;
+        secret_in(&text).map_err(|why| DeskError::Content { path: path.clone(), why: why.into() })
     }
 
     fn print(
@@ -202,9 +206,23 @@ impl Client {
     }
 }
 
+/// The secret in a text that has nothing else, or that is the output of `rialto desk person`.
+fn secret_in(text: &str) -> Result<String, &'static str> {
+    match text.split_whitespace().collect::<Vec<_>>()[..] {
+        [secret] | ["secret", secret] if secret.bytes().all(|byte| byte.is_ascii_graphic()) => {
+            Ok(secret.to_owned())
+        }
+        _ => Err(
+            "must hold only your secret: the line that `rialto desk person` printed, or its 64 \
+                  digits",
+        ),
+    }
+}
+
 fn applicant(text: &mut String, item: &Applicant) {
-    let Applicant { application, time, state, personal } = item;
-    let _infallible = writeln!(text, "application {application}  {}  {state}", timestamp(*time));
+    let Applicant { application, time, state, erased, personal } = item;
+    let (time, erased) = (timestamp(*time), if *erased { ", erased" } else { "" });
+    let _infallible = writeln!(text, "application {application}  {time}  {state}{erased}");
     for (name, value) in personal.iter().flatten() {
         let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let _infallible = writeln!(text, "  {:<20} {}", escape(name), escape(&value));
@@ -219,7 +237,9 @@ fn case(text: &mut String, item: &Case) {
         "action {number}  {}  {state}\n  proposed by {by}: {reason}",
         timestamp(*time)
     );
-    if let Some(approver) = &item.decided_by {
+    // An action that needs no approval is recorded as approved by its proposer.
+    let decider = item.decided_by.as_ref().filter(|by| *by != proposed_by || state == "declined");
+    if let Some(approver) = decider {
         let verb = if state == "declined" { "declined" } else { "approved" };
         let colon = if item.decision.is_empty() { "" } else { ": " };
         let decision = format!("{}{colon}{}", escape(approver), escape(&item.decision));
@@ -273,6 +293,16 @@ fn timestamp(time: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_secret_stands_alone_or_as_it_was_printed() {
+        for text in ["c0ffee", " c0ffee\r\n\r\n", "secret c0ffee\n"] {
+            assert_eq!(secret_in(text).unwrap(), "c0ffee");
+        }
+        for text in ["", "DESK01 c0ffee\n", "secret c0ffee\nsecret 0ff1ce\n", "c0ff\u{e9}e"] {
+            assert!(secret_in(text).unwrap_err().starts_with("must hold only your secret"));
+        }
+    }
 
     #[test]
     fn control_characters_are_escaped() {

@@ -1,32 +1,36 @@
-//! Authorisation, four-eyes approval, and exactly-once execution of approved actions across
-//! crashes.
+//! Authorisation and four-eyes approval of actions.
 
-use std::path::PathBuf;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::{Duration, Instant};
 
-use rialto_admin::CliError;
-use rialto_admin::market::{Administration, Outcome};
-use rialto_reporter::{Decision, Location, OpenKey, People};
+use rialto_reporter::People;
 use rialto_runtime::agent::real_time;
 use serde::{Deserialize, Serialize};
 
-use crate::action::{Action, Scope};
+use crate::action::Action;
+use crate::api_keys;
 use crate::audit_log::AuditLog;
 use crate::case::{Case, Event, Proposal};
 use crate::error::DeskError;
-use crate::staff::Person;
-use crate::{api_keys, blocklist};
+use crate::log_watch::LogWatch;
+use crate::serve::Args;
+use crate::settings::Settings;
+use crate::staff::{self, Person};
 
 /// The state of the desk's server.
 #[derive(Debug)]
 pub(crate) struct Desk {
-    pub(crate) node: Administration,
-    pub(crate) staff: PathBuf,
-    pub(crate) audit_log: Mutex<AuditLog>,
-    /// Held while a command is sent, so that request numbers reach the node in order.
+    pub(crate) args: Args,
+    settings: Mutex<Arc<Settings>>,
+    audit_log: Mutex<AuditLog>,
+    log_watch: Mutex<LogWatch>,
+    /// Held while a command is sent, so that request numbers reach the node in order, and while the
+    /// keys file or the blocklist is changed.
     pub(crate) sending: Mutex<()>,
-    pub(crate) applicants: Option<(Location, OpenKey)>,
-    pub(crate) api_keys: Option<PathBuf>,
+    /// Held while the state of an application is changed.
+    pub(crate) deciding: Mutex<()>,
 }
 
 /// The body of a request that proposes an action.
@@ -44,6 +48,9 @@ pub(crate) struct Credential {
     pub(crate) id: String,
     /// The secret.
     pub(crate) secret: String,
+    /// The networks that a key is limited to; empty = any address.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) networks: Vec<String>,
 }
 
 /// The response to a proposal, an approval or a refusal.
@@ -57,30 +64,91 @@ pub(crate) struct ActionResponse {
     pub(crate) shown: Option<Credential>,
 }
 
-/// How far the request number skips ahead of the clock after another client used a higher number,
-/// in microseconds. Each attempt doubles the distance.
-const SKIP_US: u64 = 1 << 20;
-const ATTEMPTS_MAX: u32 = 32;
 const REASON_MAX: usize = 1_000;
 /// How long an action can be approved, in milliseconds. After that its prepared commands are too
 /// stale.
 const PROPOSAL_TTL_MS: u64 = 24 * 3_600_000;
-/// The name of the desk in the audit log.
-const DESK: &str = "desk";
+/// How long a proposal waits for stalled logs before it is refused.
+const STALL_WAIT: Duration = Duration::from_secs(2);
+/// Interval between two looks at the logs.
+pub(crate) const WATCH_INTERVAL: Duration = Duration::from_millis(100);
+/// The target of log lines about actions.
+pub(crate) const LOG_TARGET: &str = module_path!();
+
+/// Locks a mutex. A panic leaves nothing half done: the state is in files that change atomically.
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 impl Desk {
+    pub(crate) fn open(args: &Args) -> Result<Self, DeskError> {
+        Ok(Self {
+            args: args.clone(),
+            settings: Mutex::new(Arc::new(Settings::load(args)?)),
+            audit_log: Mutex::new(AuditLog::open(&args.journal)?),
+            log_watch: Mutex::default(),
+            sending: Mutex::default(),
+            deciding: Mutex::default(),
+        })
+    }
+
+    /// Reads the settings again. After an error the previous ones stay.
+    pub(crate) fn reload(&self) -> Result<(), DeskError> {
+        let settings = Settings::load(&self.args)?;
+        let mut log_watch = lock(&self.log_watch);
+        let directory = &settings.node.config().logs().directory;
+        if *directory != self.settings().node.config().logs().directory {
+            *log_watch = LogWatch::default();
+        }
+        *lock(&self.settings) = Arc::new(settings);
+        Ok(())
+    }
+
+    pub(crate) fn settings(&self) -> Arc<Settings> {
+        Arc::clone(&lock(&self.settings))
+    }
+
     pub(crate) fn audit_log(&self) -> MutexGuard<'_, AuditLog> {
-        self.audit_log.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.audit_log)
     }
 
-    pub(crate) fn people(&self) -> Result<(People, &OpenKey), DeskError> {
-        let (database, key) =
-            self.applicants.as_ref().ok_or(DeskError::Without("--applications"))?;
-        Ok((People::open(database)?, key))
+    pub(crate) fn people(&self) -> Result<People, DeskError> {
+        let database = self.args.applications.as_ref();
+        Ok(People::open(database.ok_or(DeskError::Without("--applications"))?)?)
     }
 
-    pub(crate) fn api_keys(&self) -> Result<&PathBuf, DeskError> {
-        self.api_keys.as_ref().ok_or(DeskError::Without("--api-keys"))
+    pub(crate) fn api_keys(&self) -> Result<&Path, DeskError> {
+        self.args.api_keys.as_deref().ok_or(DeskError::Without("--api-keys"))
+    }
+
+    /// Why the node's logs are not current; `None` if they are.
+    pub(crate) fn stall(&self) -> Option<String> {
+        let mut log_watch = lock(&self.log_watch);
+        log_watch.stall(&self.settings().node.config().logs().directory)
+    }
+
+    /// Checks that the logs from which `action` is prepared are current. An urgent action goes
+    /// ahead if they are not; then the cause is returned.
+    fn check_logs(&self, action: &Action) -> Result<Option<String>, DeskError> {
+        let deadline = Instant::now() + STALL_WAIT;
+        loop {
+            match self.stall().filter(|_| action.reads_logs()) {
+                Some(why) if !action.is_urgent() => {
+                    if Instant::now() > deadline {
+                        return Err(DeskError::Stalled(why));
+                    }
+                    thread::sleep(WATCH_INTERVAL);
+                }
+                stall => return Ok(stall),
+            }
+        }
+    }
+
+    /// Whether the action needs four-eyes approval at this desk.
+    fn needs_approval(&self, action: &Action) -> bool {
+        let makes_trading_key = self.args.api_keys.is_some()
+            && matches!(action, Action::Admit { .. } | Action::Key { read_only: false, .. });
+        action.needs_approval() || (self.args.four_eyes_keys && makes_trading_key)
     }
 
     /// Records an action, and executes it unless it needs four-eyes approval.
@@ -92,18 +160,39 @@ impl Desk {
         let ActionRequest { action, reason } = request;
         person.check(action.scope())?;
         let reason = checked_reason(&reason)?;
-        let needs_approval = action.needs_approval();
+        let needs_approval = self.needs_approval(&action);
         self.audit_log().check_unique(&action.subject())?;
-        let (steps, secret) = self.prepare(&action)?;
+        let stall = self.check_logs(&action)?;
+        let (steps, secret) = self.prepare(&action).map_err(|error| match (error, &stall) {
+            (DeskError::Unknown(_), Some(why)) => DeskError::Stalled(why.clone()),
+            (error, _) => error,
+        })?;
         let proposal = Proposal { action, steps };
-        let number = self.audit_log().propose(&proposal, &person.name, reason)?;
+        let number = self.audit_log().propose(&proposal, (&person.name, reason), needs_approval)?;
         if needs_approval {
             return Ok(ActionResponse { case: self.audit_log().case(number)?, shown: None });
         }
+        let mut response = self.execute_and_show(number, secret)?;
+        if let (Some(why), Action::StopFirm { .. }) = (stall, &proposal.action) {
+            let note = format!(
+                "accounts may be missing, because {why}: repeat stop-firm when the node is back. {}",
+                response.case.note
+            );
+            note.trim_end().clone_into(&mut response.case.note);
+        }
+        Ok(response)
+    }
+
+    /// Executes an approved action. The response has its API key, or else `secret`.
+    fn execute_and_show(
+        &self,
+        number: u64,
+        secret: Option<Credential>,
+    ) -> Result<ActionResponse, DeskError> {
         let case = self.execute(number)?;
         let shown = match (&case.action, &*case.state) {
             (_, "failed") => None,
-            (&Action::Admit { account, .. }, "done") if self.api_keys.is_some() => {
+            (&Action::Admit { account, .. }, "done") if self.args.api_keys.is_some() => {
                 Some(self.new_key(account, true)?)
             }
             (&Action::Key { account, read_only }, "done") => {
@@ -116,11 +205,12 @@ impl Desk {
     }
 
     fn new_key(&self, account: u32, may_trade: bool) -> Result<Credential, DeskError> {
-        let api_keys::Key { id, secret } = api_keys::rotate(self.api_keys()?, account, may_trade)?;
-        Ok(Credential { id, secret })
+        let _sending = lock(&self.sending);
+        api_keys::rotate(self.api_keys()?, account, may_trade)
     }
 
-    /// Approves or declines a proposed action. The proposer cannot approve it.
+    /// Approves or declines a proposed action. The proposer cannot approve it, and must still have
+    /// the right to propose it.
     pub(crate) fn decide(
         &self,
         person: &Person,
@@ -147,127 +237,29 @@ impl Desk {
         if reason.len() > REASON_MAX {
             return Err(DeskError::Invalid(format!("a reason has at most {REASON_MAX} bytes")));
         }
-        let event = if is_approved { Event::Approved } else { Event::Declined };
-        self.audit_log().append((number, event, &person.name), (0, 0), reason)?;
-        let case =
-            if is_approved { self.execute(number)? } else { self.audit_log().case(number)? };
-        Ok(ActionResponse { case, shown: None })
-    }
-
-    /// Executes the remaining commands of an approved action. If the node does not respond, the
-    /// action stays approved and is retried later.
-    pub(crate) fn execute(&self, number: u64) -> Result<Case, DeskError> {
-        let _sending = self.sending.lock().unwrap_or_else(PoisonError::into_inner);
-        let case = self.audit_log().case(number)?;
-        if case.state != "approved" {
-            return Ok(case);
+        if !is_approved {
+            let mut audit_log = self.audit_log();
+            audit_log.append((number, Event::Declined, &person.name), (0, 0), reason)?;
+            return Ok(ActionResponse { case: audit_log.case(number)?, shown: None });
         }
-        for position in 1..=case.steps.len() {
-            if let Err(error) = self.send(number, position) {
-                tracing::warn!("action {number}: {error}");
-                let note = format!("not executed yet, the desk will retry: {error}");
-                return Ok(Case { note, ..self.audit_log().case(number)? });
+        // The node judges the other actions. It knows nothing of keys and of erased applications.
+        if let Action::Admit { .. } | Action::Key { .. } = case.action {
+            self.check_logs(&case.action)?;
+            self.prepare(&case.action)?;
+        }
+        let scope = case.action.scope();
+        let has_scope = |name| staff::has_scope(&self.args.staff, name, scope);
+        for name in [&person.name, &case.proposed_by] {
+            if !has_scope(name)? {
+                return Err(DeskError::Forbidden(format!(
+                    "four-eyes approval: {name} no longer has the scope {}; decline action \
+                     {number}, and propose it again",
+                    scope.name()
+                )));
             }
         }
-        let case = self.audit_log().case(number)?;
-        let refused = case.steps.iter().filter(|step| step.state != "carried out").count();
-        let (event, text) = if refused == 0 {
-            if let Err(error) = self.follow_up(&case) {
-                tracing::error!("action {number}: {error}");
-                let note =
-                    format!("executed by the node; the desk will retry its follow-up: {error}");
-                return Ok(Case { note, ..case });
-            }
-            (Event::Done, String::new())
-        } else {
-            let count = case.steps.len();
-            (Event::Failed, format!("the node refused {refused} of {count} commands"))
-        };
-        let mut audit_log = self.audit_log();
-        audit_log.append((number, event, DESK), (0, 0), &text)?;
-        audit_log.case(number)
-    }
-
-    /// Sends a command until its result is known.
-    fn send(&self, number: u64, position: usize) -> Result<(), DeskError> {
-        let mut ahead = 0;
-        for _ in 0..ATTEMPTS_MAX {
-            let case = self.audit_log().case(number)?;
-            let step = &case.steps[position - 1];
-            if step.is_answered() {
-                return Ok(());
-            }
-            let damaged = || DeskError::Invalid(format!("command {position} is damaged"));
-            let command = step.command().ok_or_else(damaged)?;
-            let request = if step.request == 0 || ahead > 0 {
-                let mut audit_log = self.audit_log();
-                let clock = real_time().0 / 1_000 + ahead;
-                let request = clock.max(audit_log.last_request()? + 1);
-                audit_log.append((number, Event::Sent, DESK), (position, request), "")?;
-                request
-            } else {
-                step.request
-            };
-            let (event, text) = match self.node.send(&command, request)? {
-                Outcome::Done => (Event::CarriedOut, String::new()),
-                Outcome::Refused(why) => (Event::Refused, CliError::Refused(why).to_string()),
-                // Another client of this port used a higher request number: the command was not
-                // executed and gets a new number.
-                Outcome::Overtaken => {
-                    ahead = if ahead == 0 { SKIP_US } else { ahead * 2 };
-                    continue;
-                }
-            };
-            return self.audit_log().append((number, event, DESK), (position, request), &text);
-        }
-        let message = "every request number was stale: stop other clients of the desk's port";
-        Err(DeskError::Invalid(message.to_owned()))
-    }
-
-    /// Updates the desk's own files and databases after the node has executed an action.
-    /// Idempotent.
-    fn follow_up(&self, case: &Case) -> Result<(), DeskError> {
-        let decide = |application, decision, account| {
-            let (mut people, _) = self.people()?;
-            // The table keeps all decisions, so the same one is not added again.
-            if people.decided(application)?.decision != decision {
-                let by = &*case.proposed_by;
-                let decision = Decision { decision, account, decided_by: by, reason: &case.reason };
-                people.decide(application, &decision, real_time())?;
-            }
-            Ok(())
-        };
-        match &case.action {
-            &Action::Admit { application, account, .. } => decide(application, "approved", account),
-            &Action::Reject { application } => decide(application, "refused", 0),
-            &Action::Suspend { account } | &Action::Reinstate { account } => {
-                let is_suspended = matches!(case.action, Action::Suspend { .. });
-                if let Some(path) = &self.api_keys {
-                    api_keys::suspend(path, account, is_suspended)?;
-                }
-                let application = self.audit_log().admitted(account)?;
-                let application = application.filter(|_| self.applicants.is_some());
-                let decision = if is_suspended { "suspended" } else { "approved" };
-                application.map_or(Ok(()), |application| decide(application, decision, account))
-            }
-            Action::Block { network } => blocklist::change(&self.node, network, true),
-            Action::Unblock { network } => blocklist::change(&self.node, network, false),
-            _ => Ok(()),
-        }
-    }
-
-    /// Retries the actions that are approved but unfinished.
-    pub(crate) fn retry_unfinished(&self) -> Result<(), DeskError> {
-        let unfinished = self.audit_log().unfinished()?;
-        for number in unfinished {
-            self.execute(number)?;
-        }
-        Ok(())
-    }
-
-    pub(crate) fn applications(&self, person: &Person) -> Result<People, DeskError> {
-        person.check(Scope::Compliance)?;
-        self.people().map(|(people, _)| people)
+        self.audit_log().append((number, Event::Approved, &person.name), (0, 0), reason)?;
+        self.execute_and_show(number, None)
     }
 }
 

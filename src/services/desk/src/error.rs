@@ -29,6 +29,12 @@ pub enum DeskError {
     /// The desk was started without an option that the request needs.
     #[error("the desk was started without {0}")]
     Without(&'static str),
+    /// The node's logs are not current, for this reason.
+    #[error(
+        "nothing was done, because {0}: repeat the command when the node is back, or at the desk \
+         on the leader's host"
+    )]
+    Stalled(String),
     /// The node, its logs or its configuration.
     #[error(transparent)]
     Node(#[from] CliError),

@@ -13,10 +13,14 @@ mod case;
 mod client;
 mod desk;
 mod error;
+mod execute;
 mod files;
+mod log_watch;
 mod onboarding;
 mod prepare;
+mod refusals;
 mod serve;
+mod settings;
 mod staff;
 
 use std::io::{self, Write as _};

@@ -6,6 +6,7 @@ use rialto_reporter::{OpenKey, ReportError, Value as Cell};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use crate::action::Scope;
 use crate::case::Case;
 use crate::desk::Desk;
 use crate::error::DeskError;
@@ -21,6 +22,9 @@ pub(crate) struct Applicant {
     pub(crate) time: u64,
     /// `pending`, or the outcome of the action that decides it.
     pub(crate) state: String,
+    /// Whether the personal data was erased.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) erased: bool,
     /// The applicant's personal data; only in the response for a single application, and `None`
     /// after erasure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -31,7 +35,8 @@ pub(crate) struct Applicant {
 pub(crate) fn read_key(path: &Path) -> Result<OpenKey, DeskError> {
     let text = rialto_text::file::read(path);
     let text = text.map_err(|source| DeskError::File { path: path.to_owned(), source })?;
-    text.parse::<OpenKey>().map_err(|error| ReportError::from(error).into())
+    let invalid = |why| DeskError::Content { path: path.to_owned(), why };
+    text.parse::<OpenKey>().map_err(|error| invalid(error.to_string()))
 }
 
 impl Desk {
@@ -55,9 +60,10 @@ impl Desk {
         person: &Person,
         includes_decided: bool,
     ) -> Result<Vec<Applicant>, DeskError> {
+        person.check(Scope::Compliance)?;
         let taken = self.audit_log().subjects()?;
         let mut applicants = Vec::new();
-        self.applications(person)?.list(&mut |row| {
+        self.people()?.list(&mut |row| {
             let [application, time] = ["applicant", "time"].map(|name| match row.value(name) {
                 Some(Cell::Integer(value)) => value.cast_unsigned(),
                 _ => 0,
@@ -66,7 +72,9 @@ impl Desk {
             if includes_decided || is_pending {
                 let state = if is_pending { "pending".to_owned() } else { String::new() };
                 let time = time / 1_000_000;
-                applicants.push(Applicant { application, time, state, personal: None });
+                let erased =
+                    matches!(row.value("personal"), Some(Cell::Text(text)) if text == "erased");
+                applicants.push(Applicant { application, time, state, erased, personal: None });
             }
             Ok(())
         })?;
@@ -76,6 +84,7 @@ impl Desk {
         Ok(applicants)
     }
 
+    /// An application with its personal data. The read is in the audit log before this returns.
     pub(crate) fn read_applicant(
         &self,
         person: &Person,
@@ -85,8 +94,26 @@ impl Desk {
         let known = known.into_iter().find(|applicant| applicant.application == application);
         let unknown = || DeskError::Unknown(format!("there is no application {application}"));
         let known = known.ok_or_else(unknown)?;
-        let (mut people, key) = self.people()?;
-        Ok(Applicant { personal: people.personal(application, key)?, ..known })
+        let personal = self.personal(application)?;
+        if personal.is_some() {
+            self.audit_log().record_read(&person.name, application)?;
+        }
+        Ok(Applicant { personal, ..known })
+    }
+
+    /// Whether the personal data of an application was erased.
+    pub(crate) fn is_erased(&self, application: u64) -> Result<bool, DeskError> {
+        match self.personal(application) {
+            // Data that was sealed for an earlier key is still there.
+            Err(DeskError::People(ReportError::Seal(_))) => Ok(false),
+            personal => Ok(personal?.is_none()),
+        }
+    }
+
+    fn personal(&self, application: u64) -> Result<Option<Map<String, Value>>, DeskError> {
+        let settings = self.settings();
+        let key = settings.applications_key.as_ref().ok_or(DeskError::Without("--applications"))?;
+        Ok(self.people()?.personal(application, key)?)
     }
 }
 

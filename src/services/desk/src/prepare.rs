@@ -13,10 +13,10 @@ use rialto_protocol::types::{
 use zerocopy::FromZeros as _;
 
 use crate::action::{Action, PhaseName, Transfer};
-use crate::blocklist;
 use crate::case::Step;
 use crate::desk::{Credential, Desk};
 use crate::error::DeskError;
+use crate::{api_keys, blocklist};
 
 impl Desk {
     /// The commands of an action, and the credential that it creates.
@@ -29,12 +29,12 @@ impl Desk {
                 vec![self.admission(*application, *account, firm)?]
             }
             Action::Reject { application } => {
-                self.people()?.0.decided(*application)?;
+                self.people()?.decided(*application)?;
                 Vec::new()
             }
             Action::Key { account, .. } => {
-                self.api_keys()?;
-                let status = status_of(&self.node.defined()?, *account)?;
+                api_keys::check_file(self.api_keys()?)?;
+                let status = status_of(&self.settings().node.defined()?, *account)?;
                 if status != AccountStatus::Approved.byte() {
                     let message = format!("account {account} may not trade: reinstate it first");
                     return Err(DeskError::Conflict(message));
@@ -42,20 +42,20 @@ impl Desk {
                 Vec::new()
             }
             Action::Suspend { account } => {
-                vec![update(&self.node.defined()?, *account, AccountStatus::Suspended)?]
+                vec![update(&self.settings().node.defined()?, *account, AccountStatus::Suspended)?]
             }
             Action::Reinstate { account } => {
-                vec![update(&self.node.defined()?, *account, AccountStatus::Approved)?]
+                vec![update(&self.settings().node.defined()?, *account, AccountStatus::Approved)?]
             }
             Action::Deposit(transfer) => vec![self.transfer(transfer, false)?],
             Action::Withdraw(transfer) => vec![self.transfer(transfer, true)?],
             Action::Bust { match_number, code } => {
-                vec![self.node.bust(*match_number, (*code).into())?]
+                vec![self.settings().node.bust(*match_number, (*code).into())?]
             }
             Action::Correct { match_number, price, code } => {
-                vec![self.node.correct(*match_number, price, (*code).into())?]
+                vec![self.settings().node.correct(*match_number, price, (*code).into())?]
             }
-            Action::Limit { table } => self.node.limits(&table.join("\n"))?,
+            Action::Limit { table } => self.settings().node.limits(&table.join("\n"))?,
             Action::StopFirm { firm } => self.stop_firm(firm)?,
             Action::StartFirm { firm } => self.start_firm(firm)?,
             Action::Halt { symbol, code } => {
@@ -87,7 +87,7 @@ impl Desk {
                 return Ok((vec![prepared.into()], Some(credential)));
             }
             Action::Block { network } | Action::Unblock { network } => {
-                blocklist::check(&self.node, network)?;
+                blocklist::check(&self.settings().node, network)?;
                 Vec::new()
             }
         };
@@ -95,8 +95,13 @@ impl Desk {
     }
 
     fn admission(&self, application: u64, account: u32, firm: &str) -> Result<Prepared, DeskError> {
-        self.people()?.0.decided(application)?;
-        let defined = self.node.defined()?;
+        if self.is_erased(application)? {
+            return Err(DeskError::Conflict(format!(
+                "the personal data of application {application} was erased: reject it, and let the \
+                 person apply again"
+            )));
+        }
+        let defined = self.settings().node.defined()?;
         let code = known_firm(&defined, firm)?;
         if account == 0 || defined.accounts().any(|known| known.account.0 == account) {
             let message =
@@ -115,12 +120,12 @@ impl Desk {
 
     fn transfer(&self, transfer: &Transfer, is_withdrawal: bool) -> Result<Prepared, DeskError> {
         let Transfer { account, amount, asset, reference } = transfer;
-        Ok(self.node.transfer(is_withdrawal, *account, (amount, asset), *reference)?)
+        Ok(self.settings().node.transfer(is_withdrawal, *account, (amount, asset), *reference)?)
     }
 
     /// The kill switch: suspends every approved account of a firm.
     fn stop_firm(&self, firm: &str) -> Result<Vec<Prepared>, DeskError> {
-        let defined = self.node.defined()?;
+        let defined = self.settings().node.defined()?;
         let code = known_firm(&defined, firm)?;
         let approved = AccountStatus::Approved.byte();
         let accounts = defined.accounts();
@@ -131,7 +136,7 @@ impl Desk {
     /// Reinstates the accounts that a firm's kill switch suspended, except those that were
     /// suspended individually since.
     fn start_firm(&self, firm: &str) -> Result<Vec<Prepared>, DeskError> {
-        let defined = self.node.defined()?;
+        let defined = self.settings().node.defined()?;
         let code = known_firm(&defined, firm)?;
         let accounts = self.audit_log().stopped(&code.text())?;
         let suspended = AccountStatus::Suspended.byte();
@@ -147,10 +152,10 @@ impl Desk {
         ends_session: bool,
     ) -> Result<(Prepared, Credential), DeskError> {
         let name = PortName::new(port).map(PortName::upper);
-        let defined = self.node.defined()?;
+        let defined = self.settings().node.defined()?;
         let name = name.filter(|name| defined.has_port(*name));
         let name = name.ok_or_else(|| DeskError::Unknown(format!("there is no port {port:?}")))?;
-        let key = load_cluster_key(&self.node.config().control().cluster_key_file);
+        let key = load_cluster_key(&self.settings().node.config().control().cluster_key_file);
         let key = key.map_err(CliError::from)?;
         let secrets = PortSecrets::generate([name]).map_err(CliError::from)?;
         let secret = secrets.get(name).expect("generated for this port");
@@ -163,7 +168,8 @@ impl Desk {
         };
         let end = if ends_session { ", and end its session" } else { "" };
         let text = format!("rotate the secret of port {name}{end}");
-        let credential = Credential { id: name.text(), secret: secret.reveal() };
+        let credential =
+            Credential { id: name.text(), secret: secret.reveal(), networks: Vec::new() };
         Ok((Prepared::new(text, &command), credential))
     }
 }

@@ -3,64 +3,70 @@
 use std::io::{self, Write as _};
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Path, State};
-use axum::http::HeaderMap;
 use axum::http::header::AUTHORIZATION;
+use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use rialto_admin::market::Administration;
 use rialto_protocol::types::PortName;
 use rialto_reporter::Location;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::audit_log::AuditLog;
+use crate::action::Action;
 use crate::case::Case;
-use crate::desk::{ActionRequest, ActionResponse, Desk};
+use crate::desk::{ActionRequest, ActionResponse, Desk, WATCH_INTERVAL};
 use crate::error::DeskError;
-use crate::onboarding::{self, Applicant};
+use crate::onboarding::Applicant;
+use crate::refusals::STRANGER;
 use crate::staff::{self, Person};
 
 /// Arguments of `rialto desk serve`.
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 #[command(after_help = "Example:\n  \
     rialto desk serve --config node.toml --port DESK01 --secrets desk-secret --staff staff.toml \
     \\\n      \
     --journal desk.db --applications applications.db --applications-key people.key --api-keys \
     keys.toml\n\n\
     Run it on the host of the leader, as the node's user. It can be stopped at any moment: \
-    approved actions are executed after the next start.")]
+    approved actions are executed after the next start. On SIGHUP it reads --config and \
+    --applications-key again.")]
 pub(crate) struct Args {
     /// The node's configuration.
     #[arg(long, value_name = "FILE")]
-    config: PathBuf,
+    pub(crate) config: PathBuf,
     /// The desk's administrative port (a login), which no other program may use.
     #[arg(long, value_name = "NAME", value_parser = port)]
-    port: PortName,
+    pub(crate) port: PortName,
     /// The file with the port's secret.
     #[arg(long, value_name = "FILE")]
-    secrets: PathBuf,
+    pub(crate) secrets: PathBuf,
     /// The staff file, which `rialto desk person` writes.
     #[arg(long, value_name = "FILE")]
-    staff: PathBuf,
+    pub(crate) staff: PathBuf,
     /// The SQLite database of the audit log. A missing file is created.
     #[arg(long, value_name = "FILE")]
-    journal: PathBuf,
+    pub(crate) journal: PathBuf,
     /// The database that `rialto api serve --applications` writes.
     #[arg(long, value_name = "DATABASE", requires = "applications_key")]
-    applications: Option<Location>,
+    pub(crate) applications: Option<Location>,
     /// The file with the private key that decrypts KYC applications.
     #[arg(long, value_name = "FILE", requires = "applications")]
-    applications_key: Option<PathBuf>,
+    pub(crate) applications_key: Option<PathBuf>,
     /// The file of API keys that `rialto api serve --keys` reads.
     #[arg(long, value_name = "FILE")]
-    api_keys: Option<PathBuf>,
+    pub(crate) api_keys: Option<PathBuf>,
+    /// Require four-eyes approval for every API key that can trade: for `admit`, and for `key`
+    /// without --read-only. The approver is shown the key.
+    #[arg(long, requires = "api_keys")]
+    pub(crate) four_eyes_keys: bool,
     /// Address to listen on; must be a loopback address.
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:8090")]
     listen: SocketAddr,
@@ -80,26 +86,26 @@ pub(crate) fn run(args: &Args) -> Result<(), DeskError> {
                        connects through ssh";
         return Err(DeskError::Invalid(message.to_owned()));
     }
-    staff::read(&args.staff)?;
-    let key = args.applications_key.as_deref().map(onboarding::read_key).transpose()?;
-    let desk = Arc::new(Desk {
-        node: Administration::new(&args.config, args.port, &args.secrets)?,
-        staff: args.staff.clone(),
-        audit_log: Mutex::new(AuditLog::open(&args.journal)?),
-        sending: Mutex::default(),
-        applicants: args.applications.clone().zip(key),
-        api_keys: args.api_keys.clone(),
-    });
+    let is_hung_up = Arc::new(AtomicBool::new(false));
+    signal_hook::flag::register(signal_hook::consts::SIGHUP, Arc::clone(&is_hung_up))?;
+    let desk = Arc::new(Desk::open(args)?);
     let listener = std::net::TcpListener::bind(args.listen)?;
     listener.set_nonblocking(true)?;
     let address = listener.local_addr()?;
-    let retrier = Arc::clone(&desk);
-    thread::Builder::new().name("retry".to_owned()).spawn(move || {
-        loop {
-            if let Err(error) = retrier.retry_unfinished() {
-                tracing::error!("{error}");
+    repeat("retry", RETRY, &desk, |desk| {
+        let retried = desk.retry_unfinished();
+        if let Err(error) = retried.and(desk.audit_log().maintain(Instant::now())) {
+            tracing::error!("{error}");
+        }
+    })?;
+    repeat("watch", WATCH_INTERVAL, &desk, move |desk| {
+        // The result is not needed here: the watch learns the pace of the logs.
+        desk.stall();
+        if is_hung_up.swap(false, Ordering::Relaxed) {
+            match desk.reload() {
+                Ok(()) => tracing::info!("settings reloaded"),
+                Err(error) => tracing::error!("{error}; the previous settings stay in force"),
             }
-            thread::sleep(RETRY);
         }
     })?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
@@ -110,6 +116,23 @@ pub(crate) fn run(args: &Args) -> Result<(), DeskError> {
         axum::serve(listener, router(desk)).await
     })?;
     Ok(())
+}
+
+/// Starts a thread that does `work` and pauses for `interval`, until the process ends.
+fn repeat(
+    name: &str,
+    interval: Duration,
+    desk: &Arc<Desk>,
+    work: impl Fn(&Desk) + Send + 'static,
+) -> io::Result<()> {
+    let desk = Arc::clone(desk);
+    let thread = thread::Builder::new().name(name.to_owned()).spawn(move || {
+        loop {
+            work(&desk);
+            thread::sleep(interval);
+        }
+    });
+    thread.map(drop)
 }
 
 fn router(desk: Arc<Desk>) -> Router {
@@ -137,72 +160,84 @@ impl IntoResponse for DeskError {
 /// Authenticates a request, and runs its handler on a thread that may block.
 async fn serve<T: Serialize + Send + 'static>(
     desk: Arc<Desk>,
-    headers: HeaderMap,
+    head: Parts,
     work: impl FnOnce(&Desk, &Person) -> Result<T, DeskError> + Send + 'static,
 ) -> Result<Json<T>, DeskError> {
     let work = move || {
-        let secret = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
+        let secret = head.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
         let secret = secret.and_then(|value| value.strip_prefix("Bearer "));
-        let person = staff::authenticate(&desk.staff, secret.ok_or(DeskError::Stranger)?)?;
-        work(&desk, &person)
+        let person = secret.ok_or(DeskError::Stranger);
+        let person = person.and_then(|secret| staff::authenticate(&desk.args.staff, secret));
+        let (name, done) = match person {
+            Ok(person) => (person.name.clone(), work(&desk, &person)),
+            Err(error) => (STRANGER.to_owned(), Err(error)),
+        };
+        done.inspect_err(|error| record_refusal(&desk, &name, &head, error))
     };
     let done = tokio::task::spawn_blocking(work).await;
     done.map_err(|error| DeskError::Desk(format!("internal error of the desk: {error}")))?.map(Json)
 }
 
+/// Adds a refused request to the audit log. Failures of the desk itself are no refusals.
+fn record_refusal(desk: &Desk, name: &str, head: &Parts, error: &DeskError) {
+    if !error.status().is_client_error() {
+        return;
+    }
+    let action = head.extensions.get::<Action>().filter(|_| name != STRANGER);
+    let action = action.and_then(|action| serde_json::to_string(action).ok()).unwrap_or_default();
+    let text = format!("{} {}: {error} {action}", head.method, head.uri.path());
+    if let Err(error) = desk.audit_log().record_denied(name, text.trim_end()) {
+        tracing::error!("{error}");
+    }
+}
+
 async fn applications(
     State(desk): State<Arc<Desk>>,
-    headers: HeaderMap,
+    head: Parts,
 ) -> Result<Json<Vec<Applicant>>, DeskError> {
-    serve(desk, headers, |desk, person| desk.list_applicants(person, false)).await
+    serve(desk, head, |desk, person| desk.list_applicants(person, false)).await
 }
 
 async fn all_applications(
     State(desk): State<Arc<Desk>>,
-    headers: HeaderMap,
+    head: Parts,
 ) -> Result<Json<Vec<Applicant>>, DeskError> {
-    serve(desk, headers, |desk, person| desk.list_applicants(person, true)).await
+    serve(desk, head, |desk, person| desk.list_applicants(person, true)).await
 }
 
 async fn application(
     State(desk): State<Arc<Desk>>,
     Path(id): Path<u64>,
-    headers: HeaderMap,
+    head: Parts,
 ) -> Result<Json<Applicant>, DeskError> {
-    serve(desk, headers, move |desk, person| desk.read_applicant(person, id)).await
+    serve(desk, head, move |desk, person| desk.read_applicant(person, id)).await
 }
 
 /// The number of actions in a list.
 const LATEST: u16 = 100;
 
-async fn actions(
-    State(desk): State<Arc<Desk>>,
-    headers: HeaderMap,
-) -> Result<Json<Vec<Case>>, DeskError> {
+async fn actions(State(desk): State<Arc<Desk>>, head: Parts) -> Result<Json<Vec<Case>>, DeskError> {
     let list = |desk: &Desk, _: &Person| {
         let audit_log = desk.audit_log();
         audit_log.latest(LATEST)?.into_iter().map(|number| audit_log.case(number)).collect()
     };
-    serve(desk, headers, list).await
+    serve(desk, head, list).await
 }
 
-async fn waiting(
-    State(desk): State<Arc<Desk>>,
-    headers: HeaderMap,
-) -> Result<Json<Vec<Case>>, DeskError> {
+async fn waiting(State(desk): State<Arc<Desk>>, head: Parts) -> Result<Json<Vec<Case>>, DeskError> {
     let list = |desk: &Desk, _: &Person| {
         let audit_log = desk.audit_log();
         audit_log.waiting()?.into_iter().map(|number| audit_log.case(number)).collect()
     };
-    serve(desk, headers, list).await
+    serve(desk, head, list).await
 }
 
 async fn action(
     State(desk): State<Arc<Desk>>,
     Path(number): Path<u64>,
-    headers: HeaderMap,
+    head: Parts,
 ) -> Result<Json<Case>, DeskError> {
-    serve(desk, headers, move |desk, _| desk.audit_log().case(number)).await
+    serve(desk, head, move |desk, _| desk.audit_log().case(number)).await
 }
 
 fn parse<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, DeskError> {
@@ -211,11 +246,15 @@ fn parse<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, DeskError> {
 
 async fn propose(
     State(desk): State<Arc<Desk>>,
-    headers: HeaderMap,
+    mut head: Parts,
     body: Bytes,
 ) -> Result<Json<ActionResponse>, DeskError> {
-    serve(desk, headers, move |desk, person| desk.propose(person, parse::<ActionRequest>(&body)?))
-        .await
+    let request = parse::<ActionRequest>(&body);
+    if let Ok(request) = &request {
+        // For the audit log, if the request is refused.
+        head.extensions.insert(request.action.clone());
+    }
+    serve(desk, head, move |desk, person| desk.propose(person, request?)).await
 }
 
 /// The body of an approval or a refusal.
@@ -229,24 +268,24 @@ pub(crate) struct DecisionRequest {
 async fn approve(
     State(desk): State<Arc<Desk>>,
     Path(number): Path<u64>,
-    headers: HeaderMap,
+    head: Parts,
     body: Bytes,
 ) -> Result<Json<ActionResponse>, DeskError> {
-    decide(desk, headers, number, true, body).await
+    decide(desk, head, number, true, body).await
 }
 
 async fn decline(
     State(desk): State<Arc<Desk>>,
     Path(number): Path<u64>,
-    headers: HeaderMap,
+    head: Parts,
     body: Bytes,
 ) -> Result<Json<ActionResponse>, DeskError> {
-    decide(desk, headers, number, false, body).await
+    decide(desk, head, number, false, body).await
 }
 
 async fn decide(
     desk: Arc<Desk>,
-    headers: HeaderMap,
+    head: Parts,
     number: u64,
     is_approved: bool,
     body: Bytes,
@@ -256,5 +295,5 @@ async fn decide(
             if body.is_empty() { DecisionRequest::default() } else { parse(&body)? };
         desk.decide(person, number, (is_approved, &decision.reason))
     };
-    serve(desk, headers, work).await
+    serve(desk, head, work).await
 }

@@ -25,6 +25,10 @@ pub(crate) struct Person {
 }
 
 impl Person {
+    fn is_valid(&self) -> bool {
+        !self.name.is_empty() && hex::decode_array::<32>(&self.sha256).is_some()
+    }
+
     /// Checks that the person has this scope.
     pub(crate) fn check(&self, scope: Scope) -> Result<(), DeskError> {
         let message = || format!("{} does not have the scope {}", self.name, scope.name());
@@ -39,7 +43,8 @@ struct File {
     person: Vec<Person>,
 }
 
-/// Reads the file. The desk reads it for each request, so a change applies at once.
+/// Reads the file. The desk reads it for each request, so a change applies at once. A missing file
+/// has no staff.
 pub(crate) fn read(path: &Path) -> Result<Vec<Person>, DeskError> {
     let text = files::read_private(path, files::DENY_ALL_BUT_OWNER)?.to_string();
     let invalid = |why: String| DeskError::Content { path: path.to_owned(), why };
@@ -53,10 +58,32 @@ pub(crate) fn read(path: &Path) -> Result<Vec<Person>, DeskError> {
     Ok(file.person)
 }
 
+/// Checks that every person in the file can authenticate. A request does not check this, so that a
+/// mistyped hash locks out only its owner.
+pub(crate) fn check_file(path: &Path) -> Result<(), DeskError> {
+    let Some(index) = read(path)?.iter().position(|person| !person.is_valid()) else {
+        return Ok(());
+    };
+    let why = format!(
+        "[[person]] number {}: name must not be empty, and sha256 must have 64 hexadecimal digits; \
+         remove the entry, or write it again with `rialto desk person`",
+        index + 1
+    );
+    Err(DeskError::Content { path: path.to_owned(), why })
+}
+
+/// Whether a person with this name is on the staff now, and has this scope.
+pub(crate) fn has_scope(path: &Path, name: &str, scope: Scope) -> Result<bool, DeskError> {
+    let name = name.to_lowercase();
+    let is_named = |person: &Person| person.is_valid() && person.name.to_lowercase() == name;
+    Ok(read(path)?.iter().any(|person| is_named(person) && person.scopes.contains(&scope)))
+}
+
 /// Authenticates a staff member by secret.
 pub(crate) fn authenticate(path: &Path, secret: &str) -> Result<Person, DeskError> {
     let hash = hash(secret);
-    read(path)?.into_iter().find(|person| person.sha256 == hash).ok_or(DeskError::Stranger)
+    let owns = |person: &Person| person.is_valid() && person.sha256.eq_ignore_ascii_case(&hash);
+    read(path)?.into_iter().find(owns).ok_or(DeskError::Stranger)
 }
 
 fn hash(secret: &str) -> String {

@@ -82,7 +82,7 @@ fn operations_and_supervision_change_the_market_at_once() {
     let told = site.done("Cy", &["secret", "beta01"]);
     assert_eq!(told["shown"]["id"], json!("BETA01"));
     assert_eq!(told["shown"]["secret"].as_str().unwrap().len(), 10);
-    let kept = fs::read(site.path("desk.db")).unwrap();
+    let kept = ["desk.db", "desk.db-wal"].map(|file| fs::read(site.path(file)).unwrap()).concat();
     let secret = told["shown"]["secret"].as_str().unwrap().as_bytes();
     assert!(!kept.windows(secret.len()).any(|bytes| bytes == secret));
 }

@@ -1,13 +1,13 @@
 //! An approved action happens once, whatever is interrupted in between.
 
 use std::fs;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 
 use rialto::cli::market::{Outcome, Prepared};
 use rialto::types::command::{AccountUpdate, CommandHeader};
 use rialto::types::{AccountId, AccountStatus, Nanos};
 use rialto_reporter::Question;
-use rialto_site::{eventually, signal};
+use rialto_site::{eventually, signal, succeeds};
 
 use crate::site::Site;
 
@@ -71,4 +71,27 @@ fn a_number_that_another_program_overtook_is_replaced() {
         defined.accounts().find(|there| there.account.0 == account).unwrap().status
     };
     assert_eq!(status(2001), AccountStatus::Approved.byte());
+}
+
+#[test]
+fn a_log_that_stands_still_prepares_only_what_takes_rights_away() {
+    let mut site = Site::new();
+    site.exchange.node(1).stop();
+    let deposit = ["deposit", "1001", "1.00", "USD", "--reference", "1"];
+    site.refuses("Ann", &deposit, "nothing was done, because the node on this host is not running");
+    site.refuses("Ann", &["suspend", "7"], "the node on this host is not running");
+    let stopped = site.say("Ann", &["stop-firm", "BETA"]).unwrap();
+    assert_eq!(stopped["state"], "approved");
+    assert!(stopped["note"].as_str().unwrap().starts_with("accounts may be missing"), "{stopped}");
+
+    // The logs are restored from a copy, and the node starts on it.
+    let logs = site.exchange.logs(1);
+    let aside = logs.with_extension("aside");
+    fs::rename(&logs, &aside).unwrap();
+    succeeds(Command::new("cp").arg("--archive").arg(&aside).arg(&logs));
+    site.exchange.open().unwrap();
+    eventually("the firm is stopped", || {
+        site.say("Ann", &["action", "1"]).unwrap()["state"] == "done"
+    });
+    site.proposed("Ann", &deposit);
 }

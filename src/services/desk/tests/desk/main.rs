@@ -3,8 +3,10 @@
 #![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 mod actions;
+mod audit;
 mod documents;
 mod files;
 mod interrupted;
 mod people;
+mod rights;
 mod site;

@@ -11,7 +11,7 @@ use serde_json::{Map, json};
 use crate::site::Site;
 
 /// Somebody applies, as through the public interface.
-fn apply(site: &Site, name: &str) -> String {
+pub(crate) fn apply(site: &Site, name: &str) -> String {
     let mut people =
         People::open(&Location::File(site.exchange.directory.join("applications.db"))).unwrap();
     let person = Map::from_iter([("name".to_owned(), json!(name))]);
@@ -22,10 +22,7 @@ fn apply(site: &Site, name: &str) -> String {
 fn money_moves_once_when_two_people_agree() {
     let site = Site::new();
     let deposit = ["deposit", "1001", "100.00", "USD", "--reference", "7"];
-    let refused = |name, arguments: &[&str], why: &str| {
-        let told = site.say(name, arguments).unwrap_err();
-        assert!(told.contains(why), "{name} {arguments:?}: {told}");
-    };
+    let refused = |name, arguments: &[&str], why: &str| site.refuses(name, arguments, why);
     refused("Cy", &deposit, "Cy does not have the scope treasury");
     refused("Eve", &deposit, "no staff member has this secret");
     refused("Ann", &["deposit", "1001", "1.00001", "USD", "--reference", "7"], "1.00001");
@@ -93,6 +90,7 @@ fn an_applicant_is_decided_about_once_and_their_text_stays_text() {
     assert!(site.say("Ann", &["reject", "99"]).unwrap_err().contains("no applicant has number 99"));
     let shown = show(&[&admit[..], &["--reason", name]].concat());
     assert!(shown.contains("secret ") && !shown.contains('\u{1b}'), "{shown}");
+    assert!(!shown.contains("approved by"), "{shown}");
     assert!(site.say("Ann", &admit).unwrap_err().contains("is done"));
     assert!(site.say("Ann", &["reject", &ada]).unwrap_err().contains("is done"));
     let waiting = site.say("Ann", &["applications"]).unwrap();

@@ -33,15 +33,10 @@ impl Site {
         let key = OpenKey::generate();
         fs::write(exchange.path("people.key"), key.reveal()).unwrap();
         exchange.open().unwrap();
-        let staff = exchange.path("staff.toml");
-        let hire = |(name, scopes): (&'static str, &[&str])| {
-            let mut arguments = vec!["person", name, "--staff", &staff];
-            arguments.extend(scopes.iter().flat_map(|scope| ["--scope", scope]));
-            let secret = prints(program().args(arguments));
-            (name, secret.trim_start_matches("secret ").trim().to_owned())
-        };
-        let secrets = STAFF.map(hire).into_iter().collect();
-        let mut site = Self { desk: None, secrets, key, exchange };
+        let mut site = Self { desk: None, secrets: HashMap::new(), key, exchange };
+        for (name, scopes) in STAFF {
+            site.hire(name, scopes);
+        }
         site.start_desk();
         site
     }
@@ -71,6 +66,31 @@ impl Site {
         self.desk = Some(self.exchange.start_beside("desk", &mut self.desk_command()));
     }
 
+    /// Starts the desk again with more options.
+    pub(crate) fn restart_desk_with(&mut self, options: &[&str]) {
+        self.kill_desk();
+        self.desk = Some(self.exchange.start_beside("desk", self.desk_command().args(options)));
+    }
+
+    pub(crate) fn desk(&self) -> &Running {
+        self.desk.as_ref().unwrap()
+    }
+
+    /// Adds a person to the staff, or replaces the person's scopes and secret.
+    pub(crate) fn hire(&mut self, name: &'static str, scopes: &[&str]) {
+        let mut command = program();
+        command.args(["person", name, "--staff", &self.path("staff.toml")]);
+        let secret = prints(command.args(scopes.iter().flat_map(|scope| ["--scope", scope])));
+        self.secrets.insert(name, secret.trim_start_matches("secret ").trim().to_owned());
+    }
+
+    /// Checks that the desk refuses a command with these words.
+    #[track_caller]
+    pub(crate) fn refuses(&self, name: &str, arguments: &[&str], why: &str) {
+        let told = self.say(name, arguments).unwrap_err();
+        assert!(told.contains(why), "{name} {arguments:?}: {told}");
+    }
+
     pub(crate) fn kill_desk(&mut self) {
         self.desk = None;
     }
@@ -83,7 +103,7 @@ impl Site {
     /// A command of somebody on the staff.
     pub(crate) fn command(&self, name: &str, arguments: &[&str]) -> Command {
         let mut command = program();
-        let address = self.desk.as_ref().unwrap().address().unwrap().to_string();
+        let address = self.desk().address().unwrap().to_string();
         let secret = self.secrets.get(name).map_or("none", |secret| secret);
         command.env("RIALTO_DESK_SECRET", secret).args(arguments).args(["--desk", &address]);
         command

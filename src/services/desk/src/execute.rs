@@ -1,0 +1,150 @@
+//! Exactly-once execution of approved actions across crashes.
+
+use rialto_admin::CliError;
+use rialto_admin::market::Outcome;
+use rialto_reporter::Decision;
+use rialto_runtime::agent::real_time;
+
+use crate::action::Action;
+use crate::case::{Case, Event};
+use crate::desk::{Desk, LOG_TARGET, lock};
+use crate::error::DeskError;
+use crate::{api_keys, blocklist};
+
+/// How far the request number skips ahead of the clock after another client used a higher number,
+/// in microseconds. Each attempt doubles the distance.
+const SKIP_US: u64 = 1 << 20;
+const ATTEMPTS_MAX: u32 = 32;
+/// The name of the desk in the audit log.
+const DESK: &str = "desk";
+
+impl Desk {
+    /// Executes the remaining commands of an approved action. If the node does not respond, the
+    /// action stays approved and is retried later.
+    pub(crate) fn execute(&self, number: u64) -> Result<Case, DeskError> {
+        let sending = lock(&self.sending);
+        let case = self.audit_log().case(number)?;
+        if case.state != "approved" {
+            return Ok(case);
+        }
+        for position in 1..=case.steps.len() {
+            if let Err(error) = self.send(number, position) {
+                tracing::warn!(target: LOG_TARGET, "action {number}: {error}");
+                let note = format!("not executed yet, the desk will retry: {error}");
+                return Ok(Case { note, ..self.audit_log().case(number)? });
+            }
+        }
+        let case = self.audit_log().case(number)?;
+        let refused = case.steps.iter().filter(|step| step.state != "carried out").count();
+        let (event, text) = if refused == 0 {
+            let updated = self.update_files(&case);
+            // A locked or unreachable database of applications must not hold up the kill switch.
+            drop(sending);
+            if let Err(error) = updated.and_then(|()| self.update_application(&case)) {
+                tracing::error!(target: LOG_TARGET, "action {number}: {error}");
+                let note =
+                    format!("executed by the node; the desk will retry its follow-up: {error}");
+                return Ok(Case { note, ..case });
+            }
+            (Event::Done, String::new())
+        } else {
+            let count = case.steps.len();
+            (Event::Failed, format!("the node refused {refused} of {count} commands"))
+        };
+        let mut audit_log = self.audit_log();
+        // A request and a retry may both get here.
+        if audit_log.case(number)?.state == "approved" {
+            audit_log.append((number, event, DESK), (0, 0), &text)?;
+        }
+        audit_log.case(number)
+    }
+
+    /// Sends a command until its result is known.
+    fn send(&self, number: u64, position: usize) -> Result<(), DeskError> {
+        let mut ahead = 0;
+        for _ in 0..ATTEMPTS_MAX {
+            let case = self.audit_log().case(number)?;
+            let step = &case.steps[position - 1];
+            if step.is_answered() {
+                return Ok(());
+            }
+            let damaged = || DeskError::Invalid(format!("command {position} is damaged"));
+            let command = step.command().ok_or_else(damaged)?;
+            let request = if step.request == 0 || ahead > 0 {
+                let mut audit_log = self.audit_log();
+                let clock = real_time().0 / 1_000 + ahead;
+                let request = clock.max(audit_log.last_request()? + 1);
+                audit_log.append((number, Event::Sent, DESK), (position, request), "")?;
+                request
+            } else {
+                step.request
+            };
+            let (event, text) = match self.settings().node.send(&command, request)? {
+                Outcome::Done => (Event::CarriedOut, String::new()),
+                Outcome::Refused(why) => (Event::Refused, CliError::Refused(why).to_string()),
+                // Another client of this port used a higher request number: the command was not
+                // executed and gets a new number.
+                Outcome::Overtaken => {
+                    ahead = if ahead == 0 { SKIP_US } else { ahead * 2 };
+                    continue;
+                }
+            };
+            return self.audit_log().append((number, event, DESK), (position, request), &text);
+        }
+        let message = "every request number was stale: stop other clients of the desk's port";
+        Err(DeskError::Invalid(message.to_owned()))
+    }
+
+    /// Updates the keys file or the blocklist after the node has executed an action. Idempotent.
+    fn update_files(&self, case: &Case) -> Result<(), DeskError> {
+        let node = &self.settings().node;
+        match (&case.action, &self.args.api_keys) {
+            (&(Action::Suspend { account } | Action::Reinstate { account }), Some(path)) => {
+                // The retry of an older action must not undo a later one.
+                let is_suspended = self.audit_log().is_suspended(account)?;
+                api_keys::suspend(path, account, is_suspended)
+            }
+            (Action::Block { network }, _) => blocklist::change(node, network, true),
+            (Action::Unblock { network }, _) => blocklist::change(node, network, false),
+            _ => Ok(()),
+        }
+    }
+
+    /// Updates the state that an applicant sees after the node has executed an action. Idempotent.
+    fn update_application(&self, case: &Case) -> Result<(), DeskError> {
+        let (application, account) = match case.action {
+            Action::Admit { application, account, .. } => (application, account),
+            Action::Reject { application } => (application, 0),
+            Action::Suspend { account } | Action::Reinstate { account } => {
+                let application = self.audit_log().admitted(account)?;
+                let application = application.filter(|_| self.args.applications.is_some());
+                let Some(application) = application else { return Ok(()) };
+                (application, account)
+            }
+            _ => return Ok(()),
+        };
+        let _deciding = lock(&self.deciding);
+        let decision = match account {
+            0 => "refused",
+            _ if self.audit_log().is_suspended(account)? => "suspended",
+            _ => "approved",
+        };
+        let mut people = self.people()?;
+        // The table keeps all decisions, so the same one is not added again.
+        if people.decided(application)?.decision != decision {
+            let (decided_by, reason) = (&*case.proposed_by, &*case.reason);
+            let decision = Decision { decision, account, decided_by, reason };
+            people.decide(application, &decision, real_time())?;
+        }
+        Ok(())
+    }
+
+    /// Retries the actions that are approved but unfinished.
+    pub(crate) fn retry_unfinished(&self) -> Result<(), DeskError> {
+        let unfinished = self.audit_log().unfinished()?;
+        for number in unfinished {
+            self.execute(number)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,107 @@
+//! Rights end when the files say so, and a key never gets more of them than it had.
+
+use std::fs;
+
+use rialto_reporter::{Location, OpenKey, People};
+use rialto_site::{eventually, must_say, signal};
+use serde_json::json;
+
+use crate::people::apply;
+use crate::site::Site;
+
+fn erase(site: &Site, application: &str) {
+    let database = Location::File(site.path("applications.db").into());
+    People::open(&database).unwrap().erase(application.parse().unwrap()).unwrap();
+}
+
+#[test]
+fn a_proposal_ends_with_the_right_of_its_proposer() {
+    let mut site = Site::new();
+    let deposit = |reference| ["deposit", "1001", "1.00", "USD", "--reference", reference];
+    let (anns, bobs) = (site.proposed("Ann", &deposit("1")), site.proposed("Bob", &deposit("2")));
+    site.hire("Ann", &["compliance"]);
+    site.refuses("Bob", &["approve", &anns], "Ann no longer has the scope treasury");
+    site.refuses("Ann", &["approve", &bobs], "Ann does not have the scope treasury");
+
+    // Under another name Bob cannot be his own second person.
+    let staff = site.path("staff.toml");
+    fs::write(&staff, fs::read_to_string(&staff).unwrap().replace("Bob", "Robert")).unwrap();
+    site.refuses("Bob", &["approve", &bobs], "Bob no longer has the scope treasury");
+    assert_eq!(site.say("Bob", &["decline", &anns]).unwrap()["state"], "declined");
+    assert_eq!(site.cash(1001), "1000000.0000");
+
+    fs::remove_file(&staff).unwrap();
+    site.refuses("Cy", &["halt"], "no staff member has this secret");
+}
+
+#[test]
+fn a_trading_key_needs_two_people_where_the_desk_asks_for_it() {
+    let mut site = Site::new();
+    site.hire("Di", &["compliance"]);
+    site.restart_desk_with(&["--four-eyes-keys"]);
+    let keys = || fs::read_to_string(site.path("keys.toml")).unwrap();
+    site.refuses("Ann", &["key", "0"], "there is no account 0");
+    site.done("Ann", &["key", "1001", "--read-only"]);
+    let limited = keys() + "networks = [\"192.0.2.0/24\"]\n";
+    fs::write(site.path("keys.toml"), limited.replace("= 1001", "= \"1001\"")).unwrap();
+    site.refuses("Ann", &["key", "1001"], "[[key]] number 1: account must be a number");
+    fs::write(site.path("keys.toml"), &limited).unwrap();
+
+    let number = site.proposed("Ann", &["key", "1001"]);
+    site.refuses("Ann", &["approve", &number], "another person must approve it");
+    assert_eq!(keys(), limited);
+    let shown = &site.done("Di", &["approve", &number])["shown"];
+    assert_eq!(shown["networks"], json!(["192.0.2.0/24"]));
+    let secret = shown["secret"].as_str().unwrap();
+    must_say(&keys(), &[secret, "\"trade\"", "networks = [\"192.0.2.0/24\"]"]);
+
+    // What has changed since the proposal counts.
+    let number = site.proposed("Ann", &["key", "1001"]);
+    site.done("Ann", &["suspend", "1001"]);
+    site.refuses("Di", &["approve", &number], "reinstate it first");
+    let (ada, eve) = (apply(&site, "Ada"), apply(&site, "Eve"));
+    let number = site.proposed("Ann", &["admit", &eve, "--account", "1018", "--firm", "ALFA"]);
+    erase(&site, &eve);
+    site.refuses("Di", &["approve", &number], "was erased");
+
+    let number = site.proposed("Ann", &["admit", &ada, "--account", "1017", "--firm", "ALFA"]);
+    assert!(!keys().contains("account = 1017"));
+    assert!(site.done("Di", &["approve", &number])["shown"]["secret"].is_string());
+    assert!(keys().contains("account = 1017"));
+}
+
+#[test]
+fn an_erased_application_can_only_be_rejected() {
+    let site = Site::new();
+    let ada = apply(&site, "Ada");
+    erase(&site, &ada);
+    assert_eq!(site.say("Ann", &["applications"]).unwrap()[0]["erased"], true);
+    site.refuses("Ann", &["admit", &ada, "--account", "1017", "--firm", "ALFA"], "was erased");
+    site.done("Ann", &["reject", &ada]);
+}
+
+#[test]
+fn sighup_reloads_the_settings_unless_they_are_wrong() {
+    let mut site = Site::new();
+    let reload = |site: &Site, file: &str, text: &str, logged: &str| {
+        fs::write(site.path(file), text).unwrap();
+        signal(site.desk().id(), "HUP");
+        eventually(logged, || site.desk().log_text().contains(logged));
+    };
+    let ada = apply(&site, "Ada");
+    reload(&site, "people.key", "c0ffee", "people.key: a key has 64 hexadecimal digits");
+    assert_eq!(site.say("Ann", &["application", &ada]).unwrap()["personal"]["name"], "Ada");
+    site.key = OpenKey::generate();
+    reload(&site, "people.key", &site.key.reveal(), "settings reloaded");
+    let bob = apply(&site, "Bob");
+    assert_eq!(site.say("Ann", &["application", &bob]).unwrap()["personal"]["name"], "Bob");
+
+    // A hash that has lost a digit keeps a desk from starting, but not the others from working.
+    let mut staff = fs::read_to_string(site.path("staff.toml")).unwrap();
+    staff.remove(staff.find("sha256 = \"").unwrap() + 10);
+    let fault = "staff.toml: [[person]] number 1: name must not be empty, and sha256 must have 64";
+    reload(&site, "staff.toml", &staff, fault);
+    must_say(&site.second_desk(), &[fault]);
+    site.refuses("Ann", &["actions"], "no staff member has this secret");
+    site.done("Cy", &["halt"]);
+}
