@@ -4,6 +4,8 @@
 //! This process has only the public key. The exchange's staff hold the private key and decide with
 //! `rialto desk`.
 
+mod fields;
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -19,6 +21,7 @@ use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 use utoipa::ToSchema;
 
+use self::fields::{is_birth_date, is_country, is_email, is_postal_code};
 use crate::app::App;
 use crate::error::{ApiError, Problem};
 use crate::keys::random_hex;
@@ -119,31 +122,40 @@ impl NewApplication {
             let is_valid = is_text && (min..=max).contains(&length);
             is_valid.then_some(()).ok_or_else(|| ApiError::invalid(code, message))
         };
-        let country = |code, name: &str, text: &str| {
-            let is_valid =
-                text.len() == 2 && text.bytes().all(|letter| letter.is_ascii_uppercase());
-            let message = format!("{name} must be an ISO 3166-1 alpha-2 code, such as GB");
-            is_valid.then_some(()).ok_or_else(|| ApiError::invalid(code, message))
-        };
+        let Address { street, city, postal_code, country } = &self.address;
         text("INVALID_NAME", "name", &self.name, (1, 200))?;
-        if !is_date(&self.birth_date) {
-            let message = "birthDate must be a date such as 1985-12-10";
-            return Err(ApiError::invalid("INVALID_BIRTH_DATE", message));
-        }
-        country("INVALID_NATIONALITY", "nationality", &self.nationality)?;
-        let Address { street, city, postal_code, country: home } = &self.address;
-        text("INVALID_ADDRESS", "street", street, (1, 200))?;
-        text("INVALID_ADDRESS", "city", city, (1, 100))?;
-        country("INVALID_ADDRESS", "country", home)?;
+        text("INVALID_ADDRESS", "address.street", street, (1, 200))?;
+        text("INVALID_ADDRESS", "address.city", city, (1, 100))?;
         text("INVALID_EMAIL", "email", &self.email, (3, 254))?;
         for (code, name, value, max) in [
-            ("INVALID_ADDRESS", "postalCode", postal_code, 20),
+            ("INVALID_ADDRESS", "address.postalCode", postal_code, 20),
             ("INVALID_PHONE", "phone", &self.phone, 40),
             ("INVALID_TAX_ID", "taxId", &self.tax_id, 40),
             ("INVALID_SOURCE_OF_FUNDS", "sourceOfFunds", &self.source_of_funds, 1_000),
         ] {
             value.as_ref().map_or(Ok(()), |value| text(code, name, value, (1, max)))?;
         }
+        let require = |is_valid: bool, code, name: &str, rule: &str| {
+            let invalid = || ApiError::invalid(code, format!("{name} must {rule}"));
+            is_valid.then_some(()).ok_or_else(invalid)
+        };
+        let address = |is_valid, name, rule| require(is_valid, "INVALID_ADDRESS", name, rule);
+        let has_letter = |text: &str| text.chars().any(char::is_alphabetic);
+        require(has_letter(&self.name), "INVALID_NAME", "name", "have a letter")?;
+        let rule = "be a day of the calendar from 1900 to today, such as 1985-12-10";
+        let is_date = is_birth_date(&self.birth_date, real_time());
+        require(is_date, "INVALID_BIRTH_DATE", "birthDate", rule)?;
+        let rule = "be an ISO 3166-1 alpha-2 code, such as GB";
+        require(is_country(&self.nationality), "INVALID_NATIONALITY", "nationality", rule)?;
+        address(is_country(country), "address.country", rule)?;
+        // In some villages a house has only a number.
+        let rule = "have a letter or a digit";
+        address(street.chars().any(char::is_alphanumeric), "address.street", rule)?;
+        address(has_letter(city), "address.city", "have a letter")?;
+        let rule = "consist of letters and digits, with spaces or hyphens between them";
+        address(postal_code.as_deref().is_none_or(is_postal_code), "address.postalCode", rule)?;
+        let rule = "be an e-mail address such as ada@example.com";
+        require(is_email(&self.email), "INVALID_EMAIL", "email", rule)?;
         let is_hash = |document: &Document| {
             let hash = &document.sha256;
             hex::decode_array::<32>(hash).is_some()
@@ -158,18 +170,6 @@ impl NewApplication {
         }
         Ok(())
     }
-}
-
-fn is_date(text: &str) -> bool {
-    let parts: Vec<_> = text.split('-').collect();
-    let &[year, month, day] = &parts[..] else { return false };
-    let number = |part: &str, length: usize| {
-        let is_number = part.len() == length && part.bytes().all(|digit| digit.is_ascii_digit());
-        if is_number { part.parse::<u32>().unwrap_or(0) } else { 0 }
-    };
-    (1900..2100).contains(&number(year, 4))
-        && (1..=12).contains(&number(month, 2))
-        && (1..=31).contains(&number(day, 2))
 }
 
 #[derive(Debug, Serialize, ToSchema)]

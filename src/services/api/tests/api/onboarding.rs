@@ -237,6 +237,22 @@ fn an_application_is_checked_and_an_address_makes_ten_at_once() {
         wrong[field] = value;
         assert_eq!(post(&wrong).problem(), (400, code), "{wrong}");
     }
+    for (place, value, code) in [
+        ("birthDate", "1985-02-31", "INVALID_BIRTH_DATE"),
+        ("birthDate", "2099-01-01", "INVALID_BIRTH_DATE"),
+        ("nationality", "ZZ", "INVALID_NATIONALITY"),
+        ("email", "no address", "INVALID_EMAIL"),
+        ("address.country", "UK", "INVALID_ADDRESS"),
+        ("address.street", "-", "INVALID_ADDRESS"),
+        ("address.city", "123", "INVALID_ADDRESS"),
+        ("address.postalCode", "?", "INVALID_ADDRESS"),
+    ] {
+        let mut wrong = application("Ada");
+        *place.split('.').fold(&mut wrong, |object, name| &mut object[name]) = json!(value);
+        let answer = post(&wrong);
+        assert_eq!(answer.problem(), (400, code), "{wrong}");
+        assert!(answer.json["message"].as_str().unwrap().starts_with(place), "{answer:?}");
+    }
     // The example of the manual is the first good one.
     let example = example("sh", "/v1/application");
     fs::write(scratch.file("passport.pdf"), "a passport").unwrap();
