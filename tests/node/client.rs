@@ -220,6 +220,9 @@ fn a_script_is_entered_whole_or_fails_with_the_cause() {
     let (succeeded, entered, said) = scripted(&node, "0", latin);
     assert_eq!((succeeded, entered), (false, vec![1]), "{said}");
     assert!(said.contains("standard input: line 2 holds the byte 0xA0"), "{said}");
+    let (succeeded, entered, said) = scripted(&node, "0", b"buy 1 ACME 20.01\rquit\r");
+    assert_eq!((succeeded, entered), (false, vec![]), "{said}");
+    assert!(said.contains(r"`buy 1 ACME 20.01\rquit` is not one of"), "{said}");
 
     // The stream of an ended day can be read, but takes no order.
     assert!(node.market(&["day-end"]).0);

@@ -116,7 +116,7 @@ pub(super) enum LimitError {
 /// Why a line cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum ActionError {
-    #[error("`{0}` is not one of these:\n  {GRAMMAR}")]
+    #[error("`{}` is not one of these:\n  {GRAMMAR}", .0.escape_debug())]
     Words(String),
     #[error("`{0}` is not a quantity, which is a whole number of shares")]
     Quantity(String),
