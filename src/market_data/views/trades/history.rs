@@ -15,6 +15,7 @@ use rialto_runtime::sys::file::{DirectoryLock, create_directory, is_full, sync_d
 use zerocopy::{FromBytes, FromZeros as _, Immutable, IntoBytes, KnownLayout};
 
 use super::candle::Candle;
+use super::closes::Close;
 use super::pages::{CandleError, PAGE_BYTES, Pages};
 use super::series::read_back;
 use crate::views::days::{day_between, last_day};
@@ -35,9 +36,6 @@ pub(super) struct History {
 pub(super) struct PastDay {
     pub(super) mark: DayMark,
     pages: Pages,
-    /// Whether the day is known to be one of the followed event log. There an instrument has the
-    /// same number every day, also if it was renamed.
-    is_of_log: bool,
 }
 
 /// Identifies a day, and the part of a log that it was made from.
@@ -137,22 +135,34 @@ impl History {
         self.days.clear();
         let last = last_day(events, Nanos::MAX)?;
         let (mut at, end) = (events.beginning().end, last.unwrap_or(events.committed()));
+        // Files of days that the log no longer has are judged by the later files.
+        let (mut unverified, mut has_diverged) = (Vec::new(), false);
+        let mut is_verified = false;
         for path in self.files()? {
             let Some(day) = sound(&path)? else { continue };
             let DayMark { began, ended, .. } = day.mark;
             if ended < events.beginning().end {
                 self.days.push(day);
+                unverified.push(path);
                 continue;
             }
             if !is_of(&day.mark, events) {
                 set_aside(&path, "it belongs to another event log")?;
+                has_diverged = true;
                 continue;
             }
+            is_verified = true;
             if began >= end || day_between(events, at, began)?.is_some() {
                 break;
             }
-            self.days.push(PastDay { is_of_log: true, ..day });
+            self.days.push(day);
             at = ended;
+        }
+        if has_diverged && !is_verified {
+            self.days.clear();
+            for path in unverified {
+                set_aside(&path, "a later file belongs to another event log, so this one may too")?;
+            }
         }
         Ok(day_between(events, at, end)?.unwrap_or(end))
     }
@@ -174,7 +184,8 @@ impl History {
         }
     }
 
-    /// Stores a day that has ended. `entries` are those of its instruments, ordered by number.
+    /// Stores a day that has ended. `entries` and `closes` are those of its instruments, ordered by
+    /// number.
     ///
     /// # Errors
     /// If the operating system refuses.
@@ -183,6 +194,7 @@ impl History {
         mut mark: DayMark,
         mut pages: Pages,
         entries: &[Entry],
+        closes: &[Close],
     ) -> Result<(), CandleError> {
         mark.instruments = u32::try_from(entries.len()).expect("their ids are u16");
         mark.directory = pages.count();
@@ -191,6 +203,7 @@ impl History {
             page.entries[..entries.len()].copy_from_slice(entries);
             pages.push(&mut page)?;
         }
+        Close::write_all(closes, &mut pages)?;
         mark.pages = pages.count();
         let (version, magic) = (VERSION, MAGIC);
         let mut header = HeaderPage { version, magic, mark, ..HeaderPage::new_zeroed() };
@@ -208,7 +221,7 @@ impl History {
             stored.map_err(CandleError::io("write", &kept))?;
             *path = kept;
         }
-        self.days.push(PastDay { mark, pages, is_of_log: true });
+        self.days.push(PastDay { mark, pages });
         while self.days.len() > self.days_max {
             let oldest = self.days.remove(0);
             if let Pages::File { path, .. } = oldest.pages {
@@ -216,6 +229,11 @@ impl History {
             }
         }
         Ok(())
+    }
+
+    /// Forgets the days that are about to be read again, from this position on.
+    pub(super) fn forget_from(&mut self, position: Position) {
+        self.days.retain(|day| day.mark.began < position);
     }
 
     /// The days, in time order.
@@ -246,24 +264,31 @@ impl History {
 }
 
 impl PastDay {
-    /// The day's data of an instrument, if it had trades.
+    /// The day's data of an instrument, if it had trades. An instrument has the same number every
+    /// day, also if it was renamed.
     ///
     /// # Errors
     /// As [`Pages::read`].
-    pub(super) fn entry(
-        &self,
-        id: InstrumentId,
-        symbol: Symbol,
-    ) -> Result<Option<Entry>, CandleError> {
-        let place = usize::from(id.0).wrapping_sub(1);
-        if place >= self.mark.instruments as usize {
-            return Ok(None);
-        }
+    pub(super) fn entry(&self, id: InstrumentId) -> Result<Option<Entry>, CandleError> {
+        let Some(place) = self.place(id) else { return Ok(None) };
         let number = self.mark.directory + u32::try_from(place / ENTRIES_MAX).expect("a u16");
         let page: DirectoryPage = self.pages.read(number)?;
-        let entry = page.entries[place % ENTRIES_MAX];
-        let is_same = self.is_of_log || entry.symbol == symbol;
-        Ok((is_same && !entry.day.is_empty()).then_some(entry))
+        Ok(Some(page.entries[place % ENTRIES_MAX]).filter(|entry| !entry.day.is_empty()))
+    }
+
+    /// An instrument's close, if the day had the instrument and its file has closes.
+    ///
+    /// # Errors
+    /// As [`Pages::read`].
+    pub(super) fn close(&self, id: InstrumentId) -> Result<Option<Close>, CandleError> {
+        let Some(place) = self.place(id) else { return Ok(None) };
+        let per_page = u32::try_from(ENTRIES_MAX).expect("a small number");
+        let first = self.mark.directory + self.mark.instruments.div_ceil(per_page);
+        Close::read(&self.pages, first, place)
+    }
+
+    fn place(&self, id: InstrumentId) -> Option<usize> {
+        usize::from(id.0).checked_sub(1).filter(|place| *place < self.mark.instruments as usize)
     }
 
     /// The candles that start within `times`, newest first, from the chain of pages that ends with
@@ -302,7 +327,7 @@ fn sound(path: &Path) -> Result<Option<PastDay>, CandleError> {
             "its length is wrong"
         }
         Ok(HeaderPage { mark, .. }) => {
-            return Ok(Some(PastDay { mark, pages, is_of_log: false }));
+            return Ok(Some(PastDay { mark, pages }));
         }
         Err(CandleError::Damaged { .. }) => "a page is damaged",
         Err(_) if count == 0 => "it is too short",

@@ -12,6 +12,7 @@
 //! See `docs/reference/formats/candles.md`.
 
 mod candle;
+mod closes;
 mod history;
 mod mending;
 mod pages;
@@ -23,12 +24,13 @@ use std::path::PathBuf;
 
 use candle::join_all;
 pub use candle::{Candle, Resolution, UnknownResolution};
+use closes::Close;
 use history::{DayMark, Entry, History};
 pub use pages::CandleError;
 use pages::Pages;
 use rialto_engine::matching::BookSide;
 use rialto_event_store::{Frame, Reader};
-use rialto_protocol::types::event::{DayStarted, Event, EventHeader, Executed};
+use rialto_protocol::types::event::{DayStarted, Event, EventHeader, Executed, InstrumentDefined};
 use rialto_protocol::types::{
     Cross, InstrumentId, Liquidity, MatchNumber, Nanos, Position, Price, Quantity, Side, Symbol,
     chain_hash,
@@ -115,6 +117,8 @@ struct Traded {
     day: Candle,
     /// All trades of earlier sessions on the same date.
     earlier: Candle,
+    /// The close of the session before.
+    previous: Close,
     last: Option<Trade>,
     /// Created with the first trade.
     held: Option<Held>,
@@ -135,7 +139,9 @@ impl Default for TradeSettings {
 
 impl Trade {
     /// Creates a trade from the first of its two executions; `None` for the second.
-    fn of(event: &Executed, sequence: u64, time: Nanos) -> Option<Self> {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of(event: &Executed, sequence: u64, time: Nanos) -> Option<Self> {
         let &Executed { match_number, price, quantity, .. } = event;
         if match_number.0 != sequence {
             return None;
@@ -177,7 +183,9 @@ impl Trades {
             return self.history.load(events);
         }
         let day = super::days::last_day(events, self.settings.since)?;
-        Ok(day.unwrap_or(events.beginning().end))
+        let start = day.unwrap_or(events.beginning().end);
+        self.history.forget_from(start);
+        Ok(start)
     }
 
     /// Applies the next event of the log. `events` reads older events, for busts and corrections.
@@ -206,7 +214,7 @@ impl Trades {
             }
             Event::DayStarted(e) => self.start_day(e, frame)?,
             Event::DayEnded(_) => self.end_day(frame)?,
-            Event::InstrumentDefined(e) => self.define(header.instrument, e.symbol)?,
+            Event::InstrumentDefined(e) => self.define(header.instrument, e)?,
             _ => {}
         }
         Ok(())
@@ -216,6 +224,21 @@ impl Trades {
     #[must_use]
     pub fn last(&self, instrument: InstrumentId) -> Option<&Trade> {
         self.traded(instrument)?.last.as_ref()
+    }
+
+    /// The close of the session before: the price of the last trade before this session. It is the
+    /// reference price if no such trade is known, or if a split or an operator has changed the
+    /// reference price since.
+    #[must_use]
+    pub fn previous(&self, instrument: InstrumentId) -> Option<Price> {
+        self.traded(instrument).map(|traded| traded.previous.price)
+    }
+
+    /// Whether candles of sessions that have ended are known.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_ended_sessions(&self) -> bool {
+        !self.history.days().is_empty()
     }
 
     /// All trades of the day as one candle: open, high, low and last price, volume and value.
@@ -262,7 +285,7 @@ impl Trades {
             if times.end <= begins || times.start > ended_at {
                 continue;
             }
-            if let Some(entry) = day.entry(instrument, traded.symbol)? {
+            if let Some(entry) = day.entry(instrument)? {
                 let seconds = resolution == Resolution::Second;
                 let last = if seconds { entry.seconds } else { entry.minutes };
                 found.extend(day.newest_first(last, &times)?.into_iter().rev());
@@ -290,7 +313,7 @@ impl Trades {
             _ => days.push((date, candle)),
         };
         for day in self.history.days() {
-            if let Some(entry) = day.entry(instrument, traded.symbol)? {
+            if let Some(entry) = day.entry(instrument)? {
                 add(day.mark.date, entry.day);
             }
         }
@@ -333,7 +356,11 @@ impl Trades {
         mark.ended_at = frame.header.time;
         mark.hash = chain_hash(frame.header, frame.payload);
         let mut entries = Vec::with_capacity(self.instruments.len());
+        let mut closes = Vec::with_capacity(self.instruments.len());
         for traded in &mut self.instruments {
+            let mut close = traded.previous;
+            close.price = traded.last.map_or(close.price, |last| last.price);
+            closes.push(close);
             let [mut seconds, mut minutes] = [0; 2];
             if let Some(held) = &mut traded.held {
                 seconds = held.seconds.finish(&mut pages)?;
@@ -341,18 +368,20 @@ impl Trades {
             }
             entries.push(Entry { day: traded.day, symbol: traded.symbol, seconds, minutes });
         }
-        self.history.keep(mark, pages, &entries)
+        self.history.keep(mark, pages, &entries, &closes)
     }
 
-    fn define(&mut self, id: InstrumentId, symbol: Symbol) -> Result<(), CandleError> {
+    fn define(&mut self, id: InstrumentId, defined: &InstrumentDefined) -> Result<(), CandleError> {
         let Some(open) = &self.open else { return Ok(()) };
         let place = usize::from(id.0).wrapping_sub(1);
         if place != self.instruments.len() {
             return Ok(());
         }
+        let symbol = defined.symbol;
+        let previous = Close::before(id, defined, self.history.days())?;
         let mut earlier = Candle::default();
         for day in self.history.days().iter().filter(|day| day.mark.date == open.mark.date) {
-            if let Some(entry) = day.entry(id, symbol)? {
+            if let Some(entry) = day.entry(id)? {
                 if earlier.is_empty() {
                     earlier = entry.day;
                 } else {
@@ -362,7 +391,15 @@ impl Trades {
         }
         let day = Candle::empty(open.mark.midnight, MatchNumber::NONE);
         let is_wanted = self.settings.symbol.is_none_or(|wanted| wanted == symbol);
-        self.instruments.push(Traded { symbol, is_wanted, day, earlier, last: None, held: None });
+        self.instruments.push(Traded {
+            symbol,
+            is_wanted,
+            day,
+            earlier,
+            previous,
+            last: None,
+            held: None,
+        });
         Ok(())
     }
 
