@@ -38,6 +38,16 @@ impl Scale {
         decimal(price.0.into(), self.decimals, self.shown)
     }
 
+    /// Formats the average price of `shares` whose prices add up to `value`, with up to four more
+    /// decimals than a price, rounded down. `None` without shares.
+    #[must_use]
+    pub fn average(self, value: u128, shares: u32) -> Option<String> {
+        const EXTRA_DECIMALS: u8 = 4;
+        let value = value.saturating_mul(10_u128.pow(EXTRA_DECIMALS.into()));
+        let average = i128::try_from(value.checked_div(shares.into())?).unwrap_or(i128::MAX);
+        Some(decimal(average, self.decimals + EXTRA_DECIMALS, self.shown))
+    }
+
     /// Parses a price. `None` if the text is not a decimal, or has more decimals than the
     /// instrument.
     #[must_use]
@@ -92,6 +102,14 @@ mod tests {
         assert_eq!(decimal(-i128::from(u64::MAX), 18, 2), "-18.446744073709551615");
         assert_eq!(decimal(-i128::from(u64::MAX) - 1, 18, 2), "-18.446744073709551616");
         assert_eq!(decimal(71_000, 3, 0), "71");
+    }
+
+    #[test]
+    fn an_average_has_up_to_four_more_decimals_than_a_price() {
+        let scale = Scale::new(100, 4);
+        assert_eq!(scale.average(253_700 * 100, 100).unwrap(), "25.37");
+        assert_eq!(scale.average(250_000 + 2 * 250_100, 3).unwrap(), "25.00666666");
+        assert_eq!(scale.average(0, 0), None);
     }
 
     #[test]

@@ -4,19 +4,24 @@
 //! The ledger is cleared at the start of each trading day, whose first events restate every account
 //! and balance.
 
+mod account;
+mod holds;
 mod order;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 
-pub use order::{Order, Status};
+pub use account::{Account, Fill};
+use holds::{Hold, Tariff};
+pub use order::{Details, Order, Status};
 use rialto_protocol::types::event::{
     Accepted, BalanceChanged, Event, EventHeader, Executed, Replaced,
 };
 use rialto_protocol::types::{
-    AccountId, AccountStatus, AssetKind, ClientOrderId, CurrencyCode, CurrencyId, FirmId,
-    InstrumentId, Liquidity, MatchNumber, Nanos, OrderRef, PortId, PortName, Price, Quantity, Side,
+    AccountId, AccountStatus, AssetKind, CancelReason, ClientOrderId, CurrencyCode, CurrencyId,
+    FirmId, InstrumentId, Liquidity, MatchNumber, Nanos, OrderRef, PortId, PortName, Price,
+    Quantity, Side,
 };
 
 /// The accounts and orders of the tracked firms on one trading day.
@@ -31,7 +36,8 @@ pub struct Ledger {
     firms: Vec<FirmId>,
     currencies: HashMap<CurrencyId, Currency>,
     accounts: HashMap<AccountId, Account>,
-    orders: HashMap<OrderRef, Order>,
+    tariff: Tariff,
+    orders: HashMap<OrderRef, Entry>,
     /// The sequence and time of the day's first event.
     day: (u64, Nanos),
     /// Orders by account and client order id.
@@ -41,6 +47,17 @@ pub struct Ledger {
     answers: Vec<Answer>,
     changes: Vec<Change>,
     totals: Totals,
+}
+
+/// All that the ledger knows of an order.
+#[derive(Debug)]
+struct Entry {
+    order: Order,
+    details: Details,
+    hold: Hold,
+    /// The first order of its replace chain, whose entry alone has the chain's `last` order.
+    first: OrderRef,
+    last: OrderRef,
 }
 
 /// Market-wide counts since the program started.
@@ -67,51 +84,6 @@ pub struct Currency {
     pub code: CurrencyCode,
     /// Decimals of its amounts.
     pub decimals: u8,
-}
-
-/// An account with its balances, its orders and its executions of the day.
-#[derive(Debug, Default)]
-pub struct Account {
-    /// Its trading status.
-    pub status: Option<AccountStatus>,
-    firm: FirmId,
-    /// Cash, in units of the currency.
-    pub cash: BTreeMap<CurrencyId, i64>,
-    /// Positions, in shares.
-    pub shares: BTreeMap<InstrumentId, i64>,
-    /// Today's orders, oldest first.
-    pub orders: Vec<OrderRef>,
-    /// Today's fills, oldest first.
-    pub fills: Vec<Fill>,
-}
-
-/// An execution of an order of the account.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Fill {
-    /// The sequence of its `Executed` event.
-    pub sequence: u64,
-    /// Identifies the trade; the same on both sides.
-    pub match_number: MatchNumber,
-    /// The order that traded.
-    pub order: OrderRef,
-    /// The instrument.
-    pub instrument: InstrumentId,
-    /// Log time of the trade.
-    pub time: Nanos,
-    /// Whether the account bought.
-    pub is_buy: bool,
-    /// The price of a share.
-    pub price: Price,
-    /// A number of shares.
-    pub quantity: Quantity,
-    /// The fee, in units of its currency.
-    pub fee: i64,
-    /// The currency of the fee.
-    pub currency: CurrencyId,
-    /// Whether the order was the maker; `None` in an auction.
-    pub is_maker: Option<bool>,
-    /// Whether an operator busted the trade.
-    pub is_busted: bool,
 }
 
 /// The exchange's response to a request of this program's port. `number` is a `UserRefNum`.
@@ -161,6 +133,7 @@ impl Ledger {
 
     /// Applies the next event of the log.
     pub fn apply(&mut self, event: &Event<'_>, header: &EventHeader, sequence: u64, time: Nanos) {
+        self.tariff.learn(event, header, &self.currencies);
         match event {
             Event::DayStarted(_) => self.begin_day(sequence, time),
             Event::CurrencyDefined(e) => {
@@ -180,21 +153,20 @@ impl Ledger {
             Event::BalanceChanged(e) => self.set_balance(e, header.instrument),
             Event::Accepted(e) => self.accept(e, header, sequence, time),
             Event::OrderIdentified(e) => {
-                if let Some(order) = self.orders.get_mut(&e.order) {
+                if let Some(Entry { order, .. }) = self.orders.get_mut(&e.order) {
                     order.client_id = e.client_order_id;
                     self.by_client_id.insert((e.account, e.client_order_id), e.order);
                 }
             }
             Event::Replaced(e) => self.replace(e, header, sequence, time),
             Event::Executed(e) => self.execute(e, header.instrument, sequence, time),
-            Event::Canceled(e) => self.reduce(e.order, e.leaves, Status::after_cancel(e.reason)),
-            Event::SelfMatchCanceled(e) => self.reduce(e.order, e.leaves, Status::Canceled),
-            Event::Modified(e) => {
-                if let Some(order) = self.orders.get_mut(&e.order) {
-                    order.quantity = order.executed + e.quantity.0;
-                }
-                self.reduce(e.order, e.quantity, Status::Canceled);
+            Event::Canceled(e) => self.cancel(e.order, e.leaves, e.reason),
+            Event::SelfMatchCanceled(e) => {
+                self.cancel(e.order, e.leaves, CancelReason::SelfMatch.byte());
             }
+            Event::Modified(e) => self.reduce(e.order, e.quantity, Status::Canceled, |entry| {
+                entry.order.quantity = entry.order.executed + e.quantity.0;
+            }),
             Event::Rejected(e) => {
                 self.totals.orders += 1;
                 let (number, reason) = (e.user_ref_num.0, e.reason);
@@ -281,17 +253,37 @@ impl Ledger {
     /// An order of a tracked account.
     #[must_use]
     pub fn order(&self, order: OrderRef) -> Option<&Order> {
-        self.orders.get(&order)
+        self.orders.get(&order).map(|entry| &entry.order)
+    }
+
+    /// More about an order of a tracked account.
+    #[must_use]
+    pub fn details(&self, order: OrderRef) -> Option<&Details> {
+        self.orders.get(&order).map(|entry| &entry.details)
+    }
+
+    /// An account's open orders, oldest first.
+    pub fn open_orders(&self, account: AccountId) -> impl Iterator<Item = &Order> {
+        let open = self.account(account).into_iter().flat_map(|account| &account.open);
+        open.filter_map(|order| self.order(*order))
+    }
+
+    /// The open orders of all tracked accounts, in no particular order.
+    pub fn all_open_orders(&self) -> impl Iterator<Item = &Order> {
+        self.accounts.keys().flat_map(|account| self.open_orders(*account))
+    }
+
+    /// An order's own fills, oldest first, without those of the orders it replaced.
+    pub fn fills_of(&self, order: &Order) -> impl Iterator<Item = &Fill> {
+        let account = self.account(order.account);
+        account.into_iter().flat_map(|account| account.fills_of(order.reference, 0))
     }
 
     /// The latest order in this order's replace chain; the order itself if it was not replaced.
     #[must_use]
     pub fn last_of(&self, order: OrderRef) -> Option<&Order> {
-        let mut last = self.order(order)?;
-        while let Some(next) = self.order(last.successor) {
-            last = next;
-        }
-        Some(last)
+        let first = self.orders.get(&order)?.first;
+        self.order(self.orders.get(&first)?.last)
     }
 
     /// The account's order with this client order id today.
@@ -336,7 +328,10 @@ impl Ledger {
 
     fn begin_day(&mut self, sequence: u64, time: Nanos) {
         let (day, changes, totals) = ((sequence, time), vec![Change::Day], self.totals);
-        *self = Self { day, changes, totals, ..Self::new(self.port, self.tracks_accounts) };
+        // Responses of the day before that were not taken yet are still owed.
+        let answers = self.take_answers();
+        *self =
+            Self { day, answers, changes, totals, ..Self::new(self.port, self.tracks_accounts) };
     }
 
     fn tracks_accounts_of(&self, firm: FirmId) -> bool {
@@ -363,7 +358,7 @@ impl Ledger {
     fn accept(&mut self, event: &Accepted, header: &EventHeader, sequence: u64, time: Nanos) {
         self.totals.orders += 1;
         if self.accounts.contains_key(&event.account) {
-            self.enter(Order::accepted(event, header, sequence, time));
+            self.enter(Order::accepted(event, header, sequence, time), Details::accepted(event));
         }
         let (number, order) = (event.user_ref_num.0, OrderRef(sequence));
         self.answer(header, event.user_ref_idx, Answer::Accepted { number, order });
@@ -373,21 +368,27 @@ impl Ledger {
         self.totals.orders += 1;
         let (number, order) = (event.user_ref_num.0, OrderRef(sequence));
         self.answer(header, event.user_ref_idx, Answer::Accepted { number, order });
-        if let Some(original) = self.orders.get(&event.original) {
-            let order = original.replaced_by(event, header, sequence, time);
-            self.enter(order);
-            self.close(event.original, Status::Replaced);
-            if let Some(original) = self.orders.get_mut(&event.original) {
-                original.successor = OrderRef(sequence);
-            }
+        if let Some(original) = self.order(event.original) {
+            let details = Details::replacing(original, event);
+            self.enter(original.replaced_by(event, header, sequence, time), details);
+            self.reduce(event.original, Quantity::ZERO, Status::Replaced, |original| {
+                original.order.successor = order;
+            });
         }
     }
 
-    fn enter(&mut self, order: Order) {
+    fn enter(&mut self, order: Order, details: Details) {
         let Some(account) = self.accounts.get_mut(&order.account) else { return };
-        account.orders.push(order.reference);
+        let hold = self.tariff.hold(account.firm, order.instrument);
+        account.add_order(&order);
+        account.held.add(&order, &hold);
         self.changes.push(Change::Order(order.account, order.reference));
-        self.orders.insert(order.reference, order);
+        let last = order.reference;
+        let first = self.orders.get(&details.predecessor).map_or(last, |entry| entry.first);
+        if first != last {
+            self.orders.entry(first).and_modify(|entry| entry.last = last);
+        }
+        self.orders.insert(last, Entry { order, details, hold, first, last });
     }
 
     fn execute(&mut self, event: &Executed, instrument: InstrumentId, sequence: u64, time: Nanos) {
@@ -397,7 +398,7 @@ impl Ledger {
         let (sign, shares) = (if is_buy { 1 } else { -1 }, i64::from(event.quantity.0));
         *account.cash.entry(event.currency).or_default() -= sign * event.notional + event.fee;
         *account.shares.entry(instrument).or_default() += sign * shares;
-        account.fills.push(Fill {
+        let index = account.add_fill(Fill {
             sequence,
             match_number: event.match_number,
             order: event.order,
@@ -411,31 +412,51 @@ impl Ledger {
             is_maker: is_maker(event.liquidity),
             is_busted: false,
         });
-        self.changes.push(Change::Fill(event.account, account.fills.len() - 1));
+        self.changes.push(Change::Fill(event.account, index));
         self.changes.push(Change::Balances(event.account));
-        if let Some(order) = self.orders.get_mut(&event.order) {
-            order.executed += event.quantity.0;
-            order.value += value(event.price, event.quantity);
-        }
-        self.reduce(event.order, event.leaves, Status::Filled);
+        self.reduce(event.order, event.leaves, Status::Filled, |entry| {
+            entry.order.executed += event.quantity.0;
+            entry.order.value += value(event.price, event.quantity);
+            if event.liquidity != Liquidity::Removed.byte() {
+                entry.hold.charge(event.notional);
+            }
+        });
     }
 
-    /// Updates an order's open quantity. At zero, the order closes with the status `end`.
-    fn reduce(&mut self, order: OrderRef, leaves: Quantity, end: Status) {
+    fn cancel(&mut self, order: OrderRef, leaves: Quantity, reason: u8) {
+        self.reduce(order, leaves, Status::after_cancel(reason), |entry| {
+            entry.details.cancel_reason =
+                CancelReason::from_byte(reason).filter(|_| leaves.is_zero());
+        });
+    }
+
+    /// Applies `change` to an order, and updates its open quantity and what it holds. At zero, the
+    /// order closes with the status `end`.
+    fn reduce(
+        &mut self,
+        reference: OrderRef,
+        leaves: Quantity,
+        end: Status,
+        change: impl FnOnce(&mut Entry),
+    ) {
+        let Some(entry) = self.orders.get_mut(&reference) else { return };
+        let mut account = self.accounts.get_mut(&entry.order.account);
+        if let Some(account) = &mut account {
+            account.held.remove(&entry.order, &entry.hold);
+        }
+        change(entry);
+        entry.order.leaves = leaves.0;
+        self.changes.push(Change::Order(entry.order.account, reference));
         if leaves.is_zero() {
-            self.close(order, end);
-        } else if let Some(open) = self.orders.get_mut(&order) {
-            open.leaves = leaves.0;
-            self.changes.push(Change::Order(open.account, order));
+            entry.order.end = Some(end);
+            if entry.order.port == self.port_id {
+                self.held_back.push(Answer::Closed { order: reference });
+            }
         }
-    }
-
-    fn close(&mut self, order: OrderRef, end: Status) {
-        let Some(open) = self.orders.get_mut(&order) else { return };
-        (open.end, open.leaves) = (Some(end), 0);
-        self.changes.push(Change::Order(open.account, order));
-        if open.port == self.port_id {
-            self.held_back.push(Answer::Closed { order });
+        match account {
+            Some(account) if leaves.is_zero() => drop(account.open.remove(&reference)),
+            Some(account) => account.held.add(&entry.order, &entry.hold),
+            None => {}
         }
     }
 
@@ -455,8 +476,9 @@ impl Ledger {
     /// Amends an order and its replacements, whose totals include its fills.
     fn amend_orders(&mut self, order: OrderRef, change: impl Fn(&mut Order)) {
         let mut next = order;
-        while let Some(order) = self.orders.get_mut(&next) {
+        while let Some(Entry { order, .. }) = self.orders.get_mut(&next) {
             change(order);
+            self.changes.push(Change::Order(order.account, next));
             next = order.successor;
         }
     }
@@ -469,9 +491,9 @@ impl Ledger {
         change: impl FnOnce(&mut Fill),
     ) {
         let Some(known) = self.accounts.get_mut(&account) else { return };
-        let mut fills = known.fills.iter_mut().rev();
-        if let Some(fill) = fills.find(|f| f.match_number == number && f.order == order) {
-            change(fill);
+        if let Some(index) = known.find_fill(number, order) {
+            change(&mut known.fills[index]);
+            known.amended.push(index);
             self.changes.push(Change::Amended(account));
         }
     }

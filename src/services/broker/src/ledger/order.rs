@@ -2,8 +2,8 @@
 
 use rialto_protocol::types::event::{Accepted, EventHeader, Replaced};
 use rialto_protocol::types::{
-    AccountId, CancelReason, ClientOrderId, InstrumentId, Nanos, OrderRef, OrderState, PortId,
-    Price, Quantity, Side, Symbol, UserRefNum,
+    AccountId, CancelReason, ClOrdId, ClientOrderId, InstrumentId, Nanos, OrderRef, OrderState,
+    PortId, Price, Quantity, Side, Symbol, UserRefNum,
 };
 
 /// An order.
@@ -55,6 +55,62 @@ pub struct Order {
     pub end: Option<Status>,
     /// The order that replaced it, if any.
     pub successor: OrderRef,
+}
+
+/// The terms and the history of an order that [`Order`] has no fields for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Details {
+    /// The order that it replaced, if any.
+    pub predecessor: OrderRef,
+    /// Why its last open shares were canceled.
+    pub cancel_reason: Option<CancelReason>,
+    /// Whether it is canceled if it would take liquidity.
+    pub is_post_only: bool,
+    /// Its OUCH display; `N` = hidden.
+    pub display: u8,
+    /// The displayed quantity of a reserve (iceberg) order; 0 = none.
+    pub max_floor: u32,
+    /// The lifetime of a good-till-time order in seconds, from [`Order::time`]; 0 = none.
+    pub expire_time_s: u32,
+    /// The participant's text on the order.
+    pub text: ClOrdId,
+    /// Shares of the orders it replaced that were busted before it was entered. The engine counts
+    /// them as executed, so [`Order::quantity`] includes them.
+    pub busted_before: u32,
+}
+
+impl Details {
+    pub(super) fn accepted(event: &Accepted) -> Self {
+        Self {
+            predecessor: OrderRef::NONE,
+            cancel_reason: reason_at_entry(event.order_state),
+            is_post_only: event.post_only == b'P',
+            display: event.display,
+            max_floor: event.max_floor.0,
+            expire_time_s: event.expire_time_s,
+            text: event.cl_ord_id,
+            busted_before: 0,
+        }
+    }
+
+    pub(super) fn replacing(original: &Order, event: &Replaced) -> Self {
+        Self {
+            predecessor: original.reference,
+            cancel_reason: reason_at_entry(event.order_state),
+            is_post_only: event.post_only == b'P',
+            display: event.display,
+            max_floor: event.max_floor.0,
+            expire_time_s: event.expire_time_s,
+            text: event.cl_ord_id,
+            busted_before: original.busted,
+        }
+    }
+}
+
+/// Only an immediate order is dead on acceptance, and no cancel follows.
+fn reason_at_entry(order_state: u8) -> Option<CancelReason> {
+    Status::at_entry(order_state).map(|_| CancelReason::ImmediateOrCancel)
 }
 
 /// The status of an order.
@@ -132,6 +188,12 @@ impl Order {
             end: Status::at_entry(event.order_state),
             ..*self
         }
+    }
+
+    /// The executed quantity without busted trades, whose shares do not reopen.
+    #[must_use]
+    pub const fn net_executed(&self) -> u32 {
+        self.executed.saturating_sub(self.busted)
     }
 
     /// Its current status.

@@ -1,9 +1,10 @@
 //! Tests of the ledger, driven by events as the log has them.
 
 use rialto_protocol::types::event::{
-    AccountDefined, Canceled, CurrencyDefined, DayStarted, FillBusted, PortDefined, Rejected,
+    AccountDefined, Canceled, CurrencyDefined, DayStarted, FeeSet, FillBusted, InstrumentDefined,
+    PortDefined, Rejected, SelfMatchCanceled,
 };
-use rialto_protocol::types::{FirmId, Record, UserRefNum};
+use rialto_protocol::types::{FirmId, Record, RiskScope, UserRefNum};
 use zerocopy::FromZeros;
 
 use super::*;
@@ -209,4 +210,56 @@ fn without_account_tracking_only_totals_are_kept() {
     let order = fixture.buy(1);
     assert!(fixture.ledger.account(OWN).is_none() && fixture.ledger.order(order).is_none());
     assert_eq!(fixture.ledger.totals().orders, 1);
+}
+
+#[test]
+fn open_orders_hold_their_value_and_the_fee_until_they_end() {
+    let mut fixture = Fixture::begin();
+    // Prices have two decimals and cash four; the maker rate is 0.33 %.
+    apply!(fixture, InstrumentDefined { currency_id: USD, price_decimals: 2 });
+    apply!(fixture, FeeSet { scope: RiskScope::Venue.byte(), maker_rate: 3_300 });
+    let first = fixture.buy(1);
+    apply!(fixture, FeeSet { scope: RiskScope::Symbol.byte(), maker_rate: -100 });
+    let second = fixture.buy(2);
+    let (side, quantity) = (Side::Sell.byte(), Quantity(7));
+    let sale = apply!(fixture, Accepted { account: OWN, side: side, quantity: quantity });
+    let state = |ledger: &Ledger| {
+        let open: Vec<_> = ledger.open_orders(OWN).map(|order| order.reference).collect();
+        (open, ledger.held_cash(OWN, USD, |_| Price(0)), ledger.held_shares(OWN, ACME))
+    };
+    assert_eq!(state(&fixture.ledger), (vec![first, second, sale], 100_330 + 100_000, 7));
+    fixture.fill(second, 4, 6);
+    apply!(fixture, Canceled { order: sale, leaves: Quantity(2), reason: b'U' });
+    assert_eq!(state(&fixture.ledger), (vec![first, second, sale], 100_330 + 60_000, 2));
+    assert_eq!(fixture.ledger.details(sale).unwrap().cancel_reason, None);
+    fixture.fill(second, 6, 0);
+    apply!(fixture, Canceled { order: first, reason: b'T' });
+    apply!(fixture, SelfMatchCanceled { order: sale });
+    assert_eq!(state(&fixture.ledger), (vec![], 0, 0));
+    let reasons = [first, second, sale].map(|of| fixture.ledger.details(of).unwrap().cancel_reason);
+    assert_eq!(reasons, [Some(CancelReason::Timeout), None, Some(CancelReason::SelfMatch)]);
+    let second = fixture.ledger.order(second).unwrap();
+    let fills: Vec<_> = fixture.ledger.fills_of(second).map(|fill| fill.quantity.0).collect();
+    assert_eq!(fills, [4, 6]);
+}
+
+#[test]
+fn every_order_of_a_chain_leads_to_its_last_one() {
+    let mut fixture = Fixture::begin();
+    let mut chain = vec![fixture.buy(1)];
+    for place in 0..3 {
+        let (original, quantity) = (chain[place], Quantity(10));
+        chain.push(apply!(fixture, Replaced { original: original, quantity: quantity }));
+        assert_eq!(fixture.ledger.details(chain[place + 1]).unwrap().predecessor, original);
+    }
+    assert!(chain.iter().all(|of| fixture.ledger.last_of(*of).unwrap().reference == chain[3]));
+    assert_eq!(fixture.ledger.all_open_orders().count(), 1);
+}
+
+#[test]
+fn a_response_of_the_day_before_is_not_lost() {
+    let mut fixture = Fixture::begin();
+    let order = fixture.buy(1);
+    apply!(fixture, DayStarted {});
+    assert_eq!(fixture.ledger.take_answers(), [Answer::Accepted { number: 1, order }]);
 }
