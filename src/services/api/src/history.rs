@@ -141,12 +141,12 @@ impl History {
     }
 }
 
-fn unavailable(message: &str) -> ApiError {
+pub(crate) fn unavailable(message: &str) -> ApiError {
     ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "UNAVAILABLE", message).with_retry_after(5)
 }
 
 impl PageQuery {
-    fn times(&self) -> Range<Nanos> {
+    pub(crate) fn times(&self) -> Range<Nanos> {
         self.start.map_or(Nanos::ZERO, nanos)..self.end.map_or(Nanos::MAX, nanos)
     }
 

@@ -23,6 +23,7 @@ mod openapi;
 mod order_entry;
 mod page;
 mod params;
+mod pending;
 mod rate_limit;
 mod rejects;
 mod replay;
@@ -34,6 +35,7 @@ mod server;
 mod sessions;
 mod soak;
 mod stream;
+mod tape;
 mod views;
 
 use std::io::stderr;

@@ -2,22 +2,25 @@
 //! threads only read.
 
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockReadGuard};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
-use rialto_broker::ledger::{Answer, Change, Ledger};
-use rialto_event_store::{Reader, WriterState};
+use axum::http::StatusCode;
+use rialto_broker::ledger::{Change, Ledger};
+use rialto_broker::session::is_barrier;
+use rialto_event_store::{LogTail, TailState};
 use rialto_market_data::views::{
     Candle, CandleError, Follower, Instrument, MarketView, Resolution, TradeSettings, Trades,
     ViewError,
 };
-use rialto_protocol::types::{InstrumentId, Nanos, OrderRef, PortName, Symbol};
-use tokio::sync::oneshot;
+use rialto_protocol::types::{InstrumentId, Nanos, PortName, Symbol};
 
 use crate::error::ApiError;
+use crate::pending::Pending;
+use crate::tape::Tape;
 
 /// Frames applied per batch. Readers are blocked during a batch.
 const BATCH_FRAMES: usize = 64;
@@ -30,13 +33,13 @@ const BATCH_PAUSE: Duration = Duration::from_micros(20);
 /// Retry interval for opening the log of a node that has not started yet.
 const RETRY: Duration = Duration::from_secs(1);
 /// Recent trades kept per instrument.
-pub(crate) const TAPE_MAX: usize = 1_000;
+const TAPE_MAX: usize = 1_000;
 
 /// The inputs of the market.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
-    /// The node's event log.
-    pub(crate) events: PathBuf,
+    /// The node's directory of logs.
+    pub(crate) logs: PathBuf,
     /// The directory in which candles are stored.
     pub(crate) candles: PathBuf,
     /// The order-entry port (login) that this server uses.
@@ -49,7 +52,12 @@ pub(crate) struct Source {
 #[derive(Debug)]
 pub(crate) struct Market {
     state: RwLock<State>,
-    pending: Mutex<Vec<PendingRequest>>,
+    pending: Mutex<Pending>,
+    /// Only the follower thread uses it.
+    tail: Mutex<LogTail>,
+    is_live: AtomicBool,
+    is_replaced: AtomicBool,
+    directory: PathBuf,
     follower: OnceLock<Thread>,
     stop: AtomicBool,
 }
@@ -58,70 +66,31 @@ pub(crate) struct Market {
 pub(crate) struct State {
     follower: Follower,
     pub(crate) ledger: Ledger,
-}
-
-/// A request that waits for its answer.
-#[derive(Debug)]
-struct PendingRequest {
-    request: Request,
-    sender: oneshot::Sender<Answer>,
-}
-
-/// A request, identified by the fields that its answer will carry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Request {
-    /// A new order with this `UserRefNum`.
-    Enter { number: u32 },
-    /// A replace of `order`, with this new `UserRefNum`.
-    Replace { number: u32, order: OrderRef },
-    /// A cancel of `order`, which has this `UserRefNum`.
-    Cancel { number: u32, order: OrderRef },
-    /// The query with which each session starts.
-    Sync,
-}
-
-impl Request {
-    fn is_answered_by(self, answer: &Answer) -> bool {
-        match (self, *answer) {
-            (Self::Sync, Answer::Ready { .. }) => true,
-            (
-                Self::Cancel { order, .. } | Self::Replace { order, .. },
-                Answer::Closed { order: of },
-            ) => order == of,
-            (Self::Cancel { number, .. }, Answer::TooLate { number: of })
-            | (
-                Self::Enter { number } | Self::Replace { number, .. },
-                Answer::Accepted { number: of, .. } | Answer::Rejected { number: of, .. },
-            ) => number == of,
-            _ => false,
-        }
-    }
+    pub(crate) tape: Tape,
 }
 
 impl Source {
-    /// Replays the log to its end. `None` while no node writes the log: a reader that attaches
-    /// earlier would keep the node from starting.
-    fn open(&self) -> Result<Option<State>, ViewError> {
-        if !self.events.is_dir() {
-            return Ok(None);
-        }
-        let events = Reader::open(&self.events)?;
-        if !events.is_live() {
-            return Ok(None);
-        }
+    /// Replays the log to its end. `None` while no node writes the log.
+    fn open(&self) -> Result<Option<(State, LogTail)>, ViewError> {
+        let Some(tail) = LogTail::open(&self.logs)? else { return Ok(None) };
         let settings = TradeSettings {
             directory: Some(self.candles.clone()),
             tape_max: TAPE_MAX,
             ..TradeSettings::default()
         };
-        let follower = Follower::with_trades(events, settings)?;
-        let mut state = State { follower, ledger: Ledger::new(self.port, self.tracks_accounts) };
-        while state.follow(BATCH_FRAMES)? > 0 {
+        let follower = Follower::with_trades(tail.events(), settings)?;
+        let ledger = Ledger::new(self.port, self.tracks_accounts);
+        let mut state = State { follower, ledger, tape: Tape::default() };
+        while state.follow()?.0 > 0 {
             // No client is connected yet, and a whole day's answers and changes would take much
             // memory.
             drop((state.ledger.take_answers(), state.ledger.take_changes()));
         }
-        Ok(Some(state))
+        let has_whole_log = tail.events().beginning().next_sequence <= 1;
+        if has_whole_log && !state.trades().has_ended_sessions() {
+            state.tape.mark_complete();
+        }
+        Ok(Some((state, tail)))
     }
 }
 
@@ -139,7 +108,7 @@ impl State {
         let known = Symbol::new(symbol).and_then(|symbol| self.view().find(symbol));
         known.ok_or_else(|| {
             let message = "unknown symbol; GET /v1/products lists the instruments";
-            ApiError::new(axum::http::StatusCode::NOT_FOUND, "UNKNOWN_SYMBOL", message)
+            ApiError::new(StatusCode::NOT_FOUND, "UNKNOWN_SYMBOL", message)
         })
     }
 
@@ -181,16 +150,16 @@ impl State {
         Ok(found)
     }
 
-    /// Whether a running node is writing the log.
-    pub(crate) fn is_live(&self) -> bool {
-        self.follower.events().writer().is_ok_and(|writer| writer == WriterState::Lives)
-    }
-
-    fn follow(&mut self, frames_max: usize) -> Result<usize, ViewError> {
-        let Self { follower, ledger } = self;
-        follower.follow_with(frames_max, |event, header, sequence, time| {
+    /// Returns the number of frames that it applied, and of this server's barriers in them.
+    fn follow(&mut self) -> Result<(usize, usize), ViewError> {
+        let Self { follower, ledger, tape } = self;
+        let mut barriers = 0;
+        let frames = follower.follow_with(BATCH_FRAMES, |event, header, sequence, time| {
             ledger.apply(event, header, sequence, time);
-        })
+            tape.apply(event, header, sequence, time);
+            barriers += usize::from(is_barrier(event) && ledger.is_own_port(header.port));
+        })?;
+        Ok((frames, barriers))
     }
 }
 
@@ -201,10 +170,14 @@ impl Market {
             if stop.load(Ordering::Relaxed) {
                 return Ok(None);
             }
-            if let Some(state) = source.open()? {
+            if let Some((state, mut tail)) = source.open()? {
                 return Ok(Some(Arc::new(Self {
                     state: RwLock::new(state),
                     pending: Mutex::default(),
+                    is_live: AtomicBool::new(tail.state_now() == TailState::Live),
+                    tail: Mutex::new(tail),
+                    is_replaced: AtomicBool::new(false),
+                    directory: source.candles.clone(),
                     follower: OnceLock::new(),
                     stop: AtomicBool::new(false),
                 })));
@@ -218,6 +191,35 @@ impl Market {
         self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Like [`Market::read`], but fails while the state may be out of date.
+    pub(crate) fn live(&self) -> Result<RwLockReadGuard<'_, State>, ApiError> {
+        self.check_live().map(|()| self.read())
+    }
+
+    /// Fails while the state may be out of date.
+    pub(crate) fn check_live(&self) -> Result<(), ApiError> {
+        self.is_live().then_some(()).ok_or_else(|| {
+            let message = "this server's view of the exchange is not current; the request was not \
+                executed and can be retried, also at another server";
+            ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "NOT_LIVE", message).with_retry_after(1)
+        })
+    }
+
+    /// Whether the node's log moves, so that the state shows the present.
+    pub(crate) fn is_live(&self) -> bool {
+        self.is_live.load(Ordering::Relaxed)
+    }
+
+    /// Whether other logs have taken the place of the node's. The program must start again then.
+    pub(crate) fn is_replaced(&self) -> bool {
+        self.is_replaced.load(Ordering::Relaxed)
+    }
+
+    /// A directory that this server alone writes to.
+    pub(crate) fn directory(&self) -> &Path {
+        &self.directory
+    }
+
     /// Makes the follower poll the log now.
     pub(crate) fn wake(&self) {
         if let Some(thread) = self.follower.get() {
@@ -225,24 +227,39 @@ impl Market {
         }
     }
 
-    /// Registers for the answer to a request. Call this before sending the request.
-    pub(crate) fn register(&self, request: Request) -> oneshot::Receiver<Answer> {
-        let (sender, receiver) = oneshot::channel();
-        let mut pending = self.pending();
-        pending.retain(|pending| !pending.sender.is_closed());
-        pending.push(PendingRequest { request, sender });
-        drop(pending);
-        // Switches the follower from the idle poll interval to the short one.
-        self.wake();
-        receiver
+    /// The requests that wait for an answer from the log.
+    pub(crate) fn pending(&self) -> MutexGuard<'_, Pending> {
+        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Follows the log until [`Market::stop`], and passes account changes to `publish`.
+    /// Follows the log until [`Market::stop`] or until the log is replaced, and passes account
+    /// changes to `publish`.
     pub(crate) fn follow(&self, publish: impl Fn(&[Change], &State)) -> Result<(), ViewError> {
         let _set_once = self.follower.set(thread::current());
+        let mut tail = self.tail.lock().unwrap_or_else(PoisonError::into_inner);
         while !self.stop.load(Ordering::Relaxed) {
-            match self.step(&publish)? {
-                0 if self.has_pending() => thread::park_timeout(PENDING_POLL),
+            let stepped = self.step(&publish);
+            // A replaced log can look damaged.
+            match if stepped.is_ok() { tail.state() } else { tail.state_now() } {
+                TailState::Replaced => {
+                    tracing::warn!("the node's logs were replaced; starting again with them");
+                    self.is_live.store(false, Ordering::Relaxed);
+                    self.is_replaced.store(true, Ordering::Relaxed);
+                    break;
+                }
+                TailState::Stalled(stall) if self.is_live() => {
+                    tracing::warn!("{stall}; answering 503 until the log is current again");
+                    self.is_live.store(false, Ordering::Relaxed);
+                }
+                TailState::Live if !self.is_live() && matches!(stepped, Ok(..BATCH_FRAMES)) => {
+                    tracing::info!("the event log is current");
+                    self.is_live.store(true, Ordering::Relaxed);
+                }
+                TailState::Stalled(_) | TailState::Live => {}
+            }
+            let is_awaited = self.pending().is_awaited();
+            match stepped? {
+                0 if is_awaited => thread::park_timeout(PENDING_POLL),
                 0 => thread::park_timeout(IDLE_POLL),
                 BATCH_FRAMES => thread::sleep(BATCH_PAUSE),
                 _ => {}
@@ -257,40 +274,22 @@ impl Market {
     }
 
     fn step(&self, publish: &impl Fn(&[Change], &State)) -> Result<usize, ViewError> {
-        let (count, answers, changes) = {
+        let ((frames, barriers), answers, changes) = {
             let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
-            let count = state.follow(BATCH_FRAMES)?;
-            (count, state.ledger.take_answers(), state.ledger.take_changes())
+            (state.follow()?, state.ledger.take_answers(), state.ledger.take_changes())
         };
-        if !answers.is_empty() {
-            self.deliver(&answers);
+        if !answers.is_empty() || barriers > 0 {
+            let mut pending = self.pending();
+            for answer in answers {
+                pending.deliver(answer);
+            }
+            for _ in 0..barriers {
+                pending.pass_barrier();
+            }
         }
         if !changes.is_empty() {
             publish(&changes, &self.read());
         }
-        Ok(count)
-    }
-
-    fn has_pending(&self) -> bool {
-        self.pending().iter().any(|pending| !pending.sender.is_closed())
-    }
-
-    fn pending(&self) -> MutexGuard<'_, Vec<PendingRequest>> {
-        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn deliver(&self, answers: &[Answer]) {
-        let mut pending = self.pending();
-        for answer in answers {
-            if let Answer::Ready { .. } = answer {
-                // All other requests were sent over a session that has ended, and the exchange
-                // never received them. Dropping their senders fails them.
-                pending.retain(|pending| pending.request == Request::Sync);
-            }
-            while let Some(index) = pending.iter().position(|w| w.request.is_answered_by(answer)) {
-                // Fails if the caller has timed out.
-                let _timed_out = pending.swap_remove(index).sender.send(*answer);
-            }
-        }
+        Ok(frames)
     }
 }

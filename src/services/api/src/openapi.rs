@@ -2,14 +2,17 @@
 
 use std::io::{self, Write as _};
 
+use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
 use rialto_broker::failure::Failure;
 use utoipa::openapi::security::{ApiKey, ApiKeyValue, SecurityScheme};
-use utoipa::openapi::{Content, Ref, ResponseBuilder};
+use utoipa::openapi::{Content, Ref, RefOr, ResponseBuilder};
 use utoipa::{Modify, OpenApi};
 
-use crate::rest::{account, applications, candles, market, orders, statement};
+use crate::rest::{
+    account, applications, candles, market, order_lists, orders, session, statement, trades,
+};
 
 #[derive(OpenApi)]
 #[openapi(
@@ -24,19 +27,21 @@ use crate::rest::{account, applications, candles, market, orders, statement};
         market::status,
         market::products,
         market::book,
-        market::trades,
+        trades::trades,
         market::ticker,
+        market::tickers,
         candles::candles,
         orders::enter,
         orders::show,
         orders::replace,
         orders::cancel,
-        orders::list,
+        order_lists::list,
+        order_lists::cancel_all,
         account::executions,
         account::show,
         statement::show,
-        account::invite,
-        account::sign_out,
+        session::invite,
+        session::sign_out,
         applications::apply,
         applications::show,
     ),
@@ -68,14 +73,15 @@ impl Modify for Security {
 }
 
 /// Adds the error responses that follow from an operation's parameters, body and security. Handlers
-/// declare only their specific ones.
+/// declare only their specific ones. Each response gets the description that `OpenAPI` requires.
 struct CommonErrors;
 
 impl Modify for CommonErrors {
     fn modify(&self, document: &mut utoipa::openapi::OpenApi) {
         let problem = Content::new(Some(Ref::from_schema_name("Problem")));
         let problem = ResponseBuilder::new().content("application/json", problem).build();
-        for path in document.paths.paths.values_mut() {
+        for (route, path) in &mut document.paths.paths {
+            let needs_market = !["/v1/time", "/v1/status"].contains(&route.as_str());
             let operations = [&mut path.get, &mut path.put, &mut path.post, &mut path.delete];
             for operation in operations.into_iter().flatten() {
                 let has_body = operation.request_body.is_some();
@@ -87,10 +93,20 @@ impl Modify for CommonErrors {
                     ("413", has_body),
                     ("415", has_body),
                     ("429", true),
+                    ("503", needs_market),
                 ] {
                     if is_possible {
                         let errors = &mut operation.responses.responses;
                         errors.entry(status.to_owned()).or_insert_with(|| problem.clone().into());
+                    }
+                }
+                for (status, response) in &mut operation.responses.responses {
+                    if let RefOr::T(response) = response
+                        && response.description.is_empty()
+                    {
+                        let status = status.parse::<StatusCode>().ok();
+                        let reason = status.and_then(|status| status.canonical_reason());
+                        response.description = format!("{}.", reason.unwrap_or("Other"));
                     }
                 }
             }

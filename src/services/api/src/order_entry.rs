@@ -19,7 +19,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
 use crate::error::ApiError;
-use crate::market::{Market, Request};
+use crate::market::Market;
+use crate::pending::{Outcome, Request};
 
 /// Capacity of the request queue. When it is full, requests fail with 503 (backpressure).
 const QUEUE_CAPACITY: usize = 4_096;
@@ -48,13 +49,13 @@ pub(crate) struct Job {
 #[derive(Debug)]
 struct Sent {
     at: Instant,
-    answer: oneshot::Receiver<Answer>,
+    answer: oneshot::Receiver<Outcome>,
 }
 
 /// The exchange's answer and its latency.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Reply {
-    pub(crate) answer: Answer,
+    pub(crate) outcome: Outcome,
     pub(crate) latency: Duration,
 }
 
@@ -62,6 +63,12 @@ pub(crate) struct Reply {
 #[derive(Debug)]
 pub(crate) struct Dispatcher {
     market: Arc<Market>,
+}
+
+/// The error for a request that the exchange has not executed.
+pub(crate) fn unavailable() -> ApiError {
+    let message = "order entry is unavailable; the request was not executed and can be retried";
+    ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "UNAVAILABLE", message).with_retry_after(1)
 }
 
 impl OrderEntry {
@@ -86,12 +93,6 @@ impl OrderEntry {
 
     /// Sends a request, and waits for its answer.
     pub(crate) async fn submit(&self, order_request: OrderRequest) -> Result<Reply, ApiError> {
-        let unavailable = || {
-            let message =
-                "order entry is unavailable; the request was not executed and can be retried";
-            ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "UNAVAILABLE", message)
-                .with_retry_after(1)
-        };
         if !self.is_up() {
             return Err(unavailable());
         }
@@ -101,7 +102,7 @@ impl OrderEntry {
         let sent = timeout(ANSWER_MAX, was_sent).await;
         let Ok(Ok(Sent { at, answer })) = sent else { return Err(unavailable()) };
         match timeout(ANSWER_MAX, answer).await {
-            Ok(Ok(answer)) => Ok(Reply { answer, latency: at.elapsed() }),
+            Ok(Ok(outcome)) => Ok(Reply { outcome, latency: at.elapsed() }),
             // The session disconnected before the exchange received the request.
             Ok(Err(_)) => Err(unavailable()),
             Err(_) => {
@@ -117,7 +118,14 @@ impl SessionHandler for Dispatcher {
     type Job = Job;
 
     fn begin(&self) -> oneshot::Receiver<Answer> {
-        self.market.register(Request::Sync)
+        let ready = self.market.pending().begin_session();
+        // Switches the follower from the idle poll interval to the short one.
+        self.market.wake();
+        ready
+    }
+
+    fn needs_barrier(&self) -> bool {
+        self.market.pending().needs_barrier()
     }
 
     fn heard(&self) {
@@ -137,10 +145,16 @@ impl SessionHandler for Dispatcher {
             OrderRequest::Replace { order, .. } => Request::Replace { number, order },
             OrderRequest::Cancel { order, number } => Request::Cancel { number, order },
         };
-        let answer = self.market.register(request);
+        let (sender, answer) = oneshot::channel();
         if sent.send(Sent { at: Instant::now(), answer }).is_err() {
             return Ok(());
         }
+        // A request may have waited here for the next day's session, in which its order's
+        // `UserRefNum` belongs to another order.
+        if request.order().is_some_and(|order| self.market.read().ledger.order(order).is_none()) {
+            return Ok(());
+        }
+        self.market.pending().register(request, sender);
         match order_request {
             OrderRequest::Enter(order, options) => {
                 *next += 1;

@@ -16,7 +16,9 @@ use tower_http::catch_panic::CatchPanicLayer;
 use crate::admission::admit;
 use crate::app::App;
 use crate::error::ApiError;
-use crate::rest::{account, applications, candles, market, orders, statement};
+use crate::rest::{
+    account, applications, candles, market, order_lists, orders, session, statement, trades,
+};
 use crate::{openapi, page, request_id, stream};
 
 /// Security headers of every response. The `cross-origin` ones make the page cross-origin isolated,
@@ -36,20 +38,21 @@ pub(crate) fn router(app: Arc<App>) -> Router {
         .route("/v1/status", get(market::status))
         .route("/v1/products", get(market::products))
         .route("/v1/marketdata/orderBook/L2", get(market::book))
-        .route("/v1/marketdata/trades", get(market::trades))
+        .route("/v1/marketdata/trades", get(trades::trades))
         .route("/v1/marketdata/ticker", get(market::ticker))
+        .route("/v1/marketdata/tickers", get(market::tickers))
         .route("/v1/marketdata/candles", get(candles::candles))
         .route("/v1/order", post(orders::enter))
         .route("/v1/order/{id}", get(orders::show).delete(orders::cancel).put(orders::replace))
-        .route("/v1/orders", get(orders::list))
+        .route("/v1/orders", get(order_lists::list).delete(order_lists::cancel_all))
         .route("/v1/execution", get(account::executions))
         .route("/v1/account", get(account::show))
         .route("/v1/account/statement", get(statement::show))
-        .route("/v1/session", post(account::invite).delete(account::sign_out))
+        .route("/v1/session", post(session::invite).delete(session::sign_out))
         .route("/v1/application", post(applications::apply))
         .route("/v1/application/{id}", get(applications::show))
         .route("/v1/stream", get(stream::open))
-        .route("/sign-in", get(account::sign_in))
+        .route("/sign-in", get(session::sign_in))
         .route("/openapi.json", get(openapi::show))
         .fallback_service(get(page::show))
         .method_not_allowed_fallback(method_not_allowed)

@@ -19,7 +19,7 @@ use rialto_config::secrets::PortSecrets;
 use rialto_protocol::types::{AccountId, Nanos, PortName, PortSecret};
 use rialto_reporter::{Location, SealKey};
 use rialto_runtime::agent::real_time;
-use rialto_runtime::sys::process::raise_file_limit;
+use rialto_runtime::sys::process::{execute_again, raise_file_limit};
 use tokio::runtime::Builder;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
@@ -154,9 +154,10 @@ const LINK_LIFETIME: Duration = Duration::from_hours(24);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
-    let stop = Arc::new(AtomicBool::new(false));
+    let [stop, was_signaled] = [(); 2].map(|()| Arc::new(AtomicBool::new(false)));
     for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
         signal_hook::flag::register(signal, Arc::clone(&stop))?;
+        signal_hook::flag::register(signal, Arc::clone(&was_signaled))?;
     }
     let files = raise_file_limit()?;
     if files < u64::try_from(args.connections_max).unwrap_or(u64::MAX) {
@@ -166,7 +167,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let state = args.state.clone().unwrap_or_else(|| config.control().directory.join("api"));
     std::fs::create_dir_all(&state)?;
     let source = Source {
-        events: config.logs().events(),
+        logs: config.logs().directory.clone(),
         candles: state.join("candles"),
         port: args.user,
         tracks_accounts: args.keys.is_some() || args.sign_in.is_some(),
@@ -220,6 +221,9 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     market.stop();
     let panicked = "the event log follower panicked; its message is above";
     follower.join().map_err(|_| Failure::Other(panicked.to_owned()))??;
+    if market.is_replaced() && !was_signaled.load(Ordering::Relaxed) {
+        return Err(execute_again().into());
+    }
     served
 }
 

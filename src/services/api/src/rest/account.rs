@@ -1,16 +1,13 @@
-//! Account endpoints: balances, positions, executions and browser sign-in.
+//! Account endpoints: balances, positions and executions.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Json;
-use axum::extract::{Extension, State};
-use axum::http::header::{LOCATION, SET_COOKIE};
-use axum::http::{HeaderMap, StatusCode};
-use axum::response::{AppendHeaders, IntoResponse as _, Response};
-use rialto_broker::failure::Failure;
+use axum::extract::State;
+use axum::http::StatusCode;
+use rialto_broker::ledger::{self, Fill};
 use rialto_market_data::views::Instrument;
-use rialto_protocol::types::{AccountStatus, Nanos};
+use rialto_protocol::types::{AccountStatus, OrderRef};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -18,15 +15,11 @@ use crate::admission::Owner;
 use crate::app::App;
 use crate::error::{ApiError, Problem};
 use crate::history::{PageQuery, RowKind};
-use crate::keys::Caller;
-use crate::number::{decimal, nanos};
 use crate::params::{Params, int63, limit};
-use crate::views::{self, Execution};
+use crate::views::{self, Balance, Execution, Position};
 
 /// Default page size.
 const DEFAULT_LIMIT: u16 = 500;
-/// Lifetime of a sign-in link.
-const LINK_LIFETIME: Duration = Duration::from_mins(5);
 
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -39,24 +32,6 @@ pub(crate) struct Account {
     positions: Vec<Position>,
 }
 
-#[derive(Debug, Serialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Balance {
-    #[schema(example = "USD")]
-    currency: String,
-    /// Total cash, including what is reserved for open orders.
-    #[schema(example = "10000.00")]
-    amount: String,
-}
-
-#[derive(Debug, Serialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Position {
-    symbol: String,
-    /// Total position, including shares reserved for open sell orders; negative if short.
-    quantity: String,
-}
-
 /// Returns the account's status, cash balances and positions.
 #[utoipa::path(get, path = "/v1/account", operation_id = "account", tag = "trading",
     security(("key" = []), ("session" = [])), responses(
@@ -67,22 +42,8 @@ pub(crate) async fn show(
     State(app): State<Arc<App>>,
     Owner(number): Owner,
 ) -> Result<Json<Account>, ApiError> {
-    let state = app.market.read();
-    let account = state.ledger.account(number).ok_or_else(|| {
-        let message = "no such account in the firm that this server trades for";
-        ApiError::new(StatusCode::NOT_FOUND, "UNKNOWN_ACCOUNT", message)
-    })?;
-    let balances = account.cash.iter().filter_map(|(currency, amount)| {
-        let currency = state.ledger.currency(*currency)?;
-        let decimals = currency.decimals;
-        let amount = decimal((*amount).into(), decimals, decimals.min(2));
-        Some(Balance { currency: currency.code.text(), amount })
-    });
-    let positions = account.shares.iter().filter(|(_, shares)| **shares != 0);
-    let positions = positions.filter_map(|(instrument, shares)| {
-        let symbol = state.view().instrument(*instrument)?.symbol().text();
-        Some(Position { symbol, quantity: shares.to_string() })
-    });
+    let state = app.market.live()?;
+    let account = state.ledger.account(number).ok_or_else(unknown_account)?;
     Ok(Json(Account {
         account: number.to_string(),
         status: match account.status {
@@ -90,9 +51,14 @@ pub(crate) async fn show(
             Some(AccountStatus::Suspended) => "SUSPENDED",
             Some(AccountStatus::Pending) | None => "PENDING",
         },
-        balances: balances.collect(),
-        positions: positions.collect(),
+        balances: views::balances(&state, number),
+        positions: views::positions(&state, number),
     }))
+}
+
+pub(super) fn unknown_account() -> ApiError {
+    let message = "no such account in the firm that this server trades for";
+    ApiError::new(StatusCode::NOT_FOUND, "UNKNOWN_ACCOUNT", message)
 }
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -141,8 +107,7 @@ pub(crate) async fn executions(
     Params(query): Params<ExecutionQuery>,
 ) -> Result<Json<Executions>, ApiError> {
     let limit = limit(query.limit, DEFAULT_LIMIT)?;
-    let start = query.start_time.map_or(Nanos::ZERO, nanos);
-    let end = query.end_time.map_or(Nanos::MAX, nanos);
+    app.market.check_live()?;
     let symbol = query.symbol.as_deref();
     let instrument = symbol.map(|symbol| app.market.read().find(symbol).map(Instrument::id));
     let instrument = instrument.transpose()?;
@@ -164,88 +129,24 @@ pub(crate) async fn executions(
         )
         .await?;
     let state = app.market.read();
-    let fills = state.ledger.account(number).map(|account| &account.fills[..]);
-    let fills = fills.unwrap_or_default();
-    let first = fills.partition_point(|fill| fill.sequence <= query.cursor.unwrap_or(0));
-    let fills = fills[first..]
-        .iter()
-        .filter(|fill| (start..end).contains(&fill.time))
-        .filter(|fill| instrument.is_none_or(|wanted| fill.instrument == wanted))
-        .filter(|fill| query.order_id.is_none_or(|wanted| fill.order.0 == wanted))
-        .filter_map(|fill| Some((fill.sequence, views::execution(&state, fill)?)));
+    let account = state.ledger.account(number).into_iter();
+    let fills = account.flat_map(|account| fills(account, &page));
+    let fills = fills.filter_map(|fill| Some((fill.sequence, views::execution(&state, fill)?)));
     let (executions, next_cursor) = earlier.append_today(&state, fills, limit)?;
     Ok(Json(Executions { executions, next_cursor }))
 }
 
-#[derive(Debug, Serialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct SignIn {
-    /// A path on this server that signs a browser in. It works once and expires after five minutes.
-    #[schema(example = "/sign-in?token=5f0c")]
-    path: String,
-}
-
-/// Creates a sign-in link for a browser. The session gets the scopes of the API key that signed
-/// this request.
-#[utoipa::path(post, path = "/v1/session", tag = "trading", security(("key" = [])), responses(
-    (status = 201, body = SignIn),
-    (status = 413, body = Problem),
-))]
-pub(crate) async fn invite(
-    State(app): State<Arc<App>>,
-    _: Owner,
-    Extension(caller): Extension<Caller>,
-    headers: HeaderMap,
-) -> Result<(StatusCode, Json<SignIn>), ApiError> {
-    // Otherwise a session could renew itself forever.
-    if !headers.contains_key("x-api-key") {
-        let message = "creating a sign-in link needs a request signed with an API key";
-        return Err(ApiError::new(StatusCode::UNAUTHORIZED, "KEY_NEEDED", message));
-    }
-    let token =
-        app.sessions.issue_token(caller, LINK_LIFETIME).map_err(|error| cannot_sign_in(&error))?;
-    let path = format!("/sign-in?token={token}");
-    Ok((StatusCode::CREATED, Json(SignIn { path })))
-}
-
-/// Ends the calling browser's session.
-#[utoipa::path(delete, path = "/v1/session", tag = "trading", security(("session" = [])), responses(
-    (status = 204),
-))]
-pub(crate) async fn sign_out(
-    State(app): State<Arc<App>>,
-    _: Owner,
-    headers: HeaderMap,
-) -> StatusCode {
-    app.sessions.sign_out(&headers);
-    StatusCode::NO_CONTENT
-}
-
-#[derive(Debug, Deserialize)]
-pub(crate) struct Token {
-    token: String,
-}
-
-/// Exchanges a sign-in token for a session cookie and redirects to the page.
-pub(crate) async fn sign_in(
-    State(app): State<Arc<App>>,
-    headers: HeaderMap,
-    Params(Token { token }): Params<Token>,
-) -> Result<Response, ApiError> {
-    let signed_in = app.sessions.sign_in(&token, app.is_secure);
-    let home = (StatusCode::SEE_OTHER, AppendHeaders([(LOCATION, "/")]));
-    match signed_in.map_err(|error| cannot_sign_in(&error))? {
-        Some(cookie) => Ok((home.0, home.1, [(SET_COOKIE, cookie)]).into_response()),
-        // The link was opened again in a browser that is already signed in.
-        None if app.sessions.caller(&headers).is_some() => Ok(home.into_response()),
-        None => {
-            let message = "this sign-in link has been used or has expired; request a new one";
-            Err(ApiError::new(StatusCode::UNAUTHORIZED, "LINK_USED", message))
-        }
-    }
-}
-
-fn cannot_sign_in(error: &Failure) -> ApiError {
-    tracing::error!("cannot generate a session token: {error}");
-    ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "UNAVAILABLE", "sign-in is unavailable")
+/// Today's fills that a query selects, found through the ledger's indexes.
+fn fills<'a>(account: &'a ledger::Account, page: &PageQuery) -> impl Iterator<Item = &'a Fill> {
+    let (times, instrument) = (page.times(), page.instrument);
+    let is_before = |fill: &Fill| fill.sequence <= page.after || fill.time < times.start;
+    let first = account.fills.partition_point(is_before);
+    let fills: Box<dyn Iterator<Item = &Fill>> = match (page.order, instrument) {
+        (Some(order), _) => Box::new(account.fills_of(OrderRef(order), first)),
+        (None, Some(instrument)) => Box::new(account.fills_in(instrument, first)),
+        (None, None) => Box::new(account.fills[first..].iter()),
+    };
+    fills.take_while(move |fill| {
+        fill.time < times.end && instrument.is_none_or(|wanted| fill.instrument == wanted)
+    })
 }

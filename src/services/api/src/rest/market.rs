@@ -1,26 +1,25 @@
-//! Public endpoints: time, status, products, order books, trades and tickers.
+//! Public endpoints: time, status, products, order books and tickers.
 
 use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
 use rialto_engine::matching::BookSide;
-use rialto_market_data::views::{Amended, Instrument};
+use rialto_market_data::views::Instrument;
 use rialto_runtime::agent::real_time;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::app::App;
 use crate::error::{ApiError, Problem};
-use crate::market::TAPE_MAX;
 use crate::number::{Scale, decimal, millis};
 use crate::params::{Params, limit};
-use crate::views::{Ticker, name, phase, phase_name, phase_since, side_name, ticker_of};
+use crate::views::{Ticker, name, phase, phase_name, phase_since, ticker_of};
 
 /// Default price levels per side.
 const DEFAULT_DEPTH: u16 = 20;
 const DEPTH_MAX: u16 = 500;
-/// Default page size of products and trades.
+/// Default page size of products.
 const DEFAULT_LIMIT: u16 = 100;
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -44,7 +43,8 @@ pub(crate) async fn time() -> Json<Time> {
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Status {
-    /// Whether the exchange is running. If not, the other fields show its last state.
+    /// Whether this server's view of the exchange is current. If not, the other fields show its
+    /// last state, and requests for market data, orders and accounts get 503.
     live: bool,
     /// The trading day, as YYYY-MM-DD, if one has begun.
     date: Option<String>,
@@ -64,7 +64,7 @@ pub(crate) async fn status(State(app): State<Arc<App>>) -> Json<Status> {
     let state = app.market.read();
     let day = state.view().day();
     Json(Status {
-        live: state.is_live(),
+        live: app.market.is_live(),
         date: day.map(|day| {
             let (year, month, of_month) = (day.date / 10_000, day.date / 100 % 100, day.date % 100);
             format!("{year:04}-{month:02}-{of_month:02}")
@@ -72,7 +72,7 @@ pub(crate) async fn status(State(app): State<Arc<App>>) -> Json<Status> {
         session: day.map(|day| day.session.text()),
         ended: day.is_some_and(|day| day.is_over),
         feed_sequence: day.map_or(0, |day| day.feed_sequence),
-        trading: app.accepts_orders(),
+        trading: app.accepts_orders() && app.market.is_live(),
     })
 }
 
@@ -132,7 +132,7 @@ pub(crate) async fn products(
     let limit = limit(query.limit, DEFAULT_LIMIT)?;
     let needle = query.query.unwrap_or_default().to_uppercase();
     let after = query.after.unwrap_or_default();
-    let state = app.market.read();
+    let state = app.market.live()?;
     let matches = |instrument: &&Instrument| {
         let symbol = instrument.symbol().text();
         !instrument.defined.event.is_retired()
@@ -202,7 +202,7 @@ pub(crate) async fn book(
     if !(1..=DEPTH_MAX).contains(&depth) {
         return Err(ApiError::invalid("INVALID_DEPTH", "depth must be from 1 to 500"));
     }
-    let state = app.market.read();
+    let state = app.market.live()?;
     let instrument = state.find(&query.symbol)?;
     let scale = Scale::of(instrument);
     let side = |side: BookSide| -> Vec<_> {
@@ -216,64 +216,6 @@ pub(crate) async fn book(
         bids: side(BookSide::Bids),
         asks: side(BookSide::Asks),
     }))
-}
-
-#[derive(Debug, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
-pub(crate) struct TradesQuery {
-    #[param(example = "ACME", min_length = 1, max_length = 8)]
-    symbol: String,
-    /// Maximum number of trades: 1 to 1000, default 100.
-    #[param(minimum = 1, maximum = 1000)]
-    limit: Option<u16>,
-}
-
-#[derive(Debug, Serialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Trade {
-    /// The trade id, which is the `executionId` of both sides.
-    id: String,
-    /// Unix time in milliseconds.
-    time: u64,
-    #[schema(example = "85.05")]
-    price: String,
-    #[schema(example = "100")]
-    quantity: String,
-    /// The taker's (aggressor's) side: BUY or SELL. Null for an auction trade.
-    side: Option<&'static str>,
-    /// BUSTED or CORRECTED, if the exchange amended the trade. A corrected trade shows its new
-    /// price.
-    amended: Option<&'static str>,
-}
-
-/// Lists an instrument's latest trades of today, oldest first.
-#[utoipa::path(get, path = "/v1/marketdata/trades", tag = "market", params(TradesQuery), responses(
-    (status = 200, body = Vec<Trade>),
-    (status = 404, body = Problem),
-))]
-pub(crate) async fn trades(
-    State(app): State<Arc<App>>,
-    Params(query): Params<TradesQuery>,
-) -> Result<Json<Vec<Trade>>, ApiError> {
-    let limit = limit(query.limit, DEFAULT_LIMIT)?.min(TAPE_MAX);
-    let state = app.market.read();
-    let instrument = state.find(&query.symbol)?;
-    let scale = Scale::of(instrument);
-    let trades = state.trades().tape(instrument.id()).take(limit).map(|trade| Trade {
-        id: trade.match_number.to_string(),
-        time: millis(trade.time),
-        price: scale.price(trade.price),
-        quantity: trade.quantity.to_string(),
-        side: trade.taker.map(side_name),
-        amended: trade.amended.map(|amended| match amended {
-            Amended::Busted => "BUSTED",
-            Amended::Corrected => "CORRECTED",
-        }),
-    });
-    let mut trades: Vec<_> = trades.collect();
-    trades.reverse();
-    Ok(Json(trades))
 }
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -293,9 +235,30 @@ pub(crate) async fn ticker(
     State(app): State<Arc<App>>,
     Params(query): Params<TickerQuery>,
 ) -> Result<Json<Ticker>, ApiError> {
-    let state = app.market.read();
+    let state = app.market.live()?;
     let instrument = state.find(&query.symbol)?;
     Ok(Json(ticker_of(&state, instrument)))
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Tickers {
+    tickers: Vec<Ticker>,
+}
+
+/// Returns the tickers of all instruments at one moment, sorted by symbol.
+#[utoipa::path(get, path = "/v1/marketdata/tickers", tag = "market", responses(
+    (status = 200, body = Tickers),
+))]
+pub(crate) async fn tickers(State(app): State<Arc<App>>) -> Result<Json<Tickers>, ApiError> {
+    let mut tickers: Vec<_> = {
+        let state = app.market.live()?;
+        let instruments = state.view().instruments().iter();
+        let traded = instruments.filter(|instrument| !instrument.defined.event.is_retired());
+        traded.map(|instrument| (instrument.symbol(), ticker_of(&state, instrument))).collect()
+    };
+    tickers.sort_unstable_by_key(|(symbol, _)| *symbol);
+    Ok(Json(Tickers { tickers: tickers.into_iter().map(|(_, ticker)| ticker).collect() }))
 }
 
 #[cfg(test)]

@@ -1,23 +1,35 @@
 //! The endpoint for an account's daily statement.
 
+use std::io::{self, BufWriter, Read as _, Seek as _, Write};
 use std::sync::Arc;
 
-use axum::Json;
+use axum::body::{Body, Bytes};
 use axum::extract::State;
-use axum::http::StatusCode;
-use rialto_protocol::types::{Date, Nanos};
-use rialto_reporter::{Filter, Record};
+use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
+use axum::response::{IntoResponse as _, Response};
+use futures_util::stream::try_unfold;
+use rialto_protocol::types::{AccountId, Date, Nanos};
+use rialto_reporter::ReportError::Output;
+use rialto_reporter::{Filter, Record, ReportError, Reports};
 use serde::{Deserialize, Serialize};
+use tempfile::{SpooledTempFile, spooled_tempfile_in};
+use tokio::sync::{Semaphore, SemaphorePermit};
 use utoipa::{IntoParams, ToSchema};
 
+use super::account::unknown_account;
 use crate::admission::Owner;
 use crate::app::App;
 use crate::error::{ApiError, Problem};
+use crate::history::unavailable;
 use crate::number::{decimal, millis};
 use crate::params::Params;
 
-/// Maximum number of movements in a response.
-const MOVEMENTS_MAX: usize = 10_000;
+/// A longer statement goes through a temporary file, so that it takes no more memory than this and
+/// a slow client does not keep the database open.
+const MEMORY_BYTES_MAX: usize = 1 << 20;
+const CHUNK_BYTES: u64 = 64 << 10;
+/// Bounds the temporary files that wait for their clients.
+static FILES: Semaphore = Semaphore::const_new(8);
 
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -70,39 +82,64 @@ pub(crate) struct Movement {
     (status = 200, body = Statement),
     (status = 404, description = "No such account, or this server has no history.",
         body = Problem),
-    (status = 422, description = "The day has more than 10,000 movements.", body = Problem),
 ))]
 pub(crate) async fn show(
     State(app): State<Arc<App>>,
     Owner(account): Owner,
     Params(StatementQuery { date }): Params<StatementQuery>,
-) -> Result<Json<Statement>, ApiError> {
+) -> Result<Response, ApiError> {
     let day: Date = date
         .parse()
         .map_err(|_| ApiError::invalid("INVALID_DATE", "date must be a day such as 2026-11-23"))?;
-    if app.market.read().ledger.account(account).is_none() {
-        let message = "no such account in the firm that this server trades for";
-        return Err(ApiError::new(StatusCode::NOT_FOUND, "UNKNOWN_ACCOUNT", message));
-    }
-    let query = move |reports: &mut rialto_reporter::Reports| {
-        let (_, up_to) = reports.reached()?;
-        let filter = Filter { from: Some(day), to: Some(day), ..Filter::default() };
-        let mut movements = Vec::new();
-        reports.statement(account.0, &filter, &mut |row| {
-            if movements.len() <= MOVEMENTS_MAX {
-                movements.push(movement(row));
-            }
-            Ok(())
-        })?;
-        Ok((millis(up_to), movements))
+    app.market.live()?.ledger.account(account).ok_or_else(unknown_account)?;
+    let spool = spooled_tempfile_in(MEMORY_BYTES_MAX, app.market.directory());
+    let query = move |reports: &mut Reports| {
+        let mut spool = BufWriter::new(spool);
+        write(reports, account, day, &mut spool)?;
+        let mut spool = spool.into_inner().map_err(|error| Output(error.into_error()))?;
+        let length = spool.stream_position().map_err(Output)?;
+        spool.rewind().map_err(Output)?;
+        Ok((spool, length))
     };
-    let (up_to, movements) = app.history()?.query(query).await?;
-    if movements.len() > MOVEMENTS_MAX {
-        let message =
-            "the day has more than 10000 movements; page through GET /v1/execution instead";
-        return Err(ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, "TOO_MANY_MOVEMENTS", message));
-    }
-    Ok(Json(Statement { account: account.to_string(), date, up_to, movements }))
+    let (spool, length) = app.history()?.query(query).await?;
+    let permit = spool.is_rolled().then(|| FILES.try_acquire()).transpose();
+    let permit = permit.map_err(|_| unavailable("too many large statements are being sent"))?;
+    let headers =
+        [(CONTENT_TYPE, "application/json".to_owned()), (CONTENT_LENGTH, length.to_string())];
+    Ok((headers, body(spool, permit)).into_response())
+}
+
+/// Writes a [`Statement`] as JSON, one movement at a time.
+fn write(
+    reports: &mut Reports,
+    account: AccountId,
+    day: Date,
+    out: &mut impl Write,
+) -> Result<(), ReportError> {
+    let (up_to, date) = (millis(reports.reached()?.1), day.to_string());
+    let empty = Statement { account: account.to_string(), date, up_to, movements: Vec::new() };
+    let empty = serde_json::to_string(&empty).map_err(|error| Output(error.into()))?;
+    let (head, end) = empty.split_at(empty.len() - "]}".len());
+    out.write_all(head.as_bytes()).map_err(Output)?;
+    let filter = Filter { from: Some(day), to: Some(day), ..Filter::default() };
+    let mut separator = "";
+    reports.statement(account.0, &filter, &mut |row| {
+        out.write_all(std::mem::replace(&mut separator, ",").as_bytes()).map_err(Output)?;
+        serde_json::to_writer(&mut *out, &movement(row)).map_err(|error| Output(error.into()))
+    })?;
+    out.write_all(end.as_bytes()).map_err(Output)
+}
+
+/// Sends the spool as fast as the client reads.
+fn body(spool: SpooledTempFile, permit: Option<SemaphorePermit<'static>>) -> Body {
+    Body::from_stream(try_unfold((spool, permit), |(mut spool, permit)| async move {
+        let read = move || {
+            let mut chunk = Vec::new();
+            (&mut spool).take(CHUNK_BYTES).read_to_end(&mut chunk)?;
+            io::Result::Ok((!chunk.is_empty()).then(|| (Bytes::from(chunk), (spool, permit))))
+        };
+        tokio::task::spawn_blocking(read).await?
+    }))
 }
 
 fn movement(row: &Record<'_>) -> Movement {

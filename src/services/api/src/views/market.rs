@@ -2,7 +2,7 @@
 
 use rialto_engine::matching::BookSide;
 use rialto_market_data::views::Instrument;
-use rialto_protocol::types::Phase;
+use rialto_protocol::types::{Phase, Price};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -16,7 +16,8 @@ pub(crate) struct Ticker {
     phase: Option<&'static str>,
     /// The last trade's price. This and the day's prices are null until the first trade.
     last: Option<String>,
-    /// The reference price, from which changes are measured.
+    /// The previous session's close, from which changes are measured. It is the reference price if
+    /// no close is known, and after a split or a new reference price.
     previous: String,
     open: Option<String>,
     high: Option<String>,
@@ -44,7 +45,7 @@ pub(crate) fn ticker_of(state: &State, instrument: &Instrument) -> Ticker {
         symbol: instrument.symbol().text(),
         phase: phase(instrument).map(phase_name),
         last: state.trades().last(instrument.id()).map(|trade| scale.price(trade.price)),
-        previous: scale.price(instrument.defined.event.reference_price),
+        previous: scale.price(previous(state, instrument)),
         open: day.map(|day| scale.price(day.open)),
         high: day.map(|day| scale.price(day.high)),
         low: day.map(|day| scale.price(day.low)),
@@ -53,6 +54,11 @@ pub(crate) fn ticker_of(state: &State, instrument: &Instrument) -> Ticker {
         bid: best(BookSide::Bids),
         ask: best(BookSide::Asks),
     }
+}
+
+/// The price from which the day's changes are measured.
+pub(crate) fn previous(state: &State, instrument: &Instrument) -> Price {
+    state.trades().previous(instrument.id()).unwrap_or(instrument.defined.event.reference_price)
 }
 
 /// An instrument's display name.

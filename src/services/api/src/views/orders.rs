@@ -1,7 +1,7 @@
 //! Orders and executions as clients see them, in REST and on the WebSocket.
 
 use rialto_broker::ledger::{self, Status};
-use rialto_protocol::types::{Nanos, Price, Side, TimeInForce};
+use rialto_protocol::types::{CancelReason, Cross, Nanos, Price, Side, TimeInForce};
 use rialto_reporter::Record;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -30,7 +30,31 @@ pub(crate) struct Order {
     price: Option<String>,
     /// Total quantity, including the executed part.
     quantity: String,
+    /// The executed quantity without busted trades, including that of the orders it replaced.
     executed_quantity: String,
+    /// The average price of the executed quantity, at corrected prices; null without any.
+    #[schema(example = "25.3725")]
+    average_price: Option<String>,
+    /// The quantity that can still trade; 0 once the order has ended.
+    remaining_quantity: String,
+    /// The part of the quantity whose trades were busted. It does not reopen.
+    busted_quantity: String,
+    /// Whether the order is canceled if it would take liquidity.
+    post_only: bool,
+    /// Whether the order is not displayed in the book.
+    hidden: bool,
+    /// The displayed part of an iceberg order.
+    display_quantity: Option<String>,
+    /// OPENING, CLOSING or REOPENING, if the order trades only in that auction.
+    auction: Option<&'static str>,
+    /// Why the order was canceled or expired: `USER`, `IMMEDIATE_OR_CANCEL`, `POST_ONLY`,
+    /// `SELF_MATCH`, `TIMEOUT`, `MARKET_CLOSED`, `AUCTION_ENDED`, `COLLAR`, `HALTED`,
+    /// `SUPERVISION`, `REGULATORY` or `SYSTEM`.
+    cancel_reason: Option<&'static str>,
+    /// The `orderId` of the order that this one replaced.
+    replaces: Option<String>,
+    /// The `orderId` of the order that replaced this one.
+    replaced_by: Option<String>,
     /// NEW, `PARTIALLY_FILLED`, FILLED, CANCELED, EXPIRED or REPLACED.
     pub(crate) status: &'static str,
 }
@@ -77,9 +101,44 @@ fn time_in_force(byte: u8, is_all_or_none: bool) -> &'static str {
     }
 }
 
+fn auction(cross: u8) -> Option<&'static str> {
+    Cross::from_byte(cross).map(|cross| match cross {
+        Cross::Opening => "OPENING",
+        Cross::Closing => "CLOSING",
+        Cross::Halt => "REOPENING",
+    })
+}
+
+const fn cancel_reason(reason: CancelReason) -> &'static str {
+    match reason {
+        CancelReason::User => "USER",
+        CancelReason::ImmediateOrCancel => "IMMEDIATE_OR_CANCEL",
+        CancelReason::Timeout => "TIMEOUT",
+        CancelReason::Supervisory => "SUPERVISION",
+        CancelReason::Regulatory => "REGULATORY",
+        CancelReason::SelfMatch => "SELF_MATCH",
+        CancelReason::System => "SYSTEM",
+        CancelReason::Closed => "MARKET_CLOSED",
+        CancelReason::Halted => "HALTED",
+        CancelReason::PostOnly => "POST_ONLY",
+        CancelReason::Cross => "AUCTION_ENDED",
+        CancelReason::Collars => "COLLAR",
+    }
+}
+
+/// A number as text; `None` for 0, which stands for none.
+fn unless_zero(number: u64) -> Option<String> {
+    (number != 0).then(|| number.to_string())
+}
+
 /// An order of today. `None` if its instrument is unknown, which a valid event log rules out.
 pub(crate) fn order(state: &State, order: &ledger::Order) -> Option<Order> {
     let instrument = state.view().instrument(order.instrument)?;
+    let (details, scale) = (state.ledger.details(order.reference)?, Scale::of(instrument));
+    let status = match order.status() {
+        Status::PartiallyFilled if order.net_executed() == 0 => Status::New,
+        status => status,
+    };
     let is_market = order.price == Price::MARKET;
     let is_all_or_none = order.min_quantity > 0 && order.min_quantity == order.quantity;
     Some(Order {
@@ -90,10 +149,20 @@ pub(crate) fn order(state: &State, order: &ledger::Order) -> Option<Order> {
         side: side(order.is_buy),
         r#type: if is_market { "MARKET" } else { "LIMIT" },
         time_in_force: time_in_force(order.time_in_force, is_all_or_none),
-        price: (!is_market).then(|| Scale::of(instrument).price(order.price)),
-        quantity: order.quantity.to_string(),
-        executed_quantity: order.executed.to_string(),
-        status: order.status().name(),
+        price: (!is_market).then(|| scale.price(order.price)),
+        quantity: (order.quantity - details.busted_before).to_string(),
+        executed_quantity: order.net_executed().to_string(),
+        average_price: scale.average(order.value, order.net_executed()),
+        remaining_quantity: order.leaves.to_string(),
+        busted_quantity: (order.busted - details.busted_before).to_string(),
+        post_only: details.is_post_only,
+        hidden: details.display == b'N',
+        display_quantity: unless_zero(details.max_floor.into()),
+        auction: auction(order.cross),
+        cancel_reason: details.cancel_reason.map(cancel_reason),
+        replaces: unless_zero(details.predecessor.0),
+        replaced_by: unless_zero(order.successor.0),
+        status: status.name(),
     })
 }
 
@@ -139,6 +208,16 @@ pub(crate) fn past_order(row: &Record<'_>) -> Order {
         price,
         quantity: row.integer("quantity").to_string(),
         executed_quantity: row.integer("executed").to_string(),
+        average_price: None,
+        remaining_quantity: "0".to_owned(),
+        busted_quantity: "0".to_owned(),
+        post_only: false,
+        hidden: false,
+        display_quantity: None,
+        auction: None,
+        cancel_reason: None,
+        replaces: None,
+        replaced_by: None,
         status: status.name(),
     }
 }

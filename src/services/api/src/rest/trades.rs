@@ -1,0 +1,124 @@
+//! The endpoint for public trades.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use axum::http::StatusCode;
+use rialto_market_data::views::{self, Amended};
+use rialto_protocol::types::{MatchNumber, Nanos};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use crate::app::App;
+use crate::error::{ApiError, Problem};
+use crate::number::{Scale, millis, nanos};
+use crate::params::{Params, int63, limit};
+use crate::views::side_name;
+
+/// Default page size.
+const DEFAULT_LIMIT: u16 = 100;
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+#[into_params(parameter_in = Query)]
+pub(crate) struct TradesQuery {
+    #[param(example = "ACME", min_length = 1, max_length = 8)]
+    symbol: String,
+    /// Only trades with a higher `id`. For the next page, pass the last `id` of this one. Without
+    /// `startTime`, 0 begins with today's first trade.
+    #[param(example = "4711")]
+    #[serde(default, deserialize_with = "int63")]
+    after: Option<u64>,
+    /// Start of the time range, inclusive, in Unix milliseconds.
+    #[serde(default, deserialize_with = "int63")]
+    start_time: Option<u64>,
+    /// End of the time range, exclusive. Needs `after` or `startTime`.
+    #[serde(default, deserialize_with = "int63")]
+    end_time: Option<u64>,
+    /// Maximum number of trades: 1 to 1000, default 100.
+    #[param(minimum = 1, maximum = 1000)]
+    limit: Option<u16>,
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Trade {
+    /// The trade id, which is the `executionId` of both sides.
+    id: String,
+    /// Unix time in milliseconds.
+    time: u64,
+    #[schema(example = "85.05")]
+    price: String,
+    #[schema(example = "100")]
+    quantity: String,
+    /// The taker's (aggressor's) side: BUY or SELL. Null for an auction trade.
+    side: Option<&'static str>,
+    /// BUSTED or CORRECTED, if the exchange amended the trade. A corrected trade shows its new
+    /// price.
+    amended: Option<&'static str>,
+}
+
+/// Lists an instrument's trades, oldest first: the first ones from `after` or `startTime` on, or
+/// without either the latest of today. A page with fewer than `limit` trades is the last.
+#[utoipa::path(get, path = "/v1/marketdata/trades", tag = "market", params(TradesQuery), responses(
+    (status = 200, body = Vec<Trade>),
+    (status = 404, body = Problem,
+        description = "No such symbol, or the range has trades that only a server with history has."),
+))]
+pub(crate) async fn trades(
+    State(app): State<Arc<App>>,
+    Params(query): Params<TradesQuery>,
+) -> Result<Json<Vec<Trade>>, ApiError> {
+    let limit = limit(query.limit, DEFAULT_LIMIT)?;
+    let start = query.start_time.map_or(Nanos::ZERO, nanos);
+    let end = query.end_time.map_or(Nanos::MAX, nanos);
+    let (id, after, horizon, kept) = {
+        let state = app.market.live()?;
+        let instrument = state.find(&query.symbol)?;
+        let (id, scale) = (instrument.id(), Scale::of(instrument));
+        let after = match (query.after, query.start_time, query.end_time) {
+            (None, None, None) => {
+                let today = state.tape.after(id, MatchNumber::NONE);
+                let older = today.len().saturating_sub(limit);
+                return Ok(Json(today.skip(older).map(|of| trade(of, scale)).collect()));
+            }
+            (None, None, Some(_)) => {
+                let message = "endTime needs after or startTime";
+                return Err(ApiError::invalid("INVALID_PARAMETER", message));
+            }
+            (Some(0), None, _) => state.ledger.day().0,
+            (after, ..) => after.unwrap_or(0),
+        };
+        let kept = state.tape.between(id, MatchNumber(after), (start, end)).take(limit);
+        let kept: Vec<_> = kept.map(|of| trade(of, scale)).collect();
+        (id, after, state.tape.horizon(id), kept)
+    };
+    if after >= horizon.sequence || start > horizon.time {
+        return Ok(Json(kept));
+    }
+    let Some(history) = &app.history else {
+        let message = format!(
+            "this server has no history; it has all trades from after={} or startTime={} on",
+            horizon.sequence,
+            millis(horizon.time) + 1
+        );
+        return Err(ApiError::new(StatusCode::NOT_FOUND, "NO_HISTORY_HERE", message));
+    };
+    let _ = (history, id);
+    Err(crate::history::unavailable("the history database has no trades"))
+}
+
+fn trade(trade: &views::Trade, scale: Scale) -> Trade {
+    Trade {
+        id: trade.match_number.to_string(),
+        time: millis(trade.time),
+        price: scale.price(trade.price),
+        quantity: trade.quantity.to_string(),
+        side: trade.taker.map(side_name),
+        amended: trade.amended.map(|amended| match amended {
+            Amended::Busted => "BUSTED",
+            Amended::Corrected => "CORRECTED",
+        }),
+    }
+}
