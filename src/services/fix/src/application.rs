@@ -125,6 +125,9 @@ impl Session {
                 return rejected(reject::OTHER, "stale order: it is from an earlier trading day");
             }
         }
+        if state.is_stalled() {
+            return rejected(reject::EXCHANGE, "the gateway's event log is not current");
+        }
         if state.is_day_over() {
             return rejected(reject::CLOSED, DAY_OVER);
         }

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::thread;
 use std::time::Duration;
 
-use rialto_event_store::{Reader, StoreError};
+use rialto_event_store::{Cursor, LogTail, Reader, StoreError, TailState};
 use rialto_market_data::views::{Follower, MarketView, TradeSettings, ViewError};
 use rialto_protocol::types::{Nanos, Symbol};
 use tokio::task::yield_now;
@@ -41,6 +41,7 @@ pub(crate) struct LogFollower {
     /// Held by the task that polls the log. Other tasks need not wait for it: they set
     /// `needs_poll`, and the holder polls again.
     poller: Mutex<()>,
+    tail: Mutex<LogTail>,
     sessions: Vec<Arc<Session>>,
     failure: Mutex<Option<ViewError>>,
 }
@@ -49,6 +50,8 @@ pub(crate) struct LogFollower {
 pub(crate) struct State {
     follower: Follower,
     pub(crate) reports: ReportBuilder,
+    /// Whether the log showed the present when it was last examined.
+    log: TailState,
 }
 
 impl State {
@@ -65,8 +68,13 @@ impl State {
         self.view().day().is_none_or(|day| day.is_over)
     }
 
+    /// Whether the view may be behind the market, so that new reports would not reach the broker.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.log != TailState::Live
+    }
+
     fn follow(&mut self) -> Result<usize, ViewError> {
-        let Self { follower, reports } = self;
+        let Self { follower, reports, .. } = self;
         let count = follower.follow_with(FRAMES_MAX, |event, header, sequence, time| {
             reports.apply(event, header, sequence, time);
         });
@@ -120,24 +128,21 @@ impl LogFollower {
     /// Waits until a node is writing the log, then reads the log to its end. `None` if `stop` is
     /// set first.
     pub(crate) fn open(
-        events: &Path,
+        logs: &Path,
         candles: PathBuf,
         sessions: Vec<Arc<Session>>,
         stop: &AtomicBool,
     ) -> Result<Option<Self>, ViewError> {
-        let reader = loop {
+        let mut tail = loop {
             if stop.load(Ordering::Relaxed) {
                 return Ok(None);
             }
-            // Reading the log before a node has started would keep the node from starting.
-            if events.is_dir() {
-                let reader = Reader::open(events)?;
-                if reader.is_live() {
-                    break reader;
-                }
+            if let Some(tail) = LogTail::open(logs)? {
+                break tail;
             }
             thread::sleep(OPEN_RETRY);
         };
+        let reader = tail.events();
         let settings = TradeSettings {
             directory: Some(candles),
             tape_max: TAPE_MAX,
@@ -146,7 +151,7 @@ impl LogFollower {
         let follower = Follower::with_trades(reader.clone(), settings)?;
         let mut reports = ReportBuilder::new(sessions.clone());
         catch_up(&mut reports, reader, &follower)?;
-        let mut state = State { follower, reports };
+        let mut state = State { follower, reports, log: tail.state() };
         while state.follow()? > 0 {}
         let day = state.view().day().map_or(0, |day| day.started.sequence);
         for session in &sessions {
@@ -154,12 +159,25 @@ impl LogFollower {
         }
         let (state, failure) = (Mutex::new(state), Mutex::new(None));
         let (needs_poll, poller) = (AtomicBool::new(false), Mutex::new(()));
-        Ok(Some(Self { state, needs_poll, poller, sessions, failure }))
+        Ok(Some(Self { state, needs_poll, poller, tail: Mutex::new(tail), sessions, failure }))
     }
 
     /// Locks the current market state. No events are applied while the caller holds the guard.
     pub(crate) fn read(&self) -> MutexGuard<'_, State> {
         lock(&self.state)
+    }
+
+    /// Whether the log showed the present when it was last examined.
+    #[expect(dead_code, reason = "for the session layer")]
+    pub(crate) fn tail_state(&self) -> TailState {
+        self.read().log
+    }
+
+    /// The place after the last frame applied; `None` in an empty log.
+    #[expect(dead_code, reason = "for the session layer")]
+    pub(crate) fn cursor(&self) -> Result<Option<Cursor>, StoreError> {
+        let reader = self.read().follower.events().clone();
+        Cursor::of(&reader)
     }
 
     /// Applies all new events, or makes the task that is already polling do so.
@@ -198,15 +216,35 @@ impl LogFollower {
     pub(crate) async fn run(&self) -> ViewError {
         loop {
             self.follow();
-            if let Some(failure) = lock(&self.failure).take() {
-                return failure;
-            }
+            let failure = lock(&self.failure).take();
+            let tail_state = match failure {
+                None => lock(&self.tail).state(),
+                // A log that was replaced can look damaged.
+                Some(_) if lock(&self.tail).state_now() == TailState::Replaced => {
+                    TailState::Replaced
+                }
+                Some(failure) => return failure,
+            };
+            self.set_tail_state(tail_state);
             let mut is_pending = false;
             for session in &self.sessions {
                 is_pending |= session.awaits_exchange();
                 session.reject_stale();
             }
             sleep(if is_pending { POLL_PENDING } else { POLL_IDLE }).await;
+        }
+    }
+
+    fn set_tail_state(&self, now: TailState) {
+        let before = std::mem::replace(&mut self.read().log, now);
+        match now {
+            _ if now == before => {}
+            TailState::Live => tracing::info!(target: LOG_TARGET, "the event log is current again"),
+            TailState::Stalled(why) => tracing::warn!(
+                target: LOG_TARGET,
+                "{why}; orders and replaces are rejected, cancels are forwarded"
+            ),
+            TailState::Replaced => {}
         }
     }
 }

@@ -118,8 +118,8 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     }
     // Preload the dictionaries; otherwise the first invalid message would wait for them.
     thread::Builder::new().name("dictionaries".to_owned()).spawn(dictionaries)?;
-    let (events, candles) = (config.logs().events(), state.join("candles"));
-    let log_follower = LogFollower::open(&events, candles, sessions.clone(), &stop)?;
+    let (logs, candles) = (&config.logs().directory, state.join("candles"));
+    let log_follower = LogFollower::open(logs, candles, sessions.clone(), &stop)?;
     let Some(log_follower) = log_follower.map(Arc::new) else { return Ok(()) };
     let registry = AcceptorRegistry::new();
     for session in &sessions {

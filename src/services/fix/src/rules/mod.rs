@@ -54,7 +54,11 @@ impl Dictionaries {
         }
     }
 
-    fn validate(&self, message: &RawMessage<'_>, version: Version) -> Result<(), InboundRejection> {
+    pub(crate) fn validate(
+        &self,
+        message: &RawMessage<'_>,
+        version: Version,
+    ) -> Result<(), InboundRejection> {
         match version {
             Version::Fix44 => self.fix44.validate(message),
             Version::Fix50Sp2 => {
@@ -171,7 +175,7 @@ fn first_violation(
     missing.map(|(_, tag)| (tag.number, Violation::Presence))
 }
 
-fn session_reject(fault: &InboundRejection) -> RejectReason {
+pub(crate) fn session_reject(fault: &InboundRejection) -> RejectReason {
     let code = match fault.defect() {
         InboundDefect::InvalidTagNumber => 0,
         InboundDefect::RequiredTagMissing => 1,
