@@ -1,5 +1,5 @@
-//! Admission control, run before every handler: Host allowlist, rate limit, limits on the body, and
-//! authentication by HMAC signature or session cookie.
+//! Admission control, run before every handler: the client's address, Host allowlist, rate limit,
+//! limits on the body, and authentication by HMAC signature or session cookie.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -9,17 +9,20 @@ use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::{ConnectInfo, FromRequestParts, Request, State};
 use axum::http::header::{HOST, ORIGIN};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
+use axum::http::{Extensions, HeaderMap, HeaderValue, Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use rialto_protocol::types::AccountId;
 use rialto_runtime::agent::real_time;
+use rialto_text::hex;
 
 use crate::app::App;
+use crate::connections::{Permit, too_many};
 use crate::error::ApiError;
-use crate::keys::Caller;
+use crate::keys::{Caller, Denial};
 use crate::number::millis;
 use crate::rate_limit::Quota;
+use crate::replay::{SKEW_MAX, Use, WINDOW_MAX};
 
 /// Maximum size of a request body. An order takes about 200 bytes.
 const BODY_MAX: usize = 16 * 1024;
@@ -28,9 +31,6 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 /// Default validity of a signature after its timestamp, in milliseconds; `X-RECV-WINDOW` overrides
 /// it.
 const WINDOW: u64 = 5_000;
-const WINDOW_MAX: u64 = 60_000;
-/// Tolerated clock skew: how many milliseconds a timestamp may be ahead of this server.
-const SKEW_MAX: u64 = 1_000;
 
 /// Extracts the account that the caller may read.
 #[derive(Clone, Copy, Debug)]
@@ -40,18 +40,35 @@ pub(crate) struct Owner(pub(crate) AccountId);
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Trader(pub(crate) AccountId);
 
-fn caller(parts: &Parts) -> Result<Caller, ApiError> {
-    parts.extensions.get::<Caller>().copied().ok_or_else(|| {
+/// The caller of a request, or why it has none.
+pub(crate) fn caller(extensions: &Extensions) -> Result<&Caller, ApiError> {
+    extensions.get::<Caller>().ok_or_else(|| {
+        if let Some(denial) = extensions.get::<Denial>() {
+            return denied(*denial);
+        }
         let message = "authentication required: sign the request with an API key, or sign in";
         ApiError::new(StatusCode::UNAUTHORIZED, "NOT_SIGNED_IN", message)
     })
+}
+
+fn denied(denial: Denial) -> ApiError {
+    match denial {
+        Denial::KeyEnded => {
+            let message = "the API key that signed this browser in has ended; sign in again";
+            ApiError::new(StatusCode::UNAUTHORIZED, "NOT_SIGNED_IN", message)
+        }
+        Denial::AddressNotAllowed => {
+            let message = "the client's IP address is not in this API key's allowlist";
+            ApiError::new(StatusCode::FORBIDDEN, "ADDRESS_NOT_ALLOWED", message)
+        }
+    }
 }
 
 impl<S: Sync> FromRequestParts<S> for Owner {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, ApiError> {
-        Ok(Self(caller(parts)?.account))
+        Ok(Self(caller(&parts.extensions)?.account))
     }
 }
 
@@ -59,7 +76,7 @@ impl<S: Sync> FromRequestParts<S> for Trader {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, ApiError> {
-        let Caller { account, may_trade } = caller(parts)?;
+        let &Caller { account, may_trade, .. } = caller(&parts.extensions)?;
         let message = "this API key is read-only; trading needs the scope trade";
         let forbidden = || ApiError::new(StatusCode::FORBIDDEN, "KEY_MAY_NOT_TRADE", message);
         may_trade.then_some(Self(account)).ok_or_else(forbidden)
@@ -73,21 +90,49 @@ pub(crate) async fn admit(
     request: Request,
     next: Next,
 ) -> Response {
-    let (parts, body) = request.into_parts();
-    let address = peer.ip().to_canonical();
+    let (mut parts, body) = request.into_parts();
+    let (address, _permit) = match locate(&app, peer, &mut parts) {
+        Ok(client) => client,
+        Err(error) => return refuse(peer.ip(), error),
+    };
     if let Err(error) = app.hosts.check(&parts.headers) {
-        return error.into_response();
+        return refuse(address, error);
     }
     // Checked before the body is read, so that a rate-limited client costs little.
     let quota = app.rate_limiter.take(address, Instant::now());
     let response = match quota {
-        Some(quota) if !quota.is_granted => rate_limited(quota).into_response(),
+        Some(quota) if !quota.is_granted => refuse(address, rate_limited(quota)),
         _ => match authenticate(&app, address, parts, body).await {
             Ok(request) => next.run(request).await,
-            Err(error) => error.into_response(),
+            Err(error) => refuse(address, error),
         },
     };
     with_quota(response, quota)
+}
+
+/// Logged at debug level only, because anybody can cause any number of refusals.
+fn refuse(client: IpAddr, error: ApiError) -> Response {
+    tracing::debug!("request of {client} refused: {}", error.code);
+    error.into_response()
+}
+
+/// The client's address. Behind a trusted proxy, the request counts as a connection of the client
+/// while the returned permit is held, and handlers see the client in place of the proxy.
+fn locate(
+    app: &App,
+    peer: SocketAddr,
+    parts: &mut Parts,
+) -> Result<(IpAddr, Option<Arc<Permit>>), ApiError> {
+    let peer = peer.ip().to_canonical();
+    if !app.proxies.trusts(peer) {
+        return Ok((peer, None));
+    }
+    let client = app.proxies.client(peer, &parts.headers)?;
+    let carrier = parts.extensions.remove::<Arc<Permit>>();
+    let permit = carrier.and_then(|carrier| carrier.carry(client)).ok_or_else(too_many)?;
+    parts.extensions.insert(Arc::clone(&permit));
+    parts.extensions.insert(ConnectInfo(SocketAddr::new(client, 0)));
+    Ok((client, Some(permit)))
 }
 
 async fn authenticate(
@@ -97,19 +142,19 @@ async fn authenticate(
     body: Body,
 ) -> Result<Request, ApiError> {
     let body = read_body(&parts.headers, body).await?;
-    let caller = if parts.headers.contains_key("x-api-key") {
-        Some(verify_signature(app, address, &parts, &body)?)
-    } else {
-        let caller = app.sessions.caller(&parts.headers);
+    if parts.headers.contains_key("x-api-key") {
+        let caller = verify_signature(app, address, &parts, &body)?;
+        parts.extensions.insert(caller);
+    } else if let Some(grantor) = app.sessions.caller(&parts.headers) {
         let is_mutating = parts.method != Method::GET && parts.method != Method::HEAD;
-        let is_upgrade = parts.headers.contains_key("upgrade");
-        if caller.is_some() && (is_mutating || is_upgrade) {
+        if is_mutating || parts.headers.contains_key("upgrade") {
             check_origin(&parts.headers)?;
         }
-        caller
-    };
-    if let Some(caller) = caller {
-        parts.extensions.insert(caller);
+        // A browser without rights still gets the page and market data.
+        match app.keys.caller(&grantor, address) {
+            Ok(caller) => drop(parts.extensions.insert(caller)),
+            Err(denial) => drop(parts.extensions.insert(denial)),
+        }
     }
     Ok(Request::from_parts(parts, Body::from(body)))
 }
@@ -156,29 +201,37 @@ fn verify_signature(
         unauthorized("INVALID_WINDOW", "X-RECV-WINDOW must be from 1 to 60000 milliseconds")
     })?;
     let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
-    let signature = header("x-signature").unwrap_or_default();
+    let signature = header("x-signature").and_then(hex::decode_array);
     let signed = [stamp.as_bytes(), parts.method.as_str().as_bytes(), path.as_bytes(), body];
-    if !key.verifies(signature, &signed) {
+    let Some(signature) = signature.filter(|signature| key.verifies(signature, &signed)) else {
         let message =
             "X-SIGNATURE must be the HMAC-SHA256 of timestamp, method, path with query, and body";
         return Err(unauthorized("BAD_SIGNATURE", message));
-    }
+    };
     let now = millis(real_time());
     if time > now + SKEW_MAX || now.saturating_sub(time) > window {
         let message =
             format!("X-TIMESTAMP is not within {window} ms of the server's time, which is {now}");
         return Err(unauthorized("TIMESTAMP_OUT_OF_WINDOW", &message));
     }
-    if !key.allows(address) {
-        let message = "the client's IP address is not in this API key's allowlist";
-        return Err(ApiError::new(StatusCode::FORBIDDEN, "ADDRESS_NOT_ALLOWED", message));
-    }
+    let caller = key.caller(address).map_err(denied)?;
     // GETs are exempt: they are idempotent, and two identical ones within a millisecond have the
     // same signature.
-    if parts.method != Method::GET && !app.replay_cache.insert(signature, time + window, now) {
-        return Err(unauthorized("REPLAYED_REQUEST", "this signature has already been used"));
+    if parts.method == Method::GET {
+        return Ok(caller);
     }
-    Ok(key.caller)
+    match app.replay_cache.record(&signature, time, now) {
+        Use::Repeated => {
+            Err(unauthorized("REPLAYED_REQUEST", "this signature has already been used"))
+        }
+        // A cancel only lowers risk, so it is carried out in case of doubt.
+        Use::Unknown if parts.method != Method::DELETE => {
+            let message = "X-TIMESTAMP is older than this server's record of used signatures, \
+                as after a restart; sign the request again";
+            Err(unauthorized("TIMESTAMP_OUT_OF_WINDOW", message))
+        }
+        Use::First | Use::Unknown => Ok(caller),
+    }
 }
 
 fn rate_limited(quota: Quota) -> ApiError {

@@ -11,7 +11,9 @@ use crate::hub::Hub;
 use crate::keys::Keys;
 use crate::market::Market;
 use crate::onboarding::ApplicationStore;
+use crate::open_streams::OpenStreams;
 use crate::order_entry::OrderEntry;
+use crate::proxies::Proxies;
 use crate::rate_limit::RateLimiter;
 use crate::replay::ReplayCache;
 use crate::sessions::Sessions;
@@ -25,9 +27,15 @@ pub(crate) struct App {
     pub(crate) order_entry: Option<OrderEntry>,
     /// `None` if this server offers no KYC onboarding.
     pub(crate) applications: Option<ApplicationStore>,
-    pub(crate) keys: Keys,
+    pub(crate) keys: Arc<Keys>,
     pub(crate) sessions: Sessions,
+    /// Limits HTTP requests.
     pub(crate) rate_limiter: RateLimiter,
+    /// Limits the messages of WebSocket clients, apart from requests, so that subscribing never
+    /// delays a cancel.
+    pub(crate) message_limiter: RateLimiter,
+    pub(crate) streams: OpenStreams,
+    pub(crate) proxies: Proxies,
     pub(crate) hosts: HostAllowlist,
     /// `None` if this server serves only the current trading day.
     pub(crate) history: Option<History>,

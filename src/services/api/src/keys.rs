@@ -1,15 +1,16 @@
 //! API keys: each has an account, scopes, a secret and an optional CIDR allowlist. The keys file is
 //! reloaded when it changes.
+//!
+//! Whatever outlives a request holds a [`Grantor`], never a copy of a key's rights, and asks
+//! [`Keys::caller`] for the rights of the moment.
 
 use std::collections::HashMap;
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write as _};
+use std::fs;
+use std::io::ErrorKind;
 use std::net::IpAddr;
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
-use std::str::FromStr;
 use std::sync::{Arc, PoisonError, RwLock};
-use std::time::SystemTime;
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use rialto_broker::failure::Failure;
@@ -18,22 +19,49 @@ use rialto_protocol::types::AccountId;
 use rialto_text::cidr::Network;
 use rialto_text::{file, hex, toml};
 use serde::Deserialize;
-use sha2::Sha256;
+use sha2::{Digest as _, Sha256};
 
-/// Mode of a new keys file.
-const OWNER_ONLY: u32 = 0o600;
+/// Random bytes in a new secret, and the minimum length of a secret in the file.
+pub(crate) const SECRET_BYTES: usize = 32;
+/// A file that changes from poll to poll is loaded anyway after this many polls.
+const UNSETTLED_POLLS_MAX: u8 = 3;
 
-/// An authenticated client and its permissions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+/// An authenticated client and its permissions, valid for one request.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Caller {
     pub(crate) account: AccountId,
     pub(crate) may_trade: bool,
+    pub(crate) grantor: Grantor,
+}
+
+/// The source of a client's rights.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Grantor {
+    Key(Arc<KeyId>),
+    /// The link that `--sign-in` prints, which may trade for this account.
+    Operator(AccountId),
+}
+
+/// Identifies a key. With another secret or account, a key of the same id is another key.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct KeyId {
+    id: String,
+    account: AccountId,
+    secret_hash: [u8; 32],
+}
+
+/// Why a client has no rights.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Denial {
+    /// The key was removed, suspended or replaced.
+    KeyEnded,
+    AddressNotAllowed,
 }
 
 /// An API key.
-#[derive(Clone)]
 pub(crate) struct Key {
-    pub(crate) caller: Caller,
+    id: Arc<KeyId>,
+    may_trade: bool,
     secret: String,
     networks: Vec<Network>,
 }
@@ -41,22 +69,30 @@ pub(crate) struct Key {
 impl std::fmt::Debug for Key {
     /// Omits the secret, which must not reach the logs.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Key").field("caller", &self.caller).finish_non_exhaustive()
+        f.debug_struct("Key").field("account", &self.id.account).finish_non_exhaustive()
     }
 }
 
-/// The keys file.
+type ById = HashMap<String, Arc<Key>>;
+
+/// The keys in force.
 #[derive(Debug, Default)]
-pub(crate) struct Keys {
-    path: Option<PathBuf>,
-    loaded: RwLock<Loaded>,
+pub(crate) struct Keys(RwLock<ById>);
+
+/// The keys file, watched for changes.
+#[derive(Debug)]
+pub(crate) struct KeysFile {
+    path: PathBuf,
+    /// The version that was last loaded, with or without success.
+    loaded: Version,
+    /// The version at the last poll.
+    seen: Version,
+    unsettled_polls: u8,
 }
 
-#[derive(Debug, Default)]
-struct Loaded {
-    keys: HashMap<String, Arc<Key>>,
-    modified: Option<SystemTime>,
-}
+/// A file's inode, size and status change time, or why it has none. Unlike the modification time,
+/// the status change time also follows `chmod` and `cp -p`.
+type Version = Result<(u64, u64, i64, i64), ErrorKind>;
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -90,134 +126,163 @@ pub(crate) enum Scope {
 }
 
 impl Key {
-    /// Whether `signature` is the hex-encoded HMAC-SHA256 of `parts`. Compares in constant time.
-    pub(crate) fn verifies(&self, signature: &str, parts: &[&[u8]]) -> bool {
-        let Some(signature) = hex::decode_array::<32>(signature) else { return false };
+    fn new(id: String, account: AccountId, secret: String) -> Self {
+        let id = Arc::new(KeyId { id, account, secret_hash: Sha256::digest(&secret).into() });
+        Self { id, may_trade: false, secret, networks: Vec::new() }
+    }
+
+    /// Whether `signature` is the HMAC-SHA256 of `parts`. Compares in constant time.
+    pub(crate) fn verifies(&self, signature: &[u8; 32], parts: &[&[u8]]) -> bool {
         let mut mac = Hmac::<Sha256>::new_from_slice(self.secret.as_bytes()).expect("any length");
         for part in parts {
             mac.update(part);
         }
-        mac.verify_slice(&signature).is_ok()
+        mac.verify_slice(signature).is_ok()
     }
 
-    pub(crate) fn allows(&self, address: IpAddr) -> bool {
-        self.networks.is_empty() || self.networks.iter().any(|network| network.contains(address))
+    /// The rights of a client with this key at this address.
+    pub(crate) fn caller(&self, address: IpAddr) -> Result<Caller, Denial> {
+        let Self { id, may_trade, networks, .. } = self;
+        if !networks.is_empty() && !networks.iter().any(|network| network.contains(address)) {
+            return Err(Denial::AddressNotAllowed);
+        }
+        let grantor = Grantor::Key(Arc::clone(id));
+        Ok(Caller { account: id.account, may_trade: *may_trade, grantor })
+    }
+}
+
+impl Grantor {
+    pub(crate) fn account(&self) -> AccountId {
+        match self {
+            Self::Key(key) => key.account,
+            Self::Operator(account) => *account,
+        }
+    }
+}
+
+impl Caller {
+    /// The holder of the link that `--sign-in` prints.
+    pub(crate) const fn of_operator(account: AccountId) -> Self {
+        Self { account, may_trade: true, grantor: Grantor::Operator(account) }
     }
 }
 
 impl Keys {
-    /// Loads the keys file. Without one there are no keys.
-    pub(crate) fn open(path: Option<PathBuf>) -> Result<Self, Failure> {
-        let keys = Self { path, ..Self::default() };
-        if let Some(path) = &keys.path {
-            *keys.loaded.write().unwrap_or_else(PoisonError::into_inner) = load(path)?;
-        }
-        Ok(keys)
-    }
-
     pub(crate) fn get(&self, id: &str) -> Option<Arc<Key>> {
-        self.loaded.read().unwrap_or_else(PoisonError::into_inner).keys.get(id).cloned()
+        self.0.read().unwrap_or_else(PoisonError::into_inner).get(id).cloned()
     }
 
-    /// Reloads the file if it has changed. On an error the previous keys stay in force.
-    pub(crate) fn refresh(&self) {
-        let Some(path) = &self.path else { return };
-        let modified = fs::metadata(path).and_then(|metadata| metadata.modified()).ok();
-        if modified == self.loaded.read().unwrap_or_else(PoisonError::into_inner).modified {
+    /// The rights that `grantor` gives a client at this address now.
+    pub(crate) fn caller(&self, grantor: &Grantor, address: IpAddr) -> Result<Caller, Denial> {
+        match grantor {
+            Grantor::Operator(account) => Ok(Caller::of_operator(*account)),
+            Grantor::Key(held) => {
+                let key = self.get(&held.id).filter(|key| key.id == *held);
+                key.ok_or(Denial::KeyEnded)?.caller(address)
+            }
+        }
+    }
+
+    fn replace(&self, keys: ById) {
+        *self.0.write().unwrap_or_else(PoisonError::into_inner) = keys;
+    }
+}
+
+impl KeysFile {
+    /// Loads the file into `keys`.
+    pub(crate) fn open(path: &Path, keys: &Keys) -> Result<Self, Failure> {
+        let version = version(path);
+        keys.replace(load(path)?);
+        Ok(Self { path: path.to_owned(), loaded: version, seen: version, unsettled_polls: 0 })
+    }
+
+    /// Applies a change of the file at the poll after the one that finds it. An editor that is
+    /// saving leaves the file empty or missing for a moment, which must not end any key.
+    pub(crate) fn poll(&mut self, keys: &Keys) {
+        let now = version(&self.path);
+        let is_settled = std::mem::replace(&mut self.seen, now) == now;
+        if now == self.loaded {
             return;
         }
-        match load(path) {
+        if !is_settled && self.unsettled_polls < UNSETTLED_POLLS_MAX {
+            self.unsettled_polls += 1;
+            return;
+        }
+        (self.loaded, self.unsettled_polls) = (now, 0);
+        let path = self.path.display();
+        if matches!(now, Err(ErrorKind::NotFound | ErrorKind::NotADirectory)) {
+            keys.replace(ById::new());
+            tracing::warn!("{path}: the file was deleted, which revokes all its API keys");
+            return;
+        }
+        match load(&self.path) {
             Ok(loaded) => {
-                tracing::info!("{}: reloaded {} API keys", path.display(), loaded.keys.len());
-                *self.loaded.write().unwrap_or_else(PoisonError::into_inner) = loaded;
+                let count = loaded.len();
+                keys.replace(loaded);
+                tracing::info!("{path}: reloaded {count} API keys");
             }
-            Err(error) => {
-                tracing::error!("{error}; the previous API keys stay in force");
-                self.loaded.write().unwrap_or_else(PoisonError::into_inner).modified = modified;
-            }
+            Err(error) => tracing::error!("{error}; the previous API keys stay in force"),
         }
     }
 }
 
-fn load(path: &Path) -> Result<Loaded, Failure> {
-    let invalid = |why: String| Failure::File { path: path.to_owned(), why };
-    let metadata = fs::metadata(path).map_err(|error| invalid(error.to_string()))?;
+fn version(path: &Path) -> Version {
+    let file = fs::metadata(path).map_err(|error| error.kind())?;
+    Ok((file.ino(), file.len(), file.ctime(), file.ctime_nsec()))
+}
+
+fn load(path: &Path) -> Result<ById, Failure> {
+    let keys = read(path).and_then(|text| parse(&text));
+    let mut keys = keys.map_err(|why| Failure::File { path: path.to_owned(), why })?;
+    // Not an error, which would keep the file's other keys from working.
+    if keys.extract_if(|_, key| key.id.account.is_none()).count() > 0 {
+        tracing::warn!("{}: keys for account 0 are ignored; remove them", path.display());
+    }
+    Ok(keys)
+}
+
+/// The text of a keys file that is private enough.
+pub(crate) fn read(path: &Path) -> Result<String, String> {
+    let metadata = fs::metadata(path).map_err(|error| error.to_string())?;
     // Group read access is allowed, so that the program that writes the file can run as another
     // user.
     if metadata.permissions().mode() & 0o037 != 0 {
-        return Err(invalid("the file's permissions are too open; run chmod 600 on it".to_owned()));
+        return Err("the file's permissions are too open; run chmod 600 on it".to_owned());
     }
-    let text = file::read(path).map_err(|error| invalid(error.to_string()))?;
-    let File { key } = toml::parse_secret(&text).map_err(invalid)?;
-    let mut keys = HashMap::new();
-    for (index, entry) in key.into_iter().enumerate().filter(|(_, entry)| !entry.suspended) {
-        let Entry { id, secret, account, scopes, networks, .. } = entry;
+    file::read(path).map_err(|error| error.to_string())
+}
+
+/// The keys that are not suspended and have a scope.
+pub(crate) fn parse(text: &str) -> Result<ById, String> {
+    let File { key } = toml::parse_secret(text)?;
+    let mut keys = ById::new();
+    for (index, entry) in key.into_iter().enumerate() {
+        let Entry { id, secret, account, scopes, networks, suspended } = entry;
+        if suspended || scopes.is_empty() {
+            continue;
+        }
         // Errors quote no value, because a secret may have been pasted into any field.
-        let invalid = |why: &str| invalid(format!("[[key]] number {}: {why}", index + 1));
+        let invalid = |why: &str| format!("[[key]] number {}: {why}", index + 1);
         let networks = networks.iter().map(|network| network.parse()).collect::<Result<_, _>>();
         let networks = networks
             .map_err(|_| invalid("networks must be in CIDR notation, such as 192.0.2.0/24"))?;
         if secret.len() < SECRET_BYTES {
             return Err(invalid(&format!("secret must have at least {SECRET_BYTES} characters")));
         }
-        let caller =
-            Caller { account: AccountId(account), may_trade: scopes.contains(&Scope::Trade) };
-        if keys.insert(id, Arc::new(Key { caller, secret, networks })).is_some() {
+        let may_trade = scopes.contains(&Scope::Trade);
+        let key = Key { may_trade, networks, ..Key::new(id.clone(), AccountId(account), secret) };
+        if keys.insert(id, Arc::new(key)).is_some() {
             return Err(invalid("an earlier key has the same id"));
         }
     }
-    Ok(Loaded { keys, modified: metadata.modified().ok() })
+    Ok(keys)
 }
 
-/// Arguments of `rialto api key`.
-#[derive(Debug, clap::Args)]
-#[command(after_help = "Example:\n  \
-    rialto api key --keys keys.toml --account 1001 --scope trade --network 192.0.2.0/24\n\n\
-    Appends the key to the file, which is created if necessary, and prints the key's id and \
-    secret. A server that uses the file accepts the key within a second. To revoke a key, remove \
-    it from the file.")]
-pub(crate) struct Args {
-    /// The keys file.
-    #[arg(long, value_name = "FILE")]
-    keys: PathBuf,
-    /// The account that the key belongs to.
-    #[arg(long, value_name = "NUMBER")]
-    account: u32,
-    /// The key's permissions.
-    #[arg(long, value_enum, default_value = "read")]
-    scope: Scope,
-    /// Allow requests only from this network, in CIDR notation; repeatable [default: any address].
-    #[arg(long, value_name = "ADDRESS/BITS", value_parser = network)]
-    network: Vec<String>,
-}
-
-fn network(text: &str) -> Result<String, String> {
-    Network::from_str(text).map(|_| text.to_owned())
-}
-
-/// Random bytes in a new secret, and the minimum length of a secret in the file.
-const SECRET_BYTES: usize = 32;
-
-/// Creates a key.
-pub(crate) fn create(args: &Args) -> Result<(), Failure> {
-    if args.keys.exists() {
-        // Validate first, so that the key is never appended to some other kind of file.
-        load(&args.keys)?;
-    }
-    let (id, secret) = (random_hex(8)?, random_hex(SECRET_BYTES)?);
-    let scopes = if args.scope == Scope::Trade { r#""read", "trade""# } else { r#""read""# };
-    let networks: Vec<_> = args.network.iter().map(|network| format!("\"{network}\"")).collect();
-    let entry = format!(
-        "[[key]]\nid = \"{id}\"\nsecret = \"{secret}\"\naccount = {}\n\
-         scopes = [{scopes}]\nnetworks = [{}]\n",
-        args.account,
-        networks.join(", ")
-    );
-    let mut options = OpenOptions::new();
-    options.create(true).read(true).append(true).mode(OWNER_ONLY);
-    file::append(&options.open(&args.keys)?, &entry)?;
-    writeln!(io::stdout(), "id     {id}\nsecret {secret}")?;
-    Ok(())
+/// Parses an account number of the command line. In an order, 0 stands for the port's default
+/// account, so rights to account 0 would be rights to somebody else's.
+pub(crate) fn account(text: &str) -> Result<AccountId, String> {
+    let account = text.parse().ok().map(AccountId).filter(|account| !account.is_none());
+    account.ok_or_else(|| format!("an account number is from 1 to {}", u32::MAX))
 }
 
 /// Random bytes, hex-encoded.
@@ -229,31 +294,73 @@ pub(crate) fn random_hex(bytes: usize) -> Result<String, Failure> {
 
 #[cfg(test)]
 mod tests {
+    use std::net::Ipv4Addr;
+
+    use tempfile::NamedTempFile;
+
     use super::*;
 
     const SECRET: &str = "5bdcc146bf60754e6a042426089575c7";
+    const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
     fn entry(id: &str, secret: &str) -> String {
-        format!("[[key]]\nid = \"{id}\"\nsecret = \"{secret}\"\naccount = 1\nscopes = []")
+        format!("[[key]]\nid = \"{id}\"\nsecret = \"{secret}\"\naccount = 1\nscopes = [\"trade\"]")
     }
 
-    fn keys_file(bytes: &[u8]) -> tempfile::NamedTempFile {
-        let mut file = tempfile::NamedTempFile::new().unwrap();
-        file.write_all(bytes).unwrap();
+    fn keys_file(text: &str) -> NamedTempFile {
+        let file = NamedTempFile::new().unwrap();
+        fs::write(&file, text).unwrap();
         file
     }
 
     #[test]
-    fn a_key_is_appended_in_the_encoding_of_the_file() {
-        let text = format!("\u{feff}{}", entry("a", SECRET).replace('\n', "\r\n"));
-        let utf16: Vec<_> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for bytes in [text.as_bytes(), &utf16] {
-            let file = keys_file(bytes);
-            let keys = file.path().to_owned();
-            create(&Args { keys, account: 2, scope: Scope::Read, network: Vec::new() }).unwrap();
-            let keys = load(file.path()).unwrap().keys;
-            assert_eq!((keys.len(), &*keys["a"].secret), (2, SECRET));
+    fn a_grantor_has_the_rights_that_its_key_has_now() {
+        let (valid, keys) = (entry("a", SECRET), Keys::default());
+        let file = keys_file(&valid);
+        let mut watched = KeysFile::open(file.path(), &keys).unwrap();
+        let grantor = keys.get("a").unwrap().caller(HERE).unwrap().grantor;
+        let may_trade = || keys.caller(&grantor, HERE).map(|caller| caller.may_trade);
+        for (text, expected) in [
+            (valid.replace("trade", "read"), Ok(false)),
+            ("a broken file changes nothing".to_owned(), Ok(false)),
+            (format!("{valid}\nnetworks = [\"192.0.2.0/24\"]"), Err(Denial::AddressNotAllowed)),
+            (format!("{valid}\nsuspended = true"), Err(Denial::KeyEnded)),
+            (valid.replace("c7", "c8"), Err(Denial::KeyEnded)),
+            (valid.replace("= 1", "= 22"), Err(Denial::KeyEnded)),
+            (valid.replace("\"trade\"", ""), Err(Denial::KeyEnded)),
+            (valid.clone(), Ok(true)),
+        ] {
+            fs::write(&file, &text).unwrap();
+            watched.poll(&keys);
+            watched.poll(&keys);
+            assert_eq!(may_trade(), expected, "{text}");
         }
+        fs::remove_file(&file).unwrap();
+        watched.poll(&keys);
+        assert_eq!(may_trade(), Ok(true), "an editor may be saving the file");
+        watched.poll(&keys);
+        assert_eq!(may_trade(), Err(Denial::KeyEnded));
+    }
+
+    #[test]
+    fn a_file_that_never_settles_is_loaded_anyway() {
+        let (file, keys) = (keys_file(&entry("a", SECRET)), Keys::default());
+        let mut watched = KeysFile::open(file.path(), &keys).unwrap();
+        for length in 0..=UNSETTLED_POLLS_MAX {
+            fs::write(&file, "#".repeat(length.into())).unwrap();
+            watched.poll(&keys);
+        }
+        assert!(keys.get("a").is_none());
+    }
+
+    #[test]
+    fn a_file_of_a_release_opens_without_its_key_for_account_0() {
+        let keys = load(keys_file(include_str!("../tests/released-keys.toml")).path()).unwrap();
+        let callers = keys.values().map(|key| key.caller(HERE).unwrap());
+        let mut rights: Vec<_> = callers.map(|c| (c.account.0, c.may_trade)).collect();
+        rights.sort_unstable();
+        assert_eq!(rights, [(1001, true), (2001, false)]);
+        assert_eq!((account("7"), account("0").is_err()), (Ok(AccountId(7)), true));
     }
 
     #[test]
@@ -261,26 +368,26 @@ mod tests {
         let valid = entry("a", SECRET);
         for text in [
             valid.replace("c7\"", "c7"),
-            valid.replace("[]", &format!("[\"{SECRET}\"]")),
+            valid.replace("trade", SECRET),
             format!("{valid}\nnetworks = [\"{SECRET}\"]"),
             format!("{valid}\n{SECRET} = 1"),
             entry(SECRET, "a"),
             format!("{0}\n{0}", entry(SECRET, SECRET)),
         ] {
-            let error = load(keys_file(text.as_bytes()).path()).unwrap_err().to_string();
+            let error = load(keys_file(&text).path()).unwrap_err().to_string();
             assert!(!error.contains(SECRET), "{error}");
         }
     }
 
     #[test]
     fn signatures_match_the_test_vector_of_rfc_4231() {
-        let caller = Caller { account: AccountId(1), may_trade: false };
-        let key = Key { caller, secret: "Jefe".to_owned(), networks: Vec::new() };
+        let key = Key::new("a".to_owned(), AccountId(1), "Jefe".to_owned());
         let signature = "5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843";
-        assert!(key.verifies(signature, &[b"what do ya want ", b"for nothing?"]));
-        assert!(!key.verifies(signature, &[b"what do ya want for nothing"]));
-        for invalid in ["", "5b", "zz", &signature[1..], &"+5".repeat(32)] {
-            assert!(!key.verifies(invalid, &[b"what do ya want for nothing?"]));
+        let signature = hex::decode_array(signature).unwrap();
+        assert!(key.verifies(&signature, &[b"what do ya want ", b"for nothing?"]));
+        assert!(!key.verifies(&signature, &[b"what do ya want for nothing"]));
+        for invalid in ["", "5b", "zz", &"5".repeat(63), &"+5".repeat(32)] {
+            assert_eq!(hex::decode_array::<32>(invalid), None);
         }
     }
 }

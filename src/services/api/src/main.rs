@@ -11,21 +11,26 @@
 mod admission;
 mod app;
 mod bench;
+mod connections;
 mod error;
 mod history;
 mod host_allowlist;
 mod hub;
 mod keys;
 mod market;
+mod new_key;
 mod number;
 mod onboarding;
+mod open_streams;
 mod openapi;
 mod order_entry;
 mod page;
 mod params;
 mod pending;
+mod proxies;
 mod rate_limit;
 mod rejects;
+mod reload;
 mod replay;
 mod request_id;
 mod rest;
@@ -60,7 +65,7 @@ enum Command {
     /// Serve REST, the WebSocket and the web page.
     Serve(Box<serve::Args>),
     /// Create an API key for an account.
-    Key(keys::Args),
+    Key(new_key::Args),
     /// Benchmark this server against a node of its own; an alias of `rialto bench api`.
     Bench(bench::Args),
     /// Run the API clients of `rialto cluster soak` until standard input ends.
@@ -76,7 +81,7 @@ fn main() -> ExitCode {
     let done = arguments.log.start(stderr).map_err(Failure::from).and_then(|()| {
         match &arguments.command {
             Command::Serve(args) => serve::run(args),
-            Command::Key(args) => keys::create(args),
+            Command::Key(args) => new_key::create(args),
             Command::Bench(args) => bench::run(args),
             Command::Visit(args) => soak::run(args),
             Command::Openapi => openapi::print(),
@@ -97,9 +102,10 @@ mod tests {
     use std::path::Path;
 
     /// The modules, bottom first. A module may import only those that are listed before it.
-    const LAYERS: &str = "number request_id error params rejects keys sessions rate_limit replay \
-        host_allowlist onboarding market order_entry history views hub app admission rest stream \
-        openapi page router server serve bench soak main";
+    const LAYERS: &str = "number request_id error params rejects keys new_key sessions rate_limit \
+        replay connections proxies reload host_allowlist onboarding pending tape market order_entry \
+        history views hub open_streams app admission rest stream openapi page router server serve \
+        bench soak main";
 
     #[test]
     fn modules_import_in_one_direction() {

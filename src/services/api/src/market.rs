@@ -32,8 +32,6 @@ const PENDING_POLL: Duration = Duration::from_millis(1);
 const BATCH_PAUSE: Duration = Duration::from_micros(20);
 /// Retry interval for opening the log of a node that has not started yet.
 const RETRY: Duration = Duration::from_secs(1);
-/// Recent trades kept per instrument.
-const TAPE_MAX: usize = 1_000;
 
 /// The inputs of the market.
 #[derive(Clone, Debug)]
@@ -75,7 +73,7 @@ impl Source {
         let Some(tail) = LogTail::open(&self.logs)? else { return Ok(None) };
         let settings = TradeSettings {
             directory: Some(self.candles.clone()),
-            tape_max: TAPE_MAX,
+            tape_max: 0,
             ..TradeSettings::default()
         };
         let follower = Follower::with_trades(tail.events(), settings)?;

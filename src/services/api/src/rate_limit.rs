@@ -1,9 +1,9 @@
 //! Rate limiting: a token bucket per client address, with a burst of twice the rate.
 
 use std::collections::HashMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::sync::{Mutex, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use rialto_net::Rate;
 use rialto_protocol::types::Nanos;
@@ -27,47 +27,93 @@ pub(crate) struct RateLimiter {
     rate: Option<Rate>,
     burst: u32,
     epoch: Instant,
-    /// The time at which each bucket is full again, since `epoch`.
-    full_at: Mutex<HashMap<IpAddr, Nanos>>,
+    buckets: Mutex<Buckets>,
 }
 
-/// At this many buckets, the full ones are evicted.
+#[derive(Debug, Default)]
+struct Buckets {
+    /// The time at which each bucket is full again, since `epoch`.
+    full_at: HashMap<IpAddr, Nanos>,
+    /// Requests of new clients that found no room.
+    misses: usize,
+}
+
+/// At this many buckets (4 MiB), the full ones are evicted. If that makes no room, further clients
+/// share the bucket [`OVERFLOW`].
 const BUCKETS_MAX: usize = 65_536;
+const OVERFLOW: IpAddr = IpAddr::V6(Ipv6Addr::from_bits(u128::MAX));
+/// An eviction visits every bucket, so only one in this many misses causes one.
+const MISSES_PER_EVICTION: usize = 1_024;
+
+/// The address under which limits count a client. An IPv6 client can use every address of its /64
+/// prefix.
+pub(crate) fn client_of(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),
+        address @ IpAddr::V4(_) => address,
+    }
+}
+
+impl Buckets {
+    fn of(&mut self, address: IpAddr, now: Nanos) -> &mut Nanos {
+        let mut client = client_of(address);
+        if self.full_at.len() >= BUCKETS_MAX && !self.full_at.contains_key(&client) {
+            if self.misses.is_multiple_of(MISSES_PER_EVICTION) {
+                self.full_at.retain(|_, until| *until > now);
+            }
+            self.misses += 1;
+            if self.full_at.len() >= BUCKETS_MAX {
+                client = OVERFLOW;
+            } else {
+                self.misses = 0;
+            }
+        }
+        self.full_at.entry(client).or_insert(now)
+    }
+}
 
 impl RateLimiter {
     /// Allows each client `per_second` requests per second; 0 = unlimited.
     pub(crate) fn new(per_second: u32) -> Self {
         let burst = per_second.saturating_mul(2);
         let rate = (per_second > 0).then(|| Rate::new(per_second.into(), burst.into()));
-        Self { rate, burst, epoch: Instant::now(), full_at: Mutex::default() }
+        Self { rate, burst, epoch: Instant::now(), buckets: Mutex::default() }
     }
 
     /// Takes a token for a request; `None` if there is no limit.
     pub(crate) fn take(&self, address: IpAddr, now: Instant) -> Option<Quota> {
         let (rate, limit) = (self.rate?, self.burst);
-        let now = Nanos(now.duration_since(self.epoch).as_nanos().try_into().unwrap_or(u64::MAX));
-        let client = match address {
-            // One bucket per /64, because an IPv6 client can use every address of its prefix.
-            IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),
-            IpAddr::V4(_) => address,
-        };
-        let mut full_at = self.full_at.lock().unwrap_or_else(PoisonError::into_inner);
-        if full_at.len() >= BUCKETS_MAX {
-            full_at.retain(|_, until| *until > now);
-        }
-        let bucket = full_at.entry(client).or_insert(now);
+        let now = self.clock(now);
+        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        let bucket = buckets.of(address, now);
         let is_granted = rate.take(bucket, now);
         let used = u32::try_from(rate.used(*bucket, now)).unwrap_or(limit);
         let millis = bucket.since(now).0 / 1_000_000;
         let reset = u32::try_from(millis.div_ceil(1_000)).unwrap_or(u32::MAX);
         Some(Quota { limit, remaining: limit.saturating_sub(used), reset, is_granted })
     }
+
+    /// Takes `count` tokens, on credit if the bucket has fewer. Returns how long the client must
+    /// wait until the debt is paid.
+    pub(crate) fn charge(&self, address: IpAddr, count: u64, now: Instant) -> Duration {
+        if self.rate.is_none() {
+            return Duration::ZERO;
+        }
+        let (now, burst) = (self.clock(now), u64::from(self.burst));
+        let interval = 2 * Nanos::SECOND.0 / burst;
+        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        let bucket = buckets.of(address, now);
+        *bucket = (*bucket).max(now).after(Nanos(interval * count));
+        Duration::from_nanos(bucket.since(now).0.saturating_sub(interval * burst))
+    }
+
+    fn clock(&self, now: Instant) -> Nanos {
+        Nanos(now.duration_since(self.epoch).as_nanos().try_into().unwrap_or(u64::MAX))
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     fn address(text: &str) -> IpAddr {
@@ -90,6 +136,27 @@ mod tests {
         let granted = [0; 3].map(|_| limiter.take(me, later).unwrap().is_granted);
         assert_eq!(granted, [true, true, false]);
         assert_eq!(RateLimiter::new(0).take(me, start), None);
+    }
+
+    #[test]
+    fn a_client_in_debt_waits_until_the_rate_has_paid_it() {
+        let (limiter, me, now) = (RateLimiter::new(10), address("192.0.2.1"), Instant::now());
+        let waits = [20, 1, 9].map(|count| limiter.charge(me, count, now).as_millis());
+        assert_eq!(waits, [0, 100, 1_000]);
+        assert_eq!(RateLimiter::new(0).charge(me, 1_000, now), Duration::ZERO);
+    }
+
+    #[test]
+    fn clients_beyond_the_table_share_a_bucket_until_there_is_room() {
+        let (limiter, now) = (RateLimiter::new(1), Instant::now());
+        let granted = |clients: std::ops::Range<u32>, now| {
+            let take = |client: u32| limiter.take(IpAddr::V4(client.into()), now).unwrap();
+            clients.filter(|client| take(*client).is_granted).count()
+        };
+        assert_eq!(granted(0..70_000, now), BUCKETS_MAX + 2);
+        assert_eq!(limiter.buckets.lock().unwrap().full_at.len(), BUCKETS_MAX + 1);
+        let later = now + Duration::from_secs(5);
+        assert!(granted(70_000..80_000, later) >= 10_000 - MISSES_PER_EVICTION);
     }
 
     #[test]

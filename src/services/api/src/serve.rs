@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use rialto_broker::failure::Failure;
 use rialto_broker::session::ReconnectingSession;
-use rialto_broker::tls;
+use rialto_broker::tls::Certificate;
 use rialto_client::Credentials;
 use rialto_config::Config;
 use rialto_config::secrets::PortSecrets;
@@ -22,20 +22,25 @@ use rialto_runtime::agent::real_time;
 use rialto_runtime::sys::process::{execute_again, raise_file_limit};
 use tokio::runtime::Builder;
 use tokio::sync::watch;
-use tokio::time::{MissedTickBehavior, interval};
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
 use crate::app::App;
+use crate::connections::Connections;
 use crate::history::History;
 use crate::host_allowlist::HostAllowlist;
-use crate::hub::{Counters, Hub};
-use crate::keys::{Caller, Keys};
+use crate::hub::{Counters, Ending, Hub};
+use crate::keys::{self, Caller, Keys, KeysFile};
 use crate::market::{Market, Source};
+use crate::number::millis;
 use crate::onboarding::ApplicationStore;
+use crate::open_streams::OpenStreams;
 use crate::order_entry::{Dispatcher, OrderEntry};
+use crate::proxies::Proxies;
 use crate::rate_limit::RateLimiter;
-use crate::replay::ReplayCache;
+use crate::reload;
+use crate::replay::{ReplayCache, SKEW_MAX};
 use crate::router::router;
-use crate::server::{ConnectionLimits, Listener, serve};
+use crate::server::{Listener, serve};
 use crate::sessions::Sessions;
 
 /// Arguments of `rialto api serve`.
@@ -45,7 +50,7 @@ use crate::sessions::Sessions;
     rialto api serve --config node.toml --connect 127.0.0.1:9001 --user ALFA01 --secrets secrets \
     --keys keys.toml\n\n\
     Must run on a node's host, because it reads the market from the node's event log. SIGINT and \
-    SIGTERM shut it down gracefully.")]
+    SIGTERM shut it down gracefully. SIGHUP reloads the TLS certificate.")]
 pub(crate) struct Args {
     /// The node's configuration file, which locates its logs.
     #[arg(long, value_name = "FILE")]
@@ -88,8 +93,8 @@ pub(crate) struct Args {
     #[arg(long, value_name = "KEY", requires = "applications")]
     applications_key: Option<SealKey>,
     /// Print a single-use link that signs a browser in to this account.
-    #[arg(long, value_name = "ACCOUNT")]
-    sign_in: Option<u32>,
+    #[arg(long, value_name = "ACCOUNT", value_parser = keys::account)]
+    sign_in: Option<AccountId>,
     /// Check the host every minute and publish the results to all clients. `rialto-hw` must be in
     /// this program's directory.
     #[arg(long)]
@@ -98,16 +103,18 @@ pub(crate) struct Args {
     /// always allowed.
     #[arg(long, value_name = "HOST")]
     name: Vec<String>,
-    /// Rate limit per client address, in requests per second, with a burst of twice that; 0 =
-    /// unlimited.
+    /// Rate limit per client address, in requests per second and as many WebSocket messages, with a
+    /// burst of twice that; 0 = unlimited.
     #[arg(long, value_name = "N", default_value_t = 100)]
     rate: u32,
-    /// Maximum number of concurrent connections.
+    /// Maximum number of concurrent connections, those of the WebSocket included.
     #[arg(long, value_name = "N", default_value_t = 12_000)]
     connections_max: usize,
     /// Maximum number of concurrent connections per client address.
     #[arg(long, value_name = "N", default_value_t = 100)]
     connections_each: usize,
+    #[command(flatten)]
+    proxies: Proxies,
 }
 
 /// The listening socket.
@@ -146,11 +153,13 @@ fn port(text: &str) -> Result<PortName, String> {
 /// Conflation interval of the WebSocket topics.
 const TICK: Duration = Duration::from_millis(100);
 const TICKS_PER_SECOND: u32 = 10;
+/// Ticks between two checks of the rights of all streams.
+const TICKS_PER_CHECK: u32 = 2;
 /// Interval between two checks of the host.
 const CHECK_INTERVAL: Duration = Duration::from_mins(1);
 /// Lifetime of the link that `--sign-in` prints.
 const LINK_LIFETIME: Duration = Duration::from_hours(24);
-/// Time for requests in flight to finish at shutdown.
+/// Time for streams to close at shutdown, and then for other tasks to finish.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
@@ -172,18 +181,26 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         port: args.user,
         tracks_accounts: args.keys.is_some() || args.sign_in.is_some(),
     };
-    let keys = Keys::open(args.keys.clone())?;
+    let is_first_run = !source.candles.exists();
+    let keys = Arc::new(Keys::default());
+    let keys_file = args.keys.as_deref().map(|path| KeysFile::open(path, &keys)).transpose()?;
     let applications = args.applications.as_ref().zip(args.applications_key.as_ref());
     let applications =
         applications.map(|(database, key)| ApplicationStore::open(database, key)).transpose()?;
     // Bind before replaying the log, so that an address in use fails at once.
     let socket = args.listen.open()?;
-    let tls = args.tls_certificate.as_deref().zip(args.tls_key.as_deref());
-    let tls = tls.map(|(certificate, key)| tls::acceptor(certificate, key, &[b"http/1.1"]));
-    let tls = tls.transpose()?;
+    let certificate = args.tls_certificate.as_deref().zip(args.tls_key.as_deref());
+    let certificate = certificate.map(|(chain, key)| Certificate::load(chain, key)).transpose()?;
+    let tls = certificate.as_ref().map(|own| own.acceptor(&[b"http/1.1"])).transpose()?;
+    reload::start(Arc::clone(&keys), keys_file, certificate)?;
     let Some(market) = Market::open(&source, &stop)? else { return Ok(()) };
-    let hub = Arc::new(Hub::new(Counters::new(config.logs().directory.clone())));
+    let hub = Arc::new(Hub::new(Counters::new(config.logs().directory.clone()), &market.read()));
     let (order_entry, session_task) = order_entry_of(args, &market)?.unzip();
+    // An earlier server accepted timestamps up to `SKEW_MAX` ahead of its end, and its record of
+    // used signatures is gone.
+    let may_have_predecessor = !is_first_run || market.read().ledger.totals().orders > 0;
+    let has_horizon = args.keys.is_some() && may_have_predecessor;
+    let horizon = if has_horizon { millis(real_time()) + SKEW_MAX + 1 } else { 0 };
     let app = Arc::new(App {
         market: Arc::clone(&market),
         hub: Arc::clone(&hub),
@@ -192,9 +209,12 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         keys,
         sessions: Sessions::default(),
         rate_limiter: RateLimiter::new(args.rate),
+        message_limiter: RateLimiter::new(args.rate),
+        streams: OpenStreams::default(),
+        proxies: args.proxies.clone(),
         hosts: HostAllowlist(args.name.clone()),
         history: args.history.as_ref().map(History::new),
-        replay_cache: ReplayCache::default(),
+        replay_cache: ReplayCache::new(horizon),
         is_secure: tls.is_some(),
     });
     let follower = {
@@ -210,12 +230,13 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         check_host(&hub, &stop)?;
     }
     let runtime = Builder::new_multi_thread().enable_all().build()?;
-    let limits =
-        ConnectionLimits { total: args.connections_max, per_address: args.connections_each };
-    let listener = Listener { socket, tls, limits };
+    let connections = Connections::new(args.connections_max, args.connections_each);
+    let listener = Listener { socket, tls, connections, proxies: args.proxies.clone() };
     if let Some(session_task) = session_task {
         runtime.spawn(session_task.run());
     }
+    // Wait for the horizon, so that no request that is signed after `ready` is refused.
+    thread::sleep(Duration::from_millis(horizon.saturating_sub(millis(real_time()))));
     let served = runtime.block_on(serve_until(&stop, listener, app, args.sign_in));
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     market.stop();
@@ -260,7 +281,7 @@ async fn serve_until(
     stop: &AtomicBool,
     listener: Listener,
     app: Arc<App>,
-    sign_in: Option<u32>,
+    sign_in: Option<AccountId>,
 ) -> Result<(), Failure> {
     let (shutdown, shutdown_signal) = watch::channel(false);
     let scheme = if listener.tls.is_some() { "https" } else { "http" };
@@ -269,7 +290,7 @@ async fn serve_until(
     let path = match sign_in {
         None => String::new(),
         Some(account) => {
-            let caller = Caller { account: AccountId(account), may_trade: true };
+            let caller = Caller::of_operator(account);
             format!("sign-in?token={}", app.sessions.issue_token(caller, LINK_LIFETIME)?)
         }
     };
@@ -283,11 +304,19 @@ async fn serve_until(
         count = (count + 1) % TICKS_PER_SECOND;
         let due = real_time().0.saturating_sub(u64::try_from(late.as_nanos()).unwrap_or(0));
         app.hub.tick(&app.market.read(), Nanos(due), count == 0);
-        if count == 0 {
-            app.keys.refresh();
+        if !app.market.is_live() {
+            app.streams.end_all(Ending::STALLED);
+        } else if count.is_multiple_of(TICKS_PER_CHECK) {
+            app.streams.check(&app.keys, &app.sessions);
         }
     }
     let _all_ended = shutdown.send(true);
     server.await.map_err(io::Error::from)??;
+    let close_streams = async {
+        while app.streams.end_all(Ending::SHUTDOWN) > 0 {
+            sleep(TICK).await;
+        }
+    };
+    let _timed_out = timeout(SHUTDOWN_TIMEOUT, close_streams).await;
     Ok(())
 }

@@ -1,17 +1,15 @@
 //! The HTTP server: accepts connections, enforces connection limits and timeouts, and passes
 //! requests to the router.
 
-use std::collections::HashMap;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
 use axum::extract::ConnectInfo;
-use axum::http::StatusCode;
 use axum::http::header::CONNECTION;
 use axum::middleware::from_fn;
 use axum::response::IntoResponse;
@@ -26,7 +24,8 @@ use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt as _;
 
-use crate::error::ApiError;
+use crate::connections::{Connections, Permit, too_many};
+use crate::proxies::Proxies;
 use crate::request_id;
 
 /// Timeout for a request's headers; also the keep-alive timeout.
@@ -42,69 +41,21 @@ const OVERFLOW_TIMEOUT: Duration = Duration::from_secs(1);
 /// Backoff after `accept` fails, usually for lack of file descriptors.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
-/// Limits on concurrent connections.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct ConnectionLimits {
-    pub(crate) total: usize,
-    pub(crate) per_address: usize,
-}
-
 /// The listening socket and the settings of its connections.
 pub(crate) struct Listener {
     pub(crate) socket: std::net::TcpListener,
     pub(crate) tls: Option<TlsAcceptor>,
-    pub(crate) limits: ConnectionLimits,
-}
-
-/// Counts open connections, in total and per client address.
-#[derive(Debug)]
-struct Connections {
-    limits: ConnectionLimits,
-    counts: Mutex<(usize, HashMap<IpAddr, usize>)>,
-}
-
-/// Counts as one open connection until it is dropped.
-struct Permit {
-    connections: Arc<Connections>,
-    address: IpAddr,
-}
-
-impl Connections {
-    fn try_acquire(self: &Arc<Self>, address: IpAddr) -> Option<Permit> {
-        let mut counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
-        let (total, by_address) = &mut *counts;
-        let count = by_address.get(&address).copied().unwrap_or(0);
-        if *total >= self.limits.total || count >= self.limits.per_address {
-            return None;
-        }
-        *total += 1;
-        by_address.insert(address, count + 1);
-        Some(Permit { connections: Arc::clone(self), address })
-    }
-}
-
-impl Drop for Permit {
-    fn drop(&mut self) {
-        let mut counts = self.connections.counts.lock().unwrap_or_else(PoisonError::into_inner);
-        let (total, by_address) = &mut *counts;
-        *total -= 1;
-        if let Some(count) = by_address.get_mut(&self.address) {
-            *count -= 1;
-            if *count == 0 {
-                by_address.remove(&self.address);
-            }
-        }
-    }
+    pub(crate) connections: Arc<Connections>,
+    pub(crate) proxies: Proxies,
 }
 
 /// Serves until `stop` is true.
 pub(crate) async fn serve(
-    Listener { socket, tls, limits }: Listener,
+    Listener { socket, tls, connections, proxies }: Listener,
     router: Router,
     mut stop: watch::Receiver<bool>,
 ) -> io::Result<()> {
     let listener = TcpListener::from_std(socket)?;
-    let connections = Arc::new(Connections { limits, counts: Mutex::default() });
     let overflow = Arc::new(Semaphore::new(OVERFLOW_MAX));
     let overflow_router =
         Router::new().fallback(too_many_connections).layer(from_fn(request_id::assign));
@@ -123,15 +74,17 @@ pub(crate) async fn serve(
         };
         let (tls, stop) = (tls.clone(), stop.clone());
         // Errors are ignored: the peer disconnected or does not speak HTTP.
-        if let Some(permit) = connections.try_acquire(peer.ip()) {
-            let handler = Handler { router: router.clone(), header_timeout: HEADER_TIMEOUT };
-            tokio::spawn(async move {
-                let _ended = connection(stream, tls, peer, handler, stop).await;
-                drop(permit);
-            });
-        } else if let Ok(permit) = Arc::clone(&overflow).try_acquire_owned() {
+        let client = Some(peer.ip()).filter(|peer| !proxies.trusts(*peer));
+        if let permit @ Some(_) = connections.open(client) {
             let handler =
-                Handler { router: overflow_router.clone(), header_timeout: OVERFLOW_TIMEOUT };
+                Handler { router: router.clone(), header_timeout: HEADER_TIMEOUT, permit };
+            tokio::spawn(connection(stream, tls, peer, handler, stop));
+        } else if let Ok(permit) = Arc::clone(&overflow).try_acquire_owned() {
+            let handler = Handler {
+                router: overflow_router.clone(),
+                header_timeout: OVERFLOW_TIMEOUT,
+                permit: None,
+            };
             tokio::spawn(async move {
                 let _ended = connection(stream, tls, peer, handler, stop).await;
                 drop(permit);
@@ -142,15 +95,15 @@ pub(crate) async fn serve(
 
 /// Responds with 429 and closes the connection.
 async fn too_many_connections() -> impl IntoResponse {
-    let message = "too many connections, in total or from this address";
-    let error = ApiError::new(StatusCode::TOO_MANY_REQUESTS, "TOO_MANY_CONNECTIONS", message);
-    ([(CONNECTION, "close")], error.with_retry_after(1))
+    ([(CONNECTION, "close")], too_many())
 }
 
 /// Handles the requests of a connection.
 struct Handler {
     router: Router,
     header_timeout: Duration,
+    /// `None` for a connection over the limit.
+    permit: Option<Arc<Permit>>,
 }
 
 /// Waits for the shutdown signal.
@@ -181,12 +134,15 @@ async fn connection(
 async fn serve_http(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     peer: SocketAddr,
-    Handler { router, header_timeout }: Handler,
+    Handler { router, header_timeout, permit }: Handler,
     mut stop: watch::Receiver<bool>,
 ) {
     let service = service_fn(move |request: hyper::Request<Incoming>| {
         let mut request = request.map(Body::new);
         request.extensions_mut().insert(ConnectInfo(peer));
+        if let Some(permit) = &permit {
+            request.extensions_mut().insert(Arc::clone(permit));
+        }
         router.clone().oneshot(request)
     });
     let connection = http1::Builder::new()

@@ -1,4 +1,5 @@
-//! Browser sessions: a single-use sign-in token is exchanged for a session cookie.
+//! Browser sessions: a single-use sign-in token is exchanged for a session cookie. Neither has
+//! rights of its own: each names the key that it came from.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -8,7 +9,7 @@ use axum::http::HeaderMap;
 use axum::http::header::COOKIE;
 use rialto_broker::failure::Failure;
 
-use crate::keys::{Caller, random_hex};
+use crate::keys::{Caller, Grantor, random_hex};
 
 const COOKIE_NAME: &str = "rialto-session";
 /// Lifetime of a session.
@@ -23,9 +24,9 @@ pub(crate) struct Sessions {
     grants: Mutex<HashMap<String, Grant>>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 struct Grant {
-    caller: Caller,
+    grantor: Grantor,
     kind: Kind,
     expiry: Instant,
 }
@@ -44,13 +45,13 @@ impl Sessions {
         caller: Caller,
         lifetime: Duration,
     ) -> Result<String, Failure> {
-        self.issue(caller, Kind::Token, lifetime)
+        self.issue(caller.grantor, Kind::Token, lifetime)
     }
 
     /// Redeems a token for a Set-Cookie value. `None` if the token is unknown, used or expired.
     pub(crate) fn sign_in(&self, token: &str, is_secure: bool) -> Result<Option<String>, Failure> {
-        let Some(caller) = self.redeem(token) else { return Ok(None) };
-        let session = self.issue(caller, Kind::Session, SESSION_LIFETIME)?;
+        let Some(grantor) = self.redeem(token) else { return Ok(None) };
+        let session = self.issue(grantor, Kind::Session, SESSION_LIFETIME)?;
         let secure = if is_secure { "; Secure" } else { "" };
         let age = SESSION_LIFETIME.as_secs();
         Ok(Some(format!(
@@ -65,33 +66,39 @@ impl Sessions {
         }
     }
 
-    /// The caller that the request's session cookie authenticates.
-    pub(crate) fn caller(&self, headers: &HeaderMap) -> Option<Caller> {
-        let grant = *self.lock().get(cookie(headers)?)?;
-        (grant.kind == Kind::Session && grant.expiry > Instant::now()).then_some(grant.caller)
+    /// The grantor of the request's session cookie.
+    pub(crate) fn caller(&self, headers: &HeaderMap) -> Option<Grantor> {
+        self.grantor(cookie(headers)?)
     }
 
-    fn redeem(&self, token: &str) -> Option<Caller> {
+    /// The grantor of a session that has not ended.
+    pub(crate) fn grantor(&self, session: &str) -> Option<Grantor> {
+        let grants = self.lock();
+        let grant = grants.get(session).filter(|grant| grant.kind == Kind::Session)?;
+        (grant.expiry > Instant::now()).then(|| grant.grantor.clone())
+    }
+
+    fn redeem(&self, token: &str) -> Option<Grantor> {
         let mut grants = self.lock();
-        let grant = *grants.get(token).filter(|grant| grant.kind == Kind::Token)?;
-        grants.remove(token);
-        (grant.expiry > Instant::now()).then_some(grant.caller)
+        grants.get(token).filter(|grant| grant.kind == Kind::Token)?;
+        let grant = grants.remove(token)?;
+        (grant.expiry > Instant::now()).then_some(grant.grantor)
     }
 
-    fn issue(&self, caller: Caller, kind: Kind, lifetime: Duration) -> Result<String, Failure> {
+    fn issue(&self, grantor: Grantor, kind: Kind, lifetime: Duration) -> Result<String, Failure> {
         let name = random_hex(TOKEN_BYTES)?;
         let now = Instant::now();
         let mut grants = self.lock();
         grants.retain(|_, grant| grant.expiry > now);
         let is_sibling =
-            |grant: &Grant| grant.kind == kind && grant.caller.account == caller.account;
+            |grant: &Grant| grant.kind == kind && grant.grantor.account() == grantor.account();
         if grants.values().filter(|grant| is_sibling(grant)).count() >= PER_ACCOUNT_MAX {
             let siblings = grants.iter().filter(|(_, grant)| is_sibling(grant));
             let oldest =
                 siblings.min_by_key(|(_, grant)| grant.expiry).map(|(name, _)| name.clone());
             oldest.and_then(|oldest| grants.remove(&oldest));
         }
-        grants.insert(name.clone(), Grant { caller, kind, expiry: now + lifetime });
+        grants.insert(name.clone(), Grant { grantor, kind, expiry: now + lifetime });
         Ok(name)
     }
 
@@ -118,8 +125,8 @@ mod tests {
     #[test]
     fn a_token_signs_in_once_and_the_session_lasts_until_it_is_ended() {
         let sessions = Sessions::default();
-        let caller = Caller { account: AccountId(7), may_trade: true };
-        let token = sessions.issue_token(caller, Duration::from_mins(1)).unwrap();
+        let caller = Caller::of_operator(AccountId(7));
+        let token = sessions.issue_token(caller.clone(), Duration::from_mins(1)).unwrap();
         let cookie = sessions.sign_in(&token, false).unwrap().unwrap();
         assert!(cookie.ends_with("; HttpOnly; SameSite=Strict"), "{cookie}");
         assert_eq!(sessions.sign_in(&token, false).unwrap(), None);
@@ -127,9 +134,9 @@ mod tests {
             let value = format!("a=b; {}", cookie.split(';').next().unwrap());
             HeaderMap::from_iter([(COOKIE, HeaderValue::from_str(&value).unwrap())])
         };
-        assert_eq!(sessions.caller(&sent(&cookie)), Some(caller));
+        assert_eq!(sessions.caller(&sent(&cookie)), Some(caller.grantor.clone()));
         // Tokens and session ids are not interchangeable.
-        let token = sessions.issue_token(caller, Duration::from_mins(1)).unwrap();
+        let token = sessions.issue_token(caller.clone(), Duration::from_mins(1)).unwrap();
         assert_eq!(sessions.caller(&sent(&format!("{COOKIE_NAME}={token}"))), None);
         let session = cookie.split(['=', ';']).nth(1).unwrap();
         assert_eq!(sessions.sign_in(session, false).unwrap(), None);
@@ -142,9 +149,9 @@ mod tests {
     #[test]
     fn the_oldest_token_of_an_account_is_evicted() {
         let sessions = Sessions::default();
-        let caller = Caller { account: AccountId(7), may_trade: true };
+        let caller = Caller::of_operator(AccountId(7));
         let tokens: Vec<_> = (0..=PER_ACCOUNT_MAX)
-            .map(|_| sessions.issue_token(caller, SESSION_LIFETIME).unwrap())
+            .map(|_| sessions.issue_token(caller.clone(), SESSION_LIFETIME).unwrap())
             .collect();
         assert_eq!(sessions.sign_in(&tokens[0], false).unwrap(), None);
         assert!(sessions.sign_in(&tokens[PER_ACCOUNT_MAX], false).unwrap().is_some());

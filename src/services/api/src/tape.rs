@@ -118,7 +118,6 @@ impl Tape {
 
     /// The trade as it stood after each of today's busts and corrections, oldest first. A trade
     /// that was no longer kept has the time of the amendment, and no taker.
-    #[cfg_attr(not(test), expect(dead_code, reason = "for the streams"))]
     pub(crate) fn amendments(&self, id: InstrumentId) -> &[Trade] {
         self.instruments.get(&id).map_or(&[], |traded| &traded.amendments)
     }

@@ -1,26 +1,65 @@
 //! The private channels of an account: balances, open orders and fills.
 
-use rialto_broker::ledger::Change;
-use rialto_protocol::types::AccountId;
+use std::collections::{BTreeMap, BTreeSet};
+
+use rialto_broker::ledger::{Account, Change};
+use rialto_protocol::types::{AccountId, OrderRef};
+use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use super::topic::Topic;
+use super::{EVENTS_PER_MESSAGE, Update};
 use crate::market::State;
 use crate::number::{decimal, json_number};
-use crate::views;
+use crate::views::{self, Execution};
 
 /// Maximum number of fills in a snapshot.
 const SNAPSHOT_FILLS: usize = 200;
+
+/// What a batch of events changed in one account.
+#[derive(Debug, Default)]
+pub(super) struct News {
+    orders: BTreeSet<OrderRef>,
+    /// Indices of the new fills.
+    fills: Vec<usize>,
+    /// The number of busts and corrections.
+    amendments: usize,
+}
+
+/// Groups changes by account, for the accounts that are `wanted`.
+pub(super) fn news(
+    changes: &[Change],
+    wanted: impl Fn(AccountId) -> bool,
+) -> BTreeMap<AccountId, News> {
+    let mut all = BTreeMap::<_, News>::new();
+    for change in changes {
+        let (Change::Balances(account)
+        | Change::Order(account, _)
+        | Change::Fill(account, _)
+        | Change::Amended(account)) = *change
+        else {
+            continue;
+        };
+        if !wanted(account) {
+            continue;
+        }
+        let news = all.entry(account).or_default();
+        match *change {
+            Change::Order(_, order) => drop(news.orders.insert(order)),
+            Change::Fill(_, index) => news.fills.push(index),
+            Change::Amended(_) => news.amendments += 1,
+            Change::Balances(_) | Change::Day => {}
+        }
+    }
+    all
+}
 
 /// The topic's snapshot.
 pub(super) fn snapshot(topic: Topic, state: &State) -> Value {
     match topic {
         Topic::Account(number) => json!({ "account": balances(state, number) }),
         Topic::Orders(number) => {
-            let account = state.ledger.account(number);
-            let orders = account.into_iter().flat_map(|account| &account.orders);
-            let orders = orders.filter_map(|order| state.ledger.order(*order));
-            let open = orders.filter(|order| order.end.is_none());
+            let open = state.ledger.open_orders(number);
             let open = open.filter_map(|order| views::order(state, order));
             json!({ "orders": open.collect::<Vec<_>>() })
         }
@@ -36,49 +75,42 @@ pub(super) fn snapshot(topic: Topic, state: &State) -> Value {
     }
 }
 
-/// The type and body of the message that reports `changes`; `None` if they do not affect the topic.
-pub(super) fn update(
-    topic: Topic,
-    changes: &[Change],
-    state: &State,
-) -> Option<(&'static str, Value)> {
-    let update = match topic {
-        Topic::Account(number) => {
-            changes.contains(&Change::Balances(number)).then(|| snapshot(topic, state))
-        }
-        // A fill that subscribers already have was busted or corrected.
-        Topic::Fills(number) if changes.contains(&Change::Amended(number)) => {
-            return Some(("snapshot", snapshot(topic, state)));
-        }
-        Topic::Orders(number) => {
-            let mut orders: Vec<_> = changes
-                .iter()
-                .filter_map(|change| match change {
-                    Change::Order(account, order) if *account == number => Some(*order),
-                    _ => None,
-                })
-                .collect();
-            orders.sort_unstable();
-            orders.dedup();
-            let orders = orders.into_iter().filter_map(|order| state.ledger.order(order));
+/// The messages that report `news` on a topic of their account.
+pub(super) fn updates(topic: Topic, news: &News, state: &State) -> Vec<Update> {
+    match topic {
+        // Every kind of news can change what is held for open orders.
+        Topic::Account(_) => vec![Update::Change(snapshot(topic, state))],
+        Topic::Orders(_) => {
+            let orders = news.orders.iter().filter_map(|order| state.ledger.order(*order));
             let orders: Vec<_> = orders.filter_map(|order| views::order(state, order)).collect();
-            (!orders.is_empty()).then(|| json!({ "orders": orders }))
+            changes("orders", &orders)
         }
         Topic::Fills(number) => {
-            let account = state.ledger.account(number)?;
-            let fills = changes.iter().filter_map(|change| match change {
-                Change::Fill(of, index) if *of == number => account.fills.get(*index),
-                _ => None,
-            });
-            let fills: Vec<_> = fills.filter_map(|fill| views::execution(state, fill)).collect();
-            (!fills.is_empty()).then(|| json!({ "fills": fills }))
+            let Some(account) = state.ledger.account(number) else { return Vec::new() };
+            let mut updates = changes("fills", &executions(state, account, &news.fills));
+            if news.amendments > 0 {
+                let amended = &account.amended[account.amended.len() - news.amendments..];
+                let mut snapshot = snapshot(topic, state);
+                snapshot["amended"] = json!(executions(state, account, amended));
+                updates.push(Update::Snapshot(snapshot));
+            }
+            updates
         }
-        _ => None,
-    };
-    update.map(|update| ("change", update))
+        _ => Vec::new(),
+    }
 }
 
-/// The account with its cash in the market's first currency, and its shares.
+fn executions(state: &State, account: &Account, indices: &[usize]) -> Vec<Execution> {
+    let fills = indices.iter().filter_map(|index| account.fills.get(*index));
+    fills.filter_map(|fill| views::execution(state, fill)).collect()
+}
+
+fn changes(key: &str, rows: &[impl Serialize]) -> Vec<Update> {
+    rows.chunks(EVENTS_PER_MESSAGE).map(|rows| Update::Change(json!({ key: rows }))).collect()
+}
+
+/// The account with its balances and positions as in REST. `cash`, which is that of the market's
+/// first currency, and `shares` repeat a part of them as numbers.
 fn balances(state: &State, number: AccountId) -> Option<Value> {
     let account = state.ledger.account(number)?;
     let cash = account.cash.iter().next().and_then(|(currency, amount)| {
@@ -91,5 +123,11 @@ fn balances(state: &State, number: AccountId) -> Option<Value> {
     });
     let shares: Map<_, _> = shares.collect();
     let cash = cash.map_or(Value::from(0), Value::Number);
-    Some(json!({ "number": number.0, "cash": cash, "shares": shares }))
+    Some(json!({
+        "number": number.0,
+        "cash": cash,
+        "shares": shares,
+        "balances": views::balances(state, number),
+        "positions": views::positions(state, number),
+    }))
 }

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use crate::market::State;
 use crate::number::{Scale, decimal, json_number};
-use crate::views::{name, phase, phase_name};
+use crate::views::{name, phase, phase_name, previous};
 
 /// Maximum number of instruments; no screen shows more.
 const ROWS_MAX: usize = 60;
@@ -92,7 +92,7 @@ fn row(state: &State, instrument: &Instrument) -> Map<String, Value> {
         "ends": null,
         "indicative": indicative(instrument, scale),
         "last": of_day(|day| day.close),
-        "previous": price(defined.reference_price),
+        "previous": price(previous(state, instrument)),
         "high": of_day(|day| day.high),
         "low": of_day(|day| day.low),
         "volume": day.map_or(0, |day| day.volume),

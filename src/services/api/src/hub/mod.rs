@@ -6,11 +6,13 @@
 
 mod accounts;
 mod book;
+mod ending;
 mod host;
 mod instruments;
 mod outbox;
 mod stats;
 mod tape;
+mod tickers;
 mod topic;
 
 use std::collections::BTreeMap;
@@ -18,18 +20,32 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use axum::extract::ws::Utf8Bytes;
 use book::Levels;
+pub(crate) use ending::Ending;
 pub(crate) use host::Checks;
 use instruments::Rows;
 pub(crate) use outbox::{Next, Outbox};
 use rialto_broker::ledger::Change;
-use rialto_protocol::types::{Nanos, SessionId, Symbol};
+use rialto_protocol::types::{AccountId, Nanos, SessionId, Symbol};
 use serde_json::{Value, json};
 pub(crate) use stats::Counters;
 use tape::{Candles, Tape};
+use tickers::Tickers;
 pub(crate) use topic::{Channel, Topic};
 
 use crate::market::State;
 use crate::views::ticker_of;
+
+/// Maximum trades, orders or fills in one `change`. Some clients refuse messages above 1 MiB.
+const EVENTS_PER_MESSAGE: usize = 1_000;
+
+/// The body of a message, by its type.
+#[derive(Debug)]
+enum Update {
+    Change(Value),
+    Snapshot(Value),
+    /// A snapshot that follows updates which the subscriber did not get.
+    Lost(Value),
+}
 
 /// A topic's last published state, from which the next update is computed.
 #[derive(Debug)]
@@ -39,6 +55,7 @@ enum Content {
     Trades(Tape),
     Candles(Candles),
     Ticker(Symbol, Value),
+    Tickers(Tickers),
     Stats,
     /// The results of the host checks.
     Host(Value),
@@ -49,7 +66,10 @@ enum Content {
 #[derive(Debug)]
 struct Subscription {
     content: Content,
-    subscribers: Vec<Subscriber>,
+    /// The encoded snapshot of `content`, if that needs nothing else, until its next update.
+    snapshot: Option<Utf8Bytes>,
+    /// By [`Outbox::id`].
+    subscribers: BTreeMap<usize, Subscriber>,
 }
 
 #[derive(Debug)]
@@ -67,41 +87,67 @@ pub(crate) struct Hub {
     pub(crate) checks: Checks,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Subscriptions {
     by_topic: BTreeMap<Topic, Subscription>,
     /// The trading day of the published state.
     session: Option<SessionId>,
+    /// The number of trades in the whole market at the last tick.
+    trades: u64,
 }
 
 impl Hub {
-    pub(crate) fn new(counters: Counters) -> Self {
-        Self { subscriptions: Mutex::default(), counters, checks: Checks::default() }
+    pub(crate) fn new(counters: Counters, state: &State) -> Self {
+        let subscriptions = Mutex::new(Subscriptions {
+            by_topic: BTreeMap::new(),
+            session: state.view().day().map(|day| day.session),
+            trades: state.ledger.totals().trades,
+        });
+        Self { subscriptions, counters, checks: Checks::default() }
     }
 
-    /// Queues a snapshot of the topic and subscribes the outbox to its updates. Replaces any
-    /// subscription to the same channel.
-    pub(crate) fn subscribe(&self, topic: Topic, outbox: &Arc<Outbox>, state: &State) {
+    /// Subscribes the outbox to the updates of a topic. Returns the snapshot, which must be sent
+    /// before them. `is_lost` says that updates before it were dropped.
+    pub(crate) fn subscribe(
+        &self,
+        topic: Topic,
+        is_lost: bool,
+        outbox: &Arc<Outbox>,
+        state: &State,
+    ) -> Utf8Bytes {
         let mut subscriptions = self.lock();
-        subscriptions.remove(outbox, Some(topic.channel()));
         let subscription = subscriptions.by_topic.entry(topic).or_insert_with(|| {
             let content = Content::new(topic, state, &self.checks);
-            Subscription { content, subscribers: Vec::new() }
+            Subscription { content, snapshot: None, subscribers: BTreeMap::new() }
         });
-        let snapshot = subscription.content.snapshot(topic, state, &self.counters);
-        outbox.push_snapshot(topic.channel(), encode(topic, "snapshot", snapshot));
         let since = state.view().sequence();
-        subscription.subscribers.push(Subscriber { outbox: Arc::clone(outbox), since });
+        let subscriber = Subscriber { outbox: Arc::clone(outbox), since };
+        subscription.subscribers.insert(outbox.id(), subscriber);
+        outbox.resume(topic);
+        let Subscription { content, snapshot, .. } = subscription;
+        let body = || content.snapshot(topic, state, &self.counters);
+        match content {
+            Content::Instruments(_) | Content::Book(_) | Content::Tickers(_) => {
+                snapshot.get_or_insert_with(|| encode(topic, Update::Snapshot(body()))).clone()
+            }
+            _ if is_lost => encode(topic, Update::Lost(body())),
+            _ => encode(topic, Update::Snapshot(body())),
+        }
     }
 
-    /// Ends the outbox's subscription to a channel.
-    pub(crate) fn unsubscribe(&self, channel: Channel, outbox: &Arc<Outbox>) {
-        self.lock().remove(outbox, Some(channel));
-    }
-
-    /// Ends all subscriptions of the outbox.
-    pub(crate) fn unsubscribe_all(&self, outbox: &Arc<Outbox>) {
-        self.lock().remove(outbox, None);
+    /// Ends the outbox's subscription to a topic, and drops its queued messages.
+    pub(crate) fn unsubscribe(&self, topic: Topic, outbox: &Arc<Outbox>) {
+        let mut subscriptions = self.lock();
+        if let Some(subscription) = subscriptions.by_topic.get_mut(&topic) {
+            subscription.subscribers.remove(&outbox.id());
+            // All tickers are costly to compute, so they stay until the next second: otherwise one
+            // client could have them computed with every request.
+            if subscription.subscribers.is_empty() && topic != Topic::Tickers {
+                subscriptions.by_topic.remove(&topic);
+            }
+        }
+        drop(subscriptions);
+        outbox.forget(topic);
     }
 
     /// Publishes what changed since the last call. `due` is the tick's scheduled time; `is_second`
@@ -113,35 +159,45 @@ impl Hub {
         let mut subscriptions = self.lock();
         let session = state.view().day().map(|day| day.session);
         let is_new_day = subscriptions.session != session;
-        subscriptions.session = session;
-        for (&topic, subscription) in &mut subscriptions.by_topic {
-            let is_account = matches!(subscription.content, Content::Account);
-            let (kind, update) = if is_new_day && !is_account {
-                subscription.content = Content::new(topic, state, &self.checks);
-                ("snapshot", Some(subscription.content.snapshot(topic, state, &self.counters)))
+        let first_of_day = subscriptions.first_of_day(state);
+        (subscriptions.session, subscriptions.trades) = (session, state.ledger.totals().trades);
+        if is_second {
+            subscriptions.by_topic.retain(|_, subscription| !subscription.subscribers.is_empty());
+        }
+        for (&topic, subscription) in subscriptions.by_topic.range_mut(..FIRST_PRIVATE) {
+            let updates = if is_new_day {
+                subscription.content = match topic {
+                    Topic::Trades(symbol) => Content::Trades(Tape::at_start_of_day(symbol)),
+                    _ => Content::new(topic, state, &self.checks),
+                };
+                vec![first_of_day(subscription.content.snapshot(topic, state, &self.counters))]
             } else {
                 subscription.content.update(state, self, due, is_second)
             };
-            let Some(update) = update else { continue };
-            subscription.publish(topic, u64::MAX, &encode(topic, kind, update));
+            subscription.publish(topic, u64::MAX, updates);
         }
     }
 
     /// Publishes account changes to their subscribers.
     pub(crate) fn publish_accounts(&self, changes: &[Change], state: &State) {
         let mut subscriptions = self.lock();
+        let first_of_day = subscriptions.first_of_day(state);
+        let by_topic = &mut subscriptions.by_topic;
         if changes.contains(&Change::Day) {
-            for (&topic, subscription) in &mut subscriptions.by_topic {
-                if let Content::Account = subscription.content {
-                    let message = encode(topic, "snapshot", accounts::snapshot(topic, state));
-                    subscription.publish(topic, u64::MAX, &message);
-                }
+            for (&topic, subscription) in by_topic.range_mut(FIRST_PRIVATE..) {
+                let snapshot = first_of_day(accounts::snapshot(topic, state));
+                subscription.publish(topic, u64::MAX, vec![snapshot]);
             }
             return;
         }
-        for (&topic, subscription) in &mut subscriptions.by_topic {
-            if let Some((kind, update)) = accounts::update(topic, changes, state) {
-                subscription.publish(topic, state.view().sequence(), &encode(topic, kind, update));
+        let topics = |number| [Topic::Account(number), Topic::Orders(number), Topic::Fills(number)];
+        let is_wanted = |number| topics(number).iter().any(|topic| by_topic.contains_key(topic));
+        for (number, news) in accounts::news(changes, is_wanted) {
+            for topic in topics(number) {
+                if let Some(subscription) = by_topic.get_mut(&topic) {
+                    let updates = accounts::updates(topic, &news, state);
+                    subscription.publish(topic, state.view().sequence(), updates);
+                }
             }
         }
     }
@@ -151,25 +207,28 @@ impl Hub {
     }
 }
 
+/// The private topics sort after all public ones.
+const FIRST_PRIVATE: Topic = Topic::Account(AccountId(0));
+
 impl Subscriptions {
-    /// Removes the outbox from the topics of one channel, or from all topics.
-    fn remove(&mut self, outbox: &Arc<Outbox>, channel: Option<Channel>) {
-        self.by_topic.retain(|topic, subscription| {
-            if channel.is_none_or(|channel| channel == topic.channel()) {
-                subscription
-                    .subscribers
-                    .retain(|subscriber| !Arc::ptr_eq(&subscriber.outbox, outbox));
-            }
-            !subscription.subscribers.is_empty()
-        });
+    /// The kind of a new day's first snapshot. A new day clears the state, so trades since the last
+    /// tick may be gone unpublished.
+    fn first_of_day(&self, state: &State) -> fn(Value) -> Update {
+        if state.ledger.totals().trades == self.trades { Update::Snapshot } else { Update::Lost }
     }
 }
 
 impl Subscription {
-    /// Queues a message for the subscribers whose snapshot is older than `sequence`.
-    fn publish(&self, topic: Topic, sequence: u64, message: &Utf8Bytes) {
-        for subscriber in self.subscribers.iter().filter(|subscriber| subscriber.since < sequence) {
-            subscriber.outbox.push_update(topic.channel(), message.clone());
+    /// Queues messages for the subscribers whose snapshot is older than `sequence`.
+    fn publish(&mut self, topic: Topic, sequence: u64, updates: Vec<Update>) {
+        for update in updates {
+            self.snapshot = None;
+            let message = encode(topic, update);
+            for Subscriber { outbox, since } in self.subscribers.values() {
+                if *since < sequence {
+                    outbox.push_update(topic, message.clone());
+                }
+            }
         }
     }
 }
@@ -185,6 +244,7 @@ impl Content {
                 Self::Candles(Candles::new(state, symbol, resolution))
             }
             Topic::Ticker(symbol) => Self::Ticker(symbol, ticker(state, symbol)),
+            Topic::Tickers => Self::Tickers(Tickers::new(state)),
             Topic::Stats => Self::Stats,
             Topic::Host => Self::Host(checks.get()),
             Topic::Account(_) | Topic::Orders(_) | Topic::Fills(_) => Self::Account,
@@ -198,44 +258,34 @@ impl Content {
             Self::Trades(tape) => tape.snapshot(state),
             Self::Candles(candles) => candles.snapshot(state),
             Self::Ticker(_, ticker) => ticker.clone(),
+            Self::Tickers(tickers) => tickers.snapshot(),
             Self::Stats => counters.snapshot(),
             Self::Host(checks) => json!({ "checks": checks }),
             Self::Account => accounts::snapshot(topic, state),
         }
     }
 
-    /// The next message's type (`change` or `snapshot`), and its body if anything changed.
-    fn update(
-        &mut self,
-        state: &State,
-        hub: &Hub,
-        due: Nanos,
-        is_second: bool,
-    ) -> (&'static str, Option<Value>) {
-        match self {
-            Self::Instruments(rows) if is_second => ("change", rows.update(state)),
-            Self::Book(levels) => ("change", levels.update(state, due)),
-            Self::Trades(tape) => tape.update(state),
-            Self::Candles(candles) => candles.update(state),
-            Self::Ticker(symbol, last) if is_second => {
+    /// The messages that report what changed.
+    fn update(&mut self, state: &State, hub: &Hub, due: Nanos, is_second: bool) -> Vec<Update> {
+        let change = match self {
+            Self::Trades(tape) => return tape.update(state),
+            Self::Candles(candles) => return candles.update(state).into_iter().collect(),
+            Self::Book(levels) => levels.update(state, due),
+            _ if !is_second => None,
+            Self::Instruments(rows) => rows.update(state),
+            Self::Ticker(symbol, last) => {
                 let now = ticker(state, *symbol);
-                let is_new = *last != now;
-                last.clone_from(&now);
-                ("change", is_new.then_some(now))
+                (std::mem::replace(last, now.clone()) != now).then_some(now)
             }
-            Self::Stats if is_second => ("change", Some(hub.counters.snapshot())),
-            Self::Host(last) if is_second => {
-                let checks = hub.checks.get();
-                let is_new = *last != checks;
-                last.clone_from(&checks);
-                ("change", is_new.then(|| json!({ "checks": checks })))
+            Self::Tickers(tickers) => tickers.update(state),
+            Self::Stats => Some(hub.counters.snapshot()),
+            Self::Host(last) => {
+                let now = hub.checks.get();
+                (std::mem::replace(last, now.clone()) != now).then(|| json!({ "checks": now }))
             }
-            Self::Instruments(_)
-            | Self::Ticker(..)
-            | Self::Stats
-            | Self::Host(_)
-            | Self::Account => ("change", None),
-        }
+            Self::Account => None,
+        };
+        change.map(Update::Change).into_iter().collect()
     }
 }
 
@@ -246,8 +296,43 @@ fn ticker(state: &State, symbol: Symbol) -> Value {
 }
 
 /// Encodes a message, adding its channel and type.
-fn encode(topic: Topic, kind: &str, mut message: Value) -> Utf8Bytes {
+fn encode(topic: Topic, update: Update) -> Utf8Bytes {
+    let (kind, mut message) = match update {
+        Update::Change(body) => ("change", body),
+        Update::Snapshot(body) => ("snapshot", body),
+        Update::Lost(mut body) => {
+            if let Some(request) = topic.channel().recovery() {
+                body["lost"] = format!("updates may be missing; to get them: {request}").into();
+            }
+            ("snapshot", body)
+        }
+    };
     message["channel"] = topic.channel().name().into();
     message["type"] = kind.into();
     message.to_string().into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_snapshot_after_dropped_events_names_the_request_that_has_them() {
+        let (symbol, account) = (Symbol::new("ACME").unwrap(), AccountId(1));
+        for (topic, request) in [
+            (Topic::Trades(symbol), Some("GET /v1/marketdata/trades")),
+            (Topic::Orders(account), Some("GET /v1/orders")),
+            (Topic::Fills(account), Some("GET /v1/execution")),
+            (Topic::Account(account), None),
+            (Topic::Tickers, None),
+        ] {
+            let message = encode(topic, Update::Lost(json!({})));
+            let message: Value = serde_json::from_str(&message).unwrap();
+            assert_eq!(message["type"], "snapshot");
+            let lost = message["lost"].as_str();
+            assert_eq!(lost.zip(request).map(|(a, b)| a.contains(b)), request.map(|_| true));
+            assert_eq!(lost.is_some(), request.is_some());
+            assert_eq!(topic >= FIRST_PRIVATE, topic.account().is_some());
+        }
+    }
 }

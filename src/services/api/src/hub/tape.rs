@@ -4,6 +4,7 @@ use rialto_market_data::views::{Candle, Instrument, Resolution, Trade};
 use rialto_protocol::types::{MatchNumber, Nanos, Symbol};
 use serde_json::{Value, json};
 
+use super::{EVENTS_PER_MESSAGE, Update};
 use crate::market::State;
 use crate::number::{Scale, millis};
 use crate::views::side_name;
@@ -11,6 +12,9 @@ use crate::views::side_name;
 /// Maximum numbers of trades and candles in a snapshot.
 const SNAPSHOT_TRADES: usize = 60;
 const SNAPSHOT_CANDLES: usize = 500;
+/// Trades of an instrument that one tick publishes; the others wait for the next ticks. This bounds
+/// how long a sweep holds the market's lock, and lets clients keep up with it.
+const TRADES_PER_TICK: usize = 5_000;
 
 /// The publishing position in an instrument's trades.
 #[derive(Debug)]
@@ -18,61 +22,85 @@ pub(super) struct Tape {
     symbol: Symbol,
     /// The last published trade.
     published: MatchNumber,
-    /// How many trades of the tape were busted or corrected.
+    /// How many of the day's busts and corrections are published.
     amended: usize,
 }
 
 impl Tape {
     pub(super) fn new(state: &State, symbol: Symbol) -> Self {
-        let published =
-            tape(state, symbol).next().map_or(MatchNumber::NONE, |last| last.match_number);
+        let id = state.view().find(symbol).map(Instrument::id);
+        let last = id.and_then(|id| {
+            state.tape.after(id, MatchNumber::NONE).next_back().or(state.tape.dropped(id))
+        });
+        let published = last.map_or(MatchNumber::NONE, |last| last.match_number);
         Self { symbol, published, amended: amended(state, symbol) }
     }
 
+    /// The position before the day's first trade.
+    pub(super) const fn at_start_of_day(symbol: Symbol) -> Self {
+        Self { symbol, published: MatchNumber::NONE, amended: 0 }
+    }
+
+    /// The last published trades.
     pub(super) fn snapshot(&self, state: &State) -> Value {
-        let trades = tape(state, self.symbol);
-        let trades = trades.filter(|trade| trade.match_number <= self.published && trade.stands());
-        self.encode(state, &trades.take(SNAPSHOT_TRADES).collect::<Vec<_>>())
+        let Some(instrument) = state.view().find(self.symbol) else {
+            return self.message(&[]);
+        };
+        let unpublished = state.tape.after(instrument.id(), self.published).len();
+        let trades = state.tape.after(instrument.id(), MatchNumber::NONE).rev().skip(unpublished);
+        let trades = trades.filter(|trade| trade.stands()).take(SNAPSHOT_TRADES);
+        let mut rows = rows(instrument, trades);
+        rows.reverse();
+        self.message(&rows)
     }
 
-    /// The trades since the last call, or a snapshot if an earlier trade was busted or corrected.
-    pub(super) fn update(&mut self, state: &State) -> (&'static str, Option<Value>) {
-        let Some(last) = tape(state, self.symbol).next() else { return ("change", None) };
-        let (published, before) = (self.published, self.amended);
-        (self.published, self.amended) = (last.match_number, amended(state, self.symbol));
-        if self.amended > before {
-            return ("snapshot", Some(self.snapshot(state)));
+    /// The trades since the last call, and then a snapshot if a trade was busted or corrected.
+    pub(super) fn update(&mut self, state: &State) -> Vec<Update> {
+        let Some(instrument) = state.view().find(self.symbol) else { return Vec::new() };
+        let id = instrument.id();
+        if state.tape.dropped(id).is_some_and(|dropped| dropped.match_number > self.published) {
+            *self = Self::new(state, self.symbol);
+            return vec![Update::Lost(self.snapshot(state))];
         }
-        let trades = tape(state, self.symbol).take_while(|trade| trade.match_number > published);
-        let trades: Vec<_> = trades.collect();
-        ("change", (!trades.is_empty()).then(|| self.encode(state, &trades)))
+        let trades = state.tape.after(id, self.published).take(TRADES_PER_TICK);
+        let trades = trades.inspect(|trade| self.published = trade.match_number);
+        let new = rows(instrument, trades.filter(|trade| trade.stands()));
+        let changes = new.chunks(EVENTS_PER_MESSAGE).map(|rows| Update::Change(self.message(rows)));
+        let mut updates: Vec<_> = changes.collect();
+        let amendments = state.tape.amendments(id);
+        let news = amendments.get(self.amended..).unwrap_or_default();
+        self.amended = amendments.len();
+        if !news.is_empty() {
+            let mut snapshot = self.snapshot(state);
+            snapshot["corrected"] = rows(instrument, news.iter().filter(|t| t.stands())).into();
+            snapshot["busted"] = rows(instrument, news.iter().filter(|t| !t.stands())).into();
+            updates.push(Update::Snapshot(snapshot));
+        }
+        updates
     }
 
-    /// Encodes trades oldest first; `trades` is newest first.
-    fn encode(&self, state: &State, trades: &[&Trade]) -> Value {
-        let scale = state.view().find(self.symbol).map(Scale::of);
-        let trades = trades.iter().rev().filter_map(|trade| {
-            let (price, shares) = (scale?.price(trade.price), trade.quantity.to_string());
-            Some(json!([
-                trade.match_number.to_string(),
-                millis(trade.time),
-                price,
-                shares,
-                trade.taker.map(side_name)
-            ]))
-        });
-        json!({ "symbol": self.symbol.text(), "trades": trades.collect::<Vec<_>>() })
+    fn message(&self, rows: &[Value]) -> Value {
+        json!({ "symbol": self.symbol.text(), "trades": rows })
     }
 }
 
-/// The last trades, the newest first.
-fn tape(state: &State, symbol: Symbol) -> impl Iterator<Item = &Trade> {
-    let instrument = state.view().find(symbol).map(Instrument::id);
-    instrument.into_iter().flat_map(|id| state.trades().tape(id))
+fn rows<'a>(instrument: &Instrument, trades: impl Iterator<Item = &'a Trade>) -> Vec<Value> {
+    let scale = Scale::of(instrument);
+    let row = |trade: &Trade| {
+        json!([
+            trade.match_number.to_string(),
+            millis(trade.time),
+            scale.price(trade.price),
+            trade.quantity.to_string(),
+            trade.taker.map(side_name)
+        ])
+    };
+    trades.map(row).collect()
 }
 
+/// The number of the day's busts and corrections.
 fn amended(state: &State, symbol: Symbol) -> usize {
-    tape(state, symbol).filter(|trade| trade.amended.is_some()).count()
+    state.view().find(symbol).map_or(0, |instrument| state.tape.amendments(instrument.id()).len())
 }
 
 /// The publishing position in an instrument's candles.
@@ -82,7 +110,7 @@ pub(super) struct Candles {
     resolution: Resolution,
     /// The last published candle.
     last: Option<Candle>,
-    /// How many trades of the tape were busted or corrected, which changes earlier candles.
+    /// How many trades of the day were busted or corrected, which changes earlier candles.
     amended: usize,
 }
 
@@ -98,20 +126,19 @@ impl Candles {
 
     /// The candles that are new or changed since the last call, or a snapshot if a trade was busted
     /// or corrected.
-    pub(super) fn update(&mut self, state: &State) -> (&'static str, Option<Value>) {
+    pub(super) fn update(&mut self, state: &State) -> Option<Update> {
         let before = std::mem::replace(&mut self.amended, amended(state, self.symbol));
         if self.amended > before {
             *self = Self::new(state, self.symbol, self.resolution);
-            return ("snapshot", Some(self.snapshot(state)));
+            return Some(Update::Snapshot(self.snapshot(state)));
         }
         let since = self.last.map(|last| last.time);
         let mut candles = candles_since(state, self.symbol, self.resolution, since);
         if self.last.is_some() && candles.first() == self.last.as_ref() {
             candles.remove(0);
         }
-        let Some(last) = candles.last() else { return ("change", None) };
-        self.last = Some(*last);
-        ("change", Some(self.encode(state, &candles)))
+        self.last = Some(*candles.last()?);
+        Some(Update::Change(self.encode(state, &candles)))
     }
 
     fn encode(&self, state: &State, candles: &[Candle]) -> Value {

@@ -88,6 +88,8 @@ impl Trader<'_> {
                 }
                 // The cluster has no leader, or the server has just started.
                 Err(_) | Ok((503 | 504, _)) => outcome.retries += 1,
+                // The request was signed while the server was starting.
+                Ok((401, body)) if body.contains("TIMESTAMP_OUT_OF_WINDOW") => outcome.retries += 1,
                 Ok((status, body)) => {
                     if outcome.rejects.len() < REJECTS_MAX {
                         outcome.rejects.push(format!("{status} {body}"));

@@ -11,7 +11,7 @@ use crate::site::Site;
 use crate::trading::order;
 
 /// The signed headers of a request, of which a test changes one.
-fn signed(
+pub(crate) fn signed(
     caller: &Caller,
     time: u64,
     method: &str,

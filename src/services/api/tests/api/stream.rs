@@ -5,7 +5,8 @@ use std::net::TcpStream;
 use rialto_site::SOON;
 use serde_json::{Value, json};
 use tungstenite::client::IntoClientRequest as _;
-use tungstenite::{Message, WebSocket};
+use tungstenite::http::HeaderName;
+use tungstenite::{Error, HandshakeError, Message, WebSocket};
 
 use crate::caller::{Caller, now};
 use crate::site::Site;
@@ -13,7 +14,15 @@ use crate::trading::order;
 
 /// Opens the WebSocket, signed if the caller has a key.
 pub(crate) fn open(caller: &Caller) -> WebSocket<TcpStream> {
+    try_open(caller).unwrap()
+}
+
+/// As [`open`]; the error is the status of a refusal.
+pub(crate) fn try_open(caller: &Caller) -> Result<WebSocket<TcpStream>, u16> {
     let mut request = format!("ws://{}/v1/stream", caller.address).into_client_request().unwrap();
+    for (name, value) in &caller.headers {
+        request.headers_mut().append(name.parse::<HeaderName>().unwrap(), value.parse().unwrap());
+    }
     if let Some((id, _)) = &caller.key {
         let time = now().to_string();
         let signature = caller.sign(&time, "GET", "/v1/stream", "");
@@ -25,7 +34,32 @@ pub(crate) fn open(caller: &Caller) -> WebSocket<TcpStream> {
     }
     let stream = TcpStream::connect(caller.address).unwrap();
     stream.set_read_timeout(Some(SOON)).unwrap();
-    tungstenite::client(request, stream).unwrap().0
+    match tungstenite::client(request, stream) {
+        Ok((socket, _)) => Ok(socket),
+        Err(HandshakeError::Failure(Error::Http(refusal))) => Err(refusal.status().as_u16()),
+        Err(error) => panic!("{error}"),
+    }
+}
+
+/// Opens a WebSocket for one channel, and reads its snapshot.
+pub(crate) fn subscribed(caller: &Caller, channel: &str) -> WebSocket<TcpStream> {
+    let mut socket = open(caller);
+    ask(&mut socket, &json!({ "op": "subscribe", "channel": channel, "symbol": "ACME" }));
+    assert_eq!(hear(&mut socket)["type"], "snapshot");
+    socket
+}
+
+/// The code of the Close frame that comes next, and the first word of its reason.
+pub(crate) fn ending(socket: &mut WebSocket<TcpStream>) -> String {
+    match socket.read().unwrap() {
+        Message::Close(Some(frame)) => {
+            // Sends the reply, unless the server has not waited for it.
+            let _closed = socket.flush();
+            format!("{} {}", frame.code, frame.reason.split(':').next().unwrap())
+        }
+        Message::Ping(_) => ending(socket),
+        other => panic!("{other:?}"),
+    }
 }
 
 pub(crate) fn ask(socket: &mut WebSocket<TcpStream>, request: &Value) {
@@ -150,12 +184,74 @@ fn instruments_and_figures_come_by_themselves_and_wrong_requests_are_answered() 
             json!({ "op": "subscribe", "channel": "book", "symbol": "ACME", "depth": 3 }),
             "INVALID_DEPTH",
         ),
+        (json!({ "op": "add", "channel": "book", "symbols": [] }), "INVALID_PARAMETER"),
+        (json!({ "op": "add", "channel": "tickers", "symbols": ["ACME"] }), "INVALID_PARAMETER"),
+        (json!({ "op": "add", "channel": "host", "colour": "red" }), "INVALID_BODY"),
     ] {
         ask(&mut socket, &request);
         let complaint = std::iter::repeat_with(|| hear(&mut socket)).find(|m| m["type"] == "error");
         assert_eq!(complaint.unwrap()["code"], code, "{request}");
     }
     ask(&mut socket, &json!("x".repeat(2_000)));
-    while socket.read().is_ok() {}
+    assert_eq!(ending(&mut socket), "1009 TOO_LARGE");
     assert_eq!(site.anybody().get("/v1/time").status, 200);
+}
+
+#[test]
+fn one_connection_follows_several_symbols() {
+    let site = Site::new(&["--rate", "0"]);
+    let mut socket = open(&site.anybody());
+    // Bids for each symbol, and returns those whose books are heard of. The book of the last one is
+    // always subscribed, and the server publishes books in the order of their symbols.
+    let bid_for_all = |socket: &mut WebSocket<TcpStream>| {
+        for symbol in ["ACME", "GLOBX", "INITECH"] {
+            let bid = json!({ "symbol": symbol, "side": "BUY", "quantity": "1", "price": "1.00" });
+            assert_eq!(site.trader.post("/v1/order", &bid).status, 201);
+        }
+        let mut heard = Vec::new();
+        while heard.last() != Some(&json!("INITECH")) {
+            let change = hear(socket);
+            assert_eq!(change["type"], "change");
+            heard.push(change["symbol"].clone());
+        }
+        heard
+    };
+    let symbols = ["GLOBX", "INITECH", "GLOBX"];
+    ask(&mut socket, &json!({ "op": "subscribe", "channel": "book", "symbols": symbols }));
+    ask(&mut socket, &json!({ "op": "add", "channel": "book", "symbol": "ACME", "depth": 5 }));
+    let snapshots = [(); 3].map(|()| hear(&mut socket)["symbol"].clone());
+    assert_eq!(snapshots, ["GLOBX", "INITECH", "ACME"]);
+    assert_eq!(bid_for_all(&mut socket), ["ACME", "GLOBX", "INITECH"]);
+
+    ask(&mut socket, &json!({ "op": "unsubscribe", "channel": "book", "symbol": "GLOBX" }));
+    // A request with one wrong symbol changes nothing.
+    ask(&mut socket, &json!({ "op": "subscribe", "channel": "book", "symbols": ["GLOBX", "NO"] }));
+    assert!(hear(&mut socket)["message"].as_str().unwrap().starts_with("NO: unknown symbol"));
+    // Another depth replaces the first.
+    ask(&mut socket, &json!({ "op": "add", "channel": "book", "symbol": "ACME", "depth": 10 }));
+    assert_eq!(hear(&mut socket)["bids"], json!([["1.00", "1"]]));
+    assert_eq!(bid_for_all(&mut socket), ["ACME", "INITECH"]);
+
+    ask(&mut socket, &json!({ "op": "subscribe", "channel": "book", "symbol": "INITECH" }));
+    assert_eq!(hear(&mut socket)["type"], "snapshot");
+    assert_eq!(bid_for_all(&mut socket), ["INITECH"]);
+}
+
+#[test]
+fn all_tickers_come_at_once_and_then_those_that_changed() {
+    let site = Site::new(&["--rate", "0"]);
+    let ticker =
+        |symbol| site.anybody().get(&format!("/v1/marketdata/ticker?symbol={symbol}")).json;
+    let mut socket = open(&site.anybody());
+    ask(&mut socket, &json!({ "op": "subscribe", "channel": "tickers" }));
+    assert_eq!(hear(&mut socket)["tickers"], json!(["ACME", "GLOBX", "INITECH"].map(ticker)));
+    site.trader.post("/v1/order", &order("BUY", "100", "24.00"));
+    let changed = hear(&mut socket)["tickers"].clone();
+    assert_eq!(
+        (&changed, &changed[0]["bid"]),
+        (&json!([ticker("ACME")]), &json!(["24.00", "100"]))
+    );
+    let mut later = open(&site.anybody());
+    ask(&mut later, &json!({ "op": "subscribe", "channel": "tickers" }));
+    assert_eq!(hear(&mut later)["tickers"][0], changed[0]);
 }

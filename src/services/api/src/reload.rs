@@ -1,0 +1,42 @@
+//! Keeps the API keys and the TLS certificate current while the server runs.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use std::{io, thread};
+
+use rialto_broker::tls::Certificate;
+
+use crate::keys::{Keys, KeysFile};
+
+/// A change of the keys file takes two polls, and at most four.
+const POLL: Duration = Duration::from_millis(100);
+
+/// Starts a detached thread that polls the keys file, and reloads the certificate at SIGHUP. It has
+/// a thread of its own so that neither a busy market nor busy clients delay a revocation.
+pub(crate) fn start(
+    keys: Arc<Keys>,
+    mut file: Option<KeysFile>,
+    certificate: Option<Arc<Certificate>>,
+) -> io::Result<()> {
+    let hangup = Arc::new(AtomicBool::new(false));
+    signal_hook::flag::register(signal_hook::consts::SIGHUP, Arc::clone(&hangup))?;
+    let watch = move || {
+        loop {
+            thread::sleep(POLL);
+            if let Some(file) = &mut file {
+                file.poll(&keys);
+            }
+            if hangup.swap(false, Ordering::Relaxed) {
+                match certificate.as_deref().map(Certificate::reload) {
+                    None => tracing::info!("SIGHUP: there is no TLS certificate to reload"),
+                    Some(Ok(())) => tracing::info!("reloaded the TLS certificate"),
+                    Some(Err(error)) => {
+                        tracing::error!("{error}; the previous TLS certificate stays in use");
+                    }
+                }
+            }
+        }
+    };
+    thread::Builder::new().name("reload".to_owned()).spawn(watch).map(drop)
+}
