@@ -86,7 +86,14 @@ export class TestExchange {
   /** Not among those that are sent by themselves. */
   hidden = instrument('ZINC', 'Zinc and Tin', 7);
   /** @type {Account | null} */
-  account = { number: 1001, cash: 50_000, shares: { ACME: 900 } };
+  account = {
+    number: 1001,
+    balances: [
+      { currency: 'EUR', amount: '7.00', free: '7.00' },
+      { currency: 'USD', amount: '50000.00', free: '48000.00' },
+    ],
+    positions: [{ symbol: 'ACME', quantity: '900', free: '650' }],
+  };
   /** @type {Map<string, Order>} */
   orders = new Map();
   /** All that the page asked for, oldest first. @type {Request[]} */
@@ -98,6 +105,8 @@ export class TestExchange {
   isSilent = false;
   /** If true, the server goes on without the exchange. */
   isStanding = false;
+  /** If true, the server knows that the log is stalled, and refuses WebSockets. */
+  isStalled = false;
   /** Frames of the exchange's log. */
   committed = 0;
   /** Sequence number of the last change of the book. */
@@ -122,6 +131,10 @@ export class TestExchange {
   async open() {
     this.#page = await servePage((request, response) => this.#answer(request, response));
     this.#page.server.on('upgrade', (request, socket, head) => {
+      if (this.isStalled) {
+        socket.end('HTTP/1.1 503 Service Unavailable\r\n\r\n');
+        return;
+      }
       this.#sockets.handleUpgrade(request, socket, head, (client) => {
         client.on('message', (data) => this.#subscribe(JSON.parse(String(data))));
       });
@@ -137,6 +150,11 @@ export class TestExchange {
     clearInterval(this.#heartbeat);
     this.disconnect();
     await this.#page?.close();
+  }
+
+  stall() {
+    this.isStalled = true;
+    for (const client of this.#sockets.clients) client.close(1013, 'STALLED');
   }
 
   disconnect() {
@@ -268,6 +286,7 @@ export class TestExchange {
     const { pathname, searchParams } = new URL(request.url ?? '', 'http://localhost');
     const answer = (/** @type {number} */ status, /** @type {object} */ body) =>
       response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body));
+    if (pathname === '/v1/status') return answer(200, { live: !this.isStalled });
     if (pathname === '/v1/products') {
       const text = (searchParams.get('query') ?? '').toUpperCase();
       const all = [...this.instruments.values(), this.hidden];
@@ -334,6 +353,8 @@ export class TestExchange {
       price,
       quantity,
       executedQuantity: '0',
+      averagePrice: null,
+      cancelReason: timeInForce === 'DAY' ? null : 'IMMEDIATE_OR_CANCEL',
       status: timeInForce === 'DAY' ? 'NEW' : 'CANCELED',
     };
     if (order.status !== 'NEW') return order;

@@ -57,6 +57,50 @@ test('the data is stale while the server runs but the exchange does not', () =>
     await sees(page, '#link', 'Live');
   }));
 
+test('a stalled exchange is named, also on a page that opens meanwhile, until it runs again', () =>
+  visit(
+    address,
+    async (page) => {
+      await sees(page, '#link', 'Live');
+      exchange.stall();
+      await sees(page, '#notice', 'The exchange is not running');
+      await sees(page, '#send', 'Exchange is stalled');
+      await page.reload();
+      await sees(page, '#link', 'Stalled');
+      exchange.isStalled = false;
+      await sees(page, '#link', 'Live');
+    },
+    { mayWrite: /WebSocket connection .* 503/ },
+  ));
+
+test('free cash and shares, the average price and the reason of a cancel are shown', () =>
+  visit(address, async (page) => {
+    await sees(page, '#ticket', /Free cash\s*48,000\.00 USD/);
+    await page.keyboard.press('s');
+    await sees(page, '#ticket', /Free shares\s*650 of 900/);
+    /** @type {import('../../../src/services/api/page/messages').Order} */
+    const order = {
+      orderId: '77',
+      time: 0,
+      symbol: 'ACME',
+      side: 'BUY',
+      price: '25.10',
+      quantity: '500',
+      executedQuantity: '400',
+      averagePrice: '25.075',
+      cancelReason: null,
+      status: 'PARTIALLY_FILLED',
+    };
+    exchange.send({ channel: 'orders', type: 'change', orders: [order] });
+    await sees(page, '#orders tr', /25\.10\s*500\s*400\s*25\.075/);
+    Object.assign(order, { status: 'CANCELED', cancelReason: 'SELF_MATCH' });
+    exchange.send({ channel: 'orders', type: 'change', orders: [order, order] });
+    await sees(page, '#lists', 'Ended 1');
+    await page.locator('#lists label', { hasText: 'Ended' }).click();
+    await sees(page, '#orders tr', /25\.075[^]*Canceled: self match/);
+    assert.equal(await page.locator('#orders button:visible').count(), 0);
+  }));
+
 test('a session that ended while the connection was lost signs the trader out', () =>
   visit(address, async (page) => {
     await sees(page, '#account', 'Account 1001');

@@ -37,6 +37,7 @@ test('buy from another broker, leave an order in the book, cancel it', () =>
     await page.keyboard.type('23.00');
     await page.keyboard.press('Enter');
     await sees(page, '#orders tr', /ACME\s*Buy\s*23\.00\s*40\s*0/);
+    await sees(page, '#ticket', /Free cash\s*997,5\d\d\.\d\d USD/);
     await sees(page, '#ladder .mine', /23\.00\s*40/);
     assert.deepEqual(await bookOf(page), await bookOverRest(page));
 
@@ -44,6 +45,9 @@ test('buy from another broker, leave an order in the book, cancel it', () =>
     await sees(page, '#orders-empty', 'No open orders');
     await sees(page, '#spread', 'no orders');
     assert.deepEqual(await bookOf(page), await bookOverRest(page));
+    await page.locator('#lists label', { hasText: 'Ended' }).click();
+    await sees(page, '#orders tr', /23\.00\s*40\s*0[^]*Canceled: \w/);
+    await sees(page, '#orders tr', /25\.00\s*60\s*60\s*25\.00[^]*Filled/);
   }));
 
 test('an anonymous user sees the market and cannot trade', () =>

@@ -51,6 +51,8 @@ test('an order leaves the list when it is filled or canceled', () => {
     price: '85.05',
     quantity: '100',
     executedQuantity: '0',
+    averagePrice: null,
+    cancelReason: null,
     status: 'NEW',
   };
   model.apply({ channel: 'orders', type: 'snapshot', orders: [order, { ...order, orderId: '8' }] });
@@ -143,7 +145,7 @@ test('a signed-out user sees no orders and no fills', () => {
   model.apply({
     channel: 'account',
     type: 'snapshot',
-    account: { number: 1, cash: 5, shares: {} },
+    account: { number: 1, balances: [], positions: [] },
   });
   model.signOut();
   assert.deepEqual([model.account, model.orders.size, model.fills.length], [null, 0, 0]);

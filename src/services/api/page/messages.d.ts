@@ -127,11 +127,11 @@ export type WireCandle = [
   volume: string,
 ];
 
-/** Cash in the first currency of the market, shares by symbol. */
+/** `free` is the part that open orders do not hold. */
 export type Account = {
   number: number;
-  cash: number;
-  shares: Record<string, number>;
+  balances: { currency: string; amount: string; free: string }[];
+  positions: { symbol: string; quantity: string; free: string }[];
 };
 
 export type Order = {
@@ -143,6 +143,10 @@ export type Order = {
   price: string | null;
   quantity: string;
   executedQuantity: string;
+  /** `null` until the first fill. */
+  averagePrice: string | null;
+  /** Why the order was canceled or expired, such as `SELF_MATCH`. */
+  cancelReason: string | null;
   status: 'NEW' | 'PARTIALLY_FILLED' | 'FILLED' | 'CANCELED' | 'EXPIRED' | 'REPLACED';
 };
 
@@ -222,7 +226,10 @@ export type NewOrder = {
 };
 
 /** The response: the order and the exchange's latency, which is 0 for a duplicate. */
-export type OrderResponse = Pick<Order, 'orderId' | 'status' | 'executedQuantity'> & {
+export type OrderResponse = Pick<
+  Order,
+  'orderId' | 'status' | 'executedQuantity' | 'cancelReason'
+> & {
   exchangeNs: number;
 };
 

@@ -9,6 +9,9 @@ const STALE_MS = 3_000;
 const SILENCE_MAX_MS = 10_000;
 /** Backoff before the first, second, third and every later reconnect. */
 const RETRY_MS = [500, 1_000, 2_000, 5_000];
+/** The close code with which the server says that the exchange's log does not advance. */
+const STALLED = 1013;
+const SIGNED_OUT = ['NOT_SIGNED_IN', 'ADDRESS_NOT_ALLOWED'];
 
 export class Stream {
   #url;
@@ -49,22 +52,36 @@ export class Stream {
     socket.onopen = () =>
       this.#subscriptions.forEach((subscription) => this.#request(subscription));
     socket.onmessage = ({ data }) => this.#take(JSON.parse(data));
-    socket.onclose = () => this.#reconnect();
+    socket.onclose = ({ code }) => this.#reconnect(code);
     this.#awaitMessage();
     return socket;
   }
 
-  #reconnect() {
+  /** @param {number} [code] of the server's Close frame */
+  #reconnect(code) {
     clearTimeout(this.#staleTimer);
     clearTimeout(this.#lossTimer);
     this.#socket.onmessage = this.#socket.onclose = null;
     this.#socket.close();
-    this.#model.setLink('lost');
+    if (code === STALLED) this.#model.setLink('stalled');
+    else if (this.#model.link !== 'stalled') this.#model.setLink('lost');
     const wait = RETRY_MS[Math.min(this.#attempts, RETRY_MS.length - 1)];
     this.#attempts += 1;
+    if (code !== STALLED) this.#askWhy();
     setTimeout(() => {
       this.#socket = this.#connect();
     }, wait);
+  }
+
+  /** A browser does not tell why a WebSocket was refused, so the page asks for the status. */
+  async #askWhy() {
+    const attempts = this.#attempts;
+    const status = await fetch('/v1/status', { signal: AbortSignal.timeout(STALE_MS) })
+      .then((response) => response.json())
+      .catch(() => null);
+    // A message or another attempt may have come in the meantime.
+    if (this.#attempts !== attempts) return;
+    this.#model.setLink(status?.live === false ? 'stalled' : 'lost');
   }
 
   #awaitMessage() {
@@ -98,7 +115,7 @@ export class Stream {
     this.#awaitMessage();
     if (message.type === 'error') {
       // The session may have ended while the connection was lost.
-      if (message.code === 'NOT_SIGNED_IN') this.#model.signOut();
+      if (SIGNED_OUT.includes(message.code)) this.#model.signOut();
       return;
     }
     if (this.#isSignOfLife(message)) {

@@ -74,7 +74,15 @@ export class DemoExchange {
   /** The last trade that was published. */
   #toldTrade = 0;
   /** @type {Account} */
-  #account = { number: 1001, cash: 984_210, shares: { GLAS: 1_200, SALT: 5_000, SILK: 300 } };
+  #account = {
+    number: 1001,
+    balances: [{ currency: 'USD', amount: '1032000.00', free: '984210.00' }],
+    positions: [
+      { symbol: 'GLAS', quantity: '1200', free: '800' },
+      { symbol: 'SALT', quantity: '5000', free: '3000' },
+      { symbol: 'SILK', quantity: '300', free: '300' },
+    ],
+  };
 
   /**
    * @param {Model} model
@@ -146,6 +154,7 @@ export class DemoExchange {
       ? instrument.take(side, Number(price), Number(quantity), this.#now)
       : [];
     const executed = executions.reduce((sum, execution) => sum + execution.quantity, 0);
+    const value = executions.reduce((sum, one) => sum + one.quantity * Number(one.price), 0);
     /** @type {Order} */
     const order = {
       orderId: this.#nextOrderId(),
@@ -155,6 +164,8 @@ export class DemoExchange {
       price,
       quantity,
       executedQuantity: String(executed),
+      averagePrice: executed > 0 ? (value / executed).toFixed(4) : null,
+      cancelReason: null,
       status: statusOf(Number(quantity), executed, timeInForce),
     };
     if (order.status === 'NEW' || order.status === 'PARTIALLY_FILLED') {
@@ -164,7 +175,7 @@ export class DemoExchange {
     this.#fills.push(...executions.map((execution) => fillOf(order, execution)));
     const inside = this.#insideTime();
     this.model.addRoundTrip({ total: (performance.now() - sent) * 1e6, inside });
-    this.#publish('orders', 'snapshot');
+    this.model.apply({ channel: 'orders', type: 'change', orders: [order] });
     this.#publish('fills', 'snapshot');
     this.#publish('book', 'snapshot');
     this.#publish('trades', 'change');
@@ -178,7 +189,11 @@ export class DemoExchange {
     this.#orders.delete(orderId);
     const open = Number(order.quantity) - Number(order.executedQuantity);
     this.#instrument(order.symbol).offer(order.side, Number(order.price), -open);
-    this.#publish('orders', 'snapshot');
+    this.model.apply({
+      channel: 'orders',
+      type: 'change',
+      orders: [{ ...order, status: 'CANCELED' }],
+    });
     this.#publish('book', 'snapshot');
   }
 
@@ -201,15 +216,20 @@ export class DemoExchange {
 
   /** Seeds the trader's orders, fills and round-trip times. */
   #tradeBefore() {
+    /** @type {(symbol: string, offset: number) => string} */
+    const priceOf = (symbol, offset) =>
+      ((this.#instrument(symbol).row().last ?? 0) + offset).toFixed(2);
     /** @type {(...about: [string, Side, number, number, number, number]) => Order} */
     const order = (symbol, side, offset, quantity, executed, secondsAgo) => ({
       orderId: this.#nextOrderId(),
       time: this.#now - secondsAgo * 1000,
       symbol,
       side,
-      price: ((this.#instrument(symbol).row().last ?? 0) + offset).toFixed(2),
+      price: priceOf(symbol, offset),
       quantity: String(quantity),
       executedQuantity: String(executed),
+      averagePrice: executed > 0 ? priceOf(symbol, offset) : null,
+      cancelReason: null,
       status: executed === quantity ? 'FILLED' : 'NEW',
     });
     const open = [
