@@ -1,33 +1,47 @@
 //! Validates a broker's application messages, and forwards its requests to the exchange.
 //!
+//! The engine decides: the gateway rejects by itself only what no later event can change, and
+//! orders that it could not report.
+//!
 //! A message may arrive twice: resent to fill a gap (`PossDupFlag`), or because its sender is
 //! unsure of the outcome (`PossResend`). Order entry is idempotent: a known order is never entered
-//! again.
+//! again, and a rejected request stays rejected.
 
 use std::borrow::Cow;
 use std::sync::atomic::Ordering;
 
 use ironfix_core::message::{MsgType, RawMessage};
 use ironfix_engine::RejectReason;
-use rialto_broker::ledger::{Order, Status};
-use rialto_protocol::types::{ClientOrderId, OrderRef, PortKind};
+use rialto_broker::ledger::Status;
+use rialto_protocol::types::ClientOrderId;
 
-use crate::encode::order_status;
-use crate::execution_reports::{DAY_OVER, TOO_LATE_TEXT};
+use crate::execution_reports::{DAY_OVER, DUPLICATE, MAYBE_REJECTED, Named, UNKNOWN, stamp};
 use crate::fields::{flag, text, time_of};
-use crate::log_follower::State;
+use crate::log_follower::{STALLED, State};
 use crate::market_data;
-use crate::orders::{self, ECHOED, Rejection, reject, rejected};
-use crate::report::{
-    BusinessReject, CancelReject, ExecId, ExecType, Execution, MassCancelReport, OrderReject,
-    Report,
-};
+use crate::orders::{self, Rejection, Terms, reject, rejected};
+use crate::report::{BusinessReject, Echo, MassCancelReport, Report};
+use crate::requests::{PendingRequest, Query, QueryKind, Request, RequestKey};
 use crate::rules::{self, Fault};
 use crate::session::{Session, now};
-use crate::session_state::{Entry, Request};
 
 /// `BusinessRejectRefID` is truncated to this length.
 const ID_BYTES_MAX: usize = 64;
+
+const REJECTED_BEFORE: Rejection = Rejection::new(
+    reject::OTHER,
+    "a request with this ClOrdID(11) was rejected before; send a new one if needed",
+);
+
+/// The handling of one inbound message, under the lock of the market state.
+struct Handler<'a, 'm> {
+    session: &'a Session,
+    message: &'a RawMessage<'m>,
+    state: &'a mut State,
+    seq_num: u64,
+    /// Whether it has `PossDupFlag` or `PossResend`.
+    is_resend: bool,
+}
 
 impl Session {
     /// Handles an application message that has arrived in sequence. An error becomes a `Reject`.
@@ -35,372 +49,305 @@ impl Session {
         &self,
         message: &RawMessage<'_>,
     ) -> Result<(), RejectReason> {
-        let seq_num = message.get_field_as(34).unwrap_or(0);
-        match rules::check(message, self.settings.version) {
-            Ok(()) => {}
+        let unsupported = match rules::check(message, self.settings.version) {
+            Ok(()) => None,
+            Err(Fault::Business { reason, text }) => Some((reason, text)),
             Err(Fault::Session(reason)) => {
                 self.rejected_count.fetch_add(1, Ordering::Relaxed);
                 return Err(reason);
             }
-            Err(Fault::Business { reason, text }) => {
-                self.reject_unsupported(message, seq_num, reason, text);
-                return Ok(());
-            }
-        }
-        match message.msg_type() {
-            MsgType::NewOrderSingle => self.on_new_order(message, seq_num),
-            MsgType::OrderCancelRequest => self.on_cancel(message, seq_num),
-            MsgType::OrderCancelReplaceRequest => self.on_replace(message, seq_num),
-            MsgType::OrderMassCancelRequest => self.on_mass_cancel(message, seq_num),
-            MsgType::OrderStatusRequest => self.on_status_request(message),
-            _ => {
-                if let Some(connection) = self.connection().await {
-                    market_data::respond(self, &connection, message).await;
-                }
-            }
+        };
+        if !self.handle(message, unsupported)
+            && let Some(connection) = self.connection().await
+        {
+            market_data::respond(self, &connection, message).await;
         }
         Ok(())
     }
 
-    fn on_new_order(&self, message: &RawMessage<'_>, seq_num: u64) {
-        let state = self.log_follower().read();
-        match self.new_order_request(message, &state, seq_num) {
-            Ok(None) => {}
-            Ok(Some(request)) => {
-                let id = orders::id(message, 11).unwrap_or_default();
-                let key =
-                    self.session_state().add_request(seq_num, request, (id, ClientOrderId::NONE));
-                self.send(key);
-            }
-            Err(rejection) => self.reject_order(message, seq_num, rejection, false),
+    /// Returns false if the message is a request for market data that can be served.
+    fn handle(&self, message: &RawMessage<'_>, unsupported: Option<(u32, String)>) -> bool {
+        let seq_num = message.get_field_as(34).unwrap_or(0);
+        let is_resend = flag(message, 43) || flag(message, 97);
+        let state = &mut *self.log_follower().read();
+        let mut handler = Handler { session: self, message, state, seq_num, is_resend };
+        if let Some((reason, text)) = unsupported {
+            handler.reject_as(reason, Rejection { reason: reject::UNSUPPORTED, text: text.into() });
+            return true;
         }
-    }
-
-    /// The OUCH request for a `NewOrderSingle`; `None` if it is a resend of a known order.
-    fn new_order_request(
-        &self,
-        message: &RawMessage<'_>,
-        state: &State,
-        seq_num: u64,
-    ) -> Result<Option<Request>, Rejection> {
-        let now = now();
-        let (order, options) = orders::enter(message, state, now)?;
-        let Some(port) = state.reports.port(self) else {
-            return rejected(reject::ACCOUNT, "the port of this session no longer exists");
+        let outcome = match message.msg_type().as_str() {
+            "D" => handler.new_order(),
+            "F" => handler.cancel(),
+            "G" => handler.replace(),
+            "q" => handler.mass_cancel(),
+            // An unsubscribe needs no current view.
+            _ if handler.state.is_stalled() && text(message, 263) != Some("2") => {
+                handler.reject_business(BusinessReject::NOT_AVAILABLE, STALLED.into());
+                Ok(())
+            }
+            "H" => {
+                handler.status_request();
+                Ok(())
+            }
+            "AF" => handler.mass_status_request(),
+            _ => return false,
         };
-        if port.kind != Some(PortKind::OrderEntry) {
+        if let Err(rejection) = outcome {
+            let is_symbol = rejection.reason == reject::SYMBOL;
+            handler.reject_as(if is_symbol { BusinessReject::SYMBOL } else { 0 }, rejection);
+        }
+        true
+    }
+}
+
+impl Handler<'_, '_> {
+    fn new_order(&mut self) -> Result<(), Rejection> {
+        let (session, message) = (self.session, self.message);
+        let id = orders::id(message, 11)?;
+        if self.state.reports.port(session).is_none() {
+            return rejected(reject::ACCOUNT, "the port of this session no longer exists");
+        }
+        if !self.state.reports.is_order_entry(session) {
             return rejected(reject::ACCOUNT, "this session only gets drop copies");
         }
-        let id = options.client_order_id;
-        let is_resend = flag(message, 43) || flag(message, 97);
-        if let Some(known) = state.reports.order(port.id, id) {
-            if !is_resend {
-                return rejected(
-                    reject::DUPLICATE,
-                    "duplicate ClOrdID(11): already used for an order today",
-                );
+        let known = self.state.reports.order(session, id);
+        if known.is_some() || self.is_under_way(id) {
+            if !self.is_resend {
+                session.rejected_count.fetch_add(1, Ordering::Relaxed);
+                self.query(id, QueryKind::Duplicate, orders::echo_of(message));
+            } else if let Some(known) = known.filter(|_| flag(message, 97)) {
+                // Its reports are queued or sent. `PossResend` also gets the order's status.
+                self.answer(self.state.reports.status(session, known, Vec::new()));
             }
-            // Its reports are queued or sent. `PossResend` also gets the order's status.
-            if flag(message, 97) {
-                self.report_status(known, state, String::new(), seq_num);
-            }
-            return Ok(None);
+            return Ok(());
         }
-        if self.session_state().is_pending(id) {
-            if !is_resend {
-                return rejected(
-                    reject::DUPLICATE,
-                    "duplicate ClOrdID(11): used by a pending request",
-                );
-            }
-            return Ok(None);
+        if flag(message, 43) && self.state.reports.is_from_previous_day(session, id) {
+            return Ok(());
         }
-        if flag(message, 43) && state.reports.is_from_previous_day(port.id, id) {
-            return Ok(None);
-        }
-        if is_resend {
+        let (order, options) = orders::enter(message, self.state, now())?;
+        if self.is_resend {
             let sent = text(message, 122).or_else(|| text(message, 60)).and_then(time_of);
-            let day = state.view().day().map(|day| day.started.time);
+            let day = self.state.view().day().map(|day| day.started.time);
             if sent.zip(day).is_some_and(|(sent, day)| sent < day) {
                 return rejected(reject::OTHER, "stale order: it is from an earlier trading day");
             }
         }
-        if state.is_stalled() {
-            return rejected(reject::EXCHANGE, "the gateway's event log is not current");
-        }
-        if state.is_day_over() {
-            return rejected(reject::CLOSED, DAY_OVER);
-        }
-        Ok(Some(Request::Enter(order, options)))
+        self.may_add_risk(id)?;
+        self.forward(Request::Enter(order, options), (id, ClientOrderId::NONE));
+        Ok(())
     }
 
-    /// Rejects an order, or an `OrderStatusRequest` for an unknown order.
-    fn reject_order(
-        &self,
-        message: &RawMessage<'_>,
-        seq_num: u64,
-        rejection: Rejection,
-        is_status: bool,
-    ) {
-        let (time, mut echo) = (now(), Vec::new());
-        let order = orders::id(message, 11).unwrap_or_default();
-        let own_tags = if order.is_none() { &[11][..] } else { &[] };
-        let tags = if is_status { &[55, 54, 790][..] } else { &ECHOED };
-        for tag in own_tags.iter().chain(tags) {
-            if let Some(value) = text(message, *tag) {
-                echo.push((*tag, value.to_owned()));
+    fn cancel(&self) -> Result<(), Rejection> {
+        let (session, reports) = (self.session, &self.state.reports);
+        let (id, original) = self.request_ids()?;
+        if self.is_resend {
+            if self.is_under_way(id) || self.is_of_previous_day(original) {
+                return Ok(());
+            }
+            if session.session_state().requests.refusals.contains(id) {
+                return Err(REJECTED_BEFORE);
+            }
+            let is_done = |end| matches!(end, Some(Status::Canceled | Status::Expired));
+            let order = reports.order(session, original);
+            if let Some(order) = order.filter(|order| is_done(reports.latest(order).end)) {
+                self.answer(reports.status(session, order, Vec::new()));
+                return Ok(());
             }
         }
-        let Rejection { reason, text } = rejection;
-        let id = ExecId::Gateway(self.next_exec_id(time));
-        let order_reject = OrderReject { id, time, order, echo, reason, text, is_status };
-        self.reject_locally(seq_num, order, Report::OrderReject(Box::new(order_reject)));
+        {
+            let requests = &session.session_state().requests;
+            match reports.to_cancel(session, requests, original, RequestKey::MAX) {
+                // The previous process may have entered an order that the view still lacks.
+                Err(rejection) if rejection != UNKNOWN || requests.has_synced() => {
+                    return Err(rejection);
+                }
+                _ => {}
+            }
+        }
+        self.forward(Request::Cancel, (id, original));
+        Ok(())
     }
 
-    /// Rejects a request in the gateway, without forwarding it.
-    fn reject_locally(&self, seq_num: u64, id: ClientOrderId, report: Report) {
-        self.rejected_count.fetch_add(1, Ordering::Relaxed);
-        let key =
-            self.session_state().add_request(seq_num, Request::Local, (id, ClientOrderId::NONE));
-        self.enqueue(Entry { report, answers: Some(key) });
+    fn replace(&self) -> Result<(), Rejection> {
+        let (session, reports) = (self.session, &self.state.reports);
+        let (id, original) = self.request_ids()?;
+        if reports.order(session, id).is_some() || self.is_under_way(id) {
+            return if self.is_resend { Ok(()) } else { Err(DUPLICATE) };
+        }
+        if self.is_of_previous_day(original) {
+            return Ok(());
+        }
+        let now = now();
+        let terms = {
+            let requests = &session.session_state().requests;
+            match reports.to_replace(session, requests, original, RequestKey::MAX)? {
+                Named::Open(order) if order.channel != 0 => {
+                    let text = "the order was entered over OUCH and can only be canceled";
+                    return rejected(reject::UNSUPPORTED, text);
+                }
+                Named::Open(order) => reports.terms(order),
+                Named::UnderWay(pending) => match &pending.request {
+                    Request::Enter(order, options) => Some(Terms::of_enter(order, options, now)),
+                    Request::Replace(_, _, terms) => Some(*terms),
+                    _ => None,
+                },
+            }
+        };
+        let request = orders::replace(self.message, self.state, terms.ok_or(UNKNOWN)?, now)?;
+        self.may_add_risk(id)?;
+        self.forward(request, (id, original));
+        Ok(())
     }
 
-    fn on_cancel(&self, message: &RawMessage<'_>, seq_num: u64) {
-        let state = self.log_follower().read();
-        let (id, original) = match self.request_ids(message, &state) {
-            Ok(ids) => ids,
-            Err(rejection) => {
-                return self.reject_cancel_or_replace(message, seq_num, None, rejection);
+    fn mass_cancel(&self) -> Result<(), Rejection> {
+        let id = orders::id(self.message, 11)?;
+        self.may_trade()?;
+        if self.is_resend {
+            if self.is_under_way(id) {
+                return Ok(());
             }
-        };
-        let port = state.reports.port(self).map(|port| port.id).unwrap_or_default();
-        let Some(order) = state.reports.order(port, original) else {
-            let is_from_previous_day = state.reports.is_from_previous_day(port, original);
-            if self.session_state().is_pending(id) || (flag(message, 43) && is_from_previous_day) {
-                return;
-            }
-            let text = "unknown order: OrigClOrdID(41) was not used today".into();
-            let rejection = Rejection { reason: reject::UNKNOWN_ORDER, text };
-            return self.reject_cancel_or_replace(message, seq_num, None, rejection);
-        };
-        if self.is_pending_resend(message, id) {
-            return;
+            // Repeating it could cancel orders that were entered since.
+            let text = "a resent mass cancel is not executed; send a new one if needed";
+            return rejected(reject::OTHER, text);
         }
-        if order.end.is_some() {
-            let is_done = matches!(order.end, Some(Status::Canceled | Status::Expired));
-            if is_done && (flag(message, 43) || flag(message, 97)) {
-                return self.report_status(order, &state, String::new(), seq_num);
-            }
-            let rejection = Rejection { reason: reject::EXCHANGE, text: TOO_LATE_TEXT.into() };
-            return self.reject_cancel_or_replace(message, seq_num, Some(order), rejection);
+        if self.state.is_day_over() {
+            return Err(DAY_OVER);
         }
-        let request = Request::Cancel { order: order.reference, user_ref_num: order.number.0 };
-        let key = self.session_state().add_request(seq_num, request, (id, original));
-        self.send(key);
+        let request = orders::mass_cancel(self.message, self.state)?;
+        self.forward(request, (id, ClientOrderId::NONE));
+        Ok(())
     }
 
-    fn on_replace(&self, message: &RawMessage<'_>, seq_num: u64) {
-        let state = self.log_follower().read();
-        let (id, original) = match self.request_ids(message, &state) {
-            Ok(ids) => ids,
-            Err(rejection) => {
-                return self.reject_cancel_or_replace(message, seq_num, None, rejection);
-            }
-        };
-        let port = state.reports.port(self).map(|port| port.id).unwrap_or_default();
-        if self.is_pending_resend(message, id) {
-            return;
-        }
-        if state.reports.order(port, id).is_some() {
-            if flag(message, 43) || flag(message, 97) {
-                return;
-            }
-            let text = "duplicate ClOrdID(11): already used for an order today".into();
-            let rejection = Rejection { reason: reject::DUPLICATE, text };
-            return self.reject_cancel_or_replace(message, seq_num, None, rejection);
-        }
-        let Some(order) = state.reports.order(port, original) else {
-            if flag(message, 43) && state.reports.is_from_previous_day(port, original) {
-                return;
-            }
-            let text = "unknown order: OrigClOrdID(41) was not used today".into();
-            let rejection = Rejection { reason: reject::UNKNOWN_ORDER, text };
-            return self.reject_cancel_or_replace(message, seq_num, None, rejection);
-        };
-        if order.end.is_some() {
-            let rejection = Rejection { reason: reject::EXCHANGE, text: TOO_LATE_TEXT.into() };
-            return self.reject_cancel_or_replace(message, seq_num, Some(order), rejection);
-        }
-        match orders::replace(message, &state, order, now()) {
-            Ok((by, options)) => {
-                let request = Request::Replace { order: order.reference, by, options };
-                let key = self.session_state().add_request(seq_num, request, (id, original));
-                self.send(key);
-            }
-            Err(rejection) => {
-                self.reject_cancel_or_replace(message, seq_num, Some(order), rejection);
-            }
-        }
+    fn status_request(&mut self) {
+        let id = orders::id(self.message, 11).unwrap_or_default();
+        let tags = if id.is_none() { &[11, 55, 54, 790][..] } else { &[55, 54, 790] };
+        self.query(id, QueryKind::Status, orders::fields_of(self.message, tags));
+    }
+
+    fn mass_status_request(&mut self) -> Result<(), Rejection> {
+        let kind = orders::mass_status(self.message, self.state)?;
+        self.query(ClientOrderId::NONE, kind, orders::fields_of(self.message, &[584]));
+        Ok(())
     }
 
     /// The `ClOrdID` and `OrigClOrdID` of a cancel or replace, if the session may trade.
-    fn request_ids(
-        &self,
-        message: &RawMessage<'_>,
-        state: &State,
-    ) -> Result<(ClientOrderId, ClientOrderId), Rejection> {
-        let ids = (orders::id(message, 11)?, orders::id(message, 41)?);
-        self.may_trade(state).map(|()| ids)
+    fn request_ids(&self) -> Result<(ClientOrderId, ClientOrderId), Rejection> {
+        let ids = (orders::id(self.message, 11)?, orders::id(self.message, 41)?);
+        self.may_trade().map(|()| ids)
     }
 
-    /// Whether the message is a resend of a pending request.
-    fn is_pending_resend(&self, message: &RawMessage<'_>, id: ClientOrderId) -> bool {
-        (flag(message, 43) || flag(message, 97)) && self.session_state().is_pending(id)
-    }
-
-    /// Rejects a cancel or replace with an `OrderCancelReject`.
-    fn reject_cancel_or_replace(
-        &self,
-        message: &RawMessage<'_>,
-        seq_num: u64,
-        order: Option<&Order>,
-        Rejection { reason, text }: Rejection,
-    ) {
-        const TOO_LATE: u32 = 0;
-        const UNKNOWN: u32 = 1;
-        const EXCHANGE_OPTION: u32 = 2;
-        const DUPLICATE: u32 = 6;
-        let request = orders::id(message, 11).unwrap_or_default();
-        let original = orders::id(message, 41).unwrap_or_default();
-        if request.is_none() || original.is_none() {
-            // An `OrderCancelReject` requires both ids.
-            return self.reject_unsupported(message, seq_num, 0, text);
-        }
-        let cancel_reject = CancelReject {
-            time: now(),
-            order: order.map_or(OrderRef::NONE, |order| order.reference),
-            status: order.map_or('8', order_status),
-            request,
-            original,
-            is_replace: *message.msg_type() == MsgType::OrderCancelReplaceRequest,
-            reason: match reason {
-                reject::EXCHANGE => TOO_LATE,
-                reject::UNKNOWN_ORDER => UNKNOWN,
-                reject::DUPLICATE => DUPLICATE,
-                _ => EXCHANGE_OPTION,
-            },
-            text,
-        };
-        self.reject_locally(seq_num, request, Report::CancelReject(Box::new(cancel_reject)));
-    }
-
-    fn on_mass_cancel(&self, message: &RawMessage<'_>, seq_num: u64) {
-        let state = self.log_follower().read();
-        let id = orders::id(message, 11).unwrap_or_default();
-        if self.is_pending_resend(message, id) {
-            return;
-        }
-        let parsed = self.may_trade(&state).and_then(|()| {
-            if flag(message, 43) || flag(message, 97) {
-                // Repeating it could cancel orders that were entered since.
-                let text = "a resent mass cancel is not executed; send a new one if needed";
-                return rejected(reject::OTHER, text);
-            }
-            if state.is_day_over() {
-                return rejected(reject::CLOSED, DAY_OVER);
-            }
-            orders::mass_cancel(message, &state)
-        });
-        match parsed {
-            Ok((message, options, kind)) => {
-                let request = Request::MassCancel { message, options, kind };
-                let key =
-                    self.session_state().add_request(seq_num, request, (id, ClientOrderId::NONE));
-                self.send(key);
-            }
-            Err(Rejection { text: why, .. }) if !id.is_none() => {
-                let kind = text(message, 530).and_then(|kind| kind.bytes().next()).unwrap_or(b'7');
-                let report = MassCancelReport {
-                    event: 0,
-                    time: now(),
-                    request: id,
-                    kind,
-                    affected: None,
-                    text: why,
-                };
-                self.reject_locally(seq_num, id, Report::MassCancel(Box::new(report)));
-            }
-            Err(rejection) => self.reject_unsupported(message, seq_num, 0, rejection.text),
-        }
-    }
-
-    fn may_trade(&self, state: &State) -> Result<(), Rejection> {
-        if state.reports.port(self).is_none_or(|port| port.kind != Some(PortKind::OrderEntry)) {
+    fn may_trade(&self) -> Result<(), Rejection> {
+        if !self.state.reports.is_order_entry(self.session) {
             return rejected(reject::OTHER, "this session cannot trade");
         }
         Ok(())
     }
 
-    /// Answers an `OrderStatusRequest`.
-    fn on_status_request(&self, message: &RawMessage<'_>) {
-        let state = self.log_follower().read();
-        let port = state.reports.port(self).map(|port| port.id).unwrap_or_default();
-        let id = orders::id(message, 11).unwrap_or_default();
-        let seq_num = message.get_field_as(34).unwrap_or(0);
-        let status_request_id = text(message, 790).unwrap_or_default().to_owned();
-        if let Some(order) = state.reports.order(port, id) {
-            self.report_status(order, &state, status_request_id, seq_num);
-        } else {
-            let text = "unknown order: ClOrdID(11) was not used today".into();
-            let rejection = Rejection { reason: reject::UNKNOWN_ORDER, text };
-            self.reject_order(message, seq_num, rejection, true);
+    /// The last checks of an order or replace that the view does not have.
+    fn may_add_risk(&self, id: ClientOrderId) -> Result<(), Rejection> {
+        if self.is_resend {
+            let requests = &self.session.session_state().requests;
+            if requests.refusals.contains(id) {
+                return Err(REJECTED_BEFORE);
+            }
+            if !requests.has_synced() {
+                // It may be in the log after all, so it waits until the view is complete.
+                return Ok(());
+            }
+            if requests.refusals.is_incomplete() {
+                return Err(MAYBE_REJECTED);
+            }
         }
+        if self.state.is_stalled() && !self.session.is_failing_over() {
+            return rejected(reject::EXCHANGE, STALLED);
+        }
+        if self.state.is_day_over() { Err(DAY_OVER) } else { Ok(()) }
     }
 
-    fn report_status(&self, order: &Order, state: &State, status_request_id: String, seq_num: u64) {
-        let time = now();
-        let execution = Execution {
-            id: ExecId::Gateway(self.next_exec_id(time)),
-            time,
-            exec_type: ExecType::Status,
-            order: order.clone(),
-            scale: state.reports.scale(order.instrument),
-            request: ClientOrderId::NONE,
-            original: ClientOrderId::NONE,
-            copy_of: None,
-            text: "".into(),
-            status_request_id,
+    fn is_under_way(&self, id: ClientOrderId) -> bool {
+        self.session.session_state().requests.under_way(id).is_some()
+    }
+
+    /// Whether the message fills a gap with a request for an order of the previous day.
+    fn is_of_previous_day(&self, original: ClientOrderId) -> bool {
+        let reports = &self.state.reports;
+        flag(self.message, 43)
+            && reports.is_from_previous_day(self.session, original)
+            && reports.order(self.session, original).is_none()
+            && !self.is_under_way(original)
+    }
+
+    fn forward(&self, request: Request, ids: (ClientOrderId, ClientOrderId)) {
+        let mut pending = PendingRequest::new(self.seq_num, request, ids);
+        let mut state = self.session.session_state();
+        pending.is_in_doubt = self.is_resend && !state.requests.has_synced();
+        let key = state.add_request(pending);
+        drop(state);
+        self.session.wake_link(key);
+    }
+
+    fn query(&mut self, id: ClientOrderId, kind: QueryKind, echo: Echo) {
+        let request = Request::Query(Box::new(Query { kind, echo }));
+        let pending = PendingRequest::new(self.seq_num, request, (id, ClientOrderId::NONE));
+        self.state.reports.query(self.session, pending);
+    }
+
+    /// Answers the message without the exchange.
+    fn answer(&self, report: Report) {
+        let pending = PendingRequest::new(self.seq_num, Request::Local, Default::default());
+        let key = self.session.session_state().add_request(pending);
+        self.session.answer(key, report);
+    }
+
+    /// Rejects the message with the reject of its type. If it has none, or lacks a valid id that
+    /// the reject requires, a `BusinessMessageReject` has `business_reason`.
+    fn reject_as(&self, business_reason: u32, rejection: Rejection) {
+        let (session, message, reports) = (self.session, self.message, &self.state.reports);
+        let [id, original] = [11, 41].map(|tag| orders::id(message, tag).unwrap_or_default());
+        let is_repeated = rejection == REJECTED_BEFORE;
+        let report = match message.msg_type() {
+            MsgType::NewOrderSingle => {
+                let mut echo = Vec::from_iter(is_repeated.then(|| (97, "Y".to_owned())));
+                echo.extend(orders::echo_of(message));
+                reports.order_reject(session, id, echo, stamp(session), rejection)
+            }
+            kind @ (MsgType::OrderCancelRequest | MsgType::OrderCancelReplaceRequest)
+                if !id.is_none() && !original.is_none() =>
+            {
+                let is_replace = *kind == MsgType::OrderCancelReplaceRequest;
+                let mut reject =
+                    reports.cancel_reject(session, (id, original), is_replace, rejection);
+                reject.is_repeated = is_repeated;
+                Report::CancelReject(Box::new(reject))
+            }
+            MsgType::OrderMassCancelRequest if !id.is_none() => {
+                let kind = text(message, 530).and_then(|kind| kind.bytes().next()).unwrap_or(b'7');
+                Report::MassCancel(Box::new(MassCancelReport {
+                    event: 0,
+                    time: now(),
+                    request: id,
+                    kind,
+                    affected: None,
+                    text: rejection.text,
+                }))
+            }
+            _ => return self.reject_business(business_reason, rejection.text),
         };
-        let key = self.session_state().add_request(
-            seq_num,
-            Request::Local,
-            (ClientOrderId::NONE, order.client_id),
-        );
-        let report = Report::Execution(Box::new(execution));
-        self.enqueue(Entry { report, answers: Some(key) });
+        session.rejected_count.fetch_add(1, Ordering::Relaxed);
+        self.answer(report);
     }
 
-    /// Rejects a valid but unsupported message: an order with an `ExecutionReport`, any other with
-    /// a `BusinessMessageReject`.
-    fn reject_unsupported(
-        &self,
-        message: &RawMessage<'_>,
-        seq_num: u64,
-        reason: u32,
-        why: impl Into<Cow<'static, str>>,
-    ) {
-        let why = why.into();
-        if *message.msg_type() == MsgType::NewOrderSingle {
-            return self.reject_order(
-                message,
-                seq_num,
-                Rejection { reason: reject::UNSUPPORTED, text: why },
-                false,
-            );
-        }
-        let id = [11, 262, 320, 335].iter().find_map(|tag| text(message, *tag)).unwrap_or_default();
-        let id = id.get(..ID_BYTES_MAX.min(id.len())).unwrap_or_default().to_owned();
-        let kind = message.msg_type().as_str().to_owned();
-        self.reject_business(BusinessReject { ref_seq_num: seq_num, kind, id, reason, text: why });
+    fn reject_business(&self, reason: u32, why: Cow<'static, str>) {
+        let id = [11, 262, 320, 335, 584].iter().find_map(|tag| text(self.message, *tag));
+        let id = id.unwrap_or_default().chars().take_while(|c| (' '..='~').contains(c));
+        let reject = BusinessReject {
+            ref_seq_num: self.seq_num,
+            kind: self.message.msg_type().as_str().to_owned(),
+            id: id.take(ID_BYTES_MAX).collect(),
+            reason,
+            text: why,
+        };
+        self.session.rejected_count.fetch_add(1, Ordering::Relaxed);
+        self.answer(Report::BusinessReject(Box::new(reject)));
     }
 }

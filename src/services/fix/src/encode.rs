@@ -4,16 +4,20 @@ use std::fmt::Write as _;
 
 use ironfix_engine::{OutboundField, OutboundMessage};
 use rialto_broker::ledger::{Order, Status};
-use rialto_broker::number::{Scale, decimal};
+use rialto_broker::number::Scale;
 use rialto_protocol::types::{ClientOrderId, Liquidity, Price, RejectReason, TimeInForce};
 
 use crate::fields;
 use crate::orders::{reject, side_char};
 use crate::report::{
-    BusinessReject, CancelReject, Encoded, ExecType, Execution, MassCancelReport, OrderReject,
-    Report,
+    BusinessReject, CancelReject, Echo, Encoded, ExecType, Execution, MassCancelReport,
+    OrderReject, Report,
 };
 use crate::settings::Version;
+
+/// The `Symbol` and `Side` of a report without an order, which FIX requires all the same.
+pub(crate) const NO_SYMBOL: &str = "[N/A]";
+pub(crate) const UNDISCLOSED_SIDE: &str = "7";
 
 /// Writes the report's body fields into `message`.
 pub(crate) fn write(report: &Report, version: Version, message: &mut OutboundMessage) {
@@ -55,21 +59,18 @@ pub(crate) fn encoded(report: &Report, version: Version) -> Encoded {
 
 fn write_execution(execution: &Execution, version: Version, message: &mut OutboundMessage) {
     let Execution { exec_type, order, scale, text, .. } = execution;
-    let (leaves, cum_qty) = (order.leaves, cum_qty(order));
+    let (leaves, cum_qty) = (order.leaves, order.net_executed());
+    push_echo(message, &execution.echo);
     message.push_uint(37, order.reference.0);
     message.push_str(17, &execution.id.text());
     message.push_char(150, exec_type_char(*exec_type, order));
-    let status = if *exec_type == ExecType::PendingCancel { '6' } else { order_status(order) };
-    message.push_char(39, status);
+    message.push_char(39, execution.status);
     push_id(
         message,
         11,
         if execution.request.is_none() { order.client_id } else { execution.request },
     );
     push_id(message, 41, execution.original);
-    if !execution.status_request_id.is_empty() {
-        message.push_str(790, &execution.status_request_id);
-    }
     message.push_uint(1, order.account.0.into());
     message.push_str(55, &order.symbol.text());
     message.push_char(54, side_char(order.side));
@@ -100,11 +101,14 @@ fn write_execution(execution: &Execution, version: Version, message: &mut Outbou
         ExecType::Restated => {
             message.push_uint(378, 8);
         }
+        ExecType::Duplicate => {
+            message.push_uint(103, reject::DUPLICATE.into());
+        }
         _ => {}
     }
     message.push_uint(151, leaves.into());
     message.push_uint(14, cum_qty.into());
-    message.push_str(6, &average_price(order, cum_qty, *scale));
+    message.push_str(6, scale.average(order.value, cum_qty).as_deref().unwrap_or("0"));
     message.push_str(60, &fields::time(execution.time));
     if let Some(port) = execution.copy_of {
         message.push_bool(797, true);
@@ -122,30 +126,13 @@ fn push_trade(message: &mut OutboundMessage, scale: Scale, price: Price, quantit
     message.push_str(31, &scale.price(price));
 }
 
-/// `AvgPx`, with up to four more decimals than the instrument's prices.
-fn average_price(order: &Order, cum_qty: u32, scale: Scale) -> String {
-    const EXTRA_DECIMALS: u8 = 4;
-    let Some(average_price) =
-        (order.value * 10_u128.pow(EXTRA_DECIMALS.into())).checked_div(cum_qty.into())
-    else {
-        return "0".to_owned();
-    };
-    decimal(
-        i128::try_from(average_price).unwrap_or(i128::MAX),
-        scale.decimals + EXTRA_DECIMALS,
-        scale.shown,
-    )
-}
-
 fn write_order_reject(reject: &OrderReject, message: &mut OutboundMessage) {
+    push_echo(message, &reject.echo);
     message.push_str(37, "NONE");
     message.push_str(17, &reject.id.text());
     message.push_char(150, if reject.is_status { 'I' } else { '8' });
     message.push_char(39, '8');
     push_id(message, 11, reject.order);
-    for (tag, value) in &reject.echo {
-        message.push_str(*tag, value);
-    }
     message.push_uint(103, reject.reason.into());
     message.push_uint(151, 0).push_uint(14, 0).push_uint(6, 0);
     message.push_str(60, &fields::time(reject.time));
@@ -153,6 +140,9 @@ fn write_order_reject(reject: &OrderReject, message: &mut OutboundMessage) {
 }
 
 fn write_cancel_reject(reject: &CancelReject, message: &mut OutboundMessage) {
+    if reject.is_repeated {
+        message.push_bool(97, true);
+    }
     if reject.order.is_none() {
         message.push_str(37, "NONE");
     } else {
@@ -194,6 +184,12 @@ fn write_business_reject(reject: &BusinessReject, message: &mut OutboundMessage)
     push_text(message, &reject.text);
 }
 
+fn push_echo(message: &mut OutboundMessage, echo: &Echo) {
+    for (tag, value) in echo {
+        message.push_str(*tag, value);
+    }
+}
+
 fn push_id(message: &mut OutboundMessage, tag: u32, id: ClientOrderId) {
     if !id.is_none() {
         message.push_str(tag, &id.to_string());
@@ -218,12 +214,8 @@ fn exec_type_char(exec_type: ExecType, order: &Order) -> char {
         ExecType::Busted { .. } => 'H',
         ExecType::Corrected { .. } => 'G',
         ExecType::Status => 'I',
+        ExecType::Duplicate => '8',
     }
-}
-
-/// `CumQty`: the executed shares, less those of busted trades.
-const fn cum_qty(order: &Order) -> u32 {
-    order.executed.saturating_sub(order.busted)
 }
 
 /// An `OrdStatus`.
@@ -231,13 +223,13 @@ pub(crate) fn order_status(order: &Order) -> char {
     match order.status() {
         // Busted shares do not return to the order, so it counts as canceled.
         Status::Filled if order.busted > 0 => '4',
-        Status::PartiallyFilled if cum_qty(order) == 0 => '0',
+        Status::PartiallyFilled if order.net_executed() == 0 => '0',
         Status::New => '0',
         Status::PartiallyFilled => '1',
         Status::Filled => '2',
-        Status::Canceled => '4',
+        // Reports show the last order of a chain, never one that was replaced.
+        Status::Canceled | Status::Replaced => '4',
         Status::Expired => 'C',
-        Status::Replaced => '5',
     }
 }
 

@@ -1,5 +1,7 @@
 //! Parses and formats FIX field values.
 
+use std::iter::repeat_n;
+
 use ironfix_core::message::RawMessage;
 use ironfix_core::types::Timestamp;
 use jiff::civil::DateTime;
@@ -21,6 +23,22 @@ pub(crate) fn value_of(message: &[u8], tag: u32) -> Option<&[u8]> {
 pub(crate) fn number_of(text: &[u8]) -> Option<u64> {
     let is_number = !text.is_empty() && text.iter().all(u8::is_ascii_digit);
     if is_number { str::from_utf8(text).ok()?.parse().ok() } else { None }
+}
+
+/// Parses a FIX decimal into units of 10^-`decimals`. FIX allows `24.` and `.5`, and any number of
+/// leading and trailing zeros.
+pub(crate) fn number(text: &str, decimals: u8) -> Option<u64> {
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    let fraction_digits = fraction.trim_end_matches('0');
+    let missing = usize::from(decimals).checked_sub(fraction_digits.len())?;
+    if whole.is_empty() && fraction.is_empty() {
+        return None;
+    }
+    let mut digits = whole.bytes().chain(fraction_digits.bytes()).chain(repeat_n(b'0', missing));
+    digits.try_fold(0_u64, |value, digit| {
+        let digit = digit.is_ascii_digit().then(|| u64::from(digit - b'0'))?;
+        value.checked_mul(10)?.checked_add(digit)
+    })
 }
 
 /// Formats a `UTCTimestamp` with microseconds.
@@ -60,6 +78,23 @@ mod tests {
         assert_eq!(time_of("19700102-00:00:01"), Some(Nanos(86_401_000_000_000)));
         for invalid in ["", "20261222", "20261322-00:00:00", "20261222-24:00:00"] {
             assert_eq!(time_of(invalid), None, "{invalid}");
+        }
+    }
+
+    #[test]
+    fn every_spelling_of_a_decimal_has_its_value() {
+        for value in (0..3_000_u64).chain([u64::MAX]) {
+            let plain = format!("{}.{:02}", value / 100, value % 100);
+            let padded = format!("000{plain}{}", "0".repeat(50));
+            let short = plain.trim_matches('0');
+            for text in [&plain[..], &padded, short, short.trim_end_matches('.')] {
+                let expected = Some(value).filter(|_| !matches!(text, "" | "."));
+                assert_eq!(number(text, 2), expected, "{text}");
+            }
+        }
+        for text in ["1.001", "-1", "+1", "1e3", " 1", "1,5", "1.2.", "..", "184467440737095516.16"]
+        {
+            assert_eq!(number(text, 2), None, "{text}");
         }
     }
 

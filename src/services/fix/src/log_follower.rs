@@ -17,6 +17,7 @@ use tokio::time::sleep;
 
 use crate::execution_reports::ReportBuilder;
 use crate::journal::lock;
+use crate::market_data::Prints;
 use crate::session::Session;
 
 /// The released name, which `RUST_LOG` filters match.
@@ -32,6 +33,10 @@ const POLL_PENDING: Duration = Duration::from_millis(1);
 const OPEN_RETRY: Duration = Duration::from_secs(1);
 /// Recent trades kept per instrument.
 const TAPE_MAX: usize = 100;
+
+/// Why a request is rejected while the log does not show the present.
+pub(crate) const STALLED: &str =
+    "the gateway is not receiving the exchange's events; until it does, it takes only cancels";
 
 #[derive(Debug)]
 pub(crate) struct LogFollower {
@@ -50,6 +55,7 @@ pub(crate) struct LogFollower {
 pub(crate) struct State {
     follower: Follower,
     pub(crate) reports: ReportBuilder,
+    pub(crate) prints: Prints,
     /// Whether the log showed the present when it was last examined.
     log: TailState,
 }
@@ -74,8 +80,12 @@ impl State {
     }
 
     fn follow(&mut self) -> Result<usize, ViewError> {
-        let Self { follower, reports, .. } = self;
+        let Self { follower, reports, prints, .. } = self;
         let count = follower.follow_with(FRAMES_MAX, |event, header, sequence, time| {
+            // Events can repeat: see `ReportBuilder::apply`.
+            if sequence > reports.sequence {
+                prints.apply(event, header, sequence, time);
+            }
             reports.apply(event, header, sequence, time);
         });
         // Reports are built from the events, so the ledger's own notifications are not needed.
@@ -151,7 +161,7 @@ impl LogFollower {
         let follower = Follower::with_trades(reader.clone(), settings)?;
         let mut reports = ReportBuilder::new(sessions.clone());
         catch_up(&mut reports, reader, &follower)?;
-        let mut state = State { follower, reports, log: tail.state() };
+        let mut state = State { follower, reports, prints: Prints::default(), log: tail.state() };
         while state.follow()? > 0 {}
         let day = state.view().day().map_or(0, |day| day.started.sequence);
         for session in &sessions {

@@ -22,7 +22,9 @@ mod market_data;
 mod orders;
 mod ouch_link;
 mod outbox;
+mod refusals;
 mod report;
+mod requests;
 mod rules;
 mod serve;
 mod session;
@@ -35,6 +37,8 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use rialto_broker::failure::Failure;
 use rialto_runtime::logging::{LogArgs, fail};
+
+use crate::settings::Version;
 
 /// The FIX gateway: accepts brokers' FIX sessions and forwards their orders to the exchange.
 #[derive(Debug, Parser)]
@@ -52,6 +56,13 @@ enum Command {
     Serve(Box<serve::Args>),
     /// Print the supported messages and their tags, as in docs/connecting/fix.md.
     Messages,
+    /// Print a data dictionary for QuickFIX with the supported messages and tags.
+    #[expect(clippy::doc_markdown, reason = "this is help text")]
+    Dictionary {
+        /// The FIX version: FIX.4.4 or FIX.5.0SP2.
+        #[arg(value_name = "VERSION", value_parser = ["FIX.4.4", "FIX.5.0SP2"])]
+        fix_version: String,
+    },
     /// Compare order latency over FIX with that over OUCH.
     Bench(bench::Args),
 }
@@ -68,6 +79,12 @@ fn main() -> ExitCode {
                 Command::Serve(args) => serve::run(args),
                 Command::Messages => {
                     writeln!(io::stdout(), "{}", rules::page()).map_err(Failure::from)
+                }
+                Command::Dictionary { fix_version } => {
+                    let is_44 = fix_version == "FIX.4.4";
+                    let version = if is_44 { Version::Fix44 } else { Version::Fix50Sp2 };
+                    write!(io::stdout(), "{}", rules::dictionary_file(version))
+                        .map_err(Failure::from)
                 }
                 Command::Bench(args) => bench::run(args),
             }

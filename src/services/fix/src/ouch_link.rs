@@ -13,19 +13,23 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
 
 use crate::counters::COUNTS;
+use crate::execution_reports::MAYBE_REJECTED;
 use crate::journal::lock;
-use crate::report::{BusinessReject, Report};
-use crate::session::Session;
-use crate::session_state::{Entry, Request, RequestKey};
-
-/// The released name, which `RUST_LOG` filters match.
-const LOG_TARGET: &str = "rialto_fix::member";
+use crate::log_follower::{STALLED, State};
+use crate::orders::{Rejection, reject};
+use crate::report::Report;
+use crate::requests::{PendingRequest, Request, RequestKey, Target};
+use crate::session::{Session, now};
+use crate::session_state::Entry;
 
 /// Limit on a session's pending requests. At the limit, its inbound messages are no longer
 /// processed.
 pub(crate) const PENDING_MAX: usize = 65_536;
 /// How long a request may wait for an OUCH session before it is rejected.
 const OUCH_WAIT_MAX: Duration = Duration::from_secs(10);
+/// How long the log may still count as stalled after it has begun to move again.
+const STALL_ECHO: Duration = Duration::from_secs(2);
+const UNREACHABLE: &str = "the exchange is unreachable; the request was not forwarded";
 
 /// Polling interval of a session that is at [`PENDING_MAX`].
 const BACKPRESSURE_POLL: Duration = Duration::from_millis(10);
@@ -55,8 +59,10 @@ impl Session {
         }
     }
 
-    pub(crate) fn remove_request(&self, key: RequestKey) {
-        self.session_state().remove_request(key);
+    /// Queues the answer to a request.
+    pub(crate) fn answer(&self, key: RequestKey, report: Report) {
+        self.session_state().requests.refusals.note(&report);
+        self.enqueue(Entry { report, answers: Some(key) });
     }
 
     /// The event log has the answer to the Account Query that starts an OUCH session.
@@ -68,7 +74,7 @@ impl Session {
     }
 
     pub(crate) fn awaits_exchange(&self) -> bool {
-        lock(&self.link.ouch_ready).is_some() || self.session_state().awaits_exchange()
+        lock(&self.link.ouch_ready).is_some() || self.session_state().requests.awaits_exchange()
     }
 
     /// A unique `ExecID` for a report without a log event: the time, forced to rise strictly.
@@ -78,34 +84,38 @@ impl Session {
         time.0.max(last.unwrap_or(0) + 1)
     }
 
-    /// Forwards a pending request to the exchange.
-    pub(crate) fn send(&self, key: RequestKey) {
-        // If the queue is full, the next OUCH session sends the request, unless it is rejected
-        // first.
-        if self.link.requests.try_send(key).is_err() {
-            tracing::warn!(
-                target: LOG_TARGET,
-                "{}: the queue of requests to the exchange is full",
-                self.settings.comp_id
-            );
-        }
+    /// Whether the OUCH session is down or has just begun. The log stands still during a failover,
+    /// but orders may wait then: a session begins only when the log shows its first answer.
+    pub(crate) fn is_failing_over(&self) -> bool {
+        let synced = self.session_state().requests.synced;
+        !self.is_up.load(Ordering::Relaxed) || synced.is_some_and(|at| at.elapsed() < STALL_ECHO)
     }
 
-    /// Rejects the requests that have waited too long for an OUCH session.
+    /// Has the OUCH link send the next unsent request.
+    pub(crate) fn wake_link(&self, key: RequestKey) {
+        // A full queue has a job for every pending request already.
+        let _full = self.link.requests.try_send(key);
+    }
+
+    /// Rejects the requests that have waited too long for an OUCH session, and the queries that the
+    /// view cannot answer in time.
     pub(crate) fn reject_stale(&self) {
-        if self.is_up.load(Ordering::Relaxed) {
+        let is_up = self.is_up.load(Ordering::Relaxed);
+        if is_up && !self.session_state().requests.has_queries() {
             return;
         }
-        let stale = self.session_state().take_stale(OUCH_WAIT_MAX);
-        if !stale.is_empty() {
-            self.log_follower().read().reports.reject_unsent(self, stale);
+        let state = &mut *self.log_follower().read();
+        if state.is_stalled() {
+            state.reports.refuse_queries(self, Duration::ZERO, STALLED);
         }
-    }
-
-    /// Queues a `BusinessMessageReject`.
-    pub(crate) fn reject_business(&self, reject: BusinessReject) {
-        self.rejected_count.fetch_add(1, Ordering::Relaxed);
-        self.enqueue(Entry { report: Report::BusinessReject(Box::new(reject)), answers: None });
+        if !is_up {
+            let waited = self.session_state().requests.close_stale(OUCH_WAIT_MAX);
+            let rejection = Rejection::new(reject::EXCHANGE, UNREACHABLE);
+            state.reports.refuse_all(self, waited, now(), &rejection);
+            state.reports.answer_queries();
+            let text = "the exchange is unreachable, and earlier requests are still unanswered";
+            state.reports.refuse_queries(self, OUCH_WAIT_MAX, text);
+        }
     }
 }
 
@@ -114,37 +124,77 @@ impl Session {
 pub(crate) struct OuchLink(pub(crate) Arc<Session>);
 
 impl OuchLink {
-    fn send_one(
-        &self,
-        client: &mut SessionClient,
-        next: &mut u32,
-        key: RequestKey,
-    ) -> Result<(), ClientError> {
+    /// Sends the oldest unsent request, if there is one.
+    fn send_next(&self, client: &mut SessionClient, next: &mut u32) -> Result<(), ClientError> {
         let mut state = self.0.session_state();
-        let Some(pending) = state.mark_sent(key, *next) else { return Ok(()) };
-        let number = *next;
-        match &pending.request {
-            Request::Enter(order, options) => {
-                *next += 1;
-                client.enter(&Enter { user_ref_num: number.into(), ..*order }, options)
+        let Some(key) = state.requests.next_unsent() else { return Ok(()) };
+        let needs_view = state.requests.get(key).is_some_and(|pending| {
+            pending.is_in_doubt || matches!(pending.request, Request::Cancel | Request::Replace(..))
+        });
+        let pending = if needs_view {
+            // The market state is locked before a session's.
+            drop(state);
+            self.prepare(&mut self.0.log_follower().read(), key, next)
+        } else {
+            let pending = state.requests.mark_sent(key, next, None).cloned();
+            drop(state);
+            pending
+        };
+        pending.map_or(Ok(()), |pending| transmit(client, &pending))
+    }
+
+    /// Marks a request as sent, for the order that it means by now; or answers it if the view has
+    /// decided it meanwhile.
+    fn prepare(&self, view: &mut State, key: RequestKey, next: &mut u32) -> Option<PendingRequest> {
+        let (session, reports) = (&*self.0, &mut view.reports);
+        let mut state = session.session_state();
+        let requests = &mut state.requests;
+        let pending = requests.get(key)?;
+        let may_be_known = pending.is_in_doubt
+            && matches!(pending.request, Request::Enter(..) | Request::Replace(..));
+        let rejection = if may_be_known && reports.order(session, pending.id).is_some() {
+            // The previous process delivered it, and it has its report.
+            None
+        } else if may_be_known && requests.refusals.is_incomplete() {
+            Some(MAYBE_REJECTED)
+        } else {
+            match reports.target(session, requests, key) {
+                Ok(target) => return requests.mark_sent(key, next, target).cloned(),
+                Err(rejection) => Some(rejection),
             }
-            Request::Replace { by, options, .. } => {
-                *next += 1;
-                client.replace(&Replace { user_ref_num: number.into(), ..*by }, options)
-            }
-            Request::MassCancel { message, options, .. } => {
-                *next += 1;
-                let mut bytes = [0; REQUEST_BYTES_MAX];
-                let message = MassCancel { user_ref_num: number.into(), ..*message };
-                let size = message.emit(options, &mut bytes);
-                client.send(&bytes[..size])
-            }
-            Request::Cancel { user_ref_num, .. } => client.cancel(
-                &Cancel::new(UserRefNum(*user_ref_num), Quantity::ZERO),
-                &Options::default(),
-            ),
-            Request::Local => Ok(()),
+        };
+        let closed = requests.close(key)?;
+        if let Some(rejection) = rejection {
+            drop(state);
+            reports.refuse_all(session, [closed], now(), &rejection);
+        } else {
+            requests.remove(key);
+            drop(state);
         }
+        reports.answer_queries();
+        None
+    }
+}
+
+fn transmit(client: &mut SessionClient, pending: &PendingRequest) -> Result<(), ClientError> {
+    let user_ref_num = pending.number.unwrap_or_default().into();
+    match (&pending.request, pending.target) {
+        (Request::Enter(order, options), _) => {
+            client.enter(&Enter { user_ref_num, ..*order }, options)
+        }
+        (Request::Replace(by, options, _), Some(Target { number, .. })) => client
+            .replace(&Replace { user_ref_num, orig_user_ref_num: number.into(), ..*by }, options),
+        (Request::Cancel, Some(Target { channel, number })) => client.cancel(
+            &Cancel::new(UserRefNum(number), Quantity::ZERO),
+            &Options { user_ref_idx: channel, ..Options::default() },
+        ),
+        (Request::MassCancel { message, options, .. }, _) => {
+            let mut bytes = [0; REQUEST_BYTES_MAX];
+            let size = MassCancel { user_ref_num, ..*message }.emit(options, &mut bytes);
+            client.send(&bytes[..size])
+        }
+        (Request::Replace(..) | Request::Cancel, None)
+        | (Request::Query(_) | Request::Local, _) => Ok(()),
     }
 }
 
@@ -162,21 +212,22 @@ impl SessionHandler for OuchLink {
         self.0.log_follower().follow();
     }
 
-    /// Resends the unanswered requests. The exchange detects duplicates by their client order ids.
+    /// Sends the unanswered requests. The log shows that no earlier session delivered them.
     fn resume(&self, client: &mut SessionClient, next: &mut u32) -> Result<(), ClientError> {
-        let unanswered = self.0.session_state().take_unanswered();
-        for key in unanswered {
-            self.send_one(client, next, key)?;
-        }
-        Ok(())
+        let unsent = self.0.session_state().requests.begin_ouch_session(*next);
+        (0..unsent).try_for_each(|_| self.send_next(client, next))
+    }
+
+    fn needs_barrier(&self) -> bool {
+        self.0.session_state().requests.needs_barrier()
     }
 
     fn send(
         &self,
         client: &mut SessionClient,
         next: &mut u32,
-        key: RequestKey,
+        _wake: RequestKey,
     ) -> Result<(), ClientError> {
-        self.send_one(client, next, key)
+        self.send_next(client, next)
     }
 }

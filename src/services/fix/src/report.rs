@@ -56,6 +56,8 @@ pub(crate) struct Execution {
     pub(crate) exec_type: ExecType,
     /// The order's state after the event.
     pub(crate) order: Order,
+    /// The `OrdStatus`.
+    pub(crate) status: char,
     pub(crate) scale: Scale,
     /// The `ClOrdID` of the request that caused it, if that is not the order's.
     pub(crate) request: ClientOrderId,
@@ -64,9 +66,12 @@ pub(crate) struct Execution {
     /// In a drop copy: the port that the order was entered through.
     pub(crate) copy_of: Option<PortName>,
     pub(crate) text: Cow<'static, str>,
-    /// The `OrdStatusReqID`; empty if there is none.
-    pub(crate) status_request_id: String,
+    /// The fields that tie it to a status request.
+    pub(crate) echo: Echo,
 }
+
+/// Further fields of a report. They are written first, so a header field may lead them.
+pub(crate) type Echo = Vec<(u32, String)>;
 
 /// The `ExecType`, with the fields that go with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,6 +105,8 @@ pub(crate) enum ExecType {
     },
     /// The order's current state, on request.
     Status,
+    /// The order's current state, in the reject of another order with its `ClOrdID`.
+    Duplicate,
 }
 
 #[derive(Clone, Debug)]
@@ -108,7 +115,7 @@ pub(crate) struct OrderReject {
     pub(crate) time: Nanos,
     pub(crate) order: ClientOrderId,
     /// Fields of the request, echoed so that the broker can identify the order.
-    pub(crate) echo: Vec<(u32, String)>,
+    pub(crate) echo: Echo,
     /// An `OrdRejReason`.
     pub(crate) reason: u32,
     pub(crate) text: Cow<'static, str>,
@@ -125,9 +132,20 @@ pub(crate) struct CancelReject {
     pub(crate) request: ClientOrderId,
     pub(crate) original: ClientOrderId,
     pub(crate) is_replace: bool,
+    /// Whether the request was rejected before: `PossResend`.
+    pub(crate) is_repeated: bool,
     /// A `CxlRejReason`.
     pub(crate) reason: u32,
     pub(crate) text: Cow<'static, str>,
+}
+
+/// Values of `CxlRejReason`.
+pub(crate) mod cancel_reject {
+    pub(crate) const TOO_LATE: u32 = 0;
+    pub(crate) const UNKNOWN: u32 = 1;
+    pub(crate) const EXCHANGE: u32 = 2;
+    pub(crate) const PENDING: u32 = 3;
+    pub(crate) const DUPLICATE: u32 = 6;
 }
 
 #[derive(Clone, Debug)]
@@ -153,6 +171,12 @@ pub(crate) struct BusinessReject {
     /// A `BusinessRejectReason`.
     pub(crate) reason: u32,
     pub(crate) text: Cow<'static, str>,
+}
+
+impl BusinessReject {
+    /// Values of `BusinessRejectReason`.
+    pub(crate) const SYMBOL: u32 = 2;
+    pub(crate) const NOT_AVAILABLE: u32 = 4;
 }
 
 impl ExecId {
@@ -196,6 +220,9 @@ impl Report {
     pub(crate) fn reject_reason(&self) -> Option<u32> {
         match self {
             Self::OrderReject(reject) if !reject.is_status => Some(reject.reason),
+            Self::Execution(execution) if execution.exec_type == ExecType::Duplicate => {
+                Some(crate::orders::reject::DUPLICATE)
+            }
             Self::Encoded(encoded) if encoded.number(150) == Some(8) => {
                 encoded.number(103).and_then(|reason| reason.try_into().ok())
             }

@@ -3,25 +3,32 @@
 //! The events of one command belong together: an order's `ClOrdID` follows its acceptance, and a
 //! mass cancel is followed by its cancels. So reports stay drafts until the command's last event.
 
+mod orders;
+mod queries;
 mod rejects;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-use rialto_broker::ledger::{Answer, Ledger, Order};
+use rialto_broker::ledger::{Answer, Ledger};
 use rialto_broker::number::Scale;
+use rialto_broker::session::is_barrier;
 use rialto_protocol::types::event::{
-    Accepted, CancelRejected, Canceled, Event, EventHeader, Executed, FillBusted, FillCorrected,
-    MassCanceled, PortDefined, Replaced,
+    CancelRejected, Canceled, Event, EventHeader, Executed, OrderIdentified, PortDefined, Replaced,
 };
 use rialto_protocol::types::{
-    AccountId, CancelReason, ClientOrderId, FirmId, InstrumentId, MatchNumber, Nanos, OrderRef,
-    PortId, PortKind, PortName, Symbol,
+    CancelReason, ClientOrderId, FirmId, InstrumentId, Nanos, OrderRef, PortId, PortKind, PortName,
+    Symbol,
 };
 
+pub(crate) use self::queries::stamp;
+pub(crate) use self::rejects::{DAY_OVER, DUPLICATE, MAYBE_REJECTED, Named, UNKNOWN};
+use crate::orders::{Rejection, reject};
+use crate::refusals::Refusals;
 use crate::report::{ExecId, ExecType, Execution, MassCancelReport, Report};
+use crate::requests::{Closed, PendingRequest, Request, RequestKey, Target};
 use crate::session::Session;
-use crate::session_state::{Entry, PendingRequest, Request, RequestKey};
+use crate::session_state::Entry;
 
 /// The released name, which `RUST_LOG` filters match.
 const LOG_TARGET: &str = "rialto_fix::scribe";
@@ -35,13 +42,14 @@ pub(crate) struct Port {
 }
 
 /// The order and port state from which reports are built.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct ReportBuilder {
     sessions: Vec<Arc<Session>>,
     pub(crate) ledger: Ledger,
     /// By session index.
     ports: HashMap<usize, Port>,
     port_names: HashMap<PortId, PortName>,
+    firms: HashMap<PortId, FirmId>,
     /// The index of the order entry session of each port.
     order_entry: HashMap<PortId, usize>,
     /// The index of each drop copy session, with its firm.
@@ -52,30 +60,28 @@ pub(crate) struct ReportBuilder {
     ids: HashMap<(PortId, ClientOrderId), OrderRef>,
     /// The previous day's ids: requests for them may be resent to fill a gap.
     previous_day_ids: HashSet<(PortId, ClientOrderId)>,
+    /// The exact expiry of each replacement that has one. OUCH counts whole seconds, which would
+    /// drift with each replace.
+    expiries: HashMap<OrderRef, Nanos>,
+    /// The orders whose cancel waits for the end of their auction.
+    cancel_pending: HashSet<OrderRef>,
+    /// The shares that were busted after their order had ended.
+    late_busts: HashMap<OrderRef, u32>,
+    /// The `ExecID` of the last correction, by that of its fill.
+    corrections: HashMap<u64, u64>,
     drafts: Vec<(usize, Entry)>,
+    /// Whether further events of the current command follow, and whether it is a mass cancel.
+    is_within_command: bool,
+    is_mass_cancel: bool,
+    /// The indexes of the sessions whose queries wait for earlier requests.
+    querying: BTreeSet<usize>,
     /// The sequence of the last event applied.
     pub(crate) sequence: u64,
 }
 
-pub(crate) const TOO_LATE_TEXT: &str = "too late: the order is no longer open";
-pub(crate) const DAY_OVER: &str = "the trading day has ended";
-
 impl ReportBuilder {
     pub(crate) fn new(sessions: Vec<Arc<Session>>) -> Self {
-        Self {
-            sessions,
-            ledger: Ledger::new(None, true),
-            ports: HashMap::new(),
-            port_names: HashMap::new(),
-            order_entry: HashMap::new(),
-            drop_copies: Vec::new(),
-            scales: HashMap::new(),
-            scales_by_symbol: HashMap::new(),
-            ids: HashMap::new(),
-            previous_day_ids: HashSet::new(),
-            drafts: Vec::new(),
-            sequence: 0,
-        }
+        Self { sessions, ledger: Ledger::new(None, true), ..Self::default() }
     }
 
     /// The lowest last reported event among the sessions that had a journal at startup.
@@ -93,17 +99,7 @@ impl ReportBuilder {
         self.port(session).is_some_and(|port| port.kind == Some(PortKind::OrderEntry))
     }
 
-    /// Today's order with this port and `ClOrdID`.
-    pub(crate) fn order(&self, port: PortId, id: ClientOrderId) -> Option<&Order> {
-        self.ledger.order(*self.ids.get(&(port, id))?)
-    }
-
-    /// Whether an order had this `ClOrdID` on the previous day. All its reports are sent or queued.
-    pub(crate) fn is_from_previous_day(&self, port: PortId, id: ClientOrderId) -> bool {
-        self.previous_day_ids.contains(&(port, id))
-    }
-
-    pub(crate) fn scale(&self, instrument: InstrumentId) -> Scale {
+    fn scale(&self, instrument: InstrumentId) -> Scale {
         self.scales.get(&instrument).copied().unwrap_or(Scale { decimals: 0, shown: 0 })
     }
 
@@ -120,16 +116,11 @@ impl ReportBuilder {
             return;
         }
         self.sequence = sequence;
+        let answered = self.reach(event, header, time);
         self.ledger.apply(event, header, sequence, time);
         let at = (sequence, time);
         match event {
-            Event::DayStarted(_) => {
-                self.sessions.iter().for_each(|session| session.begin_day(sequence));
-                self.previous_day_ids = self.ids.drain().map(|(id, _)| id).collect();
-                self.ports.clear();
-                self.order_entry.clear();
-                self.drop_copies.clear();
-            }
+            Event::DayStarted(_) => self.begin_day(sequence),
             Event::DayEnded(_) => self.end_day(time),
             Event::PortDefined(e) => self.define_port(e),
             Event::InstrumentDefined(e) => {
@@ -137,18 +128,9 @@ impl ReportBuilder {
                 self.scales.insert(header.instrument, scale);
                 self.scales_by_symbol.insert(e.symbol, scale);
             }
-            Event::Accepted(e) => self.accept(e, header, at),
-            Event::OrderIdentified(e) => {
-                self.ids.insert((header.port, e.client_order_id), e.order);
-                for (_, entry) in &mut self.drafts {
-                    if let Report::Execution(execution) = &mut entry.report
-                        && execution.order.reference == e.order
-                    {
-                        execution.order.client_id = e.client_order_id;
-                    }
-                }
-            }
-            Event::Replaced(e) => self.replace(e, header, at),
+            Event::Accepted(_) => self.accept(header, at, answered.as_ref()),
+            Event::OrderIdentified(e) => self.identify(e, header),
+            Event::Replaced(e) => self.replace(e, header, at, answered.as_ref()),
             Event::Executed(e) => self.execute(e, header, at),
             Event::Canceled(e) => self.cancel(e, header, at),
             Event::SelfMatchCanceled(e) => {
@@ -162,9 +144,9 @@ impl ReportBuilder {
                 let text = "iceberg order replenished";
                 self.draft(e.order, header, at, ExecType::Restated, text, None);
             }
-            Event::Rejected(e) => self.reject(e, header, at),
+            Event::Rejected(e) => self.reject(e, header, at, answered),
             Event::CancelRejected(e) => self.reject_cancel(e, header, at),
-            Event::MassCanceled(e) => self.mass_cancel(e, header, at),
+            Event::MassCanceled(_) => self.mass_cancel(header, at, answered),
             Event::AccountAnswered(e) if e.user_ref_idx == 0 => {
                 if let Some(session) = self.order_entry_session(header.port) {
                     session.on_ouch_ready(Answer::Ready { next: e.next_user_ref_num.0 });
@@ -205,9 +187,53 @@ impl ReportBuilder {
             | Event::TradeCorrected(_)
             | Event::Reprinted(_) => {}
         }
-        if header.flags & EventHeader::LAST != 0 {
+        self.is_within_command = header.flags & EventHeader::LAST == 0;
+        if !self.is_within_command {
+            self.is_mass_cancel = false;
             self.flush_drafts();
+            self.answer_queries();
         }
+    }
+
+    /// Closes the request that this event answers by its `UserRefNum`. First answers the earlier
+    /// requests that the exchange has ignored, from the view as it was before the event.
+    fn reach(&mut self, event: &Event<'_>, header: &EventHeader, time: Nanos) -> Option<Closed> {
+        let (channel, number) = match event {
+            Event::Accepted(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
+            Event::Replaced(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
+            Event::Rejected(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
+            Event::MassCanceled(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
+            _ if is_barrier(event) => (0, None),
+            _ => return None,
+        };
+        let session = self.order_entry_session(header.port).filter(|_| channel == 0)?;
+        let mut state = session.session_state();
+        let (ignored, answered) = state.requests.reached(number);
+        if ignored.is_empty() {
+            return state.requests.close(answered?);
+        }
+        drop(state);
+        let session = Arc::clone(session);
+        for key in ignored {
+            self.settle(&session, key, time);
+        }
+        self.answer_queries();
+        session.session_state().requests.close(answered?)
+    }
+
+    fn begin_day(&mut self, sequence: u64) {
+        for session in &self.sessions {
+            session.begin_day(sequence);
+            session.session_state().requests.refusals = Refusals::default();
+        }
+        self.previous_day_ids = self.ids.drain().map(|(id, _)| id).collect();
+        self.ports.clear();
+        self.order_entry.clear();
+        self.drop_copies.clear();
+        self.expiries.clear();
+        self.cancel_pending.clear();
+        self.late_busts.clear();
+        self.corrections.clear();
     }
 
     /// Moves the drafts to their sessions' outboxes.
@@ -219,6 +245,7 @@ impl ReportBuilder {
 
     fn define_port(&mut self, event: &PortDefined) {
         self.port_names.insert(event.port, event.name);
+        self.firms.insert(event.port, event.firm_id);
         let name = event.name.upper();
         let Some(session) = self.sessions.iter().find(|session| session.settings.port == name)
         else {
@@ -252,30 +279,57 @@ impl ReportBuilder {
         self.sessions.get(*self.order_entry.get(&port)?)
     }
 
-    fn accept(&mut self, event: &Accepted, header: &EventHeader, at: (u64, Nanos)) {
-        let answered = self.answered(header.port, event.user_ref_idx, event.user_ref_num.0);
-        let order = OrderRef(at.0);
-        let is_dead = self.ledger.order(order).is_some_and(|order| order.end.is_some());
-        let (exec_type, text) = if is_dead {
-            (ExecType::Canceled, "no matching liquidity")
-        } else {
-            (ExecType::New, "")
-        };
-        self.draft(order, header, at, exec_type, text, answered.map(|(key, _)| key));
+    fn drop_copies_of(&self, firm: FirmId) -> impl Iterator<Item = usize> {
+        self.drop_copies.iter().filter(move |(other, _)| *other == firm).map(|(_, index)| *index)
     }
 
-    fn replace(&mut self, event: &Replaced, header: &EventHeader, at: (u64, Nanos)) {
-        let answered = self.answered(header.port, event.user_ref_idx, event.user_ref_num.0);
-        let key = answered.map(|(key, _)| key);
-        let original = self.ledger.order(event.original).map(|order| order.client_id);
-        let first = self.drafts.len();
-        self.draft(OrderRef(at.0), header, at, ExecType::Replaced, "", key);
-        for (_, entry) in &mut self.drafts[first..] {
-            if let Report::Execution(execution) = &mut entry.report {
-                execution.original = original.unwrap_or_default();
+    fn accept(&mut self, header: &EventHeader, at: (u64, Nanos), answered: Option<&Closed>) {
+        let Some(order) = self.ledger.order(OrderRef(at.0)) else { return };
+        let (exec_type, text) = match order.end {
+            Some(_) => (ExecType::Canceled, "no matching liquidity"),
+            None => (ExecType::New, ""),
+        };
+        let key = self.take_id(header, at, answered);
+        self.draft(OrderRef(at.0), header, at, exec_type, text, key);
+    }
+
+    /// An order's id follows its acceptance, perhaps in the next frame. The id of an own request
+    /// must not be unknown meanwhile.
+    fn take_id(
+        &mut self,
+        header: &EventHeader,
+        at: (u64, Nanos),
+        answered: Option<&Closed>,
+    ) -> Option<RequestKey> {
+        let (key, pending) = answered?;
+        self.ids.insert((header.port, pending.id), OrderRef(at.0));
+        Some(*key)
+    }
+
+    fn identify(&mut self, event: &OrderIdentified, header: &EventHeader) {
+        self.ids.insert((header.port, event.client_order_id), event.order);
+        for execution in self.drafts_from(0) {
+            if execution.order.reference == event.order {
+                execution.order.client_id = event.client_order_id;
             }
         }
-        self.reject_late(event.original, header.port, at.1);
+    }
+
+    fn replace(
+        &mut self,
+        event: &Replaced,
+        header: &EventHeader,
+        at: (u64, Nanos),
+        answered: Option<&Closed>,
+    ) {
+        let Some(original) = self.ledger.order(event.original) else { return };
+        let (original, latest) = (original.client_id, OrderRef(at.0));
+        if let Some((_, PendingRequest { request: Request::Replace(_, _, terms), .. })) = answered {
+            self.expiries.extend(terms.expires.map(|expires| (latest, expires)));
+        }
+        let (first, key) = (self.drafts.len(), self.take_id(header, at, answered));
+        self.draft(latest, header, at, ExecType::Replaced, "", key);
+        self.drafts_from(first).for_each(|execution| execution.original = original);
     }
 
     fn execute(&mut self, event: &Executed, header: &EventHeader, at: (u64, Nanos)) {
@@ -286,45 +340,57 @@ impl ReportBuilder {
             liquidity: event.liquidity,
         };
         self.draft(event.order, header, at, exec_type, "", None);
-        if event.leaves.is_zero() {
-            self.reject_late(event.order, header.port, at.1);
-        }
     }
 
     fn cancel(&mut self, event: &Canceled, header: &EventHeader, at: (u64, Nanos)) {
-        for (_, entry) in &mut self.drafts {
-            if let Report::MassCancel(report) = &mut entry.report
-                && let Some(count) = &mut report.affected
-            {
-                *count += 1;
-            }
+        if let Some((_, Entry { report: Report::MassCancel(report), .. })) = self.drafts.first_mut()
+            && let Some(count) = &mut report.affected
+        {
+            *count += 1;
         }
         let reason = CancelReason::from_byte(event.reason);
         let text = cancel_text(reason);
         if !event.leaves.is_zero() {
             return self.draft(event.order, header, at, ExecType::Restated, text, None);
         }
-        // A user cancel answers the oldest pending request for the order; the others are too late.
-        let mut pending = self.close_requests(event.order, header.port).into_iter();
-        let by_request = if reason == Some(CancelReason::User) { pending.next() } else { None };
-        let text = match &by_request {
-            Some((_, PendingRequest { request: Request::Replace { .. }, .. })) => {
+        // Of the requests for this order the oldest was carried out; the exchange ignores the rest.
+        let target = Target { channel: event.user_ref_idx, number: event.user_ref_num.0 };
+        let is_requested = reason == Some(CancelReason::User) && !self.is_mass_cancel;
+        let session = self.order_entry_session(header.port).filter(|_| is_requested);
+        let closed = session.and_then(|session| session.session_state().requests.close_for(target));
+        let Some(closed) = closed else {
+            return self.draft(event.order, header, at, ExecType::Canceled, text, None);
+        };
+        let text = match closed.1.request {
+            Request::Replace(..) => {
                 "the exchange rejected the replacement and canceled the original order"
             }
-            Some(_) => "",
-            None => text,
+            _ => "",
         };
+        self.draft_answer(event.order, header, at, (ExecType::Canceled, text), &closed);
+    }
+
+    /// Drafts the answer to a cancel or replace of this order.
+    fn draft_answer(
+        &mut self,
+        order: OrderRef,
+        header: &EventHeader,
+        at: (u64, Nanos),
+        (exec_type, text): (ExecType, &'static str),
+        (key, pending): &Closed,
+    ) {
         let first = self.drafts.len();
-        let key = by_request.as_ref().map(|(key, _)| *key);
-        self.draft(event.order, header, at, ExecType::Canceled, text, key);
-        if let Some((_, pending)) = by_request {
-            for (_, entry) in &mut self.drafts[first..] {
-                if let Report::Execution(execution) = &mut entry.report {
-                    (execution.request, execution.original) = (pending.id, pending.original);
-                }
-            }
+        self.draft(order, header, at, exec_type, text, Some(*key));
+        for execution in self.drafts_from(first) {
+            (execution.request, execution.original) = (pending.id, execution.order.client_id);
         }
-        self.reject_all_late(pending.collect(), event.order, header.port, at.1);
+    }
+
+    fn drafts_from(&mut self, first: usize) -> impl Iterator<Item = &mut Execution> {
+        self.drafts[first..].iter_mut().filter_map(|(_, entry)| match &mut entry.report {
+            Report::Execution(execution) => Some(&mut **execution),
+            _ => None,
+        })
     }
 
     /// Reports a reduction of `LeavesQty` other than by a cancel or a fill.
@@ -338,39 +404,29 @@ impl ReportBuilder {
         let is_closed = self.ledger.order(order).is_some_and(|order| order.end.is_some());
         let exec_type = if is_closed { ExecType::Canceled } else { ExecType::Restated };
         self.draft(order, header, at, exec_type, text, None);
-        if is_closed {
-            self.reject_late(order, header.port, at.1);
-        }
     }
 
     fn reject_cancel(&mut self, event: &CancelRejected, header: &EventHeader, at: (u64, Nanos)) {
         let Some(session) = self.order_entry_session(header.port).cloned() else { return };
-        let answered = session.session_state().cancel_answered(event.user_ref_num.0);
-        let Some((key, pending)) = answered else { return };
-        let (Request::Cancel { order, .. } | Request::Replace { order, .. }) = pending.request
-        else {
-            return;
-        };
-        if event.is_pending() {
+        let target = Target { channel: event.user_ref_idx, number: event.user_ref_num.0 };
+        let mut state = session.session_state();
+        let Some(closed) = state.requests.close_for(target) else { return };
+        let named = self.to_cancel(&session, &state.requests, closed.1.original, closed.0);
+        let order = if let Ok(Named::Open(order)) = named { Some(order.reference) } else { None };
+        drop(state);
+        if let Some(order) = order.filter(|_| event.is_pending()) {
             let text = "the order takes part in its auction; any remainder is canceled afterwards";
-            let first = self.drafts.len();
-            self.draft(order, header, at, ExecType::PendingCancel, text, Some(key));
-            for (_, entry) in &mut self.drafts[first..] {
-                if let Report::Execution(execution) = &mut entry.report {
-                    (execution.request, execution.original) = (pending.id, pending.original);
-                }
-            }
+            self.cancel_pending.insert(order);
+            self.draft_answer(order, header, at, (ExecType::PendingCancel, text), &closed);
         } else {
             let text = "the order cannot be canceled or replaced until its auction ends";
-            let report = self.cancel_reject(&pending, order, at.1, text);
-            self.drafts.push((session.index, Entry { report, answers: Some(key) }));
+            self.refuse_all(&session, [closed], at.1, &Rejection::new(reject::EXCHANGE, text));
         }
     }
 
-    fn mass_cancel(&mut self, event: &MassCanceled, header: &EventHeader, at: (u64, Nanos)) {
-        let answered = self.answered(header.port, event.user_ref_idx, event.user_ref_num.0);
-        let Some((key, pending)) = answered else { return };
-        let Some(index) = self.order_entry_session(header.port).map(|session| session.index) else {
+    fn mass_cancel(&mut self, header: &EventHeader, at: (u64, Nanos), answered: Option<Closed>) {
+        self.is_mass_cancel = true;
+        let Some(((key, pending), index)) = answered.zip(self.order_entry.get(&header.port)) else {
             return;
         };
         let kind = if let Request::MassCancel { kind, .. } = pending.request { kind } else { b'7' };
@@ -383,59 +439,7 @@ impl ReportBuilder {
             text: "".into(),
         };
         let report = Report::MassCancel(Box::new(mass_cancel));
-        self.drafts.push((index, Entry { report, answers: Some(key) }));
-    }
-
-    fn bust(&mut self, event: &FillBusted, header: &EventHeader, at: (u64, Nanos)) {
-        let exec_type = ExecType::Busted {
-            exec_ref_id: self.exec_id_of_fill(event.account, event.match_number, event.order),
-            match_number: event.match_number,
-            price: event.price,
-            quantity: event.quantity.0,
-        };
-        let order = self.last_of(event.order);
-        self.draft(order, header, at, exec_type, "trade busted by an operator", None);
-    }
-
-    fn correct(&mut self, event: &FillCorrected, header: &EventHeader, at: (u64, Nanos)) {
-        let exec_type = ExecType::Corrected {
-            exec_ref_id: self.exec_id_of_fill(event.account, event.match_number, event.order),
-            match_number: event.match_number,
-            price: event.price,
-            quantity: event.quantity.0,
-        };
-        let order = self.last_of(event.order);
-        self.draft(order, header, at, exec_type, "trade price corrected by an operator", None);
-    }
-
-    /// The latest order in the replace chain of the order that traded.
-    fn last_of(&self, order: OrderRef) -> OrderRef {
-        self.ledger.last_of(order).map_or(order, |last| last.reference)
-    }
-
-    /// The `ExecID` of one of today's fills, for `ExecRefID`.
-    fn exec_id_of_fill(&self, account: AccountId, number: MatchNumber, order: OrderRef) -> u64 {
-        let fills = self.ledger.account(account).map(|account| &account.fills[..]);
-        let mut fills = fills.unwrap_or_default().iter().rev();
-        let fill = fills.find(|fill| fill.match_number == number && fill.order == order);
-        fill.map_or(number.0, |fill| fill.sequence)
-    }
-
-    /// Closes the pending request with this `UserRefNum`. The gateway sends only on channel 0.
-    fn answered(
-        &self,
-        port: PortId,
-        channel: u8,
-        number: u32,
-    ) -> Option<(RequestKey, PendingRequest)> {
-        let session = self.order_entry_session(port).filter(|_| channel == 0)?;
-        session.session_state().answered(number)
-    }
-
-    /// Closes the pending cancels and replaces of an order that is no longer open.
-    fn close_requests(&self, order: OrderRef, port: PortId) -> Vec<(RequestKey, PendingRequest)> {
-        let session = self.order_entry_session(port);
-        session.map(|session| session.session_state().order_ended(order)).unwrap_or_default()
+        self.drafts.push((*index, Entry { report, answers: Some(key) }));
     }
 
     fn scale_of(&self, symbol: Symbol) -> Scale {
@@ -452,31 +456,24 @@ impl ReportBuilder {
         text: &'static str,
         answers: Option<RequestKey>,
     ) {
+        let Some(order) = self.ledger.order(order) else { return };
+        let mut drafts = std::mem::take(&mut self.drafts);
         let order_entry_session =
             self.order_entry.get(&header.port).map(|index| (*index, None, answers));
-        let drop_copies = self.drop_copies.iter().filter(|(firm, _)| *firm == header.firm);
+        let drop_copies = self.drop_copies_of(header.firm);
         let copy_of = self.port_names.get(&header.port).copied();
-        let recipients = order_entry_session
-            .into_iter()
-            .chain(drop_copies.map(|(_, index)| (*index, copy_of, None)));
-        let Some(order) = self.ledger.order(order) else { return };
-        let scale = self.scale(order.instrument);
+        let recipients =
+            order_entry_session.into_iter().chain(drop_copies.map(|index| (index, copy_of, None)));
         let execution = |copy_of| Execution {
-            id: ExecId::Event(sequence),
-            time,
-            exec_type,
-            order: order.clone(),
-            scale,
-            request: ClientOrderId::NONE,
-            original: ClientOrderId::NONE,
             copy_of,
             text: text.into(),
-            status_request_id: String::new(),
+            ..self.execution(order, (ExecId::Event(sequence), time), exec_type)
         };
-        self.drafts.extend(recipients.map(|(index, copy_of, answers)| {
+        drafts.extend(recipients.map(|(index, copy_of, answers)| {
             let report = Report::Execution(Box::new(execution(copy_of)));
             (index, Entry { report, answers })
         }));
+        self.drafts = drafts;
     }
 }
 

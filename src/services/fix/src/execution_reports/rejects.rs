@@ -1,157 +1,320 @@
-//! Rejects of pending requests: by the exchange, as too late, or because they were never forwarded.
+//! Finds the order that a cancel or replace means, and rejects the requests that are not carried
+//! out: those that the exchange rejects or ignores, and those that never reach it.
 
+use std::borrow::Cow;
+
+use rialto_broker::ledger::{Order, Status};
 use rialto_broker::refusal;
 use rialto_protocol::types::event::{EventHeader, Rejected};
-use rialto_protocol::types::{Nanos, OrderRef, PortId, RejectReason};
+use rialto_protocol::types::{ClientOrderId, Nanos, OrderRef, RejectReason};
 
-use super::{DAY_OVER, ReportBuilder, TOO_LATE_TEXT};
-use crate::encode::{order_reject_reason, order_status};
-use crate::orders::echo;
-use crate::report::{CancelReject, ExecId, MassCancelReport, OrderReject, Report};
+use super::ReportBuilder;
+use crate::encode::{NO_SYMBOL, UNDISCLOSED_SIDE, order_reject_reason};
+use crate::orders::{Rejection, echo, reject};
+use crate::report::{
+    CancelReject, ExecId, ExecType, MassCancelReport, OrderReject, Report, cancel_reject,
+};
+use crate::requests::{Closed, PendingRequest, Request, RequestKey, Requests, Target};
 use crate::session::{Session, now};
-use crate::session_state::{Entry, PendingRequest, Request, RequestKey};
+use crate::session_state::Entry;
 
-/// The `ExecID` and reason of a reject.
-struct RejectDetails {
-    id: ExecId,
-    /// An `OrdRejReason`.
-    reason: u32,
-    text: &'static str,
+pub(crate) const DAY_OVER: Rejection = Rejection::new(reject::CLOSED, "the trading day has ended");
+pub(crate) const DUPLICATE: Rejection =
+    Rejection::new(reject::DUPLICATE, "duplicate ClOrdID(11): already used today");
+pub(crate) const UNKNOWN: Rejection =
+    Rejection::new(reject::UNKNOWN_ORDER, "unknown order: no order of today has OrigClOrdID(41)");
+pub(crate) const MAYBE_REJECTED: Rejection = Rejection::new(
+    reject::OTHER,
+    "not entered: the session had too many rejects today to tell whether this request is one",
+);
+const TOO_LATE: Rejection =
+    Rejection::new(reject::TOO_LATE, "too late: the order is no longer open");
+const REPLACED: Rejection = Rejection::new(
+    reject::TOO_LATE,
+    "too late: the order was replaced; OrigClOrdID(41) must name its last replacement",
+);
+const CANCEL_PENDING: Rejection = Rejection::new(
+    reject::CANCEL_PENDING,
+    "a cancel is already pending: the order takes part in its auction, and any remainder is \
+     canceled afterwards",
+);
+const IGNORED: Rejection =
+    Rejection::new(reject::EXCHANGE, "the exchange did not carry out the request");
+
+/// Limit on the steps along replaces that are refused or under way. A cancel that stops short is
+/// ignored by the exchange, and then sent again.
+const STEPS_MAX: usize = 16;
+
+/// The order that a request names.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Named<'a> {
+    Open(&'a Order),
+    /// An order or replace that the exchange has not answered yet.
+    UnderWay(&'a PendingRequest),
 }
 
 impl ReportBuilder {
-    pub(super) fn reject(&mut self, event: &Rejected, header: &EventHeader, at: (u64, Nanos)) {
-        let answered = self.answered(header.port, event.user_ref_idx, event.user_ref_num.0);
-        let Some((key, pending)) = answered else { return };
-        let Some(index) = self.order_entry_session(header.port).map(|session| session.index) else {
-            return;
-        };
-        let is_duplicate = event.reason == RejectReason::ClientOrderIdUsed.code();
-        if is_duplicate && pending.is_resent {
-            // The first transmission did reach the exchange, and has its own report.
-            return self.sessions[index].remove_request(key);
+    /// The order that a replace names. Only requests before `key` count.
+    pub(crate) fn to_replace<'a>(
+        &'a self,
+        session: &Session,
+        requests: &'a Requests,
+        original: ClientOrderId,
+        key: RequestKey,
+    ) -> Result<Named<'a>, Rejection> {
+        if let Some(order) = self.order(session, original) {
+            return match order.end {
+                None => Ok(Named::Open(order)),
+                Some(Status::Replaced) => Err(REPLACED),
+                Some(_) => Err(TOO_LATE),
+            };
         }
-        let text = if is_duplicate {
-            "duplicate ClOrdID(11): the account already used it today"
+        let under_way = requests.under_way(original).filter(|(its_key, pending)| {
+            *its_key < key && matches!(pending.request, Request::Enter(..) | Request::Replace(..))
+        });
+        under_way.map(|(_, pending)| Named::UnderWay(pending)).ok_or(UNKNOWN)
+    }
+
+    /// The order that a cancel means. A chain of replaces is one order to the broker, so each id of
+    /// the chain will do, also that of a replace that was refused.
+    pub(crate) fn to_cancel<'a>(
+        &'a self,
+        session: &Session,
+        requests: &'a Requests,
+        original: ClientOrderId,
+        key: RequestKey,
+    ) -> Result<Named<'a>, Rejection> {
+        for id in ids_of_chain(requests, original) {
+            if let Some(order) = self.order(session, id).map(|order| self.latest(order)) {
+                return if order.end.is_none() { Ok(Named::Open(order)) } else { Err(TOO_LATE) };
+            }
+            if let Ok(under_way) = self.to_replace(session, requests, id, key) {
+                return Ok(under_way);
+            }
+        }
+        Err(UNKNOWN)
+    }
+
+    /// The order that a pending request must name if it is sent now; `None` if it names none.
+    pub(crate) fn target(
+        &self,
+        session: &Session,
+        requests: &Requests,
+        key: RequestKey,
+    ) -> Result<Option<Target>, Rejection> {
+        let Some(pending) = requests.get(key) else { return Ok(None) };
+        let (named, steps) = match pending.request {
+            Request::Cancel => {
+                (self.to_cancel(session, requests, pending.original, key), STEPS_MAX)
+            }
+            Request::Replace(..) => (self.to_replace(session, requests, pending.original, key), 0),
+            _ => return Ok(None),
+        };
+        let first = match named? {
+            Named::Open(order) => Target { channel: order.channel, number: order.number.0 },
+            Named::UnderWay(order) => Target { channel: 0, number: order.number.ok_or(UNKNOWN)? },
+        };
+        let chain = std::iter::successors(Some(first), |order| requests.successor(*order));
+        Ok(chain.take(1 + steps).last())
+    }
+
+    /// Answers a request that the exchange has ignored. A cancel that missed its order, because a
+    /// replace before it failed, is sent again instead.
+    pub(super) fn settle(&mut self, session: &Session, key: RequestKey, time: Nanos) {
+        let mut state = session.session_state();
+        let requests = &mut state.requests;
+        let Some(pending) = requests.get(key) else { return };
+        let rejection = match (self.target(session, requests, key), &pending.request) {
+            (Err(rejection), _) => rejection,
+            (Ok(target), Request::Cancel) if target != pending.target => {
+                requests.send_again(key);
+                return session.wake_link(key);
+            }
+            // The only cancel of an open order that the exchange ignores.
+            (Ok(_), Request::Cancel) => {
+                if let Ok(Named::Open(order)) =
+                    self.to_cancel(session, requests, pending.original, key)
+                {
+                    let reference = order.reference;
+                    self.cancel_pending.insert(reference);
+                }
+                CANCEL_PENDING
+            }
+            (Ok(_), _) => IGNORED,
+        };
+        let closed = requests.close(key);
+        drop(state);
+        self.refuse_all(session, closed, time, &rejection);
+    }
+
+    /// Reports a reject by the exchange to the session that sent the request, if it is one of ours,
+    /// and to the firm's drop copies.
+    pub(super) fn reject(
+        &mut self,
+        event: &Rejected,
+        header: &EventHeader,
+        (sequence, time): (u64, Nanos),
+        answered: Option<Closed>,
+    ) {
+        let rejection = if event.reason == RejectReason::ClientOrderIdUsed.code() {
+            DUPLICATE
         } else {
-            refusal::reason(event.reason).1
+            Rejection::new(order_reject_reason(event.reason), refusal::reason(event.reason).1)
         };
-        let details = RejectDetails {
-            id: ExecId::Event(at.0),
-            reason: order_reject_reason(event.reason),
-            text,
-        };
-        if let Some(report) = self.reject_report(&pending, at.1, details) {
-            self.drafts.push((index, Entry { report, answers: Some(key) }));
+        let id = ExecId::Event(sequence);
+        let pending = answered.as_ref().map(|(_, pending)| pending);
+        for index in self.drop_copies_of(header.firm).collect::<Vec<_>>() {
+            let report = self.copy_of_reject(header, pending, (id, time), &rejection);
+            self.drafts.push((index, Entry { report, answers: None }));
+        }
+        if let Some((session, closed)) = self.order_entry_session(header.port).zip(answered) {
+            self.refuse(session, &closed, (id, time), rejection);
         }
     }
 
-    /// The reject message that fits the request; `None` if the gateway has already answered it.
-    fn reject_report(
+    /// The log has only the reason of a reject. The terms are known for this gateway's own orders.
+    fn copy_of_reject(
         &self,
-        pending: &PendingRequest,
+        header: &EventHeader,
+        pending: Option<&PendingRequest>,
+        (id, time): (ExecId, Nanos),
+        rejection: &Rejection,
+    ) -> Report {
+        let mut fields = match pending.map(|pending| &pending.request) {
+            Some(Request::Enter(order, options)) => {
+                echo(order, options, self.scale_of(order.symbol))
+            }
+            _ => vec![(55, NO_SYMBOL.to_owned()), (54, UNDISCLOSED_SIDE.to_owned())],
+        };
+        let original = pending.map(|pending| pending.original).filter(|id| !id.is_none());
+        fields.extend(original.map(|original| (41, original.to_string())));
+        if let Some(port) = self.port_names.get(&header.port) {
+            let party = [(797, "Y"), (453, "1"), (448, &port.text()), (447, "D"), (452, "36")];
+            fields.extend(party.map(|(tag, value)| (tag, value.to_owned())));
+        }
+        Report::OrderReject(Box::new(OrderReject {
+            id,
+            time,
+            order: pending.map(|pending| pending.id).unwrap_or_default(),
+            echo: fields,
+            reason: rejection.reason,
+            text: rejection.text.clone(),
+            is_status: false,
+        }))
+    }
+
+    /// Rejects requests for a reason that is no event of the log.
+    pub(crate) fn refuse_all(
+        &self,
+        session: &Session,
+        requests: impl IntoIterator<Item = Closed>,
         time: Nanos,
-        RejectDetails { id, reason, text }: RejectDetails,
-    ) -> Option<Report> {
-        let event = if let ExecId::Event(event) = id { event } else { 0 };
-        Some(match &pending.request {
-            Request::Enter(order, options) => Report::OrderReject(Box::new(OrderReject {
-                id,
-                time,
-                order: pending.id,
-                echo: echo(order, options, self.scale_of(order.symbol)),
-                reason,
-                text: text.into(),
-                is_status: false,
-            })),
+        rejection: &Rejection,
+    ) {
+        for closed in requests {
+            let id = ExecId::Gateway(session.next_exec_id(time));
+            self.refuse(session, &closed, (id, time), rejection.clone());
+        }
+    }
+
+    /// Queues the reject message that fits the request.
+    fn refuse(
+        &self,
+        session: &Session,
+        (key, pending): &Closed,
+        (id, time): (ExecId, Nanos),
+        rejection: Rejection,
+    ) {
+        let report = match &pending.request {
+            Request::Enter(order, options) => {
+                let echo = echo(order, options, self.scale_of(order.symbol));
+                self.order_reject(session, pending.id, echo, (id, time), rejection)
+            }
             Request::MassCancel { kind, .. } => Report::MassCancel(Box::new(MassCancelReport {
-                event,
+                event: if let ExecId::Event(event) = id { event } else { 0 },
                 time,
                 request: pending.id,
                 kind: *kind,
                 affected: None,
-                text: text.into(),
+                text: rejection.text,
             })),
-            Request::Replace { order, .. } | Request::Cancel { order, .. } => {
-                self.cancel_reject(pending, *order, time, text)
+            Request::Replace(..) | Request::Cancel => {
+                let is_replace = matches!(pending.request, Request::Replace(..));
+                let ids = (pending.id, pending.original);
+                let reject = self.cancel_reject(session, ids, is_replace, rejection);
+                Report::CancelReject(Box::new(CancelReject { time, ..reject }))
             }
-            Request::Local => return None,
-        })
+            Request::Query(_) | Request::Local => return,
+        };
+        session.answer(*key, report);
     }
 
-    /// Rejects requests that never reached the exchange.
-    pub(crate) fn reject_unsent(
+    /// Rejects a new order. A duplicate is told the state of the order that has its id.
+    pub(crate) fn order_reject(
         &self,
         session: &Session,
-        unanswered: Vec<(RequestKey, PendingRequest)>,
-    ) {
-        let time = now();
-        for (key, pending) in unanswered {
-            let text = "the exchange is unreachable; the request was not forwarded";
-            let details =
-                RejectDetails { id: ExecId::Gateway(session.next_exec_id(time)), reason: 0, text };
-            if let Some(report) = self.reject_report(&pending, time, details) {
-                session.enqueue(Entry { report, answers: Some(key) });
-            }
+        order: ClientOrderId,
+        echo: Vec<(u32, String)>,
+        (id, time): (ExecId, Nanos),
+        Rejection { reason, text }: Rejection,
+    ) -> Report {
+        let Some(known) = self.order(session, order).filter(|_| reason == reject::DUPLICATE) else {
+            let reject = OrderReject { id, time, order, echo, reason, text, is_status: false };
+            return Report::OrderReject(Box::new(reject));
+        };
+        let mut execution = self.execution(self.latest(known), (id, time), ExecType::Duplicate);
+        (execution.request, execution.text) = (order, text);
+        Report::Execution(Box::new(execution))
+    }
+
+    /// Rejects a cancel or replace, with the present status of its order.
+    pub(crate) fn cancel_reject(
+        &self,
+        session: &Session,
+        (request, original): (ClientOrderId, ClientOrderId),
+        is_replace: bool,
+        Rejection { reason, text }: Rejection,
+    ) -> CancelReject {
+        let state = session.session_state();
+        let order = ids_of_chain(&state.requests, original).find_map(|id| self.order(session, id));
+        let order = order.map(|order| self.latest(order));
+        let (reason, text) = match reason {
+            reject::UNKNOWN_ORDER if order.is_some() => (
+                cancel_reject::EXCHANGE,
+                Cow::from("OrigClOrdID(41) names a replace that was rejected"),
+            ),
+            reject::UNKNOWN_ORDER => (cancel_reject::UNKNOWN, text),
+            reject::TOO_LATE => (cancel_reject::TOO_LATE, text),
+            reject::CANCEL_PENDING => (cancel_reject::PENDING, text),
+            reject::DUPLICATE => (cancel_reject::DUPLICATE, text),
+            _ => (cancel_reject::EXCHANGE, text),
+        };
+        // An order under way is pending new; the exchange may yet accept it.
+        let unknown = if state.requests.under_way(original).is_some() { 'A' } else { '8' };
+        CancelReject {
+            time: now(),
+            order: order.map_or(OrderRef::NONE, |order| order.reference),
+            status: order.map_or(unknown, |order| self.status_of(order)),
+            request,
+            original,
+            is_replace,
+            is_repeated: false,
+            reason,
+            text,
         }
     }
 
     /// Rejects all pending requests: no order carries over to the next day.
     pub(super) fn end_day(&mut self, time: Nanos) {
-        for session in self.sessions.clone() {
-            let unanswered = session.session_state().day_ended();
-            for (key, pending) in unanswered {
-                let details = RejectDetails {
-                    id: ExecId::Gateway(session.next_exec_id(time)),
-                    reason: 4,
-                    text: DAY_OVER,
-                };
-                if let Some(report) = self.reject_report(&pending, time, details) {
-                    self.drafts.push((session.index, Entry { report, answers: Some(key) }));
-                }
-            }
+        self.flush_drafts();
+        for session in &self.sessions {
+            let unanswered = session.session_state().requests.close_all();
+            self.refuse_all(session, unanswered, time, &DAY_OVER);
         }
     }
+}
 
-    /// Rejects an order's pending cancels and replaces as too late.
-    pub(super) fn reject_late(&mut self, order: OrderRef, port: PortId, time: Nanos) {
-        let pending = self.close_requests(order, port);
-        self.reject_all_late(pending, order, port, time);
-    }
-
-    pub(super) fn reject_all_late(
-        &mut self,
-        pending: Vec<(RequestKey, PendingRequest)>,
-        order: OrderRef,
-        port: PortId,
-        time: Nanos,
-    ) {
-        let Some(index) = self.order_entry_session(port).map(|session| session.index) else {
-            return;
-        };
-        for (key, pending) in pending {
-            let report = self.cancel_reject(&pending, order, time, TOO_LATE_TEXT);
-            self.drafts.push((index, Entry { report, answers: Some(key) }));
-        }
-    }
-
-    pub(super) fn cancel_reject(
-        &self,
-        pending: &PendingRequest,
-        order: OrderRef,
-        time: Nanos,
-        text: &'static str,
-    ) -> Report {
-        let status = self.ledger.order(order).map_or('8', order_status);
-        Report::CancelReject(Box::new(CancelReject {
-            time,
-            order,
-            status,
-            request: pending.id,
-            original: pending.original,
-            is_replace: matches!(pending.request, Request::Replace { .. }),
-            reason: if text == TOO_LATE_TEXT { 0 } else { 2 },
-            text: text.into(),
-        }))
-    }
+/// This id, and if it is that of a refused replace, the ids of the orders before it.
+fn ids_of_chain(requests: &Requests, id: ClientOrderId) -> impl Iterator<Item = ClientOrderId> {
+    std::iter::successors(Some(id), |id| requests.refusals.original_of(*id)).take(STEPS_MAX)
 }

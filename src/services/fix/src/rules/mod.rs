@@ -1,7 +1,10 @@
 //! The rules of engagement: every supported message and tag, in both directions. Inbound messages
 //! are validated against them, and the tables of `docs/connecting/fix.md` are generated from them.
 
-mod messages;
+mod inbound;
+mod outbound;
+mod quickfix;
+mod table;
 
 use std::fmt::Write as _;
 use std::sync::LazyLock;
@@ -13,14 +16,24 @@ use ironfix_dictionary::{
 };
 use ironfix_engine::RejectReason;
 
-use self::messages::Presence::{Fix44, Fix50Sp2, InGroup, Optional, Required};
-use self::messages::{RULES, Rule, Tag};
+pub(crate) use self::quickfix::dictionary_file;
+use self::table::Presence::{Fix44, Fix50Sp2, InGroup, InOptionalGroup, Optional, Required};
+use self::table::{Rule, Tag};
+use crate::fields::number_of;
 use crate::orders::SELF_MATCH;
 use crate::settings::Version;
 
 /// Standard header tags allowed in every inbound message. The FIX engine handles them, or they are
 /// ignored.
-const HEADER: [u32; 16] = [8, 9, 34, 35, 43, 49, 50, 52, 56, 57, 97, 122, 142, 143, 369, 1128];
+const HEADER: [u32; 20] =
+    [8, 9, 34, 35, 43, 49, 50, 52, 56, 57, 97, 115, 116, 122, 142, 143, 144, 347, 369, 1128];
+
+/// Limit on a value other than `Text`. Answers echo values, and must fit a message.
+const VALUE_BYTES_MAX: usize = 256;
+
+fn rules() -> impl Iterator<Item = &'static Rule> {
+    inbound::RULES.iter().chain(outbound::RULES)
+}
 
 /// The FIX Orchestra data dictionaries, extended with the user-defined self-match tag.
 #[derive(Debug)]
@@ -54,11 +67,7 @@ impl Dictionaries {
         }
     }
 
-    pub(crate) fn validate(
-        &self,
-        message: &RawMessage<'_>,
-        version: Version,
-    ) -> Result<(), InboundRejection> {
+    fn validate(&self, message: &RawMessage<'_>, version: Version) -> Result<(), InboundRejection> {
         match version {
             Version::Fix44 => self.fix44.validate(message),
             Version::Fix50Sp2 => {
@@ -96,21 +105,18 @@ pub(crate) enum Fault {
     Business { reason: u32, text: String },
 }
 
-/// Validates an inbound message. Fast path: a message that conforms to its rule and has no
+/// Validates an inbound message. Fast path: a message that conforms to its rule and has no required
 /// repeating groups skips dictionary validation.
 pub(crate) fn check(message: &RawMessage<'_>, version: Version) -> Result<(), Fault> {
     let kind = message.msg_type().as_str();
-    let rule = RULES.iter().find(|rule| rule.is_from_broker && rule.kind == kind);
-    let unsupported = match rule {
+    let rule = inbound::RULES.iter().find(|rule| rule.kind == kind);
+    let violation = match rule {
         Some(rule) => {
             let has_groups = rule.tags.iter().any(|tag| tag.presence == InGroup);
             match first_violation(message, rule, version) {
                 None if !has_groups => return Ok(()),
-                Some((tag, Violation::Value(code, text))) => {
-                    let reason = RejectReason::new(code, text).with_ref_tag(tag);
-                    return Err(Fault::Session(reason));
-                }
-                violation => violation.map(|(tag, _)| tag),
+                Some((tag, Violation::Value(code, text))) => return Err(session(tag, code, text)),
+                violation => violation,
             }
         }
         None => None,
@@ -123,11 +129,19 @@ pub(crate) fn check(message: &RawMessage<'_>, version: Version) -> Result<(), Fa
         let text = "unsupported MsgType(35)".to_owned();
         return Err(Fault::Business { reason: 3, text });
     };
-    let Some(number) = unsupported else { return Ok(()) };
+    let Some((number, violation)) = violation else { return Ok(()) };
+    // An `ExecutionReport` without a symbol would be invalid itself.
+    if matches!(kind, "D" | "H") && message.get_field(55).is_none() {
+        return Err(session(55, 1, "Symbol(55) is required"));
+    }
     let field = dictionaries.of(version).get_field(number);
-    let name = field.map_or_else(|| "tag".to_owned(), |field| field.name.clone());
-    let text = format!("{name}({number}) is not supported in {}", rule.name);
-    Err(Fault::Business { reason: 0, text })
+    let name = field.map_or("tag", |field| &field.name);
+    let fault = if violation == Violation::Missing { "is required" } else { "is not supported" };
+    Err(Fault::Business { reason: 0, text: format!("{name}({number}) {fault} in {}", rule.name) })
+}
+
+fn session(tag: u32, code: u32, text: &'static str) -> Fault {
+    Fault::Session(RejectReason::new(code, text).with_ref_tag(tag))
 }
 
 /// How a tag violates its rule.
@@ -135,47 +149,97 @@ pub(crate) fn check(message: &RawMessage<'_>, version: Version) -> Result<(), Fa
 enum Violation {
     /// An invalid value, with its `SessionRejectReason`.
     Value(u32, &'static str),
-    /// The tag is unsupported, repeated or missing.
+    /// The tag is unsupported or repeated, or it miscounts its group.
     Presence,
+    Missing,
 }
 
-/// The first tag of a message that violates its rule.
+/// The first invalid value of a message; or else the first tag that violates its rule.
 fn first_violation(
     message: &RawMessage<'_>,
     rule: &Rule,
     version: Version,
 ) -> Option<(u32, Violation)> {
-    let is_known = |tag: &Tag| match tag.presence {
-        Fix44 => version == Version::Fix44,
-        Fix50Sp2 => version == Version::Fix50Sp2,
-        Required | Optional | InGroup => true,
-    };
-    let mut seen = 0_u64;
-    for field in message.fields() {
+    // A cancel lowers risk, so it is carried out whatever it has besides its two ids.
+    let is_cancel = rule.kind == "F";
+    let (mut seen, mut parties, mut misplaced) = (0_u64, 0, None);
+    for field in message.fields().filter(|field| !is_cancel || matches!(field.tag, 11 | 41)) {
         let (number, value) = (field.tag, field.as_bytes());
-        if value.is_empty() {
-            return Some((number, Violation::Value(4, "the tag has no value")));
+        let index = rule.tags.iter().position(|tag| tag.number == number && tag.is_in(version));
+        let fault = form_fault(number, value)
+            .or_else(|| index.and_then(|_| value_fault(number, value, version)));
+        if let Some(fault) = fault {
+            return Some((number, fault));
         }
-        if !value.iter().all(|byte| (b' '..=b'~').contains(byte)) {
-            return Some((number, Violation::Value(6, "the value is not printable ASCII")));
-        }
-        if HEADER.contains(&number) {
-            continue;
-        }
-        let index = rule.tags.iter().position(|tag| tag.number == number && is_known(tag));
-        let Some(index) = index else { return Some((number, Violation::Presence)) };
-        let bit = 1 << index;
-        if seen & bit != 0 && rule.tags[index].presence != InGroup {
-            return Some((number, Violation::Presence));
-        }
-        seen |= bit;
+        parties += u64::from(number == 448);
+        let is_allowed = match index {
+            None => HEADER.contains(&number),
+            Some(index) => {
+                let is_first = seen & (1 << index) == 0;
+                seen |= 1 << index;
+                is_first || matches!(rule.tags[index].presence, InGroup | InOptionalGroup)
+            }
+        };
+        misplaced = misplaced.or((!is_allowed).then_some(number));
     }
-    let mut required = rule.tags.iter().enumerate().filter(|(_, tag)| tag.presence == Required);
-    let missing = required.find(|(index, _)| seen & (1 << index) == 0);
-    missing.map(|(_, tag)| (tag.number, Violation::Presence))
+    let declared = message.get_field(453).filter(|_| !is_cancel);
+    let is_miscounted =
+        declared.map_or(Some(0), |count| number_of(count.as_bytes())) != Some(parties);
+    let misplaced = misplaced.or(is_miscounted.then_some(453));
+    let is_missing =
+        |(index, tag): &(usize, &Tag)| tag.presence == Required && seen & (1 << index) == 0;
+    let missing = rule.tags.iter().enumerate().find(is_missing);
+    let missing = missing.map(|(_, tag)| (tag.number, Violation::Missing));
+    misplaced.map(|number| (number, Violation::Presence)).or(missing)
 }
 
-pub(crate) fn session_reject(fault: &InboundRejection) -> RejectReason {
+/// The fault of a value that is wrong for any tag.
+fn form_fault(tag: u32, value: &[u8]) -> Option<Violation> {
+    if value.is_empty() {
+        Some(Violation::Value(4, "the tag has no value"))
+    } else if !value.iter().all(|byte| (b' '..=b'~').contains(byte)) {
+        Some(Violation::Value(6, "the value is not printable ASCII"))
+    } else if value.len() > VALUE_BYTES_MAX && tag != 58 {
+        Some(Violation::Value(5, "the value is longer than 256 characters"))
+    } else {
+        None
+    }
+}
+
+/// The fault of a value that the FIX version does not allow for this tag. Usual values need no
+/// dictionary, which is slow to load.
+fn value_fault(tag: u32, value: &[u8], version: Version) -> Option<Violation> {
+    const FORMAT: Violation = Violation::Value(6, "the value has the wrong format for the tag");
+    const RANGE: Violation = Violation::Value(5, "the tag has no such value in this FIX version");
+    let value = str::from_utf8(value).unwrap_or_default();
+    match (tag, value.as_bytes()) {
+        // Free text; `TransactTime` is not used; `TradingSessionID` may be a symbol.
+        (1 | 11 | 37 | 41 | 55 | 58 | 60 | 336, _)
+        | (54, [b'1'..=b'9' | b'A'..=b'G'])
+        | (21 | 40 | 59, [b'1'..=b'3'])
+        | (59, [b'0'..=b'7']) => None,
+        // The dictionary of FIX 5.0 SP2 has later sides too, which a reject could not echo.
+        (54, _) => Some(RANGE),
+        (38 | 44, _) => (!FieldType::Float.is_valid_value(value)).then_some(FORMAT),
+        _ => {
+            let field = dictionaries().of(version).get_field(tag)?;
+            let is_known =
+                |value: &str| field.values.as_ref().is_none_or(|all| all.contains_key(value));
+            let is_listed = if field.field_type.is_multi_value() {
+                value.split(' ').all(is_known)
+            } else {
+                is_known(value)
+            };
+            if field.field_type.is_valid_value(value) {
+                (!is_listed).then_some(RANGE)
+            } else {
+                Some(FORMAT)
+            }
+        }
+    }
+}
+
+fn session_reject(fault: &InboundRejection) -> RejectReason {
     let code = match fault.defect() {
         InboundDefect::InvalidTagNumber => 0,
         InboundDefect::RequiredTagMissing => 1,
@@ -196,12 +260,12 @@ pub(crate) fn session_reject(fault: &InboundRejection) -> RejectReason {
 pub(crate) fn page() -> String {
     let names = dictionaries();
     let mut page = String::new();
-    for (is_from_broker, title) in
-        [(true, "Messages from the broker"), (false, "Messages to the broker")]
+    for (rules, title) in
+        [(inbound::RULES, "Messages from the broker"), (outbound::RULES, "Messages to the broker")]
     {
         // Writing to a String cannot fail.
         let _ = writeln!(page, "## {title}\n");
-        for rule in RULES.iter().filter(|rule| rule.is_from_broker == is_from_broker) {
+        for rule in rules {
             let _ = writeln!(
                 page,
                 "### {} ({})\n\n| tag | | | |\n|---:|---|---|---|",
@@ -214,7 +278,7 @@ pub(crate) fn page() -> String {
                 let presence = match presence {
                     Required => "always",
                     InGroup => "in each entry",
-                    Optional => "",
+                    Optional | InOptionalGroup => "",
                     Fix44 => "FIX 4.4",
                     Fix50Sp2 => "FIX 5.0 SP2",
                 };
@@ -237,18 +301,12 @@ mod tests {
         let dictionaries = dictionaries();
         for version in [Version::Fix44, Version::Fix50Sp2] {
             let dictionary = dictionaries.of(version);
-            for rule in RULES {
+            for rule in rules() {
+                assert!(rule.tags.len() <= 64, "`first_violation` has a bit for each tag");
                 let message = dictionary.get_message(rule.kind).unwrap();
                 assert_eq!(message.name, rule.name);
                 let known = tags_of(dictionary, message.members());
-                let is_missing = |tag: &&Tag| {
-                    let is_in_version = match tag.presence {
-                        Fix44 => version == Version::Fix44,
-                        Fix50Sp2 => version == Version::Fix50Sp2,
-                        _ => true,
-                    };
-                    is_in_version && !known.contains(&tag.number)
-                };
+                let is_missing = |tag: &&Tag| tag.is_in(version) && !known.contains(&tag.number);
                 let mut missing: Vec<_> =
                     rule.tags.iter().filter(is_missing).map(|tag| tag.number).collect();
                 // FIX 5.0 SP2 requires this tag, but the dictionary follows FIX Latest, which

@@ -51,7 +51,7 @@ fn a_book_is_sent_whole_and_then_as_it_changes() {
     assert_eq!(broker.receive().all([35, 262, 281]), ["Y", "none", "0"]);
 }
 
-fn ask(mut broker: Broker, tick: (u32, &str)) {
+fn ask(mut broker: Broker, tick: (u32, &str), session: &str) {
     broker.send("x", &[(320, "all"), (559, "4")]);
     let list = broker.receive();
     assert_eq!(list.all([35, 320, 560, 146]), ["y", "all", "0", "3"]);
@@ -60,12 +60,12 @@ fn ask(mut broker: Broker, tick: (u32, &str)) {
     assert_eq!(broker.receive().all([35, 320, 560]), ["y", "one", "2"]);
     broker.send("g", &[(335, "open"), (263, "0")]);
     let status = broker.receive();
-    assert_eq!(status.all([35, 335, 336, 340]), ["h", "open", "MARKET", "2"]);
+    assert_eq!(status.all([35, 335, 336, 340]), ["h", "open", session, "2"]);
 }
 
 #[test]
 fn instruments_and_phases_are_told_in_both_versions() {
     let site = Site::new();
-    ask(site.alfa(), (561, "1"));
-    ask(site.alfa50(), (969, "0.01"));
+    ask(site.alfa(), (561, "1"), "MARKET");
+    ask(site.alfa50(), (969, "0.01"), "1");
 }

@@ -1,0 +1,333 @@
+//! Snapshots and updates of books and trades.
+//!
+//! The market state is locked only to copy one book, and each message is sent before the next is
+//! built. So neither memory nor the wait of other sessions grows with the size of a request.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use ironfix_core::message::{MsgType, RawMessage};
+use ironfix_engine::{Connection, OutboundMessage};
+use rialto_broker::levels::{Levels, differences, levels};
+use rialto_broker::number::Scale;
+use rialto_engine::matching::BookSide;
+use rialto_protocol::types::{Nanos, Symbol};
+use tokio::task::yield_now;
+
+use super::prints::{CHANGE, DELETE, NEW, Print};
+use super::{INSUFFICIENT_BANDWIDTH, ticks};
+use crate::fields::{self, text};
+use crate::log_follower::LogFollower;
+use crate::session::Session;
+use crate::settings::Version;
+
+/// Limit on price levels per side, also for `MarketDepth` 0 (full book).
+const DEPTH_MAX: usize = 500;
+/// Recent trades included in a snapshot.
+const SNAPSHOT_TRADES: usize = 10;
+/// Trades in a full refresh, and entries in an incremental one. This keeps a message below 128 KiB.
+const ENTRIES_MAX: usize = 500;
+/// Prints copied per acquisition of the lock.
+const PRINTS_PER_ROUND: usize = 4_096;
+
+/// A `MarketDataRequest`, with the state last published for it.
+struct Subscription {
+    id: String,
+    version: Version,
+    depth: usize,
+    has_bids: bool,
+    has_offers: bool,
+    has_trades: bool,
+    /// Whether updates are incremental refreshes instead of full refreshes.
+    is_incremental: bool,
+    books: Vec<Book>,
+    /// The place of each symbol in `books`.
+    places: HashMap<Symbol, usize>,
+    /// The index of the first print that has not been read.
+    next_print: u64,
+    log_follower: Arc<LogFollower>,
+    connection: Connection,
+}
+
+/// An instrument's book as last published to the subscriber.
+struct Book {
+    symbol: Symbol,
+    feed_sequence: u64,
+    sides: [Levels; 2],
+    /// The index of the first print after its first snapshot.
+    first_print: u64,
+}
+
+/// An instrument at one moment.
+struct Snapshot {
+    scale: Scale,
+    time: Nanos,
+    feed_sequence: u64,
+    sides: [Levels; 2],
+    /// The last trades that are not busted, oldest first.
+    trades: Vec<Print>,
+    next_print: u64,
+}
+
+/// Handles a `MarketDataRequest`.
+pub(super) async fn respond(session: &Session, connection: &Connection, message: &RawMessage<'_>) {
+    let id = text(message, 262).unwrap_or_default();
+    let request_type = text(message, 263).unwrap_or_default();
+    if request_type == "2" {
+        return session.subscriptions.end(id);
+    }
+    let parsed = Subscription::new(session, connection, message).and_then(|subscription| {
+        let obstacle = session.subscriptions.obstacle(id, subscription.books.len());
+        obstacle.filter(|_| request_type == "1").map_or(Ok(subscription), Err)
+    });
+    match parsed {
+        Ok(mut subscription) => {
+            if subscription.send_snapshots().await.is_some() && request_type == "1" {
+                let books = subscription.books.len();
+                session.subscriptions.add(id.to_owned(), books, subscription.follow());
+            }
+        }
+        Err((reason, why)) => {
+            let _closed = connection.send(reject(connection, id, reason, why)).await;
+        }
+    }
+}
+
+fn reject(connection: &Connection, id: &str, reason: char, why: &str) -> OutboundMessage {
+    let mut reject = connection.acquire(MsgType::MarketDataRequestReject);
+    reject.push_str(262, id).push_char(281, reason).push_str(58, why);
+    reject
+}
+
+impl Subscription {
+    /// Parses a request. An error has the `MDReqRejReason`.
+    fn new(
+        session: &Session,
+        connection: &Connection,
+        message: &RawMessage<'_>,
+    ) -> Result<Self, (char, &'static str)> {
+        const UNKNOWN: (char, &str) = ('0', "unknown Symbol(55)");
+        let values = |tag| message.fields().filter(move |field| field.tag == tag);
+        if values(269).any(|kind| !matches!(kind.as_bytes(), b"0" | b"1" | b"2")) {
+            return Err(('8', "MDEntryType(269) must be 0 (bids), 1 (offers) or 2 (trades)"));
+        }
+        if text(message, 266) == Some("N") {
+            return Err(('7', "market by order is not supported; AggregatedBook(266) must be Y"));
+        }
+        let (mut books, mut places) = (Vec::new(), HashMap::new());
+        for field in values(55) {
+            let symbol = field.as_str().ok().and_then(Symbol::new).ok_or(UNKNOWN)?;
+            places.entry(symbol).or_insert_with(|| {
+                let sides = Default::default();
+                books.push(Book { symbol, feed_sequence: 0, sides, first_print: 0 });
+                books.len() - 1
+            });
+        }
+        let state = session.log_follower().read();
+        if books.iter().any(|book| state.view().find(book.symbol).is_none()) {
+            return Err(UNKNOWN);
+        }
+        let next_print = state.prints.end();
+        drop(state);
+        let depth = text(message, 264).and_then(|depth| depth.parse().ok()).unwrap_or(0);
+        let has = |kind: &[u8]| values(269).any(|field| field.as_bytes() == kind);
+        Ok(Self {
+            id: text(message, 262).unwrap_or_default().to_owned(),
+            version: session.settings.version,
+            depth: if depth == 0 { DEPTH_MAX } else { depth.min(DEPTH_MAX) },
+            has_bids: has(b"0"),
+            has_offers: has(b"1"),
+            has_trades: has(b"2"),
+            is_incremental: text(message, 265) != Some("0"),
+            books,
+            places,
+            next_print,
+            log_follower: Arc::clone(session.log_follower()),
+            connection: connection.clone(),
+        })
+    }
+
+    /// `None` if the connection has closed.
+    async fn send(&self, message: OutboundMessage) -> Option<()> {
+        self.connection.send(message).await.ok()?;
+        yield_now().await;
+        Some(())
+    }
+
+    fn snapshot(&self, symbol: Symbol) -> Option<Snapshot> {
+        let state = self.log_follower.read();
+        let (view, instrument) = (state.view(), state.view().find(symbol)?);
+        let side = |is_wanted: bool, side| {
+            if is_wanted { levels(view, instrument.id(), side, self.depth) } else { Vec::new() }
+        };
+        let tapes = state.follower().trades().filter(|_| self.has_trades).into_iter();
+        let tape = tapes.flat_map(|trades| trades.tape(instrument.id()));
+        let trades = tape.filter(|trade| trade.stands()).take(SNAPSHOT_TRADES).map(|trade| Print {
+            action: NEW,
+            symbol,
+            match_number: trade.match_number,
+            price: trade.price,
+            quantity: trade.quantity,
+            time: trade.time,
+        });
+        let mut trades: Vec<_> = trades.collect();
+        trades.reverse();
+        Some(Snapshot {
+            scale: Scale::of(instrument),
+            time: view.time(),
+            feed_sequence: instrument.feed_sequence,
+            sides: [side(self.has_bids, BookSide::Bids), side(self.has_offers, BookSide::Asks)],
+            trades,
+            next_print: state.prints.end(),
+        })
+    }
+
+    /// Sends the first full refresh of each book. `None` if the connection has closed.
+    async fn send_snapshots(&mut self) -> Option<()> {
+        for place in 0..self.books.len() {
+            let symbol = self.books[place].symbol;
+            let Some(now) = self.snapshot(symbol) else { continue };
+            self.send(self.full_refresh(symbol, &now, &now.trades)).await?;
+            let Snapshot { feed_sequence, sides, next_print: first_print, .. } = now;
+            self.books[place] = Book { symbol, feed_sequence, sides, first_print };
+        }
+        Some(())
+    }
+
+    /// Sends updates until the connection closes or trades are lost.
+    async fn follow(mut self) {
+        let mut ticks = ticks();
+        while let Some(has_more) = self.send_updates().await {
+            if has_more {
+                yield_now().await;
+            } else {
+                ticks.tick().await;
+            }
+        }
+    }
+
+    /// Sends what has changed. Returns whether more prints wait; `None` ends the subscription.
+    async fn send_updates(&mut self) -> Option<bool> {
+        let (prints, mut changed) = {
+            let state = self.log_follower.read();
+            if !self.has_trades {
+                self.next_print = state.prints.end();
+            }
+            let has_changed = |(_, book): &(usize, &Book)| {
+                let now = state.view().find(book.symbol);
+                now.is_some_and(|now| now.feed_sequence != book.feed_sequence)
+            };
+            let changed = self.books.iter().enumerate().filter(has_changed);
+            let changed: BTreeMap<_, _> = changed.map(|(place, _)| (place, Vec::new())).collect();
+            (state.prints.since(self.next_print, PRINTS_PER_ROUND), changed)
+        };
+        let Some(prints) = prints else {
+            let why = "trades were lost because this session reads too slowly, and the \
+                       subscription has ended; subscribe again, and get the trades from the feed";
+            self.send(reject(&self.connection, &self.id, INSUFFICIENT_BANDWIDTH, why)).await;
+            return None;
+        };
+        for (index, print) in (self.next_print..).zip(&prints) {
+            let place = self.places.get(&print.symbol);
+            if let Some(place) = place.filter(|place| index >= self.books[**place].first_print) {
+                changed.entry(*place).or_default().push(*print);
+            }
+        }
+        self.next_print += prints.len() as u64;
+        for (place, prints) in changed {
+            let Some(now) = self.snapshot(self.books[place].symbol) else { continue };
+            if self.is_incremental {
+                self.send_changes(&self.books[place], &now, &prints).await?;
+            } else {
+                self.send_refreshes(self.books[place].symbol, &now, prints).await?;
+            }
+            let book = &mut self.books[place];
+            (book.feed_sequence, book.sides) = (now.feed_sequence, now.sides);
+        }
+        Some(prints.len() == PRINTS_PER_ROUND)
+    }
+
+    /// Sends the book with its last trades, or with all new ones if those lack any.
+    async fn send_refreshes(
+        &self,
+        symbol: Symbol,
+        now: &Snapshot,
+        mut new: Vec<Print>,
+    ) -> Option<()> {
+        new.retain(|print| print.action == NEW);
+        let is_included = |print: &Print| {
+            now.trades.first().is_some_and(|first| first.match_number <= print.match_number)
+        };
+        if new.first().is_none_or(is_included) {
+            return self.send(self.full_refresh(symbol, now, &now.trades)).await;
+        }
+        for trades in new.chunks(ENTRIES_MAX) {
+            self.send(self.full_refresh(symbol, now, trades)).await?;
+        }
+        Some(())
+    }
+
+    fn full_refresh(&self, symbol: Symbol, now: &Snapshot, trades: &[Print]) -> OutboundMessage {
+        let mut message = self.connection.acquire(MsgType::MarketDataSnapshotFullRefresh);
+        message.push_str(262, &self.id).push_str(55, &symbol.text());
+        if self.version == Version::Fix50Sp2 {
+            message.push_str(779, &fields::time(now.time));
+        }
+        message.push_uint(268, (now.sides[0].len() + now.sides[1].len() + trades.len()) as u64);
+        for (kind, levels) in ['0', '1'].into_iter().zip(&now.sides) {
+            for (position, (price, shares)) in (1..).zip(levels) {
+                message.push_char(269, kind).push_str(270, &now.scale.price(*price));
+                message.push_uint(271, *shares).push_uint(290, position);
+            }
+        }
+        for trade in trades {
+            message.push_char(269, '2');
+            push_trade(&mut message, trade, now.scale);
+        }
+        message
+    }
+
+    /// Sends the levels that differ from those of `book`, and then the prints.
+    async fn send_changes(&self, book: &Book, now: &Snapshot, mut prints: &[Print]) -> Option<()> {
+        let mut changes = Vec::new();
+        for ((kind, before), now) in ['0', '1'].into_iter().zip(&book.sides).zip(&now.sides) {
+            changes.extend(differences(before, now).into_iter().map(|(price, shares)| {
+                let action = match shares {
+                    0 => DELETE,
+                    _ if before.iter().any(|(other, _)| *other == price) => CHANGE,
+                    _ => NEW,
+                };
+                (action, kind, price, shares)
+            }));
+        }
+        let (mut changes, symbol) = (&changes[..], book.symbol.text());
+        while !changes.is_empty() || !prints.is_empty() {
+            let (levels, trades);
+            (levels, changes) = changes.split_at(changes.len().min(ENTRIES_MAX));
+            (trades, prints) = prints.split_at(prints.len().min(ENTRIES_MAX - levels.len()));
+            let mut message = self.connection.acquire(MsgType::MarketDataIncrementalRefresh);
+            message.push_str(262, &self.id).push_uint(268, (levels.len() + trades.len()) as u64);
+            for (action, kind, price, shares) in levels {
+                let price = now.scale.price(*price);
+                message.push_char(279, *action).push_char(269, *kind);
+                message.push_str(278, &format!("{symbol}-{kind}-{price}")).push_str(55, &symbol);
+                message.push_str(270, &price).push_uint(271, *shares);
+            }
+            for trade in trades {
+                message.push_char(279, trade.action).push_char(269, '2');
+                message.push_uint(278, trade.match_number.0).push_str(55, &symbol);
+                push_trade(&mut message, trade, now.scale);
+            }
+            self.send(message).await?;
+        }
+        Some(())
+    }
+}
+
+fn push_trade(message: &mut OutboundMessage, trade: &Print, scale: Scale) {
+    message.push_str(270, &scale.price(trade.price)).push_uint(271, trade.quantity.0.into());
+    let time = fields::time(trade.time);
+    if let Some((date, time)) = time.split_once('-') {
+        message.push_str(272, date).push_str(273, time);
+    }
+}

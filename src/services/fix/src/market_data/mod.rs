@@ -1,0 +1,84 @@
+//! Market data, security lists and trading session status over FIX, for brokers without ITCH.
+
+mod books;
+mod prints;
+mod reference;
+
+use std::collections::HashMap;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use ironfix_core::message::{MsgType, RawMessage};
+use ironfix_engine::Connection;
+use tokio::task::AbortHandle;
+use tokio::time::{Interval, MissedTickBehavior, interval};
+
+pub(crate) use self::prints::Prints;
+use crate::journal::lock;
+use crate::session::Session;
+
+/// Conflation interval: the minimum time between two updates of a book.
+const CONFLATION: Duration = Duration::from_millis(100);
+/// Limit on a session's concurrent subscriptions.
+const SUBSCRIPTIONS_MAX: usize = 100;
+/// Limit on the books of all subscriptions of a session. Each keeps the levels last published.
+const BOOKS_MAX: usize = 20_000;
+
+/// Values of `MDReqRejReason`.
+const DUPLICATE_ID: char = '1';
+const INSUFFICIENT_BANDWIDTH: char = '2';
+
+/// A connection's subscriptions by request id, each with its number of books.
+#[derive(Debug, Default)]
+pub(crate) struct Subscriptions(Mutex<HashMap<String, (AbortHandle, usize)>>);
+
+impl Subscriptions {
+    fn add(&self, id: String, books: usize, task: impl Future<Output = ()> + Send + 'static) {
+        lock(&self.0).insert(id, (tokio::spawn(task).abort_handle(), books));
+    }
+
+    fn end(&self, id: &str) {
+        if let Some((subscription, _)) = lock(&self.0).remove(id) {
+            subscription.abort();
+        }
+    }
+
+    pub(crate) fn end_all(&self) {
+        lock(&self.0).drain().for_each(|(_, (subscription, _))| subscription.abort());
+    }
+
+    /// Why a subscription to so many books cannot be added, with the `MDReqRejReason`.
+    fn obstacle(&self, id: &str, books: usize) -> Option<(char, &'static str)> {
+        let mut known = lock(&self.0);
+        known.retain(|_, (subscription, _)| !subscription.is_finished());
+        let books = books + known.values().map(|(_, books)| books).sum::<usize>();
+        if known.contains_key(id) {
+            Some((DUPLICATE_ID, "a subscription has this id already"))
+        } else if known.len() >= SUBSCRIPTIONS_MAX || books > BOOKS_MAX {
+            let why =
+                "a session may have 100 subscriptions with 20000 symbols in all; end one first";
+            Some((INSUFFICIENT_BANDWIDTH, why))
+        } else {
+            None
+        }
+    }
+}
+
+/// Handles a `MarketDataRequest`, `SecurityListRequest` or `TradingSessionStatusRequest`.
+pub(crate) async fn respond(session: &Session, connection: &Connection, message: &RawMessage<'_>) {
+    let replies = match message.msg_type() {
+        MsgType::MarketDataRequest => return books::respond(session, connection, message).await,
+        MsgType::SecurityListRequest => reference::security_list(session, connection, message),
+        _ => reference::session_status(session, connection, message),
+    };
+    for reply in replies {
+        // Fails if the connection has closed, which also ends its requests.
+        let _closed = connection.send(reply).await;
+    }
+}
+
+fn ticks() -> Interval {
+    let mut ticks = interval(CONFLATION);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    ticks
+}

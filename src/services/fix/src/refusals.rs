@@ -1,0 +1,140 @@
+//! The `ClOrdID`s of the requests that a session was refused today.
+//!
+//! A refusal is final, but the log has no id of a refused request. Without this set, a request that
+//! the broker resends after a crash of the gateway could be carried out after all. At startup the
+//! set is rebuilt from the journal.
+
+use std::collections::HashMap;
+
+use rialto_protocol::types::ClientOrderId;
+
+use crate::fields::{number_of, value_of};
+use crate::orders::reject;
+use crate::report::{Report, cancel_reject};
+
+/// At this size the set starts again, and is incomplete for the rest of the day.
+const IDS_MAX: usize = 65_536;
+
+#[derive(Debug, Default)]
+pub(crate) struct Refusals {
+    /// For a replace the value is its `OrigClOrdID`.
+    ids: HashMap<ClientOrderId, ClientOrderId>,
+    is_incomplete: bool,
+}
+
+impl Refusals {
+    /// Records the request that this report refuses, if any.
+    pub(crate) fn note(&mut self, report: &Report) {
+        match report {
+            Report::OrderReject(reject) if !reject.is_status => {
+                self.note_order(reject.order, reject.reason);
+            }
+            Report::CancelReject(reject) => {
+                let replaced = reject.is_replace.then_some(reject.original);
+                self.note_change(reject.request, replaced, reject.reason);
+            }
+            _ => {}
+        }
+    }
+
+    /// As [`Refusals::note`], for a message from the journal.
+    #[cfg_attr(not(test), expect(dead_code, reason = "waits for the journal's reader"))]
+    pub(crate) fn note_message(&mut self, message: &[u8]) {
+        let field = |tag| value_of(message, tag).unwrap_or_default();
+        let id = |tag| str::from_utf8(field(tag)).ok().and_then(ClientOrderId::new);
+        let reason = |tag| number_of(field(tag)).and_then(|reason| reason.try_into().ok());
+        match field(35) {
+            b"8" if field(150) == b"8" => {
+                self.note_order(id(11).unwrap_or_default(), reason(103).unwrap_or_default());
+            }
+            b"9" => {
+                let replaced = id(41).filter(|_| field(434) == b"2");
+                self.note_change(id(11).unwrap_or_default(), replaced, reason(102).unwrap_or(2));
+            }
+            _ => {}
+        }
+    }
+
+    /// The id of a duplicate belongs to another request, whose fate is open.
+    fn note_order(&mut self, id: ClientOrderId, reason: u32) {
+        if reason != reject::DUPLICATE {
+            self.insert(id, ClientOrderId::NONE);
+        }
+    }
+
+    /// A cancel that came too late will always be too late, and needs no entry.
+    fn note_change(&mut self, id: ClientOrderId, replaced: Option<ClientOrderId>, reason: u32) {
+        let is_late_cancel = replaced.is_none() && reason == cancel_reject::TOO_LATE;
+        if reason != cancel_reject::DUPLICATE && !is_late_cancel {
+            let original = replaced.map(|original| self.original_of(original).unwrap_or(original));
+            self.insert(id, original.unwrap_or_default());
+        }
+    }
+
+    fn insert(&mut self, id: ClientOrderId, original: ClientOrderId) {
+        if self.ids.len() >= IDS_MAX {
+            self.ids.clear();
+            self.is_incomplete = true;
+        }
+        self.ids.insert(id, original);
+    }
+
+    /// A new request uses this id again.
+    pub(crate) fn forget(&mut self, id: ClientOrderId) {
+        self.ids.remove(&id);
+    }
+
+    pub(crate) fn contains(&self, id: ClientOrderId) -> bool {
+        self.ids.contains_key(&id)
+    }
+
+    /// Whether ids were dropped, so that any request may have been refused.
+    pub(crate) const fn is_incomplete(&self) -> bool {
+        self.is_incomplete
+    }
+
+    /// The order that the refused replace with this id was meant to change.
+    pub(crate) fn original_of(&self, id: ClientOrderId) -> Option<ClientOrderId> {
+        self.ids.get(&id).copied().filter(|original| !original.is_none())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn id(text: &str) -> ClientOrderId {
+        ClientOrderId::new(text).unwrap()
+    }
+
+    #[test]
+    fn refusals_are_found_among_the_messages_of_a_journal() {
+        let mut refusals = Refusals::default();
+        for message in [
+            "35=8|150=0|11=open|",
+            "35=8|150=8|11=open|103=6|",
+            "35=8|150=I|11=asked|103=5|",
+            "35=9|11=late|41=open|434=1|102=0|",
+            "35=8|150=8|11=order|103=0|",
+            "35=9|11=cancel|41=open|434=1|102=2|",
+            "35=9|11=first|41=open|434=2|102=2|",
+            "35=9|11=second|41=first|434=2|102=1|",
+        ] {
+            refusals.note_message(message.replace('|', "\u{1}").as_bytes());
+        }
+        assert!(!["open", "asked", "late"].iter().any(|text| refusals.contains(id(text))));
+        assert!(refusals.contains(id("order")) && refusals.contains(id("cancel")));
+        assert_eq!(refusals.original_of(id("cancel")), None);
+        assert_eq!(refusals.original_of(id("second")), Some(id("open")));
+    }
+
+    #[test]
+    fn a_full_set_starts_again_and_says_so() {
+        let mut refusals = Refusals::default();
+        for number in 0..=IDS_MAX {
+            assert!(!refusals.is_incomplete());
+            refusals.note_order(id(&number.to_string()), reject::OTHER);
+        }
+        assert!(refusals.is_incomplete() && refusals.ids.len() == 1);
+    }
+}
