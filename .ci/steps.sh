@@ -27,9 +27,8 @@ trap print_times EXIT
 
 # Scripts that are older than their linters.
 UNLINTED=(
-    ':!examples/ccxt/rialto.py'
     ':!hwconfig/'{deb.sh,dist.sh,lab.sh,setup.sh,debian/boot.sh,debian/try.sh}
-    ':!src/services/api/tests/'{api/ccxt.py,schemathesis/hooks.py,schemathesis/run.sh}
+    ':!src/services/api/tests/'{schemathesis/hooks.py,schemathesis/run.sh}
     ':!src/services/fix/tests/quickfix/day.py'
     ':!src/services/hw/tests/fixtures'
     ':!tests/parties/nasdaq_protocols/'{broker.py,subscriber.py}

@@ -1,7 +1,7 @@
 """Rialto for ccxt, the library with which many trading programs reach exchanges.
 
-ccxt calls shares of ACME that cost US dollars ACME/USD. Numbers of instruments and accounts, errors and limits are
-explained in docs/connecting/api.md.
+ccxt calls shares of ACME that cost US dollars ACME/USD. Orders, errors and paging are explained in
+docs/connecting/api.md.
 
     from rialto import Rialto
     exchange = Rialto({"urls": {"api": "http://127.0.0.1:8080"}, "apiKey": ID, "secret": SECRET})
@@ -10,57 +10,121 @@ explained in docs/connecting/api.md.
 
 import hashlib
 import json
+from collections.abc import Iterable, Iterator
+from typing import Any
 
+from ccxt.base import errors
 from ccxt.base.decimal_to_precision import TICK_SIZE
-from ccxt.base.errors import (
-    AuthenticationError, BadRequest, BadSymbol, DuplicateOrderId, ExchangeError, ExchangeNotAvailable,
-    InsufficientFunds, InvalidNonce, InvalidOrder, NotSupported, OperationFailed, OrderNotFound, PermissionDenied,
-    RateLimitExceeded,
-)
 from ccxt.base.exchange import Exchange
 
+Json = dict[str, Any]
+
+# The largest page of the API.
+PAGE = 1000
 STATUSES = {
-    "NEW": "open", "PARTIALLY_FILLED": "open", "FILLED": "closed", "CANCELED": "canceled", "REPLACED": "canceled",
+    "NEW": "open",
+    "PARTIALLY_FILLED": "open",
+    "FILLED": "closed",
+    "CANCELED": "canceled",
+    # ccxt has no such status. `info["replacedBy"]` names the order that lives on.
+    "REPLACED": "canceled",
     "EXPIRED": "expired",
 }
 # By code, and for all other codes by status.
 ERRORS = {
-    "TIMESTAMP_OUT_OF_WINDOW": InvalidNonce, "REPLAYED_REQUEST": InvalidNonce, "UNKNOWN_SYMBOL": BadSymbol,
-    "INSUFFICIENT_FUNDS": InsufficientFunds, "ORDER_NOT_FOUND": OrderNotFound, "ORDER_NOT_OPEN": OrderNotFound,
-    "DUPLICATE_CLIENT_ORDER_ID": DuplicateOrderId, "NO_HISTORY_HERE": NotSupported,
-    400: BadRequest, 401: AuthenticationError, 403: PermissionDenied, 409: InvalidOrder, 422: InvalidOrder,
-    429: RateLimitExceeded, 503: ExchangeNotAvailable, 504: OperationFailed,
+    "TIMESTAMP_OUT_OF_WINDOW": errors.InvalidNonce,
+    "REPLAYED_REQUEST": errors.InvalidNonce,
+    "UNKNOWN_SYMBOL": errors.BadSymbol,
+    "INSUFFICIENT_FUNDS": errors.InsufficientFunds,
+    "ORDER_NOT_FOUND": errors.OrderNotFound,
+    "ORDER_NOT_OPEN": errors.OrderNotFound,
+    "DUPLICATE_CLIENT_ORDER_ID": errors.DuplicateOrderId,
+    "NO_HISTORY_HERE": errors.NotSupported,
+    400: errors.BadRequest,
+    401: errors.AuthenticationError,
+    403: errors.PermissionDenied,
+    409: errors.InvalidOrder,
+    422: errors.InvalidOrder,
+    429: errors.RateLimitExceeded,
+    503: errors.ExchangeNotAvailable,
+    504: errors.OperationFailed,
 }
+FEATURES = [
+    "cancelAllOrders",
+    "cancelOrder",
+    "createMarketOrder",
+    "createOrder",
+    "createPostOnlyOrder",
+    "editOrder",
+    "fetchBalance",
+    "fetchMarkets",
+    "fetchMyTrades",
+    "fetchOHLCV",
+    "fetchOpenOrders",
+    "fetchOrder",
+    "fetchOrderBook",
+    "fetchOrders",
+    "fetchTicker",
+    "fetchTickers",
+    "fetchTime",
+    "fetchTrades",
+]
+
+
+def first(rows: Iterable[Json], since: int | None, limit: int | None) -> list[Json]:
+    """The first `limit` rows, and with `since` also the rest of their last millisecond.
+
+    Callers page with the last timestamp plus 1, which would skip that rest.
+    """
+    taken: list[Json] = []
+    for row in rows:
+        is_full = limit and len(taken) >= limit
+        if is_full and (since is None or row["time"] != taken[-1]["time"]):
+            break
+        taken.append(row)
+    return taken
+
+
+def page_size(limit: int | None) -> int:
+    """One row more than `limit` shows whether the last millisecond is complete."""
+    return min(limit + 1, PAGE) if limit else PAGE
 
 
 class Rialto(Exchange):
-    def describe(self):
-        names = [
-            "cancelOrder", "createOrder", "editOrder", "fetchBalance", "fetchMarkets", "fetchMyTrades", "fetchOHLCV",
-            "fetchOpenOrders", "fetchOrder", "fetchOrderBook", "fetchOrders", "fetchTicker", "fetchTime", "fetchTrades",
-        ]
-        return self.deep_extend(super().describe(), {
-            "id": "rialto",
-            "name": "Rialto",
-            "rateLimit": 10,
-            "has": {"spot": True, **dict.fromkeys(names, True)},
-            "urls": {"api": "http://127.0.0.1:8080"},
-            "timeframes": {name: name for name in ("1s", "1m", "5m", "15m", "30m", "1h", "1d")},
-            "precisionMode": TICK_SIZE,
-        })
+    def describe(self) -> Json:
+        return self.deep_extend(
+            super().describe(),
+            {
+                "id": "rialto",
+                "name": "Rialto",
+                "rateLimit": 10,
+                "has": {"spot": True, **dict.fromkeys(FEATURES, True)},
+                "urls": {"api": "http://127.0.0.1:8080"},
+                "timeframes": {name: name for name in ("1s", "1m", "5m", "15m", "30m", "1h", "1d")},
+                "precisionMode": TICK_SIZE,
+            },
+        )
 
     # Requests
 
-    def ask(self, path, params=None):
-        return self.request(path, "public", "GET", params or {})
+    def ask(self, path: str, params: Json | None = None) -> Any:
+        return self.request(path, "public", "GET", self.omit_none(params or {}))
 
-    def ask_signed(self, method, path, params=None):
-        return self.request(path, "private", method, params or {})
+    def ask_signed(self, method: str, path: str, params: Json | None = None) -> Any:
+        return self.request(path, "private", method, self.omit_none(params or {}))
 
-    def sign(self, path, api="public", method="GET", params={}, headers=None, body=None):
+    def sign(
+        self,
+        path: str,
+        api: str = "public",
+        method: str = "GET",
+        params: Json | None = None,
+        headers: Json | None = None,
+        body: str | None = None,
+    ) -> Json:
         path = "/v1/" + path
         if method in ("POST", "PUT"):
-            body = json.dumps(params)
+            body = json.dumps(params or {})
         elif params:
             path += "?" + self.urlencode(params)
         headers = {"Content-Type": "application/json"} if body else {}
@@ -69,135 +133,310 @@ class Rialto(Exchange):
             time = str(self.milliseconds())
             signed = self.encode(time + method + path + (body or ""))
             signature = self.hmac(signed, self.encode(self.secret), hashlib.sha256)
-            headers.update({"X-API-KEY": self.apiKey, "X-TIMESTAMP": time, "X-SIGNATURE": signature})
+            headers |= {"X-API-KEY": self.apiKey, "X-TIMESTAMP": time, "X-SIGNATURE": signature}
         return {"url": self.urls["api"] + path, "method": method, "body": body, "headers": headers}
 
-    def handle_errors(self, status, reason, url, method, headers, body, response, request_headers, request_body):
+    def handle_errors(
+        self,
+        status: int,
+        reason: str,
+        url: str,
+        method: str,
+        headers: Json,
+        body: str,
+        response: Any,
+        request_headers: Json,
+        request_body: str | None,
+    ) -> None:
         if status >= 400 and response:
-            error = ERRORS.get(response["code"]) or ERRORS.get(status, ExchangeError)
+            error = ERRORS.get(response["code"]) or ERRORS.get(status, errors.ExchangeError)
             raise error(f"{self.id} {response['code']}: {response['message']}")
+
+    def pages(self, path: str, query: Json, rows: str, cursor: str, sent_as: str) -> Iterator[Json]:
+        """The rows of all pages of an account's list. A page is fetched when it is needed."""
+        while True:
+            page = self.ask_signed("GET", path, query)
+            yield from page[rows]
+            if page[cursor] is None:
+                return
+            query = {**query, "limit": PAGE, sent_as: page[cursor]}
+
+    def part(
+        self, symbol: str | None, since: int | None, limit: int | None, params: Json | None
+    ) -> Json:
+        self.load_markets()
+        symbol = self.market_id(symbol) if symbol else None
+        query = {"symbol": symbol, "startTime": since, "limit": limit, **(params or {})}
+        query.setdefault("endTime", query.pop("until", None))
+        return self.omit_none(query)
 
     # The market
 
-    def fetch_time(self, params={}):
+    def fetch_time(self, params: Json | None = None) -> int:
         return self.ask("time")["time"]
 
-    def fetch_markets(self, params={}):
-        markets, after = [], {}
+    def fetch_markets(self, params: Json | None = None) -> list[Json]:
+        markets, after = [], None
         while True:
-            page = self.ask("products", {"limit": 1000, **after})
+            page = self.ask("products", {"limit": PAGE, "after": after})
             markets += [self.parse_market(product) for product in page["products"]]
-            if page["next"] is None:
+            after = page["next"]
+            if after is None:
                 return markets
-            after = {"after": page["next"]}
 
-    def parse_market(self, product):
-        base, quote = product["symbol"], product["settlementCurrency"]
-        return self.safe_market_structure({
-            "id": base, "symbol": f"{base}/{quote}", "base": base, "quote": quote, "baseId": base, "quoteId": quote,
-            "type": "spot", "spot": True, "active": product["phase"] not in (None, "HALTED", "CLOSED"),
-            "precision": {"amount": float(product["lotSize"]), "price": float(product["tickSize"])},
-            "limits": {"amount": {"min": float(product["lotSize"]), "max": 999_999.0}},
-            "info": product,
-        })
-
-    def fetch_order_book(self, symbol, limit=None, params={}):
+    def fetch_order_book(
+        self, symbol: str, limit: int | None = None, params: Json | None = None
+    ) -> Json:
         self.load_markets()
-        book = self.ask("marketdata/orderBook/L2", {"symbol": self.market_id(symbol), "depth": limit or 100})
+        query = {"symbol": self.market_id(symbol), "depth": limit or 100}
+        book = self.ask("marketdata/orderBook/L2", query)
         return {**self.parse_order_book(book, symbol, book["time"]), "nonce": book["lastUpdateId"]}
 
-    def fetch_ticker(self, symbol, params={}):
+    def fetch_ticker(self, symbol: str, params: Json | None = None) -> Json:
         self.load_markets()
-        ticker = self.ask("marketdata/ticker", {"symbol": self.market_id(symbol)})
-        (bid, bid_volume), (ask, ask_volume) = ticker["bid"] or (None, None), ticker["ask"] or (None, None)
-        return self.safe_ticker({
-            "symbol": symbol, "last": ticker["last"], "open": ticker["open"], "high": ticker["high"],
-            "low": ticker["low"], "previousClose": ticker["previous"], "baseVolume": ticker["volume"],
-            "bid": bid, "bidVolume": bid_volume, "ask": ask, "askVolume": ask_volume, "info": ticker,
-        })
+        return self.parse_ticker(self.ask("marketdata/ticker", {"symbol": self.market_id(symbol)}))
 
-    def fetch_trades(self, symbol, since=None, limit=None, params={}):
+    def fetch_tickers(self, symbols: list[str] | None = None, params: Json | None = None) -> Json:
         self.load_markets()
-        trades = self.ask("marketdata/trades", {"symbol": self.market_id(symbol), "limit": limit or 100})
-        return self.parse_trades(trades, self.market(symbol), since, limit)
+        return self.parse_tickers(self.ask("marketdata/tickers")["tickers"], symbols)
 
-    def fetch_ohlcv(self, symbol, timeframe="1m", since=None, limit=None, params={}):
-        self.load_markets()
-        asked = {"symbol": self.market_id(symbol), "resolution": timeframe, "startTime": since, "limit": limit}
-        candles = self.ask("marketdata/candles", self.omit_none(asked))["candles"]
+    def fetch_trades(
+        self,
+        symbol: str,
+        since: int | None = None,
+        limit: int | None = None,
+        params: Json | None = None,
+    ) -> list[Json]:
+        """The latest trades, or the first from `since` or `params["after"]` on; no busted ones."""
+        limit = limit or 100
+        query = self.part(symbol, since, page_size(limit), params)
+        if since is None and "after" not in query:
+            rows = self.ask("marketdata/trades", {**query, "limit": min(limit, PAGE)})
+        else:
+            rows = self.trade_pages(query)
+        rows = first((row for row in rows if row["amended"] != "BUSTED"), since, limit)
+        return [self.parse_trade(row, self.market(symbol)) for row in rows]
+
+    def trade_pages(self, query: Json) -> Iterator[Json]:
+        while True:
+            page = self.ask("marketdata/trades", query)
+            yield from page
+            if len(page) < query["limit"]:
+                return
+            query = {**query, "limit": PAGE, "after": page[-1]["id"]}
+
+    def fetch_ohlcv(
+        self,
+        symbol: str,
+        timeframe: str = "1m",
+        since: int | None = None,
+        limit: int | None = None,
+        params: Json | None = None,
+    ) -> list[list[float]]:
+        query = {**self.part(symbol, since, limit, params), "resolution": timeframe}
+        candles = self.ask("marketdata/candles", query)["candles"]
         return self.parse_ohlcvs(candles, self.market(symbol), timeframe, since, limit)
 
     # The account
 
-    def fetch_balance(self, params={}):
+    def fetch_balance(self, params: Json | None = None) -> Json:
         account = self.ask_signed("GET", "account")
-        balances = {"info": account}
-        for row in account["balances"]:
-            balances[row["currency"]] = {"total": row["amount"]}
-        for row in account["positions"]:
-            balances[row["symbol"]] = {"total": row["quantity"]}
-        return self.safe_balance(balances)
+        rows = [(row["currency"], row["amount"], row) for row in account["balances"]]
+        rows += [(row["symbol"], row["quantity"], row) for row in account["positions"]]
+        balances = {
+            code: {"total": total, "used": row["held"], "free": row["free"]}
+            for code, total, row in rows
+        }
+        return self.safe_balance({**balances, "info": account})
 
-    def create_order(self, symbol, type, side, amount, price=None, params={}):
-        """`params` may have clientOrderId, timeInForce (DAY, IOC or FOK) and postOnly."""
+    def create_order(
+        self,
+        symbol: str,
+        type: str,
+        side: str,
+        amount: float,
+        price: float | None = None,
+        params: Json | None = None,
+    ) -> Json:
+        """`params` may have clientOrderId, timeInForce (DAY, IOC, FOK or PO), postOnly, hidden,
+        displayQuantity and auction (OPENING, CLOSING or REOPENING)."""
         self.load_markets()
         order = {
-            "symbol": self.market_id(symbol), "side": side.upper(), "type": type.upper(),
-            "quantity": self.amount_to_precision(symbol, amount), **params,
+            "symbol": self.market_id(symbol),
+            "side": side.upper(),
+            "type": type.upper(),
+            "quantity": self.amount_to_precision(symbol, amount),
+            **(params or {}),
         }
-        if price is not None:
+        # In ccxt the price of a market order is only an estimate.
+        if price is not None and order["type"] != "MARKET":
             order["price"] = self.price_to_precision(symbol, price)
+        if order.get("timeInForce") == "PO":
+            order |= {"timeInForce": "DAY", "postOnly": True}
+        if order.get("displayQuantity") is not None:
+            order["displayQuantity"] = self.amount_to_precision(symbol, order["displayQuantity"])
         return self.parse_order(self.ask_signed("POST", "order", order))
 
-    def edit_order(self, id, symbol, type, side, amount=None, price=None, params={}):
+    def edit_order(
+        self,
+        id: str,
+        symbol: str,
+        type: str,
+        side: str,
+        amount: float | None = None,
+        price: float | None = None,
+        params: Json | None = None,
+    ) -> Json:
+        """Returns the replacement, which has a new id. Terms that are not given stay."""
         self.load_markets()
-        quantity, price = self.amount_to_precision(symbol, amount), self.price_to_precision(symbol, price)
-        return self.parse_order(self.ask_signed("PUT", f"order/{id}", {"quantity": quantity, "price": price, **params}))
+        terms = {}
+        if amount is None or price is None:
+            old = self.ask_signed("GET", f"order/{id}")
+            quantity = int(old["executedQuantity"]) + int(old["remainingQuantity"])
+            terms = {"quantity": str(quantity or old["quantity"]), "price": old["price"]}
+        if amount is not None:
+            terms["quantity"] = self.amount_to_precision(symbol, amount)
+        if price is not None:
+            terms["price"] = self.price_to_precision(symbol, price)
+        return self.parse_order(self.ask_signed("PUT", f"order/{id}", {**terms, **(params or {})}))
 
-    def cancel_order(self, id, symbol=None, params={}):
+    def cancel_order(self, id: str, symbol: str | None = None, params: Json | None = None) -> Json:
+        self.load_markets()
         return self.parse_order(self.ask_signed("DELETE", f"order/{id}"))
 
-    def fetch_order(self, id, symbol=None, params={}):
+    def cancel_all_orders(
+        self, symbol: str | None = None, params: Json | None = None
+    ) -> list[Json]:
+        """Returns id and status of each order: `canceled`, or `open` if it cannot be canceled."""
+        ids = self.ask_signed("DELETE", "orders", self.part(symbol, None, None, params))
+        return [
+            self.safe_order({"id": id, "symbol": symbol, "status": status, "info": {"orderId": id}})
+            for status in ("canceled", "open")
+            for id in ids[status]
+        ]
+
+    def fetch_order(self, id: str, symbol: str | None = None, params: Json | None = None) -> Json:
+        self.load_markets()
         return self.parse_order(self.ask_signed("GET", f"order/{id}"))
 
-    def fetch_orders(self, symbol=None, since=None, limit=None, params={}):
-        orders = self.ask_signed("GET", "orders", self.part(symbol, since, limit, params))["orders"]
-        return self.parse_orders(orders, None, since, limit)
+    def fetch_orders(
+        self,
+        symbol: str | None = None,
+        since: int | None = None,
+        limit: int | None = None,
+        params: Json | None = None,
+    ) -> list[Json]:
+        """Oldest first; without `limit` all of them."""
+        query = self.part(symbol, since, page_size(limit), params)
+        rows = self.pages("orders", query, rows="orders", cursor="next", sent_as="after")
+        return [self.parse_order(row) for row in first(rows, since, limit)]
 
-    def fetch_open_orders(self, symbol=None, since=None, limit=None, params={}):
-        return self.fetch_orders(symbol, since, limit, {"open": "true", **params})
+    def fetch_open_orders(
+        self,
+        symbol: str | None = None,
+        since: int | None = None,
+        limit: int | None = None,
+        params: Json | None = None,
+    ) -> list[Json]:
+        return self.fetch_orders(symbol, since, limit, {"open": "true", **(params or {})})
 
-    def fetch_my_trades(self, symbol=None, since=None, limit=None, params={}):
-        executions = self.ask_signed("GET", "execution", self.part(symbol, since, limit, params))["executions"]
-        return self.parse_trades([row for row in executions if not row["busted"]], None, since, limit)
-
-    def part(self, symbol, since, limit, params):
-        self.load_markets()
-        symbol = self.market_id(symbol) if symbol else None
-        return self.omit_none({"symbol": symbol, "startTime": since, "limit": limit, **params})
+    def fetch_my_trades(
+        self,
+        symbol: str | None = None,
+        since: int | None = None,
+        limit: int | None = None,
+        params: Json | None = None,
+    ) -> list[Json]:
+        """Oldest first, without busted ones; without `limit` all of them."""
+        query = self.part(symbol, since, page_size(limit), params)
+        rows = self.pages("execution", query, "executions", cursor="nextCursor", sent_as="cursor")
+        rows = first((row for row in rows if not row["busted"]), since, limit)
+        return [self.parse_trade(row) for row in rows]
 
     # Answers in ccxt's form
 
-    def omit_none(self, params):
+    def omit_none(self, params: Json) -> Json:
         return {name: value for name, value in params.items() if value is not None}
 
-    def parse_trade(self, trade, market=None):
+    def parse_market(self, product: Json) -> Json:
+        base, quote = product["symbol"], product["settlementCurrency"]
+        lot, tick = float(product["lotSize"]), float(product["tickSize"])
+        return self.safe_market_structure(
+            {
+                "id": base,
+                "symbol": f"{base}/{quote}",
+                "base": base,
+                "quote": quote,
+                "baseId": base,
+                "quoteId": quote,
+                "type": "spot",
+                "spot": True,
+                "active": product["phase"] not in (None, "HALTED", "CLOSED"),
+                "precision": {"amount": lot, "price": tick},
+                "limits": {"amount": {"min": lot, "max": 999_999.0}},
+                "info": product,
+            }
+        )
+
+    def parse_ticker(self, ticker: Json, market: Json | None = None) -> Json:
+        bid, bid_volume = ticker["bid"] or (None, None)
+        ask, ask_volume = ticker["ask"] or (None, None)
+        return self.safe_ticker(
+            {
+                "symbol": self.safe_symbol(ticker["symbol"], market),
+                "last": ticker["last"],
+                "open": ticker["open"],
+                "high": ticker["high"],
+                "low": ticker["low"],
+                "previousClose": ticker["previous"],
+                "baseVolume": ticker["volume"],
+                "bid": bid,
+                "bidVolume": bid_volume,
+                "ask": ask,
+                "askVolume": ask_volume,
+                "info": ticker,
+            }
+        )
+
+    def parse_trade(self, trade: Json, market: Json | None = None) -> Json:
         market = self.safe_market(trade.get("symbol"), market)
         side, liquidity = trade["side"], trade.get("liquidity")
-        return self.safe_trade({
-            "id": trade.get("executionId") or trade["id"], "order": trade.get("orderId"), "timestamp": trade["time"],
-            "datetime": self.iso8601(trade["time"]), "symbol": market["symbol"], "side": side and side.lower(),
+        fee = {"cost": trade["fee"], "currency": market["quote"]} if "fee" in trade else None
+        fields = {
+            "id": trade.get("executionId") or trade["id"],
+            "order": trade.get("orderId"),
+            "timestamp": trade["time"],
+            "datetime": self.iso8601(trade["time"]),
+            "symbol": market["symbol"],
+            "side": side and side.lower(),
             "takerOrMaker": liquidity.lower() if liquidity in ("MAKER", "TAKER") else None,
-            "price": trade["price"], "amount": trade["quantity"], "info": trade,
-            "fee": {"cost": trade["fee"], "currency": market["quote"]} if "fee" in trade else None,
-        }, market)
+            "price": trade["price"],
+            "amount": trade["quantity"],
+            "info": trade,
+            "fee": fee,
+        }
+        return self.safe_trade(fields, market)
 
-    def parse_order(self, order, market=None):
+    def parse_order(self, order: Json, market: Json | None = None) -> Json:
         market = self.safe_market(order["symbol"], market)
-        return self.safe_order({
-            "id": order["orderId"], "clientOrderId": order["clientOrderId"], "timestamp": order["time"],
-            "datetime": self.iso8601(order["time"]), "symbol": market["symbol"], "side": order["side"].lower(),
-            "type": order["type"].lower(), "timeInForce": order["timeInForce"], "price": order["price"],
-            "amount": order["quantity"], "filled": order["executedQuantity"], "status": STATUSES[order["status"]],
-            "trades": order.get("fills"), "info": order,
-        }, market)
+        fields = {
+            "id": order["orderId"],
+            "clientOrderId": order["clientOrderId"],
+            "timestamp": order["time"],
+            "datetime": self.iso8601(order["time"]),
+            "symbol": market["symbol"],
+            "side": order["side"].lower(),
+            "type": order["type"].lower(),
+            "timeInForce": order["timeInForce"],
+            "postOnly": order["postOnly"],
+            "price": order["price"],
+            "average": order["averagePrice"],
+            "amount": order["quantity"],
+            "filled": order["executedQuantity"],
+            "status": STATUSES[order["status"]],
+            "trades": order.get("fills"),
+            "info": order,
+        }
+        if fields["status"] == "open":
+            fields["remaining"] = order["remainingQuantity"]
+        return self.safe_order(fields, market)

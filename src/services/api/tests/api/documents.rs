@@ -25,7 +25,7 @@ pub(crate) fn example(language: &str, word: &str) -> String {
 
 #[test]
 fn the_examples_with_curl_python_and_ccxt_trade() {
-    let site = Site::new(&[]);
+    let site = Site::new(&["--rate", "0"]);
     let (key, secret) = site.trader.key.clone().unwrap();
     let run = |mut command: Command, text: &str| {
         command.args(["-c", text]).env("KEY", &key).env("SECRET", &secret);
