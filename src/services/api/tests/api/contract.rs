@@ -2,6 +2,8 @@
 
 use std::process::Command;
 
+use rialto_site::{Scratch, prints, python};
+
 use crate::site::Site;
 
 #[test]
@@ -16,4 +18,14 @@ fn schemathesis_finds_no_answer_that_the_document_does_not_allow() {
     let complaints = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{said}\n{complaints}");
     assert!(said.contains("passed"), "{said}");
+}
+
+#[test]
+fn the_document_is_valid_and_a_client_that_is_generated_from_it_trades() {
+    let (site, scratch) = (Site::new(&[]), Scratch::on_disk());
+    let (key, secret) = site.trader.key.clone().unwrap();
+    let mut command = python();
+    command.args(["-B", "-c", include_str!("generated.py")]).current_dir(&*scratch);
+    command.env("RIALTO", format!("http://{}", site.address)).env("KEY", key).env("SECRET", secret);
+    assert_eq!(prints(&mut command), "fine\n");
 }
