@@ -1,15 +1,16 @@
 //! Tests of views that follow a log: where they begin, and how new days and removed segments affect
 //! them.
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use rialto_event_store::{LogKind, Options, Reader, Writer};
 use rialto_protocol::types::event::{
-    Canceled, DayEnded, DayStarted, EventHeader, InstrumentDefined, Rested, TimePassed,
+    Canceled, DayEnded, DayStarted, EventHeader, Executed, InstrumentDefined, Rested, TimePassed,
 };
 use rialto_protocol::types::{
-    Cause, FrameKind, InstrumentId, Line, Nanos, OrderRef, Position, Price, Quantity, Record,
-    SessionId, Symbol,
+    Cause, FrameKind, InstrumentId, Line, MatchNumber, Nanos, OrderRef, Position, Price, Quantity,
+    Record, SessionId, Symbol,
 };
 use zerocopy::FromZeros as _;
 
@@ -93,6 +94,41 @@ impl Log {
             self.frame(&records);
         }
     }
+
+    fn retire_first_segment(&mut self) {
+        self.events.retirement().below(Position(SEGMENT_BYTES));
+        // The segment is removed when the next one is created.
+        let soon = Instant::now() + Duration::from_mins(1);
+        while self.follower().events().beginning().end < Position(SEGMENT_BYTES) {
+            assert!(Instant::now() < soon, "no segment was removed");
+            self.fill_segment();
+        }
+    }
+
+    /// A day with one trade, or without any at the price 0.
+    fn day(&mut self, date: u32, price: u64) {
+        self.start_day(date);
+        let header = EventHeader { feed_sequence: 0, ..self.header::<Executed>() };
+        let match_number = MatchNumber(self.events.chain().next_sequence);
+        let (price, quantity) = (Price(price), Quantity(1));
+        let trade = Executed { header, match_number, price, quantity, ..Executed::new_zeroed() };
+        if price.0 != 0 {
+            self.frame(&[trade.lines()]);
+        }
+        self.end_day();
+    }
+
+    /// Starts a follower on these candle files. Returns the previous close and those of all days.
+    fn closes(&self, candles: &Path) -> (u64, Vec<u64>) {
+        let settings = TradeSettings { directory: Some(candles.into()), ..Default::default() };
+        let events = Reader::open(self.directory.path()).unwrap();
+        let mut follower = Follower::with_trades(events, settings).unwrap();
+        seen(&mut follower);
+        let trades = follower.trades().unwrap();
+        let days = trades.days(InstrumentId(1)).unwrap();
+        let previous = trades.previous(InstrumentId(1)).unwrap();
+        (previous.0, days.iter().map(|(_, day)| day.close.0).collect())
+    }
 }
 
 /// The date of a view, and the references of its orders.
@@ -143,13 +179,7 @@ fn a_view_without_the_beginning_of_its_day_is_empty_until_the_next_day() {
     let mut behind = log.follower();
     assert_eq!(behind.follow(1).unwrap(), 1);
     log.fill_segment();
-    log.events.retirement().below(Position(SEGMENT_BYTES));
-    // The segment is removed when the next one is created.
-    let soon = Instant::now() + Duration::from_mins(1);
-    while log.follower().events().beginning().end < Position(SEGMENT_BYTES) {
-        assert!(Instant::now() < soon, "no segment was removed");
-        log.fill_segment();
-    }
+    log.retire_first_segment();
     log.rest(2);
     assert_eq!(seen(&mut log.follower()), (0, vec![]));
     log.end_day();
@@ -166,4 +196,47 @@ fn an_impossible_event_stops_the_view_and_is_named_in_the_error() {
     log.cancel(9);
     let error = log.follower().follow(9).unwrap_err().to_string();
     assert!(error.contains("event 3") && error.contains("rialto log verify"), "{error}");
+}
+
+#[test]
+fn a_close_outlives_days_without_trades_and_the_log_of_its_day() {
+    let (mut log, candles) = (Log::new(), tempfile::tempdir().unwrap());
+    log.day(20_261_122, 270);
+    log.day(20_261_123, 0);
+    assert_eq!(log.closes(candles.path()), (270, vec![270]));
+    log.retire_first_segment();
+    std::fs::remove_file(candles.path().join("2611220001.candles")).unwrap();
+    log.start_day(20_261_124);
+    assert_eq!(log.closes(candles.path()), (270, vec![]));
+}
+
+#[test]
+fn a_file_without_closes_gives_its_last_trade() {
+    let (mut log, candles) = (Log::new(), tempfile::tempdir().unwrap());
+    // As a release wrote it, after one trade at 27.0000.
+    let released = include_bytes!("released.candles");
+    std::fs::write(candles.path().join("2612260001.candles"), released).unwrap();
+    log.retire_first_segment();
+    log.start_day(20_261_228);
+    assert_eq!(log.closes(candles.path()), (270_000, vec![270_000]));
+}
+
+#[test]
+fn files_that_the_log_cannot_verify_are_set_aside_with_those_of_another_log() {
+    let candles = tempfile::tempdir().unwrap();
+    let [ours, other] = [(270, 280), (510, 520)].map(|(first, second)| {
+        let mut log = Log::new();
+        log.day(20_261_122, first);
+        log.fill_segment();
+        log.day(20_261_123, second);
+        log.start_day(20_261_124);
+        if first == 270 {
+            assert_eq!(log.closes(candles.path()), (280, vec![270, 280]));
+        }
+        log.retire_first_segment();
+        log
+    });
+    assert_eq!(ours.closes(candles.path()), (280, vec![270, 280]));
+    assert_eq!(other.closes(candles.path()), (520, vec![520]));
+    assert!(candles.path().join("2611220001.damaged").exists());
 }

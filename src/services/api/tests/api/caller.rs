@@ -50,6 +50,10 @@ impl Caller {
         self.send("POST", path, &body.to_string())
     }
 
+    pub(crate) fn put(&self, path: &str, body: &Value) -> Answer {
+        self.send("PUT", path, &body.to_string())
+    }
+
     /// As [`Caller::get`]; `None` if the server closes the connection without an answer.
     pub(crate) fn try_get(&self, path: &str) -> Option<Answer> {
         let request =

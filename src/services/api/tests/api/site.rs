@@ -6,10 +6,11 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::Command;
 
-use rialto_site::{Broker, Exchange, Plan, Running, eventually, prints};
+use rialto_site::{Broker, Exchange, Plan, Running, SMALL_MARKET, eventually, prints};
 use serde_json::{Value, json};
 
 use crate::caller::Caller;
+use crate::trading::order;
 
 pub(crate) struct Site {
     pub(crate) api: Running,
@@ -26,18 +27,23 @@ pub(crate) struct Site {
 impl Site {
     /// With these arguments for the API besides the usual ones.
     pub(crate) fn new(arguments: &[&str]) -> Self {
-        Self::of_nodes(1, arguments)
+        Self::of_market(SMALL_MARKET, arguments)
+    }
+
+    /// With this market file.
+    pub(crate) fn of_market(market: &str, arguments: &[&str]) -> Self {
+        Self::of_nodes(1, market, arguments)
     }
 
     /// With a cluster of three nodes, whose leader has the address for orders. The API reads the
     /// log of the second node.
     pub(crate) fn of_cluster() -> Self {
-        Self::of_nodes(3, &["--rate", "0"])
+        Self::of_nodes(3, SMALL_MARKET, &["--rate", "0"])
     }
 
-    fn of_nodes(nodes: u16, arguments: &[&str]) -> Self {
+    fn of_nodes(nodes: u16, market: &str, arguments: &[&str]) -> Self {
         let mut plan = Plan::of_test(env!("CARGO_TARGET_TMPDIR"));
-        plan.nodes = nodes;
+        (plan.nodes, plan.market) = (nodes, market.to_owned());
         let exchange = Exchange::start(&plan).unwrap();
         let followed = exchange.config(if nodes == 1 { 1 } else { 2 });
         fs::copy(followed, exchange.path("node.toml")).unwrap();
@@ -79,6 +85,41 @@ impl Site {
     /// Waits until the API has a session with the exchange.
     pub(crate) fn await_trading(&self) {
         eventually("the API trades", || self.anybody().get("/v1/status").json["trading"] == true);
+    }
+
+    /// Enters an order that must be accepted, and returns its path.
+    #[track_caller]
+    pub(crate) fn enter(&self, order: &Value) -> String {
+        let placed = self.trader.post("/v1/order", order);
+        assert_eq!(placed.status, 201, "{placed:?}");
+        placed.headers["location"].clone()
+    }
+
+    /// Has the account trade one share of ACME with itself.
+    pub(crate) fn trades_at(&self, price: &str) {
+        for side in ["SELL", "BUY"] {
+            self.enter(&order(side, "1", price));
+        }
+    }
+
+    /// Ends the day, and waits until the API trades in the next one.
+    pub(crate) fn next_day(&self, between: impl FnOnce(&Exchange)) {
+        let status = || self.anybody().get("/v1/status").json;
+        let session = status()["session"].clone();
+        self.exchange.operate(&["day-end"]).unwrap();
+        eventually("the session ends", || status()["trading"] == false);
+        between(&self.exchange);
+        self.exchange.operate(&["day-start"]).unwrap();
+        eventually("the day begins", || status()["session"] != session);
+        self.await_trading();
+    }
+
+    /// Waits until the API, which has executed itself again, trades at its new address.
+    pub(crate) fn await_new_run(&mut self) {
+        let ready = self.api.await_line("ready");
+        self.address = ready.split('/').nth(2).unwrap().parse().unwrap();
+        (self.trader.address, self.reader.address) = (self.address, self.address);
+        self.await_trading();
     }
 
     /// Has BETA offer 60 ACME at 25.00 over OUCH, and waits until the API shows the offer.

@@ -9,6 +9,12 @@ pub(crate) fn order(side: &str, quantity: &str, price: &str) -> Value {
     json!({ "symbol": "ACME", "side": side, "quantity": quantity, "price": price })
 }
 
+/// The values of the fields with these names, which spaces separate.
+pub(crate) fn fields(object: &Value, names: &str) -> Value {
+    let field = |name| object.get(name).unwrap_or_else(|| panic!("no {name} in {object}")).clone();
+    names.split(' ').map(field).collect()
+}
+
 #[test]
 fn an_order_is_entered_seen_replaced_and_canceled() {
     let site = Site::new(&[]);
@@ -76,8 +82,8 @@ fn a_trade_is_seen_by_its_buyer_and_by_everybody() {
     assert_eq!(
         (&before["positions"][0], &after["positions"][0]),
         (
-            &json!({ "symbol": "ACME", "quantity": "10000" }),
-            &json!({ "symbol": "ACME", "quantity": "10060" }),
+            &json!({ "symbol": "ACME", "quantity": "10000", "held": "0", "free": "10000" }),
+            &json!({ "symbol": "ACME", "quantity": "10060", "held": "0", "free": "10060" }),
         )
     );
 }
@@ -91,8 +97,11 @@ fn what_the_exchange_refuses_has_its_reason() {
         (order("BUY", "100001", "0.01"), "ORDER_QUANTITY_EXCEEDED"),
         (order("SELL", "10001", "25.00"), "INSUFFICIENT_FUNDS"),
         (
-            json!({ "symbol": "ACME", "side": "BUY", "quantity": "1", "type": "MARKET" }),
-            "MARKET_ORDER_NOT_ALLOWED",
+            json!({
+                "symbol": "ACME", "side": "BUY", "quantity": "1", "type": "MARKET",
+                "auction": "OPENING",
+            }),
+            "INVALID_CROSS",
         ),
     ] {
         assert_eq!(site.trader.post("/v1/order", &order).problem(), (422, code), "{order}");
@@ -125,4 +134,37 @@ fn a_browser_signs_in_once_by_its_link_and_trades_from_its_page_alone() {
     browser.headers[0].1 = cookie.split(';').next().unwrap().to_owned();
     assert_eq!(browser.get("/v1/account").status, 200);
     assert_eq!(browser.post("/v1/order", &order).problem(), (403, "KEY_MAY_NOT_TRADE"));
+}
+
+#[test]
+fn lists_and_cancel_all_select_by_symbol_time_and_order() {
+    let site = Site::new(&["--rate", "0"]);
+    let globx = |side| json!({ "symbol": "GLOBX", "side": side, "quantity": "2", "price": "112" });
+    let orders = [order("BUY", "1", "24.00"), globx("BUY"), globx("SELL"), globx("BUY")];
+    let placed = orders.map(|order| site.trader.post("/v1/order", &order).json);
+    site.trades_at("25.00");
+    let id = |place: usize| placed[place]["orderId"].as_str().unwrap();
+    let ids = |path: String, rows: &str| -> Vec<_> {
+        let rows = site.reader.get(&path).json[rows].take();
+        rows.as_array().unwrap().iter().map(|row| row["orderId"].clone()).collect()
+    };
+    let orders = |query: &str| ids(format!("/v1/orders?{query}"), "orders");
+    let fills = |query: &str| ids(format!("/v1/execution?{query}"), "executions");
+    assert_eq!(orders("symbol=GLOBX"), [id(1), id(2), id(3)]);
+    assert_eq!(orders(&format!("symbol=GLOBX&after={}&limit=1", id(1))), [id(2)]);
+    assert_eq!(orders("open=true"), [id(0), id(3)]);
+    assert_eq!(orders(&format!("open=true&after={}", id(0))), [id(3)]);
+    assert_eq!(fills("symbol=GLOBX"), [id(1), id(2)]);
+    assert_eq!(fills(&format!("orderId={}", id(2))), [id(2)]);
+    assert!(fills(&format!("orderId={}&symbol=ACME", id(2))).is_empty());
+    let time = placed[2]["time"].as_u64().unwrap();
+    let (before, from) = (format!("endTime={time}"), format!("startTime={time}"));
+    assert_eq!([orders(&before), orders(&from)].concat(), orders(""));
+    assert!(orders(&from).contains(&json!(id(2))) && fills(&before).is_empty());
+    assert_eq!(fills(&from).len(), 4);
+
+    assert_eq!(site.reader.send("DELETE", "/v1/orders", "").problem(), (403, "KEY_MAY_NOT_TRADE"));
+    let canceled = site.trader.send("DELETE", "/v1/orders?symbol=GLOBX", "").json;
+    assert_eq!(canceled, json!({ "canceled": [id(3)], "open": [] }));
+    assert_eq!(orders("open=true"), [id(0)]);
 }

@@ -1,0 +1,138 @@
+//! Each request gets one answer that is true of the log, and a log that stands still gives none.
+
+use std::thread;
+
+use rialto_site::{eventually, signal, wait_for};
+use serde_json::{Value, json};
+
+use crate::caller::Answer;
+use crate::site::Site;
+use crate::trading::{fields, order};
+
+#[test]
+fn of_replaces_and_cancels_that_come_at_once_one_wins_and_the_others_hear_so() {
+    let site = Site::new(&["--rate", "0"]);
+    for round in 0..30 {
+        let path = site.enter(&order("BUY", "10", "24.00"));
+        let send = |place: usize| {
+            let terms = json!({ "price": format!("24.0{}", place + 1), "quantity": "10" });
+            let (trader, path) = (&site.trader, &path);
+            move || match place {
+                _ if place == round % 6 => trader.send("DELETE", path, ""),
+                _ => trader.send("PUT", path, &terms.to_string()),
+            }
+        };
+        let answers: Vec<Answer> = thread::scope(|scope| {
+            let requests = [0, 1, 2, 3].map(|place| scope.spawn(send(place)));
+            requests.into_iter().map(|request| request.join().unwrap()).collect()
+        });
+        let (won, lost): (Vec<_>, Vec<_>) = answers.iter().partition(|of| of.status == 200);
+        assert!(lost.iter().all(|of| of.problem() == (409, "ORDER_NOT_OPEN")), "{answers:?}");
+        let [won] = won[..] else { panic!("{answers:?}") };
+        let lives = won.json["status"] == "NEW";
+        let successor = if lives { won.json["orderId"].clone() } else { Value::Null };
+        assert_eq!(site.reader.get(&path).json["replacedBy"], successor);
+        let canceled = site.trader.send("DELETE", "/v1/orders", "").json;
+        assert_eq!(canceled["canceled"], if lives { json!([successor]) } else { json!([]) });
+    }
+}
+
+#[test]
+fn a_replace_that_is_sent_again_is_the_first_one() {
+    let mut site = Site::new(&[]);
+    let path = site.enter(&order("BUY", "10", "24.00"));
+    let mut terms = json!({ "price": "24.05", "quantity": "10", "clientOrderId": "second" });
+    let first = site.trader.put(&path, &terms).json;
+    site.restart_api();
+    let again = site.trader.put(&path, &terms);
+    assert_eq!((again.status, &again.json["orderId"]), (200, &first["orderId"]));
+    let old = site.reader.get(&path).json;
+    assert_eq!((&old["replacedBy"], &first["replaces"]), (&first["orderId"], &old["orderId"]));
+    terms["price"] = json!("24.06");
+    assert_eq!(site.trader.put(&path, &terms).problem(), (409, "DUPLICATE_CLIENT_ORDER_ID"));
+    let late = site.trader.send("DELETE", &path, "");
+    assert_eq!(late.problem(), (409, "ORDER_NOT_OPEN"));
+    assert!(late.json["message"].as_str().unwrap().ends_with(first["orderId"].as_str().unwrap()));
+}
+
+#[test]
+fn a_cancel_that_the_engine_ignores_is_answered() {
+    let site = Site::new(&[]);
+    let mut on_close = order("BUY", "10", "24.00");
+    on_close["auction"] = json!("CLOSING");
+    let path = site.enter(&on_close);
+    site.exchange.operate(&["phase", "closing-auction"]).unwrap();
+    // The engine notes the first cancel of a final order, and answers no other.
+    for _ in 0..2 {
+        assert_eq!(site.trader.send("DELETE", &path, "").problem(), (409, "ORDER_FINAL"));
+    }
+    let id = site.reader.get(&path).json["orderId"].clone();
+    let all = site.trader.send("DELETE", "/v1/orders", "").json;
+    assert_eq!(all, json!({ "canceled": [], "open": [id] }));
+}
+
+#[test]
+fn a_replace_that_the_engine_refuses_says_that_the_order_is_gone() {
+    let site = Site::new(&[]);
+    let path = site.enter(&order("BUY", "10", "24.00"));
+    let too_dear = site.trader.put(&path, &json!({ "price": "24.00", "quantity": "90000" }));
+    assert_eq!(too_dear.problem(), (422, "ORDER_CANCELED"));
+    assert_eq!(site.reader.get(&path).json["status"], "CANCELED");
+}
+
+#[test]
+fn beside_a_node_that_stands_still_only_cancels_are_sent() {
+    let mut site = Site::new(&["--rate", "0"]);
+    let path = site.enter(&order("BUY", "10", "24.00"));
+    site.exchange.node(1).suspend();
+    let status = || site.anybody().get("/v1/status").json;
+    eventually("the stall is noticed", || status()["live"] == false);
+    assert_eq!(status()["trading"], false);
+    let market = ["orderBook/L2?symbol=ACME", "trades?symbol=ACME", "tickers"];
+    let market = market.map(|path| format!("/v1/marketdata/{path}"));
+    let own = ["/v1/products", "/v1/account", "/v1/orders", "/v1/execution", &path];
+    for path in market.iter().map(String::as_str).chain(own) {
+        assert_eq!(site.reader.get(path).problem(), (503, "NOT_LIVE"), "{path}");
+    }
+    let terms = json!({ "price": "24.05", "quantity": "10" });
+    for refused in [
+        site.trader.post("/v1/order", &order("BUY", "1", "24.00")),
+        site.trader.put(&path, &terms),
+        site.trader.send("DELETE", "/v1/order/999999", ""),
+    ] {
+        assert_eq!(refused.problem(), (503, "NOT_LIVE"));
+    }
+    assert_eq!(site.trader.send("DELETE", &path, "").problem(), (504, "ORDER_STATUS_UNKNOWN"));
+    signal(site.exchange.node(1).id(), "CONT");
+    let orders = wait_for("the cancel has arrived", || {
+        let orders = site.reader.get("/v1/orders").json["orders"].as_array()?.clone();
+        (orders[0]["status"] == "CANCELED").then_some(orders)
+    });
+    assert_eq!((orders.len(), fields(&orders[0], "cancelReason")), (1, json!(["USER"])));
+}
+
+#[test]
+fn a_server_whose_logs_are_replaced_starts_again_with_them() {
+    let mut site = Site::new(&["--rate", "0"]);
+    site.trades_at("25.50");
+    site.next_day(|_| ());
+    site.enter(&order("BUY", "10", "24.00"));
+    site.exchange.node(1).stop();
+    for gone in [site.logs(), site.exchange.path("control-1").into()] {
+        for entry in std::fs::read_dir(gone).unwrap().map(Result::unwrap) {
+            // The server's own files stay.
+            if entry.file_name() != "api" {
+                let path = entry.path();
+                std::fs::remove_dir_all(&path).or_else(|_| std::fs::remove_file(path)).unwrap();
+            }
+        }
+    }
+    std::fs::remove_file(site.exchange.path("secrets")).unwrap();
+    site.exchange.open().unwrap();
+    site.await_new_run();
+    let ticker = site.anybody().get("/v1/marketdata/ticker?symbol=ACME").json;
+    assert_eq!(fields(&ticker, "bid previous"), json!([null, "25.00"]));
+    let candles = site.anybody().get("/v1/marketdata/candles?symbol=ACME&resolution=1d").json;
+    assert_eq!(candles["candles"], json!([]));
+    site.enter(&order("BUY", "10", "24.00"));
+}

@@ -1,0 +1,103 @@
+//! An order's terms reach the engine and survive a replace, and its totals follow busts.
+
+use rialto_site::{SMALL_MARKET, eventually};
+use serde_json::{Value, json};
+
+use crate::site::Site;
+use crate::trading::{fields, order};
+
+fn with(mut order: Value, name: &str, value: impl Into<Value>) -> Value {
+    order[name] = value.into();
+    order
+}
+
+#[test]
+fn a_replace_keeps_post_only_hidden_and_iceberg() {
+    let site = Site::new(&[]);
+    let _beta = site.beta_offers();
+    let reprice = |order: Value, price: &str| {
+        site.trader.put(&site.enter(&order), &json!({ "price": price, "quantity": "50" })).json
+    };
+    let bid = || order("BUY", "50", "24.00");
+    let maker = reprice(with(bid(), "postOnly", true), "25.00");
+    assert_eq!(
+        fields(&maker, "status cancelReason postOnly executedQuantity"),
+        json!(["CANCELED", "POST_ONLY", true, "0"])
+    );
+    let hidden = reprice(with(bid(), "hidden", true), "24.20");
+    assert_eq!(fields(&hidden, "status hidden"), json!(["NEW", true]));
+    let iceberg = reprice(with(bid(), "displayQuantity", "10"), "24.10");
+    assert_eq!(fields(&iceberg, "status displayQuantity"), json!(["NEW", "10"]));
+    site.await_book("bids", &json!([["24.10", "10"]]));
+    let none = site.trader.post("/v1/order", &with(bid(), "displayQuantity", "0"));
+    assert_eq!(none.problem(), (400, "INVALID_DISPLAY_QUANTITY"));
+}
+
+#[test]
+fn a_plain_market_order_takes_what_there_is() {
+    let site = Site::new(&[]);
+    let _beta = site.beta_offers();
+    let buy = json!({ "symbol": "ACME", "side": "BUY", "quantity": "100", "type": "MARKET" });
+    let names = "timeInForce executedQuantity averagePrice status cancelReason";
+    let outcome = || fields(&site.trader.post("/v1/order", &buy).json, names);
+    assert_eq!(outcome(), json!(["IOC", "60", "25.00", "CANCELED", "IMMEDIATE_OR_CANCEL"]));
+    assert_eq!(outcome(), json!(["IOC", "0", null, "CANCELED", "IMMEDIATE_OR_CANCEL"]));
+}
+
+#[test]
+fn busts_and_corrections_change_the_totals_and_a_replace_loses_no_shares() {
+    let site = Site::new(&["--rate", "0"]);
+    let first = site.enter(&order("BUY", "100", "25.00"));
+    let mut beta = site.exchange.broker("BETA01");
+    beta.sells(40, "ACME", "25.00");
+    beta.sells(10, "ACME", "25.00");
+    site.await_book("bids", &json!([["25.00", "50"]]));
+    let trades = site.anybody().get("/v1/marketdata/trades?symbol=ACME").json;
+    let id = |place: usize| trades[place]["id"].as_str().unwrap();
+    site.exchange.operate(&["bust", "--match", id(0), "--yes"]).unwrap();
+    let names = "quantity executedQuantity bustedQuantity remainingQuantity averagePrice";
+    let totals = |path: &str| fields(&site.reader.get(path).json, names);
+    eventually("the bust shows", || totals(&first) == json!(["100", "10", "40", "50", "25.00"]));
+
+    let second = site.trader.put(&first, &json!({ "price": "24.90", "quantity": "100" })).json;
+    assert_eq!(fields(&second, names), json!(["100", "10", "0", "90", "25.00"]));
+    let second = format!("/v1/order/{}", second["orderId"].as_str().unwrap());
+    site.exchange.operate(&["correct", "--match", id(1), "--price", "24.50", "--yes"]).unwrap();
+    beta.sells(20, "ACME", "24.90");
+    let corrected = json!(["100", "30", "0", "70", "24.76666666"]);
+    eventually("the correction shows", || totals(&second) == corrected);
+    let trades = site.anybody().get("/v1/marketdata/trades?symbol=ACME").json;
+    assert_eq!(fields(&trades[0], "amended price"), json!(["BUSTED", "25.00"]));
+    assert_eq!(fields(&trades[1], "amended price"), json!(["CORRECTED", "24.50"]));
+}
+
+#[test]
+fn what_is_free_is_exactly_what_the_engine_lets_go() {
+    let market = SMALL_MARKET.replace("maker_bp = \"-0.20\"", "maker_bp = \"0.37\"");
+    let site = Site::of_market(&market, &["--rate", "0"]);
+    site.trades_at("25.33");
+    site.next_day(|_| ());
+    site.enter(&order("BUY", "777", "24.99"));
+    site.enter(&order("SELL", "300", "26.00"));
+    let on_close = json!({
+        "symbol": "ACME", "side": "BUY", "quantity": "9", "type": "MARKET", "auction": "CLOSING",
+    });
+    let on_close = site.trader.put(&site.enter(&on_close), &json!({ "quantity": "11" })).json;
+    assert_eq!(fields(&on_close, "type auction status"), json!(["MARKET", "CLOSING", "NEW"]));
+    let mut beta = site.exchange.broker("BETA01");
+    beta.sells(13, "ACME", "24.99");
+    site.await_book("bids", &json!([["24.99", "764"]]));
+
+    let account = site.reader.get("/v1/account").json;
+    assert_eq!(account["positions"][0]["held"], "300");
+    let mut reference = 1_000;
+    for (asset, least, row) in [("USD", "0.0001", "balances"), ("ACME", "1", "positions")] {
+        let mut withdraw = |amount| {
+            reference += 1;
+            let reference = reference.to_string();
+            site.exchange.operate(&["withdraw", "1001", amount, asset, "--reference", &reference])
+        };
+        withdraw(account[row][0]["free"].as_str().unwrap()).unwrap();
+        assert!(withdraw(least).is_err(), "more {asset} was free than {account}");
+    }
+}
