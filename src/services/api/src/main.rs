@@ -103,9 +103,9 @@ mod tests {
 
     /// The modules, bottom first. A module may import only those that are listed before it.
     const LAYERS: &str = "number request_id error params rejects keys new_key sessions rate_limit \
-        replay connections proxies reload host_allowlist onboarding pending tape market order_entry \
-        history views hub open_streams app admission rest stream openapi page router server serve \
-        bench soak main";
+        replay connections proxies reload host_allowlist onboarding pending tape market \
+        order_entry history views hub open_streams app admission rest stream openapi page router \
+        server serve bench soak main";
 
     #[test]
     fn modules_import_in_one_direction() {

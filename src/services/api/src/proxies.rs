@@ -129,7 +129,8 @@ mod tests {
         fn nothing_that_a_client_writes_changes_its_address(
             own in r#"([ -~\u{e9}]|[",;\\]|for=|10\.0\.0\.2|192\.0\.2\.9){0,12}"#,
         ) {
-            for (header, added) in [(XForwardedFor, "192.0.2.1"), (Forwarded, "for=\"192.0.2.1\"")] {
+            let hops = [(XForwardedFor, "192.0.2.1"), (Forwarded, "for=\"192.0.2.1\"")];
+            for (header, added) in hops {
                 let joined = format!("{own}, {added}");
                 for lines in [&[joined.as_bytes()][..], &[own.as_bytes(), added.as_bytes()]] {
                     prop_assert_eq!(client(header, "10.0.0.1", lines), "192.0.2.1");
