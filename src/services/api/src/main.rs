@@ -116,11 +116,12 @@ mod tests {
         for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("src")).unwrap() {
             let path = entry.unwrap().path();
             let own = rank(path.file_stem().unwrap().to_str().unwrap());
-            let files = match fs::read_dir(&path) {
-                Ok(files) => files.map(|file| file.unwrap().path()).collect(),
-                Err(_) => vec![path],
-            };
-            for file in files {
+            let mut files = vec![path];
+            while let Some(file) = files.pop() {
+                if let Ok(entries) = fs::read_dir(&file) {
+                    files.extend(entries.map(|entry| entry.unwrap().path()));
+                    continue;
+                }
                 let text = fs::read_to_string(&file).unwrap();
                 for import in text.lines().filter_map(|line| line.strip_prefix("use crate::")) {
                     let modules = import.split("::").next().unwrap().split(',');
