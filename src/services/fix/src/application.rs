@@ -15,11 +15,12 @@ use ironfix_engine::RejectReason;
 use rialto_broker::ledger::Status;
 use rialto_protocol::types::ClientOrderId;
 
-use crate::execution_reports::{DAY_OVER, DUPLICATE, MAYBE_REJECTED, Named, UNKNOWN, stamp};
+use crate::execution_reports::{DAY_OVER, DUPLICATE, Named, UNKNOWN, stamp};
 use crate::fields::{flag, text, time_of};
 use crate::log_follower::{STALLED, State};
 use crate::market_data;
 use crate::orders::{self, Rejection, Terms, reject, rejected};
+use crate::refusals::REJECTED_BEFORE;
 use crate::report::{BusinessReject, Echo, MassCancelReport, Report};
 use crate::requests::{PendingRequest, Query, QueryKind, Request, RequestKey};
 use crate::rules::{self, Fault};
@@ -27,11 +28,6 @@ use crate::session::{Session, now};
 
 /// `BusinessRejectRefID` is truncated to this length.
 const ID_BYTES_MAX: usize = 64;
-
-const REJECTED_BEFORE: Rejection = Rejection::new(
-    reject::OTHER,
-    "a request with this ClOrdID(11) was rejected before; send a new one if needed",
-);
 
 /// The handling of one inbound message, under the lock of the market state.
 struct Handler<'a, 'm> {
@@ -247,16 +243,11 @@ impl Handler<'_, '_> {
     fn may_add_risk(&self, id: ClientOrderId) -> Result<(), Rejection> {
         if self.is_resend {
             let requests = &self.session.session_state().requests;
-            if requests.refusals.contains(id) {
-                return Err(REJECTED_BEFORE);
-            }
             if !requests.has_synced() {
                 // It may be in the log after all, so it waits until the view is complete.
                 return Ok(());
             }
-            if requests.refusals.is_incomplete() {
-                return Err(MAYBE_REJECTED);
-            }
+            requests.refusals.check_resend(id)?;
         }
         if self.state.is_stalled() && !self.session.is_failing_over() {
             return rejected(reject::EXCHANGE, STALLED);
@@ -304,20 +295,19 @@ impl Handler<'_, '_> {
     fn reject_as(&self, business_reason: u32, rejection: Rejection) {
         let (session, message, reports) = (self.session, self.message, &self.state.reports);
         let [id, original] = [11, 41].map(|tag| orders::id(message, tag).unwrap_or_default());
-        let is_repeated = rejection == REJECTED_BEFORE;
         let report = match message.msg_type() {
-            MsgType::NewOrderSingle => {
-                let mut echo = Vec::from_iter(is_repeated.then(|| (97, "Y".to_owned())));
-                echo.extend(orders::echo_of(message));
-                reports.order_reject(session, id, echo, stamp(session), rejection)
-            }
+            MsgType::NewOrderSingle => reports.order_reject(
+                session,
+                id,
+                orders::echo_of(message),
+                stamp(session),
+                rejection,
+            ),
             kind @ (MsgType::OrderCancelRequest | MsgType::OrderCancelReplaceRequest)
                 if !id.is_none() && !original.is_none() =>
             {
                 let is_replace = *kind == MsgType::OrderCancelReplaceRequest;
-                let mut reject =
-                    reports.cancel_reject(session, (id, original), is_replace, rejection);
-                reject.is_repeated = is_repeated;
+                let reject = reports.cancel_reject(session, (id, original), is_replace, rejection);
                 Report::CancelReject(Box::new(reject))
             }
             MsgType::OrderMassCancelRequest if !id.is_none() => {

@@ -13,7 +13,6 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
 
 use crate::counters::COUNTS;
-use crate::execution_reports::MAYBE_REJECTED;
 use crate::journal::lock;
 use crate::log_follower::{STALLED, State};
 use crate::orders::{Rejection, reject};
@@ -155,8 +154,8 @@ impl OuchLink {
         let rejection = if may_be_known && reports.order(session, pending.id).is_some() {
             // The previous process delivered it, and it has its report.
             None
-        } else if may_be_known && requests.refusals.is_incomplete() {
-            Some(MAYBE_REJECTED)
+        } else if may_be_known && let Err(rejection) = requests.refusals.check_resend(pending.id) {
+            Some(rejection)
         } else {
             match reports.target(session, requests, key) {
                 Ok(target) => return requests.mark_sent(key, next, target).cloned(),

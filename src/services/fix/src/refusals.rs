@@ -9,11 +9,20 @@ use std::collections::HashMap;
 use rialto_protocol::types::ClientOrderId;
 
 use crate::fields::{number_of, value_of};
-use crate::orders::reject;
+use crate::orders::{Rejection, reject};
 use crate::report::{Report, cancel_reject};
 
 /// At this size the set starts again, and is incomplete for the rest of the day.
 const IDS_MAX: usize = 65_536;
+
+pub(crate) const REJECTED_BEFORE: Rejection = Rejection::new(
+    reject::OTHER,
+    "a request with this ClOrdID(11) was rejected before; send a new one if needed",
+);
+const MAYBE_REJECTED: Rejection = Rejection::new(
+    reject::OTHER,
+    "not entered: the session had too many rejects today to tell whether this request is one",
+);
 
 #[derive(Debug, Default)]
 pub(crate) struct Refusals {
@@ -64,8 +73,7 @@ impl Refusals {
 
     /// A cancel that came too late will always be too late, and needs no entry.
     fn note_change(&mut self, id: ClientOrderId, replaced: Option<ClientOrderId>, reason: u32) {
-        let is_late_cancel = replaced.is_none() && reason == cancel_reject::TOO_LATE;
-        if reason != cancel_reject::DUPLICATE && !is_late_cancel {
+        if replaced.is_some() || reason != cancel_reject::TOO_LATE {
             let original = replaced.map(|original| self.original_of(original).unwrap_or(original));
             self.insert(id, original.unwrap_or_default());
         }
@@ -88,9 +96,12 @@ impl Refusals {
         self.ids.contains_key(&id)
     }
 
-    /// Whether ids were dropped, so that any request may have been refused.
-    pub(crate) const fn is_incomplete(&self) -> bool {
-        self.is_incomplete
+    /// Whether a resent order or replace that the log lacks may be entered.
+    pub(crate) fn check_resend(&self, id: ClientOrderId) -> Result<(), Rejection> {
+        if self.contains(id) {
+            return Err(REJECTED_BEFORE);
+        }
+        if self.is_incomplete { Err(MAYBE_REJECTED) } else { Ok(()) }
     }
 
     /// The order that the refused replace with this id was meant to change.
@@ -129,12 +140,12 @@ mod tests {
     }
 
     #[test]
-    fn a_full_set_starts_again_and_says_so() {
+    fn a_full_set_starts_again_and_lets_no_resend_pass() {
         let mut refusals = Refusals::default();
         for number in 0..=IDS_MAX {
-            assert!(!refusals.is_incomplete());
+            assert_eq!(refusals.check_resend(id("new")), Ok(()));
             refusals.note_order(id(&number.to_string()), reject::OTHER);
         }
-        assert!(refusals.is_incomplete() && refusals.ids.len() == 1);
+        assert_eq!((refusals.check_resend(id("0")), refusals.ids.len()), (Err(MAYBE_REJECTED), 1));
     }
 }

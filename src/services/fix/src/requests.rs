@@ -149,7 +149,9 @@ impl Requests {
             Request::Local => {}
             Request::Query(_) => self.queries.push_back(key),
             _ => {
-                self.refusals.forget(pending.id);
+                if !pending.is_in_doubt {
+                    self.refusals.forget(pending.id);
+                }
                 self.unanswered.insert(key);
                 self.by_id.entry(pending.id).or_insert(key);
                 self.unsent.push_back(key);

@@ -22,7 +22,7 @@ use rialto_protocol::types::{
 };
 
 pub(crate) use self::queries::stamp;
-pub(crate) use self::rejects::{DAY_OVER, DUPLICATE, MAYBE_REJECTED, Named, UNKNOWN};
+pub(crate) use self::rejects::{DAY_OVER, DUPLICATE, Named, UNKNOWN};
 use crate::orders::{Rejection, reject};
 use crate::refusals::Refusals;
 use crate::report::{ExecId, ExecType, Execution, MassCancelReport, Report};

@@ -11,8 +11,9 @@ use rialto_protocol::types::{ClientOrderId, Nanos, OrderRef, RejectReason};
 use super::ReportBuilder;
 use crate::encode::{NO_SYMBOL, UNDISCLOSED_SIDE, order_reject_reason};
 use crate::orders::{Rejection, echo, reject};
+use crate::refusals::REJECTED_BEFORE;
 use crate::report::{
-    CancelReject, ExecId, ExecType, MassCancelReport, OrderReject, Report, cancel_reject,
+    CancelReject, Echo, ExecId, ExecType, MassCancelReport, OrderReject, Report, cancel_reject,
 };
 use crate::requests::{Closed, PendingRequest, Request, RequestKey, Requests, Target};
 use crate::session::{Session, now};
@@ -23,10 +24,6 @@ pub(crate) const DUPLICATE: Rejection =
     Rejection::new(reject::DUPLICATE, "duplicate ClOrdID(11): already used today");
 pub(crate) const UNKNOWN: Rejection =
     Rejection::new(reject::UNKNOWN_ORDER, "unknown order: no order of today has OrigClOrdID(41)");
-pub(crate) const MAYBE_REJECTED: Rejection = Rejection::new(
-    reject::OTHER,
-    "not entered: the session had too many rejects today to tell whether this request is one",
-);
 const TOO_LATE: Rejection =
     Rejection::new(reject::TOO_LATE, "too late: the order is no longer open");
 const REPLACED: Rejection = Rejection::new(
@@ -254,10 +251,14 @@ impl ReportBuilder {
         &self,
         session: &Session,
         order: ClientOrderId,
-        echo: Vec<(u32, String)>,
+        mut echo: Echo,
         (id, time): (ExecId, Nanos),
-        Rejection { reason, text }: Rejection,
+        rejection: Rejection,
     ) -> Report {
+        if rejection == REJECTED_BEFORE {
+            echo.insert(0, (97, "Y".to_owned()));
+        }
+        let Rejection { reason, text } = rejection;
         let Some(known) = self.order(session, order).filter(|_| reason == reject::DUPLICATE) else {
             let reject = OrderReject { id, time, order, echo, reason, text, is_status: false };
             return Report::OrderReject(Box::new(reject));
@@ -273,8 +274,10 @@ impl ReportBuilder {
         session: &Session,
         (request, original): (ClientOrderId, ClientOrderId),
         is_replace: bool,
-        Rejection { reason, text }: Rejection,
+        rejection: Rejection,
     ) -> CancelReject {
+        let is_repeated = rejection == REJECTED_BEFORE;
+        let Rejection { reason, text } = rejection;
         let state = session.session_state();
         let order = ids_of_chain(&state.requests, original).find_map(|id| self.order(session, id));
         let order = order.map(|order| self.latest(order));
@@ -298,7 +301,7 @@ impl ReportBuilder {
             request,
             original,
             is_replace,
-            is_repeated: false,
+            is_repeated,
             reason,
             text,
         }

@@ -156,7 +156,7 @@ impl Broker {
             {
                 let size = trailer + 4 + end + 1;
                 self.read.drain(..size);
-                return Some(Message::parse(&text[..size]));
+                return Some(Message::parse(&text[..size])).inspect(crate::dictionary::check);
             }
             let mut bytes = [0; 4_096];
             match self.stream.read(&mut bytes) {

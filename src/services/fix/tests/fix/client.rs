@@ -7,10 +7,9 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 
 use rialto_site::python;
 
+use crate::dictionary::OURS;
 use crate::site::Site;
 
-/// The dictionaries of `quickfix`.
-const DICTIONARIES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/share/quickfix");
 const DAY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/quickfix/day.py");
 
 /// Values of an `ExecutionReport`, in this order.
@@ -100,7 +99,7 @@ fn settings(site: &Site, directory: &Path) -> String {
     format!(
         "[DEFAULT]\nConnectionType=initiator\nReconnectInterval=1\nHeartBtInt=5\n\
          StartTime=00:00:00\nEndTime=00:00:00\nFileStorePath={}\nFileLogPath={}\n\
-         UseDataDictionary=Y\nDataDictionary={DICTIONARIES}/FIX44.xml\n\
+         UseDataDictionary=Y\nDataDictionary={OURS}/FIX44-Rialto.xml\n\
          [SESSION]\nBeginString=FIX.4.4\nSenderCompID=ALFA\nTargetCompID=RIALTO\n\
          SocketConnectHost={}\nSocketConnectPort={}\n",
         path("store"),

@@ -1,10 +1,11 @@
 //! What is written down is so: the tables of `docs/connecting/fix.md` are those of the program, its
-//! example trades, and all that the gateway sends is in the dictionary.
+//! example trades, and the dictionary files are those that the program prints.
 
 use std::process::Command;
 
 use rialto_site::{prints, python};
 
+use crate::dictionary::OURS;
 use crate::site::Site;
 
 fn page() -> String {
@@ -22,6 +23,24 @@ fn the_tables_are_those_of_the_program() {
         page[begin..begin + end].trim() == printed.trim(),
         "write them anew: rialto fix messages"
     );
+}
+
+#[test]
+fn the_dictionaries_are_those_of_the_program() {
+    for (version, name) in [("FIX.4.4", "FIX44"), ("FIX.5.0SP2", "FIX50SP2")] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-fix"));
+        let path = format!("{OURS}/{name}-Rialto.xml");
+        assert!(
+            prints(command.args(["dictionary", version]))
+                == std::fs::read_to_string(&path).unwrap(),
+            "write it anew: rialto fix dictionary {version} > {path}"
+        );
+        prints(python().args([
+            "-c",
+            "import quickfix, sys; quickfix.DataDictionary(sys.argv[1])",
+            &path,
+        ]));
+    }
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Market data, instruments and phases over FIX.
 
 use crate::broker::Broker;
+use crate::requests::buy;
 use crate::site::Site;
 
 #[test]
@@ -61,6 +62,8 @@ fn ask(mut broker: Broker, tick: (u32, &str), session: &str) {
     broker.send("g", &[(335, "open"), (263, "0")]);
     let status = broker.receive();
     assert_eq!(status.all([35, 335, 336, 340]), ["h", "open", session, "2"]);
+    let status = broker.ask("g 335=one 336=ACME 263=0");
+    assert_eq!((status.all([336, 55]).contains(&"ACME"), status.get(340)), (true, "2"));
 }
 
 #[test]
@@ -68,4 +71,58 @@ fn instruments_and_phases_are_told_in_both_versions() {
     let site = Site::new();
     ask(site.alfa(), (561, "1"), "MARKET");
     ask(site.alfa50(), (969, "0.01"), "1");
+}
+
+#[test]
+fn a_subscriber_gets_every_trade_of_a_sweep_and_what_operators_do_to_them() {
+    const TRADES: usize = 700;
+    let site = Site::new();
+    let (mut buyer, mut watcher) = (site.alfa(), site.alfa50());
+    let mut seller = site.exchange.broker("BETA01");
+    for _ in 0..TRADES {
+        seller.sells(1, "ACME", "25.00");
+    }
+    (0..TRADES).for_each(|_| assert!(seller.hears().starts_with("accepted")));
+    for (id, kind) in [("changes", 1), ("whole", 0)] {
+        let request = format!("V 262={id} 263=1 264=0 265={kind} 267=1 269=2 146=1 55=ACME");
+        assert_eq!(watcher.ask(request).all([35, 268]), ["W", "0"]);
+    }
+    buyer.together(&[buy("sweep", 700, "25")]);
+    let (mut numbers, mut in_refreshes) = (Vec::new(), 0);
+    while numbers.len() < TRADES || in_refreshes < TRADES {
+        let message = watcher.receive();
+        if message.get(35) == "W" {
+            in_refreshes += message.get(268).parse::<usize>().unwrap();
+        }
+        numbers.extend(message.0.into_iter().filter(|(tag, _)| *tag == 278).map(|(_, id)| id));
+    }
+    assert_eq!(buyer.receive().get(150), "0");
+    let filled: Vec<_> = (0..TRADES).map(|_| buyer.receive().get(527).to_owned()).collect();
+    assert_eq!(numbers, filled);
+
+    let mut next_change = || loop {
+        let message = watcher.receive();
+        if message.get(35) == "X" {
+            return message;
+        }
+    };
+    let number = &numbers[0];
+    site.exchange.operate(&["correct", "--match", number, "--price", "24.90", "--yes"]).unwrap();
+    assert_eq!(next_change().all([268, 279, 278, 270]), ["1", "1", number, "24.90"]);
+    site.exchange.operate(&["bust", "--match", number, "--yes"]).unwrap();
+    assert_eq!(next_change().all([268, 279, 278]), ["1", "2", number]);
+}
+
+#[test]
+fn a_repeated_symbol_counts_once_and_subscriptions_have_a_limit() {
+    let site = Site::new();
+    let mut broker = site.alfa();
+    let symbols = " 55=ACME".repeat(999);
+    let first = broker.ask(format!("V 262=m 263=0 264=0 267=1 269=0 146=1000{symbols} 55=GLOBX"));
+    assert_eq!([first.get(55), broker.receive().get(55)], ["ACME", "GLOBX"]);
+    let subscribe = |id| format!("V 262={id} 263=1 264=0 267=1 269=0 146=1 55=ACME");
+    (0..100).for_each(|id| assert_eq!(broker.ask(subscribe(id)).get(35), "W"));
+    assert_eq!(broker.ask(subscribe(0)).all([35, 281]), ["Y", "1"]);
+    assert_eq!(broker.ask(subscribe(100)).all([35, 281]), ["Y", "2"]);
+    assert_eq!(broker.ask("g 335=phase 263=1").all([35, 379]), ["j", "phase"]);
 }
