@@ -152,9 +152,10 @@ impl Handler<'_, '_> {
         }
         {
             let requests = &session.session_state().requests;
+            let is_complete = requests.has_synced() || self.state.is_day_over();
             match reports.to_cancel(session, requests, original, RequestKey::MAX) {
                 // The previous process may have entered an order that the view still lacks.
-                Err(rejection) if rejection != UNKNOWN || requests.has_synced() => {
+                Err(rejection) if rejection != UNKNOWN || is_complete => {
                     return Err(rejection);
                 }
                 _ => {}
@@ -241,6 +242,9 @@ impl Handler<'_, '_> {
 
     /// The last checks of an order or replace that the view does not have.
     fn may_add_risk(&self, id: ClientOrderId) -> Result<(), Rejection> {
+        if self.state.is_day_over() {
+            return Err(DAY_OVER);
+        }
         if self.is_resend {
             let requests = &self.session.session_state().requests;
             if !requests.has_synced() {
@@ -252,7 +256,7 @@ impl Handler<'_, '_> {
         if self.state.is_stalled() && !self.session.is_failing_over() {
             return rejected(reject::EXCHANGE, STALLED);
         }
-        if self.state.is_day_over() { Err(DAY_OVER) } else { Ok(()) }
+        Ok(())
     }
 
     fn is_under_way(&self, id: ClientOrderId) -> bool {

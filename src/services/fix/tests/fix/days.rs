@@ -6,6 +6,7 @@ use rialto_site::eventually;
 
 use crate::broker::Broker;
 use crate::client::{Client, value};
+use crate::requests::{buy, cancel};
 use crate::site::Site;
 use crate::trading::beta_offers;
 
@@ -112,4 +113,14 @@ fn a_long_journal_is_cut_once_its_broker_has_logged_on_again() {
     await_ports(&site, 2);
     broker.enter("o1", "1", "1", "24.00");
     assert_eq!(broker.receive().all([150, 11]), ["0", "o1"]);
+}
+
+#[test]
+fn a_request_that_is_resent_between_two_days_does_not_wait_for_the_next() {
+    let mut site = Site::new();
+    site.exchange.operate(&["day-end"]).unwrap();
+    site.restart_gateway();
+    let mut broker = site.alfa();
+    assert_eq!(broker.ask(buy("late", 1, "24") + " 97=Y").all([150, 103]), ["8", "2"]);
+    assert_eq!(broker.ask(cancel("stop", "late") + " 97=Y").all([35, 102]), ["9", "1"]);
 }
