@@ -116,10 +116,24 @@ impl<T: SessionHandler> ReconnectingSession<T> {
 
     /// Runs the session and its reconnects; never returns.
     pub async fn run(mut self) {
+        self.run_observed(|_| {}).await;
+    }
+
+    /// Gives back the queue of jobs, for a session with other credentials.
+    #[doc(hidden)]
+    pub fn into_jobs(self) -> mpsc::Receiver<T::Job> {
+        self.jobs
+    }
+
+    /// Like [`ReconnectingSession::run`], and passes the outcome of each login to `on_login`.
+    #[doc(hidden)]
+    pub async fn run_observed(&mut self, mut on_login: impl FnMut(Result<(), &ClientError>)) {
         let port = self.credentials.name;
         let mut last_error = String::new();
         loop {
-            let error = match self.log_in().await {
+            let login = self.log_in().await;
+            on_login(login.as_ref().map(|_| ()));
+            let error = match login {
                 Ok(session) => {
                     last_error.clear();
                     self.serve(session).await.err()

@@ -11,7 +11,6 @@ use std::borrow::Cow;
 use std::sync::atomic::Ordering;
 
 use ironfix_core::message::{MsgType, RawMessage};
-use ironfix_engine::RejectReason;
 use rialto_broker::ledger::Status;
 use rialto_protocol::types::ClientOrderId;
 
@@ -25,6 +24,7 @@ use crate::report::{BusinessReject, Echo, MassCancelReport, Report};
 use crate::requests::{PendingRequest, Query, QueryKind, Request, RequestKey};
 use crate::rules::{self, Fault};
 use crate::session::{Session, now};
+use crate::wire::RejectReason;
 
 /// `BusinessRejectRefID` is truncated to this length.
 const ID_BYTES_MAX: usize = 64;
@@ -54,7 +54,7 @@ impl Session {
             }
         };
         if !self.handle(message, unsupported)
-            && let Some(connection) = self.connection().await
+            && let Some(connection) = self.connection()
         {
             market_data::respond(self, &connection, message).await;
         }

@@ -1,8 +1,5 @@
 //! Encodes reports as FIX messages.
 
-use std::fmt::Write as _;
-
-use ironfix_engine::{OutboundField, OutboundMessage};
 use rialto_broker::ledger::{Order, Status};
 use rialto_broker::number::Scale;
 use rialto_protocol::types::{ClientOrderId, Liquidity, Price, RejectReason, TimeInForce};
@@ -14,6 +11,7 @@ use crate::report::{
     OrderReject, Report,
 };
 use crate::settings::Version;
+use crate::wire::OutboundMessage;
 
 /// The `Symbol` and `Side` of a report without an order, which FIX requires all the same.
 pub(crate) const NO_SYMBOL: &str = "[N/A]";
@@ -47,13 +45,7 @@ pub(crate) fn encoded(report: &Report, version: Version) -> Encoded {
     let kind = report.kind();
     let mut message = OutboundMessage::new(kind.clone());
     write(report, version, &mut message);
-    let mut fields = String::new();
-    for field in message.fields() {
-        if let OutboundField::Raw { tag, value } = field {
-            // Writing to a String cannot fail.
-            let _ = write!(fields, "{tag}={}{SOH}", String::from_utf8_lossy(value));
-        }
-    }
+    let fields = String::from_utf8_lossy(message.body()).into_owned();
     Encoded { kind: kind.as_str().to_owned(), event: report.event(), fields }
 }
 

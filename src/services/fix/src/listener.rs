@@ -1,4 +1,5 @@
-//! Accepts TCP connections from allowlisted addresses, with TLS if configured.
+//! Accepts TCP connections from allowlisted addresses, with TLS if configured, and authenticates
+//! their Logons.
 //!
 //! Pending logons are limited in total and per address, so that a logon storm from one address does
 //! not delay other brokers.
@@ -9,15 +10,21 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ironfix_engine::{AcceptorRegistry, Connection, EngineError};
+use rialto_event_store::TailState;
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
+use crate::access::Denial;
+use crate::connection::{Grant, moment};
 use crate::counters::COUNTS;
-use crate::hooks::PEER;
+use crate::fields::text;
+use crate::gateway::Gateway;
 use crate::journal::lock;
-use crate::session::Session;
+use crate::protocol::Identity;
+use crate::session::{LOGON_LOG_TARGET, Logon, Session};
+use crate::wire::{Framed, Inbound, next_frame};
 
 /// The released name, which `RUST_LOG` filters match.
 const LOG_TARGET: &str = "rialto_fix::door";
@@ -30,13 +37,14 @@ const PENDING_LOGONS_PER_ADDRESS_MAX: usize = 16;
 const LOGON_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a rejected logon still counts as pending, which throttles password guessing.
 const REJECT_DELAY: Duration = Duration::from_secs(1);
+/// Time limit for the close of a connection, which under TLS is a write.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause after a failed `accept`, which usually means that file descriptors have run out.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
 pub(crate) struct Listener {
-    pub(crate) tls: Option<TlsAcceptor>,
-    pub(crate) registry: AcceptorRegistry<Session>,
-    pub(crate) sessions: Vec<Arc<Session>>,
+    tls: Option<TlsAcceptor>,
+    gateway: Arc<Gateway>,
     pending_logons: PendingLogons,
 }
 
@@ -69,13 +77,8 @@ impl PendingLogons {
 }
 
 impl Listener {
-    pub(crate) fn new(
-        tls: Option<TlsAcceptor>,
-        registry: AcceptorRegistry<Session>,
-        sessions: Vec<Arc<Session>>,
-    ) -> Self {
-        let registry = registry.with_logon_timeout(LOGON_TIMEOUT);
-        Self { tls, registry, sessions, pending_logons: PendingLogons::default() }
+    pub(crate) fn new(tls: Option<TlsAcceptor>, gateway: Arc<Gateway>) -> Self {
+        Self { tls, gateway, pending_logons: PendingLogons::default() }
     }
 
     /// Accepts connections, and never returns.
@@ -90,7 +93,7 @@ impl Listener {
                 }
             };
             let address = peer.ip().to_canonical();
-            let is_allowed = self.sessions.iter().any(|session| session.settings.allows(address));
+            let is_allowed = self.gateway.allows(address);
             if !is_allowed || !self.pending_logons.try_add(address) {
                 COUNTS.refused_connections.add(1);
                 let why =
@@ -103,34 +106,102 @@ impl Listener {
     }
 
     async fn serve(self: Arc<Self>, stream: TcpStream, address: IpAddr) {
-        let logged_on = PEER.scope(address, self.log_on(stream)).await;
-        if logged_on.is_err() {
+        if let Err(why) = self.connect(stream, address).await {
             COUNTS.refused_logons.add(1);
+            tracing::info!(target: LOG_TARGET, "logon from {address} failed: {why}");
             sleep(REJECT_DELAY).await;
-        }
-        self.pending_logons.remove(address);
-        let connection = match logged_on {
-            Ok(connection) => connection,
-            Err(error) => {
-                return tracing::info!(target: LOG_TARGET, "logon from {address} failed: {error}");
-            }
-        };
-        let comp_id = &connection.session_id().target_comp_id;
-        let matches = |session: &&Arc<Session>| session.settings.comp_id.as_str() == comp_id;
-        if let Some(session) = self.sessions.iter().find(matches) {
-            session.serve(connection).await;
+            self.pending_logons.remove(address);
         }
     }
 
-    async fn log_on(&self, stream: TcpStream) -> Result<Connection, EngineError> {
-        match &self.tls {
-            None => self.registry.serve(stream).await,
-            Some(tls) => {
-                stream.set_nodelay(true)?;
-                let stream = timeout(LOGON_TIMEOUT, tls.accept(stream)).await;
-                let stream = stream.map_err(io::Error::from).and_then(|stream| stream)?;
-                self.registry.serve_stream(stream).await
+    /// Runs a connection to its end. An error says why it had no logon.
+    async fn connect(&self, mut stream: TcpStream, address: IpAddr) -> Result<(), String> {
+        stream.set_nodelay(true).map_err(|error| error.to_string())?;
+        let Some(tls) = &self.tls else { return self.converse(stream.split(), address).await };
+        let stream = timeout(LOGON_TIMEOUT, tls.accept(stream)).await.map_err(io::Error::from);
+        let stream = stream.flatten().map_err(|error| format!("TLS handshake: {error}"))?;
+        self.converse(tokio::io::split(stream), address).await
+    }
+
+    async fn converse(
+        &self,
+        (mut reader, mut writer): (impl AsyncRead + Unpin, impl AsyncWrite + Unpin),
+        address: IpAddr,
+    ) -> Result<(), String> {
+        let served = async {
+            let read = timeout(LOGON_TIMEOUT, first_frame(&mut reader)).await;
+            let (frame, rest) = read.map_err(|_| "no Logon within 10 s")??;
+            let inbound = Inbound::parse(&frame).ok_or(GARBLED)?;
+            let (session, identity, grant) = self.authenticate(&inbound, address).await?;
+            let on_accepted = || self.pending_logons.remove(address);
+            let logon = Logon { inbound: &inbound, identity, grant, rest };
+            let served = session.serve(logon, (&mut reader, &mut writer), on_accepted).await;
+            served.map_err(|why| rejected(&session, &why))
+        };
+        let served = served.await;
+        let _closed_anyway = timeout(CLOSE_TIMEOUT, writer.shutdown()).await;
+        served
+    }
+
+    /// Checks a Logon's header, its source address, and its password, which is the port's secret.
+    async fn authenticate(
+        &self,
+        logon: &Inbound<'_>,
+        address: IpAddr,
+    ) -> Result<(Arc<Session>, Identity, Grant), String> {
+        const COMP_ID_CHARS_MAX: usize = 64;
+        let (options, sender) =
+            (&self.gateway.options, text(&logon.message, 49).unwrap_or_default());
+        let session = self.gateway.session(sender).ok_or_else(|| {
+            let sender: String = sender.chars().take(COMP_ID_CHARS_MAX).collect();
+            format!("no session has the SenderCompID {sender:?}")
+        })?;
+        if !session.allows(address) {
+            return Err(rejected(&session, &format!("{address} is not in the allowlist")));
+        }
+        let (exchange, broker) = (options.comp_id.clone(), sender.to_owned());
+        let identity = Identity { version: session.settings.version, exchange, broker };
+        identity.check_logon(logon, moment()).map_err(|why| rejected(&session, &why))?;
+        // The secret may have been replaced since the last poll.
+        session.log_follower().follow();
+        let is_live = session.log_follower().tail_state() == TailState::Live;
+        let password = text(&logon.message, 554).unwrap_or_default();
+        let port = (options.exchange, session.settings.port);
+        let why = match session.access.verify(port, password, is_live).await {
+            Ok(verifier) => return Ok((session, identity, Grant { address, verifier })),
+            Err(Denial::Wrong) => {
+                COUNTS.wrong_passwords.add(1);
+                format!("wrong Password(554) from {address}")
             }
+            Err(Denial::Unverified(why)) => format!("the node cannot verify the password: {why}"),
+        };
+        Err(rejected(&session, &why))
+    }
+}
+
+const GARBLED: &str = "the first message is garbled, or not FIX";
+
+/// Logs why a session's logon is rejected, and returns it.
+fn rejected(session: &Session, why: &str) -> String {
+    let comp_id = &session.settings.comp_id;
+    tracing::warn!(target: LOGON_LOG_TARGET, "{comp_id}: logon rejected: {why}");
+    format!("rejected for {comp_id}")
+}
+
+/// Reads a connection's first message. Also returns the bytes that followed it.
+async fn first_frame(mut reader: impl AsyncRead + Unpin) -> Result<(Vec<u8>, Vec<u8>), String> {
+    let mut bytes = Vec::with_capacity(1_024);
+    loop {
+        match next_frame(&bytes) {
+            Framed::Message(size) => {
+                let rest = bytes.split_off(size);
+                return Ok((bytes, rest));
+            }
+            Framed::Garbled(_) => return Err(GARBLED.to_owned()),
+            Framed::Incomplete => {}
+        }
+        if reader.read_buf(&mut bytes).await.map_err(|error| error.to_string())? == 0 {
+            return Err("the connection was closed before a Logon".to_owned());
         }
     }
 }

@@ -6,8 +6,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
-use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
+use std::{io, thread};
 
 use rialto_event_store::{Cursor, LogTail, Reader, StoreError, TailState};
 use rialto_market_data::views::{Follower, MarketView, TradeSettings, ViewError};
@@ -15,9 +15,12 @@ use rialto_protocol::types::{Nanos, Symbol};
 use tokio::task::yield_now;
 use tokio::time::sleep;
 
+use crate::Failure;
 use crate::execution_reports::ReportBuilder;
 use crate::journal::lock;
 use crate::market_data::Prints;
+use crate::recovery::{CursorFile, RETIRED};
+use crate::refusals::Refusals;
 use crate::session::Session;
 
 /// The released name, which `RUST_LOG` filters match.
@@ -31,12 +34,30 @@ const POLL_IDLE: Duration = Duration::from_millis(10);
 const POLL_PENDING: Duration = Duration::from_millis(1);
 /// Pause between attempts to open the log while the node has not started.
 const OPEN_RETRY: Duration = Duration::from_secs(1);
+/// Brokers are logged out when the log has been stalled for this long.
+const STALL_MAX: Duration = Duration::from_secs(10);
 /// Recent trades kept per instrument.
 const TAPE_MAX: usize = 100;
 
 /// Why a request is rejected while the log does not show the present.
 pub(crate) const STALLED: &str =
     "the gateway is not receiving the exchange's events; until it does, it takes only cancels";
+
+/// Why the gateway does not follow the log, or no longer.
+#[derive(Debug)]
+pub(crate) enum Stop {
+    /// By a signal.
+    Requested,
+    /// Other logs have taken the place of the node's.
+    Replaced,
+    Failed(Failure),
+}
+
+impl<T: Into<Failure>> From<T> for Stop {
+    fn from(failure: T) -> Self {
+        Self::Failed(failure.into())
+    }
+}
 
 #[derive(Debug)]
 pub(crate) struct LogFollower {
@@ -47,6 +68,8 @@ pub(crate) struct LogFollower {
     /// `needs_poll`, and the holder polls again.
     poller: Mutex<()>,
     tail: Mutex<LogTail>,
+    stalled_since: Mutex<Option<Instant>>,
+    cursor_file: Arc<CursorFile>,
     sessions: Vec<Arc<Session>>,
     failure: Mutex<Option<ViewError>>,
 }
@@ -58,6 +81,8 @@ pub(crate) struct State {
     pub(crate) prints: Prints,
     /// Whether the log showed the present when it was last examined.
     log: TailState,
+    /// Set when events were retired before they were read.
+    has_skipped: bool,
 }
 
 impl State {
@@ -80,12 +105,13 @@ impl State {
     }
 
     fn follow(&mut self) -> Result<usize, ViewError> {
-        let Self { follower, reports, prints, .. } = self;
+        let Self { follower, reports, prints, has_skipped, .. } = self;
         let count = follower.follow_with(FRAMES_MAX, |event, header, sequence, time| {
             // Events can repeat: see `ReportBuilder::apply`.
             if sequence > reports.sequence {
                 prints.apply(event, header, sequence, time);
             }
+            *has_skipped |= (1..sequence - 1).contains(&reports.sequence);
             reports.apply(event, header, sequence, time);
         });
         // Reports are built from the events, so the ledger's own notifications are not needed.
@@ -134,42 +160,56 @@ fn catch_up(
     Ok(())
 }
 
+/// Opens the node's logs. With `stop`, waits until a node has opened them or `stop` is set.
+pub(crate) fn open_tail(logs: &Path, stop: Option<&AtomicBool>) -> Result<LogTail, Stop> {
+    loop {
+        if let Some(tail) = LogTail::open(logs).map_err(ViewError::from)? {
+            return Ok(tail);
+        }
+        let no_node = || Failure::Other(format!("no node has the logs in {}", logs.display()));
+        if stop.ok_or_else(no_node)?.load(Ordering::Relaxed) {
+            return Err(Stop::Requested);
+        }
+        thread::sleep(OPEN_RETRY);
+    }
+}
+
 impl LogFollower {
-    /// Waits until a node is writing the log, then reads the log to its end. `None` if `stop` is
-    /// set first.
+    /// Reads the log to its end.
     pub(crate) fn open(
-        logs: &Path,
-        candles: PathBuf,
+        mut tail: LogTail,
+        candles: Option<PathBuf>,
+        cursor_file: Arc<CursorFile>,
         sessions: Vec<Arc<Session>>,
-        stop: &AtomicBool,
-    ) -> Result<Option<Self>, ViewError> {
-        let mut tail = loop {
-            if stop.load(Ordering::Relaxed) {
-                return Ok(None);
-            }
-            if let Some(tail) = LogTail::open(logs)? {
-                break tail;
-            }
-            thread::sleep(OPEN_RETRY);
-        };
+    ) -> Result<Self, Failure> {
         let reader = tail.events();
-        let settings = TradeSettings {
-            directory: Some(candles),
-            tape_max: TAPE_MAX,
-            ..TradeSettings::default()
-        };
+        let settings =
+            TradeSettings { directory: candles, tape_max: TAPE_MAX, ..TradeSettings::default() };
         let follower = Follower::with_trades(reader.clone(), settings)?;
         let mut reports = ReportBuilder::new(sessions.clone());
         catch_up(&mut reports, reader, &follower)?;
-        let mut state = State { follower, reports, prints: Prints::default(), log: tail.state() };
+        let mut state = State {
+            follower,
+            reports,
+            prints: Prints::default(),
+            log: tail.state(),
+            has_skipped: false,
+        };
         while state.follow()? > 0 {}
+        // What was retired before the start is for `recovery` to tell.
+        state.has_skipped = false;
+        cursor_file.cover(state.reports.sequence, || Cursor::of(state.follower.events()))?;
         let day = state.view().day().map_or(0, |day| day.started.sequence);
         for session in &sessions {
             session.begin_at(state.reports.sequence, day, state.reports.port(session));
+            let mut refusals = Refusals::default();
+            session.journal.for_each_of_day(|message| refusals.note_message(message))?;
+            session.session_state().requests.refusals = refusals;
         }
         let (state, failure) = (Mutex::new(state), Mutex::new(None));
         let (needs_poll, poller) = (AtomicBool::new(false), Mutex::new(()));
-        Ok(Some(Self { state, needs_poll, poller, tail: Mutex::new(tail), sessions, failure }))
+        let (tail, stalled_since) = (Mutex::new(tail), Mutex::new(None));
+        Ok(Self { state, needs_poll, poller, tail, stalled_since, cursor_file, sessions, failure })
     }
 
     /// Locks the current market state. No events are applied while the caller holds the guard.
@@ -178,16 +218,21 @@ impl LogFollower {
     }
 
     /// Whether the log showed the present when it was last examined.
-    #[expect(dead_code, reason = "for the session layer")]
     pub(crate) fn tail_state(&self) -> TailState {
         self.read().log
     }
 
-    /// The place after the last frame applied; `None` in an empty log.
-    #[expect(dead_code, reason = "for the session layer")]
-    pub(crate) fn cursor(&self) -> Result<Option<Cursor>, StoreError> {
-        let reader = self.read().follower.events().clone();
-        Cursor::of(&reader)
+    /// Whether the log has been stalled for so long that brokers should look elsewhere.
+    pub(crate) fn is_stalled_long(&self) -> bool {
+        lock(&self.stalled_since).is_some_and(|since| since.elapsed() >= STALL_MAX)
+    }
+
+    /// Makes sure that the cursor file covers an event that has been applied.
+    pub(crate) fn cover(&self, event: u64) -> io::Result<()> {
+        self.cursor_file.cover(event, || {
+            let reader = self.read().follower.events().clone();
+            Cursor::of(&reader)
+        })
     }
 
     /// Applies all new events, or makes the task that is already polling do so.
@@ -222,8 +267,8 @@ impl LogFollower {
         }
     }
 
-    /// Polls the log on a timer. Returns only if the log cannot be read.
-    pub(crate) async fn run(&self) -> ViewError {
+    /// Polls the log on a timer. Returns only if the log cannot be read, or is replaced.
+    pub(crate) async fn run(&self) -> Stop {
         loop {
             self.follow();
             let failure = lock(&self.failure).take();
@@ -233,9 +278,22 @@ impl LogFollower {
                 Some(_) if lock(&self.tail).state_now() == TailState::Replaced => {
                     TailState::Replaced
                 }
-                Some(failure) => return failure,
+                Some(failure) => return failure.into(),
             };
             self.set_tail_state(tail_state);
+            if tail_state == TailState::Replaced {
+                return Stop::Replaced;
+            }
+            let (day, has_skipped) = {
+                let mut state = self.read();
+                let day = state.view().day().map_or(0, |day| day.started.sequence);
+                (day, std::mem::take(&mut state.has_skipped))
+            };
+            // A gateway without reports must keep its cursor within the log too.
+            let _logged_with_the_next_report = self.cover(day);
+            if has_skipped {
+                self.tell_of_skipped_events();
+            }
             let mut is_pending = false;
             for session in &self.sessions {
                 is_pending |= session.awaits_exchange();
@@ -245,7 +303,22 @@ impl LogFollower {
         }
     }
 
+    fn tell_of_skipped_events(&self) {
+        tracing::error!(target: LOG_TARGET, "reports are missing: events were retired unread");
+        for session in self.sessions.iter().filter(|session| !session.is_removed()) {
+            if let Err(failure) = session.journal.add_notice(RETIRED) {
+                tracing::error!(target: LOG_TARGET, "{failure}");
+            }
+            if let Some(connection) = session.connection() {
+                connection.log_out("reports may be missing; log on again for a notice");
+            }
+        }
+    }
+
     fn set_tail_state(&self, now: TailState) {
+        let mut since = lock(&self.stalled_since);
+        *since = (now != TailState::Live).then(|| since.unwrap_or_else(Instant::now));
+        drop(since);
         let before = std::mem::replace(&mut self.read().log, now);
         match now {
             _ if now == before => {}

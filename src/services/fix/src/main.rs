@@ -4,24 +4,30 @@
 //! builds execution reports from the event log. `docs/connecting/fix.md` is the specification for
 //! brokers.
 //!
-//! An order passes through `listener`, `application` (with `rules` and `orders`) and `session` to
-//! the exchange. Its reports pass through `log_follower`, `execution_reports`, `outbox`, `encode`
-//! and `journal` to the broker.
+//! An order passes through `connection`, `protocol`, `application` (with `rules` and `orders`) and
+//! `ouch_link` to the exchange. Its reports pass through `log_follower`, `execution_reports`,
+//! `outbox`, `encode`, `protocol` and `journal` to the broker.
 
+mod access;
 mod application;
 mod bench;
+mod connection;
+mod control;
 mod counters;
 mod encode;
 mod execution_reports;
 mod fields;
-mod hooks;
+mod gateway;
 mod journal;
 mod listener;
 mod log_follower;
 mod market_data;
+mod message_log;
 mod orders;
 mod ouch_link;
 mod outbox;
+mod protocol;
+mod recovery;
 mod refusals;
 mod report;
 mod requests;
@@ -30,6 +36,7 @@ mod serve;
 mod session;
 mod session_state;
 mod settings;
+mod wire;
 
 use std::io::{self, Write as _, stderr};
 use std::process::ExitCode;
@@ -54,6 +61,8 @@ struct Arguments {
 enum Command {
     /// Accept sessions until SIGINT or SIGTERM.
     Serve(Box<serve::Args>),
+    /// Log a broker out of a running gateway.
+    Logout(control::Args),
     /// Print the supported messages and their tags, as in docs/connecting/fix.md.
     Messages,
     /// Print a data dictionary for QuickFIX with the supported messages and tags.
@@ -67,28 +76,22 @@ enum Command {
     Bench(bench::Args),
 }
 
-/// The FIX engine warns of every sequence gap, although gap recovery is routine.
-const LOG_LEVELS: &str = "info,ironfix=error";
-
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-fix");
     let arguments = Arguments::parse();
-    let result =
-        arguments.log.start_with(LOG_LEVELS, stderr).map_err(Failure::from).and_then(|()| {
-            match &arguments.command {
-                Command::Serve(args) => serve::run(args),
-                Command::Messages => {
-                    writeln!(io::stdout(), "{}", rules::page()).map_err(Failure::from)
-                }
-                Command::Dictionary { fix_version } => {
-                    let is_44 = fix_version == "FIX.4.4";
-                    let version = if is_44 { Version::Fix44 } else { Version::Fix50Sp2 };
-                    write!(io::stdout(), "{}", rules::dictionary_file(version))
-                        .map_err(Failure::from)
-                }
-                Command::Bench(args) => bench::run(args),
+    let result = arguments.log.start_with("info", stderr).map_err(Failure::from).and_then(|()| {
+        match &arguments.command {
+            Command::Serve(args) => serve::run(args),
+            Command::Logout(args) => control::run(args),
+            Command::Messages => writeln!(io::stdout(), "{}", rules::page()).map_err(Failure::from),
+            Command::Dictionary { fix_version } => {
+                let is_44 = fix_version == "FIX.4.4";
+                let version = if is_44 { Version::Fix44 } else { Version::Fix50Sp2 };
+                write!(io::stdout(), "{}", rules::dictionary_file(version)).map_err(Failure::from)
             }
-        });
+            Command::Bench(args) => bench::run(args),
+        }
+    });
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

@@ -10,7 +10,6 @@ use rialto_client::{ClientError, SessionClient};
 use rialto_protocol::types::{Nanos, Quantity, UserRefNum};
 use rialto_protocol::wire::ouch::{Cancel, Enter, MassCancel, Options, REQUEST_BYTES_MAX, Replace};
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::sleep;
 
 use crate::counters::COUNTS;
 use crate::journal::lock;
@@ -30,9 +29,6 @@ const OUCH_WAIT_MAX: Duration = Duration::from_secs(10);
 const STALL_ECHO: Duration = Duration::from_secs(2);
 const UNREACHABLE: &str = "the exchange is unreachable; the request was not forwarded";
 
-/// Polling interval of a session that is at [`PENDING_MAX`].
-const BACKPRESSURE_POLL: Duration = Duration::from_millis(10);
-
 /// What a session keeps for its requests.
 #[derive(Debug)]
 pub(crate) struct LinkState {
@@ -51,11 +47,9 @@ impl LinkState {
 }
 
 impl Session {
-    /// Backpressure: waits until the session is below [`PENDING_MAX`].
-    pub(crate) async fn await_capacity(&self) {
-        while self.session_state().backlog().0 >= PENDING_MAX {
-            sleep(BACKPRESSURE_POLL).await;
-        }
+    /// Whether the session is below [`PENDING_MAX`]. If not, its connection is not read.
+    pub(crate) fn has_capacity(&self) -> bool {
+        self.session_state().backlog().0 < PENDING_MAX
     }
 
     /// Queues the answer to a request.

@@ -83,9 +83,9 @@ impl Outbox {
         }
     }
 
-    /// The first entry.
-    pub(crate) fn front(&self) -> Option<&Entry> {
-        self.head.front()
+    /// The first entries, as far as [`Outbox::get`] has loaded them.
+    pub(crate) fn loaded(&self) -> impl Iterator<Item = &Entry> {
+        self.head.iter()
     }
 
     /// The entry at this index, loaded from the spill file if necessary.
@@ -202,7 +202,8 @@ mod tests {
                 assert!(outbox.get(usize::from(event < ENTRIES)).is_some(), "{round}");
                 let Entry { report, answers } = outbox.remove(0).unwrap();
                 assert_eq!((report.event(), answers), (Some(event), entry(event).answers));
-                assert!(report.is("8", format!("17={event}\u{1}").as_bytes()));
+                let fields = encode::encoded(&report, Version::Fix44).fields;
+                assert!(fields.contains(&format!("\u{1}17={event}\u{1}")), "{fields}");
                 assert_eq!(report.reject_reason(), Some(99));
             }
             assert!(outbox.is_empty() && outbox.get(0).is_none());

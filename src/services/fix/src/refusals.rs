@@ -47,7 +47,6 @@ impl Refusals {
     }
 
     /// As [`Refusals::note`], for a message from the journal.
-    #[cfg_attr(not(test), expect(dead_code, reason = "waits for the journal's reader"))]
     pub(crate) fn note_message(&mut self, message: &[u8]) {
         let field = |tag| value_of(message, tag).unwrap_or_default();
         let id = |tag| str::from_utf8(field(tag)).ok().and_then(ClientOrderId::new);

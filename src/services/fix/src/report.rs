@@ -187,13 +187,6 @@ impl ExecId {
             Self::Gateway(time) => format!("0-{time}"),
         }
     }
-
-    fn is(self, text: &[u8]) -> bool {
-        match self {
-            Self::Event(event) => number_of(text) == Some(event),
-            Self::Gateway(time) => text.strip_prefix(b"0-").and_then(number_of) == Some(time),
-        }
-    }
 }
 
 impl Encoded {
@@ -242,63 +235,6 @@ impl Report {
         match id {
             ExecId::Event(event) => Some(event),
             ExecId::Gateway(_) => None,
-        }
-    }
-
-    /// Whether `message` is this report in encoded form, judged by `MsgType` and id.
-    pub(crate) fn is(&self, kind: &str, message: &[u8]) -> bool {
-        let has =
-            |tag, expected: &dyn Fn(&[u8]) -> bool| value_of(message, tag).is_some_and(expected);
-        let is_id = |id: &ClientOrderId| {
-            let id = id.to_string();
-            move |text: &[u8]| text == id.as_bytes()
-        };
-        match self {
-            Self::Execution(execution) => kind == "8" && has(17, &|id| execution.id.is(id)),
-            Self::OrderReject(reject) => kind == "8" && has(17, &|id| reject.id.is(id)),
-            Self::CancelReject(reject) => kind == "9" && has(11, &is_id(&reject.request)),
-            Self::MassCancel(report) => kind == "r" && has(11, &is_id(&report.request)),
-            Self::BusinessReject(reject) => {
-                kind == "j" && has(45, &|number| number_of(number) == Some(reject.ref_seq_num))
-            }
-            Self::Encoded(encoded) => {
-                let tag = match kind {
-                    "8" => 17,
-                    "j" => 45,
-                    _ => 11,
-                };
-                let own = value_of(encoded.fields.as_bytes(), tag);
-                kind == encoded.kind && has(tag, &|value| Some(value) == own)
-            }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_report_is_recognised_by_its_exec_id() {
-        let report = |id| {
-            Report::OrderReject(Box::new(OrderReject {
-                id,
-                time: Nanos(1),
-                order: ClientOrderId::NONE,
-                echo: Vec::new(),
-                reason: 0,
-                text: "".into(),
-                is_status: false,
-            }))
-        };
-        let message = |id: &str| format!("8=FIX.4.4\x0135=8\x01117=9\x0117={id}\x0110=000\x01");
-        for (id, text, event) in
-            [(ExecId::Event(41), "41", Some(41)), (ExecId::Gateway(41), "0-41", None)]
-        {
-            assert_eq!((id.text().as_str(), report(id).event()), (text, event));
-            assert!(report(id).is("8", message(text).as_bytes()));
-            assert!(!report(id).is("9", message(text).as_bytes()));
-            assert!(!report(id).is("8", message("9").as_bytes()));
         }
     }
 }

@@ -1,57 +1,73 @@
 //! A broker's FIX session, which outlives its connections.
 
+use std::net::IpAddr;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{fmt, io};
 
-use ironfix_core::message::MsgType;
-use ironfix_engine::{Connection, EngineError};
-use rialto_protocol::types::{Nanos, PortKind, PortSecret};
+use rialto_protocol::types::{Nanos, PortKind};
 use rialto_runtime::agent::real_time;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::timeout;
 
+use crate::access::Access;
+use crate::connection::{Connection, Driver, Grant, moment};
 use crate::counters::COUNTS;
-use crate::encode;
 use crate::execution_reports::Port;
 use crate::journal::{Journal, lock};
 use crate::log_follower::LogFollower;
 use crate::market_data::Subscriptions;
+use crate::message_log::MessageLog;
 use crate::ouch_link::LinkState;
-use crate::session_state::{Entry, RequestKey, SessionState};
-use crate::settings::Settings;
+use crate::protocol::{Identity, Numbered, Protocol, Start, Store};
+use crate::requests::RequestKey;
+use crate::session_state::{Entry, SessionState};
+use crate::settings::{Policy, Settings};
+use crate::wire::Inbound;
 
-/// The released name, which `RUST_LOG` filters match.
+/// The released names, which `RUST_LOG` filters match.
 const LOG_TARGET: &str = "rialto_fix::member";
+pub(crate) const LOGON_LOG_TARGET: &str = "rialto_fix::gateway";
 
-/// How long a connection's first messages may wait for its logon to complete.
-const LOGON_WAIT_MAX: Duration = Duration::from_millis(500);
-/// How long to wait for the broker's reply to a Logout.
-const LOGOUT_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a logon waits for the previous connection, whose end may not have been noticed yet.
+const PREVIOUS_WAIT: Duration = Duration::from_secs(1);
+/// With `cancel_on_disconnect`, how long the port stays logged in for the requests under way.
+const DRAIN_MAX: Duration = Duration::from_secs(1);
+
+const STALLED: &str = "the gateway cannot follow the exchange at present; log on again later";
+const REMOVED: &str = "the session was removed";
 
 pub(crate) struct Session {
-    /// Its index among all sessions.
+    /// Its index among the sessions of its log follower.
     pub(crate) index: usize,
     pub(crate) settings: Settings,
-    pub(crate) secret: PortSecret,
+    /// `None` once a reload has removed the session.
+    policy: Mutex<Option<Policy>>,
+    pub(crate) access: Access,
     state: Arc<Mutex<SessionState>>,
-    pub(crate) journal: Arc<Journal>,
+    pub(crate) journal: Journal,
     /// Whether the journal existed at startup.
-    had_journal: bool,
+    pub(crate) had_journal: bool,
+    message_log: Option<Mutex<MessageLog>>,
     pub(crate) link: LinkState,
     /// Whether the OUCH session is ready for requests.
     pub(crate) is_up: Arc<AtomicBool>,
-    has_reports: Notify,
+    has_output: Arc<Notify>,
+    /// The connection of a broker that is logged on.
     connection: watch::Sender<Option<Connection>>,
-    /// Held for the active connection. A new connection waits until the previous one has ended.
+    /// Held for the active connection.
     connection_lock: tokio::sync::Mutex<()>,
+    /// When the last connection ended.
+    disconnected: Mutex<Option<Instant>>,
     log_follower: OnceLock<Arc<LogFollower>>,
     pub(crate) subscriptions: Subscriptions,
     /// Inbound messages rejected during the current connection.
     pub(crate) rejected_count: AtomicU64,
     /// Whether to send a Logout once the outbox is drained, so that the broker logs on again.
-    is_logout_due: AtomicBool,
+    pub(crate) is_logout_due: AtomicBool,
 }
 
 impl fmt::Debug for Session {
@@ -60,28 +76,40 @@ impl fmt::Debug for Session {
     }
 }
 
+/// An authenticated Logon.
+pub(crate) struct Logon<'a, 'f> {
+    pub(crate) inbound: &'a Inbound<'f>,
+    pub(crate) identity: Identity,
+    pub(crate) grant: Grant,
+    /// The bytes that followed it.
+    pub(crate) rest: Vec<u8>,
+}
+
 impl Session {
     /// Returns the session and the queue of its requests for the OUCH link.
     pub(crate) fn new(
         index: usize,
-        settings: Settings,
-        secret: PortSecret,
+        (settings, policy): (Settings, Policy),
         state: Arc<Mutex<SessionState>>,
         (journal, had_journal): (Journal, bool),
+        message_log: Option<MessageLog>,
     ) -> (Self, mpsc::Receiver<RequestKey>) {
         let (link, queue) = LinkState::new();
         let session = Self {
             index,
             settings,
-            secret,
+            policy: Mutex::new(Some(policy)),
+            access: Access::default(),
             state,
-            journal: Arc::new(journal),
+            journal,
             had_journal,
+            message_log: message_log.map(Mutex::new),
             link,
             is_up: Arc::new(AtomicBool::new(false)),
-            has_reports: Notify::new(),
+            has_output: Arc::default(),
             connection: watch::Sender::new(None),
             connection_lock: tokio::sync::Mutex::new(()),
+            disconnected: Mutex::new(None),
             log_follower: OnceLock::new(),
             subscriptions: Subscriptions::default(),
             rejected_count: AtomicU64::new(0),
@@ -122,125 +150,192 @@ impl Session {
 
     /// Starts the trading day that begins with this event.
     pub(crate) fn begin_day(&self, event: u64) {
+        if self.is_removed() {
+            return;
+        }
         self.session_state().begin_day(event);
-        let is_oversized = self.journal.begin_day(event).unwrap_or_else(|error| {
-            self.log_journal_error(&error);
-            false
-        });
-        if is_oversized {
+        if self.journal.begin_day(event).inspect_err(self.log_journal_error()).unwrap_or(false) {
             self.is_logout_due.store(true, Ordering::Relaxed);
-            self.has_reports.notify_one();
+            self.has_output.notify_one();
         }
     }
 
-    /// Records an inbound message of this type.
-    pub(crate) fn on_inbound(&self, kind: &MsgType) {
-        COUNTS.receive(kind.as_str());
-        if let Err(error) = self.journal.on_inbound(kind) {
-            self.log_journal_error(&error);
-        }
+    /// Records that inbound messages were handled.
+    pub(crate) fn on_inbound(&self) {
+        let _logged = self.journal.on_inbound(Instant::now()).inspect_err(self.log_journal_error());
     }
 
     /// The session's gauges: logged on, OUCH session up, pending requests, queued reports.
     pub(crate) fn gauges(&self) -> [u64; 4] {
         let (requests, reports) = self.session_state().backlog();
-        let is_logged_on = self.connection.borrow().is_some();
         let is_up = self.is_up.load(Ordering::Relaxed);
-        [is_logged_on.into(), is_up.into(), requests as u64, reports as u64]
+        [self.is_logged_on().into(), is_up.into(), requests as u64, reports as u64]
     }
 
     /// Queues a report for the broker.
     pub(crate) fn enqueue(&self, entry: Entry) {
-        self.session_state().enqueue(entry);
-        self.has_reports.notify_one();
-    }
-
-    /// The current connection, once its logon is complete; `None` if it has ended.
-    pub(crate) async fn connection(&self) -> Option<Connection> {
-        let mut connections = self.connection.subscribe();
-        let found = timeout(LOGON_WAIT_MAX, connections.wait_for(Option::is_some)).await;
-        found.ok()?.ok()?.clone()
-    }
-
-    /// Sends the queued reports until the connection ends.
-    pub(crate) async fn serve(&self, connection: Connection) {
-        let _active = self.connection_lock.lock().await;
-        self.session_state().rewind();
-        self.is_logout_due.store(false, Ordering::Relaxed);
-        self.connection.send_replace(Some(connection.clone()));
-        tokio::select! {
-            () = self.send_reports(&connection) => {}
-            () = connection.wait_closed() => {}
+        if !self.is_removed() {
+            self.session_state().enqueue(entry);
+            self.has_output.notify_one();
         }
-        self.connection.send_replace(None);
+    }
+
+    /// The current connection, if the broker is logged on.
+    pub(crate) fn connection(&self) -> Option<Connection> {
+        self.connection.borrow().clone()
+    }
+
+    fn is_logged_on(&self) -> bool {
+        self.connection.borrow().is_some()
+    }
+
+    pub(crate) fn log_messages(&self, write: impl FnOnce(&mut MessageLog)) {
+        if let Some(log) = &self.message_log {
+            write(&mut lock(log));
+        }
+    }
+
+    pub(crate) fn set_policy(&self, policy: Policy) {
+        *lock(&self.policy) = Some(policy);
+    }
+
+    /// Whether the broker may connect from this address.
+    pub(crate) fn allows(&self, address: IpAddr) -> bool {
+        lock(&self.policy).as_ref().is_some_and(|policy| policy.allows(address))
+    }
+
+    pub(crate) fn is_removed(&self) -> bool {
+        lock(&self.policy).is_none()
+    }
+
+    fn cancels_on_disconnect(&self) -> bool {
+        lock(&self.policy).as_ref().is_some_and(|policy| policy.cancel_on_disconnect)
+    }
+
+    /// Whether the port should be logged in. Cancel on disconnect logs it out with the broker, so
+    /// that the exchange applies the port's own rule and grace period.
+    pub(crate) fn wants_port(&self) -> bool {
+        let is_draining = || {
+            let disconnected = *lock(&self.disconnected);
+            disconnected.is_some_and(|since| since.elapsed() < DRAIN_MAX) && self.awaits_exchange()
+        };
+        !self.is_removed()
+            && (!self.cancels_on_disconnect() || self.is_logged_on() || is_draining())
+    }
+
+    /// Why a broker with this logon may not be logged on now, if there is a reason.
+    pub(crate) fn objection(&self, grant: Grant) -> Option<&'static str> {
+        if self.is_removed() {
+            Some(REMOVED)
+        } else if !self.allows(grant.address) {
+            Some("your address is no longer in the session's allowlist")
+        } else if self.access.verifier() != grant.verifier {
+            Some("the port's secret was replaced; log on with the new one")
+        } else if self.cancels_on_disconnect() && self.access.keeps_orders() {
+            Some(
+                "the session has cancel on disconnect, but its port keeps orders; ask the exchange",
+            )
+        } else {
+            self.log_follower().is_stalled_long().then_some(STALLED)
+        }
+    }
+
+    /// Answers a Logon, and runs the connection until it ends. `on_accepted` is called if the logon
+    /// succeeds; an error says why it did not.
+    pub(crate) async fn serve(
+        &self,
+        Logon { inbound, identity, grant, rest }: Logon<'_, '_>,
+        (reader, writer): (impl AsyncRead + Unpin, impl AsyncWrite + Unpin),
+        on_accepted: impl FnOnce(),
+    ) -> Result<(), String> {
+        let comp_id = &self.settings.comp_id;
+        let active = timeout(PREVIOUS_WAIT, self.connection_lock.lock()).await;
+        let _active = active.map_err(|_| "the session is already logged on")?;
+        let (next_out, is_reset_owed) = self.journal.next_out().map_err(|_| REMOVED)?;
+        let next_in = {
+            let mut state = self.session_state();
+            state.rewind();
+            state.last_processed() + 1
+        };
+        COUNTS.receive("A");
+        self.log_messages(|log| log.inbound(&inbound.message, now()));
+        let start = Start { next_out, next_in, is_reset_owed, refusal: self.objection(grant) };
+        let protocol = Protocol::accept(identity, &inbound.message, start, self, moment());
+        let is_accepted = protocol.is_active();
+        if is_accepted {
+            self.session_state().mark_processed(protocol.last_in());
+        }
+        let connection = Connection::new(protocol, Arc::clone(&self.has_output));
+        if is_accepted {
+            COUNTS.logons.add(1);
+            tracing::info!(target: LOGON_LOG_TARGET, "{comp_id}: logged on");
+            self.is_logout_due.store(false, Ordering::Relaxed);
+            self.connection.send_replace(Some(connection.clone()));
+            self.access.changed.notify_one();
+            on_accepted();
+        }
+        let reason = Driver::new(self, &connection, grant).run(reader, writer, rest).await;
+        self.log_messages(MessageLog::flush);
+        if !is_accepted {
+            return Err(reason);
+        }
         self.subscriptions.end_all();
-        let reason = connection.close_reason().map(|reason| format!("{reason:?}"));
+        self.checkpoint();
+        *lock(&self.disconnected) = Some(Instant::now());
+        self.connection.send_replace(None);
+        self.access.changed.notify_one();
         tracing::info!(
             target: LOG_TARGET,
-            "{}: session ended: {}; {} messages were rejected",
-            self.settings.comp_id,
-            reason.unwrap_or_default(),
+            "{comp_id}: session ended: {reason}; {} messages were rejected",
             self.rejected_count.swap(0, Ordering::Relaxed)
         );
-        self.checkpoint();
+        Ok(())
+    }
+
+    /// Logs the broker out, and waits until its connection has ended. Returns whether it was logged
+    /// on.
+    pub(crate) async fn log_out(&self, why: &str) -> bool {
+        let mut changes = self.connection.subscribe();
+        let Some(connection) = changes.borrow_and_update().clone() else { return false };
+        connection.log_out(why);
+        changes.changed().await.is_ok()
+    }
+
+    /// Ends the session for good, and releases its port and its journal.
+    pub(crate) async fn remove(&self) {
+        *lock(&self.policy) = None;
+        self.access.changed.notify_one();
+        self.log_out(REMOVED).await;
+        let _active = self.connection_lock.lock().await;
+        self.journal.close();
     }
 
     fn checkpoint(&self) {
-        if let Err(error) = self.journal.checkpoint() {
-            self.log_journal_error(&error);
-        }
+        let _logged = self.journal.checkpoint().inspect_err(self.log_journal_error());
     }
 
-    fn log_journal_error(&self, error: &io::Error) {
-        tracing::error!(
-            target: LOG_TARGET,
-            "{}: cannot write the journal: {error}",
-            self.settings.comp_id
-        );
-    }
-
-    /// Logs the broker out at shutdown.
-    pub(crate) async fn log_out(&self) {
-        let connection = self.connection.borrow().clone();
-        if let Some(connection) = connection {
-            // Fails only if the connection is already closed.
-            let _ended = connection.logout_with_text("the gateway is shutting down").await;
-            let _waited = timeout(LOGOUT_TIMEOUT, connection.wait_closed()).await;
+    fn log_journal_error(&self) -> impl FnOnce(&io::Error) {
+        let comp_id = &self.settings.comp_id;
+        move |error| {
+            tracing::error!(target: LOG_TARGET, "{comp_id}: cannot write the journal: {error}");
         }
     }
+}
 
-    async fn send_reports(&self, connection: &Connection) {
-        loop {
-            let message = {
-                let mut state = self.session_state();
-                state.next_report().map(|report| {
-                    let mut message = connection.acquire(report.kind());
-                    encode::write(report, self.settings.version, &mut message);
-                    message
-                })
-            };
-            let Some(message) = message else {
-                if self.is_logout_due.swap(false, Ordering::Relaxed) {
-                    let text = "new trading day; log on again to continue";
-                    // This loop is canceled when the connection closes.
-                    let _ended = connection.logout_with_text(text).await;
-                }
-                self.has_reports.notified().await;
-                continue;
-            };
-            match connection.send(message).await {
-                Ok(()) => {}
-                Err(EngineError::Closed) => return,
-                Err(error) => {
-                    tracing::error!(
-                        target: LOG_TARGET,
-                        "{}: outbound message dropped: {error}",
-                        self.settings.comp_id
-                    );
-                    self.session_state().drop_last();
-                }
-            }
-        }
+/// The journal, with the cursor written before the reports that it covers.
+impl Store for Session {
+    fn append(&self, bytes: &[u8], messages: &[Numbered]) -> io::Result<()> {
+        let event = messages.iter().map(|message| message.event).max().unwrap_or(0);
+        self.log_follower().cover(event).inspect_err(self.log_journal_error())?;
+        self.journal.append(bytes, messages)
+    }
+
+    fn read(&self, numbers: Range<u64>, bytes_max: usize) -> io::Result<Vec<(u64, Vec<u8>)>> {
+        self.journal.read(numbers, bytes_max)
+    }
+
+    fn reset(&self) -> io::Result<()> {
+        self.journal.reset()
     }
 }
 

@@ -32,8 +32,6 @@ pub(crate) struct SessionState {
     reported_event: u64,
     /// The `MsgSeqNum` of the last inbound message processed.
     last_processed: u64,
-    /// The FIX engine dropped inbound messages, and its next watermark will wrongly cover them.
-    is_inbound_lost: bool,
 }
 
 /// A session's recovery point, journaled with each outbound message.
@@ -58,29 +56,22 @@ impl SessionState {
 
     pub(crate) fn progress(&self) -> Progress {
         Progress {
-            answered_seq_num: self.answered_seq_num(None),
+            answered_seq_num: self.answered_seq_num(&[]),
             reported_event: self.reported_event,
         }
     }
 
     /// The highest `MsgSeqNum` up to which all inbound messages have journaled responses, counting
-    /// the request `answered` as one of them.
-    fn answered_seq_num(&self, answered: Option<RequestKey>) -> u64 {
-        let open = self.requests.seq_nums().filter(|(key, _)| Some(*key) != answered);
+    /// the requests `answered`, which are sorted, among them.
+    fn answered_seq_num(&self, answered: &[RequestKey]) -> u64 {
+        let open = self.requests.seq_nums().filter(|(key, _)| answered.binary_search(key).is_err());
         let open = open.map(|(_, seq_num)| seq_num).find(|seq_num| *seq_num > 0);
         open.map_or(self.last_processed, |open| self.last_processed.min(open - 1))
     }
 
     /// Marks all inbound messages up to this `MsgSeqNum` as processed.
     pub(crate) fn mark_processed(&mut self, seq_num: u64) {
-        if !std::mem::take(&mut self.is_inbound_lost) {
-            self.last_processed = self.last_processed.max(seq_num);
-        }
-    }
-
-    /// Ignores the next watermark: it covers unprocessed messages, which the broker must resend.
-    pub(crate) const fn mark_inbound_lost(&mut self) {
-        self.is_inbound_lost = true;
+        self.last_processed = self.last_processed.max(seq_num);
     }
 
     /// The `MsgSeqNum` of the last inbound message processed.
@@ -143,42 +134,31 @@ impl SessionState {
         (self.in_flight, self.connected) = (0, Some(Instant::now()));
     }
 
-    /// Discards the report last passed to the connection, which could not send it.
-    pub(crate) fn drop_last(&mut self) {
-        if let Some(last) = self.in_flight.checked_sub(1) {
-            self.in_flight = last;
-            self.remove(last);
-        }
+    /// The recovery points without and with the reports that were passed to the connection.
+    /// [`SessionState::mark_journaled`] confirms their write.
+    pub(crate) fn progress_around_sent(&self) -> (Progress, Progress) {
+        let sent = || self.outbox.loaded().take(self.in_flight);
+        let mut answered: Vec<_> = sent().filter_map(|entry| entry.answers).collect();
+        answered.sort_unstable();
+        let events = sent().filter_map(|entry| entry.report.event());
+        let reported_event = events.fold(self.reported_event, u64::max);
+        let answered_seq_num = self.answered_seq_num(&answered);
+        (self.progress(), Progress { answered_seq_num, reported_event })
     }
 
-    /// Whether this outbound message is the first report of the outbox, and the recovery point to
-    /// journal with it. [`SessionState::mark_journaled`] confirms the write.
-    pub(crate) fn progress_after(&self, kind: &str, frame: &[u8]) -> (bool, Progress) {
-        let first = self.outbox.front().filter(|_| self.in_flight > 0);
-        let Some(entry) = first.filter(|first| first.report.is(kind, frame)) else {
-            return (false, self.progress());
-        };
-        let reported_event = entry
-            .report
-            .event()
-            .map_or(self.reported_event, |event| event.max(self.reported_event));
-        (true, Progress { answered_seq_num: self.answered_seq_num(entry.answers), reported_event })
-    }
-
-    /// Removes the first report of the outbox, which is now journaled.
+    /// Removes the reports that were passed to the connection, which are now journaled.
     pub(crate) fn mark_journaled(&mut self, reported_event: u64) {
-        self.reported_event = reported_event;
-        // A new connection may have begun while the previous one's last message was being
-        // journaled.
-        self.in_flight = self.in_flight.saturating_sub(1);
-        self.count_first();
-        self.remove(0);
+        self.reported_event = self.reported_event.max(reported_event);
+        for _ in 0..std::mem::take(&mut self.in_flight) {
+            self.count_first();
+            self.remove(0);
+        }
     }
 
     /// Updates the counters for the first report of the outbox. An order's latency is not recorded
     /// if its broker reconnected meanwhile.
     fn count_first(&self) {
-        let Some(Entry { report, answers }) = self.outbox.front() else { return };
+        let Some(Entry { report, answers }) = self.outbox.loaded().next() else { return };
         if let Some(reason) = report.reject_reason() {
             COUNTS.reject(reason);
         }
@@ -225,12 +205,12 @@ mod tests {
         }))
     }
 
-    fn journal(state: &mut SessionState, event: u64) -> Progress {
-        let frame = format!("35=8\u{1}17={event}\u{1}");
-        let (is_report, progress) = state.progress_after("8", frame.as_bytes());
-        assert!(is_report);
-        state.mark_journaled(progress.reported_event);
-        progress
+    fn journal(state: &mut SessionState) -> Progress {
+        let (before, after) = state.progress_around_sent();
+        assert_eq!(before, state.progress());
+        state.mark_journaled(after.reported_event);
+        assert_eq!(after, state.progress());
+        after
     }
 
     /// A cancel, the simplest request to build.
@@ -247,12 +227,13 @@ mod tests {
         assert_eq!(state.progress(), Progress { answered_seq_num: 4, reported_event: 0 });
         state.enqueue(Entry { report: report(40), answers: Some(second) });
         state.enqueue(Entry { report: report(41), answers: Some(first) });
-        assert!(state.next_report().is_some() && state.next_report().is_some());
-        assert_eq!(journal(&mut state, 40), Progress { answered_seq_num: 4, reported_event: 40 });
+        assert!(state.next_report().is_some());
+        assert_eq!(journal(&mut state), Progress { answered_seq_num: 4, reported_event: 40 });
+        assert!(state.next_report().is_some());
         // After a reconnect, the report that was not journaled is passed on again.
         state.rewind();
         assert!(state.next_report().is_some() && state.next_report().is_none());
-        assert_eq!(journal(&mut state, 41), Progress { answered_seq_num: 7, reported_event: 41 });
+        assert_eq!(journal(&mut state), Progress { answered_seq_num: 7, reported_event: 41 });
         // An event is reported only once.
         state.enqueue(Entry { report: report(41), answers: None });
         assert!(state.next_report().is_none());

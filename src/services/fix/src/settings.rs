@@ -6,7 +6,6 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use ironfix_core::types::CompId;
-use ironfix_session::SessionConfig;
 use rialto_protocol::types::PortName;
 use rialto_text::cidr::Network;
 use rialto_text::{file, toml};
@@ -14,15 +13,22 @@ use serde::Deserialize;
 
 use crate::Failure;
 
-/// The validated settings of a session.
-#[derive(Clone, Debug)]
+/// What a session is. A reload cannot change it.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Settings {
     /// The broker's `SenderCompID`.
     pub(crate) comp_id: CompId,
     pub(crate) port: PortName,
     pub(crate) version: Version,
+}
+
+/// The settings of a session that a reload may change.
+#[derive(Clone, Debug)]
+pub(crate) struct Policy {
     /// The allowlist of source addresses.
-    pub(crate) networks: Vec<Network>,
+    networks: Vec<Network>,
+    /// Whether the port is logged in only while the broker is.
+    pub(crate) cancel_on_disconnect: bool,
 }
 
 /// A version of FIX.
@@ -36,10 +42,10 @@ pub(crate) enum Version {
 }
 
 impl Version {
-    pub(crate) const fn name(self) -> &'static str {
+    pub(crate) const fn begin_string(self) -> &'static str {
         match self {
             Self::Fix44 => "FIX.4.4",
-            Self::Fix50Sp2 => "FIX.5.0SP2",
+            Self::Fix50Sp2 => "FIXT.1.1",
         }
     }
 }
@@ -58,27 +64,19 @@ struct Entry {
     port: String,
     version: Version,
     networks: Vec<String>,
+    #[serde(default)]
+    cancel_on_disconnect: bool,
 }
 
-/// Maximum message size in both directions. A snapshot of 500 levels per side fits.
-const MESSAGE_BYTES_MAX: usize = 128 * 1024;
-
-impl Settings {
+impl Policy {
     /// Whether the broker may connect from this address.
     pub(crate) fn allows(&self, address: IpAddr) -> bool {
         self.networks.iter().any(|network| network.contains(address))
     }
-
-    /// The FIX engine's configuration of this session. `own` is the exchange's `CompID`.
-    pub(crate) fn engine_config(&self, own: &CompId) -> SessionConfig {
-        let mut config = SessionConfig::new(own.clone(), self.comp_id.clone(), self.version.name());
-        config.max_message_size = MESSAGE_BYTES_MAX;
-        config
-    }
 }
 
 /// Reads and validates the sessions file.
-pub(crate) fn read(path: &Path) -> Result<Vec<Settings>, Failure> {
+pub(crate) fn read(path: &Path) -> Result<Vec<(Settings, Policy)>, Failure> {
     let invalid = |why: String| Failure::File { path: path.to_owned(), why };
     let text = file::read(path).map_err(|error| invalid(error.to_string()))?;
     // The file has no secrets, but a user may add one, or pass the secrets file by mistake.
@@ -89,7 +87,7 @@ pub(crate) fn read(path: &Path) -> Result<Vec<Settings>, Failure> {
     let (mut comp_ids, mut ports) = (HashSet::new(), HashSet::new());
     let mut sessions = Vec::new();
     for entry in session {
-        let settings = entry.check().map_err(&invalid)?;
+        let (settings, policy) = entry.check().map_err(&invalid)?;
         if !comp_ids.insert(settings.comp_id.as_str().to_owned()) {
             return Err(invalid(format!("two sessions have the comp_id {}", settings.comp_id)));
         }
@@ -97,14 +95,14 @@ pub(crate) fn read(path: &Path) -> Result<Vec<Settings>, Failure> {
         if !ports.insert(settings.port) {
             return Err(invalid(format!("two sessions have the port {}", settings.port)));
         }
-        sessions.push(settings);
+        sessions.push((settings, policy));
     }
     Ok(sessions)
 }
 
 impl Entry {
-    fn check(self) -> Result<Settings, String> {
-        let Self { comp_id, port, version, networks } = self;
+    fn check(self) -> Result<(Settings, Policy), String> {
+        let Self { comp_id, port, version, networks, cancel_on_disconnect } = self;
         let in_session = |why: String| format!("session {comp_id}: {why}");
         let port = PortName::new(&port).map(PortName::upper).ok_or_else(|| {
             in_session(format!("invalid port {port}: a name has 1 to 6 characters"))
@@ -122,12 +120,9 @@ impl Entry {
                 "comp_id allows letters, digits, _, - and dots, but no leading dot".into(),
             ));
         }
-        Ok(Settings {
-            comp_id: CompId::new(&comp_id).map_err(|error| in_session(error.to_string()))?,
-            port,
-            version,
-            networks: networks.map_err(in_session)?,
-        })
+        let policy = Policy { networks: networks.map_err(in_session)?, cancel_on_disconnect };
+        let comp_id = CompId::new(&comp_id).map_err(|error| in_session(error.to_string()))?;
+        Ok((Settings { comp_id, port, version }, policy))
     }
 }
 
@@ -135,18 +130,19 @@ impl Entry {
 mod tests {
     use super::*;
 
-    fn check(comp_id: &str, port: &str, networks: &[&str]) -> Result<Settings, String> {
+    fn check(comp_id: &str, port: &str, networks: &[&str]) -> Result<(Settings, Policy), String> {
         let networks = networks.iter().map(|network| (*network).to_owned()).collect();
         let (comp_id, port) = (comp_id.to_owned(), port.to_owned());
-        Entry { comp_id, port, version: Version::Fix44, networks }.check()
+        Entry { comp_id, port, version: Version::Fix44, networks, cancel_on_disconnect: false }
+            .check()
     }
 
     #[test]
     fn invalid_settings_are_rejected_with_the_reason() {
-        let settings = check("ALFA", "alfa01", &["192.0.2.0/24"]).unwrap();
+        let (settings, policy) = check("ALFA", "alfa01", &["192.0.2.0/24"]).unwrap();
         assert_eq!(settings.port, PortName::new("ALFA01").unwrap());
-        assert!(settings.allows("192.0.2.7".parse().unwrap()));
-        assert!(!settings.allows("192.0.3.7".parse().unwrap()));
+        assert!(policy.allows("192.0.2.7".parse().unwrap()));
+        assert!(!policy.allows("192.0.3.7".parse().unwrap()));
         for (comp_id, port, networks, word) in [
             ("ALFA", "ALFA001", &["::/0"][..], "invalid port"),
             ("ALFA", "ALFA01", &[], "networks is empty"),
@@ -168,7 +164,7 @@ mod tests {
         let utf16: Vec<_> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
         for bytes in [text.as_bytes(), &utf16] {
             std::fs::write(&path, bytes).unwrap();
-            assert_eq!(read(&path).unwrap()[0].comp_id.as_str(), "ALFA");
+            assert_eq!(read(&path).unwrap()[0].0.comp_id.as_str(), "ALFA");
         }
         for line in ["ALFA01 K7Q2M9X4", "ALFA01 = 'K7Q2M9X4'", "pass = K7Q2M9X4"] {
             std::fs::write(&path, format!("{text}{line}")).unwrap();

@@ -251,6 +251,7 @@ impl ReportBuilder {
         else {
             return;
         };
+        session.access.on_port_defined(event);
         let port =
             Port { id: event.port, firm: event.firm_id, kind: PortKind::from_byte(event.kind) };
         let index = session.index;

@@ -1,29 +1,35 @@
-//! A session's message store: both sequence numbers, every outbound message, and the last reported
-//! event. All three are written in one record, so they are consistent after any restart.
+//! A session's message store: both sequence numbers, the messages that can be resent, and the last
+//! reported event. All three are written in one record, so they are consistent after any restart.
 //!
 //! It keeps the current trading day's messages, and older ones until the broker has implicitly
 //! acknowledged them. So the journal of a session that is never reset stays about one day long.
 
+mod loss;
 mod records;
+#[cfg(test)]
+mod tests;
 
-use std::io;
-use std::path::Path;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
+use std::{fs, io};
 
-use async_trait::async_trait;
-use ironfix_core::error::StoreError;
 use ironfix_core::message::MsgType;
-use ironfix_store::{MessageStore, StoredMessage};
+use jiff::Timestamp;
 
-use self::records::{Day, Kind, Numbers, Records, Recovered};
+use self::loss::Loss;
+pub(crate) use self::records::OWNER_ONLY;
+use self::records::{Condition, Day, Numbers, Records, Recovered};
 use crate::Failure;
 use crate::counters::COUNTS;
+use crate::protocol::{Numbered, Store, is_resent};
 use crate::session_state::{Progress, SessionState};
 
-/// The FIX engine's `MessageStore` for one session.
 pub(crate) struct Journal {
-    state: Mutex<State>,
+    path: PathBuf,
+    /// `None` once the session is removed, so that another can open the file.
+    state: Mutex<Option<State>>,
     session_state: Arc<Mutex<SessionState>>,
     /// If messages of earlier days exceed this size, the session is logged out when a day begins,
     /// so that the next logon acknowledges them.
@@ -32,11 +38,12 @@ pub(crate) struct Journal {
 
 struct State {
     records: Records,
-    next_sender: u64,
-    next_target: u64,
+    /// The next outbound `MsgSeqNum`.
+    next: u64,
     is_reset_owed: bool,
     day: Day,
-    /// The `MsgSeqNum` and time of the Logon response; cleared by a `ResendRequest`.
+    loss: Loss,
+    /// The `MsgSeqNum` and time of the Logon response; cleared by a resend.
     logon: Option<(u64, Instant)>,
     /// The broker has received all messages below this `MsgSeqNum`.
     acknowledged: u64,
@@ -47,69 +54,164 @@ struct State {
 const RESEND_GRACE: Duration = Duration::from_secs(10);
 
 impl Journal {
-    /// Opens or creates the journal at `path`. Also returns whether it existed.
+    /// Opens or creates the journal at `path`. Also returns whether it has any record.
+    /// [`Journal::recover`] must follow.
     pub(crate) fn open(
         path: &Path,
         session_state: Arc<Mutex<SessionState>>,
         earlier_days_bytes_max: u64,
     ) -> Result<(Self, bool), Failure> {
-        let existed = path.exists();
-        let (records, recovered) = Records::open(path)
-            .map_err(|error| Failure::File { path: path.to_owned(), why: error.to_string() })?;
+        let existed = fs::metadata(path).is_ok_and(|file| file.len() > 0);
+        let (records, recovered) = Records::open(path).map_err(failure(path))?;
         let Recovered { numbers: Numbers { next, progress }, is_reset_owed, day } = recovered;
         lock(&session_state).resume(progress);
-        let state = State {
-            records,
-            next_sender: next,
-            next_target: progress.answered_seq_num + 1,
-            is_reset_owed,
-            day,
-            logon: None,
-            acknowledged: 0,
-        };
-        Ok((Self { state: Mutex::new(state), session_state, earlier_days_bytes_max }, existed))
+        let loss = Loss::read(path)?;
+        let state = State { records, next, is_reset_owed, day, loss, logon: None, acknowledged: 0 };
+        let (path, state) = (path.to_owned(), Mutex::new(Some(state)));
+        Ok((Self { path, state, session_state, earlier_days_bytes_max }, existed))
+    }
+
+    /// Deals with what a crash or a faulty disk has left. `last_event` is the end of the log.
+    /// `has_rebooted` says that the journal may lack its last records without any sign.
+    pub(crate) fn recover(&self, last_event: u64, has_rebooted: bool) -> Result<(), Failure> {
+        let condition = self.with(|state| Ok(state.records.condition))?;
+        if let Condition::Damaged(offset) = condition {
+            let reported_event = self.progress().reported_event;
+            let notice = "The gateway's journal of this session was damaged, and reports that were \
+                          under way may be missing. Request the status of your orders.";
+            let kept = self.set_aside("damaged", reported_event, last_event, notice)?;
+            tracing::error!(
+                "{}: the record at byte {offset} is damaged; the file is kept as {}, and the \
+                 broker must log on with ResetSeqNumFlag(141)",
+                self.path.display(),
+                kept.display()
+            );
+        } else if condition == Condition::Torn || has_rebooted {
+            self.change_loss(|loss| loss.marked_event = last_event)?;
+        }
+        if condition == Condition::Torn {
+            tracing::warn!("{}: the last record is incomplete, and is cut", self.path.display());
+        }
+        Ok(())
+    }
+
+    /// Keeps the file under a name with `cause`, which it returns, and begins a new one that demands
+    /// a reset. The reports after `reported_event` follow the `notice`; those up to `last_event`
+    /// are marked as possible resends.
+    pub(crate) fn set_aside(
+        &self,
+        cause: &str,
+        reported_event: u64,
+        last_event: u64,
+        notice: &str,
+    ) -> Result<PathBuf, Failure> {
+        self.change_loss(|loss| *loss = Loss::new(last_event, notice))?;
+        let time = Timestamp::now().strftime("%Y%m%dT%H%M%S%.3fZ");
+        let kept = self.path.with_extension(format!("journal.{cause}-{time}"));
+        // A link, so that a crash at any moment leaves a journal under the usual name.
+        fs::hard_link(&self.path, &kept).map_err(failure(&kept))?;
+        let progress = Progress { answered_seq_num: 0, reported_event };
+        self.with(|state| state.reset(Day::default().event, progress, true))?;
+        lock(&self.session_state).resume(progress);
+        Ok(kept)
+    }
+
+    /// Stores a text that the broker gets after its next logon.
+    pub(crate) fn add_notice(&self, notice: &str) -> Result<(), Failure> {
+        self.change_loss(|loss| notice.clone_into(&mut loss.notice))
+    }
+
+    /// The text that the broker has yet to get, if any, and the last event whose report it may
+    /// already have.
+    pub(crate) fn loss(&self) -> (Option<String>, u64) {
+        let Loss { marked_event, notice } =
+            self.with(|state| Ok(state.loss.clone())).unwrap_or_default();
+        (Some(notice).filter(|notice| !notice.is_empty()), marked_event)
+    }
+
+    fn change_loss(&self, change: impl FnOnce(&mut Loss)) -> Result<(), Failure> {
+        let changed = self.with(|state| {
+            change(&mut state.loss);
+            state.loss.write(&self.path)
+        });
+        changed.map_err(failure(&self.path))
+    }
+
+    /// The next outbound `MsgSeqNum`, and whether the next logon must reset the numbers.
+    pub(crate) fn next_out(&self) -> io::Result<(u64, bool)> {
+        self.with(|state| Ok((state.next, state.is_reset_owed)))
     }
 
     /// Persists the current sequence numbers, so that a restart causes no needless resends.
     pub(crate) fn checkpoint(&self) -> io::Result<()> {
-        let progress = lock(&self.session_state).progress();
-        self.state().checkpoint(progress)
+        self.with(|state| {
+            let numbers = Numbers { next: state.next, progress: self.progress() };
+            state.records.add_checkpoint(numbers, state.is_reset_owed);
+            state.records.commit()
+        })
     }
 
     /// Records the start of a trading day. Returns whether the broker should log on again, to
     /// acknowledge the messages of earlier days.
     pub(crate) fn begin_day(&self, event: u64) -> io::Result<bool> {
-        let progress = lock(&self.session_state).progress();
-        let mut state = self.state();
-        if event <= state.day.event {
-            return Ok(false);
-        }
-        state.day = Day { event, first: state.next_sender };
-        let numbers = Numbers { next: state.next_sender, progress };
-        state.records.begin_day(event, numbers)?;
-        state.trim(progress)?;
-        let first = state.day.first;
-        Ok(state.records.bytes_before(first) > self.earlier_days_bytes_max)
+        self.with(|state| {
+            if event <= state.day.event {
+                return Ok(false);
+            }
+            state.day = Day { event, first: state.next };
+            let numbers = Numbers { next: state.next, progress: self.progress() };
+            state.records.add_day(event, numbers);
+            state.records.add_checkpoint(numbers, state.is_reset_owed);
+            state.records.commit()?;
+            state.trim(numbers.progress)?;
+            Ok(state.records.bytes_before(state.day.first) > self.earlier_days_bytes_max)
+        })
     }
 
-    /// Handles an inbound message of this type, which may acknowledge earlier messages.
-    pub(crate) fn on_inbound(&self, kind: &MsgType) -> io::Result<()> {
-        {
-            let mut state = self.state();
-            if matches!(kind, MsgType::Logon | MsgType::ResendRequest) {
-                state.logon = None;
-            }
-            let expired = state.logon.take_if(|(_, since)| since.elapsed() > RESEND_GRACE);
+    /// Call it after inbound messages were handled: they may acknowledge earlier messages.
+    pub(crate) fn on_inbound(&self, now: Instant) -> io::Result<()> {
+        self.with(|state| {
+            let expired = state.logon.take_if(|(_, since)| *since + RESEND_GRACE < now);
             let Some((first, _)) = expired else { return Ok(()) };
             state.acknowledged = first;
-        }
-        let progress = lock(&self.session_state).progress();
-        self.state().trim(progress)
+            state.trim(self.progress())
+        })
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        lock(&self.state)
+    /// Calls `each` with the stored messages of the current trading day.
+    pub(crate) fn for_each_of_day(&self, mut each: impl FnMut(&[u8])) -> io::Result<()> {
+        self.with(|state| {
+            state.records.for_each(state.day.first..u64::MAX, |_, _, message| {
+                each(message);
+                true
+            })
+        })
     }
+
+    /// Releases the file. Every later operation fails.
+    pub(crate) fn close(&self) {
+        *lock(&self.state) = None;
+    }
+
+    fn progress(&self) -> Progress {
+        lock(&self.session_state).progress()
+    }
+
+    /// The journal's lock is taken before that of the session state, so that the numbers in
+    /// successive records never fall.
+    fn with<T>(&self, action: impl FnOnce(&mut State) -> io::Result<T>) -> io::Result<T> {
+        action(lock(&self.state).as_mut().ok_or_else(|| io::Error::other("the journal is closed"))?)
+    }
+
+    fn log_error(&self, action: &str) -> impl FnOnce(&io::Error) {
+        move |error| {
+            tracing::error!("{}: cannot {action} the journal: {error}", self.path.display());
+        }
+    }
+}
+
+fn failure(path: &Path) -> impl FnOnce(io::Error) -> Failure {
+    move |error| Failure::File { path: path.to_owned(), why: error.to_string() }
 }
 
 /// Locks a mutex, ignoring poisoning: the data stay consistent even if a holder panicked.
@@ -118,283 +220,83 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl State {
-    fn recovered(&self, progress: Progress) -> Recovered {
-        let numbers = Numbers { next: self.next_sender, progress };
-        Recovered { numbers, is_reset_owed: self.is_reset_owed, day: self.day }
-    }
-
-    fn checkpoint(&mut self, progress: Progress) -> io::Result<()> {
-        let kind = if self.is_reset_owed { Kind::ResetOwed } else { Kind::Numbers };
-        self.records.append_checkpoint(kind, Numbers { next: self.next_sender, progress })
-    }
-
     /// Removes the acknowledged messages of earlier days.
     fn trim(&mut self, progress: Progress) -> io::Result<()> {
-        let recovered = self.recovered(progress);
+        let numbers = Numbers { next: self.next, progress };
+        let recovered = Recovered { numbers, is_reset_owed: self.is_reset_owed, day: self.day };
         self.records.trim(self.acknowledged.min(self.day.first), recovered)
     }
-}
 
-fn failed(seq_num: u64) -> impl Fn(io::Error) -> StoreError {
-    move |error| StoreError::StoreFailed { seq_num, reason: error.to_string() }
-}
-
-#[async_trait]
-impl MessageStore for Journal {
-    /// The FIX engine calls [`Journal::file_outbound`] instead.
-    async fn store(&self, seq_num: u64, kind: &MsgType, frame: &[u8]) -> Result<(), StoreError> {
-        self.file_outbound(seq_num, kind, frame, seq_num + 1).await
-    }
-
-    async fn file_outbound(
-        &self,
-        seq_num: u64,
-        kind: &MsgType,
-        frame: &[u8],
-        next_sender: u64,
-    ) -> Result<(), StoreError> {
-        // The session state is unlocked during the write, because the log follower needs it. This
-        // is safe because only this session journals its reports.
-        let (is_report, progress) = lock(&self.session_state).progress_after(kind.as_str(), frame);
-        let mut state = self.state();
-        let numbers = Numbers { next: next_sender, progress };
-        state.records.append_message(kind, frame, numbers).map_err(failed(seq_num))?;
-        state.next_sender = next_sender;
-        if *kind == MsgType::Logon {
-            state.logon = Some((seq_num, Instant::now()));
-        }
-        drop(state);
-        COUNTS.send(kind.as_str());
-        if is_report {
-            lock(&self.session_state).mark_journaled(progress.reported_event);
-        }
-        Ok(())
-    }
-
-    async fn get_range(&self, begin: u64, end: u64) -> Result<Vec<StoredMessage>, StoreError> {
-        let last = if end == 0 { u64::MAX } else { end };
-        if begin == 0 || begin > last {
-            return Err(StoreError::InvalidRange { begin, end });
-        }
-        let messages = self.get_page(begin, last, usize::MAX).await?;
-        if messages.is_empty() {
-            return Err(StoreError::RangeNotAvailable { begin, end });
-        }
-        Ok(messages)
-    }
-
-    async fn get_page(
-        &self,
-        begin: u64,
-        end: u64,
-        limit: usize,
-    ) -> Result<Vec<StoredMessage>, StoreError> {
-        let messages = self.state().records.messages(begin, end, limit).map_err(|error| {
-            StoreError::RetrieveFailed { seq_num: begin, reason: error.to_string() }
-        })?;
-        // The FIX engine reads only for a `ResendRequest`, and gap-fills administrative messages.
-        COUNTS
-            .repeated
-            .add(messages.iter().filter(|message| !message.msg_type().is_admin()).count());
-        Ok(messages)
-    }
-
-    fn next_sender_seq(&self) -> u64 {
-        self.state().next_sender
-    }
-
-    fn next_target_seq(&self) -> u64 {
-        self.state().next_target
-    }
-
-    async fn set_next_sender_seq(&self, seq_num: u64) -> Result<(), StoreError> {
-        let progress = lock(&self.session_state).progress();
-        let mut state = self.state();
-        state.next_sender = seq_num;
-        state.checkpoint(progress).map_err(failed(seq_num))
-    }
-
-    /// Not persisted: each outbound record has the last inbound message that is answered, and after
-    /// a restart the gateway requests a resend of all later ones.
-    async fn set_next_target_seq(&self, seq_num: u64) -> Result<(), StoreError> {
-        self.state().next_target = seq_num;
-        Ok(())
-    }
-
-    async fn reset(&self) -> Result<(), StoreError> {
-        self.reset_to(1, 1).await
-    }
-
-    async fn reset_to(&self, next_sender: u64, next_target: u64) -> Result<(), StoreError> {
-        let mut session_state = lock(&self.session_state);
-        session_state.reset_seq_nums();
-        session_state.mark_processed(next_target - 1);
-        let progress = session_state.progress();
-        let mut state = self.state();
-        (state.next_sender, state.next_target) = (next_sender, next_target);
-        state.day.first = next_sender;
-        (state.logon, state.acknowledged) = (None, 0);
-        let recovered = state.recovered(progress);
-        state.records.reset(recovered).map_err(failed(next_sender))
-    }
-
-    fn reset_owed(&self) -> bool {
-        self.state().is_reset_owed
-    }
-
-    async fn set_reset_owed(&self, owed: bool) -> Result<(), StoreError> {
-        let progress = lock(&self.session_state).progress();
-        let mut state = self.state();
-        state.is_reset_owed = owed;
-        let seq_num = state.next_sender;
-        state.checkpoint(progress).map_err(failed(seq_num))
-    }
-
-    /// Never reports a loss between engine and application: [`Journal::refresh`] recovers those.
-    fn app_watermark(&self) -> u64 {
-        self.state().next_target - 1
-    }
-
-    async fn set_app_watermark(&self, seq_num: u64) -> Result<(), StoreError> {
-        lock(&self.session_state).mark_processed(seq_num);
-        Ok(())
-    }
-
-    fn creation_time(&self) -> SystemTime {
-        self.state().records.created().unwrap_or(SystemTime::UNIX_EPOCH)
-    }
-
-    /// Called before each logon. Rewinds the expected `MsgSeqNum`, so that the engine requests the
-    /// messages that it had received but not delivered when the last connection ended.
-    async fn refresh(&self) -> Result<(), StoreError> {
-        let last_processed = lock(&self.session_state).last_processed();
-        let mut state = self.state();
-        state.next_target = state.next_target.min(last_processed + 1);
+    /// Begins an empty file, in the trading day of this first event.
+    fn reset(&mut self, event: u64, progress: Progress, is_reset_owed: bool) -> io::Result<()> {
+        let (numbers, day) = (Numbers { next: 1, progress }, Day { event, first: 1 });
+        self.records.reset(Recovered { numbers, is_reset_owed, day })?;
+        (self.next, self.day, self.is_reset_owed) = (1, day, is_reset_owed);
+        (self.logon, self.acknowledged) = (None, 0);
         Ok(())
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use tempfile::TempDir;
-
-    use super::*;
-
-    const EARLIER_DAYS_BYTES_MAX: u64 = 5_000_000;
-
-    fn open(directory: &TempDir) -> (Journal, bool, Arc<Mutex<SessionState>>) {
-        let session_state = Arc::default();
-        let path = directory.path().join("ALFA.journal");
-        let (journal, existed) =
-            Journal::open(&path, Arc::clone(&session_state), EARLIER_DAYS_BYTES_MAX).unwrap();
-        (journal, existed, session_state)
-    }
-
-    async fn store(journal: &Journal, seq_num: u64) {
-        let frame = format!("frame {seq_num}");
-        let kind = MsgType::Heartbeat;
-        journal.file_outbound(seq_num, &kind, frame.as_bytes(), seq_num + 1).await.unwrap();
-    }
-
-    async fn numbers(journal: &Journal) -> Vec<u64> {
-        let messages = journal.get_page(1, 100, 100).await.unwrap();
-        let is_intact = |message: &StoredMessage| {
-            message.payload()[..] == *format!("frame {}", message.seq_num()).as_bytes()
-        };
-        assert!(messages.iter().all(is_intact));
-        messages.iter().map(StoredMessage::seq_num).collect()
-    }
-
-    #[tokio::test]
-    async fn a_reopened_journal_resumes_its_sequence_numbers() {
-        let directory = TempDir::new().unwrap();
-        let (journal, existed, _) = open(&directory);
-        assert!(!existed);
-        store(&journal, 1).await;
-        journal.set_next_target_seq(9).await.unwrap();
-        journal.set_app_watermark(7).await.unwrap();
-        store(&journal, 2).await;
-        // The journal is locked against a second gateway.
-        let path = directory.path().join("ALFA.journal");
-        assert!(Journal::open(&path, Arc::default(), EARLIER_DAYS_BYTES_MAX).is_err());
-        drop(journal);
-
-        let (journal, existed, session_state) = open(&directory);
-        assert!(existed);
-        assert_eq!((journal.next_sender_seq(), journal.next_target_seq()), (3, 8));
-        assert_eq!(
-            lock(&session_state).progress(),
-            Progress { answered_seq_num: 7, reported_event: 0 }
-        );
-        assert_eq!(numbers(&journal).await, [1, 2]);
-        journal.set_reset_owed(true).await.unwrap();
-        journal.reset_to(1, 1).await.unwrap();
-        assert!(numbers(&journal).await.is_empty());
-        store(&journal, 1).await;
-        drop(journal);
-        let (journal, _, _) = open(&directory);
-        assert_eq!((journal.next_sender_seq(), journal.next_target_seq()), (2, 1));
-        assert_eq!(numbers(&journal).await, [1]);
-    }
-
-    #[tokio::test]
-    async fn a_torn_record_is_truncated() {
-        let directory = TempDir::new().unwrap();
-        let path = directory.path().join("ALFA.journal");
-        let (journal, ..) = open(&directory);
-        for seq_num in 1..=3 {
-            store(&journal, seq_num).await;
-        }
-        drop(journal);
-        let whole = std::fs::read(&path).unwrap();
-        for cut in 1..whole.len() / 3 {
-            std::fs::write(&path, &whole[..whole.len() - cut]).unwrap();
-            let (journal, ..) = open(&directory);
-            assert_eq!((journal.next_sender_seq(), numbers(&journal).await), (3, vec![1, 2]));
-            store(&journal, 3).await;
-            assert_eq!(numbers(&journal).await, [1, 2, 3]);
-        }
-    }
-
-    #[tokio::test]
-    async fn acknowledged_messages_of_earlier_days_are_removed() {
-        const MESSAGES: u64 = 3_000;
-        let directory = TempDir::new().unwrap();
-        let path = directory.path().join("ALFA.journal");
-        let size = || std::fs::metadata(&path).unwrap().len();
-        let (journal, ..) = open(&directory);
-        let long = "x".repeat(1_000);
-        let fill_day = async |first: u64| {
-            for seq_num in first..first + MESSAGES {
-                let kind = MsgType::ExecutionReport;
-                let frame = format!("{seq_num} {long}");
-                journal.file_outbound(seq_num, &kind, frame.as_bytes(), seq_num + 1).await.unwrap();
+impl Store for Journal {
+    /// `messages` include all reports that the session state has handed out.
+    fn append(&self, bytes: &[u8], messages: &[Numbered]) -> io::Result<()> {
+        let Some(last) = messages.last() else { return Ok(()) };
+        let appended = self.with(|state| {
+            // The session state is unlocked during the write, because the log follower needs it.
+            let (mut progress, after) = lock(&self.session_state).progress_around_sent();
+            for Numbered { number, kind, place, event } in messages {
+                progress.reported_event = progress.reported_event.max(*event);
+                let is_last = *number == last.number;
+                let progress = if is_last { after } else { progress };
+                let numbers = Numbers { next: number + 1, progress };
+                if is_resent(kind.as_str()) {
+                    state.records.add_message(kind.as_str(), &bytes[place.clone()], numbers);
+                } else if is_last {
+                    state.records.add_checkpoint(numbers, state.is_reset_owed);
+                }
             }
-        };
-        assert!(!journal.begin_day(7).unwrap());
-        fill_day(1).await;
-        let next = MESSAGES + 1;
-        assert!(!journal.begin_day(8).unwrap() && !journal.begin_day(8).unwrap());
-        fill_day(next).await;
-        let numbers = async |journal: &Journal, begin| {
-            let page = journal.get_page(begin, u64::MAX, 3).await.unwrap();
-            page.iter().map(StoredMessage::seq_num).collect::<Vec<_>>()
-        };
-        assert_eq!(numbers(&journal, next - 1).await, [next - 1, next, next + 1]);
-        // The broker has acknowledged only a part of the earlier days.
-        let (size_before, first) = (size(), next + 100);
-        assert!(size_before > EARLIER_DAYS_BYTES_MAX && journal.begin_day(9).unwrap());
-        journal.state().acknowledged = first;
-        assert!(!journal.begin_day(10).unwrap());
-        assert!(size() < size_before * 6 / 10);
-        assert_eq!(numbers(&journal, 1).await, [first, first + 1, first + 2]);
-        assert_eq!(numbers(&journal, 2 * MESSAGES).await, [2 * MESSAGES]);
-        assert_eq!(journal.next_sender_seq(), 2 * MESSAGES + 1);
-        drop(journal);
-        let (journal, ..) = open(&directory);
-        assert_eq!(numbers(&journal, 1).await, [first, first + 1, first + 2]);
-        assert_eq!(journal.next_sender_seq(), 2 * MESSAGES + 1);
-        assert!(!journal.begin_day(10).unwrap());
-        assert_eq!(journal.state().day.first, 2 * MESSAGES + 1);
+            state.records.commit()?;
+            state.next = last.number + 1;
+            lock(&self.session_state).mark_journaled(after.reported_event);
+            for Numbered { number, kind, .. } in messages {
+                COUNTS.send(kind.as_str());
+                if *kind == MsgType::Logon {
+                    state.logon = Some((*number, Instant::now()));
+                } else if *kind == MsgType::News {
+                    state.loss.notice.clear();
+                    let _sent_again_after_a_restart = state.loss.write(&self.path);
+                }
+            }
+            Ok(())
+        });
+        appended.inspect_err(self.log_error("write"))
+    }
+
+    fn read(&self, numbers: Range<u64>, bytes_max: usize) -> io::Result<Vec<(u64, Vec<u8>)>> {
+        let (mut page, mut bytes) = (Vec::new(), 0);
+        let read = self.with(|state| {
+            state.logon = None;
+            // Journals of earlier releases also have the messages that are not resent.
+            state.records.for_each(numbers, |number, kind, message| {
+                if is_resent(kind) {
+                    page.push((number, message.to_vec()));
+                    bytes += message.len();
+                }
+                bytes < bytes_max
+            })
+        });
+        read.inspect_err(self.log_error("read"))?;
+        COUNTS.repeated.add(page.len());
+        Ok(page)
+    }
+
+    fn reset(&self) -> io::Result<()> {
+        let reset = self.with(|state| {
+            let progress = Progress { answered_seq_num: 0, ..self.progress() };
+            state.reset(state.day.event, progress, false)?;
+            lock(&self.session_state).reset_seq_nums();
+            Ok(())
+        });
+        reset.inspect_err(self.log_error("reset"))
     }
 }

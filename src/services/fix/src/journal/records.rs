@@ -4,22 +4,19 @@
 //! A record has these little-endian fields: length (4 bytes), CRC-32C (4), kind (1), size of the
 //! `MsgType` (1), next outbound `MsgSeqNum` (8), last answered inbound `MsgSeqNum` (8), last
 //! reported event (8). The `MsgType` and the message follow. Length and checksum cover everything
-//! after the checksum. A torn last record, left by a crash of the host, is truncated on opening.
+//! after the checksum.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufReader, ErrorKind, Read as _, Seek as _, SeekFrom};
+use std::ops::Range;
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
-
-use bytes::Bytes;
-use ironfix_core::message::MsgType;
-use ironfix_store::StoredMessage;
 
 use crate::session_state::Progress;
 
 /// The kind of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+enum Kind {
     /// A message that was sent.
     Message = 1,
     /// A checkpoint: only the sequence numbers.
@@ -47,6 +44,17 @@ pub(super) struct Recovered {
     pub(super) day: Day,
 }
 
+/// What opening found after the last valid record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Condition {
+    /// Nothing.
+    Intact,
+    /// Bytes without a valid record, as a crash of the host leaves them. The next write cuts them.
+    Torn,
+    /// An invalid record at this offset, with valid ones after it. Nothing can be appended.
+    Damaged(u64),
+}
+
 /// A trading day.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Day {
@@ -62,10 +70,9 @@ pub(super) struct Records {
     end: u64,
     /// A sparse index: the first message, and others at least [`INDEX_STRIDE_BYTES`] apart.
     index: Vec<IndexEntry>,
-    /// The `MsgSeqNum` of the last stored message, or 0.
-    last: u64,
-    /// A reusable buffer for the record being written.
-    record: Vec<u8>,
+    pub(super) condition: Condition,
+    /// The records that [`Records::commit`] will write.
+    batch: Vec<u8>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,10 +87,10 @@ const INDEX_STRIDE_BYTES: u64 = 16 * 1_024;
 const PREFIX_BYTES: usize = 8;
 /// The fixed fields after the checksum.
 const HEADER_BYTES: usize = 26;
-/// A larger length is corruption: messages are limited to 128 KiB.
+/// A larger length is corruption: messages have little more than 128 KiB.
 const RECORD_BYTES_MAX: usize = 1 << 20;
 /// A broker's messages are confidential.
-const OWNER_ONLY: u32 = 0o600;
+pub(crate) const OWNER_ONLY: u32 = 0o600;
 /// The least that compaction must free to be worth copying the rest of the file.
 pub(super) const TRIM_BYTES: u64 = 1 << 20;
 
@@ -97,124 +104,148 @@ impl Records {
             let why = "the journal is locked by another rialto fix; give each its own --state";
             io::Error::new(ErrorKind::ResourceBusy, why)
         })?;
-        let (index, record) = (Vec::new(), Vec::new());
-        let mut records = Self { path: path.to_owned(), file, end: 0, index, last: 0, record };
+        let mut records = Self::empty(path, file);
         let recovered = records.load()?;
         Ok((records, recovered))
+    }
+
+    fn empty(path: &Path, file: File) -> Self {
+        let (index, batch) = (Vec::new(), Vec::new());
+        Self { path: path.to_owned(), file, end: 0, index, condition: Condition::Intact, batch }
     }
 
     fn load(&mut self) -> io::Result<Recovered> {
         let mut recovered = Recovered::default();
         recovered.numbers.next = 1;
-        let mut reader = RecordReader::new(&self.file, 0)?;
-        let (mut index, mut last) = (Vec::new(), 0);
-        while let Some(record) = reader.next()? {
-            recovered.numbers = record.numbers();
-            recovered.is_reset_owed = record.is(Kind::ResetOwed);
-            if record.is(Kind::Message) {
-                last = recovered.numbers.next - 1;
-                add_to_index(&mut index, last, record.start);
-            } else if record.is(Kind::Day) {
-                let event =
-                    record.message().first_chunk().map_or(0, |event| u64::from_le_bytes(*event));
-                recovered.day = Day { event, first: recovered.numbers.next };
+        let size = self.file.metadata()?.len();
+        let (mut index, mut damage, mut end) = (Vec::new(), None, 0);
+        let mut start = Some(0);
+        while let Some(offset) = start {
+            let mut reader = RecordReader::new(&self.file, offset)?;
+            while let Some(record) = reader.next()? {
+                recovered.numbers = record.numbers();
+                recovered.is_reset_owed = record.is(Kind::ResetOwed);
+                if record.is(Kind::Message) {
+                    add_to_index(&mut index, recovered.numbers.next - 1, record.start);
+                } else if record.is(Kind::Day) {
+                    let event = record.message().first_chunk().copied().unwrap_or_default();
+                    let event = u64::from_le_bytes(event);
+                    recovered.day = Day { event, first: recovered.numbers.next };
+                }
             }
+            end = reader.start;
+            start = self.next_valid(end + 1..size)?;
+            damage = damage.or(start.and(Some(Condition::Damaged(end))));
         }
-        let end = reader.start;
-        if end < self.file.metadata()?.len() {
-            let path = self.path.display();
-            tracing::warn!("{path}: truncated to {end} bytes at an incomplete or corrupt record");
-            self.file.set_len(end)?;
-        }
-        (self.end, self.index, self.last) = (end, index, last);
+        let tail = if end < size { Condition::Torn } else { Condition::Intact };
+        (self.end, self.index, self.condition) = (end, index, damage.unwrap_or(tail));
         Ok(recovered)
     }
 
-    /// Appends a record without a message.
-    pub(super) fn append_checkpoint(&mut self, kind: Kind, numbers: Numbers) -> io::Result<()> {
-        self.append(kind, "", &[], numbers)
-    }
-
-    /// Appends the start of a trading day.
-    pub(super) fn begin_day(&mut self, event: u64, numbers: Numbers) -> io::Result<()> {
-        self.append(Kind::Day, "", &event.to_le_bytes(), numbers)
-    }
-
-    /// Appends the message with `MsgSeqNum` `numbers.next - 1`. Stored messages with that number or
-    /// a higher one were never sent, and are removed.
-    pub(super) fn append_message(
-        &mut self,
-        kind: &MsgType,
-        message: &[u8],
-        numbers: Numbers,
-    ) -> io::Result<()> {
-        let number = numbers.next - 1;
-        if number <= self.last {
-            self.end = self.find(number)?;
-            self.file.set_len(self.end)?;
-            self.index.retain(|entry| entry.number < number);
-        }
-        let start = self.end;
-        self.append(Kind::Message, kind.as_str(), message, numbers)?;
-        self.last = number;
-        add_to_index(&mut self.index, number, start);
-        Ok(())
-    }
-
-    fn append(
-        &mut self,
-        kind: Kind,
-        msg_type: &str,
-        message: &[u8],
-        Numbers { next, progress }: Numbers,
-    ) -> io::Result<()> {
-        let record = &mut self.record;
-        record.clear();
-        record.extend([0; PREFIX_BYTES]);
-        record.extend([kind as u8, u8::try_from(msg_type.len()).unwrap_or(0)]);
-        for number in [next, progress.answered_seq_num, progress.reported_event] {
-            record.extend(number.to_le_bytes());
-        }
-        record.extend(msg_type.as_bytes());
-        record.extend(message);
-        let length = u32::try_from(record.len() - PREFIX_BYTES).map_err(io::Error::other)?;
-        let checksum = crc32c::crc32c(&record[PREFIX_BYTES..]);
-        record[..4].copy_from_slice(&length.to_le_bytes());
-        record[4..PREFIX_BYTES].copy_from_slice(&checksum.to_le_bytes());
-        // `end` advances only on success, so the next record overwrites a partial write, which
-        // would otherwise hide all later records.
-        self.file.write_all_at(record, self.end)?;
-        self.end += record.len() as u64;
-        Ok(())
-    }
-
-    /// At most `limit` messages with a `MsgSeqNum` from `begin` to `end`, in sequence.
-    pub(super) fn messages(
-        &self,
-        begin: u64,
-        end: u64,
-        limit: usize,
-    ) -> io::Result<Vec<StoredMessage>> {
-        let mut messages = Vec::new();
-        let mut reader = RecordReader::new(&self.file, self.indexed_offset(begin))?;
-        while messages.len() < limit
-            && reader.start < self.end
-            && let Some(record) = reader.next()?
-        {
-            let number = record.numbers().next - 1;
-            if !record.is(Kind::Message) {
-                continue;
+    /// The first of these offsets at which a valid record begins.
+    fn next_valid(&self, offsets: Range<u64>) -> io::Result<Option<u64>> {
+        let mut file = &self.file;
+        file.seek(SeekFrom::Start(offsets.start))?;
+        let mut window = [0; PREFIX_BYTES + 1];
+        for (count, byte) in (1_u64..).zip(BufReader::new(file).bytes()) {
+            window.rotate_left(1);
+            window[PREFIX_BYTES] = byte?;
+            let Some(skipped) = count.checked_sub(window.len() as u64) else { continue };
+            let (start, kinds) = (offsets.start + skipped, Kind::Message as u8..=Kind::Day as u8);
+            if let Some((length, checksum)) = prefix_of(&window)
+                && kinds.contains(&window[PREFIX_BYTES])
+                && start + (PREFIX_BYTES + length) as u64 <= offsets.end
+            {
+                let mut bytes = vec![0; length];
+                file.read_exact_at(&mut bytes, start + PREFIX_BYTES as u64)?;
+                if is_valid(&bytes, checksum) {
+                    return Ok(Some(start));
+                }
             }
-            if number > end {
+        }
+        Ok(None)
+    }
+
+    /// Adds a record without a message to the batch.
+    pub(super) fn add_checkpoint(&mut self, numbers: Numbers, is_reset_owed: bool) {
+        self.add(if is_reset_owed { Kind::ResetOwed } else { Kind::Numbers }, "", &[], numbers);
+    }
+
+    /// Adds the start of a trading day to the batch.
+    pub(super) fn add_day(&mut self, event: u64, numbers: Numbers) {
+        self.add(Kind::Day, "", &event.to_le_bytes(), numbers);
+    }
+
+    /// Adds the message with `MsgSeqNum` `numbers.next - 1` to the batch.
+    pub(super) fn add_message(&mut self, msg_type: &str, message: &[u8], numbers: Numbers) {
+        add_to_index(&mut self.index, numbers.next - 1, self.end + self.batch.len() as u64);
+        self.add(Kind::Message, msg_type, message, numbers);
+    }
+
+    fn add(&mut self, kind: Kind, msg_type: &str, message: &[u8], numbers: Numbers) {
+        let (Numbers { next, progress }, start) = (numbers, self.batch.len());
+        self.batch.extend([0; PREFIX_BYTES]);
+        self.batch.extend([kind as u8, u8::try_from(msg_type.len()).unwrap_or(0)]);
+        for number in [next, progress.answered_seq_num, progress.reported_event] {
+            self.batch.extend(number.to_le_bytes());
+        }
+        self.batch.extend(msg_type.as_bytes());
+        self.batch.extend(message);
+        let (prefix, rest) = self.batch[start..].split_at_mut(PREFIX_BYTES);
+        assert!(rest.len() <= RECORD_BYTES_MAX, "the sender bounds the size of a message");
+        prefix[..4].copy_from_slice(&u32::try_from(rest.len()).unwrap_or(0).to_le_bytes());
+        prefix[4..].copy_from_slice(&crc32c::crc32c(rest).to_le_bytes());
+    }
+
+    /// Appends the batch with one write. If that fails, the file is as before.
+    pub(super) fn commit(&mut self) -> io::Result<()> {
+        let written = self.cut().and_then(|()| {
+            self.file.write_all_at(&self.batch, self.end).inspect_err(|_| {
+                // Whole records of a partial write would count as sent after a restart.
+                self.condition = Condition::Torn;
+                let _cut_by_the_next_write = self.cut();
+            })
+        });
+        if written.is_ok() {
+            self.end += self.batch.len() as u64;
+        } else {
+            self.index.retain(|entry| entry.start < self.end);
+        }
+        self.batch.clear();
+        written
+    }
+
+    /// Removes a torn end.
+    fn cut(&mut self) -> io::Result<()> {
+        match self.condition {
+            Condition::Intact => return Ok(()),
+            Condition::Torn => self.file.set_len(self.end)?,
+            Condition::Damaged(offset) => return Err(damaged(offset)),
+        }
+        self.condition = Condition::Intact;
+        Ok(())
+    }
+
+    /// Calls `each` with the number, `MsgType` and bytes of the messages with these numbers, in
+    /// sequence, until it returns false.
+    pub(super) fn for_each(
+        &self,
+        numbers: Range<u64>,
+        mut each: impl FnMut(u64, &str, &[u8]) -> bool,
+    ) -> io::Result<()> {
+        let mut reader = RecordReader::new(&self.file, self.indexed_offset(numbers.start))?;
+        while reader.start < self.end {
+            let offset = reader.start;
+            let record = reader.next()?.ok_or_else(|| damaged(offset))?;
+            let number = record.numbers().next - 1;
+            if record.is(Kind::Message)
+                && number >= numbers.start
+                && (number >= numbers.end || !each(number, record.msg_type(), record.message()))
+            {
                 break;
             }
-            if number >= begin {
-                let kind = MsgType::new(record.msg_type()).map_err(io::Error::other)?;
-                let message = Bytes::copy_from_slice(record.message());
-                messages.push(StoredMessage::new(number, kind, message));
-            }
         }
-        Ok(messages)
+        Ok(())
     }
 
     /// The offset of the first message with at least this `MsgSeqNum`, or the end of the file.
@@ -247,7 +278,8 @@ impl Records {
         }
         let mut new = self.create_replacement()?;
         let first = Numbers { next: recovered.day.first, ..recovered.numbers };
-        new.begin_day(recovered.day.event, first)?;
+        new.add_day(recovered.day.event, first);
+        new.commit()?;
         let mut rest = &self.file;
         rest.seek(SeekFrom::Start(start))?;
         let mut copy = &new.file;
@@ -262,7 +294,7 @@ impl Records {
     /// Removes all messages, and continues from this state.
     pub(super) fn reset(&mut self, recovered: Recovered) -> io::Result<()> {
         let mut new = self.create_replacement()?;
-        new.begin_day(recovered.day.event, recovered.numbers)?;
+        new.add_day(recovered.day.event, recovered.numbers);
         new.replace(self, recovered)
     }
 
@@ -272,14 +304,13 @@ impl Records {
         options.read(true).write(true).create(true).truncate(true).mode(OWNER_ONLY);
         let file = options.open(path)?;
         file.try_lock().map_err(io::Error::from)?;
-        let (index, record) = (Vec::new(), Vec::new());
-        Ok(Self { path: self.path.clone(), file, end: 0, index, last: 0, record })
+        Ok(Self::empty(&self.path, file))
     }
 
     /// Appends a checkpoint to the new file, syncs it, and renames it over the old one.
     fn replace(mut self, old: &mut Self, recovered: Recovered) -> io::Result<()> {
-        let kind = if recovered.is_reset_owed { Kind::ResetOwed } else { Kind::Numbers };
-        self.append_checkpoint(kind, recovered.numbers)?;
+        self.add_checkpoint(recovered.numbers, recovered.is_reset_owed);
+        self.commit()?;
         self.file.sync_all()?;
         std::fs::rename(self.path.with_extension("new"), &self.path)?;
         *old = self;
@@ -290,10 +321,23 @@ impl Records {
     pub(super) fn bytes_before(&self, number: u64) -> u64 {
         self.indexed_offset(number).min(self.end)
     }
+}
 
-    pub(super) fn created(&self) -> io::Result<std::time::SystemTime> {
-        self.file.metadata()?.created()
-    }
+fn damaged(offset: u64) -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, format!("the record at byte {offset} is damaged"))
+}
+
+/// The length and checksum with which a record begins; `None` if the length is impossible.
+fn prefix_of(bytes: &[u8]) -> Option<(usize, u32)> {
+    let (length, rest) = bytes.split_first_chunk()?;
+    let (length, checksum) = (u32::from_le_bytes(*length) as usize, rest.first_chunk()?);
+    (HEADER_BYTES..=RECORD_BYTES_MAX)
+        .contains(&length)
+        .then(|| (length, u32::from_le_bytes(*checksum)))
+}
+
+fn is_valid(bytes: &[u8], checksum: u32) -> bool {
+    HEADER_BYTES + usize::from(bytes[1]) <= bytes.len() && crc32c::crc32c(bytes) == checksum
 }
 
 /// Adds an index entry if the previous one is far enough back.
@@ -329,21 +373,13 @@ impl<'a> RecordReader<'a> {
         if !self.try_fill(&mut prefix)? {
             return Ok(None);
         }
-        let [length, checksum] = [&prefix[..4], &prefix[4..]]
-            .map(|number| u32::from_le_bytes(number.try_into().unwrap_or_default()));
-        let length = length as usize;
-        if !(HEADER_BYTES..=RECORD_BYTES_MAX).contains(&length) {
-            return Ok(None);
-        }
+        let Some((length, checksum)) = prefix_of(&prefix) else { return Ok(None) };
         let mut bytes = std::mem::take(&mut self.bytes);
         bytes.resize(length, 0);
         let is_complete = self.try_fill(&mut bytes)?;
         self.bytes = bytes;
         let bytes = &self.bytes[..];
-        if !is_complete
-            || HEADER_BYTES + usize::from(bytes[1]) > length
-            || crc32c::crc32c(bytes) != checksum
-        {
+        if !is_complete || !is_valid(bytes, checksum) {
             return Ok(None);
         }
         let start = self.start;

@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use ironfix_core::message::{MsgType, RawMessage};
-use ironfix_engine::{Connection, OutboundMessage};
 use rialto_broker::levels::{Levels, differences, levels};
 use rialto_broker::number::Scale;
 use rialto_engine::matching::BookSide;
@@ -16,10 +15,12 @@ use tokio::task::yield_now;
 
 use super::prints::{CHANGE, DELETE, NEW, Print};
 use super::{INSUFFICIENT_BANDWIDTH, ticks};
+use crate::connection::Connection;
 use crate::fields::{self, text};
 use crate::log_follower::LogFollower;
 use crate::session::Session;
 use crate::settings::Version;
+use crate::wire::OutboundMessage;
 
 /// Limit on price levels per side, also for `MarketDepth` 0 (full book).
 const DEPTH_MAX: usize = 500;

@@ -9,11 +9,11 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use ironfix_core::message::{MsgType, RawMessage};
-use ironfix_engine::Connection;
 use tokio::task::AbortHandle;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 pub(crate) use self::prints::Prints;
+use crate::connection::Connection;
 use crate::journal::lock;
 use crate::session::Session;
 

@@ -3,16 +3,17 @@
 use std::sync::Arc;
 
 use ironfix_core::message::{MsgType, RawMessage};
-use ironfix_engine::{Connection, OutboundMessage};
 use rialto_broker::number::Scale;
 use rialto_market_data::views::Instrument;
 use rialto_protocol::types::{Nanos, Phase, Price, Symbol};
 
 use super::ticks;
+use crate::connection::Connection;
 use crate::fields::{self, text};
 use crate::log_follower::State;
 use crate::session::Session;
 use crate::settings::Version;
+use crate::wire::OutboundMessage;
 
 /// Instruments per `SecurityList` fragment.
 const INSTRUMENTS_MAX: usize = 500;

@@ -14,7 +14,6 @@ use ironfix_core::validation::{InboundDefect, InboundRejection, InboundValidator
 use ironfix_dictionary::{
     Dictionary, DictionaryError, FieldDef, FieldRef, FieldType, Member, SessionDictionary,
 };
-use ironfix_engine::RejectReason;
 
 pub(crate) use self::quickfix::dictionary_file;
 use self::table::Presence::{Fix44, Fix50Sp2, InGroup, InOptionalGroup, Optional, Required};
@@ -22,6 +21,7 @@ use self::table::{Rule, Tag};
 use crate::fields::number_of;
 use crate::orders::SELF_MATCH;
 use crate::settings::Version;
+use crate::wire::RejectReason;
 
 /// Standard header tags allowed in every inbound message. The FIX engine handles them, or they are
 /// ignored.

@@ -1,0 +1,221 @@
+//! A port's secret as far as the gateway knows it, and the OUCH session that uses it.
+//!
+//! Only the node can tell whether a password is the port's secret. Its verdict holds while the
+//! port's verifier in the event log is unchanged. During that time the gateway judges passwords
+//! itself, so that guesses do not make the node back off the gateway's own logins.
+
+use std::net::SocketAddr;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use rialto_broker::session::{ANSWER_MAX, ReconnectingSession};
+use rialto_client::{ClientError, Credentials, Protocol, SessionClient};
+use rialto_protocol::types::event::PortDefined;
+use rialto_protocol::types::{DisconnectPolicy, PortKind, PortName, PortSecret, SessionId};
+use rialto_protocol::wire::soup::LoginReject;
+use tokio::sync::{Notify, mpsc};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+use crate::journal::lock;
+use crate::ouch_link::OuchLink;
+use crate::requests::RequestKey;
+use crate::session::Session;
+
+/// How long a password that the node has refused is not submitted again. A broker that retries an
+/// old one would make the node back off from the new one too.
+const REFUSAL_MEMORY: Duration = Duration::from_secs(20);
+/// How often an OUCH session checks that it is still wanted.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Identifies a port's secret in the event log; `None` while the port is not defined.
+pub(crate) type Verifier = Option<[u8; 32]>;
+
+#[derive(Debug, Default)]
+pub(crate) struct Access {
+    state: Mutex<State>,
+    /// Held while the node is asked, so that the next logon benefits from the answer.
+    asking: tokio::sync::Mutex<()>,
+    /// Wakes [`keep_logged_in`].
+    pub(crate) changed: Notify,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    verifier: Verifier,
+    is_order_entry: bool,
+    keeps_orders: bool,
+    /// From the secrets file, or from the last logon.
+    secret: Option<PortSecret>,
+    /// Whether the node has accepted `secret` under this verifier.
+    is_confirmed: bool,
+    refused: Option<(PortSecret, Instant)>,
+}
+
+/// Why a password is not accepted.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Denial {
+    Wrong,
+    /// The node gave no verdict, for this reason.
+    Unverified(String),
+}
+
+/// The node's verdict on a secret, by the outcome of a login.
+fn verdict(login: Result<(), &ClientError>) -> Result<(), Denial> {
+    let Err(error) = login else { return Ok(()) };
+    match error {
+        // The node checks the secret before the session.
+        ClientError::Refused(LoginReject::SessionNotAvailable)
+        | ClientError::RefusedBecause(LoginReject::SessionNotAvailable, _) => Ok(()),
+        ClientError::RefusedBecause(_, why) if why.starts_with("too many failures") => {
+            Err(Denial::Unverified(error.to_string()))
+        }
+        ClientError::Refused(_) | ClientError::RefusedBecause(..) => Err(Denial::Wrong),
+        _ => Err(Denial::Unverified(error.to_string())),
+    }
+}
+
+fn credentials(port: PortName, secret: &PortSecret) -> Credentials {
+    Credentials::new(&port.text(), &secret.reveal()).expect("a name and a secret fit a login")
+}
+
+/// Compares secrets in constant time.
+fn is_same(one: &PortSecret, other: &PortSecret) -> bool {
+    let [one, other] = [one, other].map(|secret| credentials(PortName::BLANK, secret).secret);
+    one.iter().zip(other).fold(0, |all, (one, other)| all | (one ^ other)) == 0
+}
+
+impl Access {
+    pub(crate) fn on_port_defined(&self, port: &PortDefined) {
+        let mut state = lock(&self.state);
+        if state.verifier.replace(port.verifier) != Some(port.verifier) {
+            (state.is_confirmed, state.refused) = (false, None);
+        }
+        state.is_order_entry = PortKind::from_byte(port.kind) == Some(PortKind::OrderEntry);
+        state.keeps_orders =
+            DisconnectPolicy::from_byte(port.disconnect) == Some(DisconnectPolicy::Keep);
+    }
+
+    pub(crate) fn verifier(&self) -> Verifier {
+        lock(&self.state).verifier
+    }
+
+    /// Whether the port takes orders, and leaves them open when its OUCH session ends.
+    pub(crate) fn keeps_orders(&self) -> bool {
+        let state = lock(&self.state);
+        state.is_order_entry && state.keeps_orders
+    }
+
+    /// Takes a secret from the secrets file, unless the node has confirmed one.
+    pub(crate) fn offer(&self, secret: &PortSecret) {
+        let mut state = lock(&self.state);
+        if !state.is_confirmed {
+            state.secret = Some(secret.clone());
+        }
+    }
+
+    /// Checks a Logon's password. Returns the verifier for as long as which the logon is valid.
+    /// Unless `is_log_live`, the verifier may be outdated, so the node is asked first.
+    pub(crate) async fn verify(
+        &self,
+        (exchange, port): (SocketAddr, PortName),
+        password: &str,
+        is_log_live: bool,
+    ) -> Result<Verifier, Denial> {
+        let password = PortSecret::new(password).ok_or(Denial::Wrong)?;
+        let _asking = self.asking.lock().await;
+        let (verifier, is_known) = {
+            let state = lock(&self.state);
+            let known = state.secret.as_ref().filter(|_| state.is_confirmed);
+            let is_known = known.map(|secret| is_same(secret, &password));
+            let is_refused = state.refused.as_ref().is_some_and(|(secret, since)| {
+                is_same(secret, &password) && since.elapsed() < REFUSAL_MEMORY
+            });
+            match is_known {
+                Some(true) if is_log_live => return Ok(state.verifier),
+                Some(false) if is_log_live => return Err(Denial::Wrong),
+                _ if is_refused => return Err(Denial::Wrong),
+                _ => (state.verifier, is_known == Some(true)),
+            }
+        };
+        // A login to a session that does not exist is checked and then refused. Unlike a real one,
+        // it neither replaces the port's OUCH session nor enters the log.
+        let (credentials, none) = (credentials(port, &password), SessionId::new("FIX LOGON"));
+        let login = spawn_blocking(move || {
+            let none = none.expect("ten characters fit");
+            SessionClient::login_asking(Protocol::Soup, exchange, credentials, none, 0, ANSWER_MAX)
+        });
+        let login = login.await.map_err(|error| Denial::Unverified(error.to_string()))?;
+        let verdict = verdict(login.as_ref().map(|_| ()));
+        self.learn(&password, verifier, &verdict);
+        match verdict {
+            Err(Denial::Unverified(_)) if is_known => Ok(verifier),
+            verdict => verdict.map(|()| verifier),
+        }
+    }
+
+    /// Records the node's verdict on a secret that was submitted under this verifier.
+    fn learn(&self, secret: &PortSecret, verifier: Verifier, verdict: &Result<(), Denial>) {
+        let mut state = lock(&self.state);
+        match verdict {
+            _ if state.verifier != verifier => {}
+            Ok(()) => (state.secret, state.is_confirmed) = (Some(secret.clone()), true),
+            Err(Denial::Wrong) => {
+                if state.secret.take_if(|known| is_same(known, secret)).is_some() {
+                    state.is_confirmed = false;
+                }
+                state.refused = Some((secret.clone(), Instant::now()));
+            }
+            Err(Denial::Unverified(_)) => {}
+        }
+    }
+
+    /// The secret to log in with, if the port takes orders.
+    fn login(&self) -> Option<(PortSecret, Verifier)> {
+        let state = lock(&self.state);
+        state.secret.clone().filter(|_| state.is_order_entry).map(|secret| (secret, state.verifier))
+    }
+
+    async fn await_change(&self) {
+        let _polled = timeout(POLL_INTERVAL, self.changed.notified()).await;
+    }
+}
+
+impl Session {
+    /// Whether the port is to be logged in and is not.
+    pub(crate) fn awaits_login(&self) -> bool {
+        self.wants_port() && self.access.login().is_some() && !self.is_up.load(Ordering::Relaxed)
+    }
+}
+
+/// Keeps a session's port logged in while that is wanted and its secret is known.
+///
+/// An OUCH session that is up survives a new secret, as that of any broker does: ending it could
+/// cancel the port's orders.
+pub(crate) async fn keep_logged_in(
+    session: Arc<Session>,
+    mut queue: mpsc::Receiver<RequestKey>,
+    exchange: SocketAddr,
+) {
+    let (access, is_up) = (&session.access, &session.is_up);
+    while !session.is_removed() {
+        let login = access.login();
+        let Some((secret, verifier)) = login.as_ref().filter(|_| session.wants_port()) else {
+            access.await_change().await;
+            continue;
+        };
+        let (credentials, link) =
+            (credentials(session.settings.port, secret), OuchLink(Arc::clone(&session)));
+        let mut ouch =
+            ReconnectingSession::new(exchange, credentials, link, queue, Arc::clone(is_up));
+        let is_wanted =
+            || session.wants_port() && (is_up.load(Ordering::Relaxed) || access.login() == login);
+        tokio::select! {
+            () = ouch.run_observed(|login| access.learn(secret, *verifier, &verdict(login))) => {}
+            () = async { while is_wanted() { access.await_change().await } } => {}
+        }
+        is_up.store(false, Ordering::Relaxed);
+        queue = ouch.into_jobs();
+    }
+}

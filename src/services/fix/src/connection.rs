@@ -1,0 +1,330 @@
+//! Runs a broker's connection: reads, writes and keeps time for its [`Protocol`].
+//!
+//! All three happen in one task, so a message passes no queue on its way. When the gateway cannot
+//! keep up it stops reading, and TCP slows the broker down.
+
+use std::convert::Infallible;
+use std::future::pending;
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::{Duration, Instant};
+use std::{io, pin};
+
+use ironfix_core::message::MsgType;
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::sync::Notify;
+use tokio::task::yield_now;
+use tokio::time::{sleep, timeout};
+
+use crate::access::Verifier;
+use crate::counters::COUNTS;
+use crate::encode;
+use crate::fields::flag;
+use crate::journal::lock;
+use crate::message_log::MessageLog;
+use crate::protocol::{Now, Protocol};
+use crate::session::{Session, now};
+use crate::wire::{Framed, Inbound, OutboundMessage, next_frame};
+
+/// Bytes per read, and of reports per write.
+const BATCH_BYTES: usize = 64 << 10;
+/// Interval of the timers, and of the check that the broker may stay.
+const TICK: Duration = Duration::from_millis(100);
+/// Polling interval while inbound messages wait for room.
+const BACKPRESSURE_POLL: Duration = Duration::from_millis(1);
+/// A broker that takes no byte for this long is disconnected.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long the last bytes of a closed connection may take.
+const LINGER: Duration = Duration::from_secs(1);
+/// After an order with `PossResend`, reports wait this long for the broker's next message. FIX
+/// expects no answer to a duplicate, so a Logout right after it is answered first.
+const RESEND_PAUSE: Duration = Duration::from_millis(100);
+
+/// A handle by which market data is sent over a connection. It is never resent.
+#[derive(Clone, Debug)]
+pub(crate) struct Connection(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    protocol: Mutex<Protocol>,
+    has_output: Arc<Notify>,
+    has_room: Notify,
+}
+
+/// The connection has ended.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Closed;
+
+pub(crate) fn moment() -> Now {
+    Now { instant: Instant::now(), time: now() }
+}
+
+impl Connection {
+    /// `has_output` wakes the task that writes.
+    pub(crate) fn new(protocol: Protocol, has_output: Arc<Notify>) -> Self {
+        let protocol = Mutex::new(protocol);
+        Self(Arc::new(Shared { protocol, has_output, has_room: Notify::new() }))
+    }
+
+    #[expect(clippy::unused_self, reason = "market data builds its messages by the connection")]
+    pub(crate) fn acquire(&self, kind: MsgType) -> OutboundMessage {
+        OutboundMessage::new(kind)
+    }
+
+    /// Sends a message. Waits while the broker has much left to read.
+    pub(crate) async fn send(&self, message: OutboundMessage) -> Result<(), Closed> {
+        loop {
+            let has_room = pin::pin!(self.0.has_room.notified());
+            {
+                let mut protocol = self.protocol();
+                if !protocol.is_active() {
+                    return Err(Closed);
+                }
+                if protocol.takes_market_data() {
+                    protocol.send(&message, 0, moment());
+                    self.0.has_output.notify_one();
+                    return Ok(());
+                }
+            }
+            has_room.await;
+        }
+    }
+
+    /// Sends a Logout.
+    pub(crate) fn log_out(&self, why: &str) {
+        self.protocol().log_out(why, moment());
+        self.0.has_output.notify_one();
+    }
+
+    fn close(&self, why: &str) {
+        self.protocol().close(why);
+        self.0.has_output.notify_one();
+        self.0.has_room.notify_waiters();
+    }
+
+    fn protocol(&self) -> MutexGuard<'_, Protocol> {
+        lock(&self.0.protocol)
+    }
+}
+
+/// What a logon was accepted for.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Grant {
+    pub(crate) address: IpAddr,
+    pub(crate) verifier: Verifier,
+}
+
+/// The task of a connection.
+pub(crate) struct Driver<'a> {
+    session: &'a Session,
+    connection: &'a Connection,
+    grant: Grant,
+    /// Whether the reader waits for the broker, and not for the gateway.
+    is_reading: AtomicBool,
+    /// See [`RESEND_PAUSE`].
+    paused_until: Mutex<Option<Instant>>,
+}
+
+impl<'a> Driver<'a> {
+    pub(crate) const fn new(
+        session: &'a Session,
+        connection: &'a Connection,
+        grant: Grant,
+    ) -> Self {
+        let (is_reading, paused_until) = (AtomicBool::new(false), Mutex::new(None));
+        Self { session, connection, grant, is_reading, paused_until }
+    }
+
+    /// Runs until the connection ends, and returns why. `input` is what was read after the Logon.
+    pub(crate) async fn run(
+        &self,
+        reader: impl AsyncRead + Unpin,
+        writer: impl AsyncWrite + Unpin,
+        input: Vec<u8>,
+    ) -> String {
+        tokio::select! {
+            // The writer comes after the reader, so that one poll answers what it has read.
+            biased;
+            never = self.read(reader, input) => match never {},
+            written = self.write(writer) => {
+                if let Err(error) = written {
+                    self.connection.close(&format!("cannot send: {error}"));
+                }
+            }
+            () = self.keep_time() => {}
+        }
+        self.connection.close("");
+        self.connection.protocol().reason().unwrap_or_default().to_owned()
+    }
+
+    /// Handles inbound messages. At the end of the stream it closes the connection, and leaves the
+    /// rest to the writer.
+    async fn read(&self, mut reader: impl AsyncRead + Unpin, mut input: Vec<u8>) -> Infallible {
+        let why = loop {
+            let mut start = 0;
+            loop {
+                match next_frame(&input[start..]) {
+                    Framed::Incomplete => break,
+                    Framed::Garbled(size) => start += size,
+                    Framed::Message(size) => {
+                        self.receive(&input[start..start + size]).await;
+                        start += size;
+                    }
+                }
+            }
+            input.drain(..start);
+            if start > 0 && self.connection.protocol().is_active() {
+                self.session.on_inbound();
+            }
+            // The socket of a fast sender is always ready, and would starve the writer.
+            if start >= BATCH_BYTES / 2 {
+                yield_now().await;
+            }
+            input.reserve(BATCH_BYTES);
+            self.is_reading.store(true, Ordering::Relaxed);
+            let read = (&mut reader).take(BATCH_BYTES as u64).read_buf(&mut input).await;
+            self.is_reading.store(false, Ordering::Relaxed);
+            match read {
+                Ok(0) => break "the broker closed the connection".to_owned(),
+                Ok(_) => {}
+                Err(error) => break format!("cannot receive: {error}"),
+            }
+        };
+        self.connection.close(&why);
+        pending().await
+    }
+
+    /// Handles a message, and those that waited for it above a gap.
+    async fn receive(&self, frame: &[u8]) {
+        let Some(inbound) = Inbound::parse(frame) else { return };
+        self.session.log_messages(|log| log.inbound(&inbound.message, now()));
+        if inbound.message.msg_type().is_admin() {
+            COUNTS.receive(inbound.message.msg_type().as_str());
+        }
+        let mut held = self.step(&inbound, Protocol::receive).await;
+        while let Some(frame) = held.take()
+            && let Some(inbound) = Inbound::parse(&frame)
+        {
+            held = self.step(&inbound, Protocol::receive_next).await;
+        }
+    }
+
+    /// Passes a message to the protocol, and from there to the application. Returns the held
+    /// message that is next.
+    async fn step(
+        &self,
+        inbound: &Inbound<'_>,
+        receive: fn(&mut Protocol, &Inbound<'_>, &Session, Now) -> bool,
+    ) -> Option<Vec<u8>> {
+        let (session, message) = (self.session, &inbound.message);
+        let has_room = || {
+            let protocol = self.connection.protocol();
+            !protocol.is_active() || (protocol.takes_input() && session.has_capacity())
+        };
+        while !has_room() {
+            sleep(BACKPRESSURE_POLL).await;
+        }
+        let now = moment();
+        let is_for_application = receive(&mut self.connection.protocol(), inbound, session, now);
+        let is_resent_order = *message.msg_type() == MsgType::NewOrderSingle && flag(message, 97);
+        let pause = is_resent_order.then(|| now.instant + RESEND_PAUSE);
+        let was_paused = std::mem::replace(&mut *lock(&self.paused_until), pause).is_some();
+        let mut handled = Ok(());
+        if is_for_application {
+            COUNTS.receive(message.msg_type().as_str());
+            handled = session.on_application_message(message).await;
+        }
+        let mut protocol = self.connection.protocol();
+        if let Err(reason) = &handled {
+            protocol.reject(message, reason, now);
+        }
+        if !is_for_application || handled.is_err() || was_paused {
+            self.connection.0.has_output.notify_one();
+        }
+        session.session_state().mark_processed(protocol.last_in());
+        protocol.next_held()
+    }
+
+    /// Writes the output until the connection is closed.
+    async fn write(&self, mut writer: impl AsyncWrite + Unpin) -> io::Result<()> {
+        let (mut notice, marked_event) = self.session.journal.loss();
+        let mut bytes = Vec::new();
+        loop {
+            let now = moment();
+            let is_closed = {
+                let mut protocol = self.connection.protocol();
+                let is_paused = lock(&self.paused_until).is_some_and(|end| now.instant < end);
+                if protocol.takes_reports() && !is_paused {
+                    if let Some(notice) = notice.take() {
+                        protocol.send(&news(&notice), 0, now);
+                    }
+                    self.add_reports(&mut protocol, marked_event, now);
+                }
+                protocol.flush(self.session, &mut bytes, now);
+                protocol.is_closed()
+            };
+            self.connection.0.has_room.notify_waiters();
+            self.session.log_messages(|log| log.outbound(&bytes, now.time));
+            let mut rest = &bytes[..];
+            while !rest.is_empty() {
+                match timeout(WRITE_TIMEOUT, writer.write(rest)).await?? {
+                    0 => return Err(io::ErrorKind::WriteZero.into()),
+                    size => rest = &rest[size..],
+                }
+            }
+            if is_closed {
+                return writer.flush().await;
+            } else if bytes.is_empty() {
+                self.connection.0.has_output.notified().await;
+            } else {
+                timeout(WRITE_TIMEOUT, writer.flush()).await??;
+                bytes.clear();
+            }
+        }
+    }
+
+    /// Moves a batch of reports from the outbox to the output.
+    fn add_reports(&self, protocol: &mut Protocol, marked_event: u64, now: Now) {
+        let mut bytes = 0;
+        while bytes < BATCH_BYTES {
+            let mut state = self.session.session_state();
+            let Some(report) = state.next_report() else {
+                if self.session.is_logout_due.swap(false, Ordering::Relaxed) {
+                    protocol.log_out("new trading day; log on again to continue", now);
+                }
+                return;
+            };
+            let (mut message, event) = (OutboundMessage::new(report.kind()), report.event());
+            if event.is_some_and(|event| event <= marked_event) {
+                message.push_bool(97, true);
+            }
+            encode::write(report, self.session.settings.version, &mut message);
+            drop(state);
+            protocol.send(&message, event.unwrap_or(0), now);
+            bytes += message.body().len();
+        }
+    }
+
+    /// Runs the timers. Returns if the last bytes of a closed connection cannot be written.
+    async fn keep_time(&self) {
+        while !self.connection.protocol().is_closed() {
+            sleep(TICK).await;
+            if let Some(why) = self.session.objection(self.grant) {
+                self.connection.log_out(why);
+            }
+            self.connection.protocol().tick(self.is_reading.load(Ordering::Relaxed), moment());
+            self.connection.0.has_output.notify_one();
+            self.session.log_messages(MessageLog::flush);
+        }
+        sleep(LINGER).await;
+    }
+}
+
+/// A `News` message that tells the broker of a loss.
+fn news(notice: &str) -> OutboundMessage {
+    let mut news = OutboundMessage::new(MsgType::News);
+    news.push_char(61, '1').push_str(148, "Reports may be missing");
+    news.push_uint(33, 1).push_str(58, notice);
+    news
+}

@@ -1,0 +1,99 @@
+//! `rialto fix logout`, and the socket in the state directory at which the gateway takes it.
+//!
+//! The command sends a `CompID` and closes its side. The answer is `ok`, or an error as text.
+
+use std::fs::{self, File, Permissions};
+use std::io::{self, Read as _, Write as _};
+use std::net::Shutdown;
+use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::UnixListener;
+use tokio::time::{sleep, timeout};
+
+use crate::Failure;
+use crate::gateway::Gateway;
+use crate::journal::OWNER_ONLY;
+
+const SOCKET: &str = "control.sock";
+const DONE: &str = "ok";
+/// Time limit for a request and its answer.
+const TIMEOUT: Duration = Duration::from_secs(10);
+const REQUEST_BYTES_MAX: u64 = 256;
+
+/// Arguments of `rialto fix logout`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  \
+    rialto fix logout ALFA --state /var/lib/rialto-fix\n\n\
+    The broker may log on again. To keep it out, remove its session from the sessions file and \
+    send the gateway SIGHUP.")]
+pub(crate) struct Args {
+    /// The broker's `SenderCompID`.
+    comp_id: String,
+    /// The gateway's state directory, as given to `rialto fix serve`.
+    #[arg(long, value_name = "DIRECTORY")]
+    state: PathBuf,
+}
+
+/// Calls `action` with a short path of the socket: that of a socket may have only 107 bytes.
+fn at_socket<T>(state: &Path, action: impl FnOnce(&str) -> io::Result<T>) -> io::Result<T> {
+    let directory = File::open(state)?;
+    action(&format!("/proc/self/fd/{}/{SOCKET}", directory.as_raw_fd()))
+}
+
+pub(crate) fn run(Args { comp_id, state }: &Args) -> Result<(), Failure> {
+    let ask = |path: &str| {
+        let (mut stream, mut answer) = (UnixStream::connect(path)?, String::new());
+        stream.set_read_timeout(Some(TIMEOUT))?;
+        stream.write_all(comp_id.as_bytes())?;
+        stream.shutdown(Shutdown::Write)?;
+        stream.read_to_string(&mut answer).map(|_| answer)
+    };
+    let answer = at_socket(state, ask).map_err(|error| Failure::File {
+        path: state.join(SOCKET),
+        why: format!("{error}; is a gateway running with this --state, and are you its user?"),
+    })?;
+    match answer.as_str() {
+        DONE => Ok(writeln!(io::stdout(), "{comp_id} is logged out")?),
+        "" => Err(Failure::Other("the gateway gave no answer; see its log".to_owned())),
+        _ => Err(Failure::Other(answer)),
+    }
+}
+
+/// Creates the socket, in place of that of an earlier run. Only the gateway's user may connect.
+pub(crate) fn bind(state: &Path) -> Result<UnixListener, Failure> {
+    let bind = |path: &str| {
+        let _absent = fs::remove_file(path);
+        let listener = UnixListener::bind(path)?;
+        fs::set_permissions(path, Permissions::from_mode(OWNER_ONLY)).map(|()| listener)
+    };
+    at_socket(state, bind)
+        .map_err(|error| Failure::File { path: state.join(SOCKET), why: error.to_string() })
+}
+
+/// Answers requests, one at a time; never returns.
+pub(crate) async fn serve(listener: UnixListener, gateway: Arc<Gateway>) {
+    loop {
+        let Ok((mut stream, _)) = listener.accept().await else {
+            // File descriptors have run out.
+            sleep(Duration::from_secs(1)).await;
+            continue;
+        };
+        let answer = async {
+            let mut comp_id = String::new();
+            (&mut stream).take(REQUEST_BYTES_MAX).read_to_string(&mut comp_id).await?;
+            let answer = match gateway.session(&comp_id) {
+                None => format!("the gateway has no session {comp_id:?}"),
+                Some(session) if session.log_out("logged out by the exchange").await => DONE.into(),
+                Some(_) => format!("{comp_id} is not logged on"),
+            };
+            stream.write_all(answer.as_bytes()).await
+        };
+        let _reported_by_the_command = timeout(TIMEOUT, answer).await;
+    }
+}

@@ -1,0 +1,248 @@
+//! The gateway's sessions: opens those of the sessions file, and applies later changes of the file.
+
+use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
+
+use rialto_config::secrets::PortSecrets;
+use tokio::sync::mpsc;
+use tokio::task::{JoinSet, spawn_blocking};
+
+use crate::Failure;
+use crate::access::keep_logged_in;
+use crate::journal::{Journal, lock};
+use crate::log_follower::{self, LogFollower, Stop};
+use crate::message_log::MessageLog;
+use crate::outbox::Outbox;
+use crate::recovery::{self, CursorFile, Stored};
+use crate::requests::RequestKey;
+use crate::session::Session;
+use crate::session_state::SessionState;
+use crate::settings::{self, Policy, Settings};
+
+/// What the command line and the node's configuration say.
+#[derive(Debug)]
+pub(crate) struct Options {
+    pub(crate) comp_id: String,
+    /// The exchange's OUCH address.
+    pub(crate) exchange: SocketAddr,
+    pub(crate) logs: PathBuf,
+    pub(crate) state: PathBuf,
+    pub(crate) sessions: PathBuf,
+    pub(crate) secrets: Option<PathBuf>,
+    pub(crate) journal_bytes: u64,
+    /// 0 for no message log.
+    pub(crate) message_log_bytes: u64,
+    pub(crate) spins: bool,
+}
+
+/// The contents of the sessions file and of the secrets file.
+#[derive(Debug)]
+pub(crate) struct Configured {
+    sessions: Vec<(Settings, Policy)>,
+    secrets: Option<PortSecrets>,
+}
+
+impl Options {
+    pub(crate) fn read(&self) -> Result<Configured, Failure> {
+        let secrets = self.secrets.as_deref().map(PortSecrets::read).transpose()?;
+        Ok(Configured { sessions: settings::read(&self.sessions)?, secrets })
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Gateway {
+    pub(crate) options: Options,
+    pub(crate) stop: Arc<AtomicBool>,
+    cursor_file: Arc<CursorFile>,
+    sessions: Mutex<Arc<[Arc<Session>]>>,
+    /// Gets the reason why a log follower has ended, which ends the gateway.
+    stops: mpsc::UnboundedSender<Stop>,
+}
+
+/// Sessions that have read the log to its end, and share a log follower.
+///
+/// A follower keeps only the orders of its sessions' firms. So sessions that a reload adds get one
+/// of their own, which reads the trading day again.
+struct Opened {
+    sessions: Vec<(Arc<Session>, mpsc::Receiver<RequestKey>)>,
+    log_follower: Arc<LogFollower>,
+}
+
+impl Gateway {
+    /// Opens the sessions, and returns once they follow the log. The receiver says when they no
+    /// longer do.
+    pub(crate) async fn start(
+        options: Options,
+        configured: Configured,
+        stop: Arc<AtomicBool>,
+    ) -> Result<(Arc<Self>, mpsc::UnboundedReceiver<Stop>), Stop> {
+        let (cursor_file, stored) = CursorFile::open(&options.state)?;
+        let ((stops, stopped), cursor_file) = (mpsc::unbounded_channel(), Arc::new(cursor_file));
+        let sessions = Mutex::default();
+        let gateway = Arc::new(Self { options, stop, cursor_file, sessions, stops });
+        gateway.apply(configured, Some(stored)).await?;
+        Ok((gateway, stopped))
+    }
+
+    pub(crate) fn sessions(&self) -> Arc<[Arc<Session>]> {
+        Arc::clone(&lock(&self.sessions))
+    }
+
+    pub(crate) fn session(&self, comp_id: &str) -> Option<Arc<Session>> {
+        self.sessions().iter().find(|session| session.settings.comp_id.as_str() == comp_id).cloned()
+    }
+
+    /// Whether any broker may connect from this address.
+    pub(crate) fn allows(&self, address: IpAddr) -> bool {
+        self.sessions().iter().any(|session| session.allows(address))
+    }
+
+    /// Reads the sessions file and the secrets file again. A fault in them changes nothing.
+    pub(crate) async fn reload(self: &Arc<Self>) -> Result<(), Stop> {
+        self.apply(self.options.read()?, None).await
+    }
+
+    /// `stored` is given at startup.
+    async fn apply(
+        self: &Arc<Self>,
+        Configured { sessions: entries, secrets }: Configured,
+        stored: Option<Stored>,
+    ) -> Result<(), Stop> {
+        let (mut kept, mut added) = (Vec::new(), Vec::new());
+        for (settings, policy) in entries {
+            match self.session(settings.comp_id.as_str()) {
+                None => added.push((settings, policy)),
+                Some(session) if session.settings == settings => {
+                    self.check_policy(&session, &policy)?;
+                    kept.push((session, policy));
+                }
+                Some(_) => {
+                    let why = "its port and version cannot change while it exists; remove it and \
+                               reload first, or restart the gateway";
+                    return Err(self.invalid(&settings, why).into());
+                }
+            }
+        }
+        let gateway = Arc::clone(self);
+        let open = move || (!added.is_empty()).then(|| gateway.open(added, stored)).transpose();
+        let opened = spawn_blocking(open).await.map_err(|error| Failure::Io(error.into()))??;
+
+        // Removed sessions go first, because an added one may use the same port.
+        let is_kept =
+            |old: &Arc<Session>| kept.iter().any(|(session, _)| Arc::ptr_eq(session, old));
+        let mut removals = JoinSet::new();
+        for session in self.sessions().iter().filter(|session| !is_kept(session)) {
+            let session = Arc::clone(session);
+            removals.spawn(async move { session.remove().await });
+        }
+        let mut sessions = Vec::new();
+        for (session, policy) in kept {
+            session.set_policy(policy);
+            sessions.push(session);
+        }
+        removals.join_all().await;
+        let new = opened.iter().flat_map(|opened| &opened.sessions);
+        sessions.extend(new.map(|(session, _)| Arc::clone(session)));
+        for session in &sessions {
+            let Settings { comp_id, port, .. } = &session.settings;
+            match secrets.as_ref().map(|secrets| secrets.get(*port)) {
+                Some(Some(secret)) => session.access.offer(secret),
+                Some(None) => tracing::warn!(
+                    "{comp_id}: the secrets file lacks port {port}; it logs in when the broker does"
+                ),
+                None => {}
+            }
+        }
+        *lock(&self.sessions) = sessions.into();
+        if let Some(opened) = opened {
+            self.spawn(opened, stored.is_some());
+        }
+        Ok(())
+    }
+
+    fn invalid(&self, settings: &Settings, why: &str) -> Failure {
+        let why = format!("session {}: {why}", settings.comp_id);
+        Failure::File { path: self.options.sessions.clone(), why }
+    }
+
+    fn check_policy(&self, session: &Session, policy: &Policy) -> Result<(), Failure> {
+        if policy.cancel_on_disconnect && session.access.keeps_orders() {
+            let why = "cancel_on_disconnect needs a port with disconnect = \"cancel\" in the \
+                       market file";
+            return Err(self.invalid(&session.settings, why));
+        }
+        Ok(())
+    }
+
+    /// Opens the journals, waits for the node, and reads its log.
+    fn open(
+        &self,
+        entries: Vec<(Settings, Policy)>,
+        stored: Option<Stored>,
+    ) -> Result<Opened, Stop> {
+        let Options { logs, state, .. } = &self.options;
+        let policies: Vec<_> = entries.iter().map(|(_, policy)| policy.clone()).collect();
+        let opened =
+            entries.into_iter().enumerate().map(|(at, entry)| self.open_session(at, entry));
+        let opened = opened.collect::<Result<Vec<_>, _>>()?;
+        let sessions: Vec<_> = opened.iter().map(|(session, _)| Arc::clone(session)).collect();
+        // Only a start waits for the node: a reload that waits would hold up the next one.
+        let mut tail = log_follower::open_tail(logs, stored.map(|_| &*self.stop))?;
+        recovery::check(&mut tail, (state, stored.unwrap_or_default()), &sessions, &self.stop)?;
+        let candles = stored.map(|_| state.join("candles"));
+        let cursor_file = Arc::clone(&self.cursor_file);
+        let log_follower =
+            Arc::new(LogFollower::open(tail, candles, cursor_file, sessions.clone())?);
+        for (session, policy) in sessions.iter().zip(&policies) {
+            self.check_policy(session, policy)?;
+        }
+        for session in &sessions {
+            session.set_log_follower(Arc::clone(&log_follower));
+        }
+        Ok(Opened { sessions: opened, log_follower })
+    }
+
+    fn open_session(
+        &self,
+        index: usize,
+        entry: (Settings, Policy),
+    ) -> Result<(Arc<Session>, mpsc::Receiver<RequestKey>), Failure> {
+        let Options { state, journal_bytes, message_log_bytes, .. } = &self.options;
+        let path = |extension: &str| state.join(format!("{}.{extension}", entry.0.comp_id));
+        let outbox = Outbox::spilling(path("waiting"), entry.0.version);
+        let session_state = Arc::new(Mutex::new(SessionState::new(outbox)));
+        let journal = Journal::open(&path("journal"), Arc::clone(&session_state), *journal_bytes)?;
+        let message_log =
+            (*message_log_bytes > 0).then(|| MessageLog::new(path("messages"), *message_log_bytes));
+        let (session, queue) = Session::new(index, entry, session_state, journal, message_log);
+        Ok((Arc::new(session), queue))
+    }
+
+    fn spawn(&self, Opened { sessions, log_follower }: Opened, is_first: bool) {
+        for (session, queue) in sessions {
+            tokio::spawn(keep_logged_in(session, queue, self.options.exchange));
+        }
+        if self.options.spins && is_first {
+            let log_follower = Arc::clone(&log_follower);
+            tokio::spawn(async move { log_follower.spin().await });
+        }
+        let following = tokio::spawn(async move { log_follower.run().await });
+        let stops = self.stops.clone();
+        tokio::spawn(async move {
+            let panicked = |error: tokio::task::JoinError| Failure::Io(error.into()).into();
+            stops.send(following.await.unwrap_or_else(panicked))
+        });
+    }
+
+    /// Logs all brokers out, and waits until their connections have ended.
+    pub(crate) async fn log_out_all(&self, why: &'static str) {
+        let mut logouts = JoinSet::new();
+        for session in self.sessions().iter() {
+            let session = Arc::clone(session);
+            logouts.spawn(async move { session.log_out(why).await });
+        }
+        logouts.join_all().await;
+    }
+}

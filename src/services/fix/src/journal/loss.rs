@@ -1,0 +1,48 @@
+//! What a broker must learn after the gateway has lost track of its reports.
+//!
+//! It is kept in a file beside the journal, because the broker may log on only after further
+//! restarts. The first line is a number, and the rest is the notice.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write as _};
+use std::path::Path;
+
+use crate::Failure;
+
+const EXTENSION: &str = "loss";
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Loss {
+    /// The broker may already have the reports up to this event, so they get `PossResend`.
+    pub(super) marked_event: u64,
+    /// The text of a `News` message; empty once it is journaled.
+    pub(super) notice: String,
+}
+
+impl Loss {
+    pub(super) fn new(marked_event: u64, notice: &str) -> Self {
+        Self { marked_event, notice: notice.to_owned() }
+    }
+
+    pub(super) fn read(journal: &Path) -> Result<Self, Failure> {
+        let path = journal.with_extension(EXTENSION);
+        let text = match fs::read_to_string(&path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Self::default()),
+            text => text.map_err(super::failure(&path))?,
+        };
+        let lines = text.split_once('\n');
+        let loss = lines.and_then(|(event, notice)| Some(Self::new(event.parse().ok()?, notice)));
+        let why = "the first line is not a number; remove the file, and have the broker request \
+                   the status of its orders";
+        loss.ok_or_else(|| Failure::File { path, why: why.to_owned() })
+    }
+
+    /// Replaces the file atomically.
+    pub(super) fn write(&self, journal: &Path) -> io::Result<()> {
+        let new = journal.with_extension("loss.new");
+        let mut file = File::create(&new)?;
+        write!(file, "{}\n{}", self.marked_event, self.notice)?;
+        file.sync_all()?;
+        fs::rename(new, journal.with_extension(EXTENSION))
+    }
+}

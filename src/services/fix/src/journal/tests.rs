@@ -1,0 +1,194 @@
+//! A journal over restarts, crashes, damage and trading days.
+
+use tempfile::TempDir;
+
+use super::*;
+
+const EARLIER_DAYS_BYTES_MAX: u64 = 5_000_000;
+/// The end of the event log.
+const LAST_EVENT: u64 = 900;
+
+fn path(directory: &TempDir) -> PathBuf {
+    directory.path().join("ALFA.journal")
+}
+
+fn open(directory: &TempDir) -> Journal {
+    let (journal, _) =
+        Journal::open(&path(directory), Arc::default(), EARLIER_DAYS_BYTES_MAX).unwrap();
+    journal.recover(LAST_EVENT, false).unwrap();
+    journal
+}
+
+/// Appends messages of one type in one batch.
+fn append(journal: &Journal, kind: &MsgType, numbers: Range<u64>, text: &str) -> io::Result<()> {
+    let (mut bytes, mut messages) = (Vec::new(), Vec::new());
+    for number in numbers {
+        let start = bytes.len();
+        bytes.extend(format!("{number} {text}").bytes());
+        let place = start..bytes.len();
+        messages.push(Numbered { number, kind: kind.clone(), place, event: 0 });
+    }
+    journal.append(&bytes, &messages)
+}
+
+fn report(journal: &Journal, numbers: Range<u64>) {
+    append(journal, &MsgType::ExecutionReport, numbers, "").unwrap();
+}
+
+fn numbers(journal: &Journal, first: u64) -> Vec<u64> {
+    let page = journal.read(first..u64::MAX, 3_000).unwrap();
+    assert!(page.iter().all(|(number, bytes)| bytes.starts_with(format!("{number} ").as_bytes())));
+    page.into_iter().map(|(number, _)| number).collect()
+}
+
+fn files(directory: &TempDir, part: &str) -> Vec<PathBuf> {
+    let paths = fs::read_dir(directory.path()).unwrap().map(|file| file.unwrap().path());
+    paths.filter(|path| path.file_name().unwrap().to_str().unwrap().contains(part)).collect()
+}
+
+#[test]
+fn a_reopened_journal_resumes_its_sequence_numbers() {
+    let directory = TempDir::new().unwrap();
+    let journal = open(&directory);
+    report(&journal, 1..3);
+    lock(&journal.session_state).mark_processed(7);
+    append(&journal, &MsgType::MarketDataIncrementalRefresh, 3..6, "").unwrap();
+    // The journal is locked against a second gateway.
+    assert!(Journal::open(&path(&directory), Arc::default(), EARLIER_DAYS_BYTES_MAX).is_err());
+    journal.close();
+
+    let journal = open(&directory);
+    assert_eq!(journal.next_out().unwrap(), (6, false));
+    assert_eq!(journal.progress(), Progress { answered_seq_num: 7, reported_event: 0 });
+    assert_eq!((numbers(&journal, 1), journal.loss()), (vec![1, 2], (None, 0)));
+    journal.reset().unwrap();
+    assert!(numbers(&journal, 1).is_empty());
+    report(&journal, 1..2);
+    drop(journal);
+    let journal = open(&directory);
+    assert_eq!((journal.next_out().unwrap().0, journal.progress().answered_seq_num), (2, 0));
+    assert_eq!(numbers(&journal, 1), [1]);
+}
+
+/// Release 8613780 wrote the file: a Logon, a report, market data, a report and a Logout.
+#[test]
+fn the_journal_of_a_release_is_continued() {
+    let directory = TempDir::new().unwrap();
+    let released = include_bytes!("../../tests/released/ALFA.journal");
+    fs::write(path(&directory), released).unwrap();
+    let journal = open(&directory);
+    assert_eq!((journal.next_out().unwrap(), journal.loss()), ((6, false), (None, 0)));
+    assert_eq!(journal.progress(), Progress { answered_seq_num: 5, reported_event: 61 });
+    let page = journal.read(1..6, usize::MAX).unwrap();
+    let ids = page.iter().map(|(number, bytes)| (*number, crate::fields::value_of(bytes, 11)));
+    assert_eq!(ids.collect::<Vec<_>>(), [(2, Some(&b"rests"[..])), (4, Some(b"stop"))]);
+    report(&journal, 6..7);
+    assert!(fs::read(path(&directory)).unwrap().starts_with(released));
+}
+
+#[test]
+fn a_torn_record_is_cut_and_what_it_may_have_reported_is_marked() {
+    let directory = TempDir::new().unwrap();
+    report(&open(&directory), 1..4);
+    let whole = fs::read(path(&directory)).unwrap();
+    for cut in 1..whole.len() / 3 {
+        // A crash of the host leaves the end out, or leaves zeros.
+        let zeros = vec![0; cut % 2 * 100];
+        fs::write(path(&directory), [&whole[..whole.len() - cut], &zeros].concat()).unwrap();
+        let journal = open(&directory);
+        assert_eq!((journal.next_out().unwrap(), numbers(&journal, 1)), ((3, false), vec![1, 2]));
+        assert_eq!(journal.loss(), (None, LAST_EVENT));
+        report(&journal, 3..4);
+        assert_eq!(fs::read(path(&directory)).unwrap(), whole);
+    }
+}
+
+#[test]
+fn a_damaged_journal_is_kept_and_the_broker_must_reset() {
+    let directory = TempDir::new().unwrap();
+    let journal = open(&directory);
+    report(&journal, 1..3);
+    let damageable = fs::read(path(&directory)).unwrap().len();
+    lock(&journal.session_state).mark_journaled(77);
+    report(&journal, 3..4);
+    drop(journal);
+    let whole = fs::read(path(&directory)).unwrap();
+    // Every field of a record, its length too.
+    for offset in damageable / 2..damageable {
+        let mut damaged = whole.clone();
+        damaged[offset] ^= 0x10;
+        fs::write(path(&directory), &damaged).unwrap();
+        drop(open(&directory));
+        let [kept] = &files(&directory, "damaged")[..] else { panic!("{offset}") };
+        assert_eq!(fs::read(kept).unwrap(), damaged);
+        fs::remove_file(kept).unwrap();
+    }
+    // All of it survives restarts and new days, until the broker has reset and has the notice.
+    open(&directory).begin_day(800).unwrap();
+    let journal = open(&directory);
+    assert_eq!(journal.next_out().unwrap(), (1, true));
+    assert_eq!(journal.progress(), Progress { answered_seq_num: 0, reported_event: 77 });
+    assert!(matches!(journal.loss(), (Some(notice), LAST_EVENT) if notice.contains("damaged")));
+    journal.reset().unwrap();
+    append(&journal, &MsgType::News, 1..2, "").unwrap();
+    drop(journal);
+    let journal = open(&directory);
+    assert_eq!((journal.next_out().unwrap(), journal.loss()), ((2, false), (None, LAST_EVENT)));
+}
+
+#[test]
+fn damage_that_is_found_by_a_resend_is_an_error() {
+    let directory = TempDir::new().unwrap();
+    let journal = open(&directory);
+    report(&journal, 1..4);
+    let mut bytes = fs::read(path(&directory)).unwrap();
+    bytes[50] ^= 1;
+    fs::write(path(&directory), bytes).unwrap();
+    assert!(journal.read(1..4, usize::MAX).unwrap_err().to_string().contains("damaged"));
+}
+
+#[test]
+fn a_reset_on_a_full_disk_changes_nothing() {
+    let directory = TempDir::new().unwrap();
+    let journal = open(&directory);
+    lock(&journal.session_state).mark_processed(7);
+    report(&journal, 1..4);
+    let new = directory.path().join("ALFA.new");
+    std::os::unix::fs::symlink("/dev/full", &new).unwrap();
+    assert!(journal.reset().is_err());
+    assert_eq!((journal.next_out().unwrap(), numbers(&journal, 1)), ((4, false), vec![1, 2, 3]));
+    assert_eq!(journal.progress().answered_seq_num, 7);
+}
+
+#[test]
+fn acknowledged_messages_of_earlier_days_are_removed() {
+    const MESSAGES: u64 = 3_000;
+    let directory = TempDir::new().unwrap();
+    let size = || fs::metadata(path(&directory)).unwrap().len();
+    let (journal, long) = (open(&directory), "x".repeat(1_000));
+    let fill_day =
+        |first| append(&journal, &MsgType::ExecutionReport, first..first + MESSAGES, &long);
+    assert!(!journal.begin_day(7).unwrap());
+    fill_day(1).unwrap();
+    let next = MESSAGES + 1;
+    assert!(!journal.begin_day(8).unwrap() && !journal.begin_day(8).unwrap());
+    fill_day(next).unwrap();
+    assert_eq!(numbers(&journal, next - 1), [next - 1, next, next + 1]);
+    let mut today = 0;
+    journal.for_each_of_day(|_| today += 1).unwrap();
+    assert_eq!(today, MESSAGES);
+    // The broker has acknowledged only a part of the earlier days.
+    let (size_before, first) = (size(), next + 100);
+    assert!(size_before > EARLIER_DAYS_BYTES_MAX && journal.begin_day(9).unwrap());
+    lock(&journal.state).as_mut().unwrap().acknowledged = first;
+    assert!(!journal.begin_day(10).unwrap());
+    assert!(size() < size_before * 6 / 10);
+    assert_eq!(numbers(&journal, 1), [first, first + 1, first + 2]);
+    assert_eq!(numbers(&journal, 2 * MESSAGES), [2 * MESSAGES]);
+    drop(journal);
+    let journal = open(&directory);
+    assert_eq!(numbers(&journal, 1), [first, first + 1, first + 2]);
+    assert_eq!(journal.next_out().unwrap().0, 2 * MESSAGES + 1);
+    assert!(!journal.begin_day(10).unwrap());
+    assert_eq!(journal.with(|state| Ok(state.day.first)).unwrap(), 2 * MESSAGES + 1);
+}

@@ -1,0 +1,181 @@
+//! Checks that the journals belong to the event log, and keeps the cursor that shows it.
+//!
+//! Event numbers repeat after a restore. A journal from before it would suppress the reports of new
+//! events, because it takes them for reported.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Read as _};
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use rialto_event_store::{Cursor, LogTail, Place, Reader, StoreError, TailState};
+use rialto_market_data::views::ViewError;
+use rialto_runtime::sys::file::boot_id;
+use rialto_text::hex;
+
+use crate::Failure;
+use crate::journal::{Journal, OWNER_ONLY, lock};
+use crate::log_follower::Stop;
+use crate::session::Session;
+
+/// A log that is too short must be live for this long before it counts as diverged: a node that is
+/// catching up looks live at first.
+const SHORTER_MAX: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+const DIVERGED: &str = "The exchange continues from an earlier state: orders and trades reported \
+    to you may no longer exist, and ExecIDs and OrderIDs may repeat. The reports of the trading \
+    day as it stands now follow with PossResend. Reconcile your orders and trades with them.";
+pub(crate) const RETIRED: &str = "The gateway no longer has the events of an earlier trading day, and some \
+    of its reports may be missing. Ask the exchange for your trades of the days since your last \
+    report.";
+
+/// The file with the place in the log that no journaled report lies beyond, and the boot in which
+/// it was written.
+#[derive(Debug)]
+pub(crate) struct CursorFile {
+    path: PathBuf,
+    file: Mutex<File>,
+    boot: String,
+    /// The last event that the file covers, by a write of this process.
+    covered: AtomicU64,
+}
+
+/// What the cursor file says at startup.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Stored {
+    cursor: Option<Cursor>,
+    /// The host may have crashed since, and lost the ends of the journals.
+    has_rebooted: bool,
+}
+
+impl CursorFile {
+    pub(crate) fn open(state: &Path) -> Result<(Self, Stored), Failure> {
+        let path = state.join("cursor");
+        let failure =
+            |error: io::Error| Failure::File { path: path.clone(), why: error.to_string() };
+        let mut options = OpenOptions::new();
+        options.read(true).write(true).create(true).truncate(false).mode(OWNER_ONLY);
+        let (mut file, mut bytes) = (options.open(&path).map_err(failure)?, Vec::new());
+        file.read_to_end(&mut bytes).map_err(failure)?;
+        let (text, boot) = (String::from_utf8_lossy(&bytes), hex::encode(&boot_id()?));
+        let mut lines = text.lines();
+        let cursor = lines.next().and_then(|line| line.parse().ok());
+        if cursor.is_none() && !text.is_empty() {
+            tracing::warn!("{}: no cursor; the journals are checked without it", path.display());
+        }
+        let has_rebooted = !text.is_empty() && lines.next() != Some(&boot);
+        let file = Self { path, file: Mutex::new(file), boot, covered: AtomicU64::new(0) };
+        Ok((file, Stored { cursor, has_rebooted }))
+    }
+
+    /// Makes sure that the file covers this event, before its report is journaled. `cursor` is
+    /// called only if it does not, and must return a place after the event.
+    pub(crate) fn cover(
+        &self,
+        event: u64,
+        cursor: impl FnOnce() -> Result<Option<Cursor>, StoreError>,
+    ) -> io::Result<()> {
+        let is_covered = |event| event <= self.covered.load(Ordering::Acquire);
+        if is_covered(event) {
+            return Ok(());
+        }
+        let Some(cursor) = cursor().map_err(io::Error::other)? else { return Ok(()) };
+        let file = lock(&self.file);
+        if !is_covered(cursor.sequence) {
+            // Both lines have a fixed length, so this needs no new space on a full disk.
+            file.write_all_at(format!("{cursor}\n{}\n", self.boot).as_bytes(), 0).map_err(
+                |error| io::Error::new(error.kind(), format!("{}: {error}", self.path.display())),
+            )?;
+            self.covered.store(cursor.sequence, Ordering::Release);
+        }
+        Ok(())
+    }
+}
+
+fn last_event(mut log: Reader) -> Result<u64, ViewError> {
+    log.seek(log.committed())?;
+    let before_first = log.beginning().next_sequence.saturating_sub(1);
+    Ok(Cursor::of(&log)?.map_or(before_first, |cursor| cursor.sequence))
+}
+
+/// Prepares the journals of these sessions for this log. Waits while the log is shorter than they
+/// expect and may still catch up. `state` is the directory of the journals.
+pub(crate) fn check(
+    tail: &mut LogTail,
+    (state, stored): (&Path, Stored),
+    sessions: &[Arc<Session>],
+    stop: &AtomicBool,
+) -> Result<(), Stop> {
+    let reported = sessions.iter().filter_map(|session| session.last_reported()).max();
+    let (mut live_since, mut has_waited) = (None, false);
+    let (is_diverged, is_cursor_lost) = loop {
+        let place = stored.cursor.map(|cursor| cursor.find(&tail.events()));
+        let place = place.transpose().map_err(ViewError::from)?;
+        let is_cursor_lost = matches!(place, Some(Place::Diverged | Place::Shorter));
+        if !is_cursor_lost && reported <= Some(last_event(tail.events())?) {
+            break (false, false);
+        }
+        live_since = match tail.state_now() {
+            TailState::Live => live_since.or_else(|| Some(Instant::now())),
+            TailState::Stalled(_) => None,
+            TailState::Replaced => return Err(Stop::Replaced),
+        };
+        if matches!(place, Some(Place::Diverged))
+            || live_since.is_some_and(|since| since.elapsed() > SHORTER_MAX)
+        {
+            break (true, is_cursor_lost);
+        }
+        if stop.load(Ordering::Relaxed) {
+            return Err(Stop::Requested);
+        }
+        if !std::mem::replace(&mut has_waited, true) {
+            tracing::info!("the event log ends before the last report; waiting for it to catch up");
+        }
+        thread::sleep(POLL_INTERVAL);
+    };
+    let last = last_event(tail.events())?;
+    let first = tail.events().beginning().next_sequence;
+    for session in sessions {
+        if is_diverged && session.had_journal {
+            set_aside(&session.journal, last)?;
+            continue;
+        }
+        session.journal.recover(last, stored.has_rebooted && session.had_journal)?;
+        if session.last_reported().is_some_and(|reported| reported + 1 < first) {
+            session.journal.add_notice(RETIRED)?;
+        }
+    }
+    if is_cursor_lost {
+        set_aside_unused(state, sessions, last)?;
+    }
+    Ok(())
+}
+
+fn set_aside(journal: &Journal, last_event: u64) -> Result<(), Failure> {
+    let kept = journal.set_aside("diverged", 0, last_event, DIVERGED)?;
+    tracing::error!(
+        "the event log was restored, or is of another exchange; a journal with reports that it may \
+         lack is kept as {}, and its broker must log on with ResetSeqNumFlag(141)",
+        kept.display()
+    );
+    Ok(())
+}
+
+/// Sets aside the journals of sessions that are not configured now. The cursor is about to be
+/// overwritten, and nothing would show later that they are of another history.
+fn set_aside_unused(state: &Path, sessions: &[Arc<Session>], last: u64) -> Result<(), Failure> {
+    for entry in fs::read_dir(state)?.collect::<io::Result<Vec<_>>>()? {
+        let name = entry.file_name();
+        if let Some(comp_id) = name.to_str().and_then(|name| name.strip_suffix(".journal"))
+            && !sessions.iter().any(|session| session.settings.comp_id.as_str() == comp_id)
+        {
+            set_aside(&Journal::open(&entry.path(), Arc::default(), u64::MAX)?.0, last)?;
+        }
+    }
+    Ok(())
+}
