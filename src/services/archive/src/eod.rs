@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use rialto_event_store::trades::Origin;
-use rialto_event_store::{Causes, LogWalk, Reader, StoreError, WalkError, WalkStart};
+use rialto_event_store::{Causes, Cursor, LogWalk, Place, Reader, WalkStart};
 use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{Date, SessionId};
 use rialto_runtime::sys::file::{DirectoryLock, create_directory, sync_directory};
@@ -56,13 +56,14 @@ pub fn archive(
         command_start = manifest.commands.next();
     }
     let walk = |path: &Path, log: &Reader, start: WalkStart| {
-        let resumed = LogWalk::resume(path, log, start);
-        match resumed {
-            Ok(Some(walk)) => Ok(walk),
-            Ok(None) | Err(WalkError::Store(StoreError::NotCommitted { .. })) => {
-                Err(other_log(path, directory))
+        let (frame, sequence) = (start.frame, start.after);
+        let cursor = start.hash.map(|hash| Cursor { frame, sequence, hash });
+        match cursor.map(|cursor| cursor.find(log)).transpose()? {
+            Some(Place::Shorter | Place::Diverged) => Err(other_log(path, directory)),
+            // The cursor's frame may have records of the next day. If it is gone, the log says so.
+            None | Some(Place::Found(_) | Place::Retired { .. }) => {
+                Ok(LogWalk::new(path, log, start)?)
             }
-            Err(error) => Err(error.into()),
         }
     };
     let mut found_any = false;

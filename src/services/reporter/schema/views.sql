@@ -2,6 +2,8 @@
 --
 -- Prices are in units of 10^-price_decimals, cash in units of 10^-cash_decimals. No order outlives its day, so the
 -- tables are joined by day too: PostgreSQL then looks at one partition.
+--
+-- A row has the symbol of its day. A day that has not begun may have no row in `symbols` yet; the present one holds.
 
 -- Trades that were not busted, at their corrected prices.
 CREATE VIEW standing_trades AS
@@ -16,7 +18,20 @@ FROM trades t
 LEFT JOIN amended_trades a ON a.match_number = t.match_number
 WHERE a.action IS NULL OR a.action <> 'busted';
 
--- Candles computed from these trades, to check the table `candles`.
+-- Executions that were not busted, at their corrected prices and fees.
+CREATE VIEW standing_executions AS
+SELECT
+    e.sequence, e.day, e.time, e.match_number, e.order_number, e.contra_order, e.firm, e.account, e.instrument,
+    e.side, e.liquidity, e.quantity, e.leaves, e.currency,
+    COALESCE(a.price, e.price) AS price,
+    COALESCE(a.notional, e.notional) AS notional,
+    COALESCE(CASE WHEN e.side = 'B' THEN a.buy_fee ELSE a.sell_fee END, e.fee) AS fee,
+    COALESCE(a.action, '') AS amended
+FROM executions e
+LEFT JOIN amended_trades a ON a.match_number = e.match_number
+WHERE a.action IS NULL OR a.action <> 'busted';
+
+-- Candles computed from standing trades, to check the table `candles`.
 CREATE VIEW traded_candles AS
 SELECT
     g.instrument, g.time, g.day, o.price AS open, g.high, g.low, c.price AS close, g.volume, g.notional, g.trades
@@ -33,24 +48,33 @@ FROM (
 JOIN standing_trades o ON o.match_number = g.first_match AND o.day = g.day
 JOIN standing_trades c ON c.match_number = g.last_match AND c.day = g.day;
 
--- Orders with their open shares, from the last event that has their number, and their state.
+-- Orders with their open shares, from the last event that has their number, and their state. Busted shares count
+-- neither as executed nor as open. The average price is rounded to the nearest unit.
 CREATE VIEW report_orders AS
 SELECT
-    s.order_number, s.time, s.firm, s.account, s.symbol, s.side, s.price, s.price_decimals, s.quantity,
-    s.executed, s.leaves,
+    s.order_number, s.time, s.firm, s.account, s.symbol, s.side, s.price, s.price_decimals, s.quantity, s.executed,
+    CASE WHEN s.successor <> 0 THEN 0 ELSE s.leaves END AS leaves,
     CASE
         WHEN s.successor <> 0 THEN 'replaced'
-        WHEN s.leaves = 0 AND s.executed >= s.quantity THEN 'filled'
+        WHEN EXISTS (
+            SELECT 1 FROM executions e WHERE e.order_number = s.order_number AND e.day = s.day AND e.leaves = 0
+        ) THEN 'filled'
         WHEN s.leaves = 0 THEN 'canceled'
         WHEN s.executed > 0 THEN 'partly filled'
         ELSE 'open'
     END AS state,
-    s.replaces, s.successor, s.time_in_force, s.port, s.user_ref_num, s.client_order_id, s.day, s.instrument
+    s.replaces, s.successor, s.time_in_force, s.port, s.user_ref_num, s.client_order_id, s.day, s.instrument,
+    COALESCE((
+        SELECT (CAST(SUM(e.price * e.quantity) AS INTEGER) + CAST(SUM(e.quantity) AS INTEGER) / 2)
+            / CAST(SUM(e.quantity) AS INTEGER)
+        FROM standing_executions e WHERE e.order_number = s.order_number AND e.day = s.day
+    ), 0) AS average_price
 FROM (
     SELECT
-        o.order_number, o.time, f.code AS firm, o.account, i.symbol, o.side, o.price, i.price_decimals, o.quantity,
+        o.order_number, o.time, f.code AS firm, o.account, COALESCE(n.symbol, i.symbol) AS symbol, o.side, o.price,
+        i.price_decimals, o.quantity,
         COALESCE((
-            SELECT CAST(SUM(e.quantity) AS INTEGER) FROM executions e
+            SELECT CAST(SUM(e.quantity) AS INTEGER) FROM standing_executions e
             WHERE e.order_number = o.order_number AND e.day = o.day
         ), 0) AS executed,
         COALESCE((
@@ -62,7 +86,7 @@ FROM (
                 WHERE v.order_number = o.order_number AND v.day = o.day
                     AND v.action IN ('canceled', 'self_match_canceled', 'modified')
             ) l ORDER BY l.sequence DESC LIMIT 1
-        ), o.quantity) AS leaves,
+        ), CASE WHEN o.order_state = 'D' THEN 0 ELSE o.quantity END) AS leaves,
         COALESCE((
             SELECT r.order_number FROM orders r
             WHERE r.replaces = o.order_number AND r.replaces <> 0 AND r.day = o.day
@@ -75,32 +99,42 @@ FROM (
     JOIN instruments i ON i.instrument = o.instrument
     JOIN firms f ON f.firm = o.firm
     JOIN ports p ON p.port = o.port
+    LEFT JOIN symbols n ON n.instrument = o.instrument AND n.day = o.day
 ) s;
 
 CREATE VIEW report_executions AS
 SELECT
-    e.sequence, e.time, e.match_number, e.order_number, f.code AS firm, e.account, i.symbol, e.side, e.liquidity,
+    e.sequence, e.time, e.match_number, e.order_number, f.code AS firm, e.account,
+    COALESCE(n.symbol, i.symbol) AS symbol, e.side, e.liquidity,
     e.price, i.price_decimals, e.quantity, e.leaves, c.code AS currency, e.notional, e.fee, c.cash_decimals,
-    e.day, e.instrument
-FROM executions e
+    e.day, e.instrument, e.amended
+FROM standing_executions e
 JOIN instruments i ON i.instrument = e.instrument
 JOIN currencies c ON c.currency = e.currency
-JOIN firms f ON f.firm = e.firm;
+JOIN firms f ON f.firm = e.firm
+LEFT JOIN symbols n ON n.instrument = e.instrument AND n.day = e.day;
 
+-- All trades. A corrected one has its present terms, a busted one those with which it was made.
 CREATE VIEW report_trades AS
 SELECT
-    t.match_number, t.time, i.symbol, t.price, i.price_decimals, t.quantity, c.code AS currency, t.notional,
+    t.match_number, t.time, COALESCE(n.symbol, i.symbol) AS symbol,
+    CASE WHEN a.action = 'corrected' THEN a.price ELSE t.price END AS price,
+    i.price_decimals, t.quantity, c.code AS currency,
+    CASE WHEN a.action = 'corrected' THEN a.notional ELSE t.notional END AS notional,
     c.cash_decimals, t.aggressor, t.auction,
-    t.buy_order, bf.code AS buy_firm, t.buy_account, t.buy_fee,
-    t.sell_order, sf.code AS sell_firm, t.sell_account, t.sell_fee,
+    t.buy_order, bf.code AS buy_firm, t.buy_account,
+    CASE WHEN a.action = 'corrected' THEN a.buy_fee ELSE t.buy_fee END AS buy_fee,
+    t.sell_order, sf.code AS sell_firm, t.sell_account,
+    CASE WHEN a.action = 'corrected' THEN a.sell_fee ELSE t.sell_fee END AS sell_fee,
     COALESCE(a.action, '') AS amended,
-    t.day, t.instrument
+    t.day, t.instrument, t.price AS original_price
 FROM trades t
 JOIN instruments i ON i.instrument = t.instrument
 JOIN currencies c ON c.currency = t.currency
 JOIN firms bf ON bf.firm = t.buy_firm
 JOIN firms sf ON sf.firm = t.sell_firm
-LEFT JOIN amended_trades a ON a.match_number = t.match_number;
+LEFT JOIN amended_trades a ON a.match_number = t.match_number
+LEFT JOIN symbols n ON n.instrument = t.instrument AND n.day = t.day;
 
 CREATE VIEW report_rejects AS
 SELECT
@@ -110,7 +144,8 @@ SELECT
 FROM rejects r
 JOIN firms f ON f.firm = r.firm
 JOIN ports p ON p.port = r.port
-LEFT JOIN instruments i ON i.symbol = r.symbol;
+LEFT JOIN symbols n ON n.symbol = r.symbol AND n.day = r.day
+LEFT JOIN instruments i ON i.instrument = n.instrument;
 
 -- Cash of an account on each day: opening balance, changes and closing balance.
 CREATE VIEW report_cash AS
@@ -130,8 +165,8 @@ JOIN firms f ON f.firm = a.firm;
 -- Shares of an account on each day: opening balance, changes and closing balance.
 CREATE VIEW report_positions AS
 SELECT
-    COALESCE(d.date, 0) AS date, b.account, f.code AS firm, i.symbol, b.opening, b.transferred, b.traded,
-    b.opening + b.transferred + b.traded AS closing, b.day, b.instrument,
+    COALESCE(d.date, 0) AS date, b.account, f.code AS firm, COALESCE(n.symbol, i.symbol) AS symbol,
+    b.opening, b.transferred, b.traded, b.opening + b.transferred + b.traded AS closing, b.day, b.instrument,
     CASE WHEN EXISTS (
         SELECT 1 FROM balances l
         WHERE l.account = b.account AND l.currency = 0 AND l.instrument = b.instrument AND l.day > b.day
@@ -140,7 +175,8 @@ FROM balances b
 LEFT JOIN days d ON d.day = b.day
 JOIN instruments i ON i.instrument = b.instrument
 JOIN accounts a ON a.account = b.account
-JOIN firms f ON f.firm = a.firm;
+JOIN firms f ON f.firm = a.firm
+LEFT JOIN symbols n ON n.instrument = b.instrument AND n.day = b.day;
 
 -- Fees less rebates of an account on each day. For the account that receives fees they are negative.
 CREATE VIEW report_fees AS
@@ -158,7 +194,8 @@ CREATE VIEW report_order_life AS
 SELECT
     o.order_number, o.order_number AS sequence, o.time,
     CASE WHEN o.replaces = 0 THEN 'accepted' ELSE 'replaces ' || o.replaces END AS action,
-    o.side, o.price, o.quantity, o.quantity AS leaves, '' AS reason, 0 AS match_number, o.instrument, o.day
+    o.side, o.price, o.quantity, CASE WHEN o.order_state = 'D' THEN 0 ELSE o.quantity END AS leaves,
+    '' AS reason, 0 AS match_number, o.instrument, o.day
 FROM orders o
 UNION ALL
 SELECT
@@ -168,23 +205,33 @@ UNION ALL
 SELECT
     e.order_number, e.sequence, e.time, 'executed', e.side, e.price, e.quantity, e.leaves, e.liquidity,
     e.match_number, e.instrument, e.day
-FROM executions e;
+FROM executions e
+UNION ALL
+SELECT
+    e.order_number, a.sequence, a.time, a.action, e.side,
+    CASE WHEN a.action = 'busted' THEN a.old_price ELSE a.price END, a.quantity,
+    (
+        SELECT l.leaves FROM (
+            SELECT x.sequence, x.leaves FROM executions x WHERE x.order_number = e.order_number AND x.day = e.day
+            UNION ALL
+            SELECT v.sequence, v.leaves FROM order_events v
+            WHERE v.order_number = e.order_number AND v.day = e.day
+                AND v.action IN ('canceled', 'self_match_canceled', 'modified')
+            UNION ALL
+            SELECT r.order_number, 0 FROM orders r
+            WHERE r.replaces = e.order_number AND r.replaces <> 0 AND r.day = e.day
+        ) l WHERE l.sequence < a.sequence ORDER BY l.sequence DESC LIMIT 1
+    ), a.reason, a.match_number, e.instrument, e.day
+FROM executions e
+JOIN trade_amendments a ON a.match_number = e.match_number AND a.day = e.day;
 
--- Executions that were not busted, at their corrected values, with transfers and splits. Gains are computed from these.
+-- Standing executions, with transfers and splits. Gains are computed from these.
 CREATE VIEW share_movements AS
 SELECT
     e.account, e.instrument, e.sequence, e.time, 'trade' AS kind, e.currency,
     CASE WHEN e.side = 'B' THEN e.quantity ELSE -e.quantity END AS amount, 0 AS balance,
-    COALESCE(a.notional, e.notional) AS notional,
-    CASE
-        WHEN a.action IS NULL THEN e.fee
-        WHEN e.side = 'B' THEN a.buy_fee
-        ELSE a.sell_fee
-    END AS fee,
-    e.day
-FROM executions e
-LEFT JOIN amended_trades a ON a.match_number = e.match_number
-WHERE a.action IS NULL OR a.action <> 'busted'
+    e.notional, e.fee, e.day
+FROM standing_executions e
 UNION ALL
 SELECT t.account, t.instrument, t.sequence, t.time, t.kind, 0, t.amount, t.balance, 0, 0, t.day
 FROM transfers t WHERE t.instrument <> 0;
@@ -227,19 +274,21 @@ UNION ALL
 SELECT a.sell_account, 0, a.instrument, a.day, a.sequence, a.time, a.action, a.quantity, a.match_number
 FROM trade_amendments a WHERE a.action = 'busted';
 
--- Trades with both accounts, from the side of each.
+-- Standing trades with both accounts, from the side of each.
 CREATE VIEW report_counterparties AS
 SELECT
-    e.account, f.code AS firm, o.account AS with_account, w.code AS with_firm, i.symbol, e.side, e.quantity,
+    e.account, f.code AS firm, o.account AS with_account, w.code AS with_firm,
+    COALESCE(n.symbol, i.symbol) AS symbol, e.side, e.quantity,
     e.notional, c.code AS currency, c.cash_decimals, e.sequence, e.day, e.instrument
-FROM executions e
+FROM standing_executions e
 JOIN orders o ON o.order_number = e.contra_order AND o.day = e.day
 JOIN instruments i ON i.instrument = e.instrument
 JOIN currencies c ON c.currency = e.currency
 JOIN firms f ON f.firm = e.firm
-JOIN firms w ON w.firm = o.firm;
+JOIN firms w ON w.firm = o.firm
+LEFT JOIN symbols n ON n.instrument = e.instrument AND n.day = e.day;
 
--- Executions beside the average price of all trades in their minute. A positive difference is better than average.
+-- Standing executions beside the average price in their minute. A positive difference is better than average.
 CREATE VIEW report_best_execution AS
 SELECT
     s.sequence, s.time, s.order_number, s.firm, s.account, s.symbol, s.side, s.price, s.price_decimals, s.quantity,
@@ -248,34 +297,37 @@ SELECT
     s.cash_decimals, s.day, s.instrument
 FROM (
     SELECT
-        e.sequence, e.time, e.order_number, f.code AS firm, e.account, i.symbol, e.side, e.price, i.price_decimals,
-        e.quantity, e.notional,
+        e.sequence, e.time, e.order_number, f.code AS firm, e.account, COALESCE(n.symbol, i.symbol) AS symbol,
+        e.side, e.price, i.price_decimals, e.quantity, e.notional,
         m.notional / m.volume * e.quantity + m.notional % m.volume * e.quantity / m.volume AS average_notional,
         c.cash_decimals, e.day, e.instrument
-    FROM executions e
-    JOIN candles m ON m.instrument = e.instrument AND m.time = e.time - e.time % 60000000000
+    FROM standing_executions e
+    JOIN candles m ON m.instrument = e.instrument AND m.time = e.time - e.time % 60000000000 AND m.day = e.day
     JOIN instruments i ON i.instrument = e.instrument
     JOIN currencies c ON c.currency = e.currency
     JOIN firms f ON f.firm = e.firm
+    LEFT JOIN symbols n ON n.instrument = e.instrument AND n.day = e.day
     WHERE m.volume > 0
 ) s;
 
 CREATE VIEW report_candles AS
 SELECT
-    m.time, i.symbol, m.open, m.high, m.low, m.close, i.price_decimals, m.volume, m.notional, c.cash_decimals,
-    m.trades, m.day, m.instrument
+    m.time, COALESCE(n.symbol, i.symbol) AS symbol, m.open, m.high, m.low, m.close, i.price_decimals, m.volume,
+    m.notional, c.cash_decimals, m.trades, m.day, m.instrument
 FROM candles m
 JOIN instruments i ON i.instrument = m.instrument
-JOIN currencies c ON c.currency = i.currency;
+JOIN currencies c ON c.currency = i.currency
+LEFT JOIN symbols n ON n.instrument = m.instrument AND n.day = m.day;
 
 -- Actions of operators, and of the exchange itself, which have an empty port.
 CREATE VIEW report_audit AS
 SELECT
-    a.sequence, a.time, COALESCE(p.name, '') AS port, a.request, a.action, COALESCE(i.symbol, '') AS symbol, a.details,
-    a.day, a.instrument
+    a.sequence, a.time, COALESCE(p.name, '') AS port, a.request, a.action,
+    COALESCE(n.symbol, i.symbol, '') AS symbol, a.details, a.day, a.instrument
 FROM audit_trail a
 LEFT JOIN ports p ON p.port = a.port
-LEFT JOIN instruments i ON i.instrument = a.instrument;
+LEFT JOIN instruments i ON i.instrument = a.instrument
+LEFT JOIN symbols n ON n.instrument = a.instrument AND n.day = a.day;
 
 -- Applicants with the last decision about each.
 CREATE VIEW report_applicants AS

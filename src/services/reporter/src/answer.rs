@@ -54,7 +54,8 @@ pub struct Record<'a> {
     values: &'a [Value],
 }
 
-const PRICES: &[&str] = &["price", "old_price", "open", "high", "low", "close"];
+const PRICES: &[&str] =
+    &["price", "old_price", "original_price", "average_price", "open", "high", "low", "close"];
 const CASH: &[&str] = &[
     "notional",
     "average_notional",
@@ -102,6 +103,12 @@ impl Columns {
     pub fn names(&self) -> impl Iterator<Item = &str> {
         let shown = self.names.iter().zip(&self.forms).filter(|(_, form)| **form != Form::Hidden);
         shown.map(|(name, _)| name.as_str())
+    }
+
+    /// These columns, followed by further ones.
+    pub(crate) fn and(&self, names: &[&str]) -> Self {
+        let more = names.iter().map(|name| (*name).to_owned());
+        Self::new(self.names.iter().cloned().chain(more).collect())
     }
 
     /// The number of columns, including those that are not shown.

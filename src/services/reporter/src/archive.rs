@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use rialto_event_store::manifest::{Entry, Part, Sealed, Summary, manifests};
 use rialto_event_store::{FrameStream, LogWalk, WalkError, WalkStart};
 
+use crate::rows::PositionRow;
 use crate::{Location, ReportError};
 
 /// A copy of a log, or several files of it.
@@ -42,6 +43,22 @@ impl Day {
     /// The last event of the day.
     pub(crate) const fn last_event(&self) -> u64 {
         self.manifest.events.last_sequence
+    }
+
+    /// The position of both logs at the end of the day.
+    pub(crate) fn end(&self) -> PositionRow {
+        let Summary { events, commands, .. } = &self.manifest;
+        // A hash that is no number is that of no log.
+        let hash = |part: &Part| u64::from_str_radix(&part.hash_after, 16).unwrap_or_default();
+        PositionRow {
+            event_sequence: events.last_sequence,
+            event_frame: events.sealed_below,
+            event_hash: hash(events),
+            command_sequence: commands.last_sequence,
+            command_frame: commands.sealed_below,
+            command_hash: hash(commands),
+            ..PositionRow::default()
+        }
     }
 
     /// Walks over the events from `start` on.

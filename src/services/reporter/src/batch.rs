@@ -14,7 +14,7 @@ use crate::cell::Row;
 use crate::rows::{
     AccountRow, AmendedRow, AmendmentRow, AuditRow, BalanceRow, CandleRow, CurrencyRow, DayRow,
     ExecutionRow, FirmRow, IdentifierRow, InstrumentRow, OptionsRow, OrderEventRow, OrderRow,
-    PortRow, RejectRow, TradeRow, TransferRow,
+    PortRow, RejectRow, SymbolRow, TradeRow, TransferRow,
 };
 
 /// The values of the columns `currency` and `instrument` for an asset.
@@ -34,6 +34,7 @@ pub(crate) struct Batch {
     pub(crate) ports: BTreeMap<PortId, PortRow>,
     pub(crate) accounts: BTreeMap<AccountId, AccountRow>,
     pub(crate) instruments: BTreeMap<InstrumentId, InstrumentRow>,
+    pub(crate) symbols: BTreeMap<(InstrumentId, u64), SymbolRow>,
     pub(crate) orders: Vec<OrderRow>,
     pub(crate) options: Vec<OptionsRow>,
     pub(crate) identifiers: Vec<IdentifierRow>,
@@ -48,7 +49,7 @@ pub(crate) struct Batch {
     /// By account, currency, instrument and day. Each side of a trade changes four of them, so they
     /// are found by hash.
     balances: HashMap<(AccountId, CurrencyId, InstrumentId, u64), BalanceRow>,
-    candles: BTreeMap<(InstrumentId, Nanos), CandleRow>,
+    candles: BTreeMap<(InstrumentId, Nanos, u64), CandleRow>,
 }
 
 /// Receives the rows of a batch, table by table.
@@ -70,6 +71,7 @@ impl Batch {
         tables.rows(self.ports.values())?;
         tables.rows(self.accounts.values())?;
         tables.rows(self.instruments.values())?;
+        tables.rows(self.symbols.values())?;
         self.write_events(tables)?;
         tables.rows(self.amended.values())?;
         // Sorted, because a database then finds them near each other.
@@ -107,6 +109,7 @@ impl Batch {
         self.ports.clear();
         self.accounts.clear();
         self.instruments.clear();
+        self.symbols.clear();
         self.amended.clear();
         self.balances.clear();
         self.candles.clear();
@@ -184,7 +187,7 @@ impl Batch {
         const MINUTE: u64 = 60 * Nanos::SECOND.0;
         let time = Nanos(time.0 - time.0 % MINUTE);
         let volume = quantity.0.into();
-        match self.candles.entry((instrument, time)) {
+        match self.candles.entry((instrument, time, day)) {
             Entry::Vacant(entry) => {
                 let (open, high, low, close, trades) = (price, price, price, price, 1);
                 entry.insert(CandleRow {

@@ -35,8 +35,9 @@ pub enum ReportError {
     },
     /// The log is not the one that the database was filled from.
     #[error(
-        "{}: not the log that {database} was filled from; nothing was written: give this exchange \
-         a database of its own", path.display()
+        "{}: not the log that {database} was filled from; nothing was written. Keep the database: \
+         after a restore it shows the trades that were lost, and it has the applicants. Then give \
+         this exchange a database of its own", path.display()
     )]
     OtherLog {
         /// The log.
@@ -47,7 +48,8 @@ pub enum ReportError {
     /// The log ends before the last event in the database.
     #[error(
         "{}: ends before event {sequence}, up to which {database} is filled; nothing was written. \
-         If this node is still catching up, wait; else it is the log of another exchange",
+         If this node is still catching up, wait; else its log was restored or is of another \
+         exchange: keep the database, and name a new one",
         path.display()
     )]
     ShortLog {
@@ -175,6 +177,12 @@ pub enum ReportError {
     /// There is no such applicant.
     #[error("no applicant has number {applicant}; rialto report people list shows the numbers")]
     NoApplicant {
+        /// The number.
+        applicant: u64,
+    },
+    /// The applicant cannot be approved.
+    #[error("the personal data of applicant {applicant} was erased; a new application is needed")]
+    Erased {
         /// The number.
         applicant: u64,
     },

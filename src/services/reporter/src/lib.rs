@@ -47,7 +47,10 @@ pub use error::ReportError;
 pub use location::{Location, LocationError};
 pub use people::{Decision, OpenKey, People, SealError, SealKey, Standing};
 pub use question::{Filter, Question};
-pub use reconcile::{DueDay, Reconciled, due_days, reconcile, reconcile_due};
+pub use reconcile::{
+    DueDay, Reconciled, due_days, reconcile, reconcile_due, reconcile_due_with_archive,
+    reconcile_with_archive,
+};
 pub use regulators::{Exported, export_day};
 pub use reporter::{Progress, Reporter};
 pub use reports::{Past, Reports};

@@ -9,7 +9,7 @@ use clap::{Parser, Subcommand};
 use rialto_reporter::{Question, ReportError};
 use rialto_runtime::logging::{LogArgs, fail};
 
-use self::commands::{ask, bench, people, run};
+use self::commands::{ask, bench, people, run, status};
 
 /// Keeps orders, executions and balances in a database, and answers queries from it.
 #[derive(Debug, Parser)]
@@ -25,9 +25,11 @@ struct Arguments {
 enum Command {
     /// Store the events of a node in the database, and new events as they are written.
     Run(run::Args),
+    /// Whether the node's logs are live, and how many of their events the database lacks.
+    Status(status::Args),
     /// Orders, with their executed shares and their state.
     Orders(ask::Args),
-    /// Executions: each side of a trade.
+    /// Executions: each side of a trade that was not busted.
     Executions(ask::Args),
     /// Trades with both sides.
     Trades(ask::Args),
@@ -88,6 +90,7 @@ fn execute(command: &Command) -> Result<ExitCode, ReportError> {
     let done = match command {
         Command::Reconcile(args) => return ask::reconcile(args),
         Command::Regulators(args) => return ask::regulators(args),
+        Command::Status(args) => return status::run(args),
         Command::Run(args) => run::run(args),
         Command::Orders(args) => ask::run(Question::Orders, args),
         Command::Executions(args) => ask::run(Question::Executions, args),

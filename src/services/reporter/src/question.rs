@@ -11,7 +11,7 @@ use crate::answer::Value;
 pub enum Question {
     /// Orders, with their executed shares and their state.
     Orders,
-    /// Executions: each side of a trade.
+    /// Executions: each side of a trade that was not busted.
     Executions,
     /// Trades with both sides.
     Trades,
@@ -38,7 +38,7 @@ pub enum Question {
 pub struct Filter {
     /// An account.
     pub account: Option<u32>,
-    /// A trading symbol.
+    /// A present or former trading symbol.
     pub symbol: Option<String>,
     /// The first trading day.
     pub from: Option<Date>,
@@ -82,6 +82,15 @@ const TRADES_OF_ACCOUNT: &str =
 /// match, and reads them all. With an array it uses their index.
 const TRADES_OF_ACCOUNT_ON_SERVER: &str = "match_number = ANY \
     (ARRAY(SELECT e.match_number FROM executions e WHERE e.account = ?))";
+
+/// A subquery for the instrument that had a symbol last, up to a day; or else first after that day.
+/// So a former and the present symbol both find all days of a renamed instrument.
+pub(crate) fn instrument_named(symbol: &str, day: &str) -> String {
+    format!(
+        "(SELECT n.instrument FROM symbols n WHERE n.symbol = {symbol} \
+         ORDER BY CASE WHEN n.day <= {day} THEN -n.day ELSE n.day END LIMIT 1)"
+    )
+}
 
 impl Question {
     const fn view(self) -> View {
@@ -141,9 +150,9 @@ impl Question {
             add(condition, &[Value::Integer(account.into())]);
         }
         if let Some(symbol) = &filter.symbol {
-            let condition =
-                "instrument = (SELECT n.instrument FROM instruments n WHERE n.symbol = ?)";
-            add(condition, &[Value::Text(symbol.clone())]);
+            let last_day = span.map_or(i64::MAX, |span| span.days.1);
+            let condition = format!("instrument = {}", instrument_named("?", "?"));
+            add(&condition, &[Value::Text(symbol.clone()), Value::Integer(last_day)]);
         }
         if let (Some(sequence), Some(before)) = (view.sequence, filter.before) {
             add(&format!("{sequence} < ?"), &[Value::Integer(before.cast_signed())]);
@@ -164,7 +173,7 @@ impl Question {
         };
         let order = match (self, view.sequence) {
             (_, Some(sequence)) => sequence,
-            (Self::Candles, None) => "time, symbol",
+            (Self::Candles, None) => "time, day, symbol",
             (Self::Positions, None) => "day, account, symbol",
             (_, None) => "day, account, currency",
         };

@@ -60,9 +60,9 @@ rows! {
 
     /// An instrument as it is now.
     InstrumentRow in "instruments"
-    merge "ON CONFLICT (instrument) DO UPDATE SET display_symbol = excluded.display_symbol, \
-           lot_size = excluded.lot_size, tick_size = excluded.tick_size, \
-           is_retired = excluded.is_retired" {
+    merge "ON CONFLICT (instrument) DO UPDATE SET symbol = excluded.symbol, \
+           display_symbol = excluded.display_symbol, lot_size = excluded.lot_size, \
+           tick_size = excluded.tick_size, is_retired = excluded.is_retired" {
         instrument: InstrumentId,
         symbol: Word,
         display_symbol: Word,
@@ -71,6 +71,14 @@ rows! {
         lot_size: u32,
         tick_size: u64,
         is_retired: bool,
+    }
+
+    /// The symbol of an instrument on a day.
+    SymbolRow in "symbols"
+    merge "ON CONFLICT (instrument, day) DO UPDATE SET symbol = excluded.symbol" {
+        instrument: InstrumentId,
+        day: u64,
+        symbol: Word,
     }
 
     /// An order that was accepted, or that replaced another.
@@ -308,9 +316,9 @@ rows! {
         fees: i64,
     }
 
-    /// The trades of an instrument in a minute.
+    /// The trades of an instrument in a minute of a day.
     CandleRow in "candles"
-    merge "ON CONFLICT (instrument, time) DO UPDATE SET \
+    merge "ON CONFLICT (instrument, time, day) DO UPDATE SET \
            high = CASE WHEN excluded.high > candles.high THEN excluded.high ELSE candles.high END, \
            low = CASE WHEN excluded.low < candles.low THEN excluded.low ELSE candles.low END, \
            close = excluded.close, volume = candles.volume + excluded.volume, \
@@ -429,7 +437,7 @@ mod tests {
         for text in VERSIONS {
             connection.execute_batch(text).unwrap();
         }
-        assert_eq!(columns.0.len(), 20);
+        assert_eq!(columns.0.len(), 21);
         for (table, columns) in columns.0 {
             let sql = format!("SELECT name FROM pragma_table_info('{table}')");
             let mut statement = connection.prepare(&sql).unwrap();

@@ -9,10 +9,18 @@ pub(crate) const VERSIONS: &[&str] = &[
     include_str!("../schema/3.sql"),
     include_str!("../schema/4.sql"),
     include_str!("../schema/5.sql"),
+    include_str!("../schema/6.sql"),
 ];
 
 /// The views. They are created again whenever this text changes.
 pub(crate) const VIEWS: &str = include_str!("../schema/views.sql");
+
+/// The statements that drop the views, the last one first: it may use the others. Views that users
+/// have added are not among them.
+pub(crate) fn drop_views() -> impl Iterator<Item = String> {
+    let names = VIEWS.lines().filter_map(|line| line.strip_prefix("CREATE VIEW "));
+    names.rev().map(|name| format!("DROP VIEW IF EXISTS {}", name.trim_end_matches(" AS")))
+}
 
 /// The newest version.
 pub(crate) fn newest() -> i64 {
@@ -49,6 +57,7 @@ pub(crate) fn for_postgres(text: &str) -> String {
             continue;
         }
         let line = line.replace("INTEGER", "BIGINT").replace("BLOB", "BYTEA");
+        let line = line.replace(" ->> ", "::json ->> ");
         out.push_str(&line.replace(") STRICT, WITHOUT ROWID;", ");").replace(") STRICT;", ");"));
         out.push('\n');
     }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use rialto_event_store::trades::Origin;
 use rialto_event_store::{
-    Causes, Frame, Frames, LogWalk, Reader, StoreError, WalkError, WalkStart,
+    Causes, Cursor, Frame, Frames, LogWalk, Place, Reader, StoreError, WalkError, WalkStart,
 };
 use rialto_protocol::types::event::{Event, EventHeader};
 use rialto_protocol::types::{AccountId, Nanos, Position};
@@ -40,6 +40,8 @@ pub(crate) struct Source {
     opened_at: Option<PositionRow>,
     /// The last event that was taken, and its log time.
     pub(crate) taken: (u64, Nanos),
+    /// No later event is taken, even if it is in the same frame. Then there is no valid place.
+    pub(crate) until: u64,
 }
 
 /// A log of a node, or its copy in an archive.
@@ -98,15 +100,25 @@ impl Source {
             archived,
             opened_at: written.cloned(),
             taken,
+            until: u64::MAX,
         })
     }
 
-    /// Starts after an event and the command that caused it; 0 and 0 are before the first.
+    /// Starts after the event that ended a day, and the command that caused it; 0 and 0 are before
+    /// the first day.
     pub(crate) fn after(
-        logs: &Path,
+        places: Places<'_>,
         (event, command): (u64, u64),
-        database: &Location,
     ) -> Result<Self, ReportError> {
+        let Places { logs, archive, database } = places;
+        if event == 0 {
+            return Self::open(places, None);
+        }
+        if let Some(archive) = archive
+            && let Some(day) = Day::with(archive, event)?.filter(|day| day.last_event() == event)
+        {
+            return Self::open(places, Some(&day.end()));
+        }
         let (event_path, command_path) = (logs.join("events"), logs.join("commands"));
         let walk = |path: &Path, after: u64| {
             let mut log = Reader::open(path)?;
@@ -128,6 +140,7 @@ impl Source {
             archived: None,
             opened_at: None,
             taken: (event, Nanos::ZERO),
+            until: u64::MAX,
         })
     }
 
@@ -151,13 +164,13 @@ impl Source {
             (taken, _) => return taken,
         }
         let place = self.place(extractor.day, extractor.trades.fee_account);
-        *self = Self::open(places, place.as_ref())?;
+        *self = Self { until: self.until, ..Self::open(places, place.as_ref())? };
         Ok(true)
     }
 
     /// Builds the rows of the next frame. Returns false at the end of the log.
-    pub(crate) fn take_frame(&mut self, extractor: &mut Extractor) -> Result<bool, ReportError> {
-        let Self { events, causes, path, taken, .. } = self;
+    fn take_frame(&mut self, extractor: &mut Extractor) -> Result<bool, ReportError> {
+        let Self { events, causes, path, taken, until, .. } = self;
         let wrong = |sequence, what| ReportError::Event { path: path.clone(), sequence, what };
         let Some(frame) = events.next_frame()? else { return Ok(false) };
         let time = frame.header.time;
@@ -169,7 +182,7 @@ impl Source {
             let first = frame.header.first_sequence;
             let record = record.map_err(|error| wrong(first, error.to_string()))?;
             let (sequence, lines) = (record.sequence, record.lines);
-            if sequence <= taken.0 {
+            if sequence <= taken.0 || sequence > *until {
                 continue;
             }
             let taken_in = (|| {
@@ -225,18 +238,23 @@ fn walk(
     start: WalkStart,
     database: &Location,
 ) -> Result<LogWalk<Log>, ReportError> {
-    let resumed = LogWalk::resume(path, log, start);
+    let cursor = start.hash.map(|hash| Cursor { frame: start.frame, sequence: start.after, hash });
     let (path, database) = (path.to_owned(), database.clone());
-    match resumed {
-        Ok(Some(walk)) => Ok(LogWalk::over(&path, Log::Node(walk.into_frames()), start)),
-        Ok(None) => Err(ReportError::OtherLog { path, database }),
-        Err(WalkError::Store(StoreError::NotCommitted { .. })) => {
+    match cursor.map(|cursor| cursor.find(log)).transpose()? {
+        Some(Place::Diverged) => Err(ReportError::OtherLog { path, database }),
+        Some(Place::Shorter) => {
             Err(ReportError::ShortLog { path, sequence: start.after, database })
         }
-        Err(WalkError::Store(StoreError::Retired { .. })) => {
-            Err(hole(&path, log, start.after, &database))
+        Some(Place::Retired { .. }) => Err(hole(&path, log, start.after, &database)),
+        // The cursor's frame is read again: its commands may cause further frames of events.
+        None | Some(Place::Found(_)) => {
+            let mut log = log.clone();
+            match log.seek(start.frame) {
+                Ok(()) => Ok(LogWalk::over(&path, Log::Node(log), start)),
+                Err(StoreError::Retired { .. }) => Err(hole(&path, &log, start.after, &database)),
+                Err(error) => Err(error.into()),
+            }
         }
-        Err(error) => Err(error.into()),
     }
 }
 

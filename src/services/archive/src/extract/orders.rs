@@ -90,6 +90,7 @@ impl Extractor {
             cross_type: character(event.cross_type),
             order_state: character(event.order_state),
             group: event.group_id.into(),
+            self_match: character(event.self_match()),
             rests: event.rests.into(),
             ..with_terms!(self.order_row(origin)?, event, self.names)
         };
@@ -182,6 +183,7 @@ impl Extractor {
             }
             Command::Replace(replace) => OrderRow {
                 orig_user_ref_num: replace.orig_user_ref_num.0.into(),
+                self_match: character(replace.self_match()),
                 ..with_terms!(row, replace, self.names)
             },
             // Here a request was refused, not an order.

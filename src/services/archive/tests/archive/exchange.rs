@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use rialto::engine::{Capacity, Engine, IndexSeed};
-use rialto::event_store::{LogKind, Options, Reader, Writer};
+use rialto::event_store::{Landmark, LogKind, Options, Reader, SnapshotMark, Snapshots, Writer};
 use rialto::order_manager::Asset;
 use rialto::types::command::{
-    ActivateVersion, BustTrade, Cancel, CommandHeader, DayEnd, Fee, FirmDefine, Halt, Identity,
-    InstrumentDefine, NewOrder, PortDefine, PortUp, Replace, Resume, SetPhase, Tick,
+    ActivateVersion, BustTrade, Cancel, CommandHeader, DayEnd, DayStart, Fee, FirmDefine, Halt,
+    Identity, InstrumentDefine, NewOrder, PortDefine, PortUp, Replace, Resume, SetPhase, Tick,
     TradeCorrection, Transfer,
 };
 use rialto::types::event::{Event, TradeSearch};
@@ -53,6 +53,8 @@ pub(crate) struct Exchange {
     epochs: BTreeMap<PortId, Epoch>,
     reference: u64,
     date: Date,
+    /// The days that have begun on this date.
+    sessions: u16,
 }
 
 impl Exchange {
@@ -72,6 +74,7 @@ impl Exchange {
             epochs: BTreeMap::new(),
             reference: 0,
             date: Date::of(OPENING),
+            sessions: 0,
         };
         exchange.give(&limits);
         exchange.define();
@@ -132,8 +135,9 @@ impl Exchange {
 
     /// Starts the next day, with sessions of all ports.
     pub(crate) fn start_day(&mut self) -> SessionId {
-        let session = self.date.session(1);
-        self.give(&OPERATOR.day(self.date));
+        self.sessions += 1;
+        let session = self.date.session(self.sessions);
+        self.give(&DayStart { session, ..OPERATOR.day(self.date) });
         for port in [ALFA, BETA, SLOW] {
             let header = CommandHeader::new::<PortUp>(port, Epoch::NONE, self.now);
             let epoch = Epoch(self.push(&PortUp { header, ..PortUp::new_zeroed() }));
@@ -151,7 +155,7 @@ impl Exchange {
 
     pub(crate) fn next_date(&mut self) {
         self.now = self.now.after(Nanos::from_secs(86_400));
-        self.date = Date::of(self.now);
+        (self.date, self.sessions) = (Date::of(self.now), 0);
     }
 
     pub(crate) fn order(&self, port: PortId, number: u32, side: Side, what: &str) -> NewOrder {
@@ -178,8 +182,17 @@ impl Exchange {
         });
     }
 
-    pub(crate) fn replace(&mut self, port: PortId, (old, new): (u32, u32), quantity: u32, to: u64) {
-        self.give(&Replace {
+    pub(crate) fn replace(&mut self, port: PortId, numbers: (u32, u32), quantity: u32, to: u64) {
+        self.give(&self.replace_of(port, numbers, (quantity, to)));
+    }
+
+    pub(crate) fn replace_of(
+        &self,
+        port: PortId,
+        (old, new): (u32, u32),
+        (quantity, to): (u32, u64),
+    ) -> Replace {
+        Replace {
             header: self.header::<Replace>(port),
             price: Price(to),
             orig_user_ref_num: UserRefNum(old),
@@ -190,7 +203,7 @@ impl Exchange {
             intermarket_sweep: b'N',
             cl_ord_id: ClOrdId::new(&format!("id {new}")).unwrap(),
             ..Replace::new_zeroed()
-        });
+        }
     }
 
     /// Halts and resumes an instrument, which begins an auction of one second.
@@ -284,6 +297,17 @@ impl Exchange {
         {
             log.retirement().below(Position(part.sealed_below));
         }
+    }
+
+    /// Stores a snapshot of the engine beside the logs, as a node does.
+    #[allow(dead_code, reason = "only the reporter reads snapshots")]
+    pub(crate) fn snapshot(&self, logs: &Path) {
+        let mark = SnapshotMark {
+            commands: *self.commands.chain(),
+            events: Landmark::of(self.events.chain()),
+            state_hash: self.engine.state_hash(),
+        };
+        Snapshots::new(&logs.join("snapshots")).store(&mark, &self.engine.snapshot()).unwrap();
     }
 
     pub(crate) fn event_reader(&self) -> Reader {

@@ -13,7 +13,7 @@ use rialto_archive::rows::{
 };
 use rialto_archive::table::{Row, Text, Values};
 
-use crate::exchange::{ALFA, Exchange};
+use crate::exchange::{ALFA, Exchange, SLOW};
 use crate::scratch::{new_exchange, open_day};
 use crate::trading::{REFUSED_REQUEST, amend_some, day_of_busts, day_of_order_types, eventful_day};
 use crate::{SMALL, Scratch, rows_of};
@@ -68,6 +68,24 @@ fn every_change_of_an_order_is_a_row_with_its_terms() {
     let shown: Vec<_> = rows.into_iter().map(show).collect();
     let golden: Vec<_> = include_str!("orders.txt").lines().collect();
     assert_eq!(shown, golden, "\n{}", shown.join("\n"));
+}
+
+#[test]
+fn a_replace_has_its_self_match_strategy_whether_it_is_accepted_or_rejected() {
+    let (scratch, mut exchange) = new_exchange();
+    exchange.activate(2);
+    exchange.start_day();
+    exchange.buy(SLOW, 1, "5 DOTS 69000");
+    // The second one is above the port's message rate.
+    for (numbers, strategy) in [((1, 2), b'O'), ((2, 3), b'D')] {
+        exchange.give(&exchange.replace_of(SLOW, numbers, (6, 69_001)).with_self_match(strategy));
+    }
+    exchange.end_day();
+    scratch.eod(SMALL).unwrap();
+    let rows = rows_of::<OrderRow>(&scratch.archive_of("2611230001"));
+    let rows = rows.iter().filter(|row| row.orig_user_ref_num != 0);
+    let found: Vec<_> = rows.map(|row| (row.action.as_str(), row.self_match.as_str())).collect();
+    assert_eq!(found, [("replaced", "O"), ("rejected", "D")]);
 }
 
 #[test]

@@ -165,7 +165,12 @@ pub(crate) fn day_of_busts(exchange: &mut Exchange) {
 
 /// Busts some trades of the day, and corrects others.
 pub(crate) fn amend_some(exchange: &mut Exchange) {
-    for (nth, trade) in exchange.trades().into_iter().enumerate() {
+    amend_after(exchange, 0);
+}
+
+/// As [`amend_some`], after this many trades of earlier days.
+pub(crate) fn amend_after(exchange: &mut Exchange, earlier: usize) {
+    for (nth, trade) in exchange.trades().into_iter().skip(earlier).enumerate() {
         match nth % 60 {
             7 => exchange.bust(trade),
             20 => {

@@ -4,10 +4,13 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use rialto_protocol::types::Date;
-use rialto_reporter::{Exported, Filter, Location, Question, Reconciled, ReportError, Reports};
+use rialto_reporter::{
+    Exported, Filter, Location, Question, Reconciled, Record, ReportError, Reports,
+    reconcile_with_archive,
+};
 
 use super::output::{Format, Output, write_value};
-use super::{DATABASE, say};
+use super::{ARCHIVE, DATABASE, say};
 
 /// Arguments of a query.
 #[derive(Debug, clap::Args)]
@@ -17,7 +20,7 @@ pub(crate) struct Args {
     /// Only of this account.
     #[arg(long)]
     account: Option<u32>,
-    /// Only of this instrument.
+    /// Only of the instrument that has or had this symbol.
     #[arg(long)]
     symbol: Option<String>,
     #[command(flatten)]
@@ -39,7 +42,7 @@ pub(crate) struct TaxArgs {
     /// Only of this account.
     #[arg(long)]
     account: Option<u32>,
-    /// Only of this instrument.
+    /// Only of the instrument that has or had this symbol.
     #[arg(long)]
     symbol: Option<String>,
     #[command(flatten)]
@@ -76,6 +79,8 @@ pub(crate) struct ReconcileArgs {
     /// The node's logs: the directory with commands/ and events/.
     #[arg(long, value_name = "DIR")]
     logs: PathBuf,
+    #[arg(long, value_name = "DIR", help = ARCHIVE)]
+    archive: Option<PathBuf>,
     /// The trading day, YYYY-MM-DD [default: all that have ended].
     #[arg(long)]
     date: Option<Date>,
@@ -161,10 +166,11 @@ pub(crate) fn order(args: &OrderArgs) -> Result<(), ReportError> {
 
 /// Compares the database with the logs.
 pub(crate) fn reconcile(args: &ReconcileArgs) -> Result<ExitCode, ReportError> {
-    let ReconcileArgs { logs, date, from } = args;
+    let ReconcileArgs { logs, archive, date, from } = args;
     let mut out = Output::new(from.format);
-    let compared = rialto_reporter::reconcile(logs, &from.database, *date, &mut |row| out.row(row));
-    let (done, columns) = compared?;
+    let see = &mut |row: &Record<'_>| out.row(row);
+    let (done, columns) =
+        reconcile_with_archive(logs, archive.as_deref(), &from.database, *date, see)?;
     let Reconciled { days, rows, balances, differences } = done;
     if differences > 0 {
         out.finish(&columns)?;

@@ -4,7 +4,9 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 
-use rialto_reporter::{DueDay, Location, Reconciled, ReportError, due_days, reconcile_due};
+use rialto_reporter::{
+    DueDay, Location, Reconciled, ReportError, due_days, reconcile_due_with_archive,
+};
 use rialto_runtime::sys::process::give_way;
 
 use super::{now, say};
@@ -13,6 +15,7 @@ use super::{now, say};
 #[derive(Debug)]
 pub(crate) struct Auditor {
     logs: PathBuf,
+    archive: Option<PathBuf>,
     database: Location,
     /// The day up to which was looked for ended days.
     day: u64,
@@ -24,8 +27,9 @@ pub(crate) struct Auditor {
 const SAID_MAX: u64 = 20;
 
 impl Auditor {
-    pub(crate) fn new(logs: &Path, database: &Location) -> Self {
-        Self { logs: logs.to_owned(), database: database.clone(), day: 0, running: None }
+    pub(crate) fn new(logs: &Path, archive: Option<&Path>, database: &Location) -> Self {
+        let (logs, archive) = (logs.to_owned(), archive.map(Path::to_owned));
+        Self { logs, archive, database: database.clone(), day: 0, running: None }
     }
 
     /// Starts comparing if a day has ended since the last call. `day` is the present day. Returns a
@@ -41,6 +45,7 @@ impl Auditor {
         if day > self.day {
             self.day = day;
             let (logs, database) = (self.logs.clone(), self.database.clone());
+            let archive = self.archive.clone();
             let (tell, running) = channel();
             let work = move || {
                 // If this fails, the comparison only takes more of the machine.
@@ -50,7 +55,7 @@ impl Auditor {
                     Vec::new()
                 });
                 for day in days {
-                    match compare(&logs, &database, &day) {
+                    match compare(&logs, archive.as_deref(), &database, &day) {
                         Ok(Reconciled { differences: 0, .. }) => {
                             let _ = tell.send(day.number());
                         }
@@ -69,9 +74,14 @@ impl Auditor {
     }
 }
 
-fn compare(logs: &Path, database: &Location, day: &DueDay) -> Result<Reconciled, ReportError> {
+fn compare(
+    logs: &Path,
+    archive: Option<&Path>,
+    database: &Location,
+    day: &DueDay,
+) -> Result<Reconciled, ReportError> {
     let mut said = 0;
-    let done = reconcile_due(logs, database, day, now(), &mut |row| {
+    let done = reconcile_due_with_archive(logs, archive, database, day, now(), &mut |row| {
         said += 1;
         if said <= SAID_MAX {
             say(&format!("difference: {}", row.json()));

@@ -6,6 +6,7 @@ pub(crate) mod bench;
 mod output;
 pub(crate) mod people;
 pub(crate) mod run;
+pub(crate) mod status;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -14,6 +15,10 @@ use rialto_runtime::logging::tell;
 
 /// The help of `--database`.
 const DATABASE: &str = "The path of a SQLite file, or postgres://USER@HOST/DATABASE";
+
+/// The help of `--archive`.
+const ARCHIVE: &str =
+    "Directory of `rialto archive eod`, for events that the node has removed from its logs";
 
 /// Writes a message to standard error.
 fn say(words: &str) {

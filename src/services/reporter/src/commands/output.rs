@@ -5,6 +5,7 @@ use std::io::{self, BufWriter, Stdout, Write};
 
 use clap::ValueEnum;
 use rialto_reporter::{Columns, Record, ReportError};
+use rialto_text::csv::as_text;
 
 /// The format of an answer.
 #[derive(Clone, Copy, Debug, Default, ValueEnum)]
@@ -77,11 +78,6 @@ fn csv_header(out: &mut csv::Writer<Stdout>, columns: &Columns) -> io::Result<()
     out.write_record(columns.names()).map_err(io::Error::from)
 }
 
-/// Puts an apostrophe before a text that a spreadsheet would take for a formula.
-fn as_text(text: String) -> String {
-    if text.starts_with(['=', '+', '-', '@', '\t', '\r']) { format!("'{text}") } else { text }
-}
-
 /// A table whose columns are as wide as its first rows need.
 pub(crate) struct Table {
     out: BufWriter<Stdout>,
@@ -130,16 +126,4 @@ impl Table {
 fn write_line(out: &mut impl Write, widths: &[usize], cells: &[String]) -> io::Result<()> {
     let cells = widths.iter().zip(cells).map(|(width, cell)| format!("{cell:<width$}"));
     writeln!(out, "{}", cells.collect::<Vec<_>>().join("  ").trim_end())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::as_text;
-
-    #[test]
-    fn no_text_is_a_formula() {
-        for (text, written) in [("=1+1", "'=1+1"), ("-2", "'-2"), ("@a", "'@a"), ("a=1", "a=1")] {
-            assert_eq!(as_text(text.to_owned()), written);
-        }
-    }
 }

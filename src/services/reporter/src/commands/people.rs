@@ -1,9 +1,9 @@
 //! `rialto report people`: commands for the exchange's staff who decide about applicants.
 
 use std::env;
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use rialto_reporter::{Decision, Location, OpenKey, People, ReportError};
@@ -28,7 +28,15 @@ pub(crate) enum Command {
         #[arg(long, value_enum, default_value_t)]
         format: Format,
     },
-    /// Print the personal data of an applicant.
+    /// List who has read or erased personal data with these commands, or tried to.
+    Accesses {
+        #[arg(long, help = DATABASE)]
+        database: Location,
+        /// Format of the answer.
+        #[arg(long, value_enum, default_value_t)]
+        format: Format,
+    },
+    /// Print the personal data of an applicant. The access is recorded.
     Show {
         /// The applicant's number.
         applicant: u64,
@@ -78,20 +86,46 @@ pub(crate) fn run(command: &Command) -> Result<(), ReportError> {
             let columns = People::open(database)?.list(&mut |row| out.row(row))?;
             out.finish(&columns)
         }
+        Command::Accesses { database, format } => {
+            let mut out = Output::new(*format);
+            let columns = People::open(database)?.accesses(&mut |row| out.row(row))?;
+            out.finish(&columns)
+        }
         Command::Show { applicant, database, key } => {
             let key = read_key(key.as_deref())?;
-            if let Some(personal) = People::open(database)?.personal(*applicant, &key)? {
+            let mut people = People::open(database)?;
+            let personal = people.personal(*applicant, &key);
+            // Nothing is shown unless its trace is stored.
+            let action = if matches!(personal, Ok(Some(_))) { "read" } else { "read refused" };
+            people.record_access(*applicant, (action, &user()), now())?;
+            if let Some(personal) = personal? {
                 return write_value(&Json::Object(personal), true);
             }
             say("the personal data of this applicant was erased");
             Ok(())
         }
         Command::Decide { applicant, decision, database, by, reason, account } => {
+            let mut people = People::open(database)?;
+            if decision == "approved" && people.is_erased(*applicant)? {
+                return Err(ReportError::Erased { applicant: *applicant });
+            }
             let decision = Decision { decision, account: *account, decided_by: by, reason };
-            People::open(database)?.decide(*applicant, &decision, now())
+            people.decide(*applicant, &decision, now())
         }
-        Command::Erase { applicant, database } => People::open(database)?.erase(*applicant),
+        Command::Erase { applicant, database } => {
+            let mut people = People::open(database)?;
+            people.erase(*applicant)?;
+            people.record_access(*applicant, ("erased", &user()), now())
+        }
     }
+}
+
+/// The user id of this process, with the login name that its environment gives.
+fn user() -> String {
+    let id =
+        fs::metadata("/proc/self").map_or_else(|_| "?".to_owned(), |own| own.uid().to_string());
+    let name = ["SUDO_USER", "USER"].into_iter().find_map(|variable| env::var(variable).ok());
+    format!("uid {id} {}", name.unwrap_or_default().escape_default()).trim_end().to_owned()
 }
 
 fn make_key(path: &Path) -> Result<(), ReportError> {

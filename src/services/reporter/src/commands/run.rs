@@ -1,13 +1,15 @@
 //! `rialto report run`: stores events in the database until it is stopped.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
+use rialto_event_store::{LogTail, TailState};
 use rialto_reporter::{Location, Progress, ReportError, Reporter};
+use rialto_runtime::sys::process::execute_again;
 
 use super::auditor::Auditor;
-use super::say;
+use super::{ARCHIVE, say};
 
 /// Arguments of `rialto report run`.
 #[derive(Debug, clap::Args)]
@@ -20,8 +22,7 @@ pub(crate) struct Args {
     /// The node's logs: the directory with commands/ and events/.
     #[arg(long, value_name = "DIR")]
     logs: PathBuf,
-    /// Directory of `rialto archive eod`, for events that the node has removed from its logs.
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", help = ARCHIVE)]
     archive: Option<PathBuf>,
     #[arg(long, help = DATABASE_OR_VARIABLE)]
     database: Option<Location>,
@@ -40,6 +41,8 @@ const IDLE: Duration = Duration::from_millis(50);
 const SAY_EVERY: Duration = Duration::from_secs(5);
 /// The first and the longest time to wait before a failed call is repeated.
 const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(10));
+/// A log that is live for this long, and still ends before the database, is not catching up.
+const DIVERGED_AFTER: Duration = Duration::from_secs(5);
 
 /// The help of `--database`.
 const DATABASE_OR_VARIABLE: &str = "The path of a SQLite file, or postgres://USER@HOST/DATABASE \
@@ -54,20 +57,49 @@ pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
         let text = env::var(DATABASE_VARIABLE).map_err(|_| ReportError::NoDatabaseNamed)?;
         text.parse::<Location>()?
     };
+    if args.once {
+        return store(args, &database, None);
+    }
+    let mut watch = Watch::open(&args.logs)?;
+    let stored = store(args, &database, Some(&mut watch));
+    // A log that was replaced can look damaged.
+    if watch.tail.state_now() != TailState::Replaced {
+        return stored;
+    }
+    say("the node has replaced its logs; starting again where the database ends");
+    let path = env::current_exe().unwrap_or_default();
+    Err(ReportError::Io { action: "execute", path, source: execute_again() })
+}
+
+/// Stores events until the logs are replaced; without `watch`, until the database has all of them.
+fn store(
+    args: &Args,
+    database: &Location,
+    mut watch: Option<&mut Watch>,
+) -> Result<(), ReportError> {
+    let archive = args.archive.as_deref();
     let mut failures = Failures::default();
     let mut reporter = loop {
-        match Reporter::open_with_archive(&args.logs, args.archive.as_deref(), &database) {
-            Ok(reporter) => break reporter,
-            Err(error) if !args.once && error.may_pass() => failures.wait(&error),
-            Err(error) => return Err(error),
+        if watch.as_mut().is_some_and(|watch| watch.is_replaced()) {
+            return Ok(());
+        }
+        match (Reporter::open_with_archive(&args.logs, archive, database), &watch) {
+            (Ok(reporter), _) => break reporter,
+            (Err(ReportError::ShortLog { path, database, .. }), Some(watch))
+                if watch.live_for() >= DIVERGED_AFTER =>
+            {
+                return Err(ReportError::OtherLog { path, database });
+            }
+            (Err(error), Some(_)) if error.may_pass() => failures.wait(&error),
+            (Err(error), _) => return Err(error),
         }
     };
-    let mut auditor = args.reconcile.then(|| Auditor::new(&args.logs, &database));
+    let mut auditor = args.reconcile.then(|| Auditor::new(&args.logs, archive, database));
     if auditor.is_some() {
         reporter.hold_days();
     }
     let (mut speed, mut warned) = (Speed::default(), false);
-    loop {
+    while !watch.as_mut().is_some_and(|watch| watch.is_replaced()) {
         match reporter.step() {
             Ok(progress) => {
                 failures.end();
@@ -83,7 +115,7 @@ pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
                 }
                 if progress.is_current() {
                     if args.once {
-                        return Ok(());
+                        break;
                     }
                     thread::sleep(IDLE);
                 }
@@ -91,6 +123,53 @@ pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
             Err(error) if !args.once && error.may_pass() => failures.wait(&error),
             Err(error) => return Err(error),
         }
+    }
+    Ok(())
+}
+
+/// The state of the node's logs. The beginning and the end of each stall are logged.
+#[derive(Debug)]
+struct Watch {
+    tail: LogTail,
+    /// `None` during a stall.
+    live_since: Option<Instant>,
+}
+
+impl Watch {
+    /// Waits until a node has opened the logs.
+    fn open(logs: &Path) -> Result<Self, ReportError> {
+        let mut has_said = false;
+        loop {
+            if let Some(tail) = LogTail::open(logs)? {
+                return Ok(Self { tail, live_since: Some(Instant::now()) });
+            }
+            if !std::mem::replace(&mut has_said, true) {
+                let logs = logs.display();
+                say(&format!("{logs}: waiting for a node to open these logs; --once needs none"));
+            }
+            thread::sleep(RETRY.0);
+        }
+    }
+
+    fn is_replaced(&mut self) -> bool {
+        match self.tail.state() {
+            TailState::Live if self.live_since.is_none() => {
+                self.live_since = Some(Instant::now());
+                say("the logs are live again");
+            }
+            TailState::Live => {}
+            TailState::Stalled(stall) => {
+                if self.live_since.take().is_some() {
+                    say(&format!("{stall}; the database may lack the newest events"));
+                }
+            }
+            TailState::Replaced => return true,
+        }
+        false
+    }
+
+    fn live_for(&self) -> Duration {
+        self.live_since.map_or(Duration::ZERO, |since| since.elapsed())
     }
 }
 

@@ -11,7 +11,9 @@ use rialto_protocol::types::event::{
 
 use super::{Extractor, Origin};
 use crate::cell::{Letter, Word};
-use crate::rows::{AccountRow, AuditRow, CurrencyRow, DayRow, FirmRow, InstrumentRow, PortRow};
+use crate::rows::{
+    AccountRow, AuditRow, CurrencyRow, DayRow, FirmRow, InstrumentRow, PortRow, SymbolRow,
+};
 
 impl Extractor {
     pub(super) fn day_started(&mut self, started: &DayStarted, origin: Origin<'_>) {
@@ -73,9 +75,11 @@ impl Extractor {
 
     pub(super) fn instrument_defined(&mut self, defined: &InstrumentDefined) {
         let instrument = defined.header.instrument;
+        let (day, symbol) = (self.day, Word::new(&defined.symbol.0));
+        self.batch.symbols.insert((instrument, day), SymbolRow { instrument, day, symbol });
         let row = InstrumentRow {
             instrument,
-            symbol: Word::new(&defined.symbol.0),
+            symbol,
             display_symbol: Word::new(&defined.display_symbol),
             currency: defined.currency_id,
             price_decimals: defined.price_decimals,

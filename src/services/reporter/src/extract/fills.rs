@@ -111,15 +111,15 @@ impl Extractor {
             old_notional: buyer.old.notional,
             notional,
             buy_order: buyer.party.order,
+            buy_firm: buyer.party.firm,
             buy_account: buyer.party.account,
             buy_old_fee: buyer.old.fee,
             buy_fee,
             sell_order: seller.party.order,
+            sell_firm: seller.party.firm,
             sell_account: seller.party.account,
             sell_old_fee: seller.old.fee,
             sell_fee,
-            // Both firms are zero, as in the rows that existing databases are reconciled against.
-            ..AmendmentRow::default()
         });
         Ok(())
     }

@@ -230,6 +230,41 @@ impl People {
         self.store.ask(&Statement { text, parameters: Vec::new() }, see)
     }
 
+    /// Whether the personal data of an applicant was erased.
+    ///
+    /// # Errors
+    /// [`ReportError::NoApplicant`], and errors of the database.
+    pub fn is_erased(&mut self, applicant: u64) -> Result<bool, ReportError> {
+        let sql = "SELECT LENGTH(personal) AS number FROM applicants WHERE applicant = $1";
+        let length = self.number(sql, vec![number(applicant)])?;
+        length.map(|length| length == 0).ok_or(ReportError::NoApplicant { applicant })
+    }
+
+    /// Records an access to the personal data of an applicant, and who made it.
+    ///
+    /// # Errors
+    /// Errors of the database.
+    pub fn record_access(
+        &mut self,
+        applicant: u64,
+        (action, accessed_by): (&str, &str),
+        now: Nanos,
+    ) -> Result<(), ReportError> {
+        let sql = "INSERT INTO applicant_accesses (applicant, time, action, accessed_by) \
+                   VALUES ($1, $2, $3, $4) RETURNING applicant AS number";
+        let values = vec![number(applicant), time(now), action.into(), accessed_by.into()];
+        self.of_applicant(applicant, sql, values)
+    }
+
+    /// Lists the recorded accesses, oldest first.
+    ///
+    /// # Errors
+    /// Errors of the database and of `see`.
+    pub fn accesses(&mut self, see: See<'_>) -> Result<Columns, ReportError> {
+        let text = "SELECT * FROM applicant_accesses ORDER BY time, applicant".to_owned();
+        self.store.ask(&Statement { text, parameters: Vec::new() }, see)
+    }
+
     fn of_applicant(
         &mut self,
         applicant: u64,

@@ -3,20 +3,20 @@
 use std::cmp::Ordering;
 
 use super::Reconciled;
-use super::engine::EngineBalance;
+use super::engine::Balances;
 use crate::ReportError;
 use crate::answer::{Columns, Value};
 use crate::batch::{Batch, Tables};
 use crate::cell::{Cells, Row};
 use crate::question::Statement;
-use crate::rows::BalanceRow;
+use crate::rows::{BalanceRow, SymbolRow};
 use crate::store::{See, Store};
 
 /// Compares the tables of a database with the right rows.
 pub(super) struct Comparer<'a, 'b> {
     store: &'a mut Store,
     report: Report<'a, 'b>,
-    /// The events whose rows are compared.
+    /// The first and the last key of the rows that are compared.
     events: (u64, u64),
 }
 
@@ -54,10 +54,77 @@ impl<'a, 'b> Comparer<'a, 'b> {
         batch.write_events(self)
     }
 
+    /// Compares the present terms of the trades from `first` to `last`, a whole day.
+    pub(super) fn amended(
+        &mut self,
+        batch: &Batch,
+        first: u64,
+        last: u64,
+    ) -> Result<(), ReportError> {
+        self.events = (first, last);
+        self.rows(batch.amended.values())
+    }
+
+    /// Compares a day's row and its symbols, and of its definitions the columns that never change.
+    pub(super) fn definitions(&mut self, batch: &Batch, day: i64) -> Result<(), ReportError> {
+        self.events = (day.cast_unsigned(), day.cast_unsigned());
+        self.rows(batch.days.values())?;
+        self.constant(batch.currencies.values(), &["currency", "code", "cash_decimals"])?;
+        self.constant(batch.firms.values(), &["firm", "code"])?;
+        self.constant(batch.ports.values(), &["port", "name", "firm", "kind"])?;
+        self.constant(batch.accounts.values(), &["account", "firm"])?;
+        self.constant(batch.instruments.values(), &["instrument", "currency", "price_decimals"])?;
+
+        let text = "SELECT instrument, day, symbol FROM symbols WHERE day = $1 ORDER BY instrument";
+        let statement = Statement { text: text.to_owned(), parameters: vec![Value::Integer(day)] };
+        let right = batch.symbols.values().map(cells_of).collect();
+        self.compare(SymbolRow::TABLE, SymbolRow::COLUMNS, 2, &statement, right)?;
+        // The present symbol is that of the last day, which may be later than this one.
+        let text = "SELECT i.instrument, i.symbol, n.symbol AS newest FROM instruments i JOIN \
+                    symbols n ON n.instrument = i.instrument WHERE n.symbol <> i.symbol AND n.day \
+                    = (SELECT MAX(l.day) FROM symbols l WHERE l.instrument = i.instrument)";
+        let Self { store, report, .. } = self;
+        store.ask(&Statement { text: text.to_owned(), parameters: Vec::new() }, &mut |row| {
+            let values = row.values();
+            report.tell("instruments", &values[..1], "symbol", &values[1], &values[2])
+        })?;
+        Ok(())
+    }
+
+    /// Compares some columns of definitions. The table may also have those of later days.
+    fn constant<'r, R: Row + 'r>(
+        &mut self,
+        rows: impl Iterator<Item = &'r R>,
+        names: &[&str],
+    ) -> Result<(), ReportError> {
+        let text = format!("SELECT {} FROM {} ORDER BY {}", names.join(", "), R::TABLE, names[0]);
+        let chosen = |row| {
+            let cells = R::COLUMNS.iter().zip(cells_of(row));
+            cells.filter(|(name, _)| names.contains(name)).map(|(_, cell)| cell).collect()
+        };
+        let statement = Statement { text, parameters: Vec::new() };
+        self.compare_rows(R::TABLE, names, 1, &statement, rows.map(chosen).collect(), true)
+    }
+
+    /// Compares the row of a view that has `key` in the first of these columns with the right
+    /// values of the others; `None` if the view must not have the row.
+    pub(super) fn view(
+        &mut self,
+        view: &str,
+        names: &[&str],
+        key: u64,
+        right: Option<Vec<Value>>,
+    ) -> Result<(), ReportError> {
+        let key = vec![Value::Integer(key.cast_signed())];
+        let right = right.map(|values| [key.clone(), values].concat());
+        let text = format!("SELECT {} FROM {view} WHERE {} = $1", names.join(", "), names[0]);
+        let statement = Statement { text, parameters: key };
+        self.compare(view, names, 1, &statement, Vec::from_iter(right))
+    }
+
     /// Compares the changes of all balances on a day.
     pub(super) fn balances(&mut self, batch: &Batch, day: i64) -> Result<(), ReportError> {
-        let of_day = batch.balances().filter(|row| row.day.cast_signed() == day);
-        let mut right: Vec<_> = of_day.map(cells_of).collect();
+        let mut right: Vec<_> = batch.balances().map(cells_of).collect();
         right.sort_by(|a, b| key_order(a, b, 3));
         let columns = BalanceRow::COLUMNS;
         let text = format!(
@@ -88,13 +155,8 @@ impl<'a, 'b> Comparer<'a, 'b> {
     }
 
     /// Compares all balances at the end of a day with those of the engine.
-    pub(super) fn engine(
-        &mut self,
-        balances: &[EngineBalance],
-        day: i64,
-    ) -> Result<(), ReportError> {
-        let right = balances.iter().map(|balance| {
-            let EngineBalance { account, currency, instrument, total } = *balance;
+    pub(super) fn engine(&mut self, balances: &Balances, day: i64) -> Result<(), ReportError> {
+        let right = balances.iter().map(|(&[account, currency, instrument], &total)| {
             [account, currency, instrument, total].map(Value::Integer).to_vec()
         });
         let text = "SELECT b.account, b.currency, b.instrument, b.opening + b.transferred + \
@@ -117,6 +179,18 @@ impl<'a, 'b> Comparer<'a, 'b> {
         statement: &Statement,
         right: Vec<Vec<Value>>,
     ) -> Result<(), ReportError> {
+        self.compare_rows(table, names, key, statement, right, false)
+    }
+
+    fn compare_rows(
+        &mut self,
+        table: &str,
+        names: &[&str],
+        key: usize,
+        statement: &Statement,
+        right: Vec<Vec<Value>>,
+        may_have_more: bool,
+    ) -> Result<(), ReportError> {
         let Self { store, report, .. } = self;
         report.done.rows += right.len() as u64;
         let mut right = right.into_iter().peekable();
@@ -126,6 +200,9 @@ impl<'a, 'b> Comparer<'a, 'b> {
                 report.tell(table, &missing[..key], "", &NONE.into(), &SOME.into())?;
             }
             let Some(right) = right.next_if(|right| key_order(right, found, key).is_eq()) else {
+                if may_have_more {
+                    return Ok(());
+                }
                 return report.tell(table, &found[..key], "", &SOME.into(), &NONE.into());
             };
             for ((name, found), expected) in names.iter().zip(found).zip(&right) {

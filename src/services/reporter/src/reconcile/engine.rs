@@ -1,40 +1,38 @@
-//! All balances at the end of a day, from an engine that replays the commands.
+//! All balances at the end of a day as an engine has them, independent of the reporter's sums.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::path::Path;
 
 use rialto_engine::{ApplyError, Engine, IndexSeed};
 use rialto_event_store::venue_limits;
 use rialto_event_store::{Frame, Reader, Snapshots};
-use rialto_protocol::types::{FrameHeader, FrameSink, Line, split_record};
+use rialto_protocol::types::{AccountId, FrameHeader, FrameSink, Line, split_record};
 
+use super::Day;
 use crate::ReportError;
 use crate::batch::columns_of;
+use crate::extract::Extractor;
+use crate::source::{Places, Source};
 
-/// The balance of a currency or an instrument of an account.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct EngineBalance {
-    pub(super) account: i64,
-    pub(super) currency: i64,
-    pub(super) instrument: i64,
-    pub(super) total: i64,
-}
+/// Balances by account, currency and instrument.
+pub(super) type Balances = BTreeMap<[i64; 3], i64>;
 
-/// All balances after the command `last` that are not zero, sorted by account, currency and
-/// instrument.
+/// All balances at the end of a day that are not zero.
 ///
-/// Replays from the newest snapshot before `last` that the node keeps beside its logs, or from the
-/// first command.
-pub(super) fn balances(logs: &Path, last: u64) -> Result<Vec<EngineBalance>, ReportError> {
-    let path = logs.join("commands");
+/// Replays from the newest snapshot before the day's end that the node keeps beside its logs, or
+/// from the first command. A node keeps only two snapshots, so there may be neither.
+pub(super) fn balances(places: Places<'_>, day: &Day) -> Result<Balances, ReportError> {
+    let path = places.logs.join("commands");
     let mut commands = Reader::open(&path)?;
     let wrong = |what: String| ReportError::Engine { path: path.clone(), what };
-    let mut engine = match from_snapshot(logs, &mut commands, last) {
+    let mut engine = match from_snapshot(places.logs, &mut commands, day.end_command) {
         Some(engine) => engine,
         None if commands.beginning().next_sequence > 1 => {
-            return Err(wrong(
-                "its first commands were removed, and no snapshot is old enough".to_owned(),
-            ));
+            let later = from_snapshot(places.logs, &mut commands, u64::MAX);
+            let what = "its first commands were removed, and snapshots/ beside it has no snapshot; \
+                        reconcile again when the next day has begun";
+            return stated_after(places, day, later)?.ok_or_else(|| wrong(what.to_owned()));
         }
         None => {
             let limits = venue_limits(&mut commands.clone())?;
@@ -43,28 +41,55 @@ pub(super) fn balances(logs: &Path, last: u64) -> Result<Vec<EngineBalance>, Rep
         }
     };
     while let Some(frame) = commands.next_frame()? {
-        let Some((header, payload)) = up_to(&frame, last) else { break };
+        let Some((header, payload)) = up_to(&frame, day.end_command) else { break };
         engine.apply(&header, payload, &mut Nowhere).map_err(|error| match error {
             ApplyError::Command(error) => wrong(error.to_string()),
             ApplyError::Sink(never) => match never {},
         })?;
     }
+    Ok(balances_of(&engine))
+}
+
+/// The balances at the end of a day, from what the node's engine stated afterwards: each balance
+/// that a transfer or a split changed, and at the start of the next day all of them. Until that day
+/// begins, the others are those of the `later` engine. `None` if there is neither.
+fn stated_after(
+    places: Places<'_>,
+    day: &Day,
+    later: Option<Engine>,
+) -> Result<Option<Balances>, ReportError> {
+    let next = day.number.cast_unsigned() + 1;
+    let mut source = Source::after(places, (day.end_sequence, day.end_command))?;
+    let mut extractor = Extractor::new(next, AccountId::NONE);
+    // The first order or the day's end comes after all statements of the day's start.
+    while extractor.batch.orders.is_empty() && extractor.day == next {
+        extractor.batch.clear_events();
+        if !source.take(&mut extractor, places)? {
+            break;
+        }
+    }
+    let mut balances = match later {
+        _ if extractor.batch.days.contains_key(&next) => Balances::new(),
+        Some(engine) => balances_of(&engine),
+        None => return Ok(None),
+    };
+    for row in extractor.batch.balances().filter(|row| row.day == next) {
+        let key = [row.account.0.into(), row.currency.0.into(), row.instrument.0.into()];
+        balances.insert(key, row.opening);
+    }
+    balances.retain(|_, total| *total != 0);
+    Ok(Some(balances))
+}
+
+fn balances_of(engine: &Engine) -> Balances {
     let manager = engine.order_manager();
     let balances = manager.wallet.balances().iter().filter(|balance| balance.total != 0);
-    let mut balances: Vec<_> = balances
-        .map(|balance| {
-            let account = manager.accounts.get(balance.account).map_or(0, |account| account.id.0);
-            let (currency, instrument) = columns_of(balance.asset);
-            EngineBalance {
-                account: account.into(),
-                currency: currency.0.into(),
-                instrument: instrument.0.into(),
-                total: balance.total,
-            }
-        })
-        .collect();
-    balances.sort_by_key(|balance| (balance.account, balance.currency, balance.instrument));
-    Ok(balances)
+    let balances = balances.map(|balance| {
+        let account = manager.accounts.get(balance.account).map_or(0, |account| account.id.0);
+        let (currency, instrument) = columns_of(balance.asset);
+        ([account.into(), currency.0.into(), instrument.0.into()], balance.total)
+    });
+    balances.collect()
 }
 
 /// The engine of the newest snapshot that has no command after `last`. Moves `commands` to the
@@ -73,7 +98,7 @@ fn from_snapshot(logs: &Path, commands: &mut Reader, last: u64) -> Option<Engine
     let files = Snapshots::new(&logs.join("snapshots")).newest_first().ok()?;
     files.iter().find_map(|file| {
         let end = Snapshots::mark(file).ok()?.commands;
-        if end.next_sequence > last + 1 {
+        if end.next_sequence > last.saturating_add(1) {
             return None;
         }
         // If a snapshot is damaged or of another log, an older one serves as well.

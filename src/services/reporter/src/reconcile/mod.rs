@@ -3,20 +3,22 @@
 //!
 //! The rows are built again from the events, and compared with the database, cell by cell. Then an
 //! engine replays the command log up to the end of the day, and all its balances must be those in
-//! the database.
+//! the database. Spot checks show that the views answer as the rows demand.
 
 mod compare;
 mod engine;
+mod samples;
 
 use std::path::Path;
 
 use rialto_protocol::types::{AccountId, Date, Nanos};
 
 use self::compare::Comparer;
+use self::samples::Samples;
 use crate::answer::{Columns, Value};
 use crate::extract::Extractor;
 use crate::question::Statement;
-use crate::source::Source;
+use crate::source::{Places, Source};
 use crate::store::{See, Store};
 use crate::{Location, ReportError};
 
@@ -60,12 +62,27 @@ pub fn reconcile(
     date: Option<Date>,
     see: See<'_>,
 ) -> Result<(Reconciled, Columns), ReportError> {
+    reconcile_with_archive(logs, None, database, date, see)
+}
+
+/// As [`reconcile`]. Days that the node has removed from its logs are read from the directory
+/// `archive`.
+///
+/// # Errors
+/// As [`reconcile`].
+pub fn reconcile_with_archive(
+    logs: &Path,
+    archive: Option<&Path>,
+    database: &Location,
+    date: Option<Date>,
+    see: See<'_>,
+) -> Result<(Reconciled, Columns), ReportError> {
     let mut store = Store::open_to_read(database)?;
     let days = days(&mut store, date)?;
     if days.is_empty() {
         return Err(ReportError::NoDay { database: database.clone() });
     }
-    compare(logs, &mut store, database, &days, see)
+    compare(Places { logs, archive, database }, &mut store, &days, see)
 }
 
 /// A trading day that has ended and was not reconciled yet.
@@ -113,8 +130,23 @@ pub fn reconcile_due(
     now: Nanos,
     see: See<'_>,
 ) -> Result<Reconciled, ReportError> {
+    reconcile_due_with_archive(logs, None, database, day, now, see)
+}
+
+/// As [`reconcile_due`], with the archive of [`reconcile_with_archive`].
+///
+/// # Errors
+/// As [`reconcile_due`].
+pub fn reconcile_due_with_archive(
+    logs: &Path,
+    archive: Option<&Path>,
+    database: &Location,
+    day: &DueDay,
+    now: Nanos,
+    see: See<'_>,
+) -> Result<Reconciled, ReportError> {
     let mut store = Store::open_to_read(database)?;
-    let (done, _) = compare(logs, &mut store, database, &[day.0], see)?;
+    let (done, _) = compare(Places { logs, archive, database }, &mut store, &[day.0], see)?;
     let text = "INSERT INTO reconciliations (day, time, compared, differences) VALUES ($1, $2, $3, \
                 $4) ON CONFLICT DO NOTHING RETURNING day";
     let numbers = [now.0, done.rows + done.balances, done.differences].map(u64::cast_signed);
@@ -125,9 +157,8 @@ pub fn reconcile_due(
 }
 
 fn compare(
-    logs: &Path,
+    places: Places<'_>,
     store: &mut Store,
-    database: &Location,
     days: &[Day],
     see: See<'_>,
 ) -> Result<(Reconciled, Columns), ReportError> {
@@ -135,7 +166,9 @@ fn compare(
     let mut comparer = Comparer::new(store, &columns, see);
     for day in days {
         comparer.begin(day.date);
-        let mut source = Source::after(logs, day.before, database)?;
+        let mut source = Source::after(places, day.before)?;
+        source.until = day.end_sequence;
+        let mut samples = Samples::default();
         let mut extractor = Extractor::new(day.number.cast_unsigned(), AccountId::NONE);
         while source.taken.0 < day.end_sequence {
             let first = source.taken.0 + 1;
@@ -144,21 +177,25 @@ fn compare(
                 && source.taken.0 < day.end_sequence
                 && (source.taken.0 + 1 - first < EVENTS_MAX || !extractor.trades.are_complete())
             {
-                is_at_end = !source.take_frame(&mut extractor)?;
+                is_at_end = !source.take(&mut extractor, places)?;
             }
             if is_at_end && source.taken.0 < day.end_sequence {
                 return Err(ReportError::ShortLog {
-                    path: logs.join("events"),
+                    path: places.logs.join("events"),
                     sequence: day.end_sequence,
-                    database: database.clone(),
+                    database: places.database.clone(),
                 });
             }
-            comparer.events(&extractor.batch, first, source.taken.0.min(day.end_sequence))?;
+            comparer.events(&extractor.batch, first, source.taken.0)?;
+            samples.take(&extractor.batch);
             extractor.batch.clear_events();
         }
+        comparer.amended(&extractor.batch, day.before.0 + 1, day.end_sequence)?;
+        comparer.definitions(&extractor.batch, day.number)?;
         comparer.balances(&extractor.batch, day.number)?;
         comparer.candles(day.number)?;
-        let balances = engine::balances(logs, day.end_command)?;
+        samples.check(&extractor.batch, &mut comparer)?;
+        let balances = engine::balances(places, day)?;
         comparer.engine(&balances, day.number)?;
     }
     let done = comparer.finish();

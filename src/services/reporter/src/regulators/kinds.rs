@@ -59,8 +59,8 @@ impl Kind {
         let only = if only.is_empty() { String::new() } else { format!(" AND {only}") };
         format!(
             "SELECT i.price_decimals{values} FROM {from} JOIN instruments i ON i.instrument = \
-             e.instrument WHERE e.day = $1 AND e.{sequence} > $2 AND e.{sequence} <= $3{only} \
-             ORDER BY e.{sequence}"
+             e.instrument LEFT JOIN symbols n ON n.instrument = e.instrument AND n.day = e.day \
+             WHERE e.day = $1 AND e.{sequence} > $2 AND e.{sequence} <= $3{only} ORDER BY e.{sequence}"
         )
     }
 }
@@ -87,6 +87,16 @@ const MODIFIED_QUANTITY: &str = "e.leaves + o.executed_before + COALESCE((SELECT
 /// An event of an order `o`.
 const EVENT: &str = "order_events e JOIN orders o ON o.order_number = e.order_number AND \
                      o.day = e.day JOIN firms f ON f.firm = o.firm";
+/// Shares that an order `o` lost. An immediate order that is dead on arrival has no such event in
+/// the log, and loses all of them as it enters.
+const CANCELED: &str = "(SELECT sequence, order_number, day, time, instrument, quantity, leaves, \
+                            CASE WHEN action = 'canceled' THEN reason ELSE 'Q' END AS reason \
+                        FROM order_events WHERE action IN ('canceled', 'self_match_canceled') \
+                        UNION ALL \
+                        SELECT order_number, order_number, day, time, instrument, quantity, 0, 'I' \
+                        FROM orders WHERE order_state = 'D') e \
+                        JOIN orders o ON o.order_number = e.order_number AND o.day = e.day \
+                        JOIN firms f ON f.firm = o.firm";
 /// A trade, and its orders `b` and `s`.
 const TRADE: &str = "trades e JOIN orders b ON b.order_number = e.buy_order AND b.day = e.day \
                      JOIN orders s ON s.order_number = e.sell_order AND s.day = e.day \
@@ -94,6 +104,8 @@ const TRADE: &str = "trades e JOIN orders b ON b.order_number = e.buy_order AND 
 /// A trade that was changed. It may be of an earlier day.
 const AMENDED: &str = "trade_amendments e JOIN trades t ON t.match_number = e.match_number";
 
+/// The symbol of the day.
+const SYMBOL: &str = "COALESCE(n.symbol, i.symbol)";
 /// The id that the client gave the order.
 const CLIENT_ID: &str = "COALESCE((SELECT x.identifier FROM order_identifiers x WHERE \
                          x.order_number = o.order_number AND x.day = o.day), o.client_order_id)";
@@ -110,7 +122,7 @@ pub(super) const KINDS: &[Kind] = &[
             ("eventTimestamp", "e.time", Time),
             ("orderKeyDate", "o.time", Time),
             ("orderID", "o.order_number", Id),
-            ("symbol", "i.symbol", Text),
+            ("symbol", SYMBOL, Text),
             ("senderIMID", "f.code", Text),
             ("session", "p.name", Text),
             ("routedOrderID", CLIENT_ID, Text),
@@ -137,7 +149,7 @@ pub(super) const KINDS: &[Kind] = &[
             ("orderID", "o.order_number", Id),
             ("priorOrderKeyDate", "r.time", Time),
             ("priorOrderID", "e.prior", Id),
-            ("symbol", "i.symbol", Text),
+            ("symbol", SYMBOL, Text),
             ("senderIMID", "f.code", Text),
             ("session", "p.name", Text),
             ("routedOrderID", CLIENT_ID, Text),
@@ -156,19 +168,19 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "OrderCanceled",
-        from: EVENT,
+        from: CANCELED,
         sequence: "sequence",
-        only: "e.action IN ('canceled', 'self_match_canceled')",
+        only: "",
         fields: &[
             ("eventTimestamp", "e.time", Time),
             ("orderKeyDate", "o.time", Time),
             ("orderID", "o.order_number", Id),
-            ("symbol", "i.symbol", Text),
+            ("symbol", SYMBOL, Text),
             ("senderIMID", "f.code", Text),
             ("side", "o.side", Side),
             ("cancelQty", "e.quantity", Number),
             ("leavesQty", "e.leaves", Number),
-            ("cancelReason", "CASE WHEN e.action = 'canceled' THEN e.reason ELSE 'Q' END", Text),
+            ("cancelReason", "e.reason", Text),
         ],
     },
     Kind {
@@ -180,7 +192,7 @@ pub(super) const KINDS: &[Kind] = &[
             ("eventTimestamp", "e.time", Time),
             ("orderKeyDate", "o.time", Time),
             ("orderID", "o.order_number", Id),
-            ("symbol", "i.symbol", Text),
+            ("symbol", SYMBOL, Text),
             ("senderIMID", "f.code", Text),
             ("side", "o.side", Side),
             ("price", "e.price", Price),
@@ -196,7 +208,7 @@ pub(super) const KINDS: &[Kind] = &[
         fields: &[
             ("eventTimestamp", "e.time", Time),
             ("tradeID", "e.match_number", Id),
-            ("symbol", "i.symbol", Text),
+            ("symbol", SYMBOL, Text),
             ("price", "e.price", Price),
             ("quantity", "e.quantity", Number),
             ("crossType", "e.auction", Text),
@@ -227,7 +239,7 @@ pub(super) const KINDS: &[Kind] = &[
             ("orderKeyDate", "o.time", Time),
             ("orderID", "e.order_number", Id),
             ("tradeID", "e.match_number", Id),
-            ("symbol", "i.symbol", Text),
+            ("symbol", SYMBOL, Text),
             ("senderIMID", "f.code", Text),
             ("side", "e.side", Side),
             ("price", "e.price", Price),
@@ -246,7 +258,7 @@ pub(super) const KINDS: &[Kind] = &[
             ("eventTimestamp", "e.time", Time),
             ("tradeID", "e.match_number", Id),
             ("tradeKeyDate", "t.time", Time),
-            ("symbol", "i.symbol", Text),
+            ("symbol", SYMBOL, Text),
             ("price", "e.old_price", Price),
             ("quantity", "e.quantity", Number),
             ("reason", "e.reason", Text),
@@ -261,7 +273,7 @@ pub(super) const KINDS: &[Kind] = &[
             ("eventTimestamp", "e.time", Time),
             ("tradeID", "e.match_number", Id),
             ("tradeKeyDate", "t.time", Time),
-            ("symbol", "i.symbol", Text),
+            ("symbol", SYMBOL, Text),
             ("price", "e.price", Price),
             ("priorPrice", "e.old_price", Price),
             ("quantity", "e.quantity", Number),

@@ -6,15 +6,15 @@ use super::Reports;
 use super::lots::Lots;
 use crate::ReportError;
 use crate::answer::{Columns, Value};
-use crate::question::{Filter, Statement};
+use crate::question::{Filter, Statement, instrument_named};
 use crate::store::See;
 
 impl Reports {
     /// The realised gains of accounts, for tax. Shares bought first are sold first. The dates of
     /// the filter are those of the sales, or of the purchases that close short sales.
     ///
-    /// The exchange does not know the cost of deposited shares. They have the cost 0, and `bought`
-    /// is the time of the deposit.
+    /// The exchange does not know the cost of deposited shares. Their `cost` and `gain` are the
+    /// text `unknown`, and `bought` is the time of the deposit.
     ///
     /// # Errors
     /// Errors of the database and of `see`.
@@ -33,39 +33,41 @@ impl Reports {
             "cash_decimals",
         ]);
         let (mut lots, mut of) = (Lots::default(), (0, 0));
-        self.run(&movements(filter), &mut |row| {
+        self.run(&movements(filter, days.1), &mut |row| {
             let key = (row.integer("account"), row.integer("instrument"));
             if key != of {
                 (lots, of) = (Lots::default(), key);
             }
             let (time, amount) = (row.integer("time"), row.integer("amount"));
+            let mut gains = Vec::new();
+            let realised = |gain| gains.push(gain);
             match row.text("kind") {
-                "split" => lots.split(row.integer("balance")),
+                "split" => lots.split(time, row.integer("balance"), realised),
                 "trade" => {
                     let (notional, fee) = (row.integer("notional"), row.integer("fee"));
                     let cash = if amount > 0 { notional + fee } else { notional - fee };
-                    let mut gains = Vec::new();
-                    lots.trade(time, amount, cash, |gain| gains.push(gain));
-                    if !(days.0..=days.1).contains(&row.integer("day")) {
-                        return Ok(());
-                    }
-                    for gain in gains {
-                        let values = [
-                            key.0.into(),
-                            row.text("symbol").into(),
-                            gain.shares.into(),
-                            gain.bought.into(),
-                            gain.sold.into(),
-                            row.text("currency").into(),
-                            gain.cost.into(),
-                            gain.proceeds.into(),
-                            (gain.proceeds - gain.cost).into(),
-                            row.integer("cash_decimals").into(),
-                        ];
-                        see(&columns.record(&values))?;
-                    }
+                    lots.change(time, amount, Some(cash), realised);
                 }
-                _ => lots.transfer(time, amount),
+                _ => lots.change(time, amount, None, realised),
+            }
+            if !(days.0..=days.1).contains(&row.integer("day")) {
+                return Ok(());
+            }
+            for gain in gains {
+                let known = |cash: Option<i64>| cash.map_or_else(|| "unknown".into(), Value::from);
+                let values = [
+                    key.0.into(),
+                    row.text("symbol").into(),
+                    gain.shares.into(),
+                    gain.bought.into(),
+                    gain.sold.into(),
+                    row.text("currency").into(),
+                    known(gain.cost),
+                    gain.proceeds.into(),
+                    known(gain.cost.map(|cost| gain.proceeds - cost)),
+                    row.integer("cash_decimals").into(),
+                ];
+                see(&columns.record(&values))?;
             }
             Ok(())
         })?;
@@ -73,24 +75,26 @@ impl Reports {
     }
 }
 
-/// The movements of shares, sorted by account, instrument and event.
-fn movements(filter: &Filter) -> Statement {
-    let mut parameters = Vec::new();
+/// The movements of shares up to a day, sorted by account, instrument and event.
+fn movements(filter: &Filter, last_day: i64) -> Statement {
+    let mut parameters = vec![Value::Integer(last_day)];
     let mut conditions = String::new();
     if let Some(account) = filter.account {
         parameters.push(Value::Integer(account.into()));
-        conditions.push_str(" AND m.account = $1");
+        conditions.push_str(" AND m.account = $2");
     }
     if let Some(symbol) = &filter.symbol {
         parameters.push(Value::Text(symbol.clone()));
-        let _infallible = write!(conditions, " AND i.symbol = ${}", parameters.len());
+        let instrument = instrument_named(&format!("${}", parameters.len()), "$1");
+        let _infallible = write!(conditions, " AND m.instrument = {instrument}");
     }
     let text = format!(
-        "SELECT m.account, m.instrument, i.symbol, m.time, m.kind, m.amount, m.balance, \
-         m.notional, m.fee, m.day, c.code AS currency, c.cash_decimals \
+        "SELECT m.account, m.instrument, COALESCE(s.symbol, i.symbol) AS symbol, m.time, m.kind, \
+         m.amount, m.balance, m.notional, m.fee, m.day, c.code AS currency, c.cash_decimals \
          FROM share_movements m JOIN instruments i ON i.instrument = m.instrument \
          JOIN currencies c ON c.currency = i.currency \
-         WHERE m.instrument <> 0{conditions} ORDER BY m.account, m.instrument, m.sequence"
+         LEFT JOIN symbols s ON s.instrument = m.instrument AND s.day = m.day \
+         WHERE m.day <= $1{conditions} ORDER BY m.account, m.instrument, m.sequence"
     );
     Statement { text, parameters }
 }

@@ -47,9 +47,11 @@ impl Reports {
 
     /// The events of a single order; `None` if there is no such order.
     fn steps(&mut self, number: i64, see: See<'_>) -> Result<Option<Columns>, ReportError> {
-        let text = "SELECT l.order_number, l.sequence, l.time, l.action, i.symbol, l.side, \
+        let text = "SELECT l.order_number, l.sequence, l.time, l.action, \
+                    COALESCE(n.symbol, i.symbol) AS symbol, l.side, \
                     l.price, i.price_decimals, l.quantity, l.leaves, l.reason, l.match_number \
                     FROM report_order_life l JOIN instruments i ON i.instrument = l.instrument \
+                    LEFT JOIN symbols n ON n.instrument = l.instrument AND n.day = l.day \
                     WHERE l.order_number = $1 ORDER BY l.sequence";
         let statement =
             Statement { text: text.to_owned(), parameters: vec![Value::Integer(number)] };

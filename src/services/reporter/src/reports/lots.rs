@@ -2,6 +2,7 @@
 //! cost of a purchase and reduce the proceeds of a sale.
 
 use std::collections::VecDeque;
+use std::mem;
 
 /// The open lots of one account and instrument.
 #[derive(Debug, Default)]
@@ -9,14 +10,14 @@ pub(crate) struct Lots {
     open: VecDeque<Lot>,
 }
 
-/// Shares that were bought, or sold short, in one trade.
+/// Shares that were bought, sold short or transferred together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Lot {
     time: i64,
     /// The remaining shares; negative if they were sold short.
     shares: i64,
-    /// The cost or the proceeds of the remaining shares.
-    cash: i64,
+    /// The cost or the proceeds of the remaining shares; `None` if they were transferred.
+    cash: Option<i64>,
 }
 
 /// Shares that were bought and sold.
@@ -26,87 +27,120 @@ pub(crate) struct Gain {
     pub(crate) bought: i64,
     pub(crate) sold: i64,
     pub(crate) shares: i64,
-    pub(crate) cost: i64,
+    /// `None` if the shares were deposited.
+    pub(crate) cost: Option<i64>,
     pub(crate) proceeds: i64,
 }
 
 impl Lots {
-    /// Records a trade of `shares`, negative if they were sold. `cash` is the value with the fee.
-    /// Passes each gain to `see`.
-    pub(crate) fn trade(&mut self, time: i64, shares: i64, cash: i64, mut see: impl FnMut(Gain)) {
+    /// Changes the position by `shares`, and passes each gain to `see`. `cash` is the value of a
+    /// trade with its fee, and `None` for a deposit or a withdrawal. A withdrawal takes the oldest
+    /// shares, and realises no gain.
+    pub(crate) fn change(
+        &mut self,
+        time: i64,
+        shares: i64,
+        cash: Option<i64>,
+        mut see: impl FnMut(Gain),
+    ) {
         let mut rest = Lot { time, shares, cash };
         while rest.shares != 0 {
-            let opposite =
-                self.open.front().is_some_and(|lot| (lot.shares < 0) != (rest.shares < 0));
-            if !opposite {
+            let Some(lot) = self.open.front_mut().filter(|lot| (lot.shares < 0) != (shares < 0))
+            else {
                 self.open.push_back(rest);
                 return;
-            }
-            let Some(lot) = self.open.front_mut() else { return };
+            };
             let count = lot.shares.abs().min(rest.shares.abs());
             let (there, here) = (lot.take(count), rest.take(count));
             let (buy, sale) = if shares < 0 { (there, here) } else { (here, there) };
-            see(Gain {
-                bought: buy.time,
-                sold: sale.time,
-                shares: count,
-                cost: buy.cash,
-                proceeds: sale.cash,
-            });
+            if let Some(proceeds) = sale.cash {
+                let (bought, sold, cost) = (buy.time, sale.time, buy.cash);
+                see(Gain { bought, sold, shares: count, cost, proceeds });
+            }
             if lot.shares == 0 {
                 self.open.pop_front();
             }
         }
     }
 
-    /// Records a deposit, whose shares have the cost 0, or a withdrawal, which takes the oldest
-    /// shares.
-    pub(crate) fn transfer(&mut self, time: i64, shares: i64) {
-        self.trade(time, shares, 0, |_| ());
-    }
-
-    /// Records a split after which the position is `balance`. Each lot changes in proportion.
-    pub(crate) fn split(&mut self, balance: i64) {
+    /// Records a split after which the position is `balance`. Each lot changes in proportion, and
+    /// the sum of their costs stays. Fractions of neighbouring lots make up a share together, which
+    /// has the time of the newest of them. If no share remains, the lots are closed for nothing.
+    pub(crate) fn split(&mut self, time: i64, balance: i64, see: impl FnMut(Gain)) {
         let before: i64 = self.open.iter().map(|lot| lot.shares).sum();
-        if before == 0 {
-            return;
+        if before == 0 || balance == 0 {
+            return self.change(time, -before, Some(0), see);
         }
-        let (mut passed, mut given) = (0, 0);
-        for lot in &mut self.open {
-            // The next lot gets the fraction, so that the lots add up to `balance`.
-            passed += lot.shares;
-            let upto = i128::from(passed) * i128::from(balance) / i128::from(before);
-            let upto = i64::try_from(upto).unwrap_or(balance);
-            lot.shares = upto - given;
-            given = upto;
+        // An old share has `old` units, and a new share `new` units.
+        let (old, new) = (i128::from(balance.abs()), i128::from(before.abs()));
+        let sign = balance.signum();
+        // The share that is being made of fractions: its units so far, and their cash.
+        let (mut begun, mut begun_cash) = (0, Some(0));
+        for Lot { time, shares, cash } in mem::take(&mut self.open) {
+            let units = i128::from(shares.abs()) * old;
+            let head = if begun == 0 { 0 } else { units.min(new - begun) };
+            let (whole, tail) = ((units - head) / new, (units - head) % new);
+            let head_cash = cash.map(|cash| part(cash, head, units));
+            let mut rest = cash.zip(head_cash).map(|(cash, head)| cash - head);
+            if head > 0 {
+                begun += head;
+                begun_cash = begun_cash.zip(head_cash).map(|(begun, head)| begun + head);
+            }
+            if begun == new {
+                self.open.push_back(Lot { time, shares: sign, cash: begun_cash });
+                begun = 0;
+            }
+            if tail > 0 {
+                (begun, begun_cash) = (tail, rest.map(|rest| part(rest, tail, units - head)));
+                rest = rest.zip(begun_cash).map(|(rest, tail)| rest - tail);
+            }
+            if whole > 0 {
+                let shares = sign * i64::try_from(whole).expect("at most the balance");
+                self.open.push_back(Lot { time, shares, cash: rest });
+            }
         }
-        self.open.retain(|lot| lot.shares != 0);
     }
 }
 
 impl Lot {
     /// Takes `count` shares out of the lot, with their part of the cash.
     fn take(&mut self, count: i64) -> Self {
-        let whole = self.shares.abs();
-        let part = i128::from(self.cash) * i128::from(count) / i128::from(whole);
-        let cash = i64::try_from(part).expect("a part of a number that fits");
+        let cash = self.cash.map(|cash| part(cash, count.into(), self.shares.abs().into()));
         let shares = count * self.shares.signum();
         self.shares -= shares;
-        self.cash -= cash;
+        self.cash = self.cash.zip(cash).map(|(all, taken)| all - taken);
         Self { time: self.time, shares, cash }
     }
+}
+
+/// The part of `cash` that belongs to `some` of `all` shares. `some` has at most 63 bits.
+fn part(cash: i64, some: i128, all: i128) -> i64 {
+    i64::try_from(i128::from(cash) * some / all).expect("a part of a number that fits")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn trade(lots: &mut Lots, time: i64, shares: i64, cash: i64) -> Vec<(i64, i64, i64, i64, i64)> {
-        let mut gains = Vec::new();
-        lots.trade(time, shares, cash, |gain| {
-            gains.push((gain.bought, gain.sold, gain.shares, gain.cost, gain.proceeds));
-        });
-        gains
+    /// Times of purchase and sale, shares, cost and proceeds.
+    type Row = (i64, i64, i64, Option<i64>, i64);
+
+    fn rows(act: impl FnOnce(&mut dyn FnMut(Gain))) -> Vec<Row> {
+        let mut rows = Vec::new();
+        act(&mut |gain| rows.push((gain.bought, gain.sold, gain.shares, gain.cost, gain.proceeds)));
+        rows
+    }
+
+    fn trade(lots: &mut Lots, time: i64, shares: i64, cash: i64) -> Vec<Row> {
+        rows(|see| lots.change(time, shares, Some(cash), see))
+    }
+
+    fn transfer(lots: &mut Lots, time: i64, shares: i64) -> Vec<Row> {
+        rows(|see| lots.change(time, shares, None, see))
+    }
+
+    fn split(lots: &mut Lots, time: i64, balance: i64) -> Vec<Row> {
+        rows(|see| lots.split(time, balance, see))
     }
 
     #[test]
@@ -115,17 +149,26 @@ mod tests {
         assert_eq!(trade(&mut lots, 1, 100, 1_000), []);
         assert_eq!(trade(&mut lots, 2, 50, 600), []);
         let gains = trade(&mut lots, 3, -120, 1_440);
-        assert_eq!(gains, [(1, 3, 100, 1_000, 1_200), (2, 3, 20, 240, 240)]);
+        assert_eq!(gains, [(1, 3, 100, Some(1_000), 1_200), (2, 3, 20, Some(240), 240)]);
         // The last part of a lot has the remainder of its cost.
-        assert_eq!(trade(&mut lots, 4, -30, 301), [(2, 4, 30, 360, 301)]);
+        assert_eq!(trade(&mut lots, 4, -30, 301), [(2, 4, 30, Some(360), 301)]);
     }
 
     #[test]
     fn a_short_sale_is_bought_back() {
         let mut lots = Lots::default();
         assert_eq!(trade(&mut lots, 1, -10, 100), []);
-        assert_eq!(trade(&mut lots, 2, 15, 120), [(2, 1, 10, 80, 100)]);
-        assert_eq!(trade(&mut lots, 3, -5, 50), [(2, 3, 5, 40, 50)]);
+        assert_eq!(trade(&mut lots, 2, 15, 120), [(2, 1, 10, Some(80), 100)]);
+        assert_eq!(trade(&mut lots, 3, -5, 50), [(2, 3, 5, Some(40), 50)]);
+    }
+
+    #[test]
+    fn deposited_shares_have_no_known_cost_and_withdrawn_ones_no_gain() {
+        let mut lots = Lots::default();
+        trade(&mut lots, 1, -3, 30);
+        assert_eq!(transfer(&mut lots, 2, 10), [(2, 1, 3, None, 30)]);
+        assert_eq!(transfer(&mut lots, 3, -2), []);
+        assert_eq!(trade(&mut lots, 4, -5, 70), [(2, 4, 5, None, 70)]);
     }
 
     #[test]
@@ -133,9 +176,42 @@ mod tests {
         let mut lots = Lots::default();
         trade(&mut lots, 1, 10, 100);
         trade(&mut lots, 2, 5, 60);
-        lots.split(30);
-        assert_eq!(trade(&mut lots, 3, -30, 300), [(1, 3, 20, 100, 200), (2, 3, 10, 60, 100)]);
-        lots.transfer(4, 7);
-        assert_eq!(trade(&mut lots, 5, -7, 70), [(4, 5, 7, 0, 70)]);
+        assert_eq!(split(&mut lots, 3, 30), []);
+        let gains = trade(&mut lots, 4, -30, 300);
+        assert_eq!(gains, [(1, 4, 20, Some(100), 200), (2, 4, 10, Some(60), 100)]);
+    }
+
+    #[test]
+    fn fractions_of_a_reverse_split_take_their_cost_along() {
+        let mut lots = Lots::default();
+        trade(&mut lots, 1, 15, 150);
+        trade(&mut lots, 2, 2, 40);
+        trade(&mut lots, 3, 8, 240);
+        transfer(&mut lots, 4, 10);
+        trade(&mut lots, 5, 15, 600);
+        split(&mut lots, 6, 5);
+        let costs: Vec<_> = trade(&mut lots, 7, -5, 0).iter().map(|row| (row.0, row.3)).collect();
+        assert_eq!(costs, [(1, Some(100)), (3, Some(180)), (4, None), (5, None), (5, Some(400))]);
+    }
+
+    #[test]
+    fn the_cost_of_a_position_that_a_split_rounds_away_is_a_loss() {
+        let mut lots = Lots::default();
+        trade(&mut lots, 1, 7, 70);
+        assert_eq!(split(&mut lots, 2, 0), [(1, 2, 7, Some(70), 0)]);
+    }
+
+    #[test]
+    fn no_ratio_loses_a_share_or_a_unit_of_cash() {
+        for (sign, balance) in (1..120).flat_map(|balance| [(1, balance), (-1, balance)]) {
+            let mut lots = Lots::default();
+            for shares in [1, 17, 2, 2, 30, 5] {
+                trade(&mut lots, 1, sign * shares, 1_001);
+            }
+            split(&mut lots, 2, sign * balance);
+            let shares: i64 = lots.open.iter().map(|lot| lot.shares).sum();
+            let cash: Option<i64> = lots.open.iter().map(|lot| lot.cash).sum();
+            assert_eq!((shares, cash), (sign * balance, Some(6_006)));
+        }
     }
 }

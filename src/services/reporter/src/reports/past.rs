@@ -1,6 +1,7 @@
-//! Orders and executions of an account, page by page and oldest first, for programs that show them
-//! to the account's owner.
+//! Orders and executions of an account, and trades of an instrument, page by page and oldest first,
+//! for programs that show them to participants.
 
+use std::collections::HashMap;
 use std::fmt::Write as _;
 use std::ops::Range;
 
@@ -29,29 +30,70 @@ pub struct Past {
     pub limit: u32,
 }
 
-/// Orders with their total quantity, their executed shares and the reason why they were canceled.
-/// Both numbers include the shares that were executed of the orders that they replaced.
-const ORDERS: &str = "SELECT o.order_number, o.time, i.symbol, o.side, o.price, i.price_decimals, \
-     i.tick_size, o.min_quantity, o.time_in_force, o.order_state, o.executed_before + COALESCE((
+/// Orders, each with its own shares and fills only.
+const ORDERS: &str = "SELECT o.order_number, o.time, r.symbol, o.side, o.price, i.price_decimals, \
+     i.tick_size, o.min_quantity, o.time_in_force, o.order_state, r.state, COALESCE((
+        SELECT CASE v.action WHEN 'canceled' THEN v.reason ELSE 'Q' END FROM order_events v
+        WHERE v.order_number = o.order_number AND v.day = o.day AND v.leaves = 0
+            AND v.action IN ('canceled', 'self_match_canceled')
+     ), '') AS reason, COALESCE((
+        SELECT x.identifier FROM order_identifiers x
+        WHERE x.order_number = o.order_number AND x.day = o.day
+     ), '') AS identifier, o.replaces, r.successor, o.post_only, o.display, o.max_floor,
+     o.cross_type, o.day, o.executed_before, COALESCE((
         SELECT m.leaves + COALESCE((
             SELECT CAST(SUM(e.quantity) AS BIGINT) FROM executions e
             WHERE e.order_number = m.order_number AND e.day = m.day AND e.sequence < m.sequence
         ), 0) FROM order_events m
         WHERE m.order_number = o.order_number AND m.day = o.day AND m.action = 'modified'
         ORDER BY m.sequence DESC LIMIT 1
-     ), o.quantity) AS quantity, o.executed_before + r.executed AS executed, r.state, COALESCE((
-        SELECT v.reason FROM order_events v
-        WHERE v.order_number = o.order_number AND v.day = o.day AND v.action = 'canceled'
-        ORDER BY v.sequence DESC LIMIT 1
-     ), '') AS reason, COALESCE((
-        SELECT x.identifier FROM order_identifiers x
-        WHERE x.order_number = o.order_number AND x.day = o.day
-     ), '') AS identifier
+     ), o.quantity) AS own_quantity, r.executed AS own_executed, COALESCE((
+        SELECT CAST(SUM(e.price * e.quantity) AS BIGINT) FROM standing_executions e
+        WHERE e.order_number = o.order_number AND e.day = o.day
+     ), 0) AS own_value, (
+        SELECT COUNT(*) FROM executions e JOIN amended_trades a ON a.match_number = e.match_number
+        WHERE e.order_number = o.order_number AND e.day = o.day AND a.action = 'busted'
+     ) AS own_busts
      FROM orders o JOIN report_orders r ON r.order_number = o.order_number AND r.day = o.day
      JOIN instruments i ON i.instrument = o.instrument WHERE o.account = $1";
 
+/// The executions of the order `$1` of the day `$2` and of the orders that it replaced, each with
+/// its present price and the event that busted it, if one did.
+const CHAIN: &str = "WITH RECURSIVE chain AS (
+        SELECT order_number, replaces, executed_before FROM orders
+        WHERE order_number = $1 AND day = $2
+        UNION ALL
+        SELECT o.order_number, o.replaces, o.executed_before
+        FROM chain c JOIN orders o ON o.order_number = c.replaces
+        WHERE c.executed_before > 0 AND o.day = $2
+     ) SELECT e.quantity, COALESCE(a.price, e.price) AS price, COALESCE((
+        SELECT b.sequence FROM trade_amendments b
+        WHERE b.match_number = e.match_number AND b.day = $2 AND b.action = 'busted'
+     ), 0) AS bust
+     FROM chain c CROSS JOIN executions e
+     LEFT JOIN amended_trades a ON a.match_number = e.match_number
+     WHERE e.order_number = c.order_number AND e.day = $2";
+
+/// The fills of an order and of the orders that it replaced.
+#[derive(Debug, Default)]
+struct Fills {
+    /// Shares that were not busted, and the sum of their prices.
+    executed: i64,
+    value: i64,
+    /// The event and the shares of each bust.
+    busts: Vec<(i64, i64)>,
+}
+
+/// Trades of the instrument `$1` with match numbers from `$2` on and below `$3`.
+const TRADES: &str = "SELECT t.match_number, t.time, t.symbol, t.price, t.price_decimals, \
+     i.tick_size, t.quantity, t.aggressor, t.auction, t.amended
+     FROM report_trades t JOIN instruments i ON i.instrument = t.instrument
+     WHERE t.instrument = $1 AND t.match_number >= $2 AND t.match_number < $3
+     ORDER BY t.match_number";
+
 /// Executions at their present prices and fees; `busted` is 1 if the trade was undone.
-const EXECUTIONS: &str = "SELECT o.sequence, o.time, o.match_number, o.order_number, i.symbol, \
+const EXECUTIONS: &str = "SELECT o.sequence, o.time, o.match_number, o.order_number, \
+     COALESCE(n.symbol, i.symbol) AS symbol,
      o.side, o.liquidity, i.price_decimals, i.tick_size, o.quantity, c.cash_decimals,
      CASE WHEN a.action = 'corrected' THEN a.price ELSE o.price END AS price,
      CASE WHEN a.action = 'corrected' AND o.side = 'B' THEN a.buy_fee
@@ -59,6 +101,7 @@ const EXECUTIONS: &str = "SELECT o.sequence, o.time, o.match_number, o.order_num
      CASE WHEN a.action = 'busted' THEN 1 ELSE 0 END AS busted
      FROM executions o JOIN instruments i ON i.instrument = o.instrument
      JOIN currencies c ON c.currency = o.currency
+     LEFT JOIN symbols n ON n.instrument = o.instrument AND n.day = o.day
      LEFT JOIN amended_trades a ON a.match_number = o.match_number WHERE o.account = $1";
 
 impl Reports {
@@ -78,12 +121,114 @@ impl Reports {
         Ok(reached)
     }
 
-    /// Orders of an account, in the order in which they were entered.
+    /// Orders of an account, in the order in which they were entered. These columns include the
+    /// orders that an order replaced:
+    ///
+    /// - `executed`: shares that were not busted;
+    /// - `value`: the sum of their present prices, in price units;
+    /// - `busted`: shares that were busted, and `busted_before` those before the order entered;
+    /// - `quantity`: the order's own shares, and those executed and not busted when it entered.
+    ///
+    /// `reason` is that of the cancel that closed the order; `Q` is self-match prevention.
     ///
     /// # Errors
     /// Errors of the database and of `see`.
     pub fn past_orders(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
-        self.run(&past.statement(ORDERS, "order_number"), see)
+        let mut page = Vec::new();
+        let own = self.run(&past.statement(ORDERS, "order_number"), &mut |row| {
+            page.push(row.values().to_vec());
+            Ok(())
+        })?;
+        let columns = own.and(&["quantity", "executed", "busted", "busted_before", "value"]);
+        // By the newest order of each chain so far, so that a page walks a chain only once.
+        let mut chains = HashMap::<i64, Fills>::new();
+        for mut values in page {
+            let row = own.record(&values);
+            let (order, before) = (row.integer("order_number"), row.integer("executed_before"));
+            let earlier = chains.remove(&row.integer("replaces"));
+            let fills = match earlier.or_else(|| (before == 0).then(Fills::default)) {
+                Some(Fills { executed, value, busts }) if row.integer("own_busts") == 0 => Fills {
+                    executed: executed + row.integer("own_executed"),
+                    value: value + row.integer("own_value"),
+                    busts,
+                },
+                _ => self.fills(order, row.integer("day"))?,
+            };
+            let busted_until = |event: i64| -> i64 {
+                fills.busts.iter().filter(|bust| bust.0 < event).map(|bust| bust.1).sum()
+            };
+            let (busted, busted_before) = (busted_until(i64::MAX), busted_until(order));
+            let quantity = row.integer("own_quantity") + before - busted_before;
+            let totals = [quantity, fills.executed, busted, busted_before, fills.value];
+            values.extend(totals.map(Value::Integer));
+            see(&columns.record(&values))?;
+            chains.insert(order, fills);
+        }
+        Ok(columns)
+    }
+
+    fn fills(&mut self, order: i64, day: i64) -> Result<Fills, ReportError> {
+        let parameters = vec![Value::Integer(order), Value::Integer(day)];
+        let mut fills = Fills::default();
+        self.run(&Statement { text: CHAIN.to_owned(), parameters }, &mut |row| {
+            let (shares, bust) = (row.integer("quantity"), row.integer("bust"));
+            if bust == 0 {
+                fills.executed += shares;
+                fills.value += shares * row.integer("price");
+            } else {
+                fills.busts.push((bust, shares));
+            }
+            Ok(())
+        })?;
+        Ok(fills)
+    }
+
+    /// Trades of `past.instrument`, in the order in which they happened, without their parties.
+    /// `past.events` are match numbers; `past.account` and `past.order` are ignored. A corrected
+    /// trade has its present price, and `amended` is `busted`, `corrected` or empty.
+    ///
+    /// # Errors
+    /// Errors of the database and of `see`.
+    pub fn past_trades(&mut self, past: &Past, see: See<'_>) -> Result<Columns, ReportError> {
+        let instrument = past.instrument.map_or(0, i64::from);
+        let end = integer(past.events.end.min(self.reached()?.0 + 1));
+        let numbers = integer(past.events.start)..end;
+        let first = self.first_trade(instrument, numbers, integer(past.times.start.0))?;
+        let text = format!("{TRADES} LIMIT {}", past.limit);
+        let parameters = [instrument, first, end].map(Value::Integer).to_vec();
+        // As a condition of the query, the end would have all later trades read.
+        let until = integer(past.times.end.0);
+        self.run(&Statement { text, parameters }, &mut |row| {
+            if row.integer("time") < until { see(row) } else { Ok(()) }
+        })
+    }
+
+    /// The lowest of `numbers` from which on no trade of an instrument is before `time`. No index
+    /// has the times, but they rise with the match numbers, so this is a binary search.
+    fn first_trade(
+        &mut self,
+        instrument: i64,
+        mut numbers: Range<i64>,
+        time: i64,
+    ) -> Result<i64, ReportError> {
+        let text = "SELECT match_number, time FROM trades WHERE instrument = $1 AND \
+                    match_number >= $2 ORDER BY match_number LIMIT 1";
+        // The first probe ends the search for a page that continues another.
+        let mut probe = numbers.start;
+        while !numbers.is_empty() {
+            let parameters = vec![Value::Integer(instrument), Value::Integer(probe)];
+            let mut earlier = None;
+            self.run(&Statement { text: text.to_owned(), parameters }, &mut |row| {
+                earlier = (row.integer("time") < time).then(|| row.integer("match_number"));
+                Ok(())
+            })?;
+            match earlier {
+                Some(number) => numbers.start = number + 1,
+                None => numbers.end = probe,
+            }
+            probe = numbers.start.midpoint(numbers.end);
+        }
+        Ok(numbers.start)
     }
 
     /// Executions of an account, in the order in which they happened.
@@ -95,10 +240,13 @@ impl Reports {
     }
 }
 
+fn integer(value: u64) -> i64 {
+    i64::try_from(value).unwrap_or(i64::MAX)
+}
+
 impl Past {
     fn statement(&self, select: &str, sequence: &str) -> Statement {
         let Self { account, instrument, order, events, times, limit } = self;
-        let integer = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
         let [first, end] = [events.start, events.end].map(integer);
         let [from, until] = [times.start.0, times.end.0].map(integer);
         let mut parameters = vec![i64::from(*account), first, end, from, until];

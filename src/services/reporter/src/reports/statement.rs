@@ -3,7 +3,7 @@
 use super::Reports;
 use crate::ReportError;
 use crate::answer::{Columns, Value};
-use crate::question::{Filter, Statement};
+use crate::question::{Filter, Span, Statement};
 use crate::store::See;
 
 /// The balances of one currency or instrument before and after a day.
@@ -45,20 +45,25 @@ impl Reports {
         filter: &Filter,
         see: See<'_>,
     ) -> Result<Columns, ReportError> {
-        let days = self.span(filter)?.map_or((0, i64::MAX), |span| span.days);
-        let parameters = [account.into(), days.0, days.1].map(Value::Integer).to_vec();
+        let all = Span { days: (0, i64::MAX), events: (0, i64::MAX) };
+        let Span { days, events } = self.span(filter)?.unwrap_or(all);
+        let mut parameters = [account.into(), days.0, days.1].map(Value::Integer).to_vec();
         let text = "SELECT b.day, b.currency, b.instrument, COALESCE(d.date, 0) AS date, \
                     COALESCE(d.start_time, 0) AS start_time, COALESCE(d.end_time, 0) AS \
-                    end_time, COALESCE(c.code, i.symbol) AS name, COALESCE(c.cash_decimals, 0) AS \
-                    decimals, b.opening, b.opening + b.transferred + b.traded + b.fees AS closing \
+                    end_time, COALESCE(c.code, n.symbol, i.symbol) AS name, \
+                    COALESCE(c.cash_decimals, 0) AS decimals, b.opening, \
+                    b.opening + b.transferred + b.traded + b.fees AS closing, \
+                    (SELECT event_sequence FROM log_position) AS reached \
                     FROM balances b LEFT JOIN days d ON d.day = b.day \
                     LEFT JOIN currencies c ON c.currency = b.currency \
                     LEFT JOIN instruments i ON i.instrument = b.instrument \
+                    LEFT JOIN symbols n ON n.instrument = b.instrument AND n.day = b.day \
                     WHERE b.account = $1 AND b.day BETWEEN $2 AND $3 \
                     ORDER BY b.day, b.currency DESC, b.instrument";
-        let mut lines = Vec::new();
+        let (mut lines, mut reached) = (Vec::new(), 0);
         let statement = Statement { text: text.to_owned(), parameters: parameters.clone() };
         self.run(&statement, &mut |row| {
+            reached = row.integer("reached");
             lines.push(Line {
                 key: KEY.map(|column| row.integer(column)),
                 date: row.integer("date"),
@@ -83,10 +88,13 @@ impl Reports {
             "cash_decimals",
         ]);
         let mut writer = Writer { columns: &columns, see, lines: lines.into_iter(), current: None };
+        // The reporter may have stored more events since the balances were read.
+        parameters.extend([events.0, events.1.min(reached)].map(Value::Integer));
         let text = "SELECT m.day, m.currency, m.instrument, m.time, m.kind, m.amount, \
                     m.match_number FROM movements m WHERE m.account = $1 AND m.day BETWEEN $2 AND \
-                    $3 ORDER BY m.day, m.currency DESC, m.instrument, m.sequence, \
-                    CASE WHEN m.kind = 'fee' THEN 1 ELSE 0 END";
+                    $3 AND m.sequence BETWEEN $4 AND $5 \
+                    ORDER BY m.day, m.currency DESC, m.instrument, m.sequence, \
+                    CASE WHEN m.kind = 'fee' THEN 1 ELSE 0 END, m.amount";
         self.run(&Statement { text: text.to_owned(), parameters }, &mut |row| {
             writer.go_to(KEY.map(|column| row.integer(column)))?;
             let (time, match_number) = (row.integer("time"), row.integer("match_number"));

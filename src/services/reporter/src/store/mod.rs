@@ -106,9 +106,8 @@ impl Store {
 /// Computes the candle of a busted or corrected trade again from all trades of its minute, because
 /// the trade may have had the highest or the lowest price. The parameter is the match number.
 const MEND_CANDLE: [&str; 2] = [
-    "DELETE FROM candles WHERE instrument = (SELECT w.instrument FROM trades w WHERE \
-     w.match_number = $1) AND time = (SELECT w.time - w.time % 60000000000 FROM trades w WHERE \
-     w.match_number = $1)",
+    "DELETE FROM candles WHERE (instrument, time, day) = (SELECT w.instrument, w.time - w.time % \
+     60000000000, w.day FROM trades w WHERE w.match_number = $1)",
     "INSERT INTO candles (instrument, time, day, open, high, low, close, volume, notional, trades) \
      SELECT g.instrument, g.time, g.day, o.price, g.high, g.low, c.price, g.volume, g.notional, \
          g.trades FROM ( SELECT t.instrument, MIN(t.time) - MIN(t.time) % 60000000000 AS time, \

@@ -11,7 +11,7 @@ use crate::answer::{Columns, Value};
 use crate::batch::{Batch, Tables};
 use crate::cell::{Cells, Row};
 use crate::rows::PositionRow;
-use crate::schema::{Index, VERSIONS, VIEWS, indexes, newest};
+use crate::schema::{Index, VERSIONS, VIEWS, drop_views, indexes, newest};
 use crate::{Location, ReportError, question};
 
 /// An open file.
@@ -81,19 +81,16 @@ impl Sqlite {
         let transaction = self.connection.transaction_with_behavior(change).map_err(&failed)?;
         let found = version(&transaction, &self.location)?;
         let update = || {
-            for text in VERSIONS.iter().skip(usize::try_from(found).unwrap_or_default()) {
-                transaction.execute_batch(text)?;
-            }
             let sql = "SELECT views FROM schema_version";
             let views = transaction.query_row(sql, [], |row| row.get::<_, String>(0));
             if found == newest() && views.is_ok_and(|text| text == VIEWS) {
                 return Ok(());
             }
-            let sql = "SELECT name FROM sqlite_schema WHERE type = 'view'";
-            let mut names = transaction.prepare(sql)?;
-            let names = names.query_map([], |row| row.get::<_, String>(0))?;
-            for name in names.collect::<Result<Vec<_>, _>>()? {
-                transaction.execute_batch(&format!("DROP VIEW \"{name}\""))?;
+            for sql in drop_views() {
+                transaction.execute_batch(&sql)?;
+            }
+            for text in VERSIONS.iter().skip(usize::try_from(found).unwrap_or_default()) {
+                transaction.execute_batch(text)?;
             }
             transaction.execute_batch(VIEWS)?;
             transaction.execute(SET_VERSION, (newest(), VIEWS)).map(drop)

@@ -131,7 +131,7 @@ fn the_life_of_an_order_has_those_that_it_replaced_and_that_replaced_it() {
         let orders = ask(database, Question::Orders, &filter);
         assert_eq!(
             told(&orders[..2], "quantity executed leaves state"),
-            "140 100 40 replaced\n90 0 0 canceled\n"
+            "140 100 0 replaced\n90 0 0 canceled\n"
         );
         for order in &orders[..2] {
             let number = order["order_number"].as_u64().unwrap();
@@ -207,7 +207,7 @@ fn busted_trades_are_in_no_candle_and_no_gain() {
         let gains = rows(|see| {
             Reports::open(database)?.gains(&Filter { account: Some(1), ..Filter::default() }, see)
         });
-        assert_eq!(told(&gains, "symbol quantity cost"), "ACME 30 0.000000\nDOTS 7 0\n");
+        assert_eq!(told(&gains, "symbol quantity cost"), "ACME 30 unknown\nDOTS 7 unknown\n");
     });
 }
 

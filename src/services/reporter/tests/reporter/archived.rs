@@ -7,14 +7,15 @@ use std::time::Duration;
 
 use rialto_archive::eod::archive;
 use rialto_archive::{Cut, Manifest};
-use rialto_reporter::{Location, Reporter};
+use rialto_reporter::{Location, Record, Reporter, reconcile, reconcile_with_archive};
 use rusqlite::Connection;
 
+use crate::answers::told;
 use crate::exchange::{Exchange, day_end};
 use crate::process::{address, kill_repeatedly, run};
 use crate::scratch::must_end;
 use crate::trading::eventful_day;
-use crate::{Scratch, catch_up, said};
+use crate::{Scratch, catch_up, rows, said};
 
 /// Some thousand records in a file, so that a day has several.
 const CUT: Cut = Cut { group_rows: 1_000, file_groups: 5 };
@@ -106,6 +107,43 @@ fn what_the_node_has_removed_comes_from_the_archive() {
     kill_repeatedly(&mut command, 15, Duration::from_millis(4));
     catch_up_with(Some(&scratch.archives()), &scratch, &killed);
     assert_equal(&killed, &whole);
+}
+
+#[test]
+fn days_reconcile_when_the_first_commands_are_gone_and_all_snapshots_are_later() {
+    let scratch = Scratch::new();
+    let mut exchange = traded(&scratch, |_| ());
+    let (logs, archives, database) = (scratch.logs(), scratch.archives(), scratch.file());
+    catch_up_with(Some(&archives), &scratch, &database);
+    let ignore = &mut |_: &Record<'_>| Ok(());
+    let refused = reconcile(&logs, &database, None, ignore).unwrap_err().to_string();
+    assert!(refused.contains("with --archive"), "{refused}");
+    // No day has begun after the last one, so only a snapshot has its balances.
+    let last = "2026-11-26".parse().ok();
+    let refused = reconcile(&logs, &database, last, ignore).unwrap_err().to_string();
+    assert!(refused.contains("reconcile again when the next day has begun"), "{refused}");
+    for amount in [5, 7] {
+        exchange.transfer(2, "ACME", amount);
+        exchange.snapshot(&logs);
+    }
+    let differences = || {
+        let mut done = None;
+        let found = rows(|see| {
+            done = Some(reconcile_with_archive(&logs, Some(&archives), &database, None, see)?.0);
+            Ok(())
+        });
+        assert!(done.is_some_and(|done| done.days == 4 && done.balances > 40), "{done:?}");
+        told(&found, "date key column")
+    };
+    assert_eq!(differences(), "");
+
+    let plant = "UPDATE balances SET traded = traded + 1 WHERE instrument = 1 AND (day, account) \
+                 IN (VALUES (2, 1), (4, 1), (4, 2))";
+    Connection::open(address(&database)).unwrap().execute_batch(plant).unwrap();
+    let found = differences();
+    for planted in ["2026-11-24 1", "2026-11-26 1", "2026-11-26 2"] {
+        assert!(found.contains(&format!("{planted} 0 1 closing (engine)")), "{found}");
+    }
 }
 
 #[test]

@@ -13,11 +13,16 @@ mod trading;
 
 mod answers;
 mod archived;
+mod audit;
 mod connections;
+mod following;
+mod history;
 mod past;
 mod people;
 mod process;
+mod reconciling;
 mod regulators;
+mod released;
 mod schema;
 mod server;
 

@@ -1,16 +1,16 @@
 //! Tests the pages of an account's past.
 
 use rialto::types::Nanos;
-use rialto_reporter::{Past, Reports};
+use rialto_reporter::{Filter, Past, Question, Record, Reports};
 
 use crate::answers::{in_both, told};
 use crate::exchange::ALFA;
-use crate::rows;
-use crate::scratch::{ended_day, new_exchange};
-use crate::trading::day_of_busts;
+use crate::scratch::{ended_day, new_exchange, open_day};
+use crate::trading::{amend_some, day_of_busts};
+use crate::{ask, rows};
 
 /// All of an account's past, in one page.
-fn all_of(account: u32) -> Past {
+pub(crate) fn all_of(account: u32) -> Past {
     let times = Nanos::ZERO..Nanos::MAX;
     Past { account, instrument: None, order: None, events: 0..u64::MAX, times, limit: 1_000 }
 }
@@ -67,5 +67,38 @@ fn executions_have_their_present_price_and_say_whether_they_were_busted() {
         let mut expected = [present, busted].concat();
         expected.sort_unstable();
         assert_eq!(lines, expected);
+    });
+}
+
+#[test]
+fn trades_of_an_instrument_are_paged_by_number_and_by_time() {
+    let (scratch, mut exchange) = open_day(400);
+    amend_some(&mut exchange);
+    in_both(&scratch, |database| {
+        let mut reports = Reports::open(database).unwrap();
+        let mut page = |past: &Past| {
+            let mut trades = Vec::new();
+            let see = &mut |row: &Record<'_>| {
+                trades.push(["match_number", "time"].map(|name| row.integer(name).cast_unsigned()));
+                Ok(())
+            };
+            reports.past_trades(past, see).unwrap();
+            trades
+        };
+        let acme = Past { instrument: Some(1), ..all_of(0) };
+        let all = page(&acme);
+        let filter = Filter { symbol: Some("ACME".to_owned()), ..Filter::default() };
+        assert_eq!(all.len(), ask(database, Question::Trades, &filter).len());
+        assert!(all.len() > 50, "{}", all.len());
+        let until = all[all.len() - 10][1];
+        for &[number, time] in all.iter().step_by(7) {
+            for (first, from) in [(number, 0), (0, time), (0, time + 1), (number + 1, time)] {
+                let (events, times) = (first..u64::MAX, Nanos(from)..Nanos(until));
+                let is_wanted =
+                    |trade: &&[u64; 2]| trade[0] >= first && (from..until).contains(&trade[1]);
+                let right: Vec<_> = all.iter().filter(is_wanted).take(5).copied().collect();
+                assert_eq!(page(&Past { events, times, limit: 5, ..acme.clone() }), right);
+            }
+        }
     });
 }

@@ -5,8 +5,10 @@ use rialto_reporter::{Decision, OpenKey, People};
 use serde_json::{Map, json};
 
 use crate::answers::told;
+use crate::process::{address, program};
+use crate::scratch::must_end;
 use crate::server::Server;
-use crate::{Scratch, rows};
+use crate::{Scratch, rows, said};
 
 #[test]
 fn an_applicant_is_sealed_decided_about_and_erased() {
@@ -42,5 +44,29 @@ fn an_applicant_is_sealed_decided_about_and_erased() {
         assert_eq!(listed, "approved 1001 2 erased\npending 0 0 sealed\n");
         let error = people.erase(99).unwrap_err().to_string();
         assert!(error.contains("no applicant has number 99"), "{error}");
+    }
+}
+
+#[test]
+fn every_access_to_personal_data_leaves_a_trace_and_an_erased_applicant_is_not_approved() {
+    let scratch = Scratch::new();
+    let server = Server::start();
+    for database in [scratch.file(), server.database("accesses")] {
+        let (key, other) = (OpenKey::generate(), OpenKey::generate());
+        let mut people = People::open(&database).unwrap();
+        let ada = Map::from_iter([("name".to_owned(), json!("Ada"))]);
+        people.apply(&ada, &key.seal_key(), Nanos(1)).unwrap();
+        let clerk = |words: &str, key: &OpenKey| {
+            let mut command = program();
+            command.arg("people").args(words.split(' ')).args(["--database", &address(&database)]);
+            said(command.env("RIALTO_PEOPLE_KEY", key.reveal()).env("SUDO_USER", "clerk"))
+        };
+        must_end(&clerk("show 1", &key), 0, "Ada");
+        assert_eq!(clerk("show 1", &other).0, Some(1));
+        must_end(&clerk("erase 1", &key), 0, "");
+        must_end(&clerk("decide 1 approved --by me", &key), 1, "a new application is needed");
+        let accesses = rows(|see| people.accesses(see));
+        assert_eq!(told(&accesses, "applicant action"), "1 read\n1 read refused\n1 erased\n");
+        must_end(&clerk("accesses", &key), 0, " clerk\n");
     }
 }

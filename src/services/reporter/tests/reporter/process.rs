@@ -106,7 +106,7 @@ fn a_server_that_crashes_and_comes_back_has_everything_once() {
 }
 
 /// A process that ends with its test.
-struct Running(Child);
+pub(crate) struct Running(pub(crate) Child);
 
 impl Drop for Running {
     fn drop(&mut self) {

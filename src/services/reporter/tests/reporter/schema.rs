@@ -19,20 +19,16 @@ fn documented() -> (Vec<(String, Vec<String>)>, BTreeSet<String>) {
     );
     let page = page.unwrap();
     let (_, dictionary) = page.split_once("\n## Dictionary\n").unwrap();
-    let (mut tables, mut columns) = (Vec::new(), BTreeSet::new());
-    for line in dictionary.lines().filter(|line| line.starts_with("| `")) {
-        let cells: Vec<_> = line.trim_matches('|').split(" | ").map(str::trim).collect();
-        let name = cells[0].trim_matches('`').to_owned();
-        match cells[..] {
-            [_, _, listed] => {
-                let listed = listed.split(", ").map(|column| column.trim_matches('`').to_owned());
-                tables.push((name, listed.collect()));
-            }
-            [_, meaning] => {
-                assert!(!meaning.is_empty() && columns.insert(name), "{line}");
-            }
-            _ => panic!("{line}"),
-        }
+    let (listed, explained) = dictionary.split_once("\nThe `action` of").unwrap();
+    let tables = listed.split("\n- **`").skip(1).map(|item| {
+        let (name, _) = item.split_once('`').unwrap();
+        let (_, columns) = item.split_once("Columns: ").unwrap();
+        (name.to_owned(), columns.split('`').skip(1).step_by(2).map(str::to_owned).collect())
+    });
+    let (tables, mut columns) = (tables.collect(), BTreeSet::new());
+    for line in explained.lines().filter_map(|line| line.strip_prefix("| `")) {
+        let (name, meaning) = line.split_once("` | ").unwrap();
+        assert!(meaning.len() > 2 && columns.insert(name.to_owned()), "{line}");
     }
     (tables, columns)
 }
@@ -153,10 +149,11 @@ fn a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_vers
         );
         client.batch_execute(&restore).unwrap();
     }
-    let restore = "DROP TABLE order_position; UPDATE schema_version SET version = 4, views = ''";
+    let restore = "DROP TABLE order_position, symbols, applicant_accesses CASCADE; \
+                   UPDATE schema_version SET version = 4, views = ''";
     client.batch_execute(restore).unwrap();
     let refused = Reports::open(&database).unwrap_err().to_string();
-    assert!(refused.contains("rialto report run brings it to version 5"), "{refused}");
+    assert!(refused.contains("rialto report run brings it to version 6"), "{refused}");
 
     exchange.end_day();
     eventful_day(&mut exchange, 5_000);
@@ -181,13 +178,13 @@ fn a_database_of_the_first_version_is_brought_to_this_one() {
         .execute_batch(
             "DROP VIEW report_applicants; DROP TABLE applicants; DROP TABLE applicant_documents; \
              DROP TABLE applicant_decisions; DROP TABLE reconciliations; DROP TABLE \
-             applicant_secrets; DROP TABLE order_position; UPDATE schema_version SET version = 1, \
-             views = ''",
+             applicant_secrets; DROP TABLE order_position; DROP TABLE symbols; DROP TABLE \
+             applicant_accesses; UPDATE schema_version SET version = 1, views = ''",
         )
         .unwrap();
     drop(connection);
     let refused = Reports::open(&database).unwrap_err().to_string();
-    assert!(refused.contains("rialto report run brings it to version 5"), "{refused}");
+    assert!(refused.contains("rialto report run brings it to version 6"), "{refused}");
     exchange.transfer(1, "USD", 1);
     catch_up(&scratch, &database);
     assert_eq!(ask(&database, Question::Trades, &Filter::default()), trades);

@@ -22,7 +22,7 @@ use crate::batch::Batch;
 use crate::cell::Row as _;
 use crate::question::Statement;
 use crate::rows::PositionRow;
-use crate::schema::{VERSIONS, VIEWS, for_postgres, newest, tables_by_day};
+use crate::schema::{VERSIONS, VIEWS, drop_views, for_postgres, newest, tables_by_day};
 use crate::{Location, ReportError};
 
 /// A server.
@@ -83,17 +83,17 @@ impl Postgres {
             transaction.batch_execute(&lock).map_err(&failed)?;
             let found = version(transaction, location)?;
             let mut update = || {
+                if found == newest() {
+                    let views = transaction.query_one("SELECT views FROM schema_version", &[])?;
+                    if views.get::<_, &str>(0) == VIEWS {
+                        return Ok(());
+                    }
+                }
+                for sql in drop_views() {
+                    transaction.batch_execute(&format!("{sql} CASCADE"))?;
+                }
                 for text in VERSIONS.iter().skip(usize::try_from(found).unwrap_or_default()) {
                     transaction.batch_execute(&for_postgres(text))?;
-                }
-                let views = transaction.query_opt("SELECT views FROM schema_version", &[])?;
-                if found == newest() && views.is_some_and(|row| row.get::<_, &str>(0) == VIEWS) {
-                    return Ok(());
-                }
-                let sql = "SELECT viewname::text FROM pg_views WHERE schemaname = current_schema()";
-                for row in transaction.query(sql, &[])? {
-                    let drop = format!("DROP VIEW IF EXISTS \"{}\" CASCADE", row.get::<_, &str>(0));
-                    transaction.batch_execute(&drop)?;
                 }
                 transaction.batch_execute(&for_postgres(VIEWS))?;
                 transaction.execute(SET_VERSION, &[&newest(), &VIEWS]).map(drop)

@@ -1,0 +1,64 @@
+//! `rialto report status`: whether the database shows the present.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::thread;
+use std::time::Duration;
+
+use rialto_event_store::{Cursor, LogTail, Stall, TailState};
+use rialto_reporter::{Location, ReportError, Reports};
+use serde_json::json;
+
+use super::DATABASE;
+use super::output::write_value;
+
+/// Arguments of `rialto report status`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Example:\n  \
+    rialto report status --logs /var/lib/rialto --database /srv/report.db\n\n\
+    Prints a JSON object. Exit status 2 means that the logs are not live, or that they end before \
+    the database.")]
+pub(crate) struct Args {
+    /// The node's logs: the directory with commands/ and events/.
+    #[arg(long, value_name = "DIR")]
+    logs: PathBuf,
+    #[arg(long, help = DATABASE)]
+    database: Location,
+}
+
+pub(crate) fn run(args: &Args) -> Result<ExitCode, ReportError> {
+    let mut reports = Reports::open(&args.database)?;
+    let mut tail = LogTail::open(&args.logs)?;
+    let state = tail.as_mut().map_or(TailState::Stalled(Stall::NoWriter), await_commit);
+    // The database first, so that it cannot overtake the log.
+    let (stored, _) = reports.reached()?;
+    let mut logged = None;
+    if let Some(tail) = tail {
+        let mut events = tail.events();
+        events.seek(events.committed())?;
+        logged = Some(Cursor::of(&events)?.map_or(0, |cursor| cursor.sequence));
+    }
+    let behind = logged.and_then(|logged| logged.checked_sub(stored));
+    let reason = match state {
+        TailState::Live => behind.is_none().then(|| "the logs end before the database".to_owned()),
+        TailState::Stalled(stall) => Some(stall.to_string()),
+        TailState::Replaced => Some("the node has just replaced its logs".to_owned()),
+    };
+    let live = reason.is_none();
+    let status = json!({ "live": live, "reason": reason, "stored": stored, "behind": behind });
+    write_value(&status, false)?;
+    Ok(if live { ExitCode::SUCCESS } else { ExitCode::from(2) })
+}
+
+/// The state after the node's next commit. Without one the logs are stalled within seconds.
+fn await_commit(tail: &mut LogTail) -> TailState {
+    let commands = tail.commands();
+    let before = commands.committed();
+    loop {
+        let state = tail.state_now();
+        if state != TailState::Live || commands.committed() != before {
+            return state;
+        }
+        thread::sleep(Duration::from_millis(20));
+    }
+}

@@ -1,0 +1,91 @@
+//! Tests that databases of the released reporter are migrated, and then equal new ones.
+
+use std::fs;
+use std::path::Path;
+
+use rialto_reporter::{Location, People, Reports};
+
+use crate::answers::told;
+use crate::reconciling::execute;
+use crate::server::Server;
+use crate::{Scratch, catch_up, reconciled, rows};
+
+/// A file of `tests/released/reporter-5`, which its README describes.
+fn released(name: &str) -> Vec<u8> {
+    let directory =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/released/reporter-5");
+    zstd::decode_all(fs::File::open(directory.join(format!("{name}.zst"))).unwrap()).unwrap()
+}
+
+/// The result of a query, one text for each row.
+fn texts(database: &Location, in_file: &str, on_server: &str) -> Vec<String> {
+    match database {
+        Location::File(path) => {
+            let connection = rusqlite::Connection::open(path).unwrap();
+            let mut statement = connection.prepare(in_file).unwrap();
+            let count = statement.column_count();
+            let rows = statement.query_map([], |row| {
+                let cells =
+                    (0..count).map(|nth| row.get::<_, rusqlite::types::Value>(nth).unwrap());
+                Ok(row
+                    .get(0)
+                    .ok()
+                    .filter(|_| count == 1)
+                    .unwrap_or_else(|| format!("{:?}", Vec::from_iter(cells))))
+            });
+            rows.unwrap().map(Result::unwrap).collect()
+        }
+        Location::Server(config) => {
+            let rows = config.connect(postgres::NoTls).unwrap().query(on_server, &[]).unwrap();
+            rows.iter().map(|row| row.get(0)).collect()
+        }
+    }
+}
+
+/// The rows of all tables and views that come from the log, sorted.
+fn contents(database: &Location) -> Vec<String> {
+    let names = texts(
+        database,
+        "SELECT name FROM sqlite_schema WHERE type IN ('table', 'view')",
+        "SELECT table_name::text FROM information_schema.tables WHERE table_schema = 'public'",
+    );
+    let mut all = Vec::new();
+    for name in names.iter().filter(|name| !name.contains("applicant") && *name != "own") {
+        let in_file = format!("SELECT * FROM {name}");
+        let found = texts(database, &in_file, &format!("SELECT whole::text FROM {name} whole"));
+        all.extend(found.iter().map(|row| format!("{name} {row}")));
+    }
+    all.sort();
+    all
+}
+
+#[test]
+fn a_database_of_schema_5_is_migrated_and_then_equals_a_new_one() {
+    let scratch = Scratch::new();
+    for log in ["commands", "events"] {
+        fs::create_dir_all(scratch.logs().join(log)).unwrap();
+        fs::write(scratch.logs().join(log).join("00000000.seg"), released(log)).unwrap();
+    }
+    let server = Server::start();
+    let in_files = [scratch.file(), Location::File(scratch.join("new.db"))];
+    let on_server = [server.database("old"), server.database("anew")];
+    for ([old, new], dump) in [(in_files, "sqlite.sql"), (on_server, "postgres.sql")] {
+        execute(&old, &String::from_utf8(released(dump)).unwrap());
+        execute(&old, "CREATE VIEW own AS SELECT session FROM days");
+        let refused = Reports::open(&old).unwrap_err().to_string();
+        assert!(refused.contains("its schema is version 5"), "{refused}");
+        catch_up(&scratch, &old);
+        catch_up(&scratch, &new);
+        let (migrated, right) = (contents(&old), contents(&new));
+        assert!(right.len() > 500, "{}", right.len());
+        assert_eq!(migrated.len(), right.len());
+        for (migrated, right) in migrated.iter().zip(&right) {
+            assert_eq!(migrated, right);
+        }
+        assert_eq!(reconciled(&scratch, &old).days, 4);
+        // What no log has is still there.
+        assert_eq!(texts(&old, "SELECT * FROM own", "SELECT * FROM own").len(), 4);
+        let applicants = rows(|see| People::open(&old)?.list(see));
+        assert_eq!(told(&applicants, "applicant decision account"), "1 approved 2\n");
+    }
+}
