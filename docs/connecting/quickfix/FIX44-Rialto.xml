@@ -359,6 +359,13 @@
    <field name='TradSesStartTime' required='N' />
    <field name='Text' required='N' />
   </message>
+  <message name='News' msgtype='B' msgcat='app'>
+   <field name='Urgency' required='N' />
+   <field name='Headline' required='Y' />
+   <group name='NoLinesOfText' required='Y'>
+    <field name='Text' required='Y' />
+   </group>
+  </message>
  </messages>
  <trailer>
   <field name='SignatureLength' required='N' />
@@ -450,6 +457,7 @@
   </field>
   <field number='31' name='LastPx' type='PRICE' />
   <field number='32' name='LastQty' type='QTY' />
+  <field number='33' name='NoLinesOfText' type='NUMINGROUP' />
   <field number='34' name='MsgSeqNum' type='SEQNUM' />
   <field number='35' name='MsgType' type='STRING'>
    <value enum='0' description='Heartbeat' />
@@ -629,6 +637,11 @@
    <value enum='7' description='AtTheClose' />
   </field>
   <field number='60' name='TransactTime' type='UTCTIMESTAMP' />
+  <field number='61' name='Urgency' type='CHAR'>
+   <value enum='0' description='Normal' />
+   <value enum='1' description='Flash' />
+   <value enum='2' description='Background' />
+  </field>
   <field number='89' name='Signature' type='DATA' />
   <field number='90' name='SecureDataLen' type='LENGTH' />
   <field number='91' name='SecureData' type='DATA' />
@@ -706,6 +719,7 @@
   <field number='144' name='OnBehalfOfLocationID' type='STRING' />
   <field number='145' name='DeliverToLocationID' type='STRING' />
   <field number='146' name='NoRelatedSym' type='NUMINGROUP' />
+  <field number='148' name='Headline' type='STRING' />
   <field number='150' name='ExecType' type='CHAR'>
    <value enum='0' description='New' />
    <value enum='3' description='DoneForDay' />

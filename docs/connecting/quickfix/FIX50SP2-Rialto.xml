@@ -286,6 +286,13 @@
    <field name='Text' required='N' />
    <field name='Symbol' required='N' />
   </message>
+  <message name='News' msgtype='B' msgcat='app'>
+   <field name='Urgency' required='N' />
+   <field name='Headline' required='Y' />
+   <group name='NoLinesOfText' required='Y'>
+    <field name='Text' required='Y' />
+   </group>
+  </message>
  </messages>
  <trailer />
  <components />
@@ -393,6 +400,7 @@
   </field>
   <field number='31' name='LastPx' type='PRICE' />
   <field number='32' name='LastQty' type='QTY' />
+  <field number='33' name='NoLinesOfText' type='NUMINGROUP' />
   <field number='37' name='OrderID' type='STRING' />
   <field number='38' name='OrderQty' type='QTY' />
   <field number='39' name='OrdStatus' type='CHAR'>
@@ -473,6 +481,11 @@
    <value enum='C' description='GoodForMonth' />
   </field>
   <field number='60' name='TransactTime' type='UTCTIMESTAMP' />
+  <field number='61' name='Urgency' type='CHAR'>
+   <value enum='0' description='Normal' />
+   <value enum='1' description='Flash' />
+   <value enum='2' description='Background' />
+  </field>
   <field number='100' name='ExDestination' type='EXCHANGE' />
   <field number='102' name='CxlRejReason' type='INT'>
    <value enum='0' description='TooLateToCancel' />
@@ -527,6 +540,7 @@
   </field>
   <field number='126' name='ExpireTime' type='UTCTIMESTAMP' />
   <field number='146' name='NoRelatedSym' type='NUMINGROUP' />
+  <field number='148' name='Headline' type='STRING' />
   <field number='150' name='ExecType' type='CHAR'>
    <value enum='0' description='New' />
    <value enum='3' description='DoneForDay' />

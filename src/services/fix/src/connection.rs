@@ -67,11 +67,6 @@ impl Connection {
         Self(Arc::new(Shared { protocol, has_output, has_room: Notify::new() }))
     }
 
-    #[expect(clippy::unused_self, reason = "market data builds its messages by the connection")]
-    pub(crate) fn acquire(&self, kind: MsgType) -> OutboundMessage {
-        OutboundMessage::new(kind)
-    }
-
     /// Sends a message. Waits while the broker has much left to read.
     pub(crate) async fn send(&self, message: OutboundMessage) -> Result<(), Closed> {
         loop {

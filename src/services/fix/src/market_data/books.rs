@@ -89,13 +89,13 @@ pub(super) async fn respond(session: &Session, connection: &Connection, message:
             }
         }
         Err((reason, why)) => {
-            let _closed = connection.send(reject(connection, id, reason, why)).await;
+            let _closed = connection.send(reject(id, reason, why)).await;
         }
     }
 }
 
-fn reject(connection: &Connection, id: &str, reason: char, why: &str) -> OutboundMessage {
-    let mut reject = connection.acquire(MsgType::MarketDataRequestReject);
+fn reject(id: &str, reason: char, why: &str) -> OutboundMessage {
+    let mut reject = OutboundMessage::new(MsgType::MarketDataRequestReject);
     reject.push_str(262, id).push_char(281, reason).push_str(58, why);
     reject
 }
@@ -225,7 +225,7 @@ impl Subscription {
         let Some(prints) = prints else {
             let why = "trades were lost because this session reads too slowly, and the \
                        subscription has ended; subscribe again, and get the trades from the feed";
-            self.send(reject(&self.connection, &self.id, INSUFFICIENT_BANDWIDTH, why)).await;
+            self.send(reject(&self.id, INSUFFICIENT_BANDWIDTH, why)).await;
             return None;
         };
         for (index, print) in (self.next_print..).zip(&prints) {
@@ -269,7 +269,7 @@ impl Subscription {
     }
 
     fn full_refresh(&self, symbol: Symbol, now: &Snapshot, trades: &[Print]) -> OutboundMessage {
-        let mut message = self.connection.acquire(MsgType::MarketDataSnapshotFullRefresh);
+        let mut message = OutboundMessage::new(MsgType::MarketDataSnapshotFullRefresh);
         message.push_str(262, &self.id).push_str(55, &symbol.text());
         if self.version == Version::Fix50Sp2 {
             message.push_str(779, &fields::time(now.time));
@@ -306,7 +306,7 @@ impl Subscription {
             let (levels, trades);
             (levels, changes) = changes.split_at(changes.len().min(ENTRIES_MAX));
             (trades, prints) = prints.split_at(prints.len().min(ENTRIES_MAX - levels.len()));
-            let mut message = self.connection.acquire(MsgType::MarketDataIncrementalRefresh);
+            let mut message = OutboundMessage::new(MsgType::MarketDataIncrementalRefresh);
             message.push_str(262, &self.id).push_uint(268, (levels.len() + trades.len()) as u64);
             for (action, kind, price, shares) in levels {
                 let price = now.scale.price(*price);

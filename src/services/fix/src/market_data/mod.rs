@@ -68,7 +68,7 @@ impl Subscriptions {
 pub(crate) async fn respond(session: &Session, connection: &Connection, message: &RawMessage<'_>) {
     let replies = match message.msg_type() {
         MsgType::MarketDataRequest => return books::respond(session, connection, message).await,
-        MsgType::SecurityListRequest => reference::security_list(session, connection, message),
+        MsgType::SecurityListRequest => reference::security_list(session, message),
         _ => reference::session_status(session, connection, message),
     };
     for reply in replies {

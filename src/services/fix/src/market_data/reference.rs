@@ -19,11 +19,7 @@ use crate::wire::OutboundMessage;
 const INSTRUMENTS_MAX: usize = 500;
 
 /// Answers a `SecurityListRequest`.
-pub(super) fn security_list(
-    session: &Session,
-    connection: &Connection,
-    message: &RawMessage<'_>,
-) -> Vec<OutboundMessage> {
+pub(super) fn security_list(session: &Session, message: &RawMessage<'_>) -> Vec<OutboundMessage> {
     let state = session.log_follower().read();
     let id = text(message, 320).unwrap_or_default();
     let wanted = text(message, 55).map(Symbol::new);
@@ -33,14 +29,14 @@ pub(super) fn security_list(
     };
     let found: Vec<_> = state.view().instruments().iter().filter(is_wanted).collect();
     if found.is_empty() {
-        let mut list = connection.acquire(MsgType::SecurityList);
+        let mut list = OutboundMessage::new(MsgType::SecurityList);
         list.push_str(320, id).push_str(322, id).push_char(560, '2');
         return vec![list];
     }
     let end = found.len().div_ceil(INSTRUMENTS_MAX) - 1;
     let chunks = found.chunks(INSTRUMENTS_MAX).enumerate();
     let replies = chunks.map(|(index, instruments)| {
-        let mut list = connection.acquire(MsgType::SecurityList);
+        let mut list = OutboundMessage::new(MsgType::SecurityList);
         list.push_str(320, id).push_str(322, id).push_char(560, '0');
         list.push_uint(393, found.len() as u64).push_bool(893, index == end);
         list.push_uint(146, instruments.len() as u64);
@@ -86,13 +82,13 @@ pub(super) fn session_status(
     if request_type == "1"
         && let Some((_, why)) = session.subscriptions.obstacle(&id, 0)
     {
-        let mut reject = connection.acquire(MsgType::BusinessMessageReject);
+        let mut reject = OutboundMessage::new(MsgType::BusinessMessageReject);
         reject.push_uint(45, message.get_field_as(34).unwrap_or(0)).push_str(372, "g");
         reject.push_str(379, &id).push_uint(380, 0).push_str(58, why);
         return vec![reject];
     }
     let now = phase_of(&session.log_follower().read(), &symbol);
-    let first = encode_status(connection, version, &id, &symbol, now);
+    let first = encode_status(version, &id, &symbol, now);
     if request_type == "1" {
         let (log_follower, connection) = (Arc::clone(session.log_follower()), connection.clone());
         let subscription = id.clone();
@@ -103,11 +99,7 @@ pub(super) fn session_status(
                 let now = phase_of(&log_follower.read(), &symbol);
                 if now != published {
                     published = now;
-                    if connection
-                        .send(encode_status(&connection, version, &id, &symbol, now))
-                        .await
-                        .is_err()
-                    {
+                    if connection.send(encode_status(version, &id, &symbol, now)).await.is_err() {
                         return;
                     }
                 }
@@ -141,13 +133,12 @@ fn phase_of(state: &State, symbol: &str) -> Option<(Phase, Nanos)> {
 }
 
 fn encode_status(
-    connection: &Connection,
     version: Version,
     id: &str,
     symbol: &str,
     phase: Option<(Phase, Nanos)>,
 ) -> OutboundMessage {
-    let mut message = connection.acquire(MsgType::TradingSessionStatus);
+    let mut message = OutboundMessage::new(MsgType::TradingSessionStatus);
     message.push_str(335, id).push_str(336, if version == Version::Fix44 { symbol } else { DAY });
     if version == Version::Fix50Sp2 && symbol != MARKET {
         message.push_str(55, symbol);

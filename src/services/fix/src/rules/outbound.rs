@@ -206,4 +206,18 @@ pub(super) const RULES: &[Rule] = &[
             tag(58, Optional, "the trading phase as text"),
         ],
     },
+    Rule {
+        kind: "B",
+        name: "News",
+        tags: &[
+            tag(61, Optional, "`1`"),
+            tag(
+                148,
+                Required,
+                "sent once after a logon if [reports may be missing](fix-sessions.md#after-a-loss)",
+            ),
+            tag(33, Required, "`1`"),
+            tag(58, InGroup, "what was lost, and what to do"),
+        ],
+    },
 ];
