@@ -1,5 +1,5 @@
-//! Earlier trading days, from a reporter's database. The in-memory market has only today's orders
-//! and executions.
+//! Earlier trading days, from a reporter's database. The in-memory market has only today's orders,
+//! executions and trades.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -55,6 +55,8 @@ pub(crate) struct HistoryPage<T> {
 pub(crate) enum RowKind {
     Orders,
     Executions,
+    /// Public trades.
+    Trades,
 }
 
 impl RowKind {
@@ -65,7 +67,11 @@ impl RowKind {
         convert: fn(&Record<'_>) -> T,
     ) -> Result<Vec<(u64, T)>, ReportError> {
         let mut rows = Vec::new();
-        let sequence = if self == Self::Orders { "order_number" } else { "sequence" };
+        let sequence = match self {
+            Self::Orders => "order_number",
+            Self::Executions => "sequence",
+            Self::Trades => "match_number",
+        };
         let collect = &mut |row: &Record<'_>| {
             rows.push((row.integer(sequence).cast_unsigned(), convert(row)));
             Ok(())
@@ -73,6 +79,7 @@ impl RowKind {
         match self {
             Self::Orders => reports.past_orders(past, collect)?,
             Self::Executions => reports.past_executions(past, collect)?,
+            Self::Trades => reports.past_trades(past, collect)?,
         };
         Ok(rows)
     }
@@ -96,7 +103,7 @@ impl History {
     }
 
     /// The rows that match `past`. Fails if the reporter has not caught up with them yet.
-    async fn page<T: Send + 'static>(
+    pub(crate) async fn page<T: Send + 'static>(
         &self,
         kind: RowKind,
         past: Past,

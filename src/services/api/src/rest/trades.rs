@@ -5,16 +5,17 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use rialto_market_data::views::{self, Amended};
 use rialto_protocol::types::{MatchNumber, Nanos};
-use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
+use rialto_reporter::Past;
+use serde::Deserialize;
+use utoipa::IntoParams;
 
 use crate::app::App;
 use crate::error::{ApiError, Problem};
+use crate::history::RowKind;
 use crate::number::{Scale, millis, nanos};
 use crate::params::{Params, int63, limit};
-use crate::views::side_name;
+use crate::views::{self, Trade};
 
 /// Default page size.
 const DEFAULT_LIMIT: u16 = 100;
@@ -41,24 +42,6 @@ pub(crate) struct TradesQuery {
     limit: Option<u16>,
 }
 
-#[derive(Debug, Serialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Trade {
-    /// The trade id, which is the `executionId` of both sides.
-    id: String,
-    /// Unix time in milliseconds.
-    time: u64,
-    #[schema(example = "85.05")]
-    price: String,
-    #[schema(example = "100")]
-    quantity: String,
-    /// The taker's (aggressor's) side: BUY or SELL. Null for an auction trade.
-    side: Option<&'static str>,
-    /// BUSTED or CORRECTED, if the exchange amended the trade. A corrected trade shows its new
-    /// price.
-    amended: Option<&'static str>,
-}
-
 /// Lists an instrument's trades, oldest first: the first ones from `after` or `startTime` on, or
 /// without either the latest of today. A page with fewer than `limit` trades is the last.
 #[utoipa::path(get, path = "/v1/marketdata/trades", tag = "market", params(TradesQuery), responses(
@@ -81,7 +64,7 @@ pub(crate) async fn trades(
             (None, None, None) => {
                 let today = state.tape.after(id, MatchNumber::NONE);
                 let older = today.len().saturating_sub(limit);
-                return Ok(Json(today.skip(older).map(|of| trade(of, scale)).collect()));
+                return Ok(Json(today.skip(older).map(|of| views::trade(of, scale)).collect()));
             }
             (None, None, Some(_)) => {
                 let message = "endTime needs after or startTime";
@@ -91,7 +74,7 @@ pub(crate) async fn trades(
             (after, ..) => after.unwrap_or(0),
         };
         let kept = state.tape.between(id, MatchNumber(after), (start, end)).take(limit);
-        let kept: Vec<_> = kept.map(|of| trade(of, scale)).collect();
+        let kept: Vec<_> = kept.map(|of| views::trade(of, scale)).collect();
         (id, after, state.tape.horizon(id), kept)
     };
     if after >= horizon.sequence || start > horizon.time {
@@ -105,20 +88,14 @@ pub(crate) async fn trades(
         );
         return Err(ApiError::new(StatusCode::NOT_FOUND, "NO_HISTORY_HERE", message));
     };
-    let _ = (history, id);
-    Err(crate::history::unavailable("the history database has no trades"))
-}
-
-fn trade(trade: &views::Trade, scale: Scale) -> Trade {
-    Trade {
-        id: trade.match_number.to_string(),
-        time: millis(trade.time),
-        price: scale.price(trade.price),
-        quantity: trade.quantity.to_string(),
-        side: trade.taker.map(side_name),
-        amended: trade.amended.map(|amended| match amended {
-            Amended::Busted => "BUSTED",
-            Amended::Corrected => "CORRECTED",
-        }),
-    }
+    let past = Past {
+        account: 0,
+        instrument: Some(id.0.into()),
+        order: None,
+        events: after + 1..horizon.sequence + 1,
+        times: start..end,
+        limit: u32::try_from(limit).unwrap_or(u32::MAX),
+    };
+    let older = history.page(RowKind::Trades, past, views::past_trade).await?;
+    Ok(Json(older.into_iter().map(|(_, trade)| trade).chain(kept).take(limit).collect()))
 }

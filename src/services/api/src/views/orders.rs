@@ -197,6 +197,13 @@ pub(crate) fn past_order(row: &Record<'_>) -> Order {
         "partly filled" => Status::PartiallyFilled,
         _ => Status::New,
     };
+    let reason = match status {
+        _ if row.text("order_state") == "D" => Some(CancelReason::ImmediateOrCancel),
+        Status::Canceled | Status::Expired => CancelReason::from_byte(letter(row, "reason")),
+        _ => None,
+    };
+    let unsigned = |column| row.integer(column).cast_unsigned();
+    let executed = u32::try_from(row.integer("executed")).unwrap_or_default();
     Order {
         order_id: row.integer("order_number").to_string(),
         client_order_id: (!identifier.is_empty()).then(|| identifier.to_owned()),
@@ -207,17 +214,17 @@ pub(crate) fn past_order(row: &Record<'_>) -> Order {
         time_in_force: time_in_force(letter(row, "time_in_force"), is_all_or_none),
         price,
         quantity: row.integer("quantity").to_string(),
-        executed_quantity: row.integer("executed").to_string(),
-        average_price: None,
+        executed_quantity: executed.to_string(),
+        average_price: past_scale(row).average(unsigned("value").into(), executed),
         remaining_quantity: "0".to_owned(),
-        busted_quantity: "0".to_owned(),
-        post_only: false,
-        hidden: false,
-        display_quantity: None,
-        auction: None,
-        cancel_reason: None,
-        replaces: None,
-        replaced_by: None,
+        busted_quantity: row.integer("busted").to_string(),
+        post_only: letter(row, "post_only") == b'P',
+        hidden: letter(row, "display") == b'N',
+        display_quantity: unless_zero(unsigned("max_floor")),
+        auction: auction(letter(row, "cross_type")),
+        cancel_reason: reason.map(cancel_reason),
+        replaces: unless_zero(unsigned("replaces")),
+        replaced_by: unless_zero(unsigned("successor")),
         status: status.name(),
     }
 }
@@ -244,14 +251,17 @@ fn letter(row: &Record<'_>, column: &str) -> u8 {
     row.text(column).bytes().next().unwrap_or_default()
 }
 
-fn past_time(row: &Record<'_>) -> u64 {
+pub(super) fn past_time(row: &Record<'_>) -> u64 {
     millis(Nanos(row.integer("time").cast_unsigned()))
 }
 
 /// `None` for the price of a market order.
-fn past_price(row: &Record<'_>) -> Option<String> {
+pub(super) fn past_price(row: &Record<'_>) -> Option<String> {
     let price = Price(row.integer("price").cast_unsigned());
+    (price != Price::MARKET).then(|| past_scale(row).price(price))
+}
+
+fn past_scale(row: &Record<'_>) -> Scale {
     let decimals = u8::try_from(row.integer("price_decimals")).unwrap_or_default();
-    let scale = Scale::new(row.integer("tick_size").cast_unsigned(), decimals);
-    (price != Price::MARKET).then(|| scale.price(price))
+    Scale::new(row.integer("tick_size").cast_unsigned(), decimals)
 }

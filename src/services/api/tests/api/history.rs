@@ -4,8 +4,9 @@ use rialto_reporter::{Location, Reporter};
 use rialto_site::{Scratch, eventually, wait_for};
 use serde_json::{Value, json};
 
+use crate::market::paged;
 use crate::site::Site;
-use crate::trading::order;
+use crate::trading::{fields, order};
 
 #[test]
 fn yesterday_is_as_it_was() {
@@ -40,6 +41,8 @@ fn yesterday_is_as_it_was() {
     assert_eq!(of("/v1/execution?startTime=0", "executions"), executions);
     let mut ended = orders;
     ended[3]["status"] = json!("EXPIRED");
+    (ended[3]["cancelReason"], ended[3]["remainingQuantity"]) =
+        (json!("MARKET_CLOSED"), json!("0"));
     assert_eq!(of("/v1/orders?startTime=0", "orders"), ended);
     let date = site.anybody().get("/v1/status").json["date"].as_str().unwrap().to_owned();
     let statement = of(&format!("/v1/account/statement?date={date}"), "movements");
@@ -70,6 +73,69 @@ fn yesterday_is_as_it_was() {
     let mut all = ids(ended.as_array().unwrap());
     all.push(today["orderId"].clone());
     assert_eq!(ids(&paged), all);
+}
+
+/// A site with a history database, and a function that brings the database up to date.
+fn with_history(scratch: &Scratch) -> (Site, impl Fn() + use<>) {
+    let location = Location::File(scratch.join("history.db"));
+    let site = Site::new(&["--rate", "0", "--history", &location.to_string()]);
+    let logs = site.logs();
+    let report = move || {
+        let mut reporter = Reporter::open(&logs, &location).unwrap();
+        while !reporter.step().unwrap().is_current() {}
+    };
+    (site, report)
+}
+
+#[test]
+fn busts_corrections_and_terms_are_the_same_in_the_database() {
+    let scratch = Scratch::on_disk();
+    let (site, report) = with_history(&scratch);
+    let operate = |words: &[&str], trade: &Value| {
+        let trade = ["--yes", "--match", trade["executionId"].as_str().unwrap()];
+        site.exchange.operate(&[words, &trade].concat()).unwrap();
+    };
+    let mut iceberg = order("BUY", "100", "25.00");
+    (iceberg["displayQuantity"], iceberg["postOnly"]) = (json!("30"), json!(true));
+    let first = site.enter(&iceberg);
+    let fills = site.trader.post("/v1/order", &order("SELL", "70", "25.00")).json["fills"].take();
+    operate(&["bust"], &fills[0]);
+    eventually("the bust shows", || site.reader.get(&first).json["bustedQuantity"] == "30");
+    site.trader.put(&first, &json!({ "price": "24.90", "quantity": "100" }));
+    operate(&["correct", "--price", "24.77"], &fills[1]);
+    operate(&["bust"], &fills[2]);
+    site.enter(&order("SELL", "7", "24.90"));
+    site.enter(&json!({ "symbol": "ACME", "side": "BUY", "quantity": "1", "type": "MARKET" }));
+    site.trader.send("DELETE", "/v1/orders", "");
+    let (orders, trades) = (site.reader.get("/v1/orders").json, paged(&site, "", 100));
+    let totals = fields(&orders["orders"][2], "quantity executedQuantity bustedQuantity");
+    assert_eq!((totals, trades.len()), (json!(["100", "37", "10"]), 4));
+
+    site.next_day(|_| ());
+    report();
+    assert_eq!(site.reader.get("/v1/orders?startTime=0").json, orders);
+    site.trades_at("25.00");
+    assert_eq!(paged(&site, "&startTime=0", 3), [trades, paged(&site, "", 3)].concat());
+}
+
+#[test]
+fn a_statement_has_all_movements_of_a_busy_day() {
+    let scratch = Scratch::on_disk();
+    let (site, report) = with_history(&scratch);
+    let mut iceberg = order("SELL", "2500", "25.00");
+    iceberg["displayQuantity"] = json!("1");
+    site.enter(&iceberg);
+    site.enter(&order("BUY", "2500", "25.00"));
+    report();
+    let date = site.anybody().get("/v1/status").json["date"].take();
+    let path = format!("/v1/account/statement?date={}", date.as_str().unwrap());
+    let statement = site.reader.get(&path);
+    assert!(statement.body.len() > 1 << 20, "it is too large for memory");
+    let movements = statement.json["movements"].as_array().unwrap();
+    // Cash, shares and the fee of each side.
+    assert_eq!(movements.iter().filter(|row| row["executionId"].is_string()).count(), 6 * 2_500);
+    let closing = movements.iter().find(|row| row["kind"] == "closing").unwrap();
+    assert_eq!(closing["balance"], site.reader.get("/v1/account").json["balances"][0]["amount"]);
 }
 
 #[test]
