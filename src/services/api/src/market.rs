@@ -84,8 +84,7 @@ impl Source {
             // memory.
             drop((state.ledger.take_answers(), state.ledger.take_changes()));
         }
-        let has_whole_log = tail.events().beginning().next_sequence <= 1;
-        if has_whole_log && !state.trades().has_ended_sessions() {
+        if state.has_whole_log() && !state.trades().has_ended_sessions() {
             state.tape.mark_complete();
         }
         Ok(Some((state, tail)))
@@ -148,6 +147,15 @@ impl State {
         Ok(found)
     }
 
+    fn has_whole_log(&self) -> bool {
+        self.follower.events().beginning().next_sequence <= 1
+    }
+
+    /// Whether the log lacks the beginning of the day, so that the state stays empty until the next.
+    fn lacks_day(&self) -> bool {
+        self.view().day().is_none() && !self.has_whole_log()
+    }
+
     /// Returns the number of frames that it applied, and of this server's barriers in them.
     fn follow(&mut self) -> Result<(usize, usize), ViewError> {
         let Self { follower, ledger, tape } = self;
@@ -169,10 +177,11 @@ impl Market {
                 return Ok(None);
             }
             if let Some((state, mut tail)) = source.open()? {
+                let is_live = tail.state_now() == TailState::Live && !state.lacks_day();
                 return Ok(Some(Arc::new(Self {
-                    state: RwLock::new(state),
                     pending: Mutex::default(),
-                    is_live: AtomicBool::new(tail.state_now() == TailState::Live),
+                    is_live: AtomicBool::new(is_live),
+                    state: RwLock::new(state),
                     tail: Mutex::new(tail),
                     is_replaced: AtomicBool::new(false),
                     directory: source.candles.clone(),
@@ -235,8 +244,16 @@ impl Market {
     pub(crate) fn follow(&self, publish: impl Fn(&[Change], &State)) -> Result<(), ViewError> {
         let _set_once = self.follower.set(thread::current());
         let mut tail = self.tail.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lacked_day = false;
         while !self.stop.load(Ordering::Relaxed) {
             let stepped = self.step(&publish);
+            let lacks_day = self.read().lacks_day();
+            if !std::mem::replace(&mut lacked_day, lacks_day) && lacks_day {
+                tracing::warn!(
+                    "the event log lacks the day's beginning; answering 503 until the next day"
+                );
+                self.is_live.store(false, Ordering::Relaxed);
+            }
             // A replaced log can look damaged.
             match if stepped.is_ok() { tail.state() } else { tail.state_now() } {
                 TailState::Replaced => {
@@ -249,7 +266,9 @@ impl Market {
                     tracing::warn!("{stall}; answering 503 until the log is current again");
                     self.is_live.store(false, Ordering::Relaxed);
                 }
-                TailState::Live if !self.is_live() && matches!(stepped, Ok(..BATCH_FRAMES)) => {
+                TailState::Live
+                    if !self.is_live() && !lacks_day && matches!(stepped, Ok(..BATCH_FRAMES)) =>
+                {
                     tracing::info!("the event log is current");
                     self.is_live.store(true, Ordering::Relaxed);
                 }
