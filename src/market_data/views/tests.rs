@@ -240,3 +240,24 @@ fn files_that_the_log_cannot_verify_are_set_aside_with_those_of_another_log() {
     assert_eq!(other.closes(candles.path()), (520, vec![520]));
     assert!(candles.path().join("2611220001.damaged").exists());
 }
+
+#[test]
+fn a_log_that_is_only_behind_its_files_keeps_the_older_ones() {
+    let candles = tempfile::tempdir().unwrap();
+    let [mut ahead, behind] = [(); 2].map(|()| {
+        let mut log = Log::new();
+        log.day(20_261_122, 270);
+        log.start_day(20_261_123);
+        assert_eq!(log.closes(candles.path()), (270, vec![270]));
+        log.retire_first_segment();
+        log
+    });
+    while ahead.events.chain().end <= behind.events.chain().end {
+        ahead.fill_segment();
+    }
+    ahead.day(20_261_124, 280);
+    assert_eq!(ahead.closes(candles.path()), (270, vec![270, 280]));
+    let settings = TradeSettings { directory: Some(candles.path().into()), ..Default::default() };
+    Follower::with_trades(Reader::open(behind.directory.path()).unwrap(), settings).unwrap();
+    assert!(candles.path().join("2611220001.candles").exists());
+}

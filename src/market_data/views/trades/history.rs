@@ -148,7 +148,8 @@ impl History {
             }
             if !is_of(&day.mark, events) {
                 set_aside(&path, "it belongs to another event log")?;
-                has_diverged = true;
+                // A log that ends before the day may only be catching up.
+                has_diverged |= ended < events.committed();
                 continue;
             }
             is_verified = true;

@@ -217,7 +217,7 @@ pub(crate) fn past_order(row: &Record<'_>) -> Order {
         executed_quantity: executed.to_string(),
         average_price: past_scale(row).average(unsigned("value").into(), executed),
         remaining_quantity: "0".to_owned(),
-        busted_quantity: row.integer("busted").to_string(),
+        busted_quantity: (row.integer("busted") - row.integer("busted_before")).to_string(),
         post_only: letter(row, "post_only") == b'P',
         hidden: letter(row, "display") == b'N',
         display_quantity: unless_zero(unsigned("max_floor")),

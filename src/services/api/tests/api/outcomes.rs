@@ -117,6 +117,8 @@ fn a_server_whose_logs_are_replaced_starts_again_with_them() {
     site.trades_at("25.50");
     site.next_day(|_| ());
     site.enter(&order("BUY", "10", "24.00"));
+    // Until the new market has its secrets.
+    site.api.suspend();
     site.exchange.node(1).stop();
     for gone in [site.logs(), site.exchange.path("control-1").into()] {
         for entry in std::fs::read_dir(gone).unwrap().map(Result::unwrap) {
@@ -129,6 +131,7 @@ fn a_server_whose_logs_are_replaced_starts_again_with_them() {
     }
     std::fs::remove_file(site.exchange.path("secrets")).unwrap();
     site.exchange.open().unwrap();
+    signal(site.api.id(), "CONT");
     site.await_new_run();
     let ticker = site.anybody().get("/v1/marketdata/ticker?symbol=ACME").json;
     assert_eq!(fields(&ticker, "bid previous"), json!([null, "25.00"]));
