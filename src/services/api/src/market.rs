@@ -151,7 +151,7 @@ impl State {
         self.follower.events().beginning().next_sequence <= 1
     }
 
-    /// Whether the log lacks the beginning of the day, so that the state stays empty until the next.
+    /// Whether the log lacks the start of the day, so that the state stays empty until the next.
     fn lacks_day(&self) -> bool {
         self.view().day().is_none() && !self.has_whole_log()
     }

@@ -36,7 +36,7 @@ pub(crate) enum Outcome {
     Ignored,
 }
 
-/// The requests that wait for an answer. Each has a ticket, which counts up in the order of sending.
+/// The requests that wait for an answer. Their tickets count up in the order of sending.
 #[derive(Debug, Default)]
 pub(crate) struct Pending {
     waiting: BTreeMap<u64, (Request, oneshot::Sender<Outcome>)>,

@@ -47,7 +47,7 @@ pub(crate) struct TradesQuery {
 #[utoipa::path(get, path = "/v1/marketdata/trades", tag = "market", params(TradesQuery), responses(
     (status = 200, body = Vec<Trade>),
     (status = 404, body = Problem,
-        description = "No such symbol, or the range has trades that only a server with history has."),
+        description = "No such symbol, or the range needs a server with history."),
 ))]
 pub(crate) async fn trades(
     State(app): State<Arc<App>>,

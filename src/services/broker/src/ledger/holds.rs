@@ -1,6 +1,6 @@
 //! The cash and shares that open orders hold. No event states them, so they are computed by the
-//! engine's rule: a sale holds its open shares, and a buy their value at its limit plus the fee that
-//! they would cost as a resting order.
+//! engine's rule: a sale holds its open shares, and a buy their value at its limit plus the fee
+//! that they would cost as a resting order.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
