@@ -171,6 +171,14 @@ impl Access {
         }
     }
 
+    /// Records the outcome of the port's own login. A refusal does not say why, and may be a
+    /// back-off that another program has caused; so it does not count against a confirmed secret.
+    fn on_login(&self, secret: &PortSecret, verifier: Verifier, login: Result<(), &ClientError>) {
+        if !lock(&self.state).is_confirmed {
+            self.learn(secret, verifier, &verdict(login));
+        }
+    }
+
     /// The secret to log in with, if the port takes orders.
     fn login(&self) -> Option<(PortSecret, Verifier)> {
         let state = lock(&self.state);
@@ -212,10 +220,14 @@ pub(crate) async fn keep_logged_in(
         let is_wanted =
             || session.wants_port() && (is_up.load(Ordering::Relaxed) || access.login() == login);
         tokio::select! {
-            () = ouch.run_observed(|login| access.learn(secret, *verifier, &verdict(login))) => {}
+            () = ouch.run_observed(|login| access.on_login(secret, *verifier, login)) => {}
             () = async { while is_wanted() { access.await_change().await } } => {}
         }
         is_up.store(false, Ordering::Relaxed);
         queue = ouch.into_jobs();
+        if access.login().is_none() {
+            let port = session.settings.port;
+            tracing::warn!("{port}: the node refuses the secret; waiting for the broker's logon");
+        }
     }
 }

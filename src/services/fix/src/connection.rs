@@ -156,6 +156,7 @@ impl<'a> Driver<'a> {
     /// Handles inbound messages. At the end of the stream it closes the connection, and leaves the
     /// rest to the writer.
     async fn read(&self, mut reader: impl AsyncRead + Unpin, mut input: Vec<u8>) -> Infallible {
+        let mut since_yield = 0;
         let why = loop {
             let mut start = 0;
             loop {
@@ -173,7 +174,9 @@ impl<'a> Driver<'a> {
                 self.session.on_inbound();
             }
             // The socket of a fast sender is always ready, and would starve the writer.
-            if start >= BATCH_BYTES / 2 {
+            since_yield += start;
+            if since_yield >= BATCH_BYTES / 2 {
+                since_yield = 0;
                 yield_now().await;
             }
             input.reserve(BATCH_BYTES);

@@ -186,6 +186,8 @@ impl LogFollower {
         let settings =
             TradeSettings { directory: candles, tape_max: TAPE_MAX, ..TradeSettings::default() };
         let follower = Follower::with_trades(reader.clone(), settings)?;
+        let new = sessions.iter().filter(|session| session.last_reported().is_none());
+        let new: Vec<_> = new.collect();
         let mut reports = ReportBuilder::new(sessions.clone());
         catch_up(&mut reports, reader, &follower)?;
         let mut state = State {
@@ -200,8 +202,10 @@ impl LogFollower {
         state.has_skipped = false;
         cursor_file.cover(state.reports.sequence, || Cursor::of(state.follower.events()))?;
         let day = state.view().day().map_or(0, |day| day.started.sequence);
-        for session in &sessions {
+        for session in new {
             session.begin_at(state.reports.sequence, day, state.reports.port(session));
+        }
+        for session in &sessions {
             let mut refusals = Refusals::default();
             session.journal.for_each_of_day(|message| refusals.note_message(message))?;
             session.session_state().requests.refusals = refusals;

@@ -145,7 +145,7 @@ pub(crate) fn check(
             set_aside(&session.journal, last)?;
             continue;
         }
-        session.journal.recover(last, stored.has_rebooted && session.had_journal)?;
+        session.journal.recover(last, stored.has_rebooted)?;
         if session.last_reported().is_some_and(|reported| reported + 1 < first) {
             session.journal.add_notice(RETIRED)?;
         }

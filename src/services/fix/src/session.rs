@@ -137,15 +137,13 @@ impl Session {
             .filter(|event| *event > 0)
     }
 
-    /// Sets where a new session's reports begin. Order entry begins after the event `last`, since
-    /// the port's earlier orders did not come over FIX. A drop copy begins after `day`, the first
-    /// event of the trading day.
+    /// Sets where the reports begin if none was ever reported. New order entry begins after the
+    /// event `last`, since the port's earlier orders did not come over FIX. A drop copy, and a
+    /// session whose journal was set aside, begin after `day`, the first event of the trading day.
     pub(crate) fn begin_at(&self, last: u64, day: u64, port: Option<&Port>) {
-        if !self.had_journal {
-            let is_drop_copy = port.is_some_and(|port| port.kind == Some(PortKind::DropCopy));
-            self.session_state().skip_to(if is_drop_copy { day } else { last });
-            self.checkpoint();
-        }
+        let is_drop_copy = port.is_some_and(|port| port.kind == Some(PortKind::DropCopy));
+        self.session_state().skip_to(if is_drop_copy || self.had_journal { day } else { last });
+        self.checkpoint();
     }
 
     /// Starts the trading day that begins with this event.

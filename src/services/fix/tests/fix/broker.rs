@@ -172,6 +172,24 @@ impl Broker {
         self.hear().expect("the exchange closed the connection")
     }
 
+    /// Takes a Logout with these words, answers it, and waits for the end of the connection.
+    #[track_caller]
+    pub(crate) fn is_logged_out(&mut self, words: &str) {
+        let logout = self.receive();
+        assert!(logout.get(35) == "5" && logout.get(58).contains(words), "{logout:?}");
+        let answer = self.write("5", self.next, &now(), &[]);
+        self.next += 1;
+        self.try_send(answer.as_bytes());
+        assert_eq!(self.hear(), None);
+    }
+
+    /// Checks that nothing comes before the answer to a `TestRequest`.
+    #[track_caller]
+    pub(crate) fn is_alive(&mut self) {
+        self.send("1", &[(112, "alive")]);
+        assert_eq!(self.receive().all([35, 112]), ["0", "alive"]);
+    }
+
     /// Enters an order for ACME.
     pub(crate) fn enter(&mut self, id: &str, side: &str, quantity: &str, price: &str) {
         self.order(id, &[(54, side), (38, quantity), (40, "2"), (44, price)]);

@@ -1,5 +1,6 @@
-//! A session over TLS.
+//! Sessions over TLS.
 
+use std::fs;
 use std::net::TcpStream;
 use std::sync::Arc;
 
@@ -9,16 +10,17 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned, crypto};
 
 use crate::broker::Broker;
-use crate::site::Site;
+use crate::site::{SESSIONS, Site};
 
-const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/tls");
+const FIRST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/tls");
+const RENEWED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/tls");
 
-#[test]
-fn a_broker_trades_over_tls_and_not_without_it() {
-    let [certificate, key] = ["certificate.pem", "key.pem"].map(|name| format!("{FILES}/{name}"));
-    let site = Site::with(&["--tls-certificate", &certificate, "--tls-key", &key]);
+/// Logs on as a broker that trusts only the certificate in the directory `trusted`.
+fn log_on(site: &Site, trusted: &str, comp_id: &str, port: &str) -> Broker {
     let mut roots = RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_file(&certificate).unwrap()).unwrap();
+    roots
+        .add(CertificateDer::from_pem_file(format!("{trusted}/certificate.pem")).unwrap())
+        .unwrap();
     let provider = Arc::new(crypto::ring::default_provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
@@ -30,9 +32,17 @@ fn a_broker_trades_over_tls_and_not_without_it() {
     let stream = TcpStream::connect(site.address).unwrap();
     stream.set_read_timeout(Some(SOON)).unwrap();
     let stream = StreamOwned::new(connection, stream);
-    let mut broker = Broker::over(Box::new(stream), "FIX.4.4", "ALFA");
-    broker.send_logon(&site.secret("ALFA01"), &[(141, "Y")]);
+    let mut broker = Broker::over(Box::new(stream), "FIX.4.4", comp_id);
+    broker.send_logon(&site.secret(port), &[(141, "Y")]);
     assert_eq!(broker.receive().get(35), "A");
+    broker
+}
+
+#[test]
+fn a_broker_trades_over_tls_and_not_without_it() {
+    let [certificate, key] = ["certificate.pem", "key.pem"].map(|name| format!("{FIRST}/{name}"));
+    let site = Site::with(&["--tls-certificate", &certificate, "--tls-key", &key]);
+    let mut broker = log_on(&site, FIRST, "ALFA", "ALFA01");
     broker.enter("a", "1", "1", "24.00");
     assert_eq!(broker.receive().all([150, 11]), ["0", "a"]);
 
@@ -40,4 +50,23 @@ fn a_broker_trades_over_tls_and_not_without_it() {
     plain.send_logon(&site.secret("ALFA02"), &[(141, "Y")]);
     // What it hears, if anything, is the alert of TLS.
     assert_eq!(plain.hear(), None);
+}
+
+#[test]
+fn a_renewed_certificate_is_used_once_its_key_is_there_too() {
+    let mut site = Site::new();
+    let [certificate, key] = ["certificate.pem", "key.pem"].map(|name| site.exchange.path(name));
+    fs::copy(format!("{FIRST}/certificate.pem"), &certificate).unwrap();
+    fs::copy(format!("{FIRST}/key.pem"), &key).unwrap();
+    site.kill_gateway();
+    let files = ["--tls-certificate", &certificate, "--tls-key", &key];
+    site.start_gateway_by(site.serve_command().args(files));
+
+    fs::copy(format!("{RENEWED}/certificate.pem"), &certificate).unwrap();
+    assert!(site.reload(SESSIONS).contains("the certificate stays as it was"));
+    let mut early = log_on(&site, FIRST, "ALFA", "ALFA01");
+    fs::copy(format!("{RENEWED}/key.pem"), &key).unwrap();
+    assert!(site.reload(SESSIONS).contains("the certificate is reloaded"));
+    log_on(&site, RENEWED, "COPIES", "ALFACC");
+    early.is_alive();
 }

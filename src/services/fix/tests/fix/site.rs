@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use rialto::counters::CounterReader;
-use rialto_site::{Exchange, Plan, Port, Running};
+use rialto_site::{Exchange, Plan, Port, Running, eventually, signal};
 
 use crate::broker::Broker;
 use crate::log::leader;
@@ -26,9 +26,17 @@ default_account = 1001
 name = \"ALFACC\"
 firm = \"ALFA\"
 kind = \"drop_copy\"
+
+[[port]]
+name = \"ALFA03\"
+firm = \"ALFA\"
+kind = \"order_entry\"
+disconnect = \"cancel\"
+grace_ms = 100
+default_account = 1001
 ";
 /// The sessions of the gateway.
-const SESSIONS: &str = "
+pub(crate) const SESSIONS: &str = "
 [[session]]
 comp_id = \"ALFA\"
 port = \"ALFA01\"
@@ -103,18 +111,42 @@ impl Site {
         site
     }
 
-    pub(crate) fn start_gateway(&mut self) {
+    /// The command that runs the gateway, without `--secrets`.
+    pub(crate) fn serve_command(&self) -> Command {
         let Self { exchange, .. } = self;
-        let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-fix"));
+        // With that signal ignored, a limit on the size of files acts like a full disk.
+        let mut command = Command::new("sh");
+        command.args(["-c", "trap '' XFSZ; exec \"$@\"", "-", env!("CARGO_BIN_EXE_rialto-fix")]);
         command.args(["serve", "--listen", &self.address.to_string()]);
         command.args(["--connect", &exchange.order_entry.to_string()]);
         command.arg("--config").arg(exchange.config(self.followed));
-        for (name, file) in
-            [("--secrets", "secrets"), ("--sessions", "fix.toml"), ("--state", "fix")]
-        {
-            command.args([name, &exchange.path(file)]);
-        }
-        self.gateway = Some(exchange.start_beside("fix", command.args(&self.arguments)));
+        command.args(["--sessions", &exchange.path("fix.toml"), "--state", &exchange.path("fix")]);
+        command.args(&self.arguments);
+        command
+    }
+
+    pub(crate) fn start_gateway(&mut self) {
+        self.start_gateway_by(
+            self.serve_command().args(["--secrets", &self.exchange.path("secrets")]),
+        );
+    }
+
+    pub(crate) fn start_gateway_by(&mut self, command: &mut Command) {
+        self.gateway = Some(self.exchange.start_beside("fix", command));
+    }
+
+    pub(crate) fn gateway(&mut self) -> &mut Running {
+        self.gateway.as_mut().unwrap()
+    }
+
+    /// Writes the sessions file, sends SIGHUP, and waits for the verdict on the file. Returns what
+    /// the gateway has logged since the signal.
+    pub(crate) fn reload(&mut self, sessions: &str) -> String {
+        fs::write(self.exchange.path("fix.toml"), sessions).unwrap();
+        let before = self.log().len();
+        signal(self.gateway().id(), "HUP");
+        eventually("the gateway reloads", || self.log()[before..].contains("the sessions "));
+        self.log().split_off(before)
     }
 
     pub(crate) fn kill_gateway(&mut self) {
@@ -162,6 +194,14 @@ impl Site {
     pub(crate) fn log(&self) -> String {
         fs::read_to_string(self.exchange.path("fix.log")).unwrap()
     }
+}
+
+/// A further entry of the sessions file, for FIX 4.4.
+pub(crate) fn session(comp_id: &str, port: &str) -> String {
+    format!(
+        "[[session]]\ncomp_id = '{comp_id}'\nport = '{port}'\nversion = 'FIX.4.4'\n\
+         networks = ['127.0.0.1']\n"
+    )
 }
 
 /// No test: it is the process of a node where the environment says so.

@@ -1,0 +1,217 @@
+//! Journals that are damaged or cannot be written, and logs that stop or are restored.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use rialto_site::{eventually, succeeds};
+
+use crate::broker::Broker;
+use crate::site::Site;
+use crate::trading::beta_offers;
+
+/// Enters an order that rests, and takes its report.
+#[track_caller]
+fn bid(broker: &mut Broker, id: &str) {
+    broker.enter(id, "1", "1", "24.00");
+    assert_eq!(broker.receive().all([150, 11, 97]), ["0", id, ""]);
+}
+
+/// ALFA's numbers cannot be continued. After a reset it gets a notice with these words.
+#[track_caller]
+fn must_reset(site: &Site, next: u64, words: &str) -> Broker {
+    let mut broker = Broker::connect(site.address, "FIX.4.4", "ALFA");
+    broker.next = next;
+    broker.send_logon(&site.secret("ALFA01"), &[]);
+    broker.is_logged_out("ResetSeqNumFlag");
+    let mut broker = site.alfa();
+    let news = broker.receive();
+    assert!(news.get(35) == "B" && news.get(58).contains(words), "{news:?}");
+    broker
+}
+
+/// The contents of the files in the gateway's directory whose names begin so.
+fn kept(site: &Site, prefix: &str) -> Vec<Vec<u8>> {
+    let files = fs::read_dir(site.exchange.path("fix")).unwrap().map(Result::unwrap);
+    let files = files.filter(|file| file.file_name().to_str().unwrap().starts_with(prefix));
+    files.map(|file| fs::read(file.path()).unwrap()).collect()
+}
+
+#[test]
+fn a_damaged_journal_is_kept_and_no_report_comes_again_unmarked() {
+    let mut site = Site::new();
+    let (mut broker, other) = (site.alfa(), site.alfa50());
+    for id in ["a", "b", "c", "d"] {
+        bid(&mut broker, id);
+    }
+    site.kill_gateway();
+    // One bit is wrong, and the report of the last order is lost too.
+    let path = site.exchange.path("fix/ALFA.journal");
+    let mut bytes = fs::read(&path).unwrap();
+    let place = bytes.len() / 3;
+    bytes[place] ^= 1;
+    bytes.truncate(bytes.len() - 10);
+    fs::write(&path, &bytes).unwrap();
+    site.start_gateway();
+    assert_eq!(kept(&site, "ALFA.journal.damaged"), [bytes]);
+    site.restart_gateway();
+
+    let mut broker = must_reset(&site, broker.next, "damaged");
+    assert_eq!(broker.receive().all([11, 97]), ["d", "Y"]);
+    bid(&mut broker, "e");
+    other.come_back(site.address, &site.secret("ALFA02")).is_alive();
+}
+
+#[test]
+fn a_full_disk_ends_the_connection_and_loses_nothing() {
+    let mut site = Site::new();
+    let mut broker = site.alfa();
+    bid(&mut broker, "before");
+    let (path, gateway) = (site.exchange.path("fix/ALFA.journal"), site.gateway().id().to_string());
+    let limit = |bytes: &str| {
+        succeeds(Command::new("prlimit").args(["--pid", &gateway, &format!("--fsize={bytes}:")]));
+    };
+    let journal = fs::read(&path).unwrap();
+    // A part of the next record fits, and no whole one.
+    limit(&(journal.len() + 20).to_string());
+    broker.enter("during", "1", "1", "24.00");
+    assert_eq!(broker.hear(), None);
+    let mut early = Broker::connect(site.address, "FIX.4.4", "ALFA");
+    early.next = broker.next;
+    early.send_logon(&site.secret("ALFA01"), &[]);
+    assert_eq!(early.hear(), None);
+    assert_eq!(fs::read(&path).unwrap(), journal);
+
+    limit("unlimited");
+    let mut broker = broker.come_back(site.address, &site.secret("ALFA01"));
+    assert_eq!(broker.receive().all([34, 150, 11, 43]), ["4", "0", "during", ""]);
+    broker.send("2", &[(7, "2"), (16, "2")]);
+    assert_eq!(broker.receive().all([11, 43]), ["before", "Y"]);
+    broker.is_alive();
+}
+
+fn copy(from: &Path, to: &Path) {
+    succeeds(Command::new("cp").arg("-a").args([from, to]));
+}
+
+/// Restarts the node, and keeps a copy of its files as they were in between.
+fn back_up(site: &mut Site) {
+    site.exchange.node(1).stop();
+    for path in [site.exchange.logs(1), site.exchange.directory.join("control-1")] {
+        copy(&path, &path.with_extension("copy"));
+    }
+    site.exchange.open().unwrap();
+}
+
+fn restore(site: &mut Site) {
+    site.exchange.node(1).stop();
+    for path in [site.exchange.logs(1), site.exchange.directory.join("control-1")] {
+        fs::remove_dir_all(&path).unwrap();
+        fs::rename(path.with_extension("copy"), &path).unwrap();
+    }
+    site.exchange.open().unwrap();
+}
+
+/// Has ALFA enter the order `kept`, and then others that a [`restore`] loses.
+fn trade_past_a_backup(site: &mut Site) -> Broker {
+    bid(&mut site.alfa(), "kept");
+    site.kill_gateway();
+    back_up(site);
+    site.start_gateway();
+    let mut broker = site.alfa();
+    for number in 0..20 {
+        bid(&mut broker, &format!("lost-{number}"));
+    }
+    broker
+}
+
+fn trades_after_the_restore(site: &Site, next: u64) {
+    let mut broker = must_reset(site, next, "earlier state");
+    assert_eq!(broker.receive().all([11, 97]), ["kept", "Y"]);
+    beta_offers(site, 1_000);
+    broker.enter("after", "1", "60", "25.00");
+    for kind in ["0", "F"] {
+        assert_eq!(broker.receive().all([150, 11, 97]), [kind, "after", ""]);
+    }
+    assert_eq!(kept(site, "ALFA.journal.diverged").len(), 1);
+}
+
+#[test]
+fn a_running_gateway_notices_a_restore() {
+    let mut site = Site::new();
+    let mut broker = trade_past_a_backup(&mut site);
+    restore(&mut site);
+    broker.is_logged_out("the gateway");
+    site.gateway().await_line("ready");
+    trades_after_the_restore(&site, broker.next);
+}
+
+#[test]
+fn a_restored_log_is_noticed_when_it_has_grown_longer_than_the_old_one() {
+    let mut site = Site::new();
+    let broker = trade_past_a_backup(&mut site);
+    site.kill_gateway();
+    restore(&mut site);
+    let mut beta = site.exchange.broker("BETA01");
+    for _ in 0..100 {
+        beta.offers(1, "ACME", "25.50");
+    }
+    // The session is not even configured when the gateway finds out.
+    fs::write(site.exchange.path("fix.toml"), crate::site::session("OTHER", "ALFA03")).unwrap();
+    site.start_gateway();
+    site.reload(crate::site::SESSIONS);
+    trades_after_the_restore(&site, broker.next);
+}
+
+#[test]
+fn journals_without_a_cursor_are_adopted_unless_they_are_ahead_of_the_log() {
+    let mut site = Site::new();
+    let broker = trade_past_a_backup(&mut site);
+    let cursor = site.exchange.path("fix/cursor");
+    site.kill_gateway();
+    fs::remove_file(&cursor).unwrap();
+    site.start_gateway();
+    let mut broker = broker.come_back(site.address, &site.secret("ALFA01"));
+    bid(&mut broker, "adopted");
+    site.kill_gateway();
+    fs::remove_file(&cursor).unwrap();
+    restore(&mut site);
+    site.start_gateway();
+    trades_after_the_restore(&site, broker.next);
+}
+
+#[test]
+fn after_a_reboot_reports_that_the_journal_may_have_lost_are_marked() {
+    let mut site = Site::new();
+    let mut broker = site.alfa();
+    let (path, cursor) = (site.exchange.path("fix/ALFA.journal"), site.exchange.path("fix/cursor"));
+    let synced = fs::read(&path).unwrap();
+    bid(&mut broker, "told");
+    site.kill_gateway();
+    fs::write(&path, synced).unwrap();
+    let text = fs::read_to_string(&cursor).unwrap();
+    fs::write(&cursor, format!("{}\n{:032}\n", text.lines().next().unwrap(), 0)).unwrap();
+    site.start_gateway();
+    let mut broker = site.alfa();
+    assert_eq!(broker.receive().all([11, 97]), ["told", "Y"]);
+    bid(&mut broker, "new");
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn brokers_are_logged_out_while_the_log_stands_still() {
+        let mut site = Site::new();
+        let mut broker = site.alfa();
+        site.exchange.node(1).stop();
+        broker.is_logged_out("cannot follow the exchange");
+        let mut early = Broker::connect(site.address, "FIX.4.4", "ALFA");
+        (early.next, early.expected) = (broker.next, broker.expected);
+        early.send_logon(&site.secret("ALFA01"), &[]);
+        early.is_logged_out("cannot follow the exchange");
+        site.exchange.open().unwrap();
+        eventually("the log is live", || site.log().contains("current again"));
+        bid(&mut site.alfa(), "again");
+    }
+}
