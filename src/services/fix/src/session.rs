@@ -262,6 +262,7 @@ impl Session {
         let is_accepted = protocol.is_active();
         if is_accepted {
             self.session_state().mark_processed(protocol.last_in());
+            self.checkpoint();
         }
         let connection = Connection::new(protocol, Arc::clone(&self.has_output));
         if is_accepted {

@@ -83,6 +83,10 @@ impl Protocol {
             protocol.log_out(&why, now);
             protocol.close(&why);
         }
+        // A logon counts only if it can be answered.
+        if let Err(error) = protocol.output.journal(store) {
+            protocol.fail(&error);
+        }
         protocol
     }
 

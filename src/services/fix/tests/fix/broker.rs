@@ -172,14 +172,12 @@ impl Broker {
         self.hear().expect("the exchange closed the connection")
     }
 
-    /// Takes a Logout with these words, answers it, and waits for the end of the connection.
+    /// Takes a Logout with these words, and waits for the end of the connection. It sends no reply,
+    /// whose number would count only if it came in time.
     #[track_caller]
     pub(crate) fn is_logged_out(&mut self, words: &str) {
         let logout = self.receive();
         assert!(logout.get(35) == "5" && logout.get(58).contains(words), "{logout:?}");
-        let answer = self.write("5", self.next, &now(), &[]);
-        self.next += 1;
-        self.try_send(answer.as_bytes());
         assert_eq!(self.hear(), None);
     }
 
