@@ -23,7 +23,7 @@ use super::{NodeArgs, ViewsError, find, follow, only, symbol};
     candle. Busted trades are left out, and corrected trades count with their new price. Only \
     trades that the node's log still has are shown.")]
 pub struct Args {
-    /// The instrument.
+    /// The instrument, by its present symbol. The days before a rename are included.
     #[arg(value_parser = symbol)]
     symbol: Symbol,
     #[command(flatten)]

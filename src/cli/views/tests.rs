@@ -180,6 +180,34 @@ fn candles_and_trades_are_shown_in_eighty_columns_as_csv_and_as_json() {
 }
 
 #[test]
+fn candles_have_the_days_before_a_rename_and_none_of_the_symbols_former_owner() {
+    let first = [
+        "A1 sell 1 100 ACME @10.00",
+        "B1 buy 1 100 ACME @10.00",
+        "day end",
+        "change ACME name=ACMX",
+        "change BOLT name=ACME",
+    ];
+    let second = [
+        "day start 20260304",
+        "up A1",
+        "up B1",
+        "A1 sell 1 50 ACMX @11.00",
+        "B1 buy 1 50 ACMX @11.00",
+    ];
+    let volumes = |lines: &[&str], symbol| -> Vec<u64> {
+        let log = market(lines);
+        let follower = follow(&node(&log), only(named(symbol), 0, Nanos::ZERO), false).unwrap();
+        let days = follower.trades().unwrap().days(find(&follower, named(symbol)).unwrap().id());
+        days.unwrap().iter().map(|(_, day)| day.volume).collect()
+    };
+    assert_eq!(volumes(&first, "ACMX"), [100]);
+    let both = [first, second].concat();
+    assert_eq!(volumes(&both, "ACMX"), [100, 50]);
+    assert_eq!(volumes(&both, "ACME"), [0; 0]);
+}
+
+#[test]
 fn an_unknown_symbol_is_refused_with_similar_ones() {
     let log = market(&[]);
     let said = |node: &NodeArgs, symbol: &str| {

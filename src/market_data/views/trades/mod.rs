@@ -53,7 +53,7 @@ pub struct TradeSettings {
     pub days_max: usize,
     /// Number of last trades kept for each instrument.
     pub tape_max: usize,
-    /// If set, only this instrument's trades are kept.
+    /// If set, only this instrument's trades are kept, also those under its former symbols.
     pub symbol: Option<Symbol>,
     /// Only used without a directory: trades are kept from the day on that was open at this time,
     /// or from the beginning of the log if none was.
@@ -94,6 +94,8 @@ pub enum Amended {
 pub struct Trades {
     settings: TradeSettings,
     history: History,
+    /// The instrument that had the symbol of the settings last. It may have had others before.
+    wanted: Option<InstrumentId>,
     open: Option<OpenDay>,
     /// By the instrument's number, which begins with 1.
     instruments: Vec<Traded>,
@@ -168,7 +170,7 @@ impl Trades {
     pub(super) fn new(settings: TradeSettings) -> Result<Self, CandleError> {
         let history = History::open(settings.directory.as_deref(), settings.days_max)?;
         let (open, instruments, amended) = (None, Vec::new(), HashMap::new());
-        Ok(Self { settings, history, open, instruments, amended })
+        Ok(Self { settings, history, wanted: None, open, instruments, amended })
     }
 
     /// Starts again with the log of `events`. Returns the position of the first event that must be
@@ -179,12 +181,17 @@ impl Trades {
     pub(super) fn begin(&mut self, events: &mut Reader) -> Result<Position, ViewError> {
         (self.open, self.instruments) = (None, Vec::new());
         self.amended.clear();
-        if self.settings.directory.is_some() {
-            return self.history.load(events);
+        let start = if self.settings.directory.is_some() {
+            self.history.load(events)?
+        } else {
+            let day = super::days::last_day(events, self.settings.since)?;
+            let start = day.unwrap_or(events.beginning().end);
+            self.history.forget_from(start);
+            start
+        };
+        if let Some(symbol) = self.settings.symbol {
+            self.wanted = last_named(symbol, start, events)?;
         }
-        let day = super::days::last_day(events, self.settings.since)?;
-        let start = day.unwrap_or(events.beginning().end);
-        self.history.forget_from(start);
         Ok(start)
     }
 
@@ -390,7 +397,8 @@ impl Trades {
             }
         }
         let day = Candle::empty(open.mark.midnight, MatchNumber::NONE);
-        let is_wanted = self.settings.symbol.is_none_or(|wanted| wanted == symbol);
+        let is_wanted =
+            self.wanted == Some(id) || self.settings.symbol.is_none_or(|wanted| wanted == symbol);
         self.instruments.push(Traded {
             symbol,
             is_wanted,
@@ -435,6 +443,28 @@ impl Trades {
         }
         Ok(())
     }
+}
+
+/// The instrument of the last definition with this symbol in the log from `start` on.
+fn last_named(
+    symbol: Symbol,
+    start: Position,
+    events: &mut Reader,
+) -> Result<Option<InstrumentId>, ViewError> {
+    let (end, mut named) = (events.committed(), None);
+    events.seek(start)?;
+    while events.position() < end
+        && let Some(frame) = events.next_frame()?
+    {
+        for record in frame.records().map_while(Result::ok) {
+            if let Ok(Event::InstrumentDefined(defined)) = Event::parse(record.lines)
+                && defined.symbol == symbol
+            {
+                named = Some(defined.header.instrument);
+            }
+        }
+    }
+    Ok(named)
 }
 
 /// The first start of a candle at or after `time`.

@@ -56,9 +56,10 @@ SELECT
     CASE WHEN s.successor <> 0 THEN 0 ELSE s.leaves END AS leaves,
     CASE
         WHEN s.successor <> 0 THEN 'replaced'
-        WHEN EXISTS (
-            SELECT 1 FROM executions e WHERE e.order_number = s.order_number AND e.day = s.day AND e.leaves = 0
-        ) THEN 'filled'
+        -- For EXISTS, PostgreSQL would read all executions into a hash table.
+        WHEN (
+            SELECT MIN(e.leaves) FROM executions e WHERE e.order_number = s.order_number AND e.day = s.day
+        ) = 0 THEN 'filled'
         WHEN s.leaves = 0 THEN 'canceled'
         WHEN s.executed > 0 THEN 'partly filled'
         ELSE 'open'

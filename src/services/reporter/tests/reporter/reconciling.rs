@@ -9,10 +9,10 @@ use crate::{reconciled, rows};
 pub(crate) fn execute(database: &Location, sql: &str) {
     match database {
         Location::File(path) => {
-            rusqlite::Connection::open(path).unwrap().execute_batch(sql).unwrap()
+            rusqlite::Connection::open(path).unwrap().execute_batch(sql).unwrap();
         }
         Location::Server(config) => {
-            config.connect(postgres::NoTls).unwrap().batch_execute(sql).unwrap()
+            config.connect(postgres::NoTls).unwrap().batch_execute(sql).unwrap();
         }
     }
 }

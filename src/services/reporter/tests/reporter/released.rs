@@ -31,7 +31,7 @@ fn texts(database: &Location, in_file: &str, on_server: &str) -> Vec<String> {
                     .get(0)
                     .ok()
                     .filter(|_| count == 1)
-                    .unwrap_or_else(|| format!("{:?}", Vec::from_iter(cells))))
+                    .unwrap_or_else(|| format!("{:?}", cells.collect::<Vec<_>>())))
             });
             rows.unwrap().map(Result::unwrap).collect()
         }
