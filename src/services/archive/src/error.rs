@@ -49,7 +49,8 @@ pub enum ArchiveError {
     /// The directory has archives of another log.
     #[error(
         "{}: this archive belongs to another log than {}; nothing was written: use a separate \
-         directory for this log. After a restore keep this one, which has the lost days", archive.display(), log.display()
+         directory for this log. After a restore keep this one, which has the lost days",
+        archive.display(), log.display()
     )]
     OtherLog {
         /// Path of the archive.

@@ -60,7 +60,8 @@ impl Kind {
         format!(
             "SELECT i.price_decimals{values} FROM {from} JOIN instruments i ON i.instrument = \
              e.instrument LEFT JOIN symbols n ON n.instrument = e.instrument AND n.day = e.day \
-             WHERE e.day = $1 AND e.{sequence} > $2 AND e.{sequence} <= $3{only} ORDER BY e.{sequence}"
+             WHERE e.day = $1 AND e.{sequence} > $2 AND e.{sequence} <= $3{only} \
+             ORDER BY e.{sequence}"
         )
     }
 }
