@@ -198,7 +198,63 @@ fn after_a_reboot_reports_that_the_journal_may_have_lost_are_marked() {
 }
 
 mod long {
+    use rialto::types::Side;
+    use rialto_site::{NodeConfig, immediate, order, rialto, signal};
+
     use super::*;
+
+    /// Has BETA fill the event log until `is_done`.
+    fn fill_log(site: &Site, is_done: impl Fn() -> bool) {
+        let mut beta = site.exchange.broker("BETA01");
+        eventually("the log has moved on", || {
+            for _ in 0..1_000 {
+                beta.enters(immediate(order(Side::Sell, 1, "ACME", "25.50")));
+            }
+            for _ in 0..1_000 {
+                beta.hears_bytes();
+            }
+            is_done()
+        });
+    }
+
+    #[test]
+    fn a_broker_is_told_when_events_were_retired_before_their_reports() {
+        for is_running in [false, true] {
+            let mut site = Site::new();
+            // Retention needs snapshots, which only the real program takes.
+            site.exchange.node(1).stop();
+            let config = site.exchange.config(1);
+            let changes = "retention.keep = 'needed'\nsnapshots.every_commands = 5000";
+            NodeConfig::read(&config).with(changes).write(&config).unwrap();
+            let _node =
+                site.exchange.start_beside("node", rialto().args(["run", "--config"]).arg(config));
+            site.restart_gateway();
+            let mut broker = site.alfa50();
+            bid(&mut broker, "expires");
+            if is_running {
+                site.gateway().suspend();
+            } else {
+                site.kill_gateway();
+            }
+
+            let has_segment = |number: u8| site.events().join(format!("{number:08}.seg")).exists();
+            fill_log(&site, || has_segment(4));
+            for command in ["day-end", "day-start"] {
+                site.exchange.operate(&[command]).unwrap();
+            }
+            fill_log(&site, || !has_segment(1));
+            if is_running {
+                signal(site.gateway().id(), "CONT");
+                while broker.receive().get(35) != "5" {}
+                assert_eq!(broker.hear(), None);
+            } else {
+                site.start_gateway();
+            }
+            let mut broker = broker.come_back(site.address, &site.secret("ALFA02"));
+            let news = broker.receive();
+            assert!(news.get(35) == "B" && news.get(58).contains("no longer has"), "{news:?}");
+        }
+    }
 
     #[test]
     fn brokers_are_logged_out_while_the_log_stands_still() {
