@@ -30,9 +30,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const DIVERGED: &str = "The exchange continues from an earlier state: orders and trades reported \
     to you may no longer exist, and ExecIDs and OrderIDs may repeat. The reports of the trading \
     day as it stands now follow with PossResend. Reconcile your orders and trades with them.";
-pub(crate) const RETIRED: &str = "The gateway no longer has the events of an earlier trading day, and some \
-    of its reports may be missing. Ask the exchange for your trades of the days since your last \
-    report.";
+pub(crate) const RETIRED: &str = "The gateway no longer has the events of an earlier trading day, \
+    and some of its reports may be missing. Ask the exchange for your trades of the days since \
+    your last report.";
 
 /// The file with the place in the log that no journaled report lies beyond, and the boot in which
 /// it was written.

@@ -95,9 +95,9 @@ impl Journal {
         Ok(())
     }
 
-    /// Keeps the file under a name with `cause`, which it returns, and begins a new one that demands
-    /// a reset. The reports after `reported_event` follow the `notice`; those up to `last_event`
-    /// are marked as possible resends.
+    /// Keeps the file under a name with `cause`, which it returns, and begins a new one that
+    /// demands a reset. The reports after `reported_event` follow the `notice`; those up to
+    /// `last_event` are marked as possible resends.
     pub(crate) fn set_aside(
         &self,
         cause: &str,

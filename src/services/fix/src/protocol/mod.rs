@@ -1,7 +1,7 @@
 //! The FIX session protocol of one connection: sequence numbers, gaps, resends, heartbeats, logout.
 //!
-//! It is a sans-I/O state machine: the caller supplies messages, the time and a [`Store`], and takes
-//! the bytes to send. A message is journaled before its bytes are handed out.
+//! It is a sans-I/O state machine: the caller supplies messages, the time and a [`Store`], and
+//! takes the bytes to send. A message is journaled before its bytes are handed out.
 
 mod checks;
 mod logon;

@@ -193,7 +193,9 @@ mod tests {
         }
 
         #[test]
-        fn any_fields_are_parsed_or_garbled(fields in "(35=|9[56]=|-?[0-9]{1,12}=|[ -~]|\\|){0,30}") {
+        fn any_fields_are_parsed_or_garbled(
+            fields in "(35=|9[56]=|-?[0-9]{1,12}=|[ -~]|\\|){0,30}",
+        ) {
             prop_assert!(read(&frame(&[&fields, "|"].concat()), 1_000).len() <= 1);
         }
     }

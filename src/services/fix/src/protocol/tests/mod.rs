@@ -1,4 +1,4 @@
-//! Stories of the session protocol in both versions, with a journal in memory and a simulated clock.
+//! Stories of the session protocol in both versions, with a simulated journal and clock.
 
 mod lossy;
 mod stories;
