@@ -39,7 +39,8 @@ test('sell 250 one tick above the best price, see the order, cancel it', () =>
     await page.keyboard.press('Enter');
     await sees(page, '#orders-empty', 'No open orders');
     await sees(page, '#announcer', 'Order canceled.');
-    assert.equal(await page.locator('#ladder .mine:visible').count(), 0);
+    // The ladder is drawn with the next frame.
+    await page.locator('#ladder .mine:visible').waitFor({ state: 'detached' });
   }));
 
 test('a price between ticks and a wrong lot are explained, and nothing is sent', () =>
