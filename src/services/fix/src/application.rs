@@ -11,8 +11,8 @@ use std::borrow::Cow;
 use std::sync::atomic::Ordering;
 
 use ironfix_core::message::{MsgType, RawMessage};
-use rialto_broker::ledger::Status;
-use rialto_protocol::types::ClientOrderId;
+use rialto_broker::ledger::{Order, Status};
+use rialto_protocol::types::{ClientOrderId, Nanos};
 
 use crate::execution_reports::{DAY_OVER, DUPLICATE, Named, UNKNOWN, stamp};
 use crate::fields::{flag, text, time_of};
@@ -45,6 +45,10 @@ impl Session {
         &self,
         message: &RawMessage<'_>,
     ) -> Result<(), RejectReason> {
+        // Two sides that answer rejects would never stop.
+        if message.msg_type().as_str() == "j" {
+            return Ok(());
+        }
         let unsupported = match rules::check(message, self.settings.version) {
             Ok(()) => None,
             Err(Fault::Business { reason, text }) => Some((reason, text)),
@@ -111,9 +115,8 @@ impl Handler<'_, '_> {
             if !self.is_resend {
                 session.rejected_count.fetch_add(1, Ordering::Relaxed);
                 self.query(id, QueryKind::Duplicate, orders::echo_of(message));
-            } else if let Some(known) = known.filter(|_| flag(message, 97)) {
-                // Its reports are queued or sent. `PossResend` also gets the order's status.
-                self.answer(self.state.reports.status(session, known, Vec::new()));
+            } else if let Some(known) = known {
+                self.answer_known(known);
             }
             return Ok(());
         }
@@ -146,7 +149,8 @@ impl Handler<'_, '_> {
             let is_done = |end| matches!(end, Some(Status::Canceled | Status::Expired));
             let order = reports.order(session, original);
             if let Some(order) = order.filter(|order| is_done(reports.latest(order).end)) {
-                self.answer(reports.status(session, order, Vec::new()));
+                session.session_state().requests.refusals.note_cancel(id, original);
+                self.answer(reports.status_with_ids(session, order, Vec::new(), (id, original)));
                 return Ok(());
             }
         }
@@ -168,8 +172,15 @@ impl Handler<'_, '_> {
     fn replace(&self) -> Result<(), Rejection> {
         let (session, reports) = (self.session, &self.state.reports);
         let (id, original) = self.request_ids()?;
-        if reports.order(session, id).is_some() || self.is_under_way(id) {
-            return if self.is_resend { Ok(()) } else { Err(DUPLICATE) };
+        let known = reports.order(session, id);
+        if known.is_some() || self.is_under_way(id) {
+            if !self.is_resend {
+                return Err(DUPLICATE);
+            }
+            if let Some(known) = known {
+                self.answer_known(known);
+            }
+            return Ok(());
         }
         if self.is_of_previous_day(original) {
             return Ok(());
@@ -199,20 +210,46 @@ impl Handler<'_, '_> {
     fn mass_cancel(&self) -> Result<(), Rejection> {
         let id = orders::id(self.message, 11)?;
         self.may_trade()?;
+        let request = orders::mass_cancel(self.message, self.state)?;
         if self.is_resend {
             if self.is_under_way(id) {
                 return Ok(());
             }
-            // Repeating it could cancel orders that were entered since.
-            let text = "a resent mass cancel is not executed; send a new one if needed";
-            return rejected(reject::OTHER, text);
+            let outcome = self.session.session_state().requests.mass_cancels.outcome(id, &request);
+            if let Some(outcome) = outcome {
+                self.answer(Report::MassCancel(Box::new(outcome)));
+                return Ok(());
+            }
+            // One that fills a gap is in its place: the later messages are still to come.
+            if flag(self.message, 97) && self.has_later_orders() {
+                let text = "this resend is not executed, because orders may have been entered \
+                            since its TransactTime(60); send a new mass cancel if needed";
+                return rejected(reject::OTHER, text);
+            }
         }
         if self.state.is_day_over() {
             return Err(DAY_OVER);
         }
-        let request = orders::mass_cancel(self.message, self.state)?;
         self.forward(request, (id, ClientOrderId::NONE));
         Ok(())
+    }
+
+    /// Whether the session may have entered orders since the message's `TransactTime`. Its age by
+    /// the broker's own clock is free of skew.
+    fn has_later_orders(&self) -> bool {
+        let [sent, made] = [52, 60].map(|tag| text(self.message, tag).and_then(time_of));
+        let age = sent.zip(made).map_or(u64::MAX, |(sent, made)| sent.0.saturating_sub(made.0));
+        self.session.session_state().requests.awaits_exchange()
+            || self.state.reports.has_order_since(self.session, Nanos(now().0.saturating_sub(age)))
+    }
+
+    /// Handles the resend of an order or replace that the exchange has. Its reports are queued or
+    /// sent; `PossResend` also gets the order's status.
+    fn answer_known(&self, order: &Order) {
+        self.session.session_state().requests.mass_cancels.pass(order.reference.0);
+        if flag(self.message, 97) {
+            self.answer(self.state.reports.status(self.session, order, Vec::new()));
+        }
     }
 
     fn status_request(&mut self) {
@@ -275,6 +312,7 @@ impl Handler<'_, '_> {
     fn forward(&self, request: Request, ids: (ClientOrderId, ClientOrderId)) {
         let mut pending = PendingRequest::new(self.seq_num, request, ids);
         let mut state = self.session.session_state();
+        pending.is_resend = self.is_resend;
         pending.is_in_doubt = self.is_resend && !state.requests.has_synced();
         let key = state.add_request(pending);
         drop(state);
@@ -322,6 +360,7 @@ impl Handler<'_, '_> {
                     request: id,
                     kind,
                     affected: None,
+                    is_repeated: false,
                     text: rejection.text,
                 }))
             }

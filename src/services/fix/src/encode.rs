@@ -151,6 +151,9 @@ fn write_cancel_reject(reject: &CancelReject, message: &mut OutboundMessage) {
 
 fn write_mass_cancel(report: &MassCancelReport, version: Version, message: &mut OutboundMessage) {
     let id = if report.event == 0 { "NONE".to_owned() } else { report.event.to_string() };
+    if report.is_repeated {
+        message.push_bool(97, true);
+    }
     push_id(message, 11, report.request);
     message.push_str(37, &id);
     if version == Version::Fix50Sp2 {

@@ -147,12 +147,18 @@ impl Gateway {
         sessions.extend(new.map(|(session, _)| Arc::clone(session)));
         for session in &sessions {
             let Settings { comp_id, port, .. } = &session.settings;
-            match secrets.as_ref().map(|secrets| secrets.get(*port)) {
-                Some(Some(secret)) => session.access.offer(secret),
+            let secret = secrets.as_ref().map(|secrets| secrets.get(*port));
+            if let Some(Some(secret)) = secret {
+                session.access.offer(secret);
+            }
+            match secret {
+                _ if session.access.verifier().is_none() => tracing::warn!(
+                    "{comp_id}: the market has no port {port}; the broker cannot log on without it"
+                ),
                 Some(None) => tracing::warn!(
                     "{comp_id}: the secrets file lacks port {port}; it logs in when the broker does"
                 ),
-                None => {}
+                _ => {}
             }
         }
         *lock(&self.sessions) = sessions.into();

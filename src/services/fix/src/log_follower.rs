@@ -20,7 +20,6 @@ use crate::execution_reports::ReportBuilder;
 use crate::journal::lock;
 use crate::market_data::Prints;
 use crate::recovery::{CursorFile, RETIRED};
-use crate::refusals::Refusals;
 use crate::session::Session;
 
 /// The released name, which `RUST_LOG` filters match.
@@ -104,6 +103,11 @@ impl State {
         self.log != TailState::Live
     }
 
+    /// A reader after the last event applied, and the log time of that event.
+    fn place(&self) -> (Reader, Nanos) {
+        (self.follower.events().clone(), self.reports.time)
+    }
+
     fn follow(&mut self) -> Result<usize, ViewError> {
         let Self { follower, reports, prints, has_skipped, .. } = self;
         let count = follower.follow_with(FRAMES_MAX, |event, header, sequence, time| {
@@ -120,33 +124,42 @@ impl State {
     }
 }
 
+fn cursor_of((reader, time): (Reader, Nanos)) -> Result<Option<(Cursor, Nanos)>, StoreError> {
+    Ok(Cursor::of(&reader)?.map(|cursor| (cursor, time)))
+}
+
+/// The log time of an event; 0 if it is retired.
+pub(crate) fn time_of_event(mut log: Reader, event: u64) -> Result<Nanos, ViewError> {
+    match log.seek_to_sequence(event) {
+        Ok(()) => Ok(log.next_frame()?.map_or(Nanos::MAX, |frame| frame.header.time)),
+        Err(StoreError::Retired { .. }) => Ok(Nanos::ZERO),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// A follower of events alone, from the start of the last day that began at `since` or earlier.
+pub(crate) fn follower_since(log: Reader, since: Nanos) -> Result<Follower, ViewError> {
+    // The blank symbol makes it keep no trades.
+    let settings = TradeSettings { since, symbol: Some(Symbol::BLANK), ..TradeSettings::default() };
+    Follower::of_trades(log, settings)
+}
+
 /// Generates the reports of earlier days that brokers missed while the gateway was down. `next` is
 /// the follower that takes over at the start of the log's last day.
-fn catch_up(
-    reports: &mut ReportBuilder,
-    mut log: Reader,
-    next: &Follower,
-) -> Result<(), ViewError> {
+fn catch_up(reports: &mut ReportBuilder, log: Reader, next: &Follower) -> Result<(), ViewError> {
     let Some(last_reported) = reports.oldest_reported() else { return Ok(()) };
     let first = next.events().clone().next_frame()?.map(|frame| frame.header.first_sequence);
     if first.is_none_or(|first| first <= last_reported + 1) {
         return Ok(());
     }
-    let since = match log.seek_to_sequence(last_reported + 1) {
-        Ok(()) => log.next_frame()?.map_or(Nanos::MAX, |frame| frame.header.time),
-        Err(StoreError::Retired { .. }) => {
-            tracing::warn!(
-                target: LOG_TARGET,
-                "reports are missing: the last reported event is {last_reported}, and the log no \
-                 longer has the events that follow it"
-            );
-            Nanos::ZERO
-        }
-        Err(error) => return Err(error.into()),
-    };
-    // Only this follower's events are needed; the blank symbol makes it keep no trades.
-    let settings = TradeSettings { since, symbol: Some(Symbol::BLANK), ..TradeSettings::default() };
-    let mut earlier = Follower::of_trades(log, settings)?;
+    if last_reported + 1 < log.beginning().next_sequence {
+        tracing::warn!(
+            target: LOG_TARGET,
+            "reports are missing: the last reported event is {last_reported}, and the log no \
+             longer has the events that follow it"
+        );
+    }
+    let mut earlier = follower_since(log.clone(), time_of_event(log, last_reported + 1)?)?;
     let apply_frame = |reports: &mut ReportBuilder, earlier: &mut Follower| {
         earlier.follow_with(1, |event, header, sequence, time| {
             reports.apply(event, header, sequence, time);
@@ -188,7 +201,7 @@ impl LogFollower {
         let follower = Follower::with_trades(reader.clone(), settings)?;
         let new = sessions.iter().filter(|session| session.last_reported().is_none());
         let new: Vec<_> = new.collect();
-        let mut reports = ReportBuilder::new(sessions.clone());
+        let mut reports = ReportBuilder::new(sessions.clone(), tail.commands());
         catch_up(&mut reports, reader, &follower)?;
         let mut state = State {
             follower,
@@ -200,15 +213,22 @@ impl LogFollower {
         while state.follow()? > 0 {}
         // What was retired before the start is for `recovery` to tell.
         state.has_skipped = false;
-        cursor_file.cover(state.reports.sequence, || Cursor::of(state.follower.events()))?;
+        cursor_file.cover(state.reports.sequence, || cursor_of(state.place()))?;
         let day = state.view().day().map_or(0, |day| day.started.sequence);
         for session in new {
-            session.begin_at(state.reports.sequence, day, state.reports.port(session));
+            let is_lost = !session.had_journal && state.reports.has_lost_journal(session);
+            session.begin_at(
+                (state.reports.sequence, day),
+                state.reports.port(session),
+                is_lost,
+            )?;
         }
         for session in &sessions {
-            let mut refusals = Refusals::default();
-            session.journal.for_each_of_day(|message| refusals.note_message(message))?;
-            session.session_state().requests.refusals = refusals;
+            session.journal.for_each_of_day(|message| {
+                let requests = &mut session.session_state().requests;
+                requests.refusals.note_message(message);
+                requests.mass_cancels.note_message(message);
+            })?;
         }
         let (state, failure) = (Mutex::new(state), Mutex::new(None));
         let (needs_poll, poller) = (AtomicBool::new(false), Mutex::new(()));
@@ -234,8 +254,8 @@ impl LogFollower {
     /// Makes sure that the cursor file covers an event that has been applied.
     pub(crate) fn cover(&self, event: u64) -> io::Result<()> {
         self.cursor_file.cover(event, || {
-            let reader = self.read().follower.events().clone();
-            Cursor::of(&reader)
+            let place = self.read().place();
+            cursor_of(place)
         })
     }
 

@@ -11,6 +11,7 @@
 mod access;
 mod application;
 mod bench;
+mod command_ids;
 mod connection;
 mod control;
 mod counters;
@@ -22,6 +23,7 @@ mod journal;
 mod listener;
 mod log_follower;
 mod market_data;
+mod mass_cancels;
 mod message_log;
 mod orders;
 mod ouch_link;

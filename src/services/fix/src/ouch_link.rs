@@ -54,7 +54,7 @@ impl Session {
 
     /// Queues the answer to a request.
     pub(crate) fn answer(&self, key: RequestKey, report: Report) {
-        self.session_state().requests.refusals.note(&report);
+        self.session_state().requests.note_answer(&report);
         self.enqueue(Entry { report, answers: Some(key) });
     }
 
@@ -142,6 +142,12 @@ impl OuchLink {
         let (session, reports) = (&*self.0, &mut view.reports);
         let mut state = session.session_state();
         let requests = &mut state.requests;
+        if let Some(outcome) = requests.close_by_outcome(key) {
+            drop(state);
+            session.answer(key, Report::MassCancel(Box::new(outcome)));
+            reports.answer_queries();
+            return None;
+        }
         let pending = requests.get(key)?;
         let may_be_known = pending.is_in_doubt
             && matches!(pending.request, Request::Enter(..) | Request::Replace(..));

@@ -14,12 +14,13 @@ use std::time::{Duration, Instant};
 
 use rialto_event_store::{Cursor, LogTail, Place, Reader, StoreError, TailState};
 use rialto_market_data::views::ViewError;
+use rialto_protocol::types::Nanos;
 use rialto_runtime::sys::file::boot_id;
 use rialto_text::hex;
 
 use crate::Failure;
 use crate::journal::{Journal, OWNER_ONLY, lock};
-use crate::log_follower::Stop;
+use crate::log_follower::{Stop, follower_since, time_of_event};
 use crate::session::Session;
 
 /// A log that is too short must be live for this long before it counts as diverged: a node that is
@@ -28,14 +29,18 @@ const SHORTER_MAX: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 const DIVERGED: &str = "The exchange continues from an earlier state: orders and trades reported \
-    to you may no longer exist, and ExecIDs and OrderIDs may repeat. The reports of the trading \
-    day as it stands now follow with PossResend. Reconcile your orders and trades with them.";
+    to you may no longer exist, and ExecIDs and OrderIDs may repeat. The reports that stand \
+    follow with PossResend, from the start of the trading day of that state. Reconcile your orders \
+    and trades with them.";
+pub(crate) const LOST: &str = "The gateway has no journal of this session, and cannot tell which \
+    reports you have. Those of the trading day follow with PossResend. Requests that were under \
+    way may be lost: request the status of your orders.";
 pub(crate) const RETIRED: &str = "The gateway no longer has the events of an earlier trading day, \
     and some of its reports may be missing. Ask the exchange for your trades of the days since \
     your last report.";
 
-/// The file with the place in the log that no journaled report lies beyond, and the boot in which
-/// it was written.
+/// The file with the place in the log that no journaled report lies beyond, the boot in which it
+/// was written, and the log time of that place.
 #[derive(Debug)]
 pub(crate) struct CursorFile {
     path: PathBuf,
@@ -49,6 +54,8 @@ pub(crate) struct CursorFile {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Stored {
     cursor: Option<Cursor>,
+    /// The log time at the cursor. Whatever a restored log has after its old end is later.
+    time: Option<Nanos>,
     /// The host may have crashed since, and lost the ends of the journals.
     has_rebooted: bool,
 }
@@ -69,28 +76,32 @@ impl CursorFile {
             tracing::warn!("{}: no cursor; the journals are checked without it", path.display());
         }
         let has_rebooted = !text.is_empty() && lines.next() != Some(&boot);
+        let time = lines.next().and_then(|line| line.parse().ok()).map(Nanos);
         let file = Self { path, file: Mutex::new(file), boot, covered: AtomicU64::new(0) };
-        Ok((file, Stored { cursor, has_rebooted }))
+        Ok((file, Stored { cursor, time, has_rebooted }))
     }
 
     /// Makes sure that the file covers this event, before its report is journaled. `cursor` is
-    /// called only if it does not, and must return a place after the event.
+    /// called only if it does not, and must return a place after the event, with its log time.
     pub(crate) fn cover(
         &self,
         event: u64,
-        cursor: impl FnOnce() -> Result<Option<Cursor>, StoreError>,
+        cursor: impl FnOnce() -> Result<Option<(Cursor, Nanos)>, StoreError>,
     ) -> io::Result<()> {
         let is_covered = |event| event <= self.covered.load(Ordering::Acquire);
         if is_covered(event) {
             return Ok(());
         }
-        let Some(cursor) = cursor().map_err(io::Error::other)? else { return Ok(()) };
+        let Some((cursor, Nanos(time))) = cursor().map_err(io::Error::other)? else {
+            return Ok(());
+        };
         let file = lock(&self.file);
         if !is_covered(cursor.sequence) {
-            // Both lines have a fixed length, so this needs no new space on a full disk.
-            file.write_all_at(format!("{cursor}\n{}\n", self.boot).as_bytes(), 0).map_err(
-                |error| io::Error::new(error.kind(), format!("{}: {error}", self.path.display())),
-            )?;
+            // All lines have a fixed length, so this needs no new space on a full disk.
+            file.write_all_at(format!("{cursor}\n{}\n{time:020}\n", self.boot).as_bytes(), 0)
+                .map_err(|error| {
+                    io::Error::new(error.kind(), format!("{}: {error}", self.path.display()))
+                })?;
             self.covered.store(cursor.sequence, Ordering::Release);
         }
         Ok(())
@@ -140,9 +151,10 @@ pub(crate) fn check(
     };
     let last = last_event(tail.events())?;
     let first = tail.events().beginning().next_sequence;
+    let set_aside = |journal: &Journal| set_aside(journal, tail.events(), stored.time, last);
     for session in sessions {
         if is_diverged && session.had_journal {
-            set_aside(&session.journal, last)?;
+            set_aside(&session.journal)?;
             continue;
         }
         session.journal.recover(last, stored.has_rebooted)?;
@@ -151,13 +163,28 @@ pub(crate) fn check(
         }
     }
     if is_cursor_lost {
-        set_aside_unused(state, sessions, last)?;
+        set_aside_unused(state, sessions, set_aside)?;
     }
     Ok(())
 }
 
-fn set_aside(journal: &Journal, last_event: u64) -> Result<(), Failure> {
-    let kept = journal.set_aside("diverged", 0, last_event, DIVERGED)?;
+/// The reports begin again with the day in which the histories part, which began before `time`, or
+/// with that of the last report if it is earlier. A restore may have ended that day and begun
+/// another.
+fn set_aside(
+    journal: &Journal,
+    log: Reader,
+    time: Option<Nanos>,
+    last_event: u64,
+) -> Result<(), Failure> {
+    let reported = Some(journal.progress().reported_event).filter(|e| (1..=last_event).contains(e));
+    let reported = reported.map(|event| time_of_event(log.clone(), event)).transpose()?;
+    let since = reported.into_iter().chain(time).min().unwrap_or(Nanos::MAX);
+    let mut day = follower_since(log, since)?.events().clone();
+    let first = day.next_frame().map_err(ViewError::from)?.map(|frame| frame.header.first_sequence);
+    // No day begins with a report, and 0 would stand for a new session.
+    let before = first.map_or(0, |first| (first - 1).max(1));
+    let kept = journal.set_aside("diverged", before, last_event, DIVERGED)?;
     tracing::error!(
         "the event log was restored, or is of another exchange; a journal with reports that it may \
          lack is kept as {}, and its broker must log on with ResetSeqNumFlag(141)",
@@ -168,13 +195,17 @@ fn set_aside(journal: &Journal, last_event: u64) -> Result<(), Failure> {
 
 /// Sets aside the journals of sessions that are not configured now. The cursor is about to be
 /// overwritten, and nothing would show later that they are of another history.
-fn set_aside_unused(state: &Path, sessions: &[Arc<Session>], last: u64) -> Result<(), Failure> {
+fn set_aside_unused(
+    state: &Path,
+    sessions: &[Arc<Session>],
+    set_aside: impl Fn(&Journal) -> Result<(), Failure>,
+) -> Result<(), Failure> {
     for entry in fs::read_dir(state)?.collect::<io::Result<Vec<_>>>()? {
         let name = entry.file_name();
         if let Some(comp_id) = name.to_str().and_then(|name| name.strip_suffix(".journal"))
             && !sessions.iter().any(|session| session.settings.comp_id.as_str() == comp_id)
         {
-            set_aside(&Journal::open(&entry.path(), Arc::default(), u64::MAX)?.0, last)?;
+            set_aside(&Journal::open(&entry.path(), Arc::default(), u64::MAX)?.0)?;
         }
     }
     Ok(())

@@ -1,8 +1,8 @@
 //! The `ClOrdID`s of the requests that a session was refused today.
 //!
-//! A refusal is final, but the log has no id of a refused request. Without this set, a request that
-//! the broker resends after a crash of the gateway could be carried out after all. At startup the
-//! set is rebuilt from the journal.
+//! A refusal is final, but the event log has no id of a refused request. Without this set, a
+//! request that the broker resends after a crash of the gateway could be carried out after all. At
+//! startup the set is rebuilt from the journal and the command log.
 
 use std::collections::HashMap;
 
@@ -28,7 +28,12 @@ const MAYBE_REJECTED: Rejection = Rejection::new(
 pub(crate) struct Refusals {
     /// For a replace the value is its `OrigClOrdID`.
     ids: HashMap<ClientOrderId, ClientOrderId>,
+    /// The exchange's rejects of requests that an earlier process sent.
+    logged: HashMap<ClientOrderId, Rejection>,
     is_incomplete: bool,
+    /// The `OrigClOrdID` of each cancel or replace that has canceled its order. The log lacks their
+    /// ids too.
+    cancels: HashMap<ClientOrderId, ClientOrderId>,
 }
 
 impl Refusals {
@@ -55,12 +60,34 @@ impl Refusals {
             b"8" if field(150) == b"8" => {
                 self.note_order(id(11).unwrap_or_default(), reason(103).unwrap_or_default());
             }
+            b"8" if matches!(field(150), b"4" | b"6" | b"I") => {
+                if let Some((id, original)) = id(11).zip(id(41)) {
+                    self.note_cancel(id, original);
+                }
+            }
             b"9" => {
                 let replaced = id(41).filter(|_| field(434) == b"2");
                 self.note_change(id(11).unwrap_or_default(), replaced, reason(102).unwrap_or(2));
             }
             _ => {}
         }
+    }
+
+    /// Records a reject by the exchange, which the broker may not have been told.
+    pub(crate) fn note_logged(&mut self, id: ClientOrderId, rejection: Rejection) {
+        if self.logged.len() >= IDS_MAX {
+            self.logged.clear();
+            self.is_incomplete = true;
+        }
+        self.logged.insert(id, rejection);
+    }
+
+    /// Records a request that has canceled the order `original`.
+    pub(crate) fn note_cancel(&mut self, id: ClientOrderId, original: ClientOrderId) {
+        if self.cancels.len() >= IDS_MAX {
+            self.cancels.clear();
+        }
+        self.cancels.insert(id, original);
     }
 
     /// The id of a duplicate belongs to another request, whose fate is open.
@@ -89,6 +116,8 @@ impl Refusals {
     /// A new request uses this id again.
     pub(crate) fn forget(&mut self, id: ClientOrderId) {
         self.ids.remove(&id);
+        self.logged.remove(&id);
+        self.cancels.remove(&id);
     }
 
     pub(crate) fn contains(&self, id: ClientOrderId) -> bool {
@@ -100,12 +129,16 @@ impl Refusals {
         if self.contains(id) {
             return Err(REJECTED_BEFORE);
         }
+        if let Some(rejection) = self.logged.get(&id) {
+            return Err(rejection.clone());
+        }
         if self.is_incomplete { Err(MAYBE_REJECTED) } else { Ok(()) }
     }
 
-    /// The order that the refused replace with this id was meant to change.
+    /// The order that the refused replace or the successful cancel with this id has named.
     pub(crate) fn original_of(&self, id: ClientOrderId) -> Option<ClientOrderId> {
-        self.ids.get(&id).copied().filter(|original| !original.is_none())
+        let replaced = self.ids.get(&id).filter(|original| !original.is_none());
+        replaced.or_else(|| self.cancels.get(&id)).copied()
     }
 }
 

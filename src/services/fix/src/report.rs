@@ -158,6 +158,8 @@ pub(crate) struct MassCancelReport {
     pub(crate) kind: u8,
     /// `TotalAffectedOrders`; `None` if the request was rejected.
     pub(crate) affected: Option<u32>,
+    /// Whether it answers a resend, and so does not report the event in its turn.
+    pub(crate) is_repeated: bool,
     pub(crate) text: Cow<'static, str>,
 }
 
@@ -228,7 +230,9 @@ impl Report {
         let id = match self {
             Self::Execution(execution) => execution.id,
             Self::OrderReject(reject) => reject.id,
-            Self::MassCancel(report) => return Some(report.event).filter(|event| *event > 0),
+            Self::MassCancel(report) => {
+                return Some(report.event).filter(|event| *event > 0 && !report.is_repeated);
+            }
             Self::CancelReject(_) | Self::BusinessReject(_) => return None,
             Self::Encoded(encoded) => return encoded.event,
         };

@@ -11,9 +11,10 @@ use std::time::{Duration, Instant};
 use rialto_protocol::types::{AccountId, ClientOrderId, Symbol};
 use rialto_protocol::wire::ouch::{Enter, MassCancel, Options, Replace};
 
+use crate::mass_cancels::MassCancels;
 use crate::orders::Terms;
 use crate::refusals::Refusals;
-use crate::report::Echo;
+use crate::report::{Echo, MassCancelReport, Report};
 
 /// A broker's request in OUCH form. Its `UserRefNum`, and that of the order that it cancels or
 /// replaces, are filled in when it is sent.
@@ -76,6 +77,8 @@ pub(crate) struct PendingRequest {
     /// Whether an earlier OUCH session may have delivered it. Then only the log can tell its fate,
     /// and it never times out.
     pub(crate) is_in_doubt: bool,
+    /// Whether its message has `PossDupFlag` or `PossResend`.
+    pub(crate) is_resend: bool,
     pub(crate) received: Instant,
     sent: Option<Instant>,
     /// Time from sending it over OUCH to its answer in the event log.
@@ -117,6 +120,7 @@ pub(crate) struct Requests {
     /// When the log last showed the start of an OUCH session.
     pub(crate) synced: Option<Instant>,
     pub(crate) refusals: Refusals,
+    pub(crate) mass_cancels: MassCancels,
 }
 
 impl PendingRequest {
@@ -134,6 +138,7 @@ impl PendingRequest {
             number: None,
             target: None,
             is_in_doubt: false,
+            is_resend: false,
             received: Instant::now(),
             sent: None,
             exchange_latency: None,
@@ -182,6 +187,7 @@ impl Requests {
     /// Handles a sequence reset, after which the broker cannot resend these requests.
     pub(crate) fn reset_seq_nums(&mut self) {
         self.all.values_mut().for_each(|pending| pending.seq_num = 0);
+        self.mass_cancels.pass(u64::MAX);
     }
 
     /// Whether an OUCH session has begun in this process. Until then, requests that the previous
@@ -240,6 +246,9 @@ impl Requests {
         }
         let pending = self.all.get_mut(&key)?;
         (pending.target, pending.sent) = (target, Some(Instant::now()));
+        if !pending.is_resend {
+            self.mass_cancels.pass(u64::MAX);
+        }
         if matches!(pending.request, Request::Cancel) {
             self.sent.push_back(Sent::Cancel(key));
         } else {
@@ -297,6 +306,21 @@ impl Requests {
             ignored.extend(self.unanswered.get(&key));
         }
         (ignored, None)
+    }
+
+    /// Remembers what a resend of the request that this report answers must be told.
+    pub(crate) fn note_answer(&mut self, report: &Report) {
+        match report {
+            Report::MassCancel(report) => self.mass_cancels.note(report),
+            _ => self.refusals.note(report),
+        }
+    }
+
+    /// Closes a resent mass cancel if its outcome is known, and returns that.
+    pub(crate) fn close_by_outcome(&mut self, key: RequestKey) -> Option<MassCancelReport> {
+        let pending = self.all.get(&key).filter(|pending| pending.is_resend)?;
+        let outcome = self.mass_cancels.outcome(pending.id, &pending.request)?;
+        self.close(key).map(|_| outcome)
     }
 
     /// Closes the oldest request that names this order.

@@ -13,6 +13,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::timeout;
 
+use crate::Failure;
 use crate::access::Access;
 use crate::connection::{Connection, Driver, Grant, moment};
 use crate::counters::COUNTS;
@@ -23,6 +24,7 @@ use crate::market_data::Subscriptions;
 use crate::message_log::MessageLog;
 use crate::ouch_link::LinkState;
 use crate::protocol::{Identity, Numbered, Protocol, Start, Store};
+use crate::recovery::LOST;
 use crate::requests::RequestKey;
 use crate::session_state::{Entry, SessionState};
 use crate::settings::{Policy, Settings};
@@ -139,11 +141,34 @@ impl Session {
 
     /// Sets where the reports begin if none was ever reported. New order entry begins after the
     /// event `last`, since the port's earlier orders did not come over FIX. A drop copy, and a
-    /// session whose journal was set aside, begin after `day`, the first event of the trading day.
-    pub(crate) fn begin_at(&self, last: u64, day: u64, port: Option<&Port>) {
+    /// session whose journal is lost or was set aside, begin after `day`, the first event of the
+    /// trading day.
+    pub(crate) fn begin_at(
+        &self,
+        (last, day): (u64, u64),
+        port: Option<&Port>,
+        is_lost: bool,
+    ) -> Result<(), Failure> {
         let is_drop_copy = port.is_some_and(|port| port.kind == Some(PortKind::DropCopy));
-        self.session_state().skip_to(if is_drop_copy || self.had_journal { day } else { last });
+        let mut state = self.session_state();
+        state.skip_to(if is_drop_copy || is_lost || self.had_journal { day } else { last });
+        state.requests.mass_cancels.pass(u64::MAX);
+        let has_reports = state.backlog().1 > 0;
+        drop(state);
+        if is_lost {
+            tracing::warn!(
+                target: LOG_TARGET,
+                "{}: there is no journal, but orders of today seem to have come over FIX; the day \
+                 is reported with PossResend, and the broker cannot continue its sequence numbers",
+                self.settings.comp_id
+            );
+            self.journal.begin_after_loss(last, LOST)?;
+        } else if has_reports && !self.had_journal {
+            // The log does not show whether another gateway has served a drop copy.
+            self.journal.begin_after_loss(last, "")?;
+        }
         self.checkpoint();
+        Ok(())
     }
 
     /// Starts the trading day that begins with this event.

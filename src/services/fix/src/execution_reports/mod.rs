@@ -13,8 +13,10 @@ use std::sync::Arc;
 use rialto_broker::ledger::{Answer, Ledger};
 use rialto_broker::number::Scale;
 use rialto_broker::session::is_barrier;
+use rialto_event_store::Reader;
 use rialto_protocol::types::event::{
-    CancelRejected, Canceled, Event, EventHeader, Executed, OrderIdentified, PortDefined, Replaced,
+    CancelRejected, Canceled, Event, EventHeader, Executed, MassCanceled, OrderIdentified,
+    PortDefined, Replaced,
 };
 use rialto_protocol::types::{
     CancelReason, ClientOrderId, FirmId, InstrumentId, Nanos, OrderRef, PortId, PortKind, PortName,
@@ -23,6 +25,8 @@ use rialto_protocol::types::{
 
 pub(crate) use self::queries::stamp;
 pub(crate) use self::rejects::{DAY_OVER, DUPLICATE, Named, UNKNOWN};
+use crate::command_ids::CommandIds;
+use crate::mass_cancels::{MassCancels, Scope};
 use crate::orders::{Rejection, reject};
 use crate::refusals::Refusals;
 use crate::report::{ExecId, ExecType, Execution, MassCancelReport, Report};
@@ -46,6 +50,7 @@ pub(crate) struct Port {
 pub(crate) struct ReportBuilder {
     sessions: Vec<Arc<Session>>,
     pub(crate) ledger: Ledger,
+    command_ids: Option<CommandIds>,
     /// By session index.
     ports: HashMap<usize, Port>,
     port_names: HashMap<PortId, PortName>,
@@ -70,18 +75,21 @@ pub(crate) struct ReportBuilder {
     /// The `ExecID` of the last correction, by that of its fill.
     corrections: HashMap<u64, u64>,
     drafts: Vec<(usize, Entry)>,
-    /// Whether further events of the current command follow, and whether it is a mass cancel.
+    /// Whether further events of the current command follow.
     is_within_command: bool,
-    is_mass_cancel: bool,
+    /// Set while the current command is a mass cancel.
+    mass_cancel: Option<Scope>,
     /// The indexes of the sessions whose queries wait for earlier requests.
     querying: BTreeSet<usize>,
-    /// The sequence of the last event applied.
+    /// The sequence and log time of the last event applied.
     pub(crate) sequence: u64,
+    pub(crate) time: Nanos,
 }
 
 impl ReportBuilder {
-    pub(crate) fn new(sessions: Vec<Arc<Session>>) -> Self {
-        Self { sessions, ledger: Ledger::new(None, true), ..Self::default() }
+    pub(crate) fn new(sessions: Vec<Arc<Session>>, commands: Reader) -> Self {
+        let command_ids = Some(CommandIds::new(commands));
+        Self { sessions, command_ids, ledger: Ledger::new(None, true), ..Self::default() }
     }
 
     /// The lowest last reported event among the sessions that had a journal at startup.
@@ -115,7 +123,7 @@ impl ReportBuilder {
         if sequence <= self.sequence {
             return;
         }
-        self.sequence = sequence;
+        (self.sequence, self.time) = (sequence, time);
         let answered = self.reach(event, header, time);
         self.ledger.apply(event, header, sequence, time);
         let at = (sequence, time);
@@ -146,7 +154,7 @@ impl ReportBuilder {
             }
             Event::Rejected(e) => self.reject(e, header, at, answered),
             Event::CancelRejected(e) => self.reject_cancel(e, header, at),
-            Event::MassCanceled(_) => self.mass_cancel(header, at, answered),
+            Event::MassCanceled(e) => self.mass_cancel(e, header, at, answered.as_ref()),
             Event::AccountAnswered(e) if e.user_ref_idx == 0 => {
                 if let Some(session) = self.order_entry_session(header.port) {
                     session.on_ouch_ready(Answer::Ready { next: e.next_user_ref_num.0 });
@@ -189,8 +197,8 @@ impl ReportBuilder {
         }
         self.is_within_command = header.flags & EventHeader::LAST == 0;
         if !self.is_within_command {
-            self.is_mass_cancel = false;
             self.flush_drafts();
+            self.mass_cancel = None;
             self.answer_queries();
         }
     }
@@ -224,7 +232,9 @@ impl ReportBuilder {
     fn begin_day(&mut self, sequence: u64) {
         for session in &self.sessions {
             session.begin_day(sequence);
-            session.session_state().requests.refusals = Refusals::default();
+            let requests = &mut session.session_state().requests;
+            (requests.refusals, requests.mass_cancels) =
+                (Refusals::default(), MassCancels::default());
         }
         self.previous_day_ids = self.ids.drain().map(|(id, _)| id).collect();
         self.ports.clear();
@@ -239,7 +249,19 @@ impl ReportBuilder {
     /// Moves the drafts to their sessions' outboxes.
     fn flush_drafts(&mut self) {
         for (index, entry) in self.drafts.drain(..) {
-            self.sessions[index].enqueue(entry);
+            let session = &self.sessions[index];
+            match (entry, self.mass_cancel) {
+                (Entry { report: Report::MassCancel(report), answers: None }, Some(scope)) => {
+                    let mut state = session.session_state();
+                    if report.event > state.progress().reported_event {
+                        state.requests.mass_cancels.add_unclaimed(scope, *report);
+                    }
+                }
+                (Entry { report: report @ Report::MassCancel(_), answers: Some(key) }, _) => {
+                    session.answer(key, report);
+                }
+                (entry, _) => session.enqueue(entry),
+            }
         }
     }
 
@@ -356,7 +378,7 @@ impl ReportBuilder {
         }
         // Of the requests for this order the oldest was carried out; the exchange ignores the rest.
         let target = Target { channel: event.user_ref_idx, number: event.user_ref_num.0 };
-        let is_requested = reason == Some(CancelReason::User) && !self.is_mass_cancel;
+        let is_requested = reason == Some(CancelReason::User) && self.mass_cancel.is_none();
         let session = self.order_entry_session(header.port).filter(|_| is_requested);
         let closed = session.and_then(|session| session.session_state().requests.close_for(target));
         let Some(closed) = closed else {
@@ -380,6 +402,9 @@ impl ReportBuilder {
         (exec_type, text): (ExecType, &'static str),
         (key, pending): &Closed,
     ) {
+        if let Some(session) = self.order_entry_session(header.port) {
+            session.session_state().requests.refusals.note_cancel(pending.id, pending.original);
+        }
         let first = self.drafts.len();
         self.draft(order, header, at, exec_type, text, Some(*key));
         for execution in self.drafts_from(first) {
@@ -425,22 +450,28 @@ impl ReportBuilder {
         }
     }
 
-    fn mass_cancel(&mut self, header: &EventHeader, at: (u64, Nanos), answered: Option<Closed>) {
-        self.is_mass_cancel = true;
-        let Some(((key, pending), index)) = answered.zip(self.order_entry.get(&header.port)) else {
-            return;
-        };
-        let kind = if let Request::MassCancel { kind, .. } = pending.request { kind } else { b'7' };
+    /// Drafts the report also without a request, which its broker may yet resend.
+    fn mass_cancel(
+        &mut self,
+        event: &MassCanceled,
+        header: &EventHeader,
+        at: (u64, Nanos),
+        answered: Option<&Closed>,
+    ) {
+        self.mass_cancel = Some((event.symbol, event.side));
+        let index = self.order_entry.get(&header.port).filter(|_| event.user_ref_idx == 0);
+        let Some(index) = index else { return };
         let mass_cancel = MassCancelReport {
             event: at.0,
             time: at.1,
-            request: pending.id,
-            kind,
+            request: answered.map(|(_, pending)| pending.id).unwrap_or_default(),
+            kind: if event.symbol == Symbol::BLANK { b'7' } else { b'1' },
             affected: Some(0),
+            is_repeated: false,
             text: "".into(),
         };
         let report = Report::MassCancel(Box::new(mass_cancel));
-        self.drafts.push((*index, Entry { report, answers: Some(key) }));
+        self.drafts.push((*index, Entry { report, answers: answered.map(|(key, _)| *key) }));
     }
 
     fn scale_of(&self, symbol: Symbol) -> Scale {

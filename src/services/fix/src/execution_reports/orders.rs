@@ -2,9 +2,12 @@
 
 use rialto_broker::ledger::Order;
 use rialto_protocol::types::event::{EventHeader, FillBusted, FillCorrected};
-use rialto_protocol::types::{AccountId, ClientOrderId, MatchNumber, Nanos, OrderRef};
+use rialto_protocol::types::{
+    AccountId, ClientOrderId, MatchNumber, Nanos, OrderRef, PortId, PortKind,
+};
 
 use super::ReportBuilder;
+use super::rejects::ids_of_chain;
 use crate::encode::order_status;
 use crate::orders::Terms;
 use crate::report::{ExecId, ExecType, Execution};
@@ -14,6 +17,40 @@ impl ReportBuilder {
     /// Today's order with this `ClOrdID` on a session's port.
     pub(crate) fn order(&self, session: &Session, id: ClientOrderId) -> Option<&Order> {
         self.ledger.order(*self.ids.get(&(self.port(session)?.id, id))?)
+    }
+
+    /// Today's order that a status request means: on a session's port by any id of its chain, and
+    /// for a drop copy the firm's latest with this `ClOrdID`.
+    pub(super) fn asked_order(&self, session: &Session, id: ClientOrderId) -> Option<&Order> {
+        let port = self.port(session)?;
+        if port.kind == Some(PortKind::DropCopy) {
+            let ports = self.firms.iter().filter(|(_, firm)| **firm == port.firm);
+            let orders = ports.filter_map(|(port, _)| self.ids.get(&(*port, id)));
+            return self.ledger.order(*orders.max()?);
+        }
+        ids_of_chain(&session.session_state().requests, id).find_map(|id| self.order(session, id))
+    }
+
+    /// Whether a session without a journal seems to have had one today. An order over FIX always
+    /// has a client order id and channel 0. A drop copy goes by its firm's other sessions.
+    pub(crate) fn has_lost_journal(&self, session: &Session) -> bool {
+        let Some(own) = self.port(session) else { return false };
+        let is_witness = |port: PortId| match own.kind {
+            Some(PortKind::DropCopy) => {
+                self.firms.get(&port) == Some(&own.firm)
+                    && self.order_entry_session(port).is_some_and(|other| !other.had_journal)
+            }
+            _ => port == own.id,
+        };
+        self.ids.iter().any(|((port, _), order)| {
+            is_witness(*port) && self.ledger.order(*order).is_some_and(|order| order.channel == 0)
+        })
+    }
+
+    /// Whether a session's port has an open order that was accepted after this time.
+    pub(crate) fn has_order_since(&self, session: &Session, time: Nanos) -> bool {
+        let port = self.port(session).map(|port| port.id);
+        self.ledger.all_open_orders().any(|order| Some(order.port) == port && order.time > time)
     }
 
     /// Whether an order had this `ClOrdID` on the previous day. All its reports are sent or queued.

@@ -81,7 +81,10 @@ impl ReportBuilder {
             QueryKind::Duplicate => {
                 self.order_reject(session, pending.id, echo, stamp(session), DUPLICATE)
             }
-            QueryKind::Status => match self.order(session, pending.id) {
+            QueryKind::Status => match self.asked_order(session, pending.id) {
+                Some(order) if order.client_id != pending.id => {
+                    self.status_with_ids(session, order, echo, (ClientOrderId::NONE, pending.id))
+                }
                 Some(order) => self.status(session, order, echo),
                 None => no_order(session, pending.id, echo, "no order of today has this ClOrdID"),
             },
@@ -116,6 +119,21 @@ impl ReportBuilder {
             execution.copy_of = self.port_names.get(&order.port).copied();
         }
         Report::Execution(Box::new(execution))
+    }
+
+    /// As [`ReportBuilder::status`], with this `ClOrdID`, unless it is none, and `OrigClOrdID`.
+    pub(crate) fn status_with_ids(
+        &self,
+        session: &Session,
+        order: &Order,
+        echo: Echo,
+        ids: (ClientOrderId, ClientOrderId),
+    ) -> Report {
+        let mut report = self.status(session, order, echo);
+        if let Report::Execution(execution) = &mut report {
+            (execution.request, execution.original) = ids;
+        }
+        report
     }
 
     /// Queues the status of each order but the last, and returns the last report.

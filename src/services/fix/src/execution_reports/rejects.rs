@@ -8,7 +8,7 @@ use rialto_broker::refusal;
 use rialto_protocol::types::event::{EventHeader, Rejected};
 use rialto_protocol::types::{ClientOrderId, Nanos, OrderRef, RejectReason};
 
-use super::ReportBuilder;
+use super::{LOG_TARGET, ReportBuilder};
 use crate::encode::{NO_SYMBOL, UNDISCLOSED_SIDE, order_reject_reason};
 use crate::orders::{Rejection, echo, reject};
 use crate::refusals::REJECTED_BEFORE;
@@ -164,8 +164,22 @@ impl ReportBuilder {
             let report = self.copy_of_reject(header, pending, (id, time), &rejection);
             self.drafts.push((index, Entry { report, answers: None }));
         }
-        if let Some((session, closed)) = self.order_entry_session(header.port).zip(answered) {
-            self.refuse(session, &closed, (id, time), rejection);
+        let session = self.order_entry_session(header.port).filter(|_| event.user_ref_idx == 0);
+        let Some(session) = session.cloned() else { return };
+        if let Some(closed) = answered {
+            return self.refuse(&session, &closed, (id, time), rejection);
+        }
+        // An earlier process sent the request, and may have died before it told the broker.
+        match self.command_ids.as_mut().map(|ids| ids.find(event, header, time)) {
+            Some(Ok(Some(id))) => {
+                session.session_state().requests.refusals.note_logged(id, rejection);
+            }
+            Some(Err(error)) => tracing::warn!(
+                target: LOG_TARGET,
+                "the request that event {sequence} rejects is unknown, and a resend may enter it: \
+                 {error}"
+            ),
+            _ => {}
         }
     }
 
@@ -233,6 +247,7 @@ impl ReportBuilder {
                 request: pending.id,
                 kind: *kind,
                 affected: None,
+                is_repeated: false,
                 text: rejection.text,
             })),
             Request::Replace(..) | Request::Cancel => {
@@ -281,10 +296,15 @@ impl ReportBuilder {
         let state = session.session_state();
         let order = ids_of_chain(&state.requests, original).find_map(|id| self.order(session, id));
         let order = order.map(|order| self.latest(order));
+        let is_pending = ids_of_chain(&state.requests, original)
+            .any(|id| state.requests.under_way(id).is_some());
         let (reason, text) = match reason {
-            reject::UNKNOWN_ORDER if order.is_some() => (
+            reject::UNKNOWN_ORDER if order.is_some_and(|order| order.end.is_some()) => {
+                (cancel_reject::TOO_LATE, TOO_LATE.text)
+            }
+            reject::UNKNOWN_ORDER if order.is_some() || is_pending => (
                 cancel_reject::EXCHANGE,
-                Cow::from("OrigClOrdID(41) names a replace that was rejected"),
+                Cow::from("OrigClOrdID(41) names a cancel, or a replace that was rejected"),
             ),
             reject::UNKNOWN_ORDER => (cancel_reject::UNKNOWN, text),
             reject::TOO_LATE => (cancel_reject::TOO_LATE, text),
@@ -293,7 +313,7 @@ impl ReportBuilder {
             _ => (cancel_reject::EXCHANGE, text),
         };
         // An order under way is pending new; the exchange may yet accept it.
-        let unknown = if state.requests.under_way(original).is_some() { 'A' } else { '8' };
+        let unknown = if is_pending { 'A' } else { '8' };
         CancelReject {
             time: now(),
             order: order.map_or(OrderRef::NONE, |order| order.reference),
@@ -317,7 +337,10 @@ impl ReportBuilder {
     }
 }
 
-/// This id, and if it is that of a refused replace, the ids of the orders before it.
-fn ids_of_chain(requests: &Requests, id: ClientOrderId) -> impl Iterator<Item = ClientOrderId> {
+/// This id, and if it is that of a refused replace or of a cancel, the ids before it.
+pub(super) fn ids_of_chain(
+    requests: &Requests,
+    id: ClientOrderId,
+) -> impl Iterator<Item = ClientOrderId> {
     std::iter::successors(Some(id), |id| requests.refusals.original_of(*id)).take(STEPS_MAX)
 }

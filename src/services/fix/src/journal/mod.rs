@@ -116,6 +116,13 @@ impl Journal {
         Ok(kept)
     }
 
+    /// Prepares a new journal for a broker that may have had another: it cannot continue its
+    /// numbers, and may have the reports up to `last_event`. An empty `notice` is not sent.
+    pub(crate) fn begin_after_loss(&self, last_event: u64, notice: &str) -> Result<(), Failure> {
+        self.change_loss(|loss| *loss = Loss::new(last_event, notice))?;
+        Ok(self.with(|state| state.reset(state.day.event, self.progress(), true))?)
+    }
+
     /// Stores a text that the broker gets after its next logon.
     pub(crate) fn add_notice(&self, notice: &str) -> Result<(), Failure> {
         self.change_loss(|loss| notice.clone_into(&mut loss.notice))
@@ -193,7 +200,7 @@ impl Journal {
         *lock(&self.state) = None;
     }
 
-    fn progress(&self) -> Progress {
+    pub(crate) fn progress(&self) -> Progress {
         lock(&self.session_state).progress()
     }
 

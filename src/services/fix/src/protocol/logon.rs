@@ -73,6 +73,11 @@ impl Protocol {
         };
         let answered = if let Some(refusal) = start.refusal {
             Err(refusal.to_owned())
+        } else if start.is_reset_owed && start.next_out == 1 && number(logon, 34) == Some(1) {
+            // Neither side has a number to continue, so the flag is not needed.
+            let reset =
+                store.reset().map_err(|_| "the gateway cannot write its journal".to_owned());
+            reset.and_then(|()| protocol.answer_logon(logon, store, now))
         } else if start.is_reset_owed && !flag(logon, 141) {
             Err("the gateway cannot continue the sequence numbers: log on with ResetSeqNumFlag(141)"
                 .to_owned())

@@ -51,5 +51,7 @@ fn the_example_trades() {
     let mut command = python();
     command.args(["-c", example]).env("PASSWORD", site.secret("ALFA01"));
     command.env("PORT", site.address.port().to_string()).current_dir(&site.exchange.directory);
-    assert_eq!(prints(&mut command), "New 100 at 24\nCanceled 0 at 24\n");
+    for _ in 0..2 {
+        assert_eq!(prints(&mut command), "New 100 at 24\nCanceled 0 at 24\n");
+    }
 }

@@ -16,6 +16,7 @@ mod others;
 mod pipelined;
 mod recovery;
 mod requests;
+mod resends;
 mod rights;
 mod secured;
 mod sessions;

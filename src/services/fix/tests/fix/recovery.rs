@@ -7,7 +7,7 @@ use std::process::Command;
 use rialto_site::{eventually, succeeds};
 
 use crate::broker::Broker;
-use crate::site::Site;
+use crate::site::{SESSIONS, Site, session};
 use crate::trading::beta_offers;
 
 /// Enters an order that rests, and takes its report.
@@ -147,6 +147,59 @@ fn a_running_gateway_notices_a_restore() {
 }
 
 #[test]
+fn the_day_that_a_restore_ends_is_reported_to_its_end() {
+    let mut site = Site::new();
+    let broker = trade_past_a_backup(&mut site);
+    site.kill_gateway();
+    restore(&mut site);
+    // As a node does that starts with --new-incarnation.
+    for command in ["day-end", "day-start"] {
+        site.exchange.operate(&[command]).unwrap();
+    }
+    site.start_gateway();
+    site.restart_gateway();
+    let mut broker = must_reset(&site, broker.next, "earlier state");
+    for kind in ["0", "C"] {
+        assert_eq!(broker.receive().all([150, 11, 97]), [kind, "kept", "Y"]);
+    }
+    bid(&mut broker, "after");
+}
+
+#[test]
+fn a_gateway_without_its_journals_reports_the_day_again() {
+    let mut site = Site::new();
+    let (mut broker, mut copies) = (site.alfa(), site.copies());
+    broker.enter("rests", "1", "60", "25.00");
+    assert_eq!([broker.receive().get(150), copies.receive().get(150)], ["0", "0"]);
+    site.kill_gateway();
+    beta_offers(&site, 60);
+    fs::remove_dir_all(site.exchange.path("fix")).unwrap();
+    site.start_gateway();
+    assert!(site.log().contains("ALFA: there is no journal"));
+    site.restart_gateway();
+
+    let mut broker = must_reset(&site, broker.next, "no journal");
+    // A broker that begins at 1 needs no flag.
+    let mut copies = Broker::connect(site.address, "FIX.4.4", "COPIES");
+    copies.send_logon(&site.secret("ALFACC"), &[]);
+    assert_eq!([copies.receive().get(35), copies.receive().get(35)], ["A", "B"]);
+    for session in [&mut broker, &mut copies] {
+        for kind in ["0", "F"] {
+            assert_eq!(session.receive().all([150, 11, 97]), [kind, "rests", "Y"]);
+        }
+    }
+    bid(&mut broker, "new");
+    assert_eq!(copies.receive().all([11, 97]), ["new", ""]);
+    copies.send("5", &[]);
+    while copies.hear().is_some() {}
+    copies.come_back(site.address, &site.secret("ALFACC")).is_alive();
+    // A port that has traded only over OUCH, and one that has not traded, begin quietly.
+    site.reload(&format!("{SESSIONS}{}", session("BETA", "BETA01")));
+    Broker::log_on(site.address, "FIX.4.4", "BETA", &site.secret("BETA01")).is_alive();
+    site.alfa50().is_alive();
+}
+
+#[test]
 fn a_restored_log_is_noticed_when_it_has_grown_longer_than_the_old_one() {
     let mut site = Site::new();
     let broker = trade_past_a_backup(&mut site);
@@ -157,9 +210,9 @@ fn a_restored_log_is_noticed_when_it_has_grown_longer_than_the_old_one() {
         beta.offers(1, "ACME", "25.50");
     }
     // The session is not even configured when the gateway finds out.
-    fs::write(site.exchange.path("fix.toml"), crate::site::session("OTHER", "ALFA03")).unwrap();
+    fs::write(site.exchange.path("fix.toml"), session("OTHER", "ALFA03")).unwrap();
     site.start_gateway();
-    site.reload(crate::site::SESSIONS);
+    site.reload(SESSIONS);
     trades_after_the_restore(&site, broker.next);
 }
 

@@ -86,6 +86,9 @@ fn a_reload_adds_changes_and_removes_sessions_and_a_bad_file_does_nothing() {
         alfa50.is_alive();
     }
 
+    let log = site.reload(&format!("{SESSIONS}{}", session("TYPO", "NOPE")));
+    must_say(&log, &["TYPO: the market has no port NOPE"]);
+
     // A firm of which the gateway knew nothing.
     site.reload(&format!("{SESSIONS}{beta}"));
     let mut seller = Broker::log_on(site.address, "FIX.4.4", "BETA", &site.secret("BETA01"));

@@ -1,0 +1,109 @@
+//! Requests that come again, because a killed gateway never answered them or the broker is unsure.
+
+use std::fs;
+
+use crate::broker::Broker;
+use crate::requests::{buy, cancel, replace, status};
+use crate::site::Site;
+
+/// The exchange carries out these requests, which cause `reports` messages, but the gateway dies
+/// before it journals any. Returns the broker, logged on again.
+fn lose_answers(
+    site: &mut Site,
+    mut broker: Broker,
+    requests: &[String],
+    reports: usize,
+) -> Broker {
+    let path = site.exchange.path("fix/ALFA.journal");
+    let (journal, numbers) = (fs::read(&path).unwrap(), (broker.next, broker.expected));
+    broker.together(requests);
+    for _ in 0..reports {
+        broker.receive();
+    }
+    site.kill_gateway();
+    fs::write(&path, journal).unwrap();
+    site.start_gateway();
+    (broker.next, broker.expected) = numbers;
+    broker.come_back(site.address, &site.secret("ALFA01"))
+}
+
+#[test]
+fn a_resent_cancel_or_replace_is_answered_under_its_own_id() {
+    let mut site = Site::new();
+    let mut broker = site.alfa();
+    broker.answers([buy("a", 1, "24"), buy("b", 1, "24")]);
+    let requests = [cancel("stop", "a"), replace("more", "b", 2, "24")];
+    let mut broker = lose_answers(&mut site, broker, &requests, 2);
+    assert_eq!(broker.receive().all([150, 11]), ["4", "a"]);
+    assert_eq!(broker.receive().all([150, 11]), ["5", "more"]);
+    let [stop, more] = requests;
+    assert_eq!(broker.ask(stop + " 43=Y").all([150, 39, 11, 41]), ["I", "4", "stop", "a"]);
+    assert_eq!(broker.ask(more + " 97=Y").all([150, 39, 11, 38]), ["I", "0", "more", "2"]);
+}
+
+#[test]
+fn a_reject_that_was_never_journaled_is_final() {
+    let mut site = Site::new();
+    let broker = site.alfa();
+    site.exchange.operate(&["halt", "--symbol", "ACME", "--reason", "T1"]).unwrap();
+    let requests = [buy("first", 1, "24"), buy("second", 1, "24")];
+    let mut broker = lose_answers(&mut site, broker, &requests, 2);
+    site.exchange.operate(&["phase", "continuous", "--symbol", "ACME"]).unwrap();
+    for (request, id) in requests.into_iter().zip(["first", "second"]) {
+        assert_eq!(broker.ask(request + " 43=Y").all([150, 11, 103]), ["8", id, "2"]);
+    }
+    assert_eq!(broker.ask(buy("lost", 1, "24") + " 43=Y").get(150), "0");
+}
+
+#[test]
+fn a_resent_mass_cancel_runs_once_and_spares_later_orders() {
+    let mut site = Site::new();
+    let mut broker = site.alfa();
+    broker.ask(buy("before", 1, "24"));
+    let requests = ["q 11=all 530=7".to_owned(), buy("after", 1, "24")];
+    let mut broker = lose_answers(&mut site, broker, &requests, 3);
+    assert_eq!(broker.receive().all([150, 11]), ["4", "before"]);
+    assert_eq!(broker.receive().all([150, 11]), ["0", "after"]);
+    let ran = broker.ask("q 11=all 530=7 43=Y");
+    assert_eq!(ran.all([11, 531, 533, 97]), ["all", "7", "1", "Y"]);
+    site.restart_gateway();
+    let mut broker = broker.come_back(site.address, &site.secret("ALFA01"));
+    assert_eq!(broker.ask("q 11=all 530=7 97=Y").all([37, 533, 60]), ran.all([37, 533, 60]));
+
+    // One that never arrived runs in its place in the sequence, but not after later orders.
+    broker.send("q", &[(97, "Y"), (11, "old"), (530, "7"), (60, "20200101-00:00:00")]);
+    assert_eq!(broker.receive().all([11, 531]), ["old", "0"]);
+    assert_eq!(broker.ask(status("after")).get(39), "0");
+    assert_eq!(broker.ask("q 11=lost 530=7 43=Y").all([11, 533, 97]), ["lost", "1", ""]);
+    assert_eq!(broker.receive().all([150, 11]), ["4", "after"]);
+}
+
+#[test]
+fn the_ids_of_cancels_and_rejected_replaces_lead_to_their_order() {
+    let mut site = Site::new();
+    let mut broker = site.alfa();
+    broker.answers([buy("a", 1, "24"), buy("b", 1, "24")]);
+    broker.answers([cancel("stop", "a"), replace("odd", "b", 1, "24.001")]);
+    for _ in 0..2 {
+        assert_eq!(broker.ask(status("stop")).all([39, 11, 41]), ["4", "a", "stop"]);
+        assert_eq!(broker.ask(status("odd")).all([39, 11, 41]), ["0", "b", "odd"]);
+        assert_eq!(broker.ask(cancel("c", "stop")).all([39, 102]), ["4", "0"]);
+        assert_eq!(broker.ask(replace("r", "stop", 2, "24")).all([39, 102]), ["4", "0"]);
+        assert_eq!(broker.ask(replace("s", "odd", 2, "24")).all([39, 102]), ["0", "2"]);
+        site.restart_gateway();
+        broker = broker.come_back(site.address, &site.secret("ALFA01"));
+    }
+    let mut copies = site.copies();
+    for kind in ["0", "0", "4"] {
+        assert_eq!(copies.receive().get(150), kind);
+    }
+    assert_eq!(copies.ask(status("b")).all([150, 39, 448]), ["I", "0", "ALFA01"]);
+}
+
+#[test]
+fn a_reject_is_never_answered() {
+    let site = Site::new();
+    let mut broker = site.alfa();
+    broker.together(&["j 45=1 372=8 380=0"]);
+    assert_eq!(broker.ask(status("none")).get(790), "none?");
+}
