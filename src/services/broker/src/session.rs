@@ -79,6 +79,37 @@ pub trait SessionHandler: Send + Sync + 'static {
         false
     }
 
+    /// Asked while a session is not ready. Returns whether the event log stands still within the
+    /// trading day of this session, so that the `UserRefNum`s in it name the same orders.
+    ///
+    /// If so, the session stays logged in until the log moves again, and carries cancels meanwhile:
+    /// unlike all other requests, even a Mass Cancel, they need no new `UserRefNum`.
+    fn is_stalled_in(&self, _session: SessionId) -> bool {
+        false
+    }
+
+    /// Called once before [`SessionHandler::send_if_cancel`]. Cancels that earlier sessions may not
+    /// have delivered can be resent here.
+    ///
+    /// # Errors
+    /// If sending fails.
+    fn resume_cancels(&self, _session: &mut SessionClient) -> Result<(), ClientError> {
+        Ok(())
+    }
+
+    /// Takes the place of [`SessionHandler::send`] while the session carries only cancels. The log
+    /// has their responses after [`Answer::Ready`].
+    ///
+    /// # Errors
+    /// If sending fails.
+    fn send_if_cancel(
+        &self,
+        _session: &mut SessionClient,
+        _job: Self::Job,
+    ) -> Result<(), ClientError> {
+        Ok(())
+    }
+
     /// Queues a job's message, and increments `next` if the message uses that `UserRefNum`.
     ///
     /// # Errors
@@ -174,12 +205,24 @@ impl<T: SessionHandler> ReconnectingSession<T> {
         let socket = session_socket(&session).map_err(io)?;
         let mut queried = self.handler.begin();
         session.send(&[AccountQuery::KIND])?;
-        let queried_at = Instant::now();
+        let mut queried_at = Instant::now();
         let mut next = 0;
         let mut batch = Vec::with_capacity(BATCH_MAX);
         let mut barrier = pin!(sleep(Duration::ZERO));
         let mut is_barrier_due = false;
+        let mut only_cancels = false;
         loop {
+            let was_stalled = only_cancels;
+            only_cancels = next == 0 && self.handler.is_stalled_in(session.session());
+            if only_cancels {
+                queried_at = Instant::now();
+            }
+            if only_cancels && !was_stalled {
+                let port = self.credentials.name;
+                tracing::warn!("{port}: the OUCH session carries only cancels until the log moves");
+                self.handler.resume_cancels(&mut session)?;
+                session.flush()?;
+            }
             let mut has_sent = false;
             tokio::select! {
                 ready = socket.readable() => {
@@ -199,12 +242,16 @@ impl<T: SessionHandler> ReconnectingSession<T> {
                         tracing::info!("{}: OUCH session up", self.credentials.name);
                     }
                 }
-                _count = self.jobs.recv_many(&mut batch, BATCH_MAX), if next > 0 => {
+                _count = self.jobs.recv_many(&mut batch, BATCH_MAX), if next > 0 || only_cancels => {
                     for job in batch.drain(..) {
-                        self.handler.send(&mut session, &mut next, job)?;
+                        if only_cancels {
+                            self.handler.send_if_cancel(&mut session, job)?;
+                        } else {
+                            self.handler.send(&mut session, &mut next, job)?;
+                        }
                     }
                     session.flush()?;
-                    has_sent = true;
+                    has_sent = !only_cancels;
                     // Catch up on other events while the exchange works, so that the response does
                     // not queue behind them.
                     self.handler.heard();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use rialto_broker::ledger::Answer;
 use rialto_broker::session::SessionHandler;
 use rialto_client::{ClientError, SessionClient};
-use rialto_protocol::types::{Nanos, Quantity, UserRefNum};
+use rialto_protocol::types::{Nanos, Quantity, SessionId, UserRefNum};
 use rialto_protocol::wire::ouch::{Cancel, Enter, MassCancel, Options, REQUEST_BYTES_MAX, Replace};
 use tokio::sync::{mpsc, oneshot};
 
@@ -183,10 +183,7 @@ fn transmit(client: &mut SessionClient, pending: &PendingRequest) -> Result<(), 
         }
         (Request::Replace(by, options, _), Some(Target { number, .. })) => client
             .replace(&Replace { user_ref_num, orig_user_ref_num: number.into(), ..*by }, options),
-        (Request::Cancel, Some(Target { channel, number })) => client.cancel(
-            &Cancel::new(UserRefNum(number), Quantity::ZERO),
-            &Options { user_ref_idx: channel, ..Options::default() },
-        ),
+        (Request::Cancel, Some(order)) => cancel(client, order),
         (Request::MassCancel { message, options, .. }, _) => {
             let mut bytes = [0; REQUEST_BYTES_MAX];
             let size = MassCancel { user_ref_num, ..*message }.emit(options, &mut bytes);
@@ -195,6 +192,11 @@ fn transmit(client: &mut SessionClient, pending: &PendingRequest) -> Result<(), 
         (Request::Replace(..) | Request::Cancel, None)
         | (Request::Query(_) | Request::Local, _) => Ok(()),
     }
+}
+
+fn cancel(client: &mut SessionClient, order: Target) -> Result<(), ClientError> {
+    let options = Options { user_ref_idx: order.channel, ..Options::default() };
+    client.cancel(&Cancel::new(UserRefNum(order.number), Quantity::ZERO), &options)
 }
 
 impl SessionHandler for OuchLink {
@@ -215,6 +217,35 @@ impl SessionHandler for OuchLink {
     fn resume(&self, client: &mut SessionClient, next: &mut u32) -> Result<(), ClientError> {
         let unsent = self.0.session_state().requests.begin_ouch_session(*next);
         (0..unsent).try_for_each(|_| self.send_next(client, next))
+    }
+
+    fn is_stalled_in(&self, session: SessionId) -> bool {
+        let state = self.0.log_follower().read();
+        state.is_stalled() && state.view().day().is_some_and(|day| day.session == session)
+    }
+
+    fn resume_cancels(&self, client: &mut SessionClient) -> Result<(), ClientError> {
+        let keys = self.0.session_state().requests.unanswered();
+        keys.into_iter().try_for_each(|key| self.send_if_cancel(client, key))
+    }
+
+    /// Other requests wait for [`SessionHandler::resume`], and so does a cancel of an order that
+    /// has no `UserRefNum` yet.
+    fn send_if_cancel(
+        &self,
+        client: &mut SessionClient,
+        key: RequestKey,
+    ) -> Result<(), ClientError> {
+        let orders = {
+            let view = self.0.log_follower().read();
+            let requests = &mut self.0.session_state().requests;
+            let request = requests.get(key).map(|pending| &pending.request);
+            match (request, view.reports.target(&self.0, requests, key)) {
+                (Some(Request::Cancel), Ok(Some(order))) => requests.mark_sent_early(key, order),
+                _ => Vec::new(),
+            }
+        };
+        orders.into_iter().try_for_each(|order| cancel(client, order))
     }
 
     fn needs_barrier(&self) -> bool {

@@ -264,6 +264,34 @@ impl Requests {
         Some(pending)
     }
 
+    /// The requests that wait for the exchange, oldest first.
+    pub(crate) fn unanswered(&self) -> Vec<RequestKey> {
+        self.unanswered.iter().copied().collect()
+    }
+
+    /// Records that a cancel is sent before its OUCH session has begun, which will send it again if
+    /// it is still unanswered. Returns the orders to cancel, oldest first: a replace that the last
+    /// session sent may have been lost.
+    pub(crate) fn mark_sent_early(&mut self, key: RequestKey, target: Target) -> Vec<Target> {
+        self.forget_target(key);
+        if self.mark_sent(key, &mut 0, Some(target)).is_none() {
+            return Vec::new();
+        }
+        self.all.entry(key).and_modify(|pending| pending.is_in_doubt = true);
+        let mut chain = vec![target];
+        if self.numbers.contains(&target.number) {
+            for sent in self.sent.iter().rev() {
+                if let Sent::Numbered(key, number) = *sent
+                    && chain.last() == Some(&Target { channel: 0, number })
+                {
+                    chain.extend(self.get(key).and_then(|pending| pending.target));
+                }
+            }
+        }
+        chain.reverse();
+        chain
+    }
+
     /// Queues a cancel again that the exchange has ignored.
     pub(crate) fn send_again(&mut self, key: RequestKey) {
         self.forget_target(key);
@@ -448,6 +476,21 @@ mod tests {
         assert_eq!(stale.iter().map(|(key, _)| *key).collect::<Vec<_>>(), [unsent]);
         assert_eq!(requests.begin_ouch_session(2), 1);
         assert_eq!((requests.next_unsent(), requests.next_unsent()), (Some(in_doubt), None));
+    }
+
+    #[test]
+    fn an_early_cancel_covers_a_replace_in_doubt_and_never_times_out() {
+        let (mut requests, mut next) = (Requests::default(), 8);
+        requests.begin_ouch_session(next);
+        // Like a replace, it has a number of its own and names an order.
+        let replace = add(&mut requests, mass_cancel());
+        requests.next_unsent();
+        requests.mark_sent(replace, &mut next, ORDER);
+        let (cancel, new) = (add(&mut requests, Request::Cancel), Target { channel: 0, number: 8 });
+        assert_eq!(requests.mark_sent_early(cancel, new), [ORDER.unwrap(), new]);
+        requests.all.values_mut().for_each(|pending| pending.received -= Duration::from_secs(2));
+        assert!(requests.close_stale(Duration::from_secs(1)).is_empty());
+        assert_eq!(requests.close_for(new).unwrap().0, cancel);
     }
 
     #[test]

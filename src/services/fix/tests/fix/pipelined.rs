@@ -154,3 +154,20 @@ fn while_the_log_stands_still_cancels_are_forwarded_and_orders_rejected() {
         assert_eq!(broker.receive().all([150, 11, 41]), expected);
     }
 }
+
+#[test]
+fn beside_a_lost_leader_cancels_reach_the_new_one() {
+    let (mut site, leader) = Site::of_cluster();
+    site.follow_node(leader);
+    let mut broker = site.alfa();
+    for id in ["first", "second"] {
+        assert_eq!(broker.ask(buy(id, 1, "24")).get(39), "0");
+    }
+    site.exchange.node(leader).kill();
+    let events = site.exchange.logs(leader % 3 + 1).join("events");
+    let kinds = || facts(&events, 1).iter().map(|fact| fact.kind).collect::<String>();
+    broker.together(&[cancel("x", "first")]);
+    eventually("the cancel that waited arrives", || kinds() == "004");
+    broker.together(&[buy("new", 1, "24"), cancel("y", "second")]);
+    eventually("the next arrives, and no order", || kinds() == "0044");
+}

@@ -90,6 +90,12 @@ impl Site {
         (site, leader)
     }
 
+    /// Has the gateway read the log of another node.
+    pub(crate) fn follow_node(&mut self, host: u16) {
+        self.followed = host;
+        self.restart_gateway();
+    }
+
     fn of_nodes(nodes: u16, arguments: &[&str]) -> Self {
         let mut plan = Plan::of_test(env!("CARGO_TARGET_TMPDIR"));
         plan.nodes = nodes;
