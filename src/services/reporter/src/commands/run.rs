@@ -1,6 +1,7 @@
 //! `rialto report run`: stores events in the database until it is stopped.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
@@ -60,6 +61,10 @@ pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
     if args.once {
         return store(args, &database, None);
     }
+    // SIGHUP has the other services reload their files. The reporter has none, and goes on.
+    let path = PathBuf::from("SIGHUP");
+    signal_hook::flag::register(signal_hook::consts::SIGHUP, Arc::default())
+        .map_err(|source| ReportError::Io { action: "handle", path, source })?;
     let mut watch = Watch::open(&args.logs)?;
     let stored = store(args, &database, Some(&mut watch));
     // A log that was replaced can look damaged.

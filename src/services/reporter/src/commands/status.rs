@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::thread;
 use std::time::Duration;
 
-use rialto_event_store::{Cursor, LogTail, Stall, TailState};
+use rialto_event_store::{Cursor, LogTail, Place, Stall, TailState};
 use rialto_reporter::{Location, ReportError, Reports};
 use serde_json::json;
 
@@ -16,8 +16,8 @@ use super::output::write_value;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  \
     rialto report status --logs /var/lib/rialto --database /srv/report.db\n\n\
-    Prints a JSON object. Exit status 2 means that the logs are not live, or that they end before \
-    the database.")]
+    Prints a JSON object. Exit status 2 means that the logs are not live, or that the database has \
+    events that they lack.")]
 pub(crate) struct Args {
     /// The node's logs: the directory with commands/ and events/.
     #[arg(long, value_name = "DIR")]
@@ -31,15 +31,23 @@ pub(crate) fn run(args: &Args) -> Result<ExitCode, ReportError> {
     let mut tail = LogTail::open(&args.logs)?;
     let state = tail.as_mut().map_or(TailState::Stalled(Stall::NoWriter), await_commit);
     // The database first, so that it cannot overtake the log.
-    let (stored, _) = reports.reached()?;
-    let mut logged = None;
+    let cursor = reports.cursor()?;
+    let stored = cursor.map_or(0, |cursor| cursor.sequence);
+    let (mut logged, mut has_diverged) = (None, false);
     if let Some(tail) = tail {
         let mut events = tail.events();
+        let place = cursor.map(|cursor| cursor.find(&events)).transpose()?;
+        has_diverged = matches!(place, Some(Place::Diverged));
         events.seek(events.committed())?;
         logged = Some(Cursor::of(&events)?.map_or(0, |cursor| cursor.sequence));
     }
-    let behind = logged.and_then(|logged| logged.checked_sub(stored));
+    let behind = logged.and_then(|logged| logged.checked_sub(stored)).filter(|_| !has_diverged);
     let reason = match state {
+        _ if has_diverged => Some(
+            "the database is of another history than the logs, as after a restore; keep it, and \
+             fill a new one"
+                .to_owned(),
+        ),
         TailState::Live => behind.is_none().then(|| "the logs end before the database".to_owned()),
         TailState::Stalled(stall) => Some(stall.to_string()),
         TailState::Replaced => Some("the node has just replaced its logs".to_owned()),

@@ -5,7 +5,8 @@ use std::collections::HashMap;
 use std::fmt::Write as _;
 use std::ops::Range;
 
-use rialto_protocol::types::Nanos;
+use rialto_event_store::Cursor;
+use rialto_protocol::types::{Nanos, Position};
 
 use super::Reports;
 use crate::ReportError;
@@ -40,7 +41,7 @@ const ORDERS: &str = "SELECT o.order_number, o.time, r.symbol, o.side, o.price, 
         SELECT x.identifier FROM order_identifiers x
         WHERE x.order_number = o.order_number AND x.day = o.day
      ), '') AS identifier, o.replaces, r.successor, o.post_only, o.display, o.max_floor,
-     o.cross_type, o.day, o.executed_before, COALESCE((
+     o.cross_type, o.instrument, o.day, o.executed_before, COALESCE((
         SELECT m.leaves + COALESCE((
             SELECT CAST(SUM(e.quantity) AS BIGINT) FROM executions e
             WHERE e.order_number = m.order_number AND e.day = m.day AND e.sequence < m.sequence
@@ -86,7 +87,7 @@ struct Fills {
 
 /// Trades of the instrument `$1` with match numbers from `$2` on and below `$3`.
 const TRADES: &str = "SELECT t.match_number, t.time, t.symbol, t.price, t.price_decimals, \
-     i.tick_size, t.quantity, t.aggressor, t.auction, t.amended
+     i.tick_size, t.quantity, t.aggressor, t.auction, t.amended, t.instrument
      FROM report_trades t JOIN instruments i ON i.instrument = t.instrument
      WHERE t.instrument = $1 AND t.match_number >= $2 AND t.match_number < $3
      ORDER BY t.match_number";
@@ -98,7 +99,7 @@ const EXECUTIONS: &str = "SELECT o.sequence, o.time, o.match_number, o.order_num
      CASE WHEN a.action = 'corrected' THEN a.price ELSE o.price END AS price,
      CASE WHEN a.action = 'corrected' AND o.side = 'B' THEN a.buy_fee
           WHEN a.action = 'corrected' THEN a.sell_fee ELSE o.fee END AS fee,
-     CASE WHEN a.action = 'busted' THEN 1 ELSE 0 END AS busted
+     CASE WHEN a.action = 'busted' THEN 1 ELSE 0 END AS busted, o.instrument, c.code AS currency
      FROM executions o JOIN instruments i ON i.instrument = o.instrument
      JOIN currencies c ON c.currency = o.currency
      LEFT JOIN symbols n ON n.instrument = o.instrument AND n.day = o.day
@@ -119,6 +120,19 @@ impl Reports {
             Ok(())
         })?;
         Ok(reached)
+    }
+
+    /// The database's place in the event log, which tells whether a log has the same history.
+    /// `None` while the database is empty.
+    ///
+    /// # Errors
+    /// Errors of the database.
+    pub fn cursor(&mut self) -> Result<Option<Cursor>, ReportError> {
+        Ok(self.database.position()?.map(|at| Cursor {
+            frame: Position(at.event_frame),
+            sequence: at.event_sequence,
+            hash: at.event_hash,
+        }))
     }
 
     /// Orders of an account, in the order in which they were entered. These columns include the

@@ -96,8 +96,8 @@ impl Reports {
                     ORDER BY m.day, m.currency DESC, m.instrument, m.sequence, \
                     CASE WHEN m.kind = 'fee' THEN 1 ELSE 0 END, m.amount";
         self.run(&Statement { text: text.to_owned(), parameters }, &mut |row| {
-            writer.go_to(KEY.map(|column| row.integer(column)))?;
             let (time, match_number) = (row.integer("time"), row.integer("match_number"));
+            writer.go_to(KEY.map(|column| row.integer(column)), time)?;
             writer.movement(time, row.text("kind"), row.integer("amount"), match_number)
         })?;
         while writer.next_line()? {}
@@ -106,9 +106,15 @@ impl Reports {
 }
 
 impl Writer<'_, '_> {
-    /// Moves to the line with this key, and completes the lines before it.
-    fn go_to(&mut self, key: [i64; 3]) -> Result<(), ReportError> {
+    /// Moves to the line with this key, and completes the lines before it. `time` is that of its
+    /// next movement.
+    fn go_to(&mut self, key: [i64; 3], time: i64) -> Result<(), ReportError> {
         while self.current.as_ref().is_none_or(|(line, _)| line.key != key) {
+            // A movement between two days belongs to the second, which then opens before its start.
+            if let Some(next) = self.lines.as_mut_slice().first_mut().filter(|next| next.key == key)
+            {
+                next.start_time = next.start_time.min(time);
+            }
             if !self.next_line()? {
                 break;
             }

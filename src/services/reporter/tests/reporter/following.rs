@@ -1,6 +1,7 @@
 //! Tests a running reporter whose logs stand still, or are replaced by an image or a restore.
 
 use std::fs::{self, File};
+use std::process::Command;
 use std::time::Instant;
 
 use rialto_reporter::Reports;
@@ -49,6 +50,15 @@ fn after_an_image_it_goes_on_where_the_database_ends() {
     assert_eq!(reconciled(&scratch, &scratch.file()).days, 1);
 }
 
+#[test]
+fn it_goes_on_after_sighup() {
+    let (scratch, exchange, reporter) = followed();
+    let hangup = ["-c", "kill -HUP $0", &reporter.0.id().to_string()];
+    assert!(Command::new("sh").args(hangup).status().unwrap().success());
+    drop(exchange);
+    until("the stall is logged", || logged(&scratch, "may lack the newest events") > 0);
+}
+
 /// Restores a backup that lacks some events, and then has these transfers instead.
 fn a_restore_stops_it_and_the_database_stays(transfers: i64) {
     let (scratch, _exchange, mut reporter) = followed();
@@ -67,6 +77,10 @@ fn a_restore_stops_it_and_the_database_stays(transfers: i64) {
     });
     assert_eq!(reporter.0.wait().unwrap().code(), Some(1));
     assert_eq!((logged(&scratch, "Keep the database"), stored(&scratch)), (1, before));
+    let mut status = program();
+    status.args(["status", "--database", &address(&scratch.file()), "--logs"]).arg(scratch.logs());
+    let reason = if transfers > 0 { "of another history" } else { r#""live":false"# };
+    must_end(&said(&mut status), 2, reason);
 }
 
 #[test]
