@@ -10,6 +10,7 @@ docs/connecting/api.md.
 
 import hashlib
 import json
+from collections import deque
 from collections.abc import Iterable, Iterator
 from typing import Any
 
@@ -83,6 +84,11 @@ def first(rows: Iterable[Json], since: int | None, limit: int | None) -> list[Js
             break
         taken.append(row)
     return taken
+
+
+def select(rows: Iterable[Json], since: int | None, limit: int | None) -> list[Json]:
+    """As in ccxt, `limit` counts from `since` on, and without `since` back from the latest row."""
+    return list(deque(rows, limit or None)) if since is None else first(rows, since, limit)
 
 
 def page_size(limit: int | None) -> int:
@@ -290,10 +296,6 @@ class Rialto(Exchange):
         """Returns the replacement, which has a new id. Terms that are not given stay."""
         self.load_markets()
         terms = {}
-        if amount is None or price is None:
-            old = self.ask_signed("GET", f"order/{id}")
-            quantity = int(old["executedQuantity"]) + int(old["remainingQuantity"])
-            terms = {"quantity": str(quantity or old["quantity"]), "price": old["price"]}
         if amount is not None:
             terms["quantity"] = self.amount_to_precision(symbol, amount)
         if price is not None:
@@ -327,9 +329,9 @@ class Rialto(Exchange):
         params: Json | None = None,
     ) -> list[Json]:
         """Oldest first; without `limit` all of them."""
-        query = self.part(symbol, since, page_size(limit), params)
+        query = self.part(symbol, since, PAGE if since is None else page_size(limit), params)
         rows = self.pages("orders", query, rows="orders", cursor="next", sent_as="after")
-        return [self.parse_order(row) for row in first(rows, since, limit)]
+        return [self.parse_order(row) for row in select(rows, since, limit)]
 
     def fetch_open_orders(
         self,
@@ -348,15 +350,32 @@ class Rialto(Exchange):
         params: Json | None = None,
     ) -> list[Json]:
         """Oldest first, without busted ones; without `limit` all of them."""
-        query = self.part(symbol, since, page_size(limit), params)
+        query = self.part(symbol, since, PAGE if since is None else page_size(limit), params)
         rows = self.pages("execution", query, "executions", cursor="nextCursor", sent_as="cursor")
-        rows = first((row for row in rows if not row["busted"]), since, limit)
+        rows = select((row for row in rows if not row["busted"]), since, limit)
         return [self.parse_trade(row) for row in rows]
 
     # Answers in ccxt's form
 
     def omit_none(self, params: Json) -> Json:
         return {name: value for name, value in params.items() if value is not None}
+
+    def market_of(self, row: Json) -> Json:
+        """The market of an order or trade. Its symbol may have changed, or passed to another."""
+        id = row["instrumentId"]
+        if id not in self.options.get("instruments", {}):
+            self.load_markets(reload=True)
+        known = self.options["instruments"]
+        if id not in known:
+            # A retired instrument has no market.
+            known[id] = self.safe_market_structure({"symbol": row.get("symbol")})
+        return known[id]
+
+    def set_markets(self, markets: Any, currencies: Any = None) -> Json:
+        markets = super().set_markets(markets, currencies)
+        by_id = {market["info"]["instrumentId"]: market for market in markets.values()}
+        self.options.setdefault("instruments", {}).update(by_id)
+        return markets
 
     def parse_market(self, product: Json) -> Json:
         base, quote = product["symbol"], product["settlementCurrency"]
@@ -399,9 +418,9 @@ class Rialto(Exchange):
         )
 
     def parse_trade(self, trade: Json, market: Json | None = None) -> Json:
-        market = self.safe_market(trade.get("symbol"), market)
+        market = self.market_of(trade)
         side, liquidity = trade["side"], trade.get("liquidity")
-        fee = {"cost": trade["fee"], "currency": market["quote"]} if "fee" in trade else None
+        fee = {"cost": trade["fee"], "currency": trade["feeCurrency"]} if "fee" in trade else None
         fields = {
             "id": trade.get("executionId") or trade["id"],
             "order": trade.get("orderId"),
@@ -418,7 +437,7 @@ class Rialto(Exchange):
         return self.safe_trade(fields, market)
 
     def parse_order(self, order: Json, market: Json | None = None) -> Json:
-        market = self.safe_market(order["symbol"], market)
+        market = self.market_of(order)
         fields = {
             "id": order["orderId"],
             "clientOrderId": order["clientOrderId"],

@@ -45,7 +45,14 @@ export type Message = { type: 'snapshot' | 'change' } &
 /**
  * An error. Without a session, subscribing to `account`, `orders` or `fills` gets `NOT_SIGNED_IN`.
  */
-export type StreamError = { type: 'error'; code: string; message: string };
+export type StreamError = {
+  type: 'error';
+  code: string;
+  message: string;
+  /** With `SYMBOL_CHANGED`: the symbol of the subscription that has ended, and its successor. */
+  symbol?: string;
+  newSymbol?: string | null;
+};
 
 export type BookSnapshot = {
   type: 'snapshot';

@@ -2,10 +2,12 @@
 //! executions and trades.
 
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread;
 use std::time::Duration;
 
 use axum::http::StatusCode;
+use rialto_event_store::{Cursor, Place, Reader};
 use rialto_protocol::types::{AccountId, InstrumentId, Nanos};
 use rialto_reporter::{Location, Past, Record, ReportError, Reports};
 use tokio::sync::Semaphore;
@@ -19,12 +21,20 @@ use crate::number::nanos;
 const QUERIES_MAX: usize = 8;
 /// Maximum time that a query waits for a permit.
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often and how long a query waits for a log that ends before the database. The reporter may
+/// follow another node, which is a moment ahead.
+const CATCH_UP: (usize, Duration) = (20, Duration::from_millis(50));
+const OTHER_HISTORY: &str = "the history database has events that the exchange's log lacks, as \
+    after a restore; the operator must fill a new database";
 
 /// Read-only access to a reporter's database.
 #[derive(Debug)]
 pub(crate) struct History {
     database: Location,
     permits: Arc<Semaphore>,
+    market: Arc<Market>,
+    /// The database's cursor, if it was not in the log at the last query.
+    foreign: Arc<Mutex<Option<Cursor>>>,
 }
 
 /// Filters and pagination of a query for an account's orders or executions.
@@ -87,11 +97,16 @@ impl RowKind {
 
 impl History {
     /// Opens the database once, to warn the operator early if it is unavailable.
-    pub(crate) fn new(database: &Location) -> Self {
+    pub(crate) fn new(database: &Location, market: &Arc<Market>) -> Self {
         if let Err(error) = Reports::open(database) {
             tracing::warn!("cannot open the history database yet: {error}");
         }
-        Self { database: database.clone(), permits: Arc::new(Semaphore::new(QUERIES_MAX)) }
+        Self {
+            database: database.clone(),
+            permits: Arc::new(Semaphore::new(QUERIES_MAX)),
+            market: Arc::clone(market),
+            foreign: Arc::default(),
+        }
     }
 
     /// The database, or the error of a server that has none.
@@ -121,7 +136,7 @@ impl History {
         })
     }
 
-    /// Runs a query on a blocking thread.
+    /// Runs a query on a blocking thread, if the database has the history of the node's log.
     pub(crate) async fn query<T: Send + 'static>(
         &self,
         run: impl FnOnce(&mut Reports) -> Result<T, ReportError> + Send + 'static,
@@ -131,14 +146,17 @@ impl History {
             return Err(unavailable("too many concurrent history queries"));
         };
         let database = self.database.clone();
+        let (log, foreign) = (self.market.read().events(), Arc::clone(&self.foreign));
         let query = move || {
             // One connection per query, so that no state leaks between queries.
-            let result = run(&mut Reports::open(&database)?);
+            let mut reports = Reports::open(&database)?;
+            let is_ours = is_of_log(reports.cursor()?, &log, &foreign)?;
+            let result = is_ours.then(|| run(&mut reports)).transpose();
             drop(permit);
             result
         };
         match tokio::task::spawn_blocking(query).await {
-            Ok(Ok(result)) => Ok(result),
+            Ok(Ok(result)) => result.ok_or_else(|| unavailable(OTHER_HISTORY)),
             Ok(Err(error)) => {
                 tracing::error!("history query failed: {error}");
                 Err(unavailable("the history database is unavailable"))
@@ -146,6 +164,36 @@ impl History {
             Err(_) => Err(unavailable("the history database is unavailable")),
         }
     }
+}
+
+/// Whether a database with this cursor was filled from `log`. Logs when that stops being so.
+fn is_of_log(
+    cursor: Option<Cursor>,
+    log: &Reader,
+    foreign: &Mutex<Option<Cursor>>,
+) -> Result<bool, ReportError> {
+    let Some(cursor) = cursor else { return Ok(true) };
+    let foreign = || foreign.lock().unwrap_or_else(PoisonError::into_inner);
+    let was_foreign = *foreign() == Some(cursor);
+    let mut place = cursor.find(log)?;
+    for _ in 0..CATCH_UP.0 {
+        if was_foreign || !matches!(place, Place::Shorter) {
+            break;
+        }
+        thread::sleep(CATCH_UP.1);
+        place = cursor.find(log)?;
+    }
+    let is_ours = match place {
+        Place::Found(_) => true,
+        // The log can no longer tell.
+        Place::Retired { .. } => !was_foreign,
+        Place::Shorter | Place::Diverged => false,
+    };
+    let before = std::mem::replace(&mut *foreign(), (!is_ours).then_some(cursor));
+    if !is_ours && before.is_none() {
+        tracing::error!("{OTHER_HISTORY}; answering 503 to requests that need it");
+    }
+    Ok(is_ours)
 }
 
 pub(crate) fn unavailable(message: &str) -> ApiError {
@@ -166,7 +214,7 @@ impl PageQuery {
         }
     }
 
-    /// The rows of earlier days; empty unless the time range includes some.
+    /// The rows of earlier days; empty unless the time range or the order is of one.
     pub(crate) async fn fetch_history<T: Send + 'static>(
         &self,
         market: &Market,
@@ -180,7 +228,10 @@ impl PageQuery {
         };
         let (today, day_start) = today;
         let events = self.after + 1..today;
-        if !is_known || events.is_empty() || !self.reaches_before(day_start) {
+        let is_earlier = self.reaches_before(day_start)
+            || (self.start.is_none()
+                && self.order.is_some_and(|order| (1..today).contains(&order)));
+        if !is_known || events.is_empty() || !is_earlier {
             return Ok(HistoryPage { rows: Vec::new(), today });
         }
         let history = History::required(history)?;

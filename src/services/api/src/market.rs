@@ -11,7 +11,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use rialto_broker::ledger::{Change, Ledger};
 use rialto_broker::session::is_barrier;
-use rialto_event_store::{LogTail, TailState};
+use rialto_event_store::{LogTail, Reader, TailState};
 use rialto_market_data::views::{
     Candle, CandleError, Follower, Instrument, MarketView, Resolution, TradeSettings, Trades,
     ViewError,
@@ -98,6 +98,15 @@ impl State {
 
     pub(crate) fn trades(&self) -> &Trades {
         self.follower.trades().expect("the follower was created with trades")
+    }
+
+    /// A reader of the event log.
+    pub(crate) fn events(&self) -> Reader {
+        self.follower.events().clone()
+    }
+
+    pub(crate) fn is_day_over(&self) -> bool {
+        self.view().day().is_some_and(|day| day.is_over)
     }
 
     /// Looks up an instrument by the symbol in a request.

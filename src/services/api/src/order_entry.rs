@@ -13,7 +13,7 @@ use axum::http::StatusCode;
 use rialto_broker::ledger::Answer;
 use rialto_broker::session::{ANSWER_MAX, ReconnectingSession, SessionHandler};
 use rialto_client::{ClientError, Credentials, SessionClient};
-use rialto_protocol::types::{OrderRef, Quantity, UserRefNum};
+use rialto_protocol::types::{OrderRef, Quantity, SessionId, UserRefNum};
 use rialto_protocol::wire::ouch::{Cancel, Enter, Options, Replace};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
@@ -30,6 +30,7 @@ const QUEUE_CAPACITY: usize = 4_096;
 pub(crate) struct OrderEntry {
     requests: mpsc::Sender<Job>,
     is_up: Arc<AtomicBool>,
+    market: Arc<Market>,
 }
 
 /// A request to the exchange. Enters and replaces get their `UserRefNum` when they are sent.
@@ -47,7 +48,7 @@ pub(crate) struct Job {
 }
 
 #[derive(Debug)]
-struct Sent {
+pub(crate) struct Sent {
     at: Instant,
     answer: oneshot::Receiver<Outcome>,
 }
@@ -80,10 +81,10 @@ impl OrderEntry {
     ) -> (Self, ReconnectingSession<Dispatcher>) {
         let (requests, jobs) = mpsc::channel(QUEUE_CAPACITY);
         let is_up = Arc::new(AtomicBool::new(false));
-        let dispatcher = Dispatcher { market };
+        let dispatcher = Dispatcher { market: Arc::clone(&market) };
         let keeper =
             ReconnectingSession::new(address, credentials, dispatcher, jobs, Arc::clone(&is_up));
-        (Self { requests, is_up }, keeper)
+        (Self { requests, is_up, market }, keeper)
     }
 
     /// Whether the session is logged in.
@@ -91,16 +92,30 @@ impl OrderEntry {
         self.is_up.load(Ordering::Relaxed)
     }
 
-    /// Sends a request, and waits for its answer.
-    pub(crate) async fn submit(&self, order_request: OrderRequest) -> Result<Reply, ApiError> {
-        if !self.is_up() {
-            return Err(unavailable());
+    /// Sends a request.
+    pub(crate) async fn send(&self, order_request: OrderRequest) -> Result<Sent, ApiError> {
+        let is_cancel = matches!(order_request, OrderRequest::Cancel { .. });
+        // Beside a stalled log no session gets ready, but it carries cancels.
+        let may_be_sent = self.is_up() || (is_cancel && !self.market.is_live());
+        if !may_be_sent {
+            let mut error = unavailable();
+            if self.market.read().is_day_over() {
+                error.message = "the trading day has ended; the request was not executed and can \
+                    be retried when the next day has begun"
+                    .into();
+            }
+            return Err(error);
         }
         let (sent, was_sent) = oneshot::channel();
         self.requests.try_send(Job { order_request, sent }).map_err(|_| unavailable())?;
         // If this wait times out, the dispatcher finds `was_sent` dropped and sends nothing.
         let sent = timeout(ANSWER_MAX, was_sent).await;
-        let Ok(Ok(Sent { at, answer })) = sent else { return Err(unavailable()) };
+        sent.ok().and_then(Result::ok).ok_or_else(unavailable)
+    }
+
+    /// Sends a request, and waits for its answer.
+    pub(crate) async fn submit(&self, order_request: OrderRequest) -> Result<Reply, ApiError> {
+        let Sent { at, answer } = self.send(order_request).await?;
         match timeout(ANSWER_MAX, answer).await {
             Ok(Ok(outcome)) => Ok(Reply { outcome, latency: at.elapsed() }),
             // The session disconnected before the exchange received the request.
@@ -130,6 +145,18 @@ impl SessionHandler for Dispatcher {
 
     fn heard(&self) {
         self.market.wake();
+    }
+
+    fn is_stalled_in(&self, session: SessionId) -> bool {
+        !self.market.is_live()
+            && self.market.read().view().day().is_some_and(|day| day.session == session)
+    }
+
+    fn send_if_cancel(&self, session: &mut SessionClient, job: Job) -> Result<(), ClientError> {
+        match job.order_request {
+            OrderRequest::Cancel { .. } => self.send(session, &mut 0, job),
+            OrderRequest::Enter(..) | OrderRequest::Replace { .. } => Ok(()),
+        }
     }
 
     /// Assigns a request its `UserRefNum` and queues it, unless its caller has stopped waiting.

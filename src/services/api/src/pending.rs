@@ -45,6 +45,8 @@ pub(crate) struct Pending {
     /// The tickets of cancels and replaces, by their order.
     by_order: BTreeSet<(OrderRef, u64)>,
     next_ticket: u64,
+    /// The first ticket of the current session.
+    session_start: u64,
     /// For each unanswered barrier, the first ticket after it.
     barriers: VecDeque<u64>,
     /// Waits for the answer to the query with which a session starts.
@@ -88,7 +90,7 @@ impl Pending {
     /// Registers for the answer to a new session's first query.
     pub(crate) fn begin_session(&mut self) -> oneshot::Receiver<Answer> {
         let (sender, receiver) = oneshot::channel();
-        self.ready = Some(sender);
+        (self.ready, self.session_start) = (Some(sender), self.next_ticket);
         receiver
     }
 
@@ -134,9 +136,13 @@ impl Pending {
                     self.resolve(ticket, Outcome::Ignored);
                 }
             }
-            // All that still wait were sent over a session that has ended.
+            // What earlier sessions delivered is answered by now. Cancels of this one follow.
             Answer::Ready { .. } => {
-                if let Some(ready) = std::mem::take(self).ready {
+                while let Some((&ticket, _)) = self.waiting.range(..self.session_start).next() {
+                    self.remove(ticket);
+                }
+                if let Some(ready) = self.ready.take() {
+                    self.barriers.clear();
                     let _session_ended = ready.send(answer);
                 }
             }
@@ -150,14 +156,20 @@ impl Pending {
     }
 
     fn resolve(&mut self, ticket: u64, outcome: Outcome) {
-        let Some((request, sender)) = self.waiting.remove(&ticket) else { return };
+        if let Some(sender) = self.remove(ticket) {
+            let _timed_out = sender.send(outcome);
+        }
+    }
+
+    fn remove(&mut self, ticket: u64) -> Option<oneshot::Sender<Outcome>> {
+        let (request, sender) = self.waiting.remove(&ticket)?;
         if let Some(number) = request.new_number() {
             self.by_number.remove(&number);
         }
         if let Some(order) = request.order() {
             self.by_order.remove(&(order, ticket));
         }
-        let _timed_out = sender.send(outcome);
+        Some(sender)
     }
 }
 
@@ -197,6 +209,17 @@ mod tests {
         assert_eq!(before.try_recv(), Ok(Outcome::Ignored));
         assert_eq!(after.try_recv(), Err(TryRecvError::Empty));
         assert!(pending.needs_barrier());
+    }
+
+    #[test]
+    fn a_cancel_that_is_sent_before_its_session_is_ready_gets_its_answer() {
+        let mut pending = Pending::default();
+        let _ready = pending.begin_session();
+        let mut early = send(&mut pending, CANCEL);
+        pending.deliver(Answer::Ready { next: 6 });
+        assert!(pending.needs_barrier());
+        pending.deliver(Answer::Closed { order: ORDER });
+        assert_eq!(early.try_recv(), Ok(Outcome::Closed));
     }
 
     #[test]

@@ -213,7 +213,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         streams: OpenStreams::default(),
         proxies: args.proxies.clone(),
         hosts: HostAllowlist(args.name.clone()),
-        history: args.history.as_ref().map(History::new),
+        history: args.history.as_ref().map(|database| History::new(database, &market)),
         replay_cache: ReplayCache::new(horizon),
         is_secure: tls.is_some(),
     });

@@ -78,6 +78,11 @@ impl Sessions {
         (grant.expiry > Instant::now()).then(|| grant.grantor.clone())
     }
 
+    /// The grantor of a token, which stays unused.
+    pub(crate) fn issuer(&self, token: &str) -> Option<Grantor> {
+        self.lock().get(token).map(|grant| grant.grantor.clone())
+    }
+
     fn redeem(&self, token: &str) -> Option<Grantor> {
         let mut grants = self.lock();
         grants.get(token).filter(|grant| grant.kind == Kind::Token)?;

@@ -116,6 +116,7 @@ export class Stream {
     if (message.type === 'error') {
       // The session may have ended while the connection was lost.
       if (SIGNED_OUT.includes(message.code)) this.#model.signOut();
+      if (message.code === 'SYMBOL_CHANGED') this.#model.rename(message.symbol, message.newSymbol);
       return;
     }
     if (this.#isSignOfLife(message)) {

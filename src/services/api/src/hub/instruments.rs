@@ -80,7 +80,7 @@ fn row(state: &State, instrument: &Instrument) -> Map<String, Value> {
             scale.shown,
         ))
     };
-    let phase = phase(instrument);
+    let phase = phase(state, instrument);
     let row = json!({
         "symbol": instrument.symbol().text(),
         "name": name(instrument),

@@ -25,7 +25,8 @@ pub(crate) use host::Checks;
 use instruments::Rows;
 pub(crate) use outbox::{Next, Outbox};
 use rialto_broker::ledger::Change;
-use rialto_protocol::types::{AccountId, Nanos, SessionId, Symbol};
+use rialto_market_data::views::Instrument;
+use rialto_protocol::types::{AccountId, InstrumentId, Nanos, SessionId, Symbol};
 use serde_json::{Value, json};
 pub(crate) use stats::Counters;
 use tape::{Candles, Tape};
@@ -66,6 +67,8 @@ enum Content {
 #[derive(Debug)]
 struct Subscription {
     content: Content,
+    /// The instrument that had the topic's symbol at first.
+    instrument: Option<InstrumentId>,
     /// The encoded snapshot of `content`, if that needs nothing else, until its next update.
     snapshot: Option<Utf8Bytes>,
     /// By [`Outbox::id`].
@@ -116,9 +119,14 @@ impl Hub {
         state: &State,
     ) -> Utf8Bytes {
         let mut subscriptions = self.lock();
+        if subscriptions.by_topic.get(&topic).is_some_and(|old| old.end_if_renamed(topic, state)) {
+            subscriptions.by_topic.remove(&topic);
+        }
         let subscription = subscriptions.by_topic.entry(topic).or_insert_with(|| {
             let content = Content::new(topic, state, &self.checks);
-            Subscription { content, snapshot: None, subscribers: BTreeMap::new() }
+            let instrument = topic.symbol().and_then(|symbol| state.view().find(symbol));
+            let instrument = instrument.map(Instrument::id);
+            Subscription { content, instrument, snapshot: None, subscribers: BTreeMap::new() }
         });
         let since = state.view().sequence();
         let subscriber = Subscriber { outbox: Arc::clone(outbox), since };
@@ -164,6 +172,7 @@ impl Hub {
         if is_second {
             subscriptions.by_topic.retain(|_, subscription| !subscription.subscribers.is_empty());
         }
+        subscriptions.by_topic.retain(|topic, of| !of.end_if_renamed(*topic, state));
         for (&topic, subscription) in subscriptions.by_topic.range_mut(..FIRST_PRIVATE) {
             let updates = if is_new_day {
                 subscription.content = match topic {
@@ -219,6 +228,30 @@ impl Subscriptions {
 }
 
 impl Subscription {
+    /// Tells the subscribers if the topic's symbol no longer names their instrument. Returns
+    /// whether that is so; the caller must then remove the subscription.
+    fn end_if_renamed(&self, topic: Topic, state: &State) -> bool {
+        let Some((symbol, id)) = topic.symbol().zip(self.instrument) else { return false };
+        // While a day begins, the view lacks instruments for a moment.
+        let new = state.view().instrument(id).map(Instrument::symbol).filter(|new| *new != symbol);
+        if new.is_none() && state.view().find(symbol).is_none_or(|holder| holder.id() == id) {
+            return false;
+        }
+        let message = json!({
+            "type": "error",
+            "code": "SYMBOL_CHANGED",
+            "message": "the subscription has ended: its instrument no longer has this symbol",
+            "subscription": topic.channel().name(),
+            "symbol": symbol.text(),
+            "newSymbol": new.map(|new| new.text()),
+        });
+        let message = Utf8Bytes::from(message.to_string());
+        for Subscriber { outbox, .. } in self.subscribers.values() {
+            outbox.push_last(topic, message.clone());
+        }
+        true
+    }
+
     /// Queues messages for the subscribers whose snapshot is older than `sequence`.
     fn publish(&mut self, topic: Topic, sequence: u64, updates: Vec<Update>) {
         for update in updates {

@@ -45,6 +45,8 @@ pub(crate) enum Next {
         topic: Topic,
         is_lost: bool,
     },
+    /// The server has ended the subscription, and this message says why.
+    Unsubscribe(Topic, Utf8Bytes),
     End(Ending),
 }
 
@@ -85,6 +87,17 @@ impl Outbox {
             queue.forget(topic);
             queue.await_snapshot(topic, true);
         }
+        self.wake.notify_one();
+    }
+
+    /// Queues the last message of a subscription.
+    pub(super) fn push_last(&self, topic: Topic, message: Utf8Bytes) {
+        let mut queue = self.lock();
+        if queue.waiting.contains(&topic) {
+            queue.forget(topic);
+        }
+        queue.steps.push_back(Next::Unsubscribe(topic, message));
+        drop(queue);
         self.wake.notify_one();
     }
 
@@ -140,7 +153,7 @@ impl Queue {
                 freed += cost(message);
                 false
             }
-            Next::Snapshot { topic: of, .. } => *of != topic,
+            Next::Snapshot { topic: of, .. } | Next::Unsubscribe(of, _) => *of != topic,
             Next::Send(..) | Next::End(_) => true,
         });
         *self.usage(topic).0 -= freed;

@@ -95,7 +95,7 @@ pub(crate) struct Executions {
 }
 
 /// Lists the account's executions, oldest first. Earlier days are included if `startTime` or
-/// `endTime` is before today, which needs a server with history.
+/// `endTime` is before today or `orderId` is of such a day, which needs a server with history.
 #[utoipa::path(get, path = "/v1/execution", tag = "trading", params(ExecutionQuery),
     security(("key" = []), ("session" = [])), responses(
     (status = 200, body = Executions),

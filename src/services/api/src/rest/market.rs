@@ -12,6 +12,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use crate::app::App;
 use crate::error::{ApiError, Problem};
+use crate::market::State as MarketState;
 use crate::number::{Scale, decimal, millis};
 use crate::params::{Params, limit};
 use crate::views::{Ticker, name, phase, phase_name, phase_since, ticker_of};
@@ -102,6 +103,8 @@ pub(crate) struct Products {
 pub(crate) struct Product {
     #[schema(example = "ACME")]
     symbol: String,
+    /// The instrument's id, which stays when its symbol changes.
+    instrument_id: String,
     /// The display name.
     #[schema(example = "Acme Corp")]
     display_symbol: String,
@@ -117,7 +120,7 @@ pub(crate) struct Product {
     /// The trading phase: `PRE_OPEN`, `OPENING_AUCTION`, `CONTINUOUS`, `VOLATILITY_AUCTION`,
     /// `HALTED`, `REOPENING_AUCTION`, `CLOSING_AUCTION` or `CLOSED`.
     phase: Option<&'static str>,
-    /// Start of the phase, in Unix milliseconds.
+    /// Start of the phase, in Unix milliseconds; null if only the day's end has closed it.
     phase_since: Option<u64>,
 }
 
@@ -142,21 +145,22 @@ pub(crate) async fn products(
     let mut found: Vec<_> = state.view().instruments().iter().filter(matches).collect();
     found.sort_by_key(|instrument| instrument.symbol());
     let next = (found.len() > limit).then(|| found[limit - 1].symbol().text());
-    let products = found.into_iter().take(limit).map(product).collect();
+    let products = found.into_iter().take(limit).map(|of| product(&state, of)).collect();
     Ok(Json(Products { products, next }))
 }
 
-fn product(instrument: &Instrument) -> Product {
+fn product(state: &MarketState, instrument: &Instrument) -> Product {
     let defined = &instrument.defined.event;
     Product {
         symbol: instrument.symbol().text(),
+        instrument_id: instrument.id().0.to_string(),
         display_symbol: name(instrument),
         r#type: "EQUITY",
         settlement_currency: defined.currency.text(),
         lot_size: defined.lot_size,
         tick_size: decimal(defined.tick_size.into(), instrument.price_decimals(), 0),
-        phase: phase(instrument).map(phase_name),
-        phase_since: phase_since(instrument),
+        phase: phase(state, instrument).map(phase_name),
+        phase_since: phase_since(state, instrument),
     }
 }
 

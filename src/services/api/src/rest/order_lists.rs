@@ -18,7 +18,7 @@ use crate::app::App;
 use crate::error::{ApiError, Problem};
 use crate::history::{PageQuery, RowKind};
 use crate::market::State as MarketState;
-use crate::order_entry::OrderRequest;
+use crate::order_entry::{OrderEntry, OrderRequest};
 use crate::params::{Params, int63, limit};
 use crate::views::{self, Order};
 
@@ -161,7 +161,7 @@ pub(crate) async fn cancel_all(
 ) -> Result<Json<Canceled>, ApiError> {
     let order_entry = app.order_entry()?;
     let instrument = instrument(&app, query.symbol.as_deref())?;
-    let was_live = app.market.is_live();
+    let is_live = app.market.is_live();
     let mut orders: Vec<_> = {
         let state = app.market.read();
         let open = state.ledger.open_orders(account);
@@ -169,6 +169,9 @@ pub(crate) async fn cancel_all(
         open.map(|order| order.reference).collect()
     };
     // OUCH's Mass Cancel cannot select an account, so each order gets a cancel of its own.
+    if !is_live {
+        return Err(cancel_unconfirmed(&app, order_entry, &orders).await);
+    }
     let (mut outcome, mut has_sent) = (Canceled::default(), false);
     for _ in 0..ROUNDS_MAX {
         let mut replacements = Vec::new();
@@ -178,6 +181,10 @@ pub(crate) async fn cancel_all(
             let is_unsent = |error: &ApiError| error.status == StatusCode::SERVICE_UNAVAILABLE;
             has_sent |= replies.iter().any(|reply| !reply.as_ref().is_err_and(is_unsent));
             if let Some(error) = replies.into_iter().find_map(Result::err) {
+                if has_sent {
+                    // The log may have stalled meanwhile.
+                    cancel_unconfirmed(&app, order_entry, &orders).await;
+                }
                 return Err(if has_sent { incomplete() } else { error });
             }
             let state = app.market.read();
@@ -196,8 +203,22 @@ pub(crate) async fn cancel_all(
         orders = replacements;
     }
     outcome.open.extend(orders.iter().map(OrderRef::to_string));
-    // A view that is out of date may lack orders.
-    if was_live { Ok(Json(outcome)) } else { Err(incomplete()) }
+    Ok(Json(outcome))
+}
+
+/// Sends the cancels of all `orders` without waiting for the log. The result is an error in any
+/// case, because a view that is out of date may lack orders.
+async fn cancel_unconfirmed(app: &App, order_entry: &OrderEntry, orders: &[OrderRef]) -> ApiError {
+    let mut has_sent = false;
+    for chunk in orders.chunks(CANCELS_MAX) {
+        let cancels = cancels(&app.market.read(), chunk);
+        let sent = join_all(cancels.into_iter().map(|job| order_entry.send(job))).await;
+        has_sent |= sent.iter().any(Result::is_ok);
+        if let Some(error) = sent.into_iter().find_map(Result::err) {
+            return if has_sent { incomplete() } else { error };
+        }
+    }
+    incomplete()
 }
 
 /// The cancels of those `orders` that are open and this server's to cancel.

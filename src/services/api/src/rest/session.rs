@@ -1,10 +1,11 @@
 //! Browser sign-in: links that API keys create, and the cookies that they give.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
-use axum::extract::{Extension, State};
+use axum::extract::{ConnectInfo, Extension, State};
 use axum::http::header::{LOCATION, SET_COOKIE};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{AppendHeaders, IntoResponse as _, Response};
@@ -15,7 +16,7 @@ use utoipa::ToSchema;
 use crate::admission::Owner;
 use crate::app::App;
 use crate::error::{ApiError, Problem};
-use crate::keys::Caller;
+use crate::keys::{Caller, Denial};
 use crate::params::Params;
 
 /// Lifetime of a sign-in link.
@@ -70,12 +71,23 @@ pub(crate) struct Token {
     token: String,
 }
 
+/// Answers a HEAD without using the link up: mail and chat programs probe links that way.
+pub(crate) async fn preview() -> StatusCode {
+    StatusCode::NO_CONTENT
+}
+
 /// Exchanges a sign-in token for a session cookie and redirects to the page.
 pub(crate) async fn sign_in(
     State(app): State<Arc<App>>,
+    ConnectInfo(peer): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
     Params(Token { token }): Params<Token>,
 ) -> Result<Response, ApiError> {
+    let issuer = app.sessions.issuer(&token).map(|issuer| app.keys.caller(&issuer, peer.ip()));
+    if matches!(issuer, Some(Err(Denial::KeyEnded))) {
+        let message = "the API key that made this sign-in link was revoked, suspended or replaced";
+        return Err(ApiError::new(StatusCode::UNAUTHORIZED, "UNKNOWN_KEY", message));
+    }
     let signed_in = app.sessions.sign_in(&token, app.is_secure);
     let home = (StatusCode::SEE_OTHER, AppendHeaders([(LOCATION, "/")]));
     match signed_in.map_err(|error| cannot_sign_in(&error))? {

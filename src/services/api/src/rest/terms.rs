@@ -94,12 +94,12 @@ pub(crate) struct NewOrder {
 #[derive(Clone, Debug, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Terms {
-    /// The new limit price. Only a market order that waits for an auction can do without.
+    /// The new limit price. Without it the price stays.
     #[schema(example = "25.10", pattern = "^[0-9]+([.][0-9]+)?$")]
     price: Option<String>,
-    /// The new total quantity, including `executedQuantity`.
+    /// The new total quantity, including `executedQuantity`. Without it the open shares stay.
     #[schema(example = "100", pattern = "^[1-9][0-9]{0,5}$")]
-    quantity: String,
+    quantity: Option<String>,
     /// A client id for the replacement order, as in `POST /v1/order`. Resending the same replace
     /// with the same id returns the replacement's current state.
     #[schema(min_length = 1, max_length = 36, pattern = "^[A-Za-z0-9._-]+$")]
@@ -177,19 +177,20 @@ pub(super) fn is_same(
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Amendment {
     price: Price,
-    /// The executed shares without busted ones, and the shares that are to be open.
-    quantity: Quantity,
+    /// The executed shares without busted ones, and the shares that are to be open. `None` keeps
+    /// them.
+    quantity: Option<Quantity>,
     pub(super) client_order_id: ClientOrderId,
 }
 
 impl Terms {
     pub(super) fn parse(&self, order: &Order, of: &Instrument) -> Result<Amendment, ApiError> {
         let client_order_id = client_id(self.client_order_id.as_deref())?;
-        let quantity = quantity(&self.quantity)?;
+        let quantity = self.quantity.as_deref().map(quantity).transpose()?;
         let price = match &self.price {
             Some(text) => price(text, of)?,
-            None if order.price == Price::MARKET => Price::MARKET,
-            None => return Err(ApiError::invalid("INVALID_BODY", "a limit order needs a price")),
+            None if quantity.is_some() => order.price,
+            None => return Err(ApiError::invalid("INVALID_BODY", "give a price or a quantity")),
         };
         Ok(Amendment { price, quantity, client_order_id })
     }
@@ -204,7 +205,9 @@ impl Amendment {
     ) -> bool {
         details.predecessor == original.reference
             && existing.price == self.price
-            && existing.asked_quantity - details.busted_before == self.quantity.0
+            && self
+                .quantity
+                .is_none_or(|asked| existing.asked_quantity - details.busted_before == asked.0)
     }
 
     /// Builds the OUCH message, which repeats the order's other terms because the exchange does not
@@ -217,7 +220,9 @@ impl Amendment {
     ) -> Result<(Replace, Options), ApiError> {
         let defined = &instrument.defined.event;
         // The exchange counts busted shares as executed.
-        let quantity = Quantity(self.quantity.0 + order.busted);
+        let quantity =
+            self.quantity.map_or(order.executed + order.leaves, |asked| asked.0 + order.busted);
+        let quantity = Quantity(quantity);
         if !quantity.0.is_multiple_of(defined.lot_size.max(1)) || quantity.0 <= order.executed {
             let message =
                 "quantity must be a multiple of the lot size and above the executed quantity";

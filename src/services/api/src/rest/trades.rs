@@ -64,7 +64,7 @@ pub(crate) async fn trades(
             (None, None, None) => {
                 let today = state.tape.after(id, MatchNumber::NONE);
                 let older = today.len().saturating_sub(limit);
-                return Ok(Json(today.skip(older).map(|of| views::trade(of, scale)).collect()));
+                return Ok(Json(today.skip(older).map(|of| views::trade(of, id, scale)).collect()));
             }
             (None, None, Some(_)) => {
                 let message = "endTime needs after or startTime";
@@ -74,7 +74,7 @@ pub(crate) async fn trades(
             (after, ..) => after.unwrap_or(0),
         };
         let kept = state.tape.between(id, MatchNumber(after), (start, end)).take(limit);
-        let kept: Vec<_> = kept.map(|of| views::trade(of, scale)).collect();
+        let kept: Vec<_> = kept.map(|of| views::trade(of, id, scale)).collect();
         (id, after, state.tape.horizon(id), kept)
     };
     if after >= horizon.sequence || start > horizon.time {

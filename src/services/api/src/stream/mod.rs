@@ -146,12 +146,17 @@ impl Client {
     }
 
     /// The message for the outbox's next step. Each private one needs the rights of this moment.
-    fn message_of(&self, next: Next) -> Result<Utf8Bytes, Ending> {
+    fn message_of(&mut self, next: Next) -> Result<Utf8Bytes, Ending> {
         let App { hub, market, keys, sessions, .. } = &*self.app;
         let (topic, message) = match next {
             Next::Send(topic, message) => (topic, message),
             Next::Snapshot { topic, is_lost } => {
                 (topic, hub.subscribe(topic, is_lost, &self.outbox, &market.read()))
+            }
+            Next::Unsubscribe(topic, message) => {
+                self.topics.retain(|other| *other != topic);
+                hub.unsubscribe(topic, &self.outbox);
+                (topic, message)
             }
             Next::End(ending) => return Err(ending),
         };

@@ -43,7 +43,7 @@ pub(crate) fn ticker_of(state: &State, instrument: &Instrument) -> Ticker {
     };
     Ticker {
         symbol: instrument.symbol().text(),
-        phase: phase(instrument).map(phase_name),
+        phase: phase(state, instrument).map(phase_name),
         last: state.trades().last(instrument.id()).map(|trade| scale.price(trade.price)),
         previous: scale.price(previous(state, instrument)),
         open: day.map(|day| scale.price(day.open)),
@@ -68,7 +68,12 @@ pub(crate) fn name(instrument: &Instrument) -> String {
     if name.is_empty() { instrument.symbol().text() } else { name.to_owned() }
 }
 
-pub(crate) fn phase(instrument: &Instrument) -> Option<Phase> {
+/// The end of the day closes all instruments, without an action for each.
+pub(crate) fn phase(state: &State, instrument: &Instrument) -> Option<Phase> {
+    if state.is_day_over() { Some(Phase::Closed) } else { announced_phase(instrument) }
+}
+
+fn announced_phase(instrument: &Instrument) -> Option<Phase> {
     instrument.action.as_ref().and_then(|action| Phase::from_byte(action.event.phase))
 }
 
@@ -86,8 +91,9 @@ pub(crate) const fn phase_name(phase: Phase) -> &'static str {
 }
 
 /// Start of the instrument's trading phase, in Unix milliseconds.
-pub(crate) fn phase_since(instrument: &Instrument) -> Option<u64> {
-    instrument.action.as_ref().map(|action| millis(action.time))
+pub(crate) fn phase_since(state: &State, instrument: &Instrument) -> Option<u64> {
+    let is_announced = phase(state, instrument) == announced_phase(instrument);
+    instrument.action.as_ref().filter(|_| is_announced).map(|action| millis(action.time))
 }
 
 pub(crate) const fn side_name(side: BookSide) -> &'static str {

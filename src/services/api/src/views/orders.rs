@@ -18,8 +18,11 @@ pub(crate) struct Order {
     client_order_id: Option<String>,
     /// Unix time in milliseconds.
     time: u64,
+    /// The instrument's symbol on the order's day.
     #[schema(example = "ACME")]
     symbol: String,
+    /// The instrument's id, which stays when its symbol changes.
+    instrument_id: String,
     /// BUY or SELL.
     side: &'static str,
     /// LIMIT or MARKET.
@@ -67,12 +70,18 @@ pub(crate) struct Execution {
     order_id: String,
     /// Unix time in milliseconds.
     time: u64,
+    /// The instrument's symbol on the execution's day.
     symbol: String,
+    /// The instrument's id, which stays when its symbol changes.
+    instrument_id: String,
     side: &'static str,
     price: String,
     quantity: String,
     /// The fee; a negative one is a rebate.
     fee: String,
+    /// The currency of the fee and the price.
+    #[schema(example = "USD")]
+    fee_currency: String,
     /// The liquidity flag: MAKER, TAKER or AUCTION.
     liquidity: &'static str,
     /// Whether the exchange later busted (canceled) the trade.
@@ -146,6 +155,7 @@ pub(crate) fn order(state: &State, order: &ledger::Order) -> Option<Order> {
         client_order_id: (!order.client_id.is_none()).then(|| order.client_id.to_string()),
         time: millis(order.time),
         symbol: instrument.symbol().text(),
+        instrument_id: order.instrument.0.to_string(),
         side: side(order.is_buy),
         r#type: if is_market { "MARKET" } else { "LIMIT" },
         time_in_force: time_in_force(order.time_in_force, is_all_or_none),
@@ -174,10 +184,12 @@ pub(crate) fn execution(state: &State, fill: &ledger::Fill) -> Option<Execution>
         order_id: fill.order.to_string(),
         time: millis(fill.time),
         symbol: instrument.symbol().text(),
+        instrument_id: fill.instrument.0.to_string(),
         side: side(fill.is_buy),
         price: Scale::of(instrument).price(fill.price),
         quantity: fill.quantity.to_string(),
         fee: decimal(fill.fee.into(), decimals, decimals.min(2)),
+        fee_currency: instrument.defined.event.currency.text(),
         liquidity: liquidity(fill.is_maker),
         busted: fill.is_busted,
     })
@@ -209,6 +221,7 @@ pub(crate) fn past_order(row: &Record<'_>) -> Order {
         client_order_id: (!identifier.is_empty()).then(|| identifier.to_owned()),
         time: past_time(row),
         symbol: row.text("symbol").to_owned(),
+        instrument_id: row.integer("instrument").to_string(),
         side: side(letter(row, "side") == Side::Buy.byte()),
         r#type: if price.is_none() { "MARKET" } else { "LIMIT" },
         time_in_force: time_in_force(letter(row, "time_in_force"), is_all_or_none),
@@ -237,10 +250,12 @@ pub(crate) fn past_execution(row: &Record<'_>) -> Execution {
         order_id: row.integer("order_number").to_string(),
         time: past_time(row),
         symbol: row.text("symbol").to_owned(),
+        instrument_id: row.integer("instrument").to_string(),
         side: side(letter(row, "side") == Side::Buy.byte()),
         price: past_price(row).unwrap_or_default(),
         quantity: row.integer("quantity").to_string(),
         fee: decimal(row.integer("fee").into(), decimals, decimals.min(2)),
+        fee_currency: row.text("currency").to_owned(),
         liquidity: liquidity(ledger::is_maker(letter(row, "liquidity"))),
         busted: row.integer("busted") == 1,
     }

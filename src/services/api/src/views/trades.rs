@@ -1,6 +1,7 @@
 //! Public trades as clients see them.
 
 use rialto_market_data::views::{self, Amended};
+use rialto_protocol::types::InstrumentId;
 use rialto_reporter::Record;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -14,6 +15,8 @@ use crate::number::{Scale, millis};
 pub(crate) struct Trade {
     /// The trade id, which is the `executionId` of both sides.
     id: String,
+    /// The instrument's id, which stays when its symbol changes.
+    instrument_id: String,
     /// Unix time in milliseconds.
     time: u64,
     #[schema(example = "85.05")]
@@ -27,9 +30,10 @@ pub(crate) struct Trade {
     amended: Option<&'static str>,
 }
 
-pub(crate) fn trade(trade: &views::Trade, scale: Scale) -> Trade {
+pub(crate) fn trade(trade: &views::Trade, instrument: InstrumentId, scale: Scale) -> Trade {
     Trade {
         id: trade.match_number.to_string(),
+        instrument_id: instrument.0.to_string(),
         time: millis(trade.time),
         price: scale.price(trade.price),
         quantity: trade.quantity.to_string(),
@@ -45,6 +49,7 @@ pub(crate) fn trade(trade: &views::Trade, scale: Scale) -> Trade {
 pub(crate) fn past_trade(row: &Record<'_>) -> Trade {
     Trade {
         id: row.integer("match_number").to_string(),
+        instrument_id: row.integer("instrument").to_string(),
         time: past_time(row),
         price: past_price(row).unwrap_or_default(),
         quantity: row.integer("quantity").to_string(),

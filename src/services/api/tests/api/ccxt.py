@@ -45,6 +45,8 @@ assert list(exchange.fetch_tickers([GLOBX])) == [GLOBX]
 assert [row["amount"] for row in exchange.fetch_trades(ACME)] == [3]
 assert [row[4:] for row in exchange.fetch_ohlcv(ACME, "1m")] == [[26.25, 3]]
 assert [row["takerOrMaker"] for row in exchange.fetch_my_trades(ACME)] == ["maker", "taker"]
+assert [row["takerOrMaker"] for row in exchange.fetch_my_trades(ACME, limit=1)] == ["taker"]
+assert [row["id"] for row in exchange.fetch_orders(ACME, limit=1)] == [bought["id"]]
 assert exchange.cancel_order(order["id"])["status"] == "canceled"
 
 

@@ -10,7 +10,7 @@ use rialto_site::{installed, prints, python};
 use crate::site::Site;
 
 const PAGES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/connecting");
-const CLIENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../examples/ccxt");
+pub(crate) const CLIENTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../examples/ccxt");
 const OPENAPI: &str = include_str!("../../openapi.json");
 
 /// The first block of code in this language that has `word`.

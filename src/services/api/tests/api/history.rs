@@ -39,6 +39,8 @@ fn yesterday_is_as_it_was() {
     while !reporter.step().unwrap().is_current() {}
 
     assert_eq!(of("/v1/execution?startTime=0", "executions"), executions);
+    let filled = executions[0]["orderId"].as_str().unwrap();
+    assert_eq!(of(&format!("/v1/execution?orderId={filled}"), "executions"), executions);
     let mut ended = orders;
     ended[3]["status"] = json!("EXPIRED");
     (ended[3]["cancelReason"], ended[3]["remainingQuantity"]) =
@@ -76,7 +78,7 @@ fn yesterday_is_as_it_was() {
 }
 
 /// A site with a history database, and a function that brings the database up to date.
-fn with_history(scratch: &Scratch) -> (Site, impl Fn() + use<>) {
+pub(crate) fn with_history(scratch: &Scratch) -> (Site, impl Fn() + use<>) {
     let location = Location::File(scratch.join("history.db"));
     let site = Site::new(&["--rate", "0", "--history", &location.to_string()]);
     let logs = site.logs();
@@ -154,4 +156,52 @@ fn who_has_no_database_says_that_earlier_days_are_missing() {
     }
     let now = crate::caller::now();
     assert_eq!(site.reader.get(&format!("/v1/orders?startTime={now}")).status, 200);
+}
+
+#[test]
+fn a_database_of_another_history_is_not_served() {
+    let scratch = Scratch::on_disk();
+    let (lost, report) = with_history(&scratch);
+    lost.trades_at("25.00");
+    lost.next_day(|_| ());
+    report();
+    drop(lost);
+    let (site, _) = with_history(&scratch);
+    let date = site.anybody().get("/v1/status").json["date"].as_str().unwrap().to_owned();
+    let statement = format!("/v1/account/statement?date={date}");
+    // First the log is shorter than the database, and then longer.
+    for _ in 0..2 {
+        let answer = site.reader.get(&statement);
+        assert_eq!(answer.problem(), (503, "UNAVAILABLE"));
+        assert!(answer.json["message"].as_str().unwrap().contains("restore"), "{answer:?}");
+        site.next_day(|_| ());
+        site.next_day(|_| ());
+    }
+    for path in ["/v1/execution?startTime=0", "/v1/orders?startTime=0"] {
+        assert_eq!(site.reader.get(path).problem(), (503, "UNAVAILABLE"), "{path}");
+    }
+    assert_eq!(site.api.log_text().matches("as after a restore").count(), 1);
+}
+
+#[test]
+fn between_two_days_the_market_is_closed_and_a_deposit_follows_the_opening_balance() {
+    let scratch = Scratch::on_disk();
+    let (site, report) = with_history(&scratch);
+    let status = || site.anybody().get("/v1/status").json;
+    site.next_day(|exchange| {
+        eventually("the day ends", || status()["ended"] == true);
+        assert_eq!(site.anybody().get("/v1/products").json["products"][0]["phase"], "CLOSED");
+        assert_eq!(site.anybody().get("/v1/marketdata/ticker?symbol=ACME").json["phase"], "CLOSED");
+        let refused = site.trader.post("/v1/order", &order("BUY", "1", "24.00"));
+        assert_eq!(refused.problem(), (503, "UNAVAILABLE"));
+        assert!(refused.json["message"].as_str().unwrap().contains("day has ended"));
+        exchange.operate(&["deposit", "1001", "7.00", "USD", "--reference", "9"]).unwrap();
+    });
+    report();
+    let path = format!("/v1/account/statement?date={}", status()["date"].as_str().unwrap());
+    let rows = site.reader.get(&path).json["movements"].take();
+    let rows = rows.as_array().unwrap();
+    let deposit = rows.iter().position(|row| row["amount"] == "7.00").unwrap();
+    assert_eq!(rows[deposit - 1]["kind"], "opening");
+    assert_eq!(rows[deposit - 1]["time"], rows[deposit]["time"]);
 }

@@ -13,6 +13,7 @@ mod onboarding;
 mod once;
 mod outcomes;
 mod page;
+mod renames;
 mod rights;
 mod site;
 mod stream;

@@ -2,7 +2,7 @@
 
 use std::{iter, thread};
 
-use rialto_site::wait_for;
+use rialto_site::{eventually, wait_for};
 use serde_json::{Value, json};
 
 use crate::site::Site;
@@ -91,6 +91,28 @@ fn orders_that_are_sent_again_after_a_failover_are_entered_once() {
         listed.as_array().unwrap().iter().map(|order| order["orderId"].clone()).collect();
     listed.sort_by_key(Value::to_string);
     assert_eq!(listed, ids);
+}
+
+#[test]
+fn beside_a_lost_leader_cancels_reach_the_new_one() {
+    let mut site = Site::of_cluster();
+    let leader = leader(&site);
+    site.follow_node(leader);
+    let first = site.enter(&order("BUY", "1", "24.00"));
+    // More than a cancel-all has under way at once.
+    for place in 0..260 {
+        site.enter(&named(&format!("order-{place}"), "23.99"));
+    }
+    site.exchange.node(leader).kill();
+    eventually("it logs in", || site.api.log_text().contains("carries only cancels"));
+    assert_eq!(site.trader.post("/v1/order", &order("BUY", "1", "24.00")).status, 503);
+    for path in [&first, "/v1/orders"] {
+        assert_eq!(site.trader.send("DELETE", path, "").problem(), (504, "ORDER_STATUS_UNKNOWN"));
+    }
+    site.follow_node(leader % 3 + 1);
+    let orders = site.reader.get("/v1/orders?limit=1000").json["orders"].take();
+    let orders = orders.as_array().unwrap();
+    assert_eq!(orders.iter().filter(|order| order["cancelReason"] == "USER").count(), 261);
 }
 
 /// The number of the node that leads.

@@ -140,3 +140,16 @@ fn sighup_reloads_the_certificate_and_ends_no_server() {
     eventually("it complains", || api.log_text().contains("previous TLS certificate stays"));
     assert!(is_presented());
 }
+
+#[test]
+fn a_link_survives_a_head_request_but_not_its_key() {
+    let site = Site::new(&["--rate", "0"]);
+    let [probed, revoked] = [&site.reader, &site.trader].map(|caller| {
+        caller.send("POST", "/v1/session", "").json["path"].as_str().unwrap().to_owned()
+    });
+    assert!(!site.anybody().send("HEAD", &probed, "").headers.contains_key("set-cookie"));
+    assert!(site.anybody().get(&probed).headers.contains_key("set-cookie"));
+    edit_keys(&site, &site.trader.key.as_ref().unwrap().1, &"0".repeat(64));
+    eventually("the key ends", || site.trader.get("/v1/account").status == 401);
+    assert_eq!(site.anybody().get(&revoked).problem(), (401, "UNKNOWN_KEY"));
+}

@@ -101,3 +101,18 @@ fn what_is_free_is_exactly_what_the_engine_lets_go() {
         assert!(withdraw(least).is_err(), "more {asset} was free than {account}");
     }
 }
+
+#[test]
+fn a_replace_keeps_the_price_or_quantity_that_it_omits() {
+    let site = Site::new(&["--rate", "0"]);
+    let path = site.enter(&with(order("BUY", "10", "24.00"), "clientOrderId", "a"));
+    site.enter(&order("SELL", "3", "24.00"));
+    assert_eq!(site.trader.put(&path, &json!({})).problem(), (400, "INVALID_BODY"));
+    let terms = json!({ "price": "24.05", "clientOrderId": "b" });
+    for path in [&path, "/v1/order/client:a"] {
+        let moved = site.trader.put(path, &terms).json;
+        assert_eq!(fields(&moved, "price quantity remainingQuantity"), json!(["24.05", "10", "7"]));
+    }
+    let grown = site.trader.put("/v1/order/client:b", &json!({ "quantity": "20" })).json;
+    assert_eq!(fields(&grown, "price remainingQuantity"), json!(["24.05", "17"]));
+}
