@@ -150,3 +150,14 @@ test('a signed-out user sees no orders and no fills', () => {
   model.signOut();
   assert.deepEqual([model.account, model.orders.size, model.fills.length], [null, 0, 0]);
 });
+
+test('the selected symbol has a successor after a rename, until that is selected', () => {
+  const model = newModel();
+  model.select('GLAS');
+  model.rename('OTHER', 'ELSE');
+  assert.equal(model.successor, null);
+  model.rename('GLAS', 'GLASS');
+  assert.equal(model.successor, 'GLASS');
+  model.select('GLASS');
+  assert.equal(model.successor, null);
+});

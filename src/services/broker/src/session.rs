@@ -223,6 +223,7 @@ impl<T: SessionHandler> ReconnectingSession<T> {
                 self.handler.resume_cancels(&mut session)?;
                 session.flush()?;
             }
+            let takes_jobs = next > 0 || only_cancels;
             let mut has_sent = false;
             tokio::select! {
                 ready = socket.readable() => {
@@ -242,7 +243,7 @@ impl<T: SessionHandler> ReconnectingSession<T> {
                         tracing::info!("{}: OUCH session up", self.credentials.name);
                     }
                 }
-                _count = self.jobs.recv_many(&mut batch, BATCH_MAX), if next > 0 || only_cancels => {
+                _count = self.jobs.recv_many(&mut batch, BATCH_MAX), if takes_jobs => {
                     for job in batch.drain(..) {
                         if only_cancels {
                             self.handler.send_if_cancel(&mut session, job)?;
