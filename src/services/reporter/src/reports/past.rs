@@ -128,11 +128,16 @@ impl Reports {
     /// # Errors
     /// Errors of the database.
     pub fn cursor(&mut self) -> Result<Option<Cursor>, ReportError> {
-        Ok(self.database.position()?.map(|at| Cursor {
-            frame: Position(at.event_frame),
-            sequence: at.event_sequence,
-            hash: at.event_hash,
-        }))
+        // `Store::position` would lock the row against the reporter.
+        let text = "SELECT event_frame, event_sequence, event_hash FROM log_position".to_owned();
+        let mut cursor = None;
+        self.run(&Statement { text, parameters: Vec::new() }, &mut |row| {
+            let [frame, sequence, hash] = ["event_frame", "event_sequence", "event_hash"]
+                .map(|column| row.integer(column).cast_unsigned());
+            cursor = Some(Cursor { frame: Position(frame), sequence, hash });
+            Ok(())
+        })?;
+        Ok(cursor)
     }
 
     /// Orders of an account, in the order in which they were entered. These columns include the

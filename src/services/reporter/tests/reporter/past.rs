@@ -1,6 +1,7 @@
 //! Tests the pages of an account's past.
 
 use rialto::types::Nanos;
+use rialto_event_store::{Place, Reader};
 use rialto_reporter::{Filter, Past, Question, Record, Reports};
 
 use crate::answers::{in_both, told};
@@ -47,6 +48,9 @@ fn pages_of_orders_and_executions_together_are_all_of_them() {
         }
         let (reached, time) = reports.reached().unwrap();
         assert!(reached > 0 && time > Nanos::ZERO);
+        let log = Reader::open(&scratch.logs().join("events")).unwrap();
+        let cursor = reports.cursor().unwrap().unwrap();
+        assert!(matches!(cursor.find(&log), Ok(Place::Found(_))) && cursor.sequence == reached);
         let later = Past { times: time..Nanos::MAX, ..all_of(1) };
         assert_eq!(rows(|see| reports.past_orders(&later, see)), [] as [serde_json::Value; 0]);
     });
