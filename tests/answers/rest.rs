@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{SocketAddr, TcpStream};
+use std::sync::mpsc::{self, Receiver};
 use std::sync::{Mutex, OnceLock};
 use std::thread;
 
@@ -10,9 +11,9 @@ use rialto::config::secrets::to_hex;
 use rialto_site::{Exchange, Running, SOON, eventually, prints};
 use serde_json::{Value, json};
 use sha2::Sha256;
+use tungstenite::Message;
 use tungstenite::client::IntoClientRequest as _;
 use tungstenite::http::Request;
-use tungstenite::{Message, WebSocket};
 
 use crate::oracle::{Log, cents_of, is_average};
 use crate::program;
@@ -36,7 +37,8 @@ pub(crate) struct Trader {
     time: Mutex<i64>,
     /// Status and body for each step; `None` if the order that it names does not exist.
     answers: Vec<OnceLock<Option<(u16, Value)>>>,
-    stream: Mutex<Option<WebSocket<TcpStream>>>,
+    /// What the streams have sent.
+    stream: OnceLock<Mutex<Receiver<Value>>>,
     _server: Running,
 }
 
@@ -61,11 +63,11 @@ impl Trader {
             agent: agent.timeout_global(Some(SOON)).build().into(),
             time: Mutex::new(0),
             answers: vec![OnceLock::new(); steps],
-            stream: Mutex::new(None),
+            stream: OnceLock::new(),
             _server: server,
         };
         eventually("the API trades", || trader.call("GET", "/v1/status", "").1["trading"] == true);
-        *trader.stream.lock().unwrap() = Some(trader.subscribe());
+        trader.stream.set(Mutex::new(trader.subscribe())).unwrap();
         trader
     }
 
@@ -90,11 +92,10 @@ impl Trader {
         (answer.status().as_u16(), json)
     }
 
-    fn subscribe(&self) -> WebSocket<TcpStream> {
+    fn subscribe(&self) -> Receiver<Value> {
         let mut request = format!("ws://{}/v1/stream", self.address).into_client_request().unwrap();
         self.sign(&mut request, "");
         let stream = TcpStream::connect(self.address).unwrap();
-        stream.set_read_timeout(Some(SOON)).unwrap();
         let (mut socket, _) = tungstenite::client(request, stream).unwrap();
         for request in [
             json!({ "op": "subscribe", "channel": "trades", "symbol": "ACME" }),
@@ -102,9 +103,21 @@ impl Trader {
             json!({ "op": "subscribe", "channel": "fills" }),
         ] {
             socket.send(Message::text(request.to_string())).unwrap();
-            assert_eq!(hear(&mut socket)["type"], "snapshot");
         }
-        socket
+        let (sender, heard) = mpsc::channel();
+        // It ends with the server.
+        thread::spawn(move || {
+            while let Ok(message) = socket.read() {
+                if let Message::Text(text) = message {
+                    let _test_has_ended =
+                        sender.send(serde_json::from_str::<Value>(&text).unwrap());
+                }
+            }
+        });
+        for _ in 0..3 {
+            assert_eq!(heard.recv_timeout(SOON).unwrap()["type"], "snapshot");
+        }
+        heard
     }
 
     /// The order that a step has entered, once it has its answer.
@@ -196,14 +209,13 @@ impl Trader {
         let traded = log.fills.iter().filter(|fill| !fill.is_busted);
         let mut untold: BTreeSet<_> = traded.map(|fill| fill.match_number).collect();
         let (mut stale, mut fills) = (orders.clone(), BTreeMap::new());
-        let mut socket = self.stream.lock().unwrap().take().unwrap();
+        let stream = self.stream.wait().lock().unwrap();
         while !(untold.is_empty() && stale.is_empty() && fills == standing) {
-            let Ok(message) = socket.read() else {
+            let Ok(message) = stream.recv_timeout(SOON) else {
                 assert_eq!(fills, standing);
                 panic!("the streams lack the trades {untold:?} and the end of the orders {stale:?}")
             };
-            let Message::Text(text) = message else { continue };
-            let message: Value = serde_json::from_str(&text).unwrap();
+            assert!(message["lost"].is_null(), "{message}");
             let rows = |name| message[name].as_array().into_iter().flatten();
             for trade in rows("trades") {
                 untold.remove(&number(&trade[0]));
@@ -224,14 +236,6 @@ impl Trader {
                     fills.remove(&key);
                 }
             }
-        }
-    }
-}
-
-fn hear(socket: &mut WebSocket<TcpStream>) -> Value {
-    loop {
-        if let Message::Text(text) = socket.read().unwrap() {
-            return serde_json::from_str(&text).unwrap();
         }
     }
 }
