@@ -139,6 +139,10 @@ impl SessionHandler for Dispatcher {
         ready
     }
 
+    fn may_be_ignored(&self, job: &Job) -> bool {
+        !matches!(job.order_request, OrderRequest::Enter(..))
+    }
+
     fn needs_barrier(&self) -> bool {
         self.market.pending().needs_barrier()
     }

@@ -68,6 +68,11 @@ pub trait SessionHandler: Send + Sync + 'static {
         Ok(())
     }
 
+    /// Whether the engine may ignore this job. The others set no timer for a barrier.
+    fn may_be_ignored(&self, _job: &Self::Job) -> bool {
+        true
+    }
+
     /// Called some milliseconds after jobs were sent. Returns whether one of them still lacks its
     /// response and needs a barrier behind it.
     ///
@@ -224,7 +229,7 @@ impl<T: SessionHandler> ReconnectingSession<T> {
                 session.flush()?;
             }
             let takes_jobs = next > 0 || only_cancels;
-            let mut has_sent = false;
+            let mut may_need_barrier = false;
             tokio::select! {
                 ready = socket.readable() => {
                     ready.map_err(io)?;
@@ -238,12 +243,14 @@ impl<T: SessionHandler> ReconnectingSession<T> {
                         next = number;
                         self.handler.resume(&mut session, &mut next)?;
                         session.flush()?;
-                        has_sent = true;
+                        may_need_barrier = true;
                         self.is_up.store(true, Ordering::Relaxed);
                         tracing::info!("{}: OUCH session up", self.credentials.name);
                     }
                 }
                 _count = self.jobs.recv_many(&mut batch, BATCH_MAX), if takes_jobs => {
+                    let may_be_ignored = |job| self.handler.may_be_ignored(job);
+                    may_need_barrier = !only_cancels && batch.iter().any(may_be_ignored);
                     for job in batch.drain(..) {
                         if only_cancels {
                             self.handler.send_if_cancel(&mut session, job)?;
@@ -252,7 +259,6 @@ impl<T: SessionHandler> ReconnectingSession<T> {
                         }
                     }
                     session.flush()?;
-                    has_sent = !only_cancels;
                     // Catch up on other events while the exchange works, so that the response does
                     // not queue behind them.
                     self.handler.heard();
@@ -272,7 +278,7 @@ impl<T: SessionHandler> ReconnectingSession<T> {
                     while session.receive(Duration::ZERO)?.is_some() {}
                 }
             }
-            if has_sent && !is_barrier_due {
+            if may_need_barrier && !is_barrier_due {
                 barrier.as_mut().reset((Instant::now() + BARRIER_DELAY).into());
                 is_barrier_due = true;
             }
