@@ -61,7 +61,7 @@ impl fmt::Display for Stall {
         f.write_str(match self {
             Self::NoWriter => "the node on this host is not running",
             Self::Silent => "the node on this host has committed nothing for 3 s",
-            Self::NodeLags => "the node on this host is catching up with its cluster",
+            Self::NodeLags => "the newest commit on this host is more than 3 s old",
             Self::EngineLags => "the engine on this host is more than 1 s behind its commands",
         })
     }
