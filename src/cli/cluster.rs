@@ -21,7 +21,7 @@ use serde_json::{Map, Value, json};
     rialto cluster promote --config node.toml    if failover = \"manual\" and the leader fails\n  \
     rialto cluster add 4@10.9.1.4:9200 --config node.toml    at the leader; then start host 4\n  \
     rialto cluster remove 3 --config node.toml               at the leader; then stop host 3\n  \
-    rialto cluster activate 2 --config node.toml             at the leader, after all upgrades\n  \
+    rialto cluster activate 3 --config node.toml             at the leader, after all upgrades\n  \
     rialto cluster recover-quorum --lost 3 --config node.toml\n\n\
     After `add` or `remove`, change the list of hosts in every node's configuration, too, before \
     the node starts again.")]

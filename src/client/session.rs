@@ -11,7 +11,7 @@ use rialto_protocol::types::SessionId;
 use rialto_protocol::wire::inquiry::{Answer, Question};
 use rialto_protocol::wire::ouch::{
     CANCEL_BYTES_MAX, Cancel, ENTER_BYTES_MAX, Enter, Options, PRICE_DECIMALS_BYTES,
-    REPLACE_BYTES_MAX, Replace, emit_enter_of,
+    REPLACE_BYTES_MAX, REPLACE_OR_KEEP_BYTES_MAX, Replace, emit_enter_of, emit_replace_or_keep,
 };
 use rialto_protocol::wire::soup::{LoginAccepted, LoginRequest, Packet};
 
@@ -255,6 +255,21 @@ impl SessionClient {
     pub fn replace(&mut self, replace: &Replace, options: &Options) -> Result<(), ClientError> {
         let mut message = [0; REPLACE_BYTES_MAX];
         let size = replace.emit(options, &mut message);
+        self.queue(&message[..size])
+    }
+
+    /// Like [`SessionClient::replace`], but an invalid replace is rejected and leaves the order as
+    /// it is. Before version 3 of the rules it cancels the order all the same.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub fn replace_or_keep(
+        &mut self,
+        replace: &Replace,
+        options: &Options,
+    ) -> Result<(), ClientError> {
+        let mut message = [0; REPLACE_OR_KEEP_BYTES_MAX];
+        let size = emit_replace_or_keep(replace, options, &mut message);
         self.queue(&message[..size])
     }
 

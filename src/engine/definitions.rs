@@ -110,6 +110,9 @@ impl Engine {
         asker: Asker,
         out: &mut dyn Outlet,
     ) -> Result<(), Refusal> {
+        if update.names_cause() && self.manager.rules.suspensions_have_causes() {
+            return self.suspend(update, asker, out);
+        }
         let account = self.manager.update_account(update)?;
         self.say_account(account, asker, out);
         let row = self.manager.accounts.get(account).expect("changed");
@@ -136,7 +139,7 @@ impl Engine {
         }
     }
 
-    fn say_account(&mut self, account: u32, asker: Asker, out: &mut dyn Outlet) {
+    pub(super) fn say_account(&mut self, account: u32, asker: Asker, out: &mut dyn Outlet) {
         let row = self.manager.accounts.get(account).expect("just defined or changed");
         let event = account_defined(&self.manager, row, asker.request);
         self.emit(Route::port(asker.port), &event, out);
@@ -341,7 +344,7 @@ fn currency_defined(currency: Currency, request: u64) -> CurrencyDefined {
     }
 }
 
-fn firm_defined(firm: &Firm, request: u64) -> FirmDefined {
+pub(super) fn firm_defined(firm: &Firm, request: u64) -> FirmDefined {
     FirmDefined {
         header: EventHeader::new::<FirmDefined>(),
         request,
@@ -349,7 +352,7 @@ fn firm_defined(firm: &Firm, request: u64) -> FirmDefined {
         open_orders_max: firm.open_orders_max,
         firm: firm.id,
         self_match_key: firm.self_match_key.byte(),
-        reserved: [0; 5],
+        reserved: [firm.is_stopped().into(), 0, 0, 0, 0],
     }
 }
 
@@ -385,7 +388,7 @@ fn account_defined(manager: &OrderManager, account: &Account, request: u64) -> A
         group_id: account.group_id,
         status: account.status.byte(),
         short_allowed: u8::from(account.short_allowed),
-        reserved: [0; 2],
+        reserved: AccountDefined::reserve(account.causes(), account.defined_status()),
     }
 }
 

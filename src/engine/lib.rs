@@ -39,6 +39,7 @@ mod sessions;
 mod snapshot;
 mod standing;
 mod state_hash;
+mod suspending;
 mod timers;
 mod trading;
 mod version;

@@ -13,6 +13,7 @@
 //! | the client order id was used, or has no room | `J` 0x80, 0x0F; the original stays | is used |
 //! | the successor would be refused | `C` of the original, reason `U` | stays unused |
 //! | it asks for no more shares than are executed | the same `C` | stays unused |
+//! | either, with option 0x84 | `J` with the reason; the original stays | is used up |
 //! | none of these | `U`, then the events that follow an Accepted | is used up |
 //!
 //! Above a message rate the original stays, as the specification demands for final orders. It also
@@ -67,24 +68,44 @@ impl Engine {
                 self.manager.check_id_of(account, identity).err()
             });
         if let Some(reason) = refused {
-            let row = self.manager.ports.get_mut(port.0).expect("as above");
-            row.user_refs.consume(channel, replace.user_ref_num);
-            let route = Route::order_entry(port, row.firm);
-            self.emit(route, &rejected(replace, reason), out);
-            return;
+            return self.reject_replace((replace, identity), reason.code(), out);
         }
 
         let open = self.books.order(handle).open;
-        let cut = self.withdraw(handle, open);
-        let bid = |id| self.books.best_bid(id);
-        if let Some((mut order, admission)) = self.manager.admit_successor(replace, &original, bid)
-        {
+        let (cut, admitted);
+        if replace.keeps_original() && self.manager.rules.replace_may_keep_original() {
+            // An order that left the book would lose its time priority, so the checks come first.
+            // They read the best bid only for a sale, whose original is not among the bids.
+            let bid = |id| self.books.best_bid(id);
+            admitted = self.manager.admit_successor_of_open(replace, (&original, open), bid);
+            if let Err(reason) = admitted {
+                return self.reject_replace((replace, identity), reason, out);
+            }
+            cut = self.withdraw(handle, open);
+        } else {
+            cut = self.withdraw(handle, open);
+            let bid = |id| self.books.best_bid(id);
+            admitted = self.manager.admit_successor(replace, &original, bid);
+        }
+        if let Ok((mut order, admission)) = admitted {
             order.display = self.display_as_before(&order, &original, &cut);
             self.enter_successor((replace, identity), (&original, &cut), &order, &admission, out);
         } else {
             self.note_best(original.instrument);
             self.tell_canceled(&original, &cut, CancelReason::User, out);
         }
+    }
+
+    /// Rejects a Replace, which uses up its number. The original stays.
+    fn reject_replace(
+        &mut self,
+        (replace, identity): (&Replace, Option<&Identity>),
+        reason: u16,
+        out: &mut dyn Outlet,
+    ) {
+        let port = self.manager.ports.get_mut(replace.header.port.0).expect("it has a session");
+        port.user_refs.consume(replace.user_ref_idx, replace.user_ref_num);
+        self.tell_rejected(replace.header.port, &rejected(replace, reason), identity, out);
     }
 
     fn enter_successor(
@@ -131,11 +152,11 @@ impl Engine {
     }
 }
 
-fn rejected(replace: &Replace, reason: RejectReason) -> Rejected {
+fn rejected(replace: &Replace, reason: u16) -> Rejected {
     Rejected {
         header: EventHeader::new::<Rejected>(),
         user_ref_num: replace.user_ref_num,
-        reason: reason.code(),
+        reason,
         user_ref_idx: replace.user_ref_idx,
         reserved: 0,
         cl_ord_id: replace.cl_ord_id,

@@ -10,7 +10,7 @@ use rialto_protocol::types::event::{
 };
 use rialto_protocol::types::{
     AccountId, CancelReason, FirmId, InstrumentId, OrderHandle, OrderRef, OrderState, Phase,
-    PortKind, Price, Quantity, notional,
+    PortId, PortKind, Price, Quantity, notional,
 };
 
 use super::crossing::section_of;
@@ -55,7 +55,7 @@ impl Engine {
             return;
         }
         if let Err(reason) = self.manager.take_message(order.header.port, order.symbol, now) {
-            self.reject(order, reason.code(), out);
+            self.reject(order, identity, reason.code(), out);
             return;
         }
         // If the order is a repetition, the other checks could fail only because the first one was
@@ -63,12 +63,12 @@ impl Engine {
         if let Some(identity) = identity
             && let Err(reason) = self.manager.check_client_order_id(order, identity)
         {
-            self.reject(order, reason.code(), out);
+            self.reject(order, Some(identity), reason.code(), out);
             return;
         }
         match self.manager.admit(order, now, |id| self.books.best_bid(id)) {
             Ok(admission) => self.enter(order, &admission, identity, out),
-            Err(reason) => self.reject(order, reason, out),
+            Err(reason) => self.reject(order, identity, reason, out),
         }
     }
 
@@ -305,8 +305,13 @@ impl Engine {
         self.emit(Route::order_entry(order.header.port, firm), &canceled, out);
     }
 
-    fn reject(&mut self, order: &NewOrder, reason: u16, out: &mut dyn Outlet) {
-        let port = self.manager.ports.get(order.header.port.0).expect("it has a session");
+    fn reject(
+        &mut self,
+        order: &NewOrder,
+        identity: Option<&Identity>,
+        reason: u16,
+        out: &mut dyn Outlet,
+    ) {
         let rejected = Rejected {
             header: EventHeader::new::<Rejected>(),
             user_ref_num: order.user_ref_num,
@@ -316,7 +321,24 @@ impl Engine {
             cl_ord_id: order.cl_ord_id,
             reserved2: [0; 2],
         };
-        self.emit(Route::order_entry(port.id, port.firm), &rejected, out);
+        self.tell_rejected(order.header.port, &rejected, identity, out);
+    }
+
+    /// Emits the rejection of an order or a Replace, with its client order id if that is valid.
+    pub(super) fn tell_rejected(
+        &mut self,
+        port: PortId,
+        rejected: &Rejected,
+        identity: Option<&Identity>,
+        out: &mut dyn Outlet,
+    ) {
+        let firm = self.manager.ports.get(port.0).expect("it has a session").firm;
+        let route = Route::order_entry(port, firm);
+        let identity = identity.filter(|_| self.manager.rules.rejections_have_ids());
+        match identity.filter(|identity| identity.id.is_sound()) {
+            Some(identity) => self.emit(route, &rejected.with_id(identity.id), out),
+            None => self.emit(route, rejected, out),
+        };
     }
 }
 

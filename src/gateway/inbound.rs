@@ -156,11 +156,14 @@ fn order(
 }
 
 /// Adds the client order id, if there is one, to the command in `lines`, and returns the command's
-/// size. A command with a form error needs no id. Under version 1 of the rules an order with an id
-/// gets a form error: without its id it would be accepted as often as it is sent.
+/// size. A command with a form error needs its id only for the rejection. Under version 1 of the
+/// rules an order with an id gets a form error: without its id it would be accepted as often as it
+/// is sent.
 fn identify(id: ClientOrderId, market: &Market, lines: &mut [Line; RECORD_LINES_MAX]) -> usize {
     let header = CommandHeader::view_mut(lines).expect("it was just written");
-    if !id.is_none() && header.form_error == 0 {
+    if !id.is_none()
+        && (header.form_error == 0 || market.rules.rejections_have_ids() && id.is_sound())
+    {
         if market.rules.orders_have_ids() {
             return Identity::add(id, lines);
         }
@@ -182,12 +185,12 @@ fn administration(
     let count = message.len() / LINE_BYTES;
     let whole = message.len().is_multiple_of(LINE_BYTES)
         && split_record(&lines[..count]).is_ok_and(|(_, rest)| rest.is_empty());
-    let sound = whole && Command::parse(&lines[..count]).is_ok_and(|command| is_sound(&command));
+    let command = Command::parse(&lines[..count]).map_err(|_| Violation::Message)?;
     let kind = CommandKind::from_number(lines[0].0[0]).ok_or(Violation::Message)?;
-    if !sound || usize::from(kind.lines()) != count {
+    if !whole || !is_sound(&command) || usize::from(kind.lines()) != count {
         return Err(Violation::Message);
     }
-    if !rules.have_command(kind) {
+    if !rules.have_command(&command) {
         return Err(Violation::Version);
     }
     let header = CommandHeader::view_mut(lines).expect("at least a line");
@@ -208,7 +211,7 @@ fn is_sound(command: &Command<'_>) -> bool {
         Command::FirmDefine(c) => zero(&c.reserved) && zero(&c.reserved2),
         Command::PortDefine(c) => zero(&c.reserved) && zero(&c.reserved2),
         Command::AccountOpen(c) => zero(&c.reserved),
-        Command::AccountUpdate(c) => zero(&c.reserved),
+        Command::AccountUpdate(c) => zero(&c.reserved) || c.suspension().is_some(),
         Command::Transfer(c) => zero(&c.reserved),
         // The first reserved bytes hold the day of the last split.
         Command::InstrumentDefine(c) => zero(&c.reserved[size_of::<u32>()..]),
@@ -251,8 +254,10 @@ fn is_sound_trade(terms: &TradeTerms) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use rialto_protocol::types::command::{DayEnd, FirmDefine, Tick, Transfer};
-    use rialto_protocol::types::{Price, Quantity, Side, TimeInForce, UserRefNum};
+    use rialto_protocol::types::command::{AccountUpdate, DayEnd, FirmDefine, Tick, Transfer};
+    use rialto_protocol::types::{
+        AccountId, Price, Quantity, Side, Suspension, TimeInForce, UserRefNum,
+    };
     use rialto_protocol::wire::ouch;
     use rialto_protocol::wire::ouch::{
         ENTER_BYTES_MAX, Enter, Options, PRICE_DECIMALS_BYTES, REPLACE_BYTES_MAX, emit_enter_of,
@@ -383,6 +388,39 @@ mod tests {
         assert_eq!(given(id, false), [(None, other); 2]);
         assert_eq!(given(ClientOrderId::NONE, false), [(None, 0); 2]);
         assert_eq!(given(ClientOrderId::MALFORMED, true), [(None, other); 2]);
+    }
+
+    #[test]
+    fn malformed_order_keeps_a_valid_id_from_version_3_on() {
+        let id = ClientOrderId::new("web-7").unwrap();
+        let given = |client_order_id, version| {
+            let (symbol, day) = (Symbol::new("ACME").unwrap(), TimeInForce::Day);
+            let enter = Enter::new(UserRefNum(1), Side::Buy, Quantity(0), symbol, Price(1), day);
+            let mut message = [0; ENTER_BYTES_MAX];
+            let size = enter.emit(&Options { client_order_id, ..Options::default() }, &mut message);
+            let market = Market { rules: Rules::of(version), ..Market::default() };
+            let (mut lines, at) = ([Line::ZERO; RECORD_LINES_MAX], (Epoch(7), Nanos(9)));
+            let size = order(&message[..size], PortId(3), at, &market, &mut lines).unwrap();
+            let form_error = CommandHeader::view(&lines).unwrap().form_error;
+            assert_eq!(form_error, RejectReason::InvalidQuantity.code());
+            Identity::view(&lines[..size]).map(|line| line.id)
+        };
+        assert_eq!([1, 2, 3].map(|version| given(id, version)), [None, None, Some(id)]);
+        assert_eq!(given(ClientOrderId::MALFORMED, 3), None);
+    }
+
+    /// A node that knows only version 2 would take it for a change of the account's definition.
+    #[test]
+    fn suspension_reaches_the_log_only_from_version_3_on() {
+        let given = |update: &AccountUpdate, version| {
+            let (mut lines, at) = ([Line::ZERO; RECORD_LINES_MAX], (Epoch(7), Nanos(9)));
+            let message = Line::bytes(update.lines());
+            administration(message, PortId(3), at, Rules::of(version), &mut lines)
+        };
+        let mut update = AccountUpdate::of_suspension(Suspension::Compliance(AccountId(7)), true);
+        assert_eq!([given(&update, 2), given(&update, 3)], [Err(Violation::Version), Ok(1)]);
+        update.reserved[0] = b'?';
+        assert_eq!(given(&update, 3), Err(Violation::Message));
     }
 
     #[test]

@@ -103,6 +103,9 @@ fn every_place_handles_every_term_or_lists_it_as_left_out() {
     // The client order id travels beside the order, in a line and an event of its own.
     assert!(terms.remove("header") && terms.remove("id"));
 
+    // It decides what becomes of the original of an invalid Replace, and is no term of an order.
+    assert!(terms.remove("keeps_original"));
+
     let mut missing = Vec::new();
     for (place, path, left_out) in PLACES {
         let code = code(&source.join(path));

@@ -289,8 +289,13 @@ fn refusal(reason: Option<Refusal>) -> &'static str {
             "not possible now: a trading day must have started before it can end, and the last one \
              must have ended before the next can start"
         }
-        Some(Refusal::Balance) => "the balance does not suffice",
-        Some(Refusal::Capacity) => "the table for such definitions is full",
+        Some(Refusal::Balance) => {
+            "the balance does not suffice, or compliance has suspended the account"
+        }
+        Some(Refusal::Capacity) => {
+            "the table for such definitions is full; or a transfer's reference is so low that the \
+             exchange no longer knows whether it was used: look for it in the reports"
+        }
         Some(Refusal::RepeatedReference) => "the external reference was used before",
         Some(Refusal::Phase) => "the instrument's phase does not allow this",
         Some(Refusal::TradeOver) => {

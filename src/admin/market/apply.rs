@@ -117,7 +117,7 @@ pub(super) fn read_defined(config: &Config) -> Result<Defined, CliError> {
 
 /// Prints the definitions that stay, and the number of changes.
 fn end(plan: &Plan) {
-    for stays in plan.passed_over() {
+    for stays in plan.passed_over().iter().chain(plan.suspensions()) {
         println!("  stays: {stays}");
     }
     println!("{}", summary(plan));

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use rialto_client::{ClientError, Credentials, Heard, Incoming, SessionClient};
 use rialto_config::Config;
-use rialto_protocol::types::command::{AdminHeader, CommandKind};
+use rialto_protocol::types::command::{AdminHeader, Command};
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{
     LINE_BYTES, Line, PortName, RECORD_LINES_MAX, Refusal, Rules, SessionId,
@@ -198,17 +198,20 @@ fn now() -> u64 {
 /// Refuses a command that does not exist under the active version of the rules. Without the
 /// question the node would end the session. Nodes that do not answer know only the first version.
 fn check_version(session: &mut SessionClient, command: &[Line]) -> Result<(), CliError> {
-    let kind = command.first().and_then(|line| CommandKind::from_number(line.0[0]));
-    if kind.is_none_or(|kind| Rules::FIRST.have_command(kind)) {
+    let Ok(command) = Command::parse(command) else { return Ok(()) };
+    if Rules::FIRST.have_command(&command) {
         return Ok(());
     }
     session.ask(Question::Version)?;
     let deadline = Instant::now() + VERSION_TIMEOUT;
     while Instant::now() < deadline {
-        match session.hear(Duration::from_millis(100))? {
-            Some(Heard::Answer(inquiry::Answer::Version(1))) => break,
-            Some(Heard::Answer(inquiry::Answer::Version(_))) => return Ok(()),
-            _ => {}
+        if let Some(Heard::Answer(inquiry::Answer::Version(version))) =
+            session.hear(Duration::from_millis(100))?
+        {
+            if Rules::of(version).have_command(&command) {
+                return Ok(());
+            }
+            break;
         }
     }
     Err(CliError::Refused(Some(Refusal::Version)))

@@ -12,7 +12,7 @@ use rialto_engine::order_manager::{Asset, Balance, Instrument, Port};
 use rialto_event_store::Reader;
 use rialto_node::current_state;
 use rialto_protocol::types::command::{Command, PortUp};
-use rialto_protocol::types::{Date, InstrumentId, Nanos, PortKind, Price};
+use rialto_protocol::types::{Date, InstrumentId, Nanos, PortKind, Price, SuspensionCauses};
 use serde_json::{Value, json};
 
 use crate::units::{show_moment, show_price};
@@ -122,6 +122,7 @@ fn text(engine: &Engine, commands: &mut Reader, out: &mut impl Write) -> Result<
             )?;
         }
     }
+    suspensions(engine, out)?;
     writeln!(out, "\n{:<6} {:<5} {:<12} session", "port", "firm", "kind")?;
     for port in manager.ports.rows() {
         let session = match (port.is_up(), session(port, commands)) {
@@ -135,6 +136,18 @@ fn text(engine: &Engine, commands: &mut Reader, out: &mut impl Write) -> Result<
         writeln!(out, "{:<6} {:<5} {:<12} {session}", port.name, port.firm_code, kind(port.kind))?;
     }
     Ok(())
+}
+
+/// Lists the stopped firms, and the suspended accounts with their causes.
+fn suspensions(engine: &Engine, out: &mut impl Write) -> io::Result<()> {
+    let manager = engine.order_manager();
+    let firms = manager.firms.rows().iter().filter(|firm| firm.is_stopped());
+    let firms = firms.map(|firm| format!("firm {} is stopped", firm.code));
+    let accounts = manager.accounts.rows().iter();
+    let accounts = accounts.filter(|row| row.causes() != SuspensionCauses::NONE);
+    let accounts = accounts.map(|row| format!("account {} is suspended: {}", row.id, row.causes()));
+    let lines: Vec<_> = firms.chain(accounts).collect();
+    if lines.is_empty() { Ok(()) } else { writeln!(out, "\n{}", lines.join("\n")) }
 }
 
 fn json(engine: &Engine, commands: &mut Reader) -> Value {
@@ -163,6 +176,7 @@ fn json(engine: &Engine, commands: &mut Reader) -> Value {
         json!({
             "account": row.id.0, "firm": firm, "status": format!("{:?}", row.status).to_lowercase(),
             "short_allowed": row.short_allowed,
+            "suspended_by": row.causes().names().collect::<Vec<_>>(),
         })
     });
     let ports = manager.ports.rows().iter().map(|port| {
@@ -173,7 +187,9 @@ fn json(engine: &Engine, commands: &mut Reader) -> Value {
             "logged_in": port.is_up(), "since": since, "from": from,
         })
     });
+    let stopped = manager.firms.rows().iter().filter(|firm| firm.is_stopped());
     json!({
+        "stopped_firms": stopped.map(|firm| firm.code.text()).collect::<Vec<_>>(),
         "time_zone": Zone::of_record(engine.time_zone()).map(|zone| zone.name().to_owned()),
         "day": day,
         "instruments": instruments.collect::<Vec<_>>(),

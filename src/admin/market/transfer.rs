@@ -4,8 +4,9 @@
 use rialto_config::decimal;
 use rialto_config::market::Defined;
 use rialto_protocol::types::command::{CommandHeader, Transfer};
+use rialto_protocol::types::event::AccountDefined;
 use rialto_protocol::types::{
-    AccountId, AssetKind, CurrencyCode, Nanos, Record, SessionId, Symbol,
+    AccountId, AssetKind, CurrencyCode, Nanos, Record, SessionId, SuspensionCauses, Symbol,
 };
 use zerocopy::FromZeros as _;
 
@@ -76,6 +77,14 @@ pub(super) fn prepare(
             && known.asset_kind == kind.byte()
             && id == (known.currency.0, known.header.instrument.0);
         return if same { Ok(None) } else { Err(CliError::ReferenceUsed { reference, account }) };
+    }
+    let causes = defined.account(AccountId(wanted.0)).map(AccountDefined::causes);
+    if way == Way::Out && causes.is_some_and(|all| all.contains(SuspensionCauses::COMPLIANCE)) {
+        return Err(CliError::Transfer(format!(
+            "compliance has suspended account {}: nothing can be withdrawn until `rialto desk \
+             reinstate` lifts that",
+            wanted.0
+        )));
     }
     Ok(Some(Transfer {
         header: CommandHeader::internal::<Transfer>(Nanos::ZERO),

@@ -11,7 +11,7 @@ use rialto_protocol::types::event::{
     InstrumentDefined, PortDefined, PriceBandSet,
 };
 use rialto_protocol::types::{
-    AccountId, CurrencyCode, CurrencyId, FirmCode, InstrumentId, Nanos, PortName, Symbol,
+    AccountId, CurrencyCode, CurrencyId, FirmCode, InstrumentId, Nanos, PortName, Rules, Symbol,
 };
 
 use super::OPENING_BIT;
@@ -50,6 +50,7 @@ pub struct Defined {
     pub(super) day_is_open: bool,
     /// Whether earlier events are missing. They may include opening balances of accounts.
     is_late: bool,
+    rules: Rules,
 }
 
 impl Default for Defined {
@@ -71,6 +72,7 @@ impl Default for Defined {
             time_zone: [b' '; TimeZone::NAME_BYTES],
             day_is_open: false,
             is_late: false,
+            rules: Rules::FIRST,
         }
     }
 }
@@ -109,6 +111,19 @@ impl Defined {
     pub(crate) fn zone(&self) -> Result<Zone, String> {
         let name = || String::from_utf8_lossy(&self.time_zone).trim_end().to_owned();
         Zone::of_record(&self.time_zone).ok_or_else(name)
+    }
+
+    /// The active rules.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn rules(&self) -> Rules {
+        self.rules
+    }
+
+    /// The account with this number.
+    #[must_use]
+    pub fn account(&self, account: AccountId) -> Option<&AccountDefined> {
+        self.accounts.get(&account)
     }
 
     /// The instrument with this symbol.
@@ -198,6 +213,7 @@ impl Defined {
     pub fn learn(&mut self, event: &Event<'_>) {
         match *event {
             Event::VenueLimitsSet(set) => self.orders = set.orders,
+            Event::VersionActivated(active) => self.rules = Rules::of(active.version),
             Event::CurrencyDefined(defined) => {
                 self.currencies.insert(defined.code, *defined);
             }

@@ -20,7 +20,7 @@ use rialto_protocol::types::command::{
 use rialto_protocol::types::event::AccountDefined;
 use rialto_protocol::types::{
     AccountStatus, AssetKind, ClusterKey, CurrencyCode, CurrencyId, DisconnectPolicy, InstrumentId,
-    Line, Nanos, OuchVersion, PortKind, PortName, Record, SelfMatchKey, Symbol,
+    Line, Nanos, OuchVersion, PortKind, PortName, Record, SelfMatchKey, SuspensionCauses, Symbol,
 };
 use zerocopy::FromZeros as _;
 
@@ -36,6 +36,7 @@ use crate::secrets::PortSecrets;
 pub struct Plan {
     changes: Vec<Change>,
     passed_over: Vec<String>,
+    suspensions: Vec<String>,
 }
 
 /// One change of a plan. Displayed, it says what it changes.
@@ -103,7 +104,7 @@ impl Plan {
         if !differences.is_empty() {
             return Err(differences);
         }
-        Ok(Self { changes, passed_over })
+        Ok(Self { changes, passed_over, suspensions: suspensions(market, defined) })
     }
 
     /// The changes, in the order in which they must be made.
@@ -123,6 +124,12 @@ impl Plan {
     #[must_use]
     pub fn passed_over(&self) -> &[String] {
         &self.passed_over
+    }
+
+    /// The suspensions of the file's accounts that the file cannot lift, each described in words.
+    #[must_use]
+    pub fn suspensions(&self) -> &[String] {
+        &self.suspensions
     }
 
     /// The names of the new ports, for which secrets are needed.
@@ -244,14 +251,14 @@ impl Planner<'_> {
 
     /// Only the status and the permission for short sales of an account can be changed.
     fn update_account(&mut self, wanted: &AccountOpen, there: &AccountDefined) {
-        if (wanted.status, wanted.short_allowed) == (there.status, there.short_allowed) {
+        if (wanted.status, wanted.short_allowed) == (there.defined_status(), there.short_allowed) {
             return;
         }
         let shown = |status, short_allowed| match short_allowed {
             1 => format!("{}, may sell short", status_word(status)),
             _ => status_word(status).to_owned(),
         };
-        let was = shown(there.status, there.short_allowed);
+        let was = shown(there.defined_status(), there.short_allowed);
         let will_be = shown(wanted.status, wanted.short_allowed);
         let update = AccountUpdate {
             header: CommandHeader::internal::<AccountUpdate>(Nanos::ZERO),
@@ -374,6 +381,16 @@ impl Keys<'_> {
             self.differences.push(self.source.broken(key, wanted, rule));
         }
     }
+}
+
+fn suspensions(market: &Market, defined: &Defined) -> Vec<String> {
+    let accounts = market.accounts.iter().filter_map(|wanted| defined.account(wanted.account));
+    let lines = accounts.filter_map(|there| {
+        let causes = there.causes().with(SuspensionCauses::MARKET_FILE, false);
+        (causes != SuspensionCauses::NONE)
+            .then(|| format!("suspension of account {}: {causes}", there.account))
+    });
+    lines.collect()
 }
 
 /// Numbers of the currency and the instrument of a transfer; `None` if the asset is not defined.

@@ -13,8 +13,8 @@
 //!   per 32 orders is touched at the start.
 //! - Balances: when an order or a transfer is checked; the balances that it needs are opened then.
 //!   Without room the order is rejected with 0F, or the transfer is refused.
-//! - References of transfers: when a transfer is carried out. A day has room for as many as the
-//!   venue has balances; further transfers are refused.
+//! - References of transfers: when a transfer is carried out. There is room for twice as many as
+//!   the venue has balances. Then the lowest is dropped, and references up to it are refused.
 //! - Client order ids: when an order that has one is checked. In a day a firm has room for eight
 //!   per order that it may have open; further orders with an id are rejected with 0F.
 //! - Busts and corrections: when one is carried out. After 16,384 in a day further ones are
@@ -44,8 +44,8 @@ pub struct Capacity {
     /// Resting orders in all books together, at most [`Capacity::ORDERS_MAX`]. The firms' limits of
     /// open orders share them.
     pub orders: u32,
-    /// Balances, each of one account in one currency or instrument. Also the most transfers in a
-    /// day.
+    /// Balances, each of one account in one currency or instrument. The exchange remembers twice
+    /// as many references of transfers.
     pub balances: u32,
     /// Currencies.
     pub currencies: u16,

@@ -114,6 +114,9 @@ impl OrderManager {
     /// The new order of `replace`, if it passes the checks and may replace `original`, which is
     /// closed already.
     ///
+    /// # Errors
+    /// As [`OrderManager::admit`].
+    ///
     /// # Panics
     /// If the port or the instrument does not exist. Both exist, because the original was open.
     pub(crate) fn admit_successor(
@@ -121,10 +124,40 @@ impl OrderManager {
         replace: &Replace,
         original: &OpenOrder,
         best_bid: impl Fn(InstrumentId) -> Option<Price>,
-    ) -> Option<(NewOrder, Admission)> {
-        let order = self.successor(replace, original)?;
-        let admission = self.admit_formed(&order, None, best_bid).ok()?;
-        Some((order, Admission { executed: original.executed, ..admission }))
+    ) -> Result<(NewOrder, Admission), u16> {
+        let order = self.successor(replace, original).ok_or(match replace.header.form_error {
+            0 if replace.quantity > Quantity::MAX => RejectReason::InvalidQuantity.code(),
+            0 => RejectReason::InvalidSide.code(),
+            code => code,
+        })?;
+        let admission = self.admit_formed(&order, None, best_bid).map_err(RejectReason::code)?;
+        Ok((order, Admission { executed: original.executed, ..admission }))
+    }
+
+    /// Like [`OrderManager::admit_successor`], while `original` still rests with `open` shares. The
+    /// checks see the balances and counts as they are without it.
+    pub(crate) fn admit_successor_of_open(
+        &mut self,
+        replace: &Replace,
+        (original, open): (&OpenOrder, Quantity),
+        best_bid: impl Fn(InstrumentId) -> Option<Price>,
+    ) -> Result<(NewOrder, Admission), u16> {
+        let held = self.release_fast(original, open);
+        self.open_counts(original).into_iter().for_each(|count| *count -= 1);
+        let admitted = self.admit_successor(replace, original, best_bid);
+        self.open_counts(original).into_iter().for_each(|count| *count += 1);
+        self.hold_fast(original, &held);
+        admitted
+    }
+
+    /// The numbers of open orders of an order's port, firm and account.
+    fn open_counts(&mut self, order: &OpenOrder) -> [&mut u32; 3] {
+        let account = self.wallet.get(order.cash).account;
+        [
+            &mut self.ports.get_mut(order.port.0).expect("orders come from ports").open_orders,
+            &mut self.firms.get_mut(order.firm.0.into()).expect("it has accounts").open_orders,
+            &mut self.accounts.get_mut(account).expect("it has balances").open_orders,
+        ]
     }
 
     /// The new order of `replace`, if its form is valid and it keeps the side of `original`.

@@ -11,7 +11,7 @@ use rialto_protocol::types::command::{
 use rialto_protocol::types::{
     AccountId, AccountStatus, AssetKind, CurrencyCode, CurrencyId, Date, DisconnectPolicy, Epoch,
     FirmCode, FirmId, InstrumentId, LINE_BYTES, OrderHandle, OuchVersion, PortId, PortKind, Price,
-    Quantity, Refusal, Rules, SelfMatchKey, Symbol,
+    Quantity, Refusal, Rules, SelfMatchKey, SuspensionCauses, Symbol,
 };
 use serde::{Deserialize, Serialize};
 
@@ -58,7 +58,7 @@ pub struct OrderManager {
     pub(crate) fees: Fees,
     /// Accounts by firm and group id.
     pub(super) groups: IdMap,
-    /// The references of recent transfers.
+    /// The references of transfers.
     pub(super) references: References,
     /// The client order ids that accounts have used today.
     pub(super) client_order_ids: ClientOrderIds,
@@ -87,6 +87,8 @@ pub struct Currency {
 pub(crate) const DISABLED_BY_FIRM: u8 = 1;
 /// A bit of `entry_disabled`: the exchange refuses new orders of all firms.
 pub(crate) const DISABLED_BY_VENUE: u8 = 2;
+/// A bit of `entry_disabled`: the kill switch has stopped the firm.
+pub(crate) const DISABLED_BY_STOP: u8 = 4;
 
 /// A firm. The fields that every order uses are in the first cache line.
 #[derive(Clone, Copy, Debug)]
@@ -111,7 +113,7 @@ pub struct Firm {
     /// Which of the firm's orders must not trade with each other.
     pub self_match_key: SelfMatchKey,
     /// Why new orders are refused, in bits: 1 = the firm disabled its entry, 2 = the exchange
-    /// refuses all firms' orders.
+    /// refuses all firms' orders, 4 = the kill switch has stopped the firm.
     pub entry_disabled: u8,
     /// The most open orders that the firm may have.
     pub open_orders_max: u32,
@@ -168,6 +170,12 @@ pub struct Account {
     /// Short hashes of the account's recent orders.
     #[serde(skip)]
     pub(super) recent: RecentMarks,
+    /// Why the account is suspended. `status` follows from this and the next field.
+    #[serde(skip)]
+    pub(super) causes: SuspensionCauses,
+    /// Whether the status in its definition is `Pending`.
+    #[serde(skip)]
+    pub(super) is_pending: bool,
 }
 
 const _: () = assert!(size_of::<Account>() == 64);
@@ -395,8 +403,11 @@ impl OrderManager {
             cash: BalanceId::default(),
             shares: BalanceId::default(),
             recent: RecentMarks::default(),
+            causes: SuspensionCauses::NONE,
+            is_pending: false,
         };
         let account = self.accounts.add(u64::from(id.0), row)?;
+        self.begin_status(account, status);
         self.recent.add_account();
         if group_id != 0 {
             self.groups.insert(group_key(firm, group_id), account, |_| false);
@@ -404,8 +415,8 @@ impl OrderManager {
         Ok(account)
     }
 
-    /// Changes an account's status and returns its dense number. The engine cancels the open orders
-    /// of an account that may not trade any more.
+    /// Changes an account's definition and returns its dense number. The engine cancels the open
+    /// orders of an account that may not trade any more.
     ///
     /// # Errors
     /// The reason why the command is refused.
@@ -414,7 +425,7 @@ impl OrderManager {
         require(update.short_allowed <= 1)?;
         let account = self.account(update.account).ok_or(Refusal::Unknown)?;
         let row = self.accounts.get_mut(account).expect("found above");
-        row.status = status;
+        row.define_status(status);
         row.short_allowed = update.short_allowed == 1;
         Ok(account)
     }
@@ -469,9 +480,7 @@ impl OrderManager {
     pub(crate) fn transfer(&mut self, transfer: &Transfer) -> Result<BalanceId, Refusal> {
         let &Transfer { reference, amount, .. } = transfer;
         require(reference != 0 && amount != 0)?;
-        if self.references.contains(reference) {
-            return Err(Refusal::RepeatedReference);
-        }
+        self.references.check(reference)?;
         let kind = AssetKind::from_byte(transfer.asset_kind).ok_or(Refusal::Invalid)?;
         let account = self.account(transfer.account).ok_or(Refusal::Unknown)?;
         let asset = match kind {
@@ -484,8 +493,12 @@ impl OrderManager {
                 Asset::Shares(self.instrument(transfer.asset).ok_or(Refusal::Unknown)?)
             }
         };
-        if self.references.is_full() {
+        if !self.references.has_room(self.rules) {
             return Err(Refusal::Capacity);
+        }
+        let causes = self.accounts.get(account).expect("found above").causes;
+        if amount < 0 && causes.contains(SuspensionCauses::COMPLIANCE) {
+            return Err(Refusal::Balance);
         }
         let balance = self.wallet.transfer(account, asset, amount)?;
         self.references.insert(reference);
@@ -502,7 +515,7 @@ impl OrderManager {
         }
         self.firm_activity.start_day();
         self.wallet.start_day();
-        self.references.start_day();
+        self.references.start_day(self.rules);
         self.client_order_ids.start_day();
         self.open_fee_balances();
     }

@@ -154,6 +154,9 @@ impl OrderManager {
             out.put(&disabled.collect::<Vec<_>>());
             client_order_ids.write(out);
         }
+        if out.format() >= 9 {
+            self.write_suspensions(out);
+        }
     }
 
     /// Reads what [`OrderManager::write`] wrote into `self`, which is new. Open orders are added
@@ -206,7 +209,10 @@ impl OrderManager {
         self.read_fees(input)?;
         self.references.read(input)?;
         self.busts.read(input)?;
-        if input.format() >= 8 { self.read_second_part(input) } else { Ok(()) }
+        if input.format() >= 8 {
+            self.read_second_part(input)?;
+        }
+        if input.format() >= 9 { self.read_suspensions(input) } else { Ok(()) }
     }
 
     /// Reads the values that snapshot format 8 added.
@@ -337,7 +343,9 @@ impl OrderManager {
     fn check_firm(&self, row: &Firm) -> Result<(), SnapshotError> {
         let &Firm { id, code, open_orders_max, rates, .. } = row;
         consistent(is_next(&self.firms, id.0.into()), "firms out of order")?;
-        let sound = is_name(&code.0) && rates.is_none_or(Rates::are_sound);
+        let sound = is_name(&code.0)
+            && rates.is_none_or(Rates::are_sound)
+            && (!row.is_stopped() || self.rules.suspensions_have_causes());
         consistent(sound, "an invalid firm")?;
         consistent(
             open_orders_max <= self.orders_left(),
@@ -346,12 +354,13 @@ impl OrderManager {
     }
 
     fn add_account(&mut self, row: Account) -> Result<(), SnapshotError> {
-        let &Account { id, firm, group_id, .. } = &row;
+        let &Account { id, firm, group_id, status, .. } = &row;
         let exists = self.firms.get(firm.0.into()).is_some();
         consistent(!id.is_none() && exists, "an invalid account")?;
         let is_new = group_id == 0 || self.account_of_group(firm, group_id).is_none();
         consistent(is_new, "two accounts of one group")?;
         add(&mut self.accounts, u64::from(id.0), row)?;
+        self.begin_status(self.accounts.len(), status);
         self.recent.add_account();
         if group_id != 0 {
             self.groups.insert(group_key(firm, group_id), self.accounts.len(), |_| false);

@@ -18,8 +18,11 @@
 //! - Wallet: balances, with the amounts held and the day's activity of each; supplies.
 //! - Firms' activity: the day's activity of all accounts of each firm together.
 //! - Limits: the risk limits that are set.
-//! - Fees and references: the account that fees go to; the references of two days' transfers.
+//! - Fees and references: the account that fees go to; the references of transfers, before format
+//!   9 those of two days.
 //! - Busts: the prints of the day that were busted or replaced by a correction.
+//! - Suspensions, since format 9: the defined status of each account, and whether compliance has
+//!   suspended it.
 //! - Events: the end of the event log; number and position of the last event of each port's and
 //!   firm's stream; the number of the feed's last message.
 //! - Timers: calendar, phases, grace periods of ports.
@@ -46,7 +49,7 @@ use super::{Capacity, Day, Engine, IndexSeed, VERSION_MAX};
 
 /// The newest format, which an engine writes under the newest version of its rules. A version that
 /// changes the content of snapshots raises it: see `Rules::snapshot_format`.
-pub const SNAPSHOT_FORMAT: u16 = 8;
+pub const SNAPSHOT_FORMAT: u16 = 9;
 
 /// The oldest format that can be read.
 const SNAPSHOT_FORMAT_MIN: u16 = 7;

@@ -10,7 +10,10 @@ use super::{invariants, script};
 use crate::order_manager::FILLS_MAX;
 
 fn tell(capacity: Capacity, lines: &str) -> Vec<String> {
-    let mut world = World::with(capacity);
+    tell_in(World::with(capacity), lines)
+}
+
+fn tell_in(mut world: World, lines: &str) -> Vec<String> {
     script::lines(lines).flat_map(|line| script::run(&mut world, line)).collect()
 }
 
@@ -118,7 +121,21 @@ fn refused_orders_and_empty_balances_take_no_room() {
 }
 
 #[test]
-fn transfers_beyond_the_days_number_are_refused_until_the_next_day() {
+fn references_beyond_their_number_displace_the_lowest_which_is_then_refused() {
+    let mut world = World::with(Capacity { balances: 4, ..Capacity::SMALL });
+    script::lines(MARKET).for_each(|line| drop(script::run(&mut world, line)));
+    let mut deposit = |reference: u64| {
+        let said = script::run(&mut world, &format!("deposit 1 1.00 USD ref={reference}"));
+        said[0].strip_prefix("refused Transfer, ").unwrap_or("paid").to_owned()
+    };
+    // The market has used three of the eight places, for references above 1,000.
+    assert_eq!([50, 40, 30, 20, 10, 60].map(&mut deposit), ["paid"; 6]);
+    assert_eq!([10, 9, 20].map(&mut deposit), ["Capacity", "Capacity", "RepeatedReference"]);
+    assert_eq!([15, 15, 70, 20].map(&mut deposit), ["paid", "Capacity", "paid", "Capacity"]);
+}
+
+#[test]
+fn version_2_refuses_transfers_beyond_the_days_number_until_the_next_day() {
     let capacity = Capacity { balances: 4, ..Capacity::SMALL };
     let more = "
         deposit 1 1.00 USD ref=1
@@ -134,7 +151,7 @@ fn transfers_beyond_the_days_number_are_refused_until_the_next_day() {
         deposit 1 1.00 USD ref=5
         show balance 1 USD
     ";
-    let said = tell(capacity, &[MARKET, more].concat());
+    let said = tell_in(World::of(2, capacity), &[MARKET, more].concat());
     let said: Vec<_> =
         said.iter().filter(|said| said.contains("Transfer") || said.contains("USD,")).collect();
     assert_eq!(

@@ -1,10 +1,13 @@
 //! The notation of changes of definitions: their commands and events.
 
 use rialto_protocol::types::command::{
-    CommandHeader, FeeRemove, InstrumentSplit, InstrumentUpdate, SecretReplace, TimeZone,
+    AccountUpdate, CommandHeader, FeeRemove, InstrumentSplit, InstrumentUpdate, SecretReplace,
+    TimeZone,
 };
 use rialto_protocol::types::event::Event;
-use rialto_protocol::types::{FirmCode, Line, PortName, Price, Record, RiskScope, Symbol};
+use rialto_protocol::types::{
+    AccountId, FirmCode, Line, PortName, Price, Record, RiskScope, Suspension, Symbol,
+};
 use zerocopy::FromZeros;
 
 use super::render::Words;
@@ -75,6 +78,17 @@ pub(super) fn command(
                 ..FromZeros::new_zeroed()
             };
             secret.lines().to_vec()
+        }
+        [verb @ ("suspend" | "reinstate" | "stop" | "start"), whom] => {
+            let suspension = match verb {
+                "stop" | "start" => Suspension::FirmStop(FirmCode::new(whom).unwrap()),
+                _ => Suspension::Compliance(AccountId(whom.parse().unwrap())),
+            };
+            let update =
+                AccountUpdate::of_suspension(suspension, matches!(verb, "suspend" | "stop"));
+            AccountUpdate { header: of::<AccountUpdate>(header), request, ..update }
+                .lines()
+                .to_vec()
         }
         ["zone", name] => {
             let mut padded = [b' '; TimeZone::NAME_BYTES];

@@ -5,9 +5,9 @@
 use std::ops::Range;
 
 use rialto_protocol::types::command::{
-    ActivateVersion, CommandHeader, CommandKind, Identity, StateHash,
+    AccountUpdate, ActivateVersion, CommandHeader, CommandKind, Identity, Replace, StateHash,
 };
-use rialto_protocol::types::{ClientOrderId, Line, Nanos, Record};
+use rialto_protocol::types::{AccountId, ClientOrderId, FirmCode, Line, Nanos, Record, Suspension};
 
 use super::super::{EngineCounters, VERSION_MAX};
 use super::replay::replay;
@@ -120,15 +120,26 @@ fn apply(world: &mut World, command: &[Line]) -> (Vec<String>, bool) {
     (said, passed_over(world) != before)
 }
 
-/// A command of every kind, and again with a client order id if the kind may have one.
+/// A command of every kind, and again with a client order id if the kind may have one; then those
+/// whose reserved bytes change their meaning.
 fn all() -> impl Iterator<Item = (CommandKind, Vec<Line>)> {
-    CommandKind::ALL.iter().flat_map(|&kind| {
+    let suspensions =
+        [Suspension::Compliance(AccountId(1)), Suspension::FirmStop(FirmCode(*b"ALFA"))];
+    let suspensions = suspensions.map(|suspension| {
+        (
+            CommandKind::AccountUpdate,
+            AccountUpdate::of_suspension(suspension, true).lines().to_vec(),
+        )
+    });
+    let keeping = Replace::view(&lines_of(CommandKind::Replace)).unwrap().keeping_original(true);
+    let kinds = CommandKind::ALL.iter().flat_map(|&kind| {
         let command = lines_of(kind);
         let id = ClientOrderId::new("web-7").unwrap();
         let identified =
             kind.has_identity().then(|| (kind, Identity::added_to(&command, id).to_vec()));
         [(kind, command)].into_iter().chain(identified)
-    })
+    });
+    kinds.chain(suspensions).chain([(CommandKind::Replace, keeping.lines().to_vec())])
 }
 
 #[test]

@@ -166,19 +166,40 @@ fn several_instruments_trade_in_one_command() {
     tell("together");
 }
 
-/// Logs written under version 1 of the rules must be replayed forever, so its stories never change.
+#[test]
+fn each_suspension_is_lifted_only_by_its_cause() {
+    tell("suspensions");
+}
+
+#[test]
+fn replace_that_asks_for_it_leaves_its_original_when_it_is_invalid() {
+    tell("replace_or_keep");
+}
+
 #[test]
 fn version_1_still_gives_the_same_events() {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/golden/version-1");
+    assert_eq!(tell_all_of(1), 28);
+}
+
+#[test]
+fn version_2_still_gives_the_same_events() {
+    assert_eq!(tell_all_of(2), 31);
+}
+
+/// Plays the stories of an earlier version of the rules, and returns the number of their files.
+/// Its logs must be replayed forever, so its stories never change.
+fn tell_all_of(version: u32) -> usize {
+    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR"))
+        .join(format!("../../tests/golden/version-{version}"));
     let mut stories = 0;
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         let written = fs::read_to_string(&path).unwrap();
-        let told = play(&written, || World::open_of(1));
+        let told = play(&written, || World::open_of(version));
         compare(&path.display().to_string(), &told, &written);
         stories += 1;
     }
-    assert_eq!(stories, 28);
+    stories
 }
 
 /// Plays every story of a file and compares the result with the file.

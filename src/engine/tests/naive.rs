@@ -4,6 +4,7 @@
 //! It has one list of orders, in the order of entry. It stores no holds: available balances are
 //! computed from the list each time. It shares only the notation with the engine.
 
+mod accounts;
 mod auctions;
 mod busts;
 mod fills;
@@ -18,12 +19,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rialto_protocol::types::Nanos;
 
+pub(super) use self::accounts::Cause;
 use self::fills::Filled;
 pub(super) use self::limits::Limit;
 pub(super) use self::market::{FEES, LISTINGS, LOGINS, Rates, TRADED};
 use self::market::{Login, due, worth};
 pub(super) use self::ticket::{Change, MARKET, Shift, Ticket, Wishes};
-use self::ticket::{account_of, name, price_text, shown_of, terms};
+use self::ticket::{account_of, name, price_text, rejected, shown_of, terms};
 use super::render::decimal;
 
 #[derive(Clone, Copy, Debug)]
@@ -69,6 +71,9 @@ pub(super) struct Naive {
     places: u64,
     /// Disabled order entry, by firm and by login.
     disabled: BTreeMap<&'static str, bool>,
+    suspensions: BTreeSet<Cause>,
+    /// The references of the transfers that were carried out.
+    references: BTreeSet<u64>,
     now: Nanos,
     rates: Rates,
 }
@@ -171,13 +176,13 @@ impl Naive {
         }
         self.last_number[login] = ticket.number;
         if !self.takes_message(login) {
-            return vec![format!("rejected {} PortMessageRate", name(ticket))];
+            return rejected(ticket, "PortMessageRate");
         }
         if self.has_used(login, account_of(ticket), ticket.id) {
-            return vec![format!("rejected {} ClientOrderIdUsed", name(ticket))];
+            return rejected(ticket, "ClientOrderIdUsed");
         }
         if let Some(reason) = self.refuse(ticket, true) {
-            return vec![format!("rejected {} {reason}", name(ticket))];
+            return rejected(ticket, reason);
         }
         let end = match (ticket.cross, self.trades(ticket), ticket.immediate) {
             ('O', ..) => " for Opening",

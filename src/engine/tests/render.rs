@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use rialto_protocol::types::command::CommandKind;
-use rialto_protocol::types::event::{Event, EventHeader, RiskLimitSet};
+use rialto_protocol::types::event::{Event, EventHeader, Rejected, RiskLimitSet};
 use rialto_protocol::types::{
     AccountStatus, AssetKind, CurrencyId, DownReason, FirmId, InstrumentId, Line, OrderRef, PortId,
     Price, Refusal, RejectReason, RiskKey, RiskScope, Symbol, SystemCode, UserRefNum,
@@ -67,7 +67,8 @@ pub(super) fn render(
         FirmId::NONE => String::new(),
         firm => format!(" as {}", manager.firms.get(firm.0.into()).unwrap().code),
     };
-    line + &stream + feed + &named
+    let id = Rejected::client_order_id(record).map_or(String::new(), |id| format!(" id={id}"));
+    line + &id + &stream + feed + &named
 }
 
 /// The line for both sides of a book, each in the order in which it would trade, with the numbers
@@ -166,14 +167,18 @@ impl Words<'_> {
         match event {
             Event::VenueLimitsSet(e) => format!("limits set, {} orders", e.orders),
             Event::CurrencyDefined(e) => format!("currency {} is {}", e.code, e.currency),
-            Event::FirmDefined(e) => format!("firm {} is {}", e.code, e.firm),
+            Event::FirmDefined(e) => {
+                let stopped = if e.is_stopped() { ", stopped" } else { "" };
+                format!("firm {} is {}{stopped}", e.code, e.firm)
+            }
             Event::PortDefined(e) => format!("port {} is {}", e.name, e.port),
             Event::AccountDefined(e) => format!(
-                "account {} of {} {:?}{}",
+                "account {} of {} {:?}{}{}",
                 e.account,
                 e.firm,
                 AccountStatus::from_byte(e.status).unwrap(),
-                if e.short_allowed == 1 { " short" } else { "" }
+                if e.short_allowed == 1 { " short" } else { "" },
+                if e.reserved == [0; 2] { String::new() } else { format!(" ({})", e.causes()) }
             ),
             Event::BalanceChanged(e) => {
                 let (asset, decimals) = match AssetKind::from_byte(e.asset_kind).unwrap() {

@@ -468,6 +468,7 @@ impl<'a> Speaker<'a> {
             ..FromZeros::new_zeroed()
         }
         .with_self_match(byte("selfmatch", 0))
+        .keeping_original(options.contains(&"keep"))
     }
 
     fn ignored(&self) -> String {

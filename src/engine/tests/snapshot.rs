@@ -151,6 +151,9 @@ fn small_venue(version: u32) -> Vec<(&'static str, Vec<u8>)> {
     if version > 1 {
         play(&["A1 buy 1/9 1 ACME @1.00 ioc id=web-7"]);
     }
+    if version > 2 {
+        play(&["suspend 4", "firm OMEG open=1", "account 6 OMEG", "stop OMEG"]);
+    }
     taken.push((
         "trading",
         play(&[
@@ -193,9 +196,9 @@ fn small_venue(version: u32) -> Vec<(&'static str, Vec<u8>)> {
 fn bytes_of_each_snapshot_format_do_not_change() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/corpus/snapshot");
     let first = small_venue(1).into_iter().map(|(name, bytes)| (name.to_owned(), bytes));
-    let newest = small_venue(VERSION_MAX).into_iter();
-    let newest = newest.map(|(name, bytes)| (format!("{name}-{SNAPSHOT_FORMAT}"), bytes));
-    for (name, bytes) in first.chain(newest) {
+    let later = (2..=VERSION_MAX).flat_map(small_venue);
+    let later = later.map(|(name, bytes)| (format!("{name}-{}", bytes[0]), bytes));
+    for (name, bytes) in first.chain(later) {
         let path = folder.join(name);
         if env::var_os("RIALTO_GOLDEN").is_some_and(|value| value == "write") {
             fs::create_dir_all(&folder).unwrap();
@@ -203,6 +206,7 @@ fn bytes_of_each_snapshot_format_do_not_change() {
             continue;
         }
         assert!(fs::read(&path).unwrap() == bytes, "{} changed", path.display());
+        Engine::from_snapshot(&bytes, &SMALL.limits(SEGMENT_BYTES), super::world::SEED).unwrap();
     }
 }
 

@@ -67,11 +67,41 @@ fn order_with_a_client_order_id_is_unreadable_under_version_1() {
     assert_eq!(result, Err(ApplyError::Command(error)));
 }
 
+fn run(world: &mut World, lines: &[&str]) -> Vec<String> {
+    lines.iter().flat_map(|line| script::run(world, line)).collect()
+}
+
+#[test]
+fn replace_cannot_keep_its_original_before_version_3() {
+    let mut world = World::open_of(2);
+    let said = run(&mut world, &["A1 buy 1 10 ACME @10.00", "A1 replace 1 by 2 10 @off keep"]);
+    assert_eq!(said[1..], ["canceled A1.1 10 User, 0 left *"]);
+}
+
+#[test]
+fn version_3_takes_over_the_suspensions_and_references_of_version_2() {
+    let mut world = World::open_of(2);
+    run(&mut world, &["status 2 suspended", "deposit 1 1.00 USD ref=7"]);
+    run(&mut world, &["day end", "day start 20260303", "deposit 1 1.00 USD ref=8"]);
+    let limits = world.engine.limits;
+    world.engine = Engine::from_snapshot(&world.engine.snapshot(), &limits, world::SEED).unwrap();
+    assert_eq!(world.apply(&to(3)), ["version 3 active"]);
+    run(&mut world, &["day end", "day start 20260304", "day end", "day start 20260305"]);
+    assert_eq!(
+        run(&mut world, &["deposit 1 1.00 USD ref=7", "deposit 1 1.00 USD ref=8", "suspend 2"]),
+        [
+            "refused Transfer, RepeatedReference",
+            "refused Transfer, RepeatedReference",
+            "account 2 of BETA Suspended (market file, compliance)"
+        ]
+    );
+}
+
 /// Until a version is activated, a node can return to the previous program, which reads no later
 /// format.
 #[test]
 fn snapshot_has_the_active_version_and_its_format() {
-    for (version, format) in [(1, 7), (VERSION_MAX, SNAPSHOT_FORMAT)] {
+    for (version, format) in [(1, 7), (2, 8), (VERSION_MAX, SNAPSHOT_FORMAT)] {
         let engine = World::open_of(version).engine;
         let bytes = engine.snapshot();
         assert_eq!(u16::from(bytes[0]), format);

@@ -148,9 +148,11 @@ impl<'a> Content<'a> {
         for column in &table.columns {
             take(column.in_header, &column.name, column.form, column.size);
         }
-        // Most orders have no third line, but all have the column, because a table has one set of
-        // columns.
-        if let View::Command(Command::NewOrder(_) | Command::Replace(_)) = self.view {
+        // Most orders and rejections have no line with an id, but all have the column, because a
+        // table has one set of columns.
+        if let View::Command(Command::NewOrder(_) | Command::Replace(_))
+        | View::Event(Event::Rejected(_)) = self.view
+        {
             take(false, "client_order_id", Form::Text, ClientOrderId::SIZE);
         }
         take(false, "surplus", Form::Reserved, usize::MAX);

@@ -3,7 +3,9 @@
 
 use std::collections::BTreeSet;
 
+use rialto_protocol::types::Record as _;
 use rialto_protocol::types::command::Identity;
+use rialto_protocol::types::event::{EventHeader, Rejected};
 
 use super::*;
 
@@ -65,6 +67,22 @@ fn order_has_a_field_for_the_client_order_id_with_or_without_one() {
     let identified = Identity::added_to(&record, ClientOrderId::new("web-7").unwrap());
     let id = ("client_order_id", Value::Text("web-7".to_owned()));
     assert_eq!(behind(&identified), [id, surplus]);
+}
+
+#[test]
+fn rejection_has_the_same_field() {
+    let id_of = |lines: &[Line]| {
+        let mut id = None;
+        Content::new(LogKind::Events, lines).fields(&mut |field| {
+            id = id.take().or_else(|| (field.name == "client_order_id").then(|| field.value()));
+        });
+        id
+    };
+    let header = EventHeader::new::<Rejected>();
+    let rejected = Rejected { header, ..*Rejected::view(&[Line::ZERO]).unwrap() };
+    assert_eq!(id_of(rejected.lines()), Some(Value::None));
+    let identified = rejected.with_id(ClientOrderId::new("web-7").unwrap());
+    assert_eq!(id_of(identified.lines()), Some(Value::Text("web-7".to_owned())));
 }
 
 #[test]

@@ -364,7 +364,7 @@ byte_enum! {
         Invalid = 5,
         /// The command needs a trading day in another state, open or closed.
         Day = 6,
-        /// The balance is too small.
+        /// The balance is too small, or compliance has suspended the account.
         Balance = 7,
         /// The venue's capacity for it is used up.
         Capacity = 8,

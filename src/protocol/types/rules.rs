@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::command::CommandKind;
+use super::command::Command;
 
 /// The rules of a version.
 ///
@@ -107,6 +107,38 @@ impl Rules {
         self.version >= 2
     }
 
+    /// Compliance and the kill switch suspend accounts for causes of their own, which a change of
+    /// the account's definition does not lift. Before version 3 an account had only its status.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn suspensions_have_causes(self) -> bool {
+        self.version >= 3
+    }
+
+    /// The reference of a transfer is carried out once for ever. Before version 3 it could be used
+    /// again from the second day after its transfer on, and transfers were limited per day.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn references_last(self) -> bool {
+        self.version >= 3
+    }
+
+    /// A Replace can ask that its original stays if it is invalid. Before version 3 every invalid
+    /// Replace canceled the original.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn replace_may_keep_original(self) -> bool {
+        self.version >= 3
+    }
+
+    /// The rejection of an order has the order's client order id, also if the order is malformed.
+    /// Before version 3 it had none.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn rejections_have_ids(self) -> bool {
+        self.version >= 3
+    }
+
     /// The number of decimals that an instrument's prices have on a feed configured for `feed`
     /// decimals. Before version 2 the feed had the decimals of each instrument, `own`.
     #[doc(hidden)]
@@ -115,17 +147,19 @@ impl Rules {
         if self.version >= 2 { feed } else { own }
     }
 
-    /// Whether commands of this kind exist under these rules. Programs that only know earlier
-    /// versions stop at a kind that they do not know, so a log has none before the activation.
+    /// Whether this command exists under these rules. Programs that only know earlier versions stop
+    /// at a kind that they do not know, and ignore reserved bytes, so a log has no such command
+    /// before the activation.
     #[doc(hidden)]
     #[must_use]
-    pub const fn have_command(self, kind: CommandKind) -> bool {
-        match kind {
-            CommandKind::InstrumentUpdate
-            | CommandKind::InstrumentSplit
-            | CommandKind::SecretReplace
-            | CommandKind::TimeZone
-            | CommandKind::FeeRemove => self.definitions_change(),
+    pub const fn have_command(self, command: &Command<'_>) -> bool {
+        match command {
+            Command::InstrumentUpdate(_)
+            | Command::InstrumentSplit(_)
+            | Command::SecretReplace(_)
+            | Command::TimeZone(_)
+            | Command::FeeRemove(_) => self.definitions_change(),
+            Command::AccountUpdate(c) if c.names_cause() => self.suspensions_have_causes(),
             _ => true,
         }
     }
@@ -138,7 +172,8 @@ impl Rules {
     pub const fn snapshot_format(self) -> u16 {
         match self.version {
             0 | 1 => 7,
-            _ => 8,
+            2 => 8,
+            _ => 9,
         }
     }
 }

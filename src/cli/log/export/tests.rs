@@ -201,7 +201,7 @@ fn json_and_csv_look_as_documented() {
             r#""record":"Rejected","header":{"flags":1,"firm":3,"instrument":0,"port":0,"#,
             r#""port_sequence":0,"port_distance":0,"firm_sequence":0,"firm_distance":0,"cause":0,"#,
             r#""feed_sequence":0},"fields":{"user_ref_num":5,"reason":0,"user_ref_idx":0,"#,
-            r#""cl_ord_id":"say \"x\\\\\"\\x0a"}}"#,
+            r#""cl_ord_id":"say \"x\\\\\"\\x0a","client_order_id":null}}"#,
             "\n"
         )
     );
@@ -210,10 +210,12 @@ fn json_and_csv_look_as_documented() {
     write_row(&record(&header, lines), &content, &mut row);
     assert!(columns.starts_with("sequence,time,position,index,term,record,header.flags,"));
     assert!(
-        columns.ends_with(",fields.reserved,fields.cl_ord_id,fields.reserved2,fields.surplus\n")
+        columns.ends_with(
+            ",fields.cl_ord_id,fields.reserved2,fields.client_order_id,fields.surplus\n"
+        )
     );
     assert!(row.starts_with("7,18446744073709551615,128,9,2,Rejected,1,,3,0,"), "{row}");
-    assert!(row.ends_with(",5,0,0,,\"say \"\"x\\\\\"\"\\x0a\",,\n"), "{row}");
+    assert!(row.ends_with(",5,0,0,,\"say \"\"x\\\\\"\"\\x0a\",,,\n"), "{row}");
 }
 
 #[test]

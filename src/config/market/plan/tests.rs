@@ -8,7 +8,7 @@ use rialto_engine::{
 };
 use rialto_protocol::types::command::{ActivateVersion, Command, DayEnd, DayStart};
 use rialto_protocol::types::event::Event;
-use rialto_protocol::types::{AccountId, SessionId, Symbol};
+use rialto_protocol::types::{AccountId, SessionId, Suspension, Symbol};
 
 use super::*;
 
@@ -112,6 +112,31 @@ fn schedules_and_price_bands_follow_the_file() {
     );
     world.apply(&third);
     assert_eq!(shown(&plan(&changed(&[]), &world.defined)), [""; 0]);
+}
+
+#[test]
+fn market_file_changes_only_its_own_cause_of_a_suspension() {
+    let approved = changed(&[]);
+    let suspended = changed(&[("status = \"approved\"", "status = \"suspended\"")]);
+    let mut world = World::with(&approved);
+    let account = approved.accounts[0].account;
+    let by_compliance = |is_on| {
+        [AccountUpdate::of_suspension(Suspension::Compliance(account), is_on).lines().to_vec()]
+    };
+    let causes = |world: &World| world.defined.account(account).unwrap().causes().to_string();
+    world.give(&by_compliance(true));
+    let same = plan(&approved, &world.defined);
+    assert_eq!(shown(&same), [""; 0]);
+    assert_eq!(same.suspensions(), [format!("suspension of account {account}: compliance")]);
+
+    let stricter = plan(&suspended, &world.defined);
+    assert_eq!(shown(&stricter), [format!("~ account {account}: approved -> suspended")]);
+    world.apply(&stricter);
+    assert_eq!(causes(&world), "market file, compliance");
+    world.apply(&plan(&approved, &world.defined));
+    assert_eq!(causes(&world), "compliance");
+    world.give(&by_compliance(false));
+    assert_eq!(world.defined.account(account).unwrap().status, AccountStatus::Approved.byte());
 }
 
 fn plan(market: &Market, defined: &Defined) -> Plan {

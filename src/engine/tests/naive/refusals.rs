@@ -51,7 +51,7 @@ impl Naive {
         let account = account_of(ticket);
         let disabled = [login.firm, login.name].map(|who| self.disabled.get(who) == Some(&true));
         let disabled = disabled.contains(&true);
-        if disabled || !owns(ticket.login, account) {
+        if disabled || !owns(ticket.login, account) || !self.causes(account).is_empty() {
             return Some("FirmNotAuthorized");
         }
         if ticket.side == "short" && account != 5 {

@@ -1,7 +1,8 @@
 //! Requests to the naive exchange about resting orders and about order entry.
 
 use super::{
-    Change, LISTINGS, LOGINS, Login, MARKET, Naive, Order, Shift, Ticket, name, shown_of, terms,
+    Change, LISTINGS, LOGINS, Login, MARKET, Naive, Order, Shift, Ticket, name, rejected, shown_of,
+    terms,
 };
 
 impl Naive {
@@ -13,7 +14,7 @@ impl Naive {
             return Vec::new();
         }
         let order = self.orders[at];
-        let asked = Ticket { number, ..order.ticket };
+        let asked = Ticket { number, id, ..order.ticket };
         let refused = if !self.takes_message(login) {
             Some("PortMessageRate")
         } else if self.is_final(&order.ticket) {
@@ -25,7 +26,7 @@ impl Naive {
         };
         if let Some(reason) = refused {
             self.last_number[login] = number;
-            return vec![format!("rejected {} {reason}", name(&asked))];
+            return rejected(&asked, reason);
         }
         let listing = order.ticket.listing;
         let tick = LISTINGS[listing].tick.cast_signed();
@@ -39,12 +40,17 @@ impl Naive {
         let quantity = quantity.saturating_sub(order.executed);
         let (account, strategy) = (order.account, change.strategy.or(order.ticket.strategy));
         let ticket =
-            Ticket { quantity, price, immediate, account, strategy, id, wishes, ..asked }.timed();
+            Ticket { quantity, price, immediate, account, strategy, wishes, ..asked }.timed();
         let gone = self.take(at, order.open, "User");
-        if self.refuse(&ticket, false).is_some() {
+        let refused = self.refuse(&ticket, false);
+        if refused.is_some() && !change.keeps {
             return gone;
         }
         self.last_number[login] = number;
+        if let Some(reason) = refused {
+            self.orders.insert(at, order);
+            return rejected(&ticket, reason);
+        }
         let end = match (self.trades(&ticket), ticket.immediate) {
             (true, _) => " trading",
             (false, true) => " dead",

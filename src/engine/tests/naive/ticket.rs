@@ -55,6 +55,8 @@ pub(in super::super) struct Change {
     pub(in super::super) strategy: Option<char>,
     /// The client order id of the successor, 0 = none.
     pub(in super::super) id: u32,
+    /// Whether the original stays if the replace is invalid.
+    pub(in super::super) keeps: bool,
     pub(in super::super) wishes: Wishes,
 }
 
@@ -85,6 +87,11 @@ impl Ticket {
 
 pub(super) fn name(ticket: &Ticket) -> String {
     format!("{}.{}", LOGINS[ticket.login].name, ticket.number)
+}
+
+pub(super) fn rejected(ticket: &Ticket, reason: &str) -> Vec<String> {
+    let id = if ticket.id == 0 { String::new() } else { format!(" id=web-{}", ticket.id) };
+    vec![format!("rejected {} {reason}{id}", name(ticket))]
 }
 
 pub(super) fn terms(ticket: &Ticket) -> String {

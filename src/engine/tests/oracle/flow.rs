@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use proptest::prelude::*;
 
-use super::super::naive::{Change, LISTINGS, Limit, MARKET, Shift, TRADED, Ticket, Wishes};
+use super::super::naive::{Cause, Change, LISTINGS, Limit, MARKET, Shift, TRADED, Ticket, Wishes};
 use super::step::Step;
 
 /// A sequence of steps: first trades, then a mix of single steps, whole auctions and trading near a
@@ -16,6 +16,7 @@ pub(in super::super) fn steps(most: usize) -> impl Strategy<Value = Vec<Step>> {
         5 => amended(0..TRADED, 'N'),
         2 => auction(),
         1 => pause(),
+        1 => suspensions(),
     ];
     let scenes = prop::collection::vec(scene, 1..most);
     (first_trades(), scenes).prop_map(move |(first, scenes)| {
@@ -72,6 +73,7 @@ fn step() -> impl Strategy<Value = Step> {
         2 => (0_usize..40, -8_i64..9).prop_map(|(trade, ticks)| Step::Correct { trade, ticks }),
         2 => limit().prop_map(Step::Limit),
         1 => phase(),
+        1 => transfer(),
         1 => login().prop_map(Step::LogOut),
         2 => login().prop_map(Step::LogIn),
         3 => (1_u64..8).prop_map(|seconds| Step::Wait { seconds }),
@@ -135,6 +137,36 @@ fn size() -> impl Strategy<Value = u32> {
         4 => (1_u32..5).prop_map(|hundreds| hundreds * 100),
         1 => 0_u32..900,
     ]
+}
+
+/// A deposit or a withdrawal, now and then of more than is there. References repeat.
+fn transfer() -> impl Strategy<Value = Step> {
+    let dollars = prop::sample::select(vec![500, -1, -500, -999_000]);
+    (prop::sample::select(vec![1, 2, 5]), dollars, 1_u64..12)
+        .prop_map(|(account, dollars, reference)| Step::Transfer { account, dollars, reference })
+}
+
+/// Suspensions that overlap and are lifted in any order, with orders and transfers in between.
+fn suspensions() -> impl Strategy<Value = Vec<Step>> {
+    let causes = vec![
+        Cause::File,
+        Cause::Compliance(1),
+        Cause::Compliance(2),
+        Cause::Compliance(5),
+        Cause::Stop("ALFA"),
+        Cause::Stop("BETA"),
+    ];
+    let between = prop_oneof![ticket(0..TRADED, 'N').prop_map(Step::Enter), transfer()];
+    let scenes = prop::collection::vec((prop::sample::select(causes), between), 1..4);
+    scenes.prop_flat_map(|scenes| (Just(scenes.clone()), Just(scenes).prop_shuffle())).prop_map(
+        |(imposed, lifted)| {
+            let steps = |scenes: Vec<(Cause, Step)>, is_on| {
+                let scenes = scenes.into_iter();
+                scenes.flat_map(move |(cause, next)| [Step::Suspend { cause, is_on }, next])
+            };
+            steps(imposed, true).chain(steps(lifted, false)).collect()
+        },
+    )
 }
 
 /// An operator's command about phases or price bands.
@@ -384,9 +416,9 @@ fn change() -> impl Strategy<Value = Change> {
         1 => Just(Shift::Off),
         1 => Just(Shift::Market),
     ];
-    let kind = (prop::bool::weighted(0.15), strategy(), id());
+    let kind = (prop::bool::weighted(0.15), strategy(), id(), prop::bool::ANY);
     (owner(), 1_u32..10, size(), ticks, kind, wishes()).prop_map(
-        |(login, original, quantity, ticks, (immediate, strategy, id), wishes)| Change {
+        |(login, original, quantity, ticks, (immediate, strategy, id, keeps), wishes)| Change {
             login,
             original,
             number: 0,
@@ -395,6 +427,7 @@ fn change() -> impl Strategy<Value = Change> {
             immediate,
             strategy,
             id,
+            keeps,
             wishes,
         },
     )

@@ -1,7 +1,9 @@
 //! Steps of a random flow: each as a line of the notation for the engine, and as a call of the
 //! naive exchange.
 
-use super::super::naive::{Change, LISTINGS, LOGINS, Limit, MARKET, Naive, Shift, Ticket, Wishes};
+use super::super::naive::{
+    Cause, Change, LISTINGS, LOGINS, Limit, MARKET, Naive, Shift, Ticket, Wishes,
+};
 use super::super::render::decimal;
 
 /// An action of a participant or an operator.
@@ -39,6 +41,16 @@ pub(in super::super) enum Step {
         ticks: i64,
     },
     Limit(Limit),
+    Suspend {
+        cause: Cause,
+        is_on: bool,
+    },
+    /// A deposit, or a withdrawal if `dollars` is negative.
+    Transfer {
+        account: u32,
+        dollars: i64,
+        reference: u64,
+    },
     /// Moves one instrument or all to a phase.
     Phase {
         listing: Option<usize>,
@@ -120,6 +132,10 @@ pub(super) fn answer(naive: &mut Naive, step: &Step, number: u32) -> Vec<String>
         Step::Bust(trade) => naive.bust(trade),
         Step::Correct { trade, ticks } => naive.correct(trade, ticks),
         Step::Limit(limit) => naive.limit(limit),
+        Step::Suspend { cause, is_on } => naive.suspend(cause, is_on),
+        Step::Transfer { account, dollars, reference } => {
+            vec![naive.transfer(account, dollars, reference)]
+        }
         Step::Phase { listing, phase, seconds } => naive.set_phase(listing, phase, seconds),
         Step::Halt(listing) => naive.halt(listing),
         Step::Resume { listing, seconds } => naive.resume(listing, seconds),
@@ -161,7 +177,7 @@ pub(in super::super) fn line(step: &Step, number: u32) -> String {
             };
             let (port, wishes) = (LOGINS[login].name, words(immediate, wishes));
             let strategy = strategy.map_or(String::new(), |byte| format!(" selfmatch={byte}"));
-            let id = id_word(id);
+            let id = id_word(id) + if change.keeps { " keep" } else { "" };
             format!(
                 "{port} replace {original} by {number} {quantity} @{price} {wishes}{strategy}{id}"
             )
@@ -198,6 +214,18 @@ pub(in super::super) fn line(step: &Step, number: u32) -> String {
             format!("band {} {bps} for={seconds}s", LISTINGS[*listing].symbol)
         }
         Step::Limit(limit) => format!("limit {} {} {}", limit.subject, limit.key, limit.text()),
+        Step::Suspend { cause, is_on } => match (cause, is_on) {
+            (Cause::File, true) => "status 5 suspended short".to_owned(),
+            (Cause::File, false) => "status 5 approved short".to_owned(),
+            (Cause::Compliance(account), true) => format!("suspend {account}"),
+            (Cause::Compliance(account), false) => format!("reinstate {account}"),
+            (Cause::Stop(firm), true) => format!("stop {firm}"),
+            (Cause::Stop(firm), false) => format!("start {firm}"),
+        },
+        Step::Transfer { account, dollars, reference } => {
+            let verb = if *dollars < 0 { "withdraw" } else { "deposit" };
+            format!("{verb} {account} {} USD ref={reference}", dollars.abs())
+        }
         Step::Bust(trade) => format!("bust ~{trade} erroneous"),
         Step::Correct { trade, ticks } => format!("correct ~{trade} @{ticks:+}t erroneous"),
         Step::Query(login) => format!("{} query", LOGINS[*login].name),

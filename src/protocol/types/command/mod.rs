@@ -293,8 +293,8 @@ record! {
         pub event_segment_bytes: u64,
         /// Resting orders in all books together: the sum of what the firms may have open.
         pub orders: u32,
-        /// Balances, each of one account in one currency or instrument. Also the most transfers in
-        /// a day.
+        /// Balances, each of one account in one currency or instrument. The exchange remembers
+        /// twice as many references of transfers.
         pub balances: u32,
         /// Ports.
         pub ports: u32,
@@ -411,7 +411,8 @@ record! {
         pub reserved: [u8; 20],
     }
 
-    /// Changes an account's status and its right to sell short.
+    /// Changes the status in an account's definition and its right to sell short; or imposes or
+    /// lifts a suspension: see [`AccountUpdate::of_suspension`].
     pub struct AccountUpdate {
         /// Common fields.
         pub header: CommandHeader,
@@ -434,7 +435,7 @@ record! {
         /// The administrative port's request number.
         pub request: u64,
         /// The operator's unique number for the transfer. A transfer whose reference was already
-        /// carried out on this day or the previous one is refused.
+        /// carried out is refused.
         pub reference: u64,
         /// The amount, in units of 10^-`cash_decimals` of the currency, or in whole shares.
         pub amount: i64,

@@ -94,6 +94,20 @@ impl Replace {
         self.reserved[0] = strategy;
         self
     }
+
+    /// Whether the original stays if the Replace is invalid (option 0x84). Stored in the second
+    /// reserved byte.
+    #[must_use]
+    pub const fn keeps_original(&self) -> bool {
+        self.reserved[1] != 0
+    }
+
+    /// The command that asks for this, or does not.
+    #[must_use]
+    pub const fn keeping_original(mut self, keeps: bool) -> Self {
+        self.reserved[1] = keeps as u8;
+        self
+    }
 }
 
 record! {

@@ -2,7 +2,7 @@
 //! files.
 
 use super::Command;
-use crate::types::{Date, Phase, Refusal, Symbol};
+use crate::types::{Date, Phase, Refusal, Suspension, Symbol};
 
 impl Command<'_> {
     /// The definition or object that an operator's command concerns, named as in the market file.
@@ -15,7 +15,15 @@ impl Command<'_> {
             Command::FirmDefine(c) => format!("firm {}", c.code),
             Command::InstrumentDefine(c) => format!("instrument {}", c.symbol),
             Command::AccountOpen(c) => format!("account {}", c.account),
-            Command::AccountUpdate(c) => format!("account {}", c.account),
+            Command::AccountUpdate(c) => match c.suspension() {
+                None => format!("account {}", c.account),
+                Some((Suspension::Compliance(account), is_on)) => {
+                    format!("suspension of account {account} by compliance, {}", switch(is_on))
+                }
+                Some((Suspension::FirmStop(firm), is_on)) => {
+                    format!("stop of firm {firm}, {}", switch(is_on))
+                }
+            },
             Command::PortDefine(c) => format!("port {}", c.name),
             Command::Transfer(c) => format!("{} of account {}", c.asset, c.account),
             Command::Fee(c) => format!("fee {}{}{}", c.firm, c.account, c.symbol),
@@ -53,6 +61,10 @@ impl Command<'_> {
     }
 }
 
+const fn switch(is_on: bool) -> &'static str {
+    if is_on { "imposed" } else { "lifted" }
+}
+
 fn instruments(symbol: Symbol) -> String {
     let symbol = symbol.text().trim_matches('?').to_owned();
     if symbol.is_empty() { "all instruments".to_owned() } else { symbol }
@@ -70,7 +82,7 @@ impl Refusal {
             Self::Exists => "already defined",
             Self::Invalid => "a value is out of range",
             Self::Day => "the trading day is not in the state that this needs",
-            Self::Balance => "the balance is too small",
+            Self::Balance => "the balance is too small, or compliance has suspended the account",
             Self::Capacity => "no room is left",
             Self::RepeatedReference => "the transfer's reference was already used",
             Self::Phase => "the instrument's phase does not allow this",

@@ -19,6 +19,8 @@ mod trade_search;
 use zerocopy::FromBytes as _;
 
 pub use self::market::{FeeRemoved, SharesSplit, ShortSalesSet, TimeZoneSet};
+#[doc(hidden)]
+pub use self::order::RejectedWithId;
 pub use self::order::{
     Accepted, Canceled, Executed, OrderIdentified, Reduced, Rejected, Replaced, Restated, Rested,
     SelfMatchCanceled,
@@ -300,7 +302,7 @@ record! {
         pub reserved: [u8; 9],
     }
 
-    /// A firm was defined.
+    /// A firm was defined, stopped or started again: see [`FirmDefined::is_stopped`].
     pub struct FirmDefined {
         /// Common fields.
         pub header: EventHeader,
@@ -355,7 +357,8 @@ record! {
         pub reserved: [u8; 12],
     }
 
-    /// An account was opened, or its status changed.
+    /// An account was opened, or its status or its [causes](AccountDefined::causes) of suspension
+    /// changed.
     pub struct AccountDefined {
         /// Common fields.
         pub header: EventHeader,

@@ -2,11 +2,14 @@
 //!
 //! Only layouts; the codecs decide which message each event becomes.
 
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
+
 use super::{Event, EventHeader};
+use crate::types::command::Identity;
 use crate::types::layout::record;
 use crate::types::{
-    AccountId, ClOrdId, ClientOrderId, CurrencyId, FirmId, MatchNumber, OrderRef, Price, Quantity,
-    Symbol, UserRefNum,
+    AccountId, ClOrdId, ClientOrderId, CurrencyId, FirmId, Line, MatchNumber, OrderRef, Price,
+    Quantity, Record, Symbol, UserRefNum,
 };
 
 record! {
@@ -259,7 +262,8 @@ record! {
         pub reserved: [u8; 45],
     }
 
-    /// An order was rejected. Its user reference number counts as used.
+    /// An order was rejected. Its user reference number counts as used. A second line may follow:
+    /// see [`Rejected::client_order_id`].
     pub struct Rejected {
         /// Common fields.
         pub header: EventHeader,
@@ -360,6 +364,39 @@ record! {
         pub rests: u8,
         /// Zero.
         pub reserved: [u8; 29],
+    }
+}
+
+/// A [`Rejected`] with its second line. Readers skip lines that they do not know.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
+#[repr(C)]
+pub struct RejectedWithId {
+    rejected: Rejected,
+    identity: Identity,
+}
+
+impl Record for RejectedWithId {
+    const KIND: u8 = Rejected::KIND;
+    const LINES: u8 = Rejected::LINES + 1;
+}
+
+impl Rejected {
+    /// The client order id of a rejected order or Replace, from the lines of exactly one event.
+    /// `None` for other events, for orders without a valid id, and before version 3 of the rules.
+    #[must_use]
+    pub fn client_order_id(record: &[Line]) -> Option<ClientOrderId> {
+        let RejectedWithId { rejected, identity } = RejectedWithId::view(record)?;
+        let EventHeader { kind, lines, .. } = rejected.header;
+        (kind == Self::KIND && lines >= RejectedWithId::LINES).then_some(identity.id)
+    }
+
+    /// The event with a second line for this id.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_id(mut self, id: ClientOrderId) -> RejectedWithId {
+        self.header.lines = RejectedWithId::LINES;
+        RejectedWithId { rejected: self, identity: Identity { id, reserved: [0; 28] } }
     }
 }
 

@@ -6,6 +6,7 @@
 use zerocopy::FromZeros;
 use zerocopy::byteorder::big_endian::U64;
 
+use super::options::keeps_original;
 use super::{
     Accepted, AiqCanceled, Cancel, CancelRejected, Canceled, Enter, Executed, MalformedAppendage,
     OUT_MAX, Options, Rejected, Replace, Replaced, SystemEvent, answers, form_error,
@@ -110,7 +111,7 @@ impl Replace {
         epoch: Epoch,
         receive_time: Nanos,
     ) -> command::Replace {
-        self.with_options(Options::parse(elements), port, epoch, receive_time)
+        self.with_identity(elements, port, epoch, receive_time).0
     }
 
     /// Like [`Replace::to_command`], with the client order id of the successor.
@@ -125,7 +126,13 @@ impl Replace {
     ) -> (command::Replace, ClientOrderId) {
         let parsed = Options::parse(elements);
         let id = parsed.map_or(ClientOrderId::NONE, |options| options.client_order_id);
-        (self.with_options(parsed, port, epoch, receive_time), id)
+        let mut replace = self.with_options(parsed, port, epoch, receive_time);
+        let keeps = keeps_original(elements);
+        if keeps.is_none() && replace.header.form_error == 0 {
+            replace.header.form_error = RejectReason::Other.code();
+        }
+        // A sender who got the value wrong most likely wanted to keep the order.
+        (replace.keeping_original(keeps.unwrap_or(true)), id)
     }
 
     /// Converts the replace, with these options, to a command.

@@ -93,11 +93,32 @@ pub fn emit_enter_of(
     out: &mut [u8; ENTER_BYTES_MAX + PRICE_DECIMALS_BYTES],
 ) -> usize {
     let size = enter.emit(options, out.first_chunk_mut().expect("it is longer"));
-    let end = size + PRICE_DECIMALS_BYTES;
-    out[size..end].copy_from_slice(&price_decimals_element(decimals));
-    let elements = end - size_of::<Enter>() - APPENDAGE_LENGTH_BYTES;
+    extend::<Enter>(out, size, &price_decimals_element(decimals))
+}
+
+/// The size of the largest message that [`emit_replace_or_keep`] writes.
+pub const REPLACE_OR_KEEP_BYTES_MAX: usize = REPLACE_BYTES_MAX + options::KEEP_ORIGINAL.len();
+
+/// Writes a Replace Order that is rejected if it is invalid, and then leaves its original as it is
+/// (option 0x84). Returns the size.
+#[expect(clippy::missing_panics_doc, reason = "both lengths are constants")]
+pub fn emit_replace_or_keep(
+    replace: &Replace,
+    options: &Options,
+    out: &mut [u8; REPLACE_OR_KEEP_BYTES_MAX],
+) -> usize {
+    let size = replace.emit(options, out.first_chunk_mut().expect("it is longer"));
+    extend::<Replace>(out, size, &options::KEEP_ORIGINAL)
+}
+
+/// Adds an element to the appendage of a message of `size` bytes whose fixed fields are an `M`.
+/// Returns the new size.
+fn extend<M>(out: &mut [u8], size: usize, element: &[u8]) -> usize {
+    let end = size + element.len();
+    out[size..end].copy_from_slice(element);
+    let elements = end - size_of::<M>() - APPENDAGE_LENGTH_BYTES;
     let length = u16::try_from(elements).expect("a few more than OPTIONS_BYTES_MAX");
-    out[size_of::<Enter>()..][..APPENDAGE_LENGTH_BYTES].copy_from_slice(&length.to_be_bytes());
+    out[size_of::<M>()..][..APPENDAGE_LENGTH_BYTES].copy_from_slice(&length.to_be_bytes());
     end
 }
 

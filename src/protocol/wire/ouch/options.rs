@@ -37,6 +37,7 @@ mod tag {
     pub(super) const PORT: u8 = 0x81;
     pub(super) const PRICE_DECIMALS: u8 = 0x82;
     pub(super) const CLIENT_ORDER_ID: u8 = 0x83;
+    pub(super) const KEEP_ORIGINAL: u8 = 0x84;
 }
 
 /// The size of all options together: two of 10 bytes, ten of 6, one of 4, twelve of 3, the account,
@@ -261,6 +262,29 @@ pub fn taken_price_decimals(mut elements: &[u8]) -> Option<u8> {
     None
 }
 
+/// The element with which a Replace asks that its original stays if the Replace is invalid. It is
+/// not part of [`Options`], which gains no fields.
+pub(super) const KEEP_ORIGINAL: [u8; 3] = [2, tag::KEEP_ORIGINAL, b'Y'];
+
+/// Whether `elements` ask that the original of a Replace stays; `None` if the option has an invalid
+/// value. Elements after a malformed one do not count.
+pub(super) fn keeps_original(mut elements: &[u8]) -> Option<bool> {
+    let mut keeps = Some(false);
+    while let Some((&length, rest)) = elements.split_first()
+        && let Some((element, rest)) = rest.split_at_checked(usize::from(length))
+    {
+        keeps = match element {
+            [] => break,
+            [tag::KEEP_ORIGINAL, b'Y'] => Some(true),
+            [tag::KEEP_ORIGINAL, b'N' | b' ' | 0] => Some(false),
+            [tag::KEEP_ORIGINAL, ..] => None,
+            _ => keeps,
+        };
+        elements = rest;
+    }
+    keeps
+}
+
 struct Writer<'a> {
     out: &'a mut [u8],
     size: usize,
@@ -404,7 +428,8 @@ pub(super) mod tests {
 
     #[test]
     fn no_bytes_make_the_parser_panic() {
-        crate::wire::tests::each_damaged(&[&all(), b"\x05\x02MLRO\x02\x120"], |bytes| {
+        crate::wire::tests::each_damaged(&[&all(), b"\x05\x02MLRO\x02\x120\x02\x84Y"], |bytes| {
+            let _any = keeps_original(bytes);
             if let Ok(options) = Options::parse(bytes) {
                 let mut out = [0; OPTIONS_BYTES_MAX];
                 let size = options.emit(&mut out);

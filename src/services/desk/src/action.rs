@@ -63,12 +63,12 @@ pub(crate) enum Action {
         #[serde(default)]
         read_only: bool,
     },
-    /// Suspend an account: cancels its orders, and rejects new orders and its API keys.
+    /// Suspend an account: cancels its orders; rejects new orders, withdrawals and its API keys.
     Suspend {
         /// The account.
         account: u32,
     },
-    /// Lift the suspension of an account and its API keys.
+    /// Lift what `suspend` imposed on an account and its API keys.
     Reinstate {
         /// The account.
         account: u32,
@@ -110,7 +110,7 @@ pub(crate) enum Action {
         /// The firm.
         firm: String,
     },
-    /// Release a firm's kill switch: reinstates the accounts that it suspended.
+    /// Release a firm's kill switch. Suspensions for other causes stay.
     StartFirm {
         /// The firm.
         firm: String,

@@ -1,16 +1,17 @@
 //! The audit log: every step of every action, in an append-only SQLite table. The state of an
 //! action is derived from its rows.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use rialto_protocol::types::AccountStatus;
 use rialto_runtime::agent::real_time;
 use rusqlite::{Connection, OptionalExtension as _, params};
 
 use crate::action::Action;
-use crate::case::{Case, Event, Proposal, Step, apply_row};
+use crate::case::{Case, Event, Proposal, apply_row};
 use crate::error::DeskError;
 use crate::onboarding::subject;
 use crate::refusals::Refusals;
@@ -286,14 +287,19 @@ impl AuditLog {
 
     /// Whether `suspend`, and not `reinstate`, is what the node last executed for an account.
     pub(crate) fn is_suspended(&self, account: u32) -> Result<bool, DeskError> {
+        Ok(self.suspension(account)?.is_some())
+    }
+
+    /// That `suspend`, if so.
+    pub(crate) fn suspension(&self, account: u32) -> Result<Option<Case>, DeskError> {
         let numbers = self.numbers(&format!(
             "SELECT action FROM audit WHERE event = 'carried out' AND action IN (SELECT action \
              FROM audit WHERE event = 'proposed' AND json_extract(data, '$.action.kind') IN \
              ('suspend', 'reinstate') AND json_extract(data, '$.action.account') = {account}) \
              ORDER BY request DESC LIMIT 1"
         ))?;
-        let Some(&number) = numbers.first() else { return Ok(false) };
-        Ok(matches!(self.case(number)?.action, Action::Suspend { .. }))
+        let Some(&number) = numbers.first() else { return Ok(None) };
+        Ok(Some(self.case(number)?).filter(|case| matches!(case.action, Action::Suspend { .. })))
     }
 
     /// The subjects of all actions that were not declined and did not fail.
@@ -309,29 +315,31 @@ impl AuditLog {
         query().map_err(self.failed())
     }
 
-    /// The accounts that a firm's kill switch suspended, except those that were suspended
-    /// individually since.
+    /// The accounts that a firm's kill switch suspended by the status in their definitions, except
+    /// those whose status the desk has changed again since.
     pub(crate) fn stopped(&self, firm: &str) -> Result<Vec<u32>, DeskError> {
         let done = self.numbers(
             "SELECT action FROM audit WHERE event IN ('done', 'failed') AND action IN (SELECT \
              action FROM audit WHERE event = 'proposed' AND json_extract(data, '$.action.kind') IN \
-             ('stop-firm', 'suspend')) ORDER BY entry",
+             ('stop-firm', 'start-firm', 'suspend', 'reinstate')) ORDER BY entry",
         )?;
-        let mut accounts = Vec::new();
+        let mut accounts = BTreeSet::new();
         for number in done {
             let case = self.case(number)?;
-            match &case.action {
-                Action::StopFirm { firm: stopped } if stopped.eq_ignore_ascii_case(firm) => {
-                    let own = case.steps.iter().filter(|step| step.state == "carried out");
-                    accounts.extend(own.filter_map(Step::account));
+            let is_stop = match &case.action {
+                Action::StopFirm { firm: stopped } => stopped.eq_ignore_ascii_case(firm),
+                _ => false,
+            };
+            for step in case.steps.iter().filter(|step| step.state == "carried out") {
+                let Some(update) = step.definition() else { continue };
+                if is_stop && update.status == AccountStatus::Suspended.byte() {
+                    accounts.insert(update.account.0);
+                } else {
+                    accounts.remove(&update.account.0);
                 }
-                Action::Suspend { account } => accounts.retain(|stopped| stopped != account),
-                _ => {}
             }
         }
-        accounts.sort_unstable();
-        accounts.dedup();
-        Ok(accounts)
+        Ok(accounts.into_iter().collect())
     }
 
     fn numbers(&self, sql: &str) -> Result<Vec<u64>, DeskError> {

@@ -2,7 +2,7 @@
 
 use rialto_admin::market::Prepared;
 use rialto_protocol::types::Line;
-use rialto_protocol::types::command::Command;
+use rialto_protocol::types::command::{AccountUpdate, Command};
 use rialto_text::hex;
 use rusqlite::Row;
 use serde::{Deserialize, Serialize};
@@ -88,10 +88,10 @@ impl Step {
         self.lines.iter().map(|line| hex::decode_array(line).map(Line)).collect()
     }
 
-    /// The account whose status the command changes.
-    pub(crate) fn account(&self) -> Option<u32> {
+    /// The command, if it changes the definition of an account.
+    pub(crate) fn definition(&self) -> Option<AccountUpdate> {
         match Command::parse(&self.command()?) {
-            Ok(Command::AccountUpdate(update)) => Some(update.account.0),
+            Ok(Command::AccountUpdate(update)) if !update.names_cause() => Some(*update),
             _ => None,
         }
     }
@@ -135,6 +135,14 @@ pub(crate) struct Case {
     /// The desk's note on a failure or a retry.
     #[serde(default)]
     pub(crate) note: String,
+}
+
+impl Case {
+    /// Whether a suspension or a firm stop was made without a cause of its own, as all were before
+    /// version 3 of the rules.
+    pub(crate) fn changes_only_definitions(&self) -> bool {
+        self.steps.iter().all(|step| step.definition().is_some())
+    }
 }
 
 /// Applies a row to the state of its action.

@@ -173,7 +173,9 @@ impl Desk {
             return Ok(ActionResponse { case: self.audit_log().case(number)?, shown: None });
         }
         let mut response = self.execute_and_show(number, secret)?;
-        if let (Some(why), Action::StopFirm { .. }) = (stall, &proposal.action) {
+        if let (Some(why), Action::StopFirm { .. }) = (stall, &proposal.action)
+            && response.case.changes_only_definitions()
+        {
             let note = format!(
                 "accounts may be missing, because {why}: repeat stop-firm when the node is back. {}",
                 response.case.note

@@ -22,6 +22,7 @@ mod refusals;
 mod serve;
 mod settings;
 mod staff;
+mod suspensions;
 
 use std::io::{self, Write as _};
 

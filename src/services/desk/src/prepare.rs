@@ -5,8 +5,9 @@ use rialto_admin::market::Prepared;
 use rialto_config::market::Defined;
 use rialto_config::secrets::{PortSecrets, load_cluster_key};
 use rialto_protocol::types::command::{
-    AccountOpen, AccountUpdate, CommandHeader, Halt, Resume, SecretReplace, SetPhase,
+    AccountOpen, CommandHeader, Halt, Resume, SecretReplace, SetPhase,
 };
+use rialto_protocol::types::event::AccountDefined;
 use rialto_protocol::types::{
     AccountId, AccountStatus, FirmCode, Nanos, Phase, PortName, Record, Symbol,
 };
@@ -16,7 +17,7 @@ use crate::action::{Action, PhaseName, Transfer};
 use crate::case::Step;
 use crate::desk::{Credential, Desk};
 use crate::error::DeskError;
-use crate::{api_keys, blocklist};
+use crate::{api_keys, blocklist, suspensions};
 
 impl Desk {
     /// The commands of an action, and the credential that it creates.
@@ -34,19 +35,15 @@ impl Desk {
             }
             Action::Key { account, .. } => {
                 api_keys::check_file(self.api_keys()?)?;
-                let status = status_of(&self.settings().node.defined()?, *account)?;
+                let status = known_account(&self.settings().node.defined()?, *account)?.status;
                 if status != AccountStatus::Approved.byte() {
                     let message = format!("account {account} may not trade: reinstate it first");
                     return Err(DeskError::Conflict(message));
                 }
                 Vec::new()
             }
-            Action::Suspend { account } => {
-                vec![update(&self.settings().node.defined()?, *account, AccountStatus::Suspended)?]
-            }
-            Action::Reinstate { account } => {
-                vec![update(&self.settings().node.defined()?, *account, AccountStatus::Approved)?]
-            }
+            Action::Suspend { account } => self.suspend(*account, true)?,
+            Action::Reinstate { account } => self.suspend(*account, false)?,
             Action::Deposit(transfer) => vec![self.transfer(transfer, false)?],
             Action::Withdraw(transfer) => vec![self.transfer(transfer, true)?],
             Action::Bust { match_number, code } => {
@@ -56,8 +53,8 @@ impl Desk {
                 vec![self.settings().node.correct(*match_number, price, (*code).into())?]
             }
             Action::Limit { table } => self.settings().node.limits(&table.join("\n"))?,
-            Action::StopFirm { firm } => self.stop_firm(firm)?,
-            Action::StartFirm { firm } => self.start_firm(firm)?,
+            Action::StopFirm { firm } => self.stop_firm(firm, true)?,
+            Action::StartFirm { firm } => self.stop_firm(firm, false)?,
             Action::Halt { symbol, code } => {
                 let (symbol, target) = instruments(symbol.as_deref())?;
                 let halt = Halt {
@@ -123,27 +120,21 @@ impl Desk {
         Ok(self.settings().node.transfer(is_withdrawal, *account, (amount, asset), *reference)?)
     }
 
-    /// The kill switch: suspends every approved account of a firm.
-    fn stop_firm(&self, firm: &str) -> Result<Vec<Prepared>, DeskError> {
+    /// Suspends an account, or reinstates it.
+    fn suspend(&self, account: u32, is_on: bool) -> Result<Vec<Prepared>, DeskError> {
         let defined = self.settings().node.defined()?;
-        let code = known_firm(&defined, firm)?;
-        let approved = AccountStatus::Approved.byte();
-        let accounts = defined.accounts();
-        let own = accounts.filter(|known| known.firm == code && known.status == approved);
-        own.map(|known| update(&defined, known.account.0, AccountStatus::Suspended)).collect()
+        let known = known_account(&defined, account)?;
+        let last = self.audit_log().suspension(account)?;
+        let is_in_definition = last.is_some_and(|case| case.changes_only_definitions());
+        Ok(suspensions::of_account(&defined, known, is_on, is_in_definition))
     }
 
-    /// Reinstates the accounts that a firm's kill switch suspended, except those that were
-    /// suspended individually since.
-    fn start_firm(&self, firm: &str) -> Result<Vec<Prepared>, DeskError> {
+    /// Stops a firm, or starts it.
+    fn stop_firm(&self, firm: &str, is_on: bool) -> Result<Vec<Prepared>, DeskError> {
         let defined = self.settings().node.defined()?;
         let code = known_firm(&defined, firm)?;
-        let accounts = self.audit_log().stopped(&code.text())?;
-        let suspended = AccountStatus::Suspended.byte();
-        let is_suspended =
-            |account: &u32| status_of(&defined, *account).is_ok_and(|is| is == suspended);
-        let accounts = accounts.into_iter().filter(is_suspended);
-        accounts.map(|account| update(&defined, account, AccountStatus::Approved)).collect()
+        let in_definitions = self.audit_log().stopped(&code.text())?;
+        Ok(suspensions::of_firm(&defined, code, is_on, &in_definitions))
     }
 
     fn rotate_secret(
@@ -183,30 +174,9 @@ fn known_firm(defined: &Defined, firm: &str) -> Result<FirmCode, DeskError> {
     code.ok_or_else(|| DeskError::Unknown(format!("there is no firm {firm:?}")))
 }
 
-fn status_of(defined: &Defined, account: u32) -> Result<u8, DeskError> {
-    let known = defined.accounts().find(|known| known.account.0 == account);
+fn known_account(defined: &Defined, account: u32) -> Result<&AccountDefined, DeskError> {
     let unknown = || DeskError::Unknown(format!("there is no account {account}"));
-    known.map(|known| known.status).ok_or_else(unknown)
-}
-
-/// Changes the status of an account, and nothing else.
-fn update(defined: &Defined, account: u32, to: AccountStatus) -> Result<Prepared, DeskError> {
-    let known = defined.accounts().find(|known| known.account.0 == account);
-    let unknown = || DeskError::Unknown(format!("there is no account {account}"));
-    let known = known.ok_or_else(unknown)?;
-    let command = AccountUpdate {
-        header: header::<AccountUpdate>(),
-        account: AccountId(account),
-        status: to.byte(),
-        short_allowed: known.short_allowed,
-        ..AccountUpdate::new_zeroed()
-    };
-    let firm = known.firm;
-    let text = match to {
-        AccountStatus::Approved => format!("reinstate account {account} of {firm}"),
-        _ => format!("suspend account {account} of {firm}, and cancel its orders"),
-    };
-    Ok(Prepared::new(text, &command))
+    defined.account(AccountId(account)).ok_or_else(unknown)
 }
 
 fn set_phase(

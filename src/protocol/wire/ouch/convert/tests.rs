@@ -294,3 +294,26 @@ fn an_emitted_enter_is_parsed_and_converted_without_error() {
     let command = enter.to_command(elements, PortId(1), Epoch(1), Nanos(1));
     assert_eq!(command.header.form_error, 0);
 }
+
+#[test]
+fn replace_asks_to_keep_its_original_with_an_option() {
+    use super::super::{Inbound, REPLACE_OR_KEEP_BYTES_MAX, emit_replace_or_keep};
+
+    let replace = Replace::new(UserRefNum(7), UserRefNum(8), Quantity(60), Price(105_100));
+    let read = |elements: &[u8]| {
+        let command = replace.to_command(elements, PortId(3), Epoch(9), Nanos(5));
+        (command.keeps_original(), command.header.form_error)
+    };
+    let other = RejectReason::Other.code();
+    assert_eq!([&b""[..], b"\x02\x84N", b"\x02\x84Y\x02\x84 "].map(read), [(false, 0); 3]);
+    // An invalid value, and an appendage that is malformed after the option.
+    let invalid = [&b"\x02\x84y"[..], b"\x01\x84", b"\x03\x84YY", b"\x02\x84Y\x05\x02"];
+    assert_eq!(invalid.map(read), [(true, other); 4]);
+
+    let mut out = [0; REPLACE_OR_KEEP_BYTES_MAX];
+    let options = Options { user_ref_idx: 3, ..Options::default() };
+    let size = emit_replace_or_keep(&replace, &options, &mut out);
+    let Ok(Inbound::Replace(sent, elements)) = Inbound::parse(&out[..size]) else { panic!() };
+    assert_eq!((*sent, elements), (replace, &b"\x02\x1C\x03\x02\x84Y"[..]));
+    assert_eq!(read(elements), (true, 0));
+}

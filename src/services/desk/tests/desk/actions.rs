@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use rialto::types::{AccountStatus, Side};
+use rialto::types::{AccountId, AccountStatus, Side};
 use rialto_reporter::Question;
 use rialto_site::{order, wait_for};
 use serde_json::json;
@@ -40,6 +40,32 @@ fn a_trade_is_corrected_and_busted_by_two_people() {
     let bust = site.proposed("Bob", &["bust", &number]);
     site.done("Ann", &["approve", &bust]);
     assert_eq!((site.cash(1001), site.cash(2001)), ("1000000.0000".into(), "1000000.0000".into()));
+}
+
+#[test]
+fn each_suspension_is_lifted_only_by_its_cause_and_compliance_stops_withdrawals() {
+    let site = Site::new();
+    let causes = || {
+        let defined = site.operator().defined().unwrap();
+        defined.account(AccountId(2001)).unwrap().causes().to_string()
+    };
+    let withdraw = ["withdraw", "2001", "100.00", "USD", "--reference", "1"];
+    let number = site.proposed("Ann", &withdraw);
+    site.done("Ann", &["suspend", "2001"]);
+    site.say("Bob", &["approve", &number]).unwrap_err();
+    let failed = site.say("Bob", &["action", &number]).unwrap();
+    assert!(failed["steps"][0]["state"].as_str().unwrap().contains("compliance"), "{failed}");
+    site.refuses("Ann", &withdraw, "compliance has suspended account 2001");
+
+    site.done("Bob", &["stop-firm", "BETA"]);
+    assert_eq!(causes(), "compliance, firm stop");
+    let told = site.done("Ann", &["reinstate", "2001"]);
+    let text = "reinstate account 2001 of BETA; it stays suspended: firm stop";
+    assert_eq!((&told["steps"][0]["text"], causes()), (&json!(text), "firm stop".to_owned()));
+    let number = site.proposed("Ann", &withdraw);
+    site.done("Bob", &["approve", &number]);
+    site.done("Bob", &["start-firm", "BETA"]);
+    assert_eq!((causes(), site.cash(2001)), (String::new(), "999900.0000".to_owned()));
 }
 
 #[test]

@@ -4,8 +4,8 @@ use std::fs;
 use std::process::{Command, Stdio};
 
 use rialto::cli::market::{Outcome, Prepared};
-use rialto::types::command::{AccountUpdate, CommandHeader};
-use rialto::types::{AccountId, AccountStatus, Nanos};
+use rialto::types::command::AccountUpdate;
+use rialto::types::{AccountId, AccountStatus, Suspension};
 use rialto_reporter::Question;
 use rialto_site::{eventually, signal, succeeds};
 
@@ -51,14 +51,7 @@ fn a_desk_that_was_killed_between_approval_and_answer_deposits_once() {
 fn a_number_that_another_program_overtook_is_replaced() {
     let site = Site::new();
     let ahead = rialto::agent::real_time().0 / 1_000 + 60_000_000;
-    let update = AccountUpdate {
-        header: CommandHeader::internal::<AccountUpdate>(Nanos::ZERO),
-        request: 0,
-        account: AccountId(2001),
-        status: AccountStatus::Suspended.byte(),
-        short_allowed: 0,
-        reserved: [0; 26],
-    };
+    let update = AccountUpdate::of_suspension(Suspension::Compliance(AccountId(2001)), true);
     let update = Prepared::new(String::new(), &update);
     let operator = site.operator();
     assert_eq!(operator.send(&update.command, ahead).unwrap(), Outcome::Done);
@@ -82,7 +75,8 @@ fn a_log_that_stands_still_prepares_only_what_takes_rights_away() {
     site.refuses("Ann", &["suspend", "7"], "the node on this host is not running");
     let stopped = site.say("Ann", &["stop-firm", "BETA"]).unwrap();
     assert_eq!(stopped["state"], "approved");
-    assert!(stopped["note"].as_str().unwrap().starts_with("accounts may be missing"), "{stopped}");
+    // The stop names no accounts, so it can miss none.
+    assert!(stopped["note"].as_str().unwrap().starts_with("not executed yet"), "{stopped}");
 
     // The logs are restored from a copy, and the node starts on it.
     let logs = site.exchange.logs(1);

@@ -48,7 +48,8 @@ fn money_moves_once_when_two_people_agree() {
     let number = site.proposed("Bob", &["withdraw", "1001", "9000000", "USD", "--reference", "8"]);
     refused("Ann", &["approve", &number], "action 3 failed");
     let failed = site.say("Ann", &["action", &number]).unwrap();
-    assert_eq!(failed["steps"][0]["state"], "refused: the balance does not suffice", "{failed:#}");
+    let why = "refused: the balance does not suffice, or compliance has suspended the account";
+    assert_eq!(failed["steps"][0]["state"], why, "{failed:#}");
     assert_eq!(site.cash(1001), "1000100.0000");
 
     // As if it had been proposed two days ago.
