@@ -37,8 +37,7 @@ impl Message {
             // An order that is dead on arrival is reported as canceled.
             Action::Enter { .. } if self.get(17) == self.get(37) => &["0", "4"],
             Action::Enter { .. } => &["8"],
-            // A replace that the engine rejects cancels its order.
-            Action::Replace { .. } => &["5", "4"],
+            Action::Replace { .. } => &["5"],
             Action::Cancel { .. } => &["4"],
         };
         self.get(11) == id && (self.get(35) == "9" || exec_types.contains(&self.get(150)))

@@ -69,7 +69,7 @@ fn trade_and_compare(bursts: usize) {
     let mut random = Random(Random::seed());
     let script = script::random(&mut random, bursts * BURST);
     let mut plan = Plan::of_test(env!("CARGO_TARGET_TMPDIR"));
-    // Enough for any seed: a replace that the risk checks reject cancels its order.
+    // Enough for any seed: over OUCH, a replace that is rejected cancels its order.
     plan.market = plan.market.replace("\"1000000.00\"", "\"90000000.00\"");
     plan.market = plan.market.replace("ACME = 10000,", "ACME = 1000000,") + PORTS;
     let exchange = Exchange::start(&plan).unwrap();

@@ -181,9 +181,6 @@ impl Trader {
                 (Action::Cancel { of } | Action::Replace { of, .. }, Some("ORDER_NOT_OPEN")) => {
                     assert!(!is_open(named(of)), "{story}");
                 }
-                (Action::Replace { of, .. }, Some("ORDER_CANCELED")) => {
-                    assert!(log.orders[&named(of)].is_canceled, "{story}");
-                }
                 (Action::Replace { of, shares, .. }, Some("INVALID_QUANTITY")) => {
                     let mut history = log.history(named(of));
                     assert!(history.any(|state| state.executed.0 >= shares), "{story}");

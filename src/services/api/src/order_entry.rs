@@ -193,7 +193,8 @@ impl SessionHandler for Dispatcher {
             }
             OrderRequest::Replace { message, options, .. } => {
                 *next += 1;
-                session.replace(&Replace { user_ref_num: number.into(), ..message }, &options)
+                let replace = Replace { user_ref_num: number.into(), ..message };
+                session.replace_or_keep(&replace, &options)
             }
             OrderRequest::Cancel { number, .. } => session
                 .cancel(&Cancel::new(UserRefNum(number), Quantity::ZERO), &Options::default()),

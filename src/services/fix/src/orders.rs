@@ -236,8 +236,9 @@ pub(crate) fn enter(
     Ok((order, options))
 }
 
-/// Translates an `OrderCancelReplaceRequest` for an order with these terms. An invalid OUCH replace
-/// cancels the original order, so everything that can be validated is validated here.
+/// Translates an `OrderCancelReplaceRequest` for an order with these terms. Before version 3 of the
+/// rules an invalid OUCH replace cancels the original order, so everything that can be validated is
+/// validated here.
 pub(crate) fn replace(
     message: &RawMessage<'_>,
     state: &State,

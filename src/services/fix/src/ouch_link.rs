@@ -181,8 +181,10 @@ fn transmit(client: &mut SessionClient, pending: &PendingRequest) -> Result<(), 
         (Request::Enter(order, options), _) => {
             client.enter(&Enter { user_ref_num, ..*order }, options)
         }
-        (Request::Replace(by, options, _), Some(Target { number, .. })) => client
-            .replace(&Replace { user_ref_num, orig_user_ref_num: number.into(), ..*by }, options),
+        (Request::Replace(by, options, _), Some(Target { number, .. })) => client.replace_or_keep(
+            &Replace { user_ref_num, orig_user_ref_num: number.into(), ..*by },
+            options,
+        ),
         (Request::Cancel, Some(order)) => cancel(client, order),
         (Request::MassCancel { message, options, .. }, _) => {
             let mut bytes = [0; REQUEST_BYTES_MAX];

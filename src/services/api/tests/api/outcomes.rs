@@ -72,12 +72,13 @@ fn a_cancel_that_the_engine_ignores_is_answered() {
 }
 
 #[test]
-fn a_replace_that_the_engine_refuses_says_that_the_order_is_gone() {
+fn a_replace_that_the_engine_refuses_has_its_reason_and_leaves_the_order() {
     let site = Site::new(&[]);
     let path = site.enter(&order("BUY", "10", "24.00"));
+    let before = site.reader.get(&path).json;
     let too_dear = site.trader.put(&path, &json!({ "price": "24.00", "quantity": "90000" }));
-    assert_eq!(too_dear.problem(), (422, "ORDER_CANCELED"));
-    assert_eq!(site.reader.get(&path).json["status"], "CANCELED");
+    assert_eq!(too_dear.problem(), (422, "INSUFFICIENT_FUNDS"));
+    assert_eq!(site.reader.get(&path).json, before);
 }
 
 #[test]

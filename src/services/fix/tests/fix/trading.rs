@@ -90,6 +90,12 @@ fn what_is_refused_has_its_reason() {
     let ids = [(11, "y"), (41, "x"), (55, "ACME"), (54, "1"), (60, &now[..])];
     broker.send("G", &[&ids[..], &[(38, "100"), (40, "2"), (44, "24.001")]].concat());
     assert_eq!(broker.receive().all([35, 434, 39]), ["9", "2", "0"]);
+    // So does one that only the exchange can judge.
+    let ids = [(11, "z"), (41, "x"), (55, "ACME"), (54, "1"), (60, &now[..])];
+    broker.send("G", &[&ids[..], &[(38, "900000"), (40, "2"), (44, "24.00")]].concat());
+    assert_eq!(broker.receive().all([35, 11, 41, 434, 39]), ["9", "z", "x", "2", "0"]);
+    broker.send("H", &[(11, "x"), (55, "ACME"), (54, "1")]);
+    assert_eq!(broker.receive().all([150, 39, 151]), ["I", "0", "100"]);
     broker.send("N", &[(66, "list"), (429, "1"), (82, "1"), (431, "3"), (83, "1"), (68, "0")]);
     let unsupported = broker.receive();
     assert!(matches!(unsupported.get(35), "3" | "j"), "{unsupported:?}");
