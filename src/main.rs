@@ -32,6 +32,8 @@ enum Command {
     Client(cli::client::Args),
     /// Show the state of a cluster, and change its leader, members or version.
     Cluster(cli::cluster::Args),
+    /// Say whether a broker can trade, now and after a failover, and what to do if not.
+    Doctor(cli::doctor::Args),
     /// Join the feed, and print its decoded messages.
     Feed(cli::feed::Args),
     /// Print the order book of an instrument, from a node's event log.
@@ -107,6 +109,7 @@ fn run(command: Command) -> Result<ExitCode, CliError> {
         Command::Config(args) => cli::config::run(&args),
         Command::Client(args) => cli::client::run(&args),
         Command::Cluster(args) => cli::cluster::run(&args),
+        Command::Doctor(args) => return cli::doctor::run(&args),
         Command::Feed(args) => cli::feed::run(&args),
         Command::Book(args) => cli::views::run_book(&args),
         Command::Candles(args) => cli::views::run_candles(&args),

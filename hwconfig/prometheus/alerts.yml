@@ -1,4 +1,5 @@
-# What needs an operator; docs/operating/operations.md explains each. `rialto stat --describe` explains the names.
+# What needs an operator; docs/operating/operations.md and health.md explain each.
+# `rialto stat --describe` explains the names.
 groups:
   - name: rialto
     rules:
@@ -6,6 +7,62 @@ groups:
         expr: rialto_up == 0
         annotations:
           summary: "the node does not run"
+      - alert: RialtoCannotTrade
+        expr: rialto_health_can_trade == 0 and rialto_health_day_open == 1
+        for: 10s
+        annotations:
+          summary: "no broker can trade: run rialto doctor"
+      - alert: RialtoNoFailover
+        expr: rialto_health_can_fail_over == 0 and rialto_replica_quorum > 1
+        for: 1m
+        annotations:
+          summary: "trading would not survive the loss of the leader: run rialto doctor"
+      - alert: RialtoNodeHangs
+        expr: time() - rialto_health_checked_s > 120 and rialto_up == 1
+        for: 1m
+        annotations:
+          summary: "the node is paused or hangs, so its counters are stale"
+      - alert: RialtoNoLink
+        expr: rialto_health_link_up == 0
+        for: 10s
+        annotations:
+          summary: "the interface of order entry has no link"
+      - alert: RialtoDiskLow
+        expr: rialto_health_disk_low == 1
+        annotations:
+          summary: "the disk of the logs is so full that the node refuses new orders if it leads"
+      - alert: RialtoEntryRefused
+        expr: rialto_health_entry_refused == 1
+        annotations:
+          summary: "new orders are refused because the leader's disk is nearly full"
+      - alert: RialtoNodeLags
+        expr: rialto_health_lags == 1
+        for: 5m
+        annotations:
+          summary: "the node does not catch up with the log, or a thread hangs"
+      - alert: RialtoCompanionFails
+        expr: rialto_health_companions_failing > 0
+        for: 1m
+        annotations:
+          summary: "a program beside the node ends again and again"
+      - alert: RialtoSettingsDiffer
+        expr: rialto_replica_differing_settings > 0
+        for: 5m
+        annotations:
+          summary: "settings differ between hosts: rialto cluster status names them"
+      - alert: RialtoCertificateExpires
+        expr: rialto_health_certificate_expires_s - time() < 30 * 86400
+        for: 5m
+        annotations:
+          summary: "a certificate expires within 30 days, or cannot be read"
+      - alert: RialtoSnapshotOverdue
+        expr: rialto_health_snapshots_missed > 2 and rialto_health_snapshot_age_s > 600
+        annotations:
+          summary: "snapshots are overdue; restarts take longer"
+      - alert: RialtoArchiveOld
+        expr: rialto_health_archive_age_s > 5 * 86400
+        annotations:
+          summary: "no day was archived for 5 days"
       - alert: RialtoEngineBehind
         expr: min_over_time(rialto_engine_behind_bytes[1m]) > 0
         annotations:

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use rialto_config::{Config, Reporter, Retention};
-use rialto_node::{Companion, StartCompanion};
+use rialto_node::{Companion, Node, StartCompanion};
 use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::log::warn;
 use rialto_runtime::logging::pass_on;
@@ -31,15 +31,16 @@ struct Program {
 }
 
 impl Companions {
-    /// Starts the programs of `config`, which was read from `path`.
-    pub(super) fn start(config: &Config, path: &Path) -> Self {
+    /// Starts the programs of `config`, which was read from `path`. `node` is unfit while one of
+    /// them keeps failing.
+    pub(super) fn start(config: &Config, path: &Path, node: &mut Node) -> Self {
         let started = programs(config, path).into_iter().filter_map(|program| {
             let name = program.name;
             let start: StartCompanion = Box::new(move || program.start());
             let started = Companion::start(name, start, CounterBlock::none());
             started.inspect_err(|error| warn!(%error, "cannot start the {name}")).ok()
         });
-        Self(started.collect())
+        Self(started.inspect(|companion| node.watch(companion)).collect())
     }
 }
 

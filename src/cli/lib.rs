@@ -11,6 +11,7 @@ pub mod client;
 pub mod cluster;
 mod companions;
 pub mod config;
+pub mod doctor;
 pub mod feed;
 mod host;
 pub mod log;

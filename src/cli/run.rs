@@ -112,7 +112,7 @@ pub(super) fn run_to_end(
             beginning.compare(engine);
         }
     })?;
-    let companions = Companions::start(config, again.1);
+    let companions = Companions::start(config, again.1, &mut node);
     if node.wait_ready(&stop)? {
         if let Some(beginning) = beginning {
             beginning.hand_over()?;

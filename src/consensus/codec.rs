@@ -3,12 +3,15 @@
 //!
 //! See `docs/reference/formats/consensus.md`.
 
+mod report;
+
 use hmac::{Hmac, KeyInit, Mac};
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 use rialto_protocol::types::{ClusterKey, FRAME_HEADER_BYTES, FrameHeader, FrameKind, Line};
 use sha2::Sha256;
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
+pub(super) use self::report::Received;
 use super::{IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, NodeId, Offer, Sample, Stand};
 
 /// Maximum number of entries in one message.
@@ -216,8 +219,12 @@ impl Codec {
             | Body::Survey
             | Body::Stand(_) => {}
         }
-        let mac = self.mac_of(out);
-        out[ENVELOPE_BYTES - MAC_BYTES..ENVELOPE_BYTES].copy_from_slice(&mac);
+        self.sign(out);
+    }
+
+    fn sign(&self, message: &mut [u8]) {
+        let mac = self.mac_of(message);
+        message[ENVELOPE_BYTES - MAC_BYTES..ENVELOPE_BYTES].copy_from_slice(&mac);
     }
 
     /// Decodes a message.
@@ -225,15 +232,25 @@ impl Codec {
     /// # Errors
     /// [`CodecError`].
     pub fn decode<'a>(&self, bytes: &'a [u8]) -> Result<Packet<'a>, CodecError> {
+        let (envelope, rest) = self.open(bytes)?;
+        self.packet(&envelope, rest)
+    }
+
+    /// The envelope of an authentic message of this cluster, and the bytes after it.
+    fn open<'a>(&self, bytes: &'a [u8]) -> Result<(Envelope, &'a [u8]), CodecError> {
         let (envelope, rest) = Envelope::read_from_prefix(bytes).map_err(|_| CodecError::Short)?;
         self.verify(bytes, &envelope.mac)?;
         if (envelope.magic, envelope.version, envelope.cluster) != (MAGIC, VERSION, self.cluster) {
             return Err(CodecError::Foreign);
         }
+        Ok((envelope, rest))
+    }
+
+    fn packet<'a>(&self, envelope: &Envelope, rest: &'a [u8]) -> Result<Packet<'a>, CodecError> {
         let from = NodeId { host: envelope.from[0], incarnation: envelope.from[1] };
         let to = NodeId { host: envelope.to[0], incarnation: envelope.to[1] };
         let to = (to.raft() != 0).then_some(to);
-        let body = read_body(&envelope, rest).ok_or(CodecError::Malformed)?;
+        let body = read_body(envelope, rest).ok_or(CodecError::Malformed)?;
         let packet = Packet { from, to, body };
         // Unused fields must be zero, and sender and receiver must be valid.
         let addressed = to.is_none_or(|to| to.host != 0)
@@ -242,7 +259,7 @@ impl Codec {
                     packet.body,
                     Body::Frame { .. } | Body::Join | Body::Seek { .. } | Body::Survey
                 ));
-        let canonical = Envelope { mac: envelope.mac, ..self.envelope(&packet) } == envelope;
+        let canonical = Envelope { mac: envelope.mac, ..self.envelope(&packet) } == *envelope;
         if from.host == 0 || !addressed || !canonical {
             return Err(CodecError::Malformed);
         }

@@ -121,11 +121,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
     }
 
-    /// Begins to hand leadership to the voter with the longest log, and returns that voter.
+    /// Begins to hand leadership to the fittest voter with the longest log, and returns that voter.
     pub fn hand_over(&mut self) -> Option<NodeId> {
-        let others = self.saved.members.voters.iter().filter(|id| **id != self.settings.id);
-        let has = |id: &NodeId| self.raft.raft.prs().get(id.raft()).map(|other| other.matched);
-        let to = others.copied().max_by_key(has)?;
+        let to = self.successor(self.next_tick)?;
         self.transfer(to);
         self.raft.raft.lead_transferee.map(NodeId::from_raft)
     }

@@ -15,6 +15,8 @@ mod catch_up;
 mod codec;
 mod command_log;
 mod failure;
+mod fitness;
+mod health;
 mod hold_back;
 mod id;
 mod image_transfer;
@@ -37,6 +39,10 @@ pub mod udp;
 pub use codec::{Body, Codec, CodecError, Fetch, Packet};
 pub use command_log::{CommandLog, UNSYNCED_BYTES_MAX};
 pub use failure::NodeFailure;
+#[doc(hidden)]
+pub use fitness::{Fitness, SettingHashes, Troubles};
+#[doc(hidden)]
+pub use health::{NotHandedOver, Overview};
 pub use id::NodeId;
 pub use images::{IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, Images, Offer};
 pub use leading::{NotProposed, UNCOMMITTED_FRAMES_MAX};

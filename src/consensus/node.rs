@@ -11,8 +11,9 @@ use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader, Line, Nanos};
 use rialto_runtime::agent::LogClock;
 
 use super::catch_up::CatchUp;
-use super::codec::{Body, Codec, Fetch, MESSAGE_ENTRIES_MAX, Packet, lines_of};
+use super::codec::{Body, Codec, Fetch, MESSAGE_ENTRIES_MAX, Received, lines_of};
 use super::failure::NodeFailure;
+use super::health::Health;
 use super::hold_back::HoldBack;
 use super::leading::UNCOMMITTED_FRAMES_MAX;
 use super::log::{Control, ControlState, FrameLog};
@@ -37,6 +38,7 @@ pub struct Node<L: FrameLog, C> {
     repair: Repair,
     pub(super) catch_up: CatchUp,
     pub(super) samples: Samples,
+    pub(super) health: Health,
     /// The last hash of this node's state.
     pub(super) sampled: Option<Sample>,
     /// The hash of this node's state and the different hash of most nodes, if they differ. Such a
@@ -151,6 +153,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             repair: Repair::new(timing.patience),
             catch_up: CatchUp::new(timing.patience),
             samples: Samples::default(),
+            health: Health::default(),
             sampled: None,
             divergence: None,
             left_ticks: 0,
@@ -199,7 +202,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         if self.forgets_votes {
             self.raft.raft.vote = 0;
         }
-        let Ok(Packet { from, to, body }) = self.codec.clone().decode(message) else {
+        let Ok((from, to, received)) = self.codec.clone().receive(message) else {
             self.counters.unreadable += 1;
             return Ok(());
         };
@@ -216,6 +219,13 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
         *highest = from.incarnation;
         self.heard_of.insert(from, now.monotonic);
+        let body = match received {
+            Received::Body(body) => body,
+            Received::Report(report) => {
+                self.note_report(now.monotonic, from, &report);
+                return Ok(());
+            }
+        };
         match body {
             Body::Raft(message) => self.step(message, now)?,
             Body::Frame { header, payload } => self.stage(header, payload),
@@ -223,10 +233,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             Body::Join => {
                 self.joining.insert(from.host, from);
             }
-            Body::Survey => {
-                let stand = self.stand(now.monotonic);
-                self.send(Some(from), Body::Stand(stand), transport);
-            }
+            Body::Survey => self.answer_survey(now.monotonic, (from, to.is_some()), transport),
             Body::Stand(stand) => {
                 self.statuses.insert(from.host, (from, stand));
             }
@@ -275,6 +282,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             self.images().rest(now.monotonic);
             self.say_what_it_came_to(transport);
             self.say_where_it_stands(now, transport);
+            self.care_for_health(now.monotonic, transport);
             self.leave_if_diverged()?;
         }
         self.drive(now, transport)?;

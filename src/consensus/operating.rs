@@ -10,10 +10,11 @@ use serde::{Deserialize, Serialize};
 
 use super::codec::Body;
 use super::failure::NodeFailure;
+use super::health::ANSWER_AGE_MAX;
 use super::log::{Control, ControlState, FrameLog};
 use super::node::Node;
 use super::status::{NotGivenUp, judge};
-use super::{Change, Members, Moment, NodeId, Place, Stand, Transport};
+use super::{Change, Members, Moment, NodeId, Place, Stand, Transport, Troubles};
 
 /// Number of election timeouts after which a silent node counts as unreachable.
 const SILENT_TIMEOUTS: u64 = 3;
@@ -96,6 +97,14 @@ pub struct PeerState {
     pub(crate) committed_index: u64,
     /// The highest version of the rules that it supports.
     pub(crate) supports: u32,
+    /// Its troubles; `None` if it does not report them.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub troubles: Option<Troubles>,
+    /// Bit `i` is set if its setting `i` differs from this node's.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub differing_settings: u32,
 }
 
 impl<L: FrameLog, C: Control> Node<L, C> {
@@ -104,19 +113,26 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     pub fn peers(&self, now: Moment) -> Vec<PeerState> {
         let members = &self.saved.members;
         let state = |host: u32| {
-            let said = self.statuses.get(&host).filter(|said| self.is_there(now.monotonic, said.0));
+            let answers = |node| {
+                self.is_there(now.monotonic, node)
+                    && self.has_answered(now.monotonic, node, ANSWER_AGE_MAX)
+            };
+            let said = self.statuses.get(&host).filter(|said| answers(said.0));
             let stand = said.map(|said| said.1).unwrap_or_default();
             let is_host = |member: &NodeId| member.host == host;
-            let heard = self.heard_of.keys().find(|node| node.host == host);
+            let heard = self.heard_of.keys().copied().find(|node| node.host == host);
+            let report = heard.and_then(|node| self.report_of(now.monotonic, node));
             PeerState {
                 host,
                 votes: members.voters.iter().any(is_host),
                 is_member: members.all().any(|member| is_host(&member)),
-                is_there: heard.is_some_and(|node| self.is_there(now.monotonic, *node)),
+                is_there: heard.is_some_and(answers),
                 leader: stand.hears.map(|leader| leader.host),
                 last_index: stand.last.1,
                 committed_index: stand.committed,
                 supports: stand.supports,
+                troubles: report.map(|report| report.fitness.troubles),
+                differing_settings: heard.map_or(0, |node| self.differences(now.monotonic, node)),
             }
         };
         self.others().into_iter().map(state).collect()

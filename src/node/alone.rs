@@ -5,11 +5,11 @@ use rialto_protocol::types::Record as _;
 use rialto_runtime::ring::Producer;
 
 use super::boot::activation;
-use super::cluster::{Answer, Request};
+use super::cluster::{Answer, Request, Task};
 
 /// Carries out a request. Returns a message about what happens now, or why the request is refused.
-pub(super) fn carry_out(request: &Request, proposals: &mut Producer) -> Answer {
-    let &Request::Activate { version } = request else {
+pub(super) fn carry_out(task: &Task, proposals: &mut Producer) -> Answer {
+    let &Task::Request(Request::Activate { version }) = task else {
         return Err(
             "this node is in no cluster: its configuration has no [cluster] section".to_owned()
         );
@@ -41,12 +41,13 @@ mod tests {
             Request::Activate { version: VERSION_MAX + 1 },
             Request::Transfer,
         ] {
-            let refused = carry_out(&request, &mut proposals).unwrap_err();
+            let refused = carry_out(&Task::Request(request.clone()), &mut proposals).unwrap_err();
             let reason = if request == Request::Transfer { "no cluster" } else { "knows versions" };
             assert!(refused.contains(reason), "{refused}");
             assert!(proposed.peek().is_none());
         }
-        carry_out(&Request::Activate { version: VERSION_MAX }, &mut proposals).unwrap();
+        carry_out(&Task::Request(Request::Activate { version: VERSION_MAX }), &mut proposals)
+            .unwrap();
         let command = Command::parse(proposed.peek().unwrap());
         assert!(matches!(command, Ok(Command::ActivateVersion(c)) if c.version == VERSION_MAX));
     }

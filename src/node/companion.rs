@@ -5,6 +5,8 @@
 
 use std::io;
 use std::process::Child;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
@@ -25,6 +27,10 @@ const BACK_OFF_MIN: Duration = Duration::from_millis(100);
 const BACK_OFF_MAX: Duration = Duration::from_mins(1);
 /// After a run of this length, the wait starts again from the shortest.
 const STEADY_AFTER: Duration = Duration::from_mins(1);
+/// A process that has ended this often without a steady run in between counts as failing, until it
+/// has run for [`RECOVERED_AFTER`]. So a single crash does not make its node unfit.
+const FAILING_AFTER: u32 = 3;
+const RECOVERED_AFTER: Duration = Duration::from_secs(3);
 /// How long the process may take to stop in order. It loses nothing if it is killed instead.
 const STOP_MAX: Duration = Duration::from_secs(3);
 
@@ -42,6 +48,7 @@ counter_set! {
 pub struct Companion {
     thread: Option<JoinHandle<()>>,
     stop: StopFlag,
+    failing: Arc<AtomicBool>,
 }
 
 impl Companion {
@@ -53,11 +60,17 @@ impl Companion {
         published: CounterBlock,
     ) -> io::Result<Self> {
         let stop = StopFlag::default();
-        let asked = stop.clone();
+        let failing = Arc::<AtomicBool>::default();
+        let shared = (stop.clone(), Arc::clone(&failing));
         let thread = thread::Builder::new()
             .name(name.chars().take(THREAD_NAME_MAX).collect())
-            .spawn(move || keep(name, start, published, &asked))?;
-        Ok(Self { thread: Some(thread), stop })
+            .spawn(move || keep(name, start, published, (&shared.0, &shared.1)))?;
+        Ok(Self { thread: Some(thread), stop, failing })
+    }
+
+    /// A flag that is set while the process ends again and again.
+    pub(crate) fn failing(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.failing)
     }
 
     /// Tells the process to stop, and does not wait for it.
@@ -80,18 +93,26 @@ impl Drop for Companion {
 /// The kernel shows this many bytes.
 const THREAD_NAME_MAX: usize = 15;
 
-fn keep(name: &str, mut start: StartCompanion, mut published: CounterBlock, stop: &StopFlag) {
+fn keep(
+    name: &str,
+    mut start: StartCompanion,
+    mut published: CounterBlock,
+    (stop, failing): (&StopFlag, &AtomicBool),
+) {
+    let mut failures = 0;
     let (mut counters, mut back_off) = (CompanionCounters { restarts: 0 }, BACK_OFF_MIN);
     loop {
         let begun = Instant::now();
-        let why = match start().and_then(|child| watch(name, child, stop)) {
+        let why = match start().and_then(|child| watch(name, child, stop, failing)) {
             Ok(None) => return,
             Ok(Some(ended)) => ended,
             Err(error) => error.to_string(),
         };
         if begun.elapsed() >= STEADY_AFTER {
-            back_off = BACK_OFF_MIN;
+            (back_off, failures) = (BACK_OFF_MIN, 0);
         }
+        failures += 1;
+        failing.store(failures >= FAILING_AFTER, Ordering::Relaxed);
         counters.restarts += 1;
         published.is_due(Nanos::MAX);
         counters.publish(&mut published);
@@ -108,9 +129,18 @@ fn keep(name: &str, mut start: StartCompanion, mut published: CounterBlock, stop
 }
 
 /// Waits until the process ends, and returns its exit status. `None` if the node stops.
-fn watch(name: &str, mut child: Child, stop: &StopFlag) -> io::Result<Option<String>> {
+fn watch(
+    name: &str,
+    mut child: Child,
+    stop: &StopFlag,
+    failing: &AtomicBool,
+) -> io::Result<Option<String>> {
     info!(pid = child.id(), "started the {name}");
+    let begun = Instant::now();
     while !stop.is_set() {
+        if begun.elapsed() >= RECOVERED_AFTER {
+            failing.store(false, Ordering::Relaxed);
+        }
         if let Some(status) = child.try_wait()? {
             return Ok(Some(status.to_string()));
         }

@@ -25,6 +25,19 @@ impl Devices {
         }
     }
 
+    /// Whether the device has a link.
+    #[cfg(feature = "dpdk")]
+    pub(super) fn has_link(&self) -> bool {
+        self.port.as_ref().is_none_or(rialto_net::PortCounters::link_is_up)
+    }
+
+    /// Without DPDK, no device can lack a link.
+    #[cfg(not(feature = "dpdk"))]
+    #[expect(clippy::unused_self, reason = "the same function with DPDK uses it")]
+    pub(super) fn has_link(&self) -> bool {
+        true
+    }
+
     /// Without DPDK, no device counts.
     #[cfg(not(feature = "dpdk"))]
     #[expect(clippy::unused_self, reason = "the same function with DPDK uses it")]

@@ -1,11 +1,12 @@
 //! Watches how full the logs' disk is. The leader stops accepting new orders while there is still
-//! room for cancels, and later hands over to a node with more room. This module only proposes
-//! commands; the log decides what is in force.
+//! room for cancels, and later counts as unfit to lead. This module only proposes commands; the log
+//! decides what is in force.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use rialto_config::Logs;
+use rialto_consensus::Troubles;
 use rialto_protocol::types::command::{CommandHeader, DisableEntry, EnableEntry};
 use rialto_protocol::types::event::EntrySwitched;
 use rialto_protocol::types::{FirmCode, Record};
@@ -29,6 +30,8 @@ pub(super) struct DiskGuard {
     leave_at: u64,
     /// Whether new orders of all firms are refused, according to the event log.
     refuses: bool,
+    /// The used share of the disk at the last check, in percent.
+    used: u64,
     looked_at: Option<Instant>,
 }
 
@@ -40,6 +43,7 @@ impl DiskGuard {
             refuse_at: logs.refuse_orders_percent.into(),
             leave_at: logs.hand_over_percent.into(),
             refuses,
+            used: 0,
             looked_at: None,
         }
     }
@@ -52,10 +56,9 @@ impl DiskGuard {
     }
 
     /// Checks the disk if it is time. If this node leads, puts a necessary switch into `proposals`.
-    /// Returns whether the node should hand over.
-    pub(super) fn look(&mut self, leads: bool, proposals: &mut Producer) -> bool {
-        if !leads || self.looked_at.is_some_and(|at| at.elapsed() < INTERVAL) {
-            return false;
+    pub(super) fn look(&mut self, leads: bool, proposals: &mut Producer) {
+        if self.looked_at.is_some_and(|at| at.elapsed() < INTERVAL) {
+            return;
         }
         self.looked_at = Some(Instant::now());
         let used = match used_percent(&self.directory) {
@@ -63,10 +66,11 @@ impl DiskGuard {
             Err(error) => {
                 let directory = self.directory.display();
                 warn!(%error, %directory, "cannot determine how full the disk is");
-                return false;
+                return;
             }
         };
-        match self.wanted(used) {
+        self.used = used;
+        match self.wanted(used).filter(|_| leads) {
             Some(true) => {
                 warn!(used, "the disk of the logs is nearly full: new orders are refused");
                 propose::<DisableEntry>(proposals);
@@ -77,7 +81,22 @@ impl DiskGuard {
             }
             None => {}
         }
-        used >= self.leave_at
+    }
+
+    pub(super) const fn used(&self) -> u64 {
+        self.used
+    }
+
+    pub(super) const fn refuses(&self) -> bool {
+        self.refuses
+    }
+
+    /// What the disk means for this node as a leader.
+    pub(super) fn troubles(&self) -> Troubles {
+        let would_refuse = self.wanted(self.used).unwrap_or(self.refuses);
+        Troubles::NONE
+            .with(Troubles::DISK_LOW, would_refuse)
+            .with(Troubles::DISK_FULL, self.used >= self.leave_at)
     }
 
     /// Whether new orders should be refused, if that differs from the current state.
@@ -124,7 +143,7 @@ mod tests {
 
     fn guard(refuse_at: u64, leave_at: u64) -> DiskGuard {
         let directory = Path::new("/").to_owned();
-        DiskGuard { directory, refuse_at, leave_at, refuses: false, looked_at: None }
+        DiskGuard { directory, refuse_at, leave_at, refuses: false, used: 0, looked_at: None }
     }
 
     #[test]
@@ -142,22 +161,27 @@ mod tests {
     fn the_leader_proposes_until_the_event_log_has_the_switch() {
         let mut guard = guard(0, 101);
         let (mut proposals, mut proposed) = ring(16, RECORD_LINES_MAX);
-        assert!(!guard.look(false, &mut proposals));
+        guard.look(false, &mut proposals);
         assert!(proposed.peek().is_none(), "a follower proposes nothing");
         for _ in 0..2 {
             guard.looked_at = None;
-            assert!(!guard.look(true, &mut proposals));
+            guard.look(true, &mut proposals);
             let command = Command::parse(proposed.peek().unwrap());
             assert!(matches!(command, Ok(Command::DisableEntry(d)) if d.header.port.is_none()));
             proposed.pop();
         }
         guard.note(&EntrySwitched { enabled: 0, ..EntrySwitched::new_zeroed() });
         guard.looked_at = None;
-        assert!(!guard.look(true, &mut proposals));
+        guard.look(true, &mut proposals);
         assert!(proposed.peek().is_none());
-        guard.leave_at = 0;
-        assert!(!guard.look(true, &mut proposals), "it has just checked");
-        guard.looked_at = None;
-        assert!(guard.look(true, &mut proposals));
+    }
+
+    #[test]
+    fn a_disk_is_a_trouble_as_soon_as_its_node_would_refuse_orders() {
+        let troubles = |used, refuses| DiskGuard { refuses, used, ..guard(90, 95) }.troubles();
+        assert_eq!(troubles(89, false), Troubles::NONE);
+        assert_eq!(troubles(89, true), Troubles::DISK_LOW);
+        assert_eq!(troubles(94, false), Troubles::DISK_LOW);
+        assert_eq!(troubles(95, true), Troubles::DISK_LOW.with(Troubles::DISK_FULL, true));
     }
 }

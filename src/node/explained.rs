@@ -16,10 +16,11 @@ use rialto_runtime::agent::STAGES;
 use rialto_runtime::counters::{CounterSet as _, Meanings};
 
 use super::access::AccessCounters;
-use super::cluster::{LinkCounters, ReplicaCounters};
+use super::cluster::{LinkCounters, PeerCounters, ReplicaCounters};
 use super::companion::CompanionCounters;
 use super::durable::DurableCounters;
 use super::duty::ThreadCounters;
+use super::health::{AnswerCounters, HealthCounters, UpkeepCounters};
 use super::host::HostCounters;
 use crate::sequencer::SequencerCounters;
 
@@ -29,6 +30,10 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         ("node", vec!["ready"]),
         ("sequencer", SequencerCounters::NAMES.to_vec()),
         ("replica", ReplicaCounters::NAMES.to_vec()),
+        ("replica", PeerCounters::NAMES.to_vec()),
+        ("health", [HealthCounters::NAMES, AnswerCounters::NAMES].concat()),
+        ("health", [UpkeepCounters::SNAPSHOTS, UpkeepCounters::ARCHIVE].concat()),
+        ("health", UpkeepCounters::CERTIFICATES.to_vec()),
         ("link", LinkCounters::NAMES.to_vec()),
         ("durable", DurableCounters::NAMES.to_vec()),
         ("engine", [EngineCounters::NAMES, EngineGauges::NAMES].concat()),

@@ -23,11 +23,13 @@ mod error;
 #[cfg(test)]
 mod explained;
 mod fronts;
+mod health;
 mod host;
 #[cfg(test)]
 mod idle_tests;
 mod latency;
 mod observing;
+mod periodic;
 mod progress;
 mod recovery;
 mod rehearsal;
@@ -49,6 +51,8 @@ use std::{fmt, thread};
 use access::{AccessCounters, AccessFile};
 #[doc(hidden)]
 pub use boot::has_begun;
+#[doc(hidden)]
+pub use cluster::setting_names;
 pub use cluster::{Link, LinkCounters, Request};
 use cluster::{Requests, Role};
 #[doc(hidden)]
@@ -65,6 +69,9 @@ use disk::DiskGuard;
 use durable::{Background, DurableCounters, SharedControl};
 use duty::Threads;
 pub use error::NodeError;
+#[doc(hidden)]
+pub use health::checks;
+use health::{Health, SharedFitness, Upkeep, UpkeepCounters};
 pub use host::{HostCheck, HostChecks};
 use latency::Latency;
 use observing::Observing;
@@ -76,14 +83,13 @@ pub use retention::{ArchiveSignError, Below, archived, reported};
 use rialto_config as config;
 use rialto_config::{Config, ConfigError};
 #[doc(hidden)]
-pub use rialto_consensus::PeerState;
+pub use rialto_consensus::{PeerState, Troubles};
 use rialto_engine::Engine;
 pub use rialto_event_store::manifest::{REPORTED_FILE, reported_text};
 pub use rialto_event_store::venue_limits;
 use rialto_event_store::{BackgroundSync, Control, Durability, FailedSyncs, Reader, Watermark};
-use rialto_protocol::types::event::Event;
-use rialto_protocol::types::{LINE_BYTES, Line, Nanos, Position};
-use rialto_runtime::agent::{ReadyFlag, StopFlag, steady_time};
+use rialto_protocol::types::{Line, Nanos};
+use rialto_runtime::agent::{ReadyFlag, StopFlag};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, ErrorsFile};
 use rialto_runtime::log::{error, info};
 use rialto_runtime::ring::Producer;
@@ -146,6 +152,10 @@ pub struct Node {
     access: Option<AccessFile>,
     /// Watches how full the disk is.
     disk: DiskGuard,
+    /// Checks whether the node is fit.
+    health: Health,
+    /// Publishes the age of snapshots, archive and certificates, if there are any.
+    upkeep: Option<Upkeep>,
     /// Latency histograms.
     latency: Latency,
     /// Publishes the counters of the network device.
@@ -225,10 +235,15 @@ impl Node {
             checks.publish(&mut booted.counters);
         }
         see(booted.engine.engine());
-        let (role, requests) = match &booted.order {
-            boot::Order::Alone(_) => (None, Requests::default()),
-            boot::Order::Replicated(parts) => (Some(parts.role.clone()), parts.requests.clone()),
+        let (role, requests, fitness) = match &booted.order {
+            boot::Order::Alone(_) => (None, Requests::default(), SharedFitness::default()),
+            boot::Order::Replicated(parts) => {
+                (Some(parts.role.clone()), parts.requests.clone(), parts.peers.fitness.clone())
+            }
         };
+        let day_open = booted.engine.engine().day().is_some();
+        let health = Health::new(config, (fitness, day_open), &mut booted.counters)?;
+        let upkeep = UpkeepCounters::new(config, &mut booted.counters);
         let operators = Operators { requests, directory: config.control().directory.clone() };
         let served = booted.counters.block("node", &["ready"]);
         let placement = config.placement();
@@ -273,6 +288,8 @@ impl Node {
             control,
             access,
             disk: DiskGuard::new(config.logs(), refuses),
+            health,
+            upkeep: None,
             latency: stages.latency,
             devices: stages.devices,
             duties,
@@ -293,39 +310,36 @@ impl Node {
             marked_at: Instant::now(),
             volatile,
         };
-        if behind && let Err(error) = node.follow_behind(config, &known, synced) {
+        let start_the_rest = || {
+            if behind {
+                node.follow_behind(config, &known, synced)?;
+            }
+            if let config::Retention::Needed(kept) = config.retention() {
+                let control = (node.control.clone(), node.background.is_some());
+                let retention = Retention::start(config, kept.clone(), held, control, reporter)?;
+                node.retention = Some(retention);
+            }
+            if let Some((recovery, events, published)) = services {
+                node.services = Services::start(recovery, &events, published)?;
+            }
+            if let Some((start, published)) = shadow {
+                let shadow = Companion::start("shadow engine", start, published);
+                node.health.watch(node.shadow.insert(shadow.map_err(NodeError::Thread)?));
+            }
+            node.upkeep = Upkeep::start(config, upkeep)?;
+            Ok(())
+        };
+        if let Err(error) = start_the_rest() {
             let _ = stop_in_order(std::mem::take(&mut node.threads));
             return Err(error);
         }
-        if let config::Retention::Needed(kept) = config.retention() {
-            let control = (node.control.clone(), node.background.is_some());
-            match Retention::start(config, kept.clone(), held, control, reporter) {
-                Ok(retention) => node.retention = Some(retention),
-                Err(error) => {
-                    let _ = stop_in_order(std::mem::take(&mut node.threads));
-                    return Err(error);
-                }
-            }
-        }
-        if let Some((recovery, events, published)) = services {
-            match Services::start(recovery, &events, published) {
-                Ok(services) => node.services = services,
-                Err(error) => {
-                    let _ = stop_in_order(std::mem::take(&mut node.threads));
-                    return Err(error);
-                }
-            }
-        }
-        if let Some((start, published)) = shadow {
-            match Companion::start("shadow engine", start, published) {
-                Ok(shadow) => node.shadow = Some(shadow),
-                Err(error) => {
-                    let _ = stop_in_order(std::mem::take(&mut node.threads));
-                    return Err(NodeError::Thread(error));
-                }
-            }
-        }
         Ok(node)
+    }
+
+    /// Makes the node's fitness depend on a program that runs beside it.
+    #[doc(hidden)]
+    pub fn watch(&mut self, companion: &Companion) {
+        self.health.watch(companion);
     }
 
     /// Starts the background sync of the command log, from the `known` durable position.
@@ -374,6 +388,7 @@ impl Node {
         self.note_days()?;
         self.served.is_due(Nanos::MAX);
         self.served.put(1);
+        self.look_at_health();
         Ok(true)
     }
 
@@ -404,6 +419,9 @@ impl Node {
         if let Some(retention) = self.retention.take() {
             retention.stop();
         }
+        if let Some(upkeep) = self.upkeep.take() {
+            upkeep.stop();
+        }
         if let Some(shadow) = self.shadow.take() {
             drop(shadow);
         }
@@ -430,48 +448,6 @@ impl Node {
         Ok(())
     }
 
-    /// Does periodic work that belongs to no stage.
-    fn look_after(&mut self) -> Result<(), NodeError> {
-        if let Some(access) = &mut self.access {
-            access.look();
-        }
-        self.latency.look();
-        self.devices.look(steady_time());
-        self.duties.look();
-        self.errors.look();
-        if let Some(observing) = &mut self.observing {
-            observing.look(&self.commands);
-        }
-        self.note_days()?;
-        self.look_at_disk();
-        self.look_at_requests();
-        if self.background.is_none() {
-            self.mark_durable()?;
-        }
-        Ok(())
-    }
-
-    /// Acts on a full disk. A node without a cluster cannot hand over, and continues.
-    fn look_at_disk(&mut self) {
-        let leads = self.role.as_ref().is_none_or(|role| role.term() != 0);
-        if self.disk.look(leads, &mut self.proposals) && self.role.is_some() {
-            self.operators.requests.put(Request::Transfer);
-        }
-    }
-
-    /// Reads operators' requests. Carries them out if the node is in no cluster; otherwise the
-    /// replica does.
-    fn look_at_requests(&mut self) {
-        let Operators { requests, directory } = &self.operators;
-        requests.look(directory);
-        if self.role.is_none()
-            && let Some(request) = requests.take()
-        {
-            info!(?request, "operator's request");
-            requests.answer(alone::carry_out(&request, &mut self.proposals));
-        }
-    }
-
     /// Hands the leadership over before the node stops, which is faster than an election.
     fn hand_over(&self) {
         let Some(role) = &self.role else { return };
@@ -485,60 +461,6 @@ impl Node {
         }
     }
 
-    /// Records the session id of each new trading day in the control file, so that the loss of a
-    /// log does not lose it. A new day also ends the state "commits may be lost", because it has a
-    /// new session id.
-    fn note_days(&mut self) -> Result<(), NodeError> {
-        for _ in 0..NOTED_FRAMES_MAX {
-            let Some(frame) = self.events.next_frame()? else { break };
-            for record in frame.records().map_while(Result::ok) {
-                let day = match Event::parse(record.lines) {
-                    Ok(Event::DayStarted(day)) => day,
-                    Ok(Event::EntrySwitched(switched)) => {
-                        self.disk.note(switched);
-                        continue;
-                    }
-                    Ok(Event::StateConfirmed(confirmed)) => {
-                        if let Some(observing) = &mut self.observing {
-                            observing.note(confirmed);
-                        }
-                        continue;
-                    }
-                    _ => continue,
-                };
-                self.founds = false;
-                self.control.update(|state| {
-                    let session = state.session.max(day.session);
-                    Control { cut: false, session, ..state }
-                })?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Records regularly how far the command log is committed, if commits wait for the disk. After
-    /// a failure of the machine, the node knows that this part was committed; after a failure of
-    /// the process, it need not write this part again.
-    fn mark_durable(&mut self) -> Result<(), NodeError> {
-        if self.marked_at.elapsed() < MARK_INTERVAL {
-            return Ok(());
-        }
-        self.marked_at = Instant::now();
-        let (durable, durable_sequence) = self.durable_end()?;
-        Ok(self.control.update(|state| Control { durable, durable_sequence, ..state })?)
-    }
-
-    /// The end of the command log, which the sequencer has made durable: its position, and the
-    /// sequence of the next command. A log in memory is never durable.
-    fn durable_end(&mut self) -> Result<(Position, u64), NodeError> {
-        let end = self.commands.committed();
-        if self.volatile || end == Position::FIRST {
-            return Ok((Position::FIRST, 1));
-        }
-        let last = self.commands.frame_containing(Position(end.0 - LINE_BYTES as u64))?.header;
-        Ok((end, last.first_sequence + u64::from(last.count)))
-    }
-
     fn has_failed(&self) -> bool {
         self.background.as_ref().is_some_and(Background::has_failed)
             || self.threads.iter().any(|running| running.thread.is_finished())
@@ -547,17 +469,11 @@ impl Node {
 
 /// If the leadership is not handed over within this time, there is no node to take it.
 const HAND_OVER_MAX: Duration = Duration::from_secs(1);
-/// Commands committed after the last record are checked or written again after a failure.
-const MARK_INTERVAL: Duration = Duration::from_secs(1);
 /// After this time, the log says that the node waits for other nodes.
 const QUORUM_PATIENCE: Duration = Duration::from_secs(1);
 const READY_POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// Longer than the interval before, so as not to disturb the stages' cores. A stop is not urgent.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(20);
-
-/// Event frames that are read in one call, so that a stop is noticed in between. At an interval of
-/// 20 ms, this allows 800,000 frames per second, more than an engine writes.
-const NOTED_FRAMES_MAX: usize = 16_384;
 
 /// Makes a panic in any thread end the process at once, because the other stages must not continue
 /// without one of them.

@@ -4,8 +4,9 @@
 use rialto_protocol::types::Line;
 
 use super::Sabotage;
+use super::host::Host;
 use super::machine::Machine;
-use super::world::{Event, Host, SimNode, World};
+use super::world::{Event, SimNode, World};
 
 impl World {
     /// Brokers send orders to the serving leader. A new leader first announces its term.

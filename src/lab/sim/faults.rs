@@ -1,11 +1,12 @@
 //! Injects faults and ends them.
 
-use rialto_consensus::Change;
+use rialto_consensus::{Change, Troubles};
 use rialto_event_store::Durability;
 use rialto_protocol::types::Nanos;
 
+use super::host::Host;
 use super::network::Network;
-use super::world::{Event, Host, SimNode, World};
+use super::world::{Event, SimNode, World};
 use super::{Sabotage, Trouble};
 use crate::rng::Rng;
 
@@ -23,6 +24,8 @@ pub(super) enum Fault {
     Weather(u64, u64, u64, u64),
     /// The disk of this host is full.
     Full(u32),
+    /// This host reports that it is unfit.
+    Unfit(u32),
 }
 
 impl Network {
@@ -74,7 +77,7 @@ impl World {
         let any = u32::try_from(self.rng.between(1, hosts.into())).expect("few");
         let leader = self.leader();
         let host = if self.rng.permille(400) { leader.unwrap_or(any) } else { any };
-        match self.rng.below(14) {
+        match self.rng.below(15) {
             0 | 1 => self.crash(host),
             2 => self.lose_power(host),
             3 => self.flip_bit(host),
@@ -103,6 +106,14 @@ impl World {
             10 => self.suffer(Fault::Full(host)),
             11 => self.hand_over(),
             12 => self.change_members(host),
+            13 => {
+                let troubles = [Troubles::NO_LINK, Troubles::DISK_FULL, Troubles::LAG];
+                let troubles = self.rng.pick(&troubles);
+                self.host_mut(host).suffer(troubles);
+                // Often longer than a leader bears it.
+                let span = self.rng.millis(1000, 15_000);
+                self.schedule(span, Event::Heal(Fault::Unfit(host)));
+            }
             _ => self.set_clock(host),
         }
     }
@@ -113,7 +124,7 @@ impl World {
         self.host_mut(host).ahead = span;
     }
 
-    fn leader(&self) -> Option<u32> {
+    pub(super) fn leader(&self) -> Option<u32> {
         let leads = |host: &&Host| host.node.as_ref().is_some_and(SimNode::is_leader);
         self.hosts.iter().find(leads).map(|host| host.id.host)
     }
@@ -125,7 +136,7 @@ impl World {
             Fault::Slow(host) => {
                 self.network.slow.insert(*host);
             }
-            Fault::Weather(..) => {}
+            Fault::Weather(..) | Fault::Unfit(_) => {}
             Fault::Full(host) => {
                 if let Some(node) = &mut self.host_mut(*host).node {
                     node.log_mut().is_full = true;
@@ -144,6 +155,7 @@ impl World {
             Fault::Slow(host) => {
                 self.network.slow.remove(&host);
             }
+            Fault::Unfit(host) => self.host_mut(host).suffer(Troubles::NONE),
             Fault::Weather(loss, payload_loss, doubled, late) => {
                 let network = &mut self.network;
                 (network.loss, network.payload_loss) = (loss, payload_loss);
@@ -168,6 +180,7 @@ impl World {
         for host in 1..=u32::try_from(self.hosts.len()).expect("few") {
             self.host_mut(host).paused_until = Nanos::ZERO;
             self.heal(Fault::Full(host));
+            self.heal(Fault::Unfit(host));
             self.start(host);
         }
     }

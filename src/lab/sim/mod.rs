@@ -10,6 +10,9 @@ mod brokers;
 mod checks;
 mod disk;
 mod faults;
+#[cfg(test)]
+mod health_tests;
+mod host;
 mod images;
 mod machine;
 mod network;

@@ -1,10 +1,10 @@
 //! The simulated cluster: its hosts, the messages between them, and the loop over all events.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use rialto_consensus::{
-    ControlState, FrameLog, Members, Moment, Node, NodeFailure, NodeId, Settings, Timing,
+    ControlState, FrameLog, Members, Moment, Node, NodeFailure, Settings, Timing,
 };
 use rialto_event_store::Durability;
 use rialto_protocol::types::{ClusterKey, Nanos};
@@ -13,8 +13,9 @@ use twox_hash::XxHash3_64;
 use super::checks::Checks;
 use super::disk::{SimControl, SimLog};
 use super::faults::Fault;
+use super::host::Host;
 use super::images::{Image, SimImages};
-use super::machine::{Machine, MachineState};
+use super::machine::Machine;
 use super::network::{Network, Outbox};
 use super::operator::Operator;
 use super::{Outcome, Plan, Sabotage};
@@ -32,40 +33,6 @@ const IMAGE_FRAMES: (u64, u64) = (20, 200);
 const EVENTS_PER_SECOND_MAX: u64 = 200_000;
 
 pub(super) type SimNode = Node<SimLog, SimControl>;
-
-/// A host, and the node on it while it is up.
-#[derive(Debug)]
-pub(super) struct Host {
-    pub(super) id: NodeId,
-    pub(super) node: Option<SimNode>,
-    /// Log and control file while the node is stopped.
-    pub(super) disk: Option<(SimLog, SimControl)>,
-    images: SimImages,
-    pub(super) machine: Machine,
-    /// The state for the next image, if a sabotage makes images stale.
-    stale: Option<MachineState>,
-    /// Index of the frame after which the next image is made.
-    next_image: u64,
-    /// The host is paused until this time.
-    pub(super) paused_until: Nanos,
-    /// How far the host's wall clock is ahead of the simulated time.
-    pub(super) ahead: Nanos,
-    /// Whether the host lost frames that it may have acknowledged.
-    pub(super) has_lost: bool,
-    /// Proposed frames: index, term and order numbers.
-    pub(super) proposed: VecDeque<(u64, u64, Vec<u64>)>,
-    /// The last term that the host announced or has proposed to announce.
-    pub(super) announced: u64,
-    wake: Nanos,
-    /// Number of starts, to recognise events that were meant for an earlier process.
-    pub(super) life: u32,
-    cuts: u64,
-    fetches: u64,
-    /// Whether the host stopped for good because its state differed from that of most nodes.
-    pub(super) has_halted: bool,
-    /// Whether the host does not belong to the cluster: not yet, or no longer.
-    pub(super) is_away: bool,
-}
 
 #[derive(Clone, Debug)]
 pub(super) enum Event {
@@ -200,7 +167,7 @@ impl World {
         }
     }
 
-    fn run_until(&mut self, end: Nanos) {
+    pub(super) fn run_until(&mut self, end: Nanos) {
         let budget = (end.second() + 1) * EVENTS_PER_SECOND_MAX;
         while let Some(entry) = self.events.first_entry().filter(|entry| entry.key().0 < end) {
             let ((time, number), event) = entry.remove_entry();
@@ -500,6 +467,7 @@ impl World {
             node.forgets_votes = plan.sabotage == Some(Sabotage::ForgetVotes);
         }
         target.node = Some(node);
+        target.tell_fitness();
         target.life += 1;
         target.machine =
             image.as_ref().map_or_else(Machine::new, |image| Machine::from_state(&image.state));
@@ -570,30 +538,5 @@ impl World {
             self.checks.violation("engines with equal logs have different states".to_owned());
         }
         same
-    }
-}
-
-impl Host {
-    fn new(host: u32, disk: (SimLog, SimControl)) -> Self {
-        Self {
-            id: NodeId::first(host),
-            node: None,
-            disk: Some(disk),
-            images: SimImages::default(),
-            machine: Machine::new(),
-            stale: None,
-            next_image: 0,
-            paused_until: Nanos::ZERO,
-            ahead: Nanos::ZERO,
-            has_lost: false,
-            proposed: VecDeque::new(),
-            announced: 0,
-            wake: Nanos::ZERO,
-            life: 0,
-            cuts: 0,
-            fetches: 0,
-            has_halted: false,
-            is_away: false,
-        }
     }
 }

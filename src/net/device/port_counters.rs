@@ -47,6 +47,13 @@ impl PortCounters {
         self.queues.push(published.every(INTERVAL));
     }
 
+    /// Whether the port has a link; `true` if its driver does not know.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn link_is_up(&self) -> bool {
+        self.watch.link_is_up()
+    }
+
     /// Publishes the counters if that is due; always at [`Nanos::MAX`].
     #[doc(hidden)]
     pub fn look(&mut self, now: Nanos) {

@@ -131,6 +131,12 @@ impl PortWatch {
         self.started.stats()
     }
 
+    /// Whether the link is up; `true` if the driver does not know.
+    pub(crate) fn link_is_up(&self) -> bool {
+        // SAFETY: the port is open.
+        unsafe { c::rialto_port_link(self.started.number) != 0 }
+    }
+
     /// The counters of each pair of queues.
     pub fn queues(&mut self) -> &[QueueStats] {
         let Self { started, places, counted, values, queues } = self;

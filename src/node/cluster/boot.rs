@@ -22,6 +22,7 @@ use rialto_runtime::sys::file::boot_id;
 use super::identity::{Evidence, Life, life};
 use super::images::NodeImages;
 use super::installing::{install, remove_taken};
+use super::peers::Peers;
 use super::{ConsensusNode, KeptControl, ReplicaParts, Requests, Role, link};
 use crate::boot::{
     Booted, Order, TERM_GRACE_MS, books_to, check_place, day_again, first_commands, first_day,
@@ -159,6 +160,7 @@ pub(crate) fn boot(
             link,
             role: Role::default(),
             requests: Requests::default(),
+            peers: Peers::new(config, cluster, &mut counters),
             market,
             again,
             quorum: cluster.quorum(),

@@ -9,19 +9,24 @@ mod identity;
 mod images;
 mod installing;
 mod link;
+mod peers;
 mod replica;
 mod requests;
 mod role;
+mod settings;
 
 pub(super) use boot::boot;
 pub use link::{Link, LinkCounters};
+#[cfg(test)]
+pub(super) use peers::PeerCounters;
 pub(super) use replica::{Replica, ReplicaCounters, ReplicaParts};
 pub use requests::Request;
-pub(super) use requests::{Answer, Requests};
+pub(super) use requests::{Answer, Requests, Task};
 use rialto_consensus as consensus;
 use rialto_consensus::{CommandLog, ControlState, Members, NodeId, StoreFailure};
 use rialto_event_store::Control;
 pub(super) use role::{Led, Role};
+pub use settings::setting_names;
 
 use super::durable::SharedControl;
 

@@ -8,13 +8,16 @@ use std::fmt;
 use rialto_consensus::{FrameLog as _, Moment, Place, Refused, Sample};
 use rialto_protocol::types::command::{ActivateVersion, CommandHeader, StateHash, TermStart};
 use rialto_protocol::types::{Line, Nanos, Record as _};
-use rialto_runtime::agent::{Agent, AgentError, Alarm, SystemClock, Tracer, WorkResult};
+use rialto_runtime::agent::{
+    Agent, AgentError, Alarm, SystemClock, Tracer, WorkResult, steady_time,
+};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::ring::Consumer;
 use zerocopy::FromZeros as _;
 
-use super::requests::Answer;
+use super::peers::Peers;
+use super::requests::{Answer, Task};
 use super::{ConsensusNode, Link, Request, Requests, Role};
 use crate::sequencer::{FRAMES_PER_CYCLE_MAX, Intake, is_tick_due};
 
@@ -24,6 +27,8 @@ const SURVEY_INTERVAL: Nanos = Nanos::from_millis(100);
 const SURVEY_TIME: Nanos = Nanos::from_secs(2);
 /// How long the other hosts have to report their state to an operator.
 const PEERS_TIME: Nanos = Nanos::from_millis(250);
+/// How long an operator waits to hear that the host that it named leads.
+const TRANSFER_TIME: Nanos = Nanos::from_secs(20);
 
 /// Longest time in which a leader without new commands proposes nothing. Each of its frames makes
 /// the others confirm that it leads; each confirmation lets it keep the service address for three
@@ -43,6 +48,8 @@ pub(crate) struct ReplicaParts {
     pub(crate) role: Role,
     /// Operators' requests.
     pub(crate) requests: Requests,
+    /// The health of this node and of the others.
+    pub(crate) peers: Peers,
     /// The first commands of an empty log; empty if another node has founded the cluster.
     pub(crate) market: Vec<Line>,
     /// Commands that restart the trading day after the start of the first term, if commits may have
@@ -71,6 +78,8 @@ pub(crate) struct Replica {
     recovery: Option<Recovery>,
     /// When the other hosts were asked for their state, for an operator who waits for it.
     asked_peers: Option<Nanos>,
+    /// The host that an operator wants to lead, and since when, until the operator has the answer.
+    transfer: Option<(u32, Nanos)>,
     /// The term that this node leads; 0 = it follows.
     term: u32,
     message: Vec<u8>,
@@ -100,7 +109,7 @@ counter_set! {
         term,
         /// The term that the node leads; 0 = it follows.
         leads,
-        /// The host of the known leader; 0 = none.
+        /// The host of the leader, if the node hears one or serves as one; 0 = none.
         leader,
         /// Whether the node votes, as far as it knows.
         votes,
@@ -162,6 +171,7 @@ impl Replica {
             samples,
             recovery: None,
             asked_peers: None,
+            transfer: None,
             term: 0,
             message: Vec::new(),
             tracer: Tracer::default(),
@@ -212,9 +222,19 @@ impl Replica {
     fn obey(&mut self, now: Moment) -> Result<(), AgentError> {
         if let Some(request) = self.parts.requests.take() {
             info!(?request, "operator's request");
-            if let Some(answer) = self.carry_out(request, now)? {
+            // The answer to an earlier request would go to the operator of this one.
+            (self.transfer, self.asked_peers) = (None, None);
+            let answer = match request {
+                Task::Request(request) => self.carry_out(request, now)?,
+                Task::TransferTo { host } => self.transfer_to(host, now.monotonic),
+            };
+            if let Some(answer) = answer {
                 self.parts.requests.answer(answer);
             }
+        }
+        if let Some(answer) = self.transfer.and_then(|asked| self.transferred(asked, now)) {
+            self.transfer = None;
+            self.parts.requests.answer(answer);
         }
         if let Some(asked) = self.asked_peers
             && now.monotonic.since(asked) >= PEERS_TIME
@@ -224,6 +244,42 @@ impl Replica {
             self.parts.requests.answer(peers.map_err(|error| error.to_string()));
         }
         self.recover_quorum(now)
+    }
+
+    /// Begins to hand over to `host`. Returns no answer if that has begun.
+    fn transfer_to(&mut self, host: u32, now: Nanos) -> Option<Answer> {
+        let leader = self.leader(now);
+        if leader == Some(host) {
+            return Some(Ok(format!("host {host} leads already")));
+        }
+        if let Some(leader) = leader.filter(|_| self.term == 0) {
+            return Some(Err(format!("this node does not lead: ask host {leader}")));
+        }
+        let refused = self.parts.node.hand_over_to(now, host).err();
+        self.transfer = refused.is_none().then_some((host, now));
+        refused.map(|refused| Err(refused.to_string()))
+    }
+
+    /// The outcome of the hand-over to `host`, once it is known.
+    fn transferred(&self, (host, begun): (u32, Nanos), now: Moment) -> Option<Answer> {
+        let node = &self.parts.node;
+        let has_ended = node.is_serving() || !node.is_leader();
+        match node.leader().filter(|_| has_ended).map(|leader| leader.host) {
+            Some(leader) if leader == host => Some(Ok(format!("host {host} leads"))),
+            Some(leader) => {
+                Some(Err(format!("host {host} did not take over: host {leader} leads")))
+            }
+            None => (now.monotonic.since(begun) >= TRANSFER_TIME).then(|| {
+                Err(format!("host {host} has not taken over yet: see `rialto cluster status`"))
+            }),
+        }
+    }
+
+    /// The host that leads: one that this node still hears, or its own once it serves.
+    fn leader(&self, now: Nanos) -> Option<u32> {
+        let node = &self.parts.node;
+        let waits = node.is_leader() && self.term == 0;
+        node.stand(now).hears.filter(|_| !waits).map(|leader| leader.host)
     }
 
     /// Carries out a request. Returns no answer if it takes longer; the answer then follows.
@@ -392,9 +448,7 @@ impl Replica {
     }
 
     fn publish(&mut self, now: Nanos) {
-        if !self.published.is_due(now) {
-            return;
-        }
+        self.parts.peers.look(&mut self.parts.node, now);
         let node = &self.parts.node;
         let (members, counted) = (node.members(), node.counters());
         self.counters = ReplicaCounters {
@@ -402,7 +456,7 @@ impl Replica {
             incarnation: node.id().incarnation.into(),
             term: node.term(),
             leads: self.term.into(),
-            leader: node.leader().map_or(0, |leader| leader.host.into()),
+            leader: self.leader(now).unwrap_or(0).into(),
             votes: members.voters.contains(&node.id()).into(),
             voters: members.voters.len() as u64,
             learners: members.learners.len() as u64,
@@ -452,12 +506,15 @@ impl Agent for Replica {
         }
         // Sends the messages of this cycle before it ends.
         work += self.parts.link.do_work()?;
-        self.publish(now);
+        if self.published.is_due(now) {
+            self.publish(now);
+        }
         Ok(work)
     }
 
     fn on_close(&mut self) -> Result<(), AgentError> {
-        self.publish(Nanos::MAX);
+        self.published.is_due(Nanos::MAX);
+        self.publish(steady_time());
         info!(counters = ?self.counters, "replica closed");
         Ok(self.parts.node.log_mut().sync_all()?)
     }

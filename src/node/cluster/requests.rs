@@ -47,6 +47,15 @@ pub enum Request {
     },
 }
 
+/// Everything that a node can be asked. [`Request`] is released, so further requests are here.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Task {
+    /// Hand leadership over to this host, and answer when it leads.
+    TransferTo { host: u32 },
+    #[serde(untagged)]
+    Request(Request),
+}
+
 /// The answer for the operator: what happens now, or why the request is refused.
 #[doc(hidden)]
 pub(crate) type Answer = Result<String, String>;
@@ -62,7 +71,7 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(5);
 struct Asked {
     /// The suffix of the answer's file name.
     token: String,
-    request: Request,
+    request: Task,
 }
 
 impl Request {
@@ -72,6 +81,21 @@ impl Request {
     /// # Errors
     /// A file error, no running node, or the node's refusal.
     pub fn ask(self, directory: &Path) -> io::Result<String> {
+        Task::Request(self).ask(directory)
+    }
+
+    /// As [`Request::ask`] for [`Request::Transfer`], but to `host`, and waits until that leads.
+    ///
+    /// # Errors
+    /// As [`Request::ask`].
+    #[doc(hidden)]
+    pub fn transfer_to(host: u32, directory: &Path) -> io::Result<String> {
+        Task::TransferTo { host }.ask(directory)
+    }
+}
+
+impl Task {
+    fn ask(self, directory: &Path) -> io::Result<String> {
         let token = process::id().to_string();
         let (path, answer) = (directory.join(NAME), directory.join(answer_name(&token)));
         let unfinished = directory.join("request.new");
@@ -115,7 +139,7 @@ struct Desk {
 
 #[derive(Debug, Default)]
 struct Papers {
-    request: Option<Request>,
+    request: Option<Task>,
     /// The suffix of the file name that the answer gets.
     token: Option<String>,
     answer: Option<Answer>,
@@ -126,7 +150,7 @@ impl Requests {
     /// dropped.
     pub(crate) fn put(&self, request: Request) {
         let mut papers = self.lock();
-        (papers.request, papers.token, papers.answer) = (Some(request), None, None);
+        (papers.request, papers.token, papers.answer) = (Some(Task::Request(request)), None, None);
         self.0.is_asked.store(true, Ordering::Release);
     }
 
@@ -153,7 +177,7 @@ impl Requests {
     }
 
     /// Returns the new request, if there is one.
-    pub(crate) fn take(&self) -> Option<Request> {
+    pub(crate) fn take(&self) -> Option<Task> {
         if !self.0.is_asked.swap(false, Ordering::Acquire) {
             return None;
         }
@@ -175,6 +199,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn released_requests_keep_the_text_that_an_earlier_node_reads() {
+        for (request, text) in [
+            (Request::Transfer, r#""Transfer""#),
+            (Request::Remove { host: 3 }, r#"{"Remove":{"host":3}}"#),
+            (Request::RecoverQuorum { lost: [2].into() }, r#"{"RecoverQuorum":{"lost":[2]}}"#),
+        ] {
+            let task = Task::Request(request);
+            assert_eq!(serde_json::to_string(&task).unwrap(), text);
+            assert_eq!(serde_json::from_str::<Task>(text).unwrap(), task);
+        }
+    }
+
+    #[test]
     fn a_request_is_taken_once_and_answered() {
         let scratch = tempfile::tempdir().unwrap();
         let directory = scratch.path();
@@ -185,7 +222,7 @@ mod tests {
         while !asked.is_finished() {
             requests.look(directory);
             if let Some(request) = requests.take() {
-                assert_eq!(request, Request::Remove { host: 3 });
+                assert_eq!(request, Task::Request(Request::Remove { host: 3 }));
                 assert!(!answered && requests.take().is_none());
                 requests.answer(Err("host 3 is no member".to_owned()));
                 answered = true;

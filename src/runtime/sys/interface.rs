@@ -1,4 +1,5 @@
-//! A network interface of the kernel: gives it an address for a limited time, and sends raw frames.
+//! A network interface of the kernel: tells whether it has a link, gives it an address for a
+//! limited time, and sends raw frames.
 
 use std::ffi::{CStr, CString};
 use std::io::{self, Read as _};
@@ -22,6 +23,51 @@ pub struct Interface {
 #[must_use]
 pub fn exists(name: &str) -> bool {
     CString::new(name).is_ok_and(|name| index(&name) != 0)
+}
+
+/// An interface with one of its addresses.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct Link {
+    /// The name of the interface.
+    pub name: String,
+    /// The address, if it is one of IPv4.
+    pub address: Option<Ipv4Addr>,
+    /// Whether the interface is up and has a carrier.
+    pub is_up: bool,
+}
+
+/// The interfaces in the network namespace of the calling thread: each once, and once more for each
+/// of its addresses.
+///
+/// # Errors
+/// An error of the operating system.
+#[doc(hidden)]
+pub fn links() -> io::Result<Vec<Link>> {
+    let mut first = std::ptr::null_mut();
+    // SAFETY: `first` has room for the pointer that the call stores.
+    if unsafe { libc::getifaddrs(&raw mut first) } != 0 {
+        return Err(io::Error::last_os_error());
+    }
+    let (mut links, mut next) = (Vec::new(), first);
+    // SAFETY: each pointer of the list is null or valid until the list is freed below.
+    while let Some(entry) = unsafe { next.as_ref() } {
+        // SAFETY: every entry has a zero-terminated name.
+        let name = unsafe { CStr::from_ptr(entry.ifa_name) }.to_string_lossy().into_owned();
+        // SAFETY: the address is null, or valid as long as the list.
+        let address = unsafe { entry.ifa_addr.as_ref() };
+        let address = address.filter(|address| i32::from(address.sa_family) == libc::AF_INET);
+        // In a `sockaddr_in`, the address follows two bytes of the port.
+        let address = address.map(|address| {
+            Ipv4Addr::from([2, 3, 4, 5].map(|at| address.sa_data[at].to_ne_bytes()[0]))
+        });
+        let is_up = entry.ifa_flags & libc::IFF_RUNNING.cast_unsigned() != 0;
+        links.push(Link { name, address, is_up });
+        next = entry.ifa_next;
+    }
+    // SAFETY: the list is from `getifaddrs`, and nothing refers to it any more.
+    unsafe { libc::freeifaddrs(first) };
+    Ok(links)
 }
 
 /// Whether this process has the capabilities to change interfaces and to read their frames.
@@ -201,6 +247,12 @@ fn mac(bound_to: SockAddr) -> [u8; 6] {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_loopback_interface_has_its_address_and_a_link() {
+        let loopback = Link { name: "lo".into(), address: Some(Ipv4Addr::LOCALHOST), is_up: true };
+        assert!(links().unwrap().contains(&loopback));
+    }
 
     #[test]
     fn a_missing_interface_is_an_error() {

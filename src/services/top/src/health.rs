@@ -113,6 +113,9 @@ fn readiness_failures(reading: &Reading, stalled: Option<u64>) -> Vec<String> {
     }
     if is_in_cluster && !leads && reading.get("replica.leader") == 0 {
         let voters = reading.get("replica.voters");
+        // A founder is the only voter until others have joined it.
+        let configured = (2 * reading.get("replica.quorum")).saturating_sub(1);
+        let voters = voters.max(configured);
         let quorum = voters / 2 + 1;
         missing.push(format!("no leader: a quorum needs {quorum} of {voters} voters"));
     } else if let Some(seconds) = stalled {

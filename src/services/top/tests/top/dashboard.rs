@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 
 use rialto::counters::Meanings;
@@ -100,6 +100,54 @@ fn every_query_returns_data_of_a_running_node() {
         });
     }
     assert!(asked > 15, "only {asked} queries have names that this node serves");
+    each_alert_of_health_fires_for_its_fault_alone(address);
+}
+
+/// Has Prometheus evaluate the alerts of health with given values in place of the metrics.
+fn each_alert_of_health_fires_for_its_fault_alone(prometheus: SocketAddr) {
+    // A metric, its value in a healthy cluster and with a fault, and the alert for that fault.
+    let metrics = [
+        ("health_can_trade", "1", "0", Some("CannotTrade")),
+        ("health_day_open", "1", "0", None),
+        ("health_can_fail_over", "1", "0", Some("NoFailover")),
+        ("replica_quorum", "2", "1", None),
+        ("health_checked_s", "time()", "time() - 300", Some("NodeHangs")),
+        ("health_link_up", "1", "0", Some("NoLink")),
+        ("health_disk_low", "0", "1", Some("DiskLow")),
+        ("health_entry_refused", "0", "1", Some("EntryRefused")),
+        ("health_lags", "0", "1", Some("NodeLags")),
+        ("health_companions_failing", "0", "1", Some("CompanionFails")),
+        ("replica_differing_settings", "0", "2", Some("SettingsDiffer")),
+        (
+            "health_certificate_expires_s",
+            "time() + 4e6",
+            "time() + 2e6",
+            Some("CertificateExpires"),
+        ),
+        ("health_snapshots_missed", "0", "3", Some("SnapshotOverdue")),
+        ("health_snapshot_age_s", "9e5", "0", None),
+        ("health_archive_age_s", "9e4", "9e5", Some("ArchiveOld")),
+        ("replica_leader", "1", "0", Some("NoLeader")),
+        ("up", "1", "0", Some("NodeDown")),
+    ];
+    let text = fs::read_to_string(Path::new(FOLDER).join("alerts.yml")).unwrap();
+    let after = |key| text.lines().filter_map(move |line| line.trim_start().strip_prefix(key));
+    for (faulty, _, _, expected) in metrics {
+        let fires = |(_, rule): &(&str, &str)| {
+            let query = metrics.iter().fold((*rule).to_owned(), |query, &(name, good, bad, _)| {
+                let value = if name == faulty { bad } else { good };
+                query.replace(&format!("rialto_{name} "), &format!("vector({value}) "))
+            });
+            names_in(&query).is_empty() && {
+                let path = format!("/api/v1/query?query={}", encoded(&query));
+                let answer: Value = serde_json::from_str(&get(prometheus, &path).1).unwrap();
+                !answer["data"]["result"].as_array().unwrap().is_empty()
+            }
+        };
+        let firing = after("- alert: Rialto").zip(after("expr: ")).filter(fires);
+        let firing: Vec<_> = firing.map(|(alert, _)| alert).collect();
+        assert_eq!(firing, expected.as_slice(), "{faulty}");
+    }
 }
 
 /// A text as a part of an address.

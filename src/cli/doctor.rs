@@ -1,0 +1,75 @@
+//! `rialto doctor`: says whether a broker can trade, now and after a failover, and what to do if
+//! not. It only reads the counters of this machine's node.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use rialto_admin::CliError;
+use rialto_config::Config;
+use rialto_node::checks::{Diagnosis, Facts, Finding, Level, Question};
+use rialto_runtime::agent::real_time;
+use rialto_runtime::counters::{CounterReader, CountersError};
+use serde_json::json;
+
+/// Arguments of `rialto doctor`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Examples:\n  \
+    rialto doctor --config node.toml\n  \
+    rialto doctor --config node.toml --json\n\n\
+    Works on every host of a cluster. Exits with 1 if a check has failed; warnings leave the \
+    status at 0.")]
+pub struct Args {
+    /// The node's configuration.
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+}
+
+/// Runs the command.
+///
+/// # Errors
+/// The configuration or the counters cannot be read.
+pub fn run(args: &Args) -> Result<ExitCode, CliError> {
+    let config = Config::load(&args.config)?;
+    let diagnosis = match CounterReader::open(&config.logs().directory) {
+        Ok(counters) if counters.is_running() => Diagnosis::of(&Facts::new(&counters, real_time())),
+        Ok(_) | Err(CountersError::Missing { .. }) => Diagnosis::without_node(
+            "the node of this host does not run",
+            "start it, or see its log; in a cluster, another host can tell whether brokers trade",
+        ),
+        Err(error) => return Err(error.into()),
+    };
+    if args.json {
+        println!("{}", json!(diagnosis));
+    } else {
+        print(&diagnosis);
+    }
+    Ok(if diagnosis.ok { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn print(diagnosis: &Diagnosis) {
+    let of = |question| diagnosis.findings.iter().filter(move |found| found.question == question);
+    let is_in_order = of(Question::Host).all(|found| found.level != Level::Failed);
+    for (question, words, answer) in [
+        (Question::Now, "Can a broker trade now?", diagnosis.can_trade),
+        (Question::Failover, "After a failover?", diagnosis.can_fail_over),
+        (Question::Host, "Is this host in order?", is_in_order),
+    ] {
+        if of(question).next().is_some() {
+            println!("{words} {}", if answer { "yes" } else { "no" });
+        }
+        for Finding { check, level, text, remedy, .. } in of(question) {
+            let level = match level {
+                Level::Ok => "ok",
+                Level::Warning => "warning",
+                _ => "FAILED",
+            };
+            println!("  {level:<7}  {check:<12}  {text}");
+            if let Some(remedy) = remedy {
+                println!("{:25}remedy: {remedy}", "");
+            }
+        }
+    }
+}

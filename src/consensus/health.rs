@@ -1,0 +1,279 @@
+//! The members ask each other for their health, and an unfit leader hands over to a voter that is
+//! better off. Health only chooses the time and the target of Raft's leadership transfer, so a
+//! wrong or lost report cannot harm the log.
+//!
+//! A status request that names its receiver also asks for a report. Earlier releases send no such
+//! request and answer it with their status alone, so they never get a message that they do not
+//! know.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use raft::ProgressState;
+use rialto_protocol::types::Nanos;
+use twox_hash::XxHash3_64;
+
+use super::codec::Body;
+use super::fitness::Report;
+use super::log::{Control, FrameLog};
+use super::node::Node;
+use super::{Fitness, NodeId, SettingHashes, Transport, Troubles, UNCOMMITTED_FRAMES_MAX};
+
+/// Interval between two requests to each member.
+const SURVEY_INTERVAL: Nanos = Nanos::from_millis(250);
+/// A node that has not answered for this long is not counted on.
+pub(super) const ANSWER_AGE_MAX: Nanos = Nanos::from_secs(3);
+/// The same for a successor. It is shorter, because a transfer to a dead node stops trading for an
+/// election timeout.
+const SUCCESSOR_AGE_MAX: Nanos = Nanos::SECOND;
+/// Least time between two hand-overs of unfit leaders, in the whole cluster.
+const HAND_OVER_PAUSE: Nanos = Nanos::from_secs(60);
+/// Time after which a leader tries again if its successor did not take over.
+const RETRY_PAUSE: Nanos = Nanos::from_secs(10);
+
+/// What a node knows of its own health and of that of the others.
+#[derive(Debug, Default)]
+pub(super) struct Health {
+    /// `None` until the node is told its fitness. Until then it neither asks nor reports.
+    own: Option<Report>,
+    /// The last report of each other host, and when it arrived.
+    reports: BTreeMap<u32, (NodeId, Nanos, Report)>,
+    next_survey: Nanos,
+    /// While this node leads and is unfit: the patience with its troubles, and when it began.
+    unfit: Option<(Nanos, Nanos)>,
+    /// Time and term of this node's last attempt to hand over because it was unfit.
+    attempt: Option<(Nanos, u64)>,
+    /// End of the pause after the last hand-over of another node.
+    others_pause: Nanos,
+    hand_overs: u64,
+}
+
+/// The health of a cluster, as one node sees it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct Overview {
+    /// Voters that answer, this node included.
+    pub reachable_voters: u64,
+    /// Voters other than the leader that answer, are fit and have caught up.
+    pub fit_voters: u64,
+    /// Voters other than the leader that answer without a report: they run an earlier release.
+    pub unknown_voters: u64,
+    /// The troubles that the leader has reported.
+    pub leader_troubles: Troubles,
+    /// Bit `i` is set if setting `i` differs on any member.
+    pub differing_settings: u32,
+    /// The lowest host whose settings differ; 0 = none.
+    pub differing_host: u32,
+    /// How often this node began to hand over because it was unfit.
+    pub hand_overs: u64,
+}
+
+/// Why a leader does not hand over to the host that an operator named.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub enum NotHandedOver {
+    /// This node does not lead.
+    #[error("this node does not lead, or is handing over already: ask the leader")]
+    NotLeading,
+    /// The host is a learner, or no member.
+    #[error("host {0} does not vote, so it cannot lead: `rialto cluster status` lists the voters")]
+    NoVoter(u32),
+    /// The host does not answer.
+    #[error("host {0} does not answer: start its node, or name another host")]
+    Silent(u32),
+    /// The host lacks much of the log.
+    #[error("host {0} is still catching up: try again when it has the committed frames")]
+    Behind(u32),
+    /// The host would serve brokers worse than the leader.
+    #[error("host {0} is worse off than the leader ({1}): run `rialto doctor` there")]
+    Unfit(u32, Troubles),
+}
+
+impl<L: FrameLog, C: Control> Node<L, C> {
+    /// Sets what this node reports about itself.
+    #[doc(hidden)]
+    pub fn set_health(&mut self, fitness: Fitness, mut settings: SettingHashes) {
+        // These lists follow `expect` and `dismiss`, unlike the file that the node started with.
+        let hash = |seed, hosts: &[u32]| {
+            let each = |host: &u32| XxHash3_64::oneshot_with_seed(seed, &host.to_le_bytes());
+            hosts.iter().map(each).fold(0, u64::wrapping_add)
+        };
+        let hosts = hash(1, &self.settings.voters) ^ hash(2, &self.settings.learners);
+        settings[0] = u32::try_from(hosts >> 32).expect("32 bits") | 1;
+        self.health.own = Some(Report { fitness, pause: Nanos::ZERO, settings });
+    }
+
+    /// The health of the cluster, from the last answers of the members.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn overview(&self, now: Nanos) -> Overview {
+        let leader = self.stand(now).hears;
+        let troubles = |node| self.report_of(now, node).map(|report| report.fitness.troubles);
+        let mut overview = Overview {
+            leader_troubles: leader.and_then(troubles).unwrap_or_default(),
+            hand_overs: self.health.hand_overs,
+            ..Overview::default()
+        };
+        let voters = self.saved.members.voters.iter().copied();
+        for voter in voters.filter(|voter| self.has_answered(now, *voter, ANSWER_AGE_MAX)) {
+            overview.reachable_voters += 1;
+            if Some(voter) != leader {
+                let is_ready = !self.is_leader() || self.has_caught_up(voter);
+                let is_fit = troubles(voter) == Some(Troubles::NONE) && is_ready;
+                overview.fit_voters += u64::from(is_fit);
+                overview.unknown_voters += u64::from(troubles(voter).is_none());
+            }
+        }
+        for member in self.saved.members.all() {
+            let differences = self.differences(now, member);
+            overview.differing_settings |= differences;
+            if differences != 0 && !(1..member.host).contains(&overview.differing_host) {
+                overview.differing_host = member.host;
+            }
+        }
+        overview
+    }
+
+    /// Begins to hand leadership to the voter on `host`.
+    ///
+    /// # Errors
+    /// [`NotHandedOver`]; this node then leads on.
+    #[doc(hidden)]
+    pub fn hand_over_to(&mut self, now: Nanos, host: u32) -> Result<(), NotHandedOver> {
+        if !self.is_serving() {
+            return Err(NotHandedOver::NotLeading);
+        }
+        let voter = self.saved.members.voters.iter().find(|voter| voter.host == host);
+        let to = *voter.ok_or(NotHandedOver::NoVoter(host))?;
+        if !self.has_answered(now, to, SUCCESSOR_AGE_MAX) {
+            return Err(NotHandedOver::Silent(host));
+        }
+        if !self.has_caught_up(to) {
+            return Err(NotHandedOver::Behind(host));
+        }
+        let own = self.health.own.unwrap_or_default().fitness.troubles;
+        let theirs = self.report_of(now, to).map(|report| report.fitness.troubles);
+        if let Some(worse) = theirs.filter(|theirs| *theirs > own) {
+            return Err(NotHandedOver::Unfit(host, worse));
+        }
+        self.transfer(to);
+        Ok(())
+    }
+
+    /// The best of the other voters: one that can take over at once, then the fittest, then the one
+    /// with the longest log. A voter without a report counts as free of troubles.
+    pub(super) fn successor(&self, now: Nanos) -> Option<NodeId> {
+        let others = self.saved.members.voters.iter().filter(|id| **id != self.settings.id);
+        others.copied().max_by_key(|id| {
+            let fitness = self.report_of(now, *id).map(|report| report.fitness);
+            let matched = self.raft.raft.prs().get(id.raft()).map(|other| other.matched);
+            (self.can_take_over(now, *id), Reverse(fitness.unwrap_or_default().rank()), matched)
+        })
+    }
+
+    /// Asks the members for their health when that is due, and hands over if this node should not
+    /// lead.
+    pub(super) fn care_for_health(&mut self, now: Nanos, transport: &mut impl Transport) {
+        let Some(own) = self.health.own.filter(|_| now >= self.health.next_survey) else { return };
+        self.health.next_survey = now.after(SURVEY_INTERVAL);
+        let mut index = 0;
+        while let Some(member) = self.member_at(index) {
+            if member.host != self.settings.id.host {
+                self.send(Some(member), Body::Survey, transport);
+            }
+            index += 1;
+        }
+        self.leave_if_unfit(now, own.fitness);
+    }
+
+    fn member_at(&self, index: usize) -> Option<NodeId> {
+        self.saved.members.all().nth(index)
+    }
+
+    fn leave_if_unfit(&mut self, now: Nanos, own: Fitness) {
+        let patience = own.troubles.patience().filter(|_| self.is_leader());
+        let borne = self.health.unfit.filter(|(earlier, _)| Some(*earlier) == patience);
+        self.health.unfit = borne.or(patience.map(|patience| (patience, now)));
+        let Some((patience, since)) = self.health.unfit else { return };
+        let own_pause = self.health.attempt.map_or(Nanos::ZERO, |(at, term)| {
+            at.after(if term == self.term() { RETRY_PAUSE } else { HAND_OVER_PAUSE })
+        });
+        let earliest = since.after(patience).max(own_pause).max(self.health.others_pause);
+        if now < earliest || !self.is_serving() {
+            return;
+        }
+        let Some(to) = self.successor(now).filter(|to| self.can_take_over(now, *to)) else {
+            return;
+        };
+        let is_better = match self.report_of(now, to) {
+            Some(report) => report.fitness.rank() < own.rank(),
+            // Nothing is known of an earlier release, but it cannot be worse than no link.
+            None => own.troubles.has(Troubles::NO_LINK),
+        };
+        if is_better {
+            self.health.attempt = Some((now, self.term()));
+            self.health.hand_overs += 1;
+            self.transfer(to);
+        }
+    }
+
+    /// Answers a status request, with a report too if the request named this node.
+    pub(super) fn answer_survey(
+        &mut self,
+        now: Nanos,
+        (from, wants_report): (NodeId, bool),
+        transport: &mut impl Transport,
+    ) {
+        let stand = self.stand(now);
+        self.send(Some(from), Body::Stand(stand), transport);
+        let Some(own) = self.health.own.filter(|_| wants_report) else { return };
+        let ends = self.health.attempt.map_or(Nanos::ZERO, |(at, _)| at.after(HAND_OVER_PAUSE));
+        let report = Report { pause: ends.since(now), ..own };
+        self.codec.encode_report((self.settings.id, from), &report, &mut self.buffer);
+        transport.send(from.host, &self.buffer);
+    }
+
+    pub(super) fn note_report(&mut self, now: Nanos, from: NodeId, report: &Report) {
+        let ends = now.after(report.pause.min(HAND_OVER_PAUSE));
+        self.health.others_pause = self.health.others_pause.max(ends);
+        self.health.reports.insert(from.host, (from, now, *report));
+    }
+
+    /// The current report of a node, which may be this one.
+    pub(super) fn report_of(&self, now: Nanos, node: NodeId) -> Option<&Report> {
+        if node == self.settings.id {
+            return self.health.own.as_ref();
+        }
+        let (sender, at, report) = self.health.reports.get(&node.host)?;
+        // Measured up to its last message, so that a node that falls silent does not pass for one
+        // of an earlier release.
+        let is_current = self.heard_of.get(&node)?.since(*at) < ANSWER_AGE_MAX;
+        let answers = self.has_answered(now, node, ANSWER_AGE_MAX);
+        (*sender == node && is_current && answers).then_some(report)
+    }
+
+    /// Bit `i` is set if setting `i` of `node` differs from this node's.
+    pub(super) fn differences(&self, now: Nanos, node: NodeId) -> u32 {
+        let both = self.health.own.as_ref().zip(self.report_of(now, node));
+        both.map_or(0, |(own, theirs)| own.differences(theirs))
+    }
+
+    pub(super) fn has_answered(&self, now: Nanos, node: NodeId, within: Nanos) -> bool {
+        node == self.settings.id
+            || self.heard_of.get(&node).is_some_and(|heard| now.since(*heard) < within)
+    }
+
+    fn can_take_over(&self, now: Nanos, voter: NodeId) -> bool {
+        self.has_answered(now, voter, SUCCESSOR_AGE_MAX) && self.has_caught_up(voter)
+    }
+
+    /// Whether a follower lacks no more frames than may be in flight. Only a leader knows this.
+    fn has_caught_up(&self, follower: NodeId) -> bool {
+        self.raft.raft.prs().get(follower.raft()).is_some_and(|progress| {
+            progress.state != ProgressState::Snapshot
+                && progress.matched > 0
+                && progress.matched + UNCOMMITTED_FRAMES_MAX >= self.committed
+        })
+    }
+}

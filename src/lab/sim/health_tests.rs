@@ -1,0 +1,133 @@
+//! When a leader hands over because it is unfit, and to whom, in a simulated cluster that trades
+//! and has no other faults.
+
+use rialto_consensus::{Fitness, NotHandedOver, Troubles};
+use rialto_protocol::types::Nanos;
+
+use super::Plan;
+use super::world::{SimNode, World};
+
+/// A cluster of three voters and a learner, host 4. Returns it, its leader and the other voters.
+fn cluster() -> (World, u32, [u32; 2]) {
+    let mut world = World::new(Plan { voters: 3, learners: 1, ..Plan::lags(1, 0) });
+    world.calm = true;
+    let leader = after(&mut world, 2);
+    (world, leader, [leader % 3 + 1, (leader + 1) % 3 + 1])
+}
+
+/// Lets time pass, and returns the leader.
+fn after(world: &mut World, seconds: u64) -> u32 {
+    world.run_until(world.now.after(Nanos::from_secs(seconds)));
+    world.checks.orders_are_in_the_log_once();
+    assert_eq!(world.checks.violations, [""; 0]);
+    world.leader().expect("a node leads")
+}
+
+fn node(world: &mut World, host: u32) -> &mut SimNode {
+    world.host_mut(host).node.as_mut().unwrap()
+}
+
+fn restart(world: &mut World, host: u32, fitness: Option<Fitness>) {
+    world.stop(host);
+    world.host_mut(host).fitness = fitness;
+    world.start(host);
+}
+
+#[test]
+fn an_unfit_leader_hands_over_to_the_voter_that_is_best_off() {
+    for reversed in [false, true] {
+        let (mut world, leader, [one, other]) = cluster();
+        let (better, best) = if reversed { (other, one) } else { (one, other) };
+        world.host_mut(leader).suffer(Troubles::NO_LINK);
+        world.host_mut(better).suffer(Troubles::DISK_LOW);
+        world.host_mut(best).suffer(Troubles::CERTIFICATE);
+        assert_eq!(after(&mut world, 3), best);
+        assert_eq!(world.checks.terms(), 2);
+    }
+}
+
+#[test]
+fn a_leader_bears_a_short_trouble_and_one_that_all_voters_have() {
+    let (mut world, leader, others) = cluster();
+    for troubles in [Troubles::NO_LINK, Troubles::NONE, Troubles::NO_LINK, Troubles::NONE] {
+        world.host_mut(leader).suffer(troubles);
+        after(&mut world, 1);
+    }
+    for host in [leader, others[0], others[1]] {
+        world.host_mut(host).suffer(Troubles::DISK_FULL);
+    }
+    after(&mut world, 15);
+    assert_eq!(world.checks.terms(), 1, "the fit learner cannot lead");
+    world.host_mut(others[1]).suffer(Troubles::NONE);
+    assert_eq!(after(&mut world, 1), others[1]);
+}
+
+#[test]
+fn the_cluster_waits_a_minute_between_hand_overs_even_if_the_first_leader_restarts() {
+    let (mut world, first, _) = cluster();
+    world.host_mut(first).suffer(Troubles::NO_LINK);
+    let second = after(&mut world, 3);
+    assert_ne!(second, first);
+    world.host_mut(second).suffer(Troubles::NO_LINK);
+    restart(&mut world, first, Some(Fitness::default()));
+    assert_eq!(after(&mut world, 58), second);
+    assert_ne!(after(&mut world, 3), second);
+    assert_eq!(world.checks.terms(), 3);
+}
+
+#[test]
+fn a_leader_does_not_hand_over_to_a_voter_that_was_fit_before_it_died() {
+    let (mut world, leader, [dead, unfit]) = cluster();
+    world.host_mut(unfit).suffer(Troubles::NO_LINK);
+    world.host_mut(leader).suffer(Troubles::DISK_FULL);
+    world.stop(dead);
+    assert_eq!(after(&mut world, 5), leader);
+    let now = world.now;
+    let seen = node(&mut world, leader).overview(now);
+    assert_eq!((seen.hand_overs, seen.reachable_voters, seen.fit_voters), (0, 2, 0));
+    assert_eq!(node(&mut world, unfit).overview(now).leader_troubles, Troubles::DISK_FULL);
+}
+
+#[test]
+fn a_failing_companion_moves_the_lead_only_to_a_voter_on_which_it_works() {
+    let (mut world, leader, [_, with]) = cluster();
+    world.host_mut(leader).suffer(Troubles::COMPANION);
+    assert_eq!(after(&mut world, 12), leader);
+    restart(&mut world, with, Some(Fitness { troubles: Troubles::NONE, companions: 1 }));
+    assert_eq!(after(&mut world, 1), with);
+}
+
+#[test]
+fn a_voter_that_reports_nothing_takes_over_only_from_a_leader_without_a_link() {
+    let (mut world, leader, others) = cluster();
+    for host in others {
+        restart(&mut world, host, None);
+        after(&mut world, 2);
+    }
+    world.host_mut(leader).suffer(Troubles::DISK_FULL);
+    assert_eq!(after(&mut world, 4), leader);
+    let now = world.now;
+    assert_eq!(node(&mut world, leader).overview(now).unknown_voters, 2);
+    world.host_mut(leader).suffer(Troubles::NO_LINK);
+    assert_ne!(after(&mut world, 3), leader);
+}
+
+#[test]
+fn an_operator_names_a_successor_that_votes_answers_and_is_not_worse_off() {
+    let (mut world, leader, [one, other]) = cluster();
+    let ask = |world: &mut World, at, to| {
+        let now = world.now;
+        node(world, at).hand_over_to(now, to)
+    };
+    world.host_mut(one).suffer(Troubles::DISK_LOW);
+    world.stop(other);
+    after(&mut world, 2);
+    assert_eq!(ask(&mut world, one, other), Err(NotHandedOver::NotLeading));
+    assert_eq!(ask(&mut world, leader, 4), Err(NotHandedOver::NoVoter(4)));
+    assert_eq!(ask(&mut world, leader, one), Err(NotHandedOver::Unfit(one, Troubles::DISK_LOW)));
+    assert_eq!(ask(&mut world, leader, other), Err(NotHandedOver::Silent(other)));
+    world.start(other);
+    after(&mut world, 2);
+    assert_eq!(ask(&mut world, leader, other), Ok(()));
+    assert_eq!(after(&mut world, 1), other);
+}

@@ -1,0 +1,125 @@
+//! The periodic work of a node's main thread, which belongs to no stage.
+
+use std::time::{Duration, Instant};
+
+use rialto_event_store::Control;
+use rialto_protocol::types::event::Event;
+use rialto_protocol::types::{LINE_BYTES, Position};
+use rialto_runtime::agent::steady_time;
+use rialto_runtime::log::info;
+
+use super::cluster::Role;
+use super::health::Seen;
+use super::{Node, NodeError, Operators, alone};
+
+/// Commands committed after the last record are checked or written again after a failure.
+const MARK_INTERVAL: Duration = Duration::from_secs(1);
+/// Event frames that are read in one call, so that a stop is noticed in between. At an interval of
+/// 20 ms, this allows 800,000 frames per second, more than an engine writes.
+const NOTED_FRAMES_MAX: usize = 16_384;
+
+impl Node {
+    pub(super) fn look_after(&mut self) -> Result<(), NodeError> {
+        if let Some(access) = &mut self.access {
+            access.look();
+        }
+        self.latency.look();
+        self.devices.look(steady_time());
+        self.duties.look();
+        self.errors.look();
+        if let Some(observing) = &mut self.observing {
+            observing.look(&self.commands);
+        }
+        self.note_days()?;
+        let leads = self.role.as_ref().is_none_or(|role| role.term() != 0);
+        self.disk.look(leads, &mut self.proposals);
+        if self.health.is_due() {
+            self.look_at_health();
+        }
+        self.look_at_requests();
+        if self.background.is_none() {
+            self.mark_durable()?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn look_at_health(&mut self) {
+        self.health.look(Seen {
+            disk: &self.disk,
+            port_has_link: self.devices.has_link(),
+            committed: self.commands.committed(),
+            has_joined: self.role.as_ref().is_none_or(Role::has_joined),
+        });
+    }
+
+    /// Reads operators' requests. Carries them out if the node is in no cluster; otherwise the
+    /// replica does.
+    fn look_at_requests(&mut self) {
+        let Operators { requests, directory } = &self.operators;
+        requests.look(directory);
+        if self.role.is_none()
+            && let Some(request) = requests.take()
+        {
+            info!(?request, "operator's request");
+            requests.answer(alone::carry_out(&request, &mut self.proposals));
+        }
+    }
+
+    /// Records the session id of each new trading day in the control file, so that the loss of a
+    /// log does not lose it. A new day also ends the state "commits may be lost", because it has a
+    /// new session id.
+    pub(super) fn note_days(&mut self) -> Result<(), NodeError> {
+        for _ in 0..NOTED_FRAMES_MAX {
+            let Some(frame) = self.events.next_frame()? else { break };
+            for record in frame.records().map_while(Result::ok) {
+                let day = match Event::parse(record.lines) {
+                    Ok(Event::DayStarted(day)) => day,
+                    Ok(Event::DayEnded(_)) => {
+                        self.health.day_open = false;
+                        continue;
+                    }
+                    Ok(Event::EntrySwitched(switched)) => {
+                        self.disk.note(switched);
+                        continue;
+                    }
+                    Ok(Event::StateConfirmed(confirmed)) => {
+                        if let Some(observing) = &mut self.observing {
+                            observing.note(confirmed);
+                        }
+                        continue;
+                    }
+                    _ => continue,
+                };
+                (self.founds, self.health.day_open) = (false, true);
+                self.control.update(|state| {
+                    let session = state.session.max(day.session);
+                    Control { cut: false, session, ..state }
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Records regularly how far the command log is committed, if commits wait for the disk. After
+    /// a failure of the machine, the node knows that this part was committed; after a failure of
+    /// the process, it need not write this part again.
+    fn mark_durable(&mut self) -> Result<(), NodeError> {
+        if self.marked_at.elapsed() < MARK_INTERVAL {
+            return Ok(());
+        }
+        self.marked_at = Instant::now();
+        let (durable, durable_sequence) = self.durable_end()?;
+        Ok(self.control.update(|state| Control { durable, durable_sequence, ..state })?)
+    }
+
+    /// The end of the command log, which the sequencer has made durable: its position, and the
+    /// sequence of the next command. A log in memory is never durable.
+    pub(super) fn durable_end(&mut self) -> Result<(Position, u64), NodeError> {
+        let end = self.commands.committed();
+        if self.volatile || end == Position::FIRST {
+            return Ok((Position::FIRST, 1));
+        }
+        let last = self.commands.frame_containing(Position(end.0 - LINE_BYTES as u64))?.header;
+        Ok((end, last.first_sequence + u64::from(last.count)))
+    }
+}
