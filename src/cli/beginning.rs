@@ -1,6 +1,6 @@
-//! The market file of `rialto run`. An empty log begins with it. If the log already has a market,
-//! the node only logs how the file differs. The secrets of the first ports are shown or published
-//! only once they are valid.
+//! The market file of `rialto run`. An empty log begins with it, unless the node joins a cluster
+//! that exists. If the log already has a market, the node only logs how the file differs. The
+//! secrets of the first ports are shown or published only once they are valid.
 
 use std::cell::RefCell;
 use std::path::Path;
@@ -15,7 +15,7 @@ use rialto_config::secrets::{
 use rialto_config::{Config, ConfigError};
 use rialto_engine::Engine;
 use rialto_event_store::is_blank_log;
-use rialto_node::{MakeMarket, has_begun};
+use rialto_node::{MakeMarket, founds, has_begun};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::log::{info, warn};
 
@@ -30,7 +30,9 @@ pub(super) struct Beginning<'a> {
     secrets: Option<&'a Path>,
     /// None if the file is invalid and the log already has a market.
     market: Option<Market>,
-    /// Whether the log is empty, so that the market begins with the file.
+    /// Whether the log is empty.
+    is_empty: bool,
+    /// Whether the market begins with the file.
     founds: bool,
     /// Secrets that were generated and not yet handed over.
     made: Rc<RefCell<Option<Made>>>,
@@ -45,14 +47,16 @@ enum Made {
 }
 
 impl<'a> Beginning<'a> {
-    /// Reads the market file. It must be valid if the log is empty; otherwise an invalid file is
-    /// only logged.
+    /// Reads the market file. It must be valid if the log begins with it; otherwise an invalid
+    /// file is only logged.
     pub(super) fn new(
         config: &'a Config,
         files: (&'a Path, &'a Path),
         secrets: Option<&'a Path>,
+        new_incarnation: bool,
     ) -> Result<Self, CliError> {
-        let founds = is_blank_log(&config.logs().commands())?;
+        let is_empty = is_blank_log(&config.logs().commands())?;
+        let founds = is_empty && founds(config, new_incarnation)?;
         let read = Market::load(files.1).and_then(|market| {
             market.defines_something()?;
             market.fits(config)?;
@@ -72,10 +76,10 @@ impl<'a> Beginning<'a> {
             secrets.map_or(Ok(()), check_absent)?;
         }
         let made = Rc::default();
-        Ok(Self { config, files, secrets, market, founds, made })
+        Ok(Self { config, files, secrets, market, is_empty, founds, made })
     }
 
-    /// Returns a function that makes the market's commands, if the log is empty.
+    /// Returns a function that makes the market's commands, if the log begins with them.
     pub(super) fn maker(&self, now: Nanos) -> Option<MakeMarket> {
         let market = self.market.clone().filter(|_| self.founds)?;
         let key_file = self.config.control().cluster_key_file.clone();
@@ -95,7 +99,7 @@ impl<'a> Beginning<'a> {
     /// Logs how the market file differs from the market of the log. Also hands over the secrets of
     /// a first start that was killed before it could.
     pub(super) fn compare(&self, engine: &Engine) {
-        if self.founds {
+        if self.is_empty {
             return;
         }
         let defined = Defined::of(engine);

@@ -28,7 +28,7 @@ use super::log::start_shadow;
     start\n\n\
     An empty log begins with the market file. If the log already has a market, that market stays \
     and the node's log lists how the file differs, so a service can always use the same command \
-    line.\n\
+    line. In a cluster, a node with an empty log joins if another host has a log.\n\
     The first start generates the ports' secrets and shows each of them once, on the terminal or \
     in the file of --secrets, as soon as they are valid.\n\
     SIGINT and SIGTERM stop the node in order. The node logs to standard error; RUST_LOG=debug \
@@ -68,13 +68,14 @@ fn ports(text: &str) -> Result<RangeInclusive<u16>, String> {
 /// Why the node did not start, or why it stopped.
 pub fn run(args: Args) -> Result<(), CliError> {
     let config = Config::load_serving(&args.config)?;
-    let now = real_time();
     let beginning = match &args.market {
         None => None,
         Some(market) => {
-            Some(Beginning::new(&config, (&args.config, market), args.secrets.as_deref())?)
+            let (files, secrets) = ((&*args.config, &**market), args.secrets.as_deref());
+            Some(Beginning::new(&config, files, secrets, args.new_incarnation)?)
         }
     };
+    let now = real_time();
     let market = beginning.as_ref().and_then(|beginning| beginning.maker(now));
     let bench = args.bench_echo.map(|echo_ports| Bench { echo_ports });
     let start = Start {

@@ -39,6 +39,9 @@ pub enum NodeError {
     /// A configuration file is invalid.
     #[error(transparent)]
     Config(#[from] rialto_config::ConfigError),
+    /// The transport failed while the node asked whether its cluster exists.
+    #[error("cannot ask the other hosts whether the cluster exists: {0}")]
+    Asking(AgentError),
     /// The log is empty, and no market file was given.
     #[error(
         "the log in {} is empty: start with a market file (--market FILE)", directory.display()

@@ -51,10 +51,10 @@ use std::{fmt, thread};
 use access::{AccessCounters, AccessFile};
 #[doc(hidden)]
 pub use boot::has_begun;
-#[doc(hidden)]
-pub use cluster::setting_names;
 pub use cluster::{Link, LinkCounters, Request};
 use cluster::{Requests, Role};
+#[doc(hidden)]
+pub use cluster::{founds, setting_names};
 #[doc(hidden)]
 pub use companion::Companion;
 use companion::CompanionCounters;

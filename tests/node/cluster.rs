@@ -55,12 +55,7 @@ impl Cluster {
     /// HOST stands for each host's number in it. The election timeouts are that of the founder's
     /// first run, and that of all other runs of voters.
     pub(crate) fn new(more: &str, [founder_ms, others_ms]: [u32; 2], setup: &Setup) -> Self {
-        let directory = Scratch::on_disk();
-        let key = directory.join("cluster.key");
-        load_or_create_cluster_key(&key).unwrap();
-        let shared = format!("control.cluster_key_file = '{}'\n[cluster]\n{more}", key.display());
-        let ports = [(); 5].map(|()| Port::claim());
-        let mut cluster = Self { nodes: Vec::new(), learner: None, shared, ports, _key: directory };
+        let mut cluster = Self::unstarted(more);
         let site = |host, ms| {
             let observes = setup.observes && host == LEARNER;
             cluster.site(&Setup { host, observes, ..*setup }, ms, [&[1, 2, 3], &[LEARNER]])
@@ -76,6 +71,16 @@ impl Cluster {
         }
         cluster.nodes[0].site.configure(&timeout(others_ms));
         cluster
+    }
+
+    /// A cluster with its key and its ports, but without nodes.
+    pub(crate) fn unstarted(more: &str) -> Self {
+        let directory = Scratch::on_disk();
+        let key = directory.join("cluster.key");
+        load_or_create_cluster_key(&key).unwrap();
+        let shared = format!("control.cluster_key_file = '{}'\n[cluster]\n{more}", key.display());
+        let ports = [(); 5].map(|()| Port::claim());
+        Self { nodes: Vec::new(), learner: None, shared, ports, _key: directory }
     }
 
     /// A host as `rialto cluster add` names it.
@@ -490,14 +495,19 @@ fn an_emptied_node_does_not_create_its_cluster_a_second_time() {
     cluster.nodes[0].kill9();
     cluster.empty(0);
     let secrets = fs::read(cluster.nodes[0].site.secrets()).unwrap();
+    // While no other node answers, it founds. It stops when they return.
+    cluster.nodes[1..].iter().for_each(Node::suspend);
     cluster.nodes[0].launch(&[]);
+    cluster.nodes[0].site.await_log_times("starting as a node of the cluster", 2);
+    cluster.nodes[1..].iter().for_each(|node| node.signal("CONT"));
     cluster.nodes[0].must_fail();
     assert!(cluster.nodes[0].site.log_text().contains("another node knows host 1 in incarnation"));
-    // Started without a market, the node joins the cluster again.
-    fs::write(cluster.nodes[0].site.secrets(), secrets).unwrap();
+    // While they answer, it joins in spite of its market file, and makes no new secrets.
     cluster.empty(0);
-    cluster.nodes[0].site.founds = false;
     cluster.rejoin(0, &[]);
+    assert!(!cluster.nodes[0].site.secrets().exists());
+    fs::write(cluster.nodes[0].site.secrets(), secrets).unwrap();
+    cluster.greeted();
     cluster.stop();
 }
 

@@ -33,7 +33,9 @@ fn a_host_is_replaced_by_another_while_brokers_trade() {
 
     cluster.asks(leader, &["add", &cluster.host(5)]).must_succeed();
     let members = [1, 2, 3].map(|host| if host == goes_host { 5 } else { host });
-    let site = cluster.site(&Setup { host: 5, ..Setup::default() }, QUICK_MS, [&members, &[]]);
+    let mut site = cluster.site(&Setup { host: 5, ..Setup::default() }, QUICK_MS, [&members, &[]]);
+    // With a market file, as the shipped service starts every node.
+    site.founds = true;
     cluster.nodes.push(Node::start_at(site));
     let new = cluster.nodes.len() - 1;
     eventually("the new node votes", || {
@@ -51,6 +53,32 @@ fn a_host_is_replaced_by_another_while_brokers_trade() {
     let (next, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 1);
     assert!([stays, new].contains(&next), "{next}");
     alfa.must_hear(&["system S", "accepted #1 B 100 ACME 24.00"]);
+}
+
+#[test]
+fn hosts_that_all_have_the_market_file_become_one_cluster() {
+    assert_eq!(start_with_market_files(&[1, 2, 3]), [1]);
+}
+
+#[test]
+fn any_host_founds_the_cluster_if_it_alone_has_the_market_file() {
+    assert_eq!(start_with_market_files(&[2]), [2]);
+}
+
+/// Starts three voters, the highest first. Returns the hosts that made secrets for a market.
+fn start_with_market_files(hosts: &[u32]) -> Vec<u32> {
+    let cluster = Cluster::unstarted("");
+    let nodes = [3, 2, 1].map(|host| {
+        let setup = Setup { host, ..Setup::default() };
+        let mut site = cluster.site(&setup, FAILOVER_MS / 2, [&[1, 2, 3], &[]]);
+        site.founds = hosts.contains(&host);
+        (host, Node::launch_at(site))
+    });
+    for (_, node) in &nodes {
+        node.awaits_ready();
+        eventually("three nodes vote", || node.stat("replica.voters") == 3);
+    }
+    nodes.iter().filter(|(_, node)| node.site.secrets().exists()).map(|(host, _)| *host).collect()
 }
 
 #[test]

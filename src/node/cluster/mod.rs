@@ -5,6 +5,7 @@
 //! `docs/operating/cluster.md` describes the operation.
 
 mod boot;
+mod founding;
 mod identity;
 mod images;
 mod installing;
@@ -16,6 +17,7 @@ mod role;
 mod settings;
 
 pub(super) use boot::boot;
+pub use founding::founds;
 pub use link::{Link, LinkCounters};
 #[cfg(test)]
 pub(super) use peers::PeerCounters;
