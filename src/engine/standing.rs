@@ -1,11 +1,20 @@
 //! The state that gateways and the feed need to follow the event log from its current end.
 
-use rialto_protocol::types::{OuchVersion, PortStanding, Standing};
+use rialto_protocol::types::{Date, OuchVersion, PortStanding, SessionId, Standing};
 
 use super::Engine;
 use super::definitions::port_defined;
 
 impl Engine {
+    /// The session id of the latest trading day, open or not; `None` before the first.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn last_session(&self) -> Option<SessionId> {
+        let (date, generation) = self.last_day;
+        let generation = u16::try_from(generation).ok().filter(|own| *own <= Date::GENERATION_MAX);
+        Some(Date::from_number(date)?.session(generation?))
+    }
+
     /// Returns that state as it is after the last command frame. `None` while no day is open,
     /// because streams restart with the day, and if a port speaks OUCH 4.2, because only the day's
     /// events have its order tokens.

@@ -3,20 +3,19 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use rialto_config::{Config, Zone, secrets};
+use rialto_config::{Config, secrets};
 use rialto_engine::{
-    Capacity, DAY_LENGTH_MAX, Day, Engine, EngineAgent, EngineCounters, EngineGauges, IndexSeed,
-    OnClose, VERSION_MAX,
+    Capacity, EngineAgent, EngineCounters, EngineGauges, IndexSeed, OnClose, VERSION_MAX,
 };
 use rialto_event_store::{
     Control, ControlFile, Durability, Landmark, LogKind, Options, Reader, Recovered, Snapshots,
     StoreError, Writer, check_space, is_blank_log,
 };
 use rialto_protocol::types::command::{
-    ActivateVersion, Command, CommandHeader, DayEnd, DayStart, TermStart, VenueLimits,
+    ActivateVersion, Command, CommandHeader, DayStart, TermStart, VenueLimits,
 };
 use rialto_protocol::types::{
-    ClusterKey, Date, LINE_BYTES, Line, Nanos, Position, Record, SessionId, Standing, split_record,
+    ClusterKey, LINE_BYTES, Line, Nanos, Position, Record, SessionId, Standing,
 };
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
 use rialto_runtime::counters::{CounterFile, CounterSet as _};
@@ -27,6 +26,7 @@ use zerocopy::FromZeros as _;
 
 use super::cluster::ReplicaParts;
 use super::data_loss::{Evidence, LogState, judge, unsynced};
+use super::days::{day_after_loss, first_day, used_by_now};
 use super::durable::SharedControl;
 use super::progress::Progress;
 use super::rehearsal::rehearse;
@@ -51,6 +51,9 @@ pub(super) struct Booted {
     pub(super) durability: Durability,
     pub(super) cluster_key: ClusterKey,
     pub(super) counters: CounterFile,
+    /// The session id of a day that starts with the node. It is recorded as used right before the
+    /// stages run, so that a start that fails earlier uses up none.
+    pub(super) session: Option<SessionId>,
 }
 
 /// The part of the node that orders commands.
@@ -106,7 +109,7 @@ pub(super) fn boot(
     if !is_empty && !holds_a_day(&mut commands.reader())? {
         return Err(NodeError::MarketIncomplete { directory: directory.clone() });
     }
-    let (mut session, mut day_begins) = (known.session, None);
+    let mut day_begins = None;
     let (limits, mut proposals) = match start.market {
         Some(_) if !is_empty => {
             return Err(NodeError::MarketNotWanted { directory: directory.clone() });
@@ -114,9 +117,8 @@ pub(super) fn boot(
         None if is_empty => return Err(NodeError::MarketWanted { directory: directory.clone() }),
         Some(market) => {
             let market = market()?;
-            let day = first_day(&market, now, term, known.session);
-            session = day.session;
-            day_begins = Some(session);
+            let day = first_day(&market, now, known.session);
+            day_begins = Some(day.session);
             let first = first_commands(&configured, &market, &day);
             rehearse(&configured, seed, &first, now)?;
             (configured, first)
@@ -154,7 +156,7 @@ pub(super) fn boot(
     }
     let node = config.node().id;
     let cut = log_state == LogState::MaybeCut;
-    let leading = Control { term, node, boot_id, clean: false, cut, durability, session, ..known };
+    let leading = Control { term, node, boot_id, clean: false, cut, durability, ..known };
     control.begin(&leading, cache_lost)?;
 
     // The logs belong to this process now, so it may replace the counters file.
@@ -185,13 +187,17 @@ pub(super) fn boot(
         })?;
     drop(progress);
     info!(?replayed, term, "recovered");
-    if let (LogState::MaybeCut, Some(day)) = (log_state, engine.engine().day()) {
-        let (again, session) = day_again(engine.engine(), day, known.session, now);
-        warn!(from = %day.session, to = %session, "committed commands may be lost: the trading day \
-                                                   continues under a new session id");
-        control.store(Control { session, ..leading })?;
-        proposals = again;
-        day_begins = Some(session);
+    if cut {
+        // A control file that is new, or comes from a backup, knows nothing of the lost days.
+        let is_restored = start.new_incarnation || known.session == SessionId::BLANK;
+        let mut used = known.session;
+        if is_restored {
+            used = used.max(used_by_now(engine.engine(), now));
+            control.store(Control { session: used, ..leading })?;
+        }
+        if let Some((again, session)) = day_after_loss(engine.engine(), used, now) {
+            (proposals, day_begins) = (again, Some(session));
+        }
     }
     if let Some(path) = start.books_out {
         engine = engine.on_close(books_to(path, config));
@@ -212,6 +218,7 @@ pub(super) fn boot(
         durability,
         cluster_key,
         counters,
+        session: day_begins,
         order: Order::Alone(Box::new(Alone { log: commands, start, proposals, day: day_begins })),
     };
     Ok((booted, SharedControl::new(control)))
@@ -447,70 +454,6 @@ pub(super) fn say_opened(kind: LogKind, recovered: &Recovered) {
         None => {}
     }
     info!(log = %kind, frames = recovered.frames, records = recovered.records, "opened");
-}
-
-/// The first trading day of an empty log, in its market's time zone: today, or the last day known
-/// here if that is later. The term is the session's generation, as long as it has at most four
-/// digits. Terms never repeat, so a lost log's session id is not used again, even if the log was
-/// lost before its last day was recorded here.
-pub(super) fn first_day(market: &[Line], now: Nanos, term: u32, seen: SessionId) -> DayStart {
-    let zone = zone_of(market);
-    let (date, behind) = zone.date_of(now).session_behind(seen);
-    let generation = u16::try_from(term).ok().filter(|&term| term <= Date::GENERATION_MAX);
-    let own = generation.map_or(behind, |generation| date.session(generation));
-    day_start(date, now, behind.max(own), &zone)
-}
-
-/// The time zone that the market's commands set.
-fn zone_of(market: &[Line]) -> Zone {
-    let (mut zone, mut rest) = (Zone::UTC, market);
-    while let Ok((command, behind)) = split_record(rest) {
-        if let Ok(Command::TimeZone(set)) = Command::parse(command) {
-            zone = Zone::of_record(&set.name).unwrap_or(zone);
-        }
-        rest = behind;
-    }
-    zone
-}
-
-/// Commands that end `day` and start it again under a session id later than `seen`.
-pub(super) fn day_again(
-    engine: &Engine,
-    day: &Day,
-    seen: SessionId,
-    now: Nanos,
-) -> (Vec<Line>, SessionId) {
-    let now = now.max(engine.log_time());
-    let header = CommandHeader::internal::<DayEnd>(now);
-    let end = DayEnd { header, request: 0, reserved: [0; 32] };
-    let zone = Zone::of_record(engine.time_zone()).unwrap_or_else(|| {
-        let name = String::from_utf8_lossy(engine.time_zone());
-        warn!(
-            zone = name.trim_end(),
-            "this program does not know the market's time zone; the trading day continues in UTC"
-        );
-        Zone::UTC
-    });
-    let date = Date::from_number(day.date).expect("the engine takes no other");
-    let (date, session) = date.session_behind(day.session.max(seen));
-    let start = day_start(date, now, session, &zone).in_zone(engine.time_zone());
-    ([end.lines(), start.lines()].concat(), session)
-}
-
-/// The start of the trading day `date`. Timestamps count from its midnight or, if the engine would
-/// refuse that because it is in the future or too long ago, from today's midnight.
-fn day_start(date: Date, now: Nanos, session: SessionId, zone: &Zone) -> DayStart {
-    let midnight = zone.midnight(date);
-    let begun = now.0.checked_sub(midnight.0);
-    let is_near = begun.is_some_and(|begun| begun < DAY_LENGTH_MAX.0);
-    let day = DayStart {
-        header: CommandHeader::internal::<DayStart>(now),
-        midnight: if is_near { midnight } else { zone.today(now).1 },
-        date: date.number(),
-        session,
-        ..DayStart::new_zeroed()
-    };
-    day.in_zone(&zone.record())
 }
 
 pub(super) fn index_seed() -> Result<IndexSeed, NodeError> {

@@ -15,6 +15,7 @@ mod cluster;
 mod companion;
 mod current_state;
 mod data_loss;
+mod days;
 mod devices;
 mod disk;
 mod durable;
@@ -273,6 +274,7 @@ impl Node {
             .map_err(|source| NodeError::Examine { directory: directory.clone(), source })?;
         let behind = booted.durability == Durability::Memory && !volatile;
         let known = control.state();
+        let session = booted.session;
         let refuses = booted.engine.refuses_orders();
         let (mut stages, access) = match config.service() {
             None => (wiring::wire_observer(booted), None),
@@ -282,6 +284,9 @@ impl Node {
                 (wiring::wire(service, booted, bench.as_ref(), &access)?, Some(access))
             }
         };
+        if let Some(session) = session {
+            control.update(|state| Control { session: state.session.max(session), ..state })?;
+        }
         let threads = start_threads(placed_threads, placement.idle, &mut stages, &mut duties)?;
         let mut node = Self {
             threads,
@@ -331,6 +336,8 @@ impl Node {
         };
         if let Err(error) = start_the_rest() {
             let _ = stop_in_order(std::mem::take(&mut node.threads));
+            // A day that has started by now stays, so that the next start needs no other.
+            let _ = node.note_days();
             return Err(error);
         }
         Ok(node)

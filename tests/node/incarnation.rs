@@ -3,10 +3,12 @@
 //! uses a session id twice.
 
 use std::fs;
+use std::net::TcpListener;
+use std::process::Command;
 
 use rialto::event_store::{Control, ControlFile};
 use rialto::types::{Date, SessionId};
-use rialto_site::{Broker, Logs, Node, Outcome as _, Setup, must_say};
+use rialto_site::{Broker, Logs, Node, Outcome as _, Setup, Site, fails, must_say, succeeds};
 
 use crate::operator::today;
 use crate::recovery::{control_of, fill_log, lose_power};
@@ -33,6 +35,12 @@ fn session_of(node: &Node) -> SessionId {
     let mut alfa = Broker::greeted(node, "ALFA01");
     alfa.must_hear_nothing();
     alfa.client.session()
+}
+
+/// Checks that a session id is of today, and above all that days started by hand can have had.
+#[track_caller]
+fn must_be_from_the_clock(session: SessionId) {
+    assert!((today().session(901)..today().session(9_999)).contains(&session), "{session}");
 }
 
 #[test]
@@ -86,7 +94,7 @@ fn a_log_without_a_control_file_is_refused_and_a_new_incarnation_continues_it() 
     node.start_again_with(&["--new-incarnation"]);
     // It is unknown whether the log has everything that was sent, so the day continues under
     // another session.
-    assert_eq!(session_of(&node), today().session(2));
+    must_be_from_the_clock(session_of(&node));
     let books = node.stop_in_order();
     assert!(!books.contains("24.00"), "an order outlived its day:\n{books}");
     let after = control_of(&node);
@@ -109,7 +117,7 @@ fn a_new_incarnation_keeps_the_frames_before_a_hole_left_by_a_power_loss() {
     fs::remove_file(&control).unwrap();
     fs::remove_file(node.site.commands().join("positions")).unwrap();
     node.start_again_with(&["--new-incarnation"]);
-    assert_eq!(session_of(&node), today().session(2));
+    must_be_from_the_clock(session_of(&node));
     node.stop_in_order();
     let kept = read_log(&node.site.commands()).0;
     let sound = commands.len() - 4;
@@ -121,8 +129,46 @@ fn a_new_incarnation_keeps_the_frames_before_a_hole_left_by_a_power_loss() {
 fn an_unnecessary_new_incarnation_only_changes_the_session() {
     let mut node = traded();
     node.start_again_with(&["--new-incarnation"]);
-    assert_eq!(session_of(&node), today().session(2));
+    must_be_from_the_clock(session_of(&node));
     stop_and_replay(&mut node);
+}
+
+#[test]
+fn the_session_of_a_day_that_was_lost_after_the_nightly_copy_is_not_used_again() {
+    let mut node = traded();
+    node.start_again();
+    node.market(&["day-end"]).must_succeed();
+    node.stop_in_order();
+    let copy = node.site.disk.join("copy");
+    succeeds(Command::new("cp").arg("-a").arg(node.site.commands()).arg(&copy));
+    node.start_again();
+    node.market(&["day-start"]).must_succeed();
+    assert_eq!(session_of(&node), today().session(2));
+    node.kill9();
+
+    fs::remove_dir_all(&node.site.logs).unwrap();
+    fs::remove_file(node.site.disk.join("control/control")).unwrap();
+    fs::create_dir(&node.site.logs).unwrap();
+    fs::rename(copy, node.site.commands()).unwrap();
+    // The consent is needed only once, even if that start fails.
+    let taken = TcpListener::bind(node.site.order_entry).unwrap();
+    fails(node.site.command().arg("--new-incarnation"));
+    drop(taken);
+    node.start_again();
+    node.market(&["day-start"]).must_succeed();
+    must_be_from_the_clock(session_of(&node));
+    stop_and_replay(&mut node);
+}
+
+#[test]
+fn first_starts_that_fail_use_up_no_session_id() {
+    let site = Site::new(&Setup::default());
+    let taken = TcpListener::bind(site.order_entry).unwrap();
+    for _ in 0..3 {
+        must_say(&fails(&mut site.command()), &[&site.order_entry.to_string()]);
+    }
+    drop(taken);
+    assert_eq!(session_of(&Node::start_at(site)), today().session(1));
 }
 
 #[test]

@@ -402,7 +402,7 @@ fn a_power_loss_in_memory_mode_is_repaired_even_if_the_first_start_after_it_fail
     must_say(&node.fails_to_start(), &["order entry"]);
     drop(taken);
     let failed = control_of(&node);
-    assert!(failed.cut && failed.session > before, "{failed:?}");
+    assert!(failed.cut && failed.session == before, "{failed:?}");
     node.start_again();
     node.stop_in_order();
     let mended = control_of(&node);

@@ -25,10 +25,11 @@ use super::installing::{install, remove_taken};
 use super::peers::Peers;
 use super::{ConsensusNode, KeptControl, ReplicaParts, Requests, Role, link};
 use crate::boot::{
-    Booted, Order, TERM_GRACE_MS, books_to, check_place, day_again, first_commands, first_day,
-    index_seed, is_near, landmarks, open_events, open_kept_events, open_log, say_opened, set_aside,
+    Booted, Order, TERM_GRACE_MS, books_to, check_place, first_commands, index_seed, is_near,
+    landmarks, open_events, open_kept_events, open_log, say_opened, set_aside,
 };
 use crate::data_loss::LogState;
+use crate::days::{day_after_loss, first_day, used_by_now};
 use crate::durable::SharedControl;
 use crate::progress::Progress;
 use crate::rehearsal::rehearse;
@@ -87,13 +88,13 @@ pub(crate) fn boot(
     let id = NodeId { host: config.node().id, incarnation: life.incarnation() };
     let founds = start.market.is_some();
     let (market, session) = match start.market {
-        None => (Vec::new(), was.session),
+        None => (Vec::new(), None),
         Some(market) => {
             let market = market()?;
-            let day = first_day(&market, now, was.term + 1, was.session);
+            let day = first_day(&market, now, was.session);
             let first = first_commands(&configured, &market, &day);
             rehearse(&configured, seed, &first, now)?;
-            (first, day.session)
+            (first, Some(day.session))
         }
     };
     let cluster_key = secrets::load_cluster_key(&config.control().cluster_key_file)?;
@@ -122,7 +123,6 @@ pub(crate) fn boot(
         clean: false,
         cut: was.cut,
         durability: logs.durability,
-        session,
         ..was
     };
     file.begin(&begins, cache_lost)?;
@@ -175,6 +175,7 @@ pub(crate) fn boot(
         durability: logs.durability,
         cluster_key,
         counters,
+        session,
     };
     Ok((booted, control))
 }
@@ -230,14 +231,14 @@ fn name_missing(members: &Members, cluster: &config::Cluster) {
     }
 }
 
-/// Commands that end the open trading day and start it again under a new session id, if commits may
-/// be lost.
+/// Commands that move on to a new session id, if commits may be lost. The lost hosts may have
+/// started days of which this one knows nothing.
 fn day_that_goes_on(was: &Control, engine: &EngineAgent, now: Nanos) -> Vec<Line> {
-    let Some(day) = engine.engine().day().filter(|_| was.cut) else { return Vec::new() };
-    let (again, session) = day_again(engine.engine(), day, was.session, now);
-    warn!(from = %day.session, to = %session, "committed commands may be lost: the trading day \
-                                               continues under a new session id");
-    again
+    if !was.cut {
+        return Vec::new();
+    }
+    let used = was.session.max(used_by_now(engine.engine(), now));
+    day_after_loss(engine.engine(), used, now).map(|(again, _)| again).unwrap_or_default()
 }
 
 /// Opens the event log that belongs to a command log without its beginning.
