@@ -71,3 +71,24 @@ fn a_leader_with_a_full_disk_hands_over_and_the_next_leader_accepts_orders() {
     assert_ne!(leader, full);
     enters_until(&mut alfa, "accepted");
 }
+
+#[test]
+fn when_all_disks_are_full_the_leader_stays_and_takes_cancels_until_another_has_room() {
+    let cluster = Cluster::new("", [FAILOVER_MS; 2], &setup());
+    let (leader, mut alfa) = cluster.traded();
+    let counter = |at: usize, name: &str| {
+        let node = &cluster.nodes[at];
+        rialto_site::counter(&node.sees(&node.site.logs), name).unwrap()
+    };
+    let [one, other] = [(leader + 1) % 3, (leader + 2) % 3];
+    let fillers = [one, other, leader].map(|at| fill(&cluster.nodes[at], 96));
+    eventually("the leader is unfit", || counter(leader, "health.disk_percent") >= 96);
+    // Twice as long as a leader bears a full disk if a voter is better off.
+    let since = counter(leader, "health.checked_s");
+    eventually("time passes", || counter(leader, "health.checked_s") > since + 4);
+    assert_eq!(counter(leader, "replica.hand_overs"), 0);
+    alfa.cancels(1, 0);
+    alfa.must_hear(&["canceled #1 100 U"]);
+    fs::remove_file(&fillers[1]).unwrap();
+    eventually("the node with room leads", || counter(other, "replica.leads") > 0);
+}

@@ -21,6 +21,8 @@
 //!   `full_disk::a_node_with_a_nearly_full_disk_rejects_orders_but_not_cancels`
 //! - The disk is 95 % full: the leader hands over.
 //!   `full_disk::a_leader_with_a_full_disk_hands_over_and_the_next_leader_accepts_orders`
+//! - The leader loses its link to the brokers: it hands over.
+//!   `health::a_leader_without_a_link_to_the_brokers_hands_over_to_the_voter_that_has_one`
 
 #![allow(clippy::unwrap_used, reason = "tests and their helpers may panic")]
 #![allow(clippy::print_stdout, reason = "a failed run prints its seed")]
@@ -42,6 +44,7 @@ mod failed_sync;
 mod feed;
 mod firm_requests;
 mod full_disk;
+mod health;
 mod host;
 mod images;
 mod incarnation;

@@ -1,0 +1,191 @@
+//! The health of a cluster: an unfit leader hands over, and `rialto cluster status`, the counters
+//! and `rialto doctor` say whether a broker can trade.
+
+use std::os::unix::fs::PermissionsExt as _;
+use std::process::Command;
+use std::{env, fs, thread};
+
+use rialto::types::SessionId;
+use rialto_site::{
+    Broker, FAILOVER_MS, Logs, Node, Outcome as _, QUICK_MS, STEADY_MS, Setup, Site, eventually,
+    must_say, rialto, run, succeeds, wait_for,
+};
+use serde_json::Value;
+
+use crate::cluster::Cluster;
+
+fn doctor_command(node: &Node) -> Command {
+    let mut command = rialto();
+    command.args(["doctor", "--config"]).arg(node.site.config());
+    command
+}
+
+/// Waits until `rialto doctor` gives these answers, for now and after a failover, and exactly these
+/// checks fail. Returns its text.
+#[track_caller]
+fn doctor_finds(node: &Node, answers: [bool; 2], failed: &[&str]) -> String {
+    eventually(&format!("the doctor answers {answers:?} and finds {failed:?}"), || {
+        let output = doctor_command(node).arg("--json").output().unwrap();
+        let said: Value = serde_json::from_slice(&output.stdout).unwrap();
+        let findings = said["findings"].as_array().unwrap().iter();
+        let found: Vec<_> = findings.filter(|finding| finding["level"] == "failed").collect();
+        assert!(found.iter().all(|finding| finding["remedy"].is_string()), "{said}");
+        assert_eq!(output.status.code(), Some(i32::from(!found.is_empty())), "{said}");
+        [&said["can_trade"], &said["can_fail_over"]] == answers
+            && found.iter().map(|finding| &finding["check"]).eq(failed.iter().copied())
+    });
+    run(&mut doctor_command(node)).1
+}
+
+#[test]
+fn the_doctor_follows_a_lone_node_through_its_day_and_its_stop() {
+    let mut node = Node::start_with(&Setup { snapshot_every: 100, ..Setup::default() });
+    let said = doctor_finds(&node, [true, false], &[]);
+    must_say(&said, &["trade now? yes", "failover? no", "no other node can take over", "snapshot"]);
+    assert_eq!(node.stat("health.can_trade"), 1);
+    node.market(&["day-end"]).must_succeed();
+    let said = doctor_finds(&node, [false, false], &["day"]);
+    must_say(&said, &["trade now? no", "rialto market day-start"]);
+    eventually("the counter agrees", || node.stat("health.can_trade") == 0);
+    node.stop_in_order();
+    must_say(&doctor_finds(&node, [false, false], &["node"]), &["does not run"]);
+    node.start_again();
+    doctor_finds(&node, [false, false], &["day"]);
+    node.market(&["day-start"]).must_succeed();
+    doctor_finds(&node, [true, false], &[]);
+}
+
+#[test]
+fn a_companion_that_keeps_failing_makes_its_node_unfit() {
+    let site = Site::new(&Setup::default());
+    site.configure("api.arguments = ['--no-such-option']");
+    let node = Node::start_at(site);
+    doctor_finds(&node, [true, false], &["companions"]);
+    node.site.await_log("a companion keeps failing");
+}
+
+#[test]
+fn an_operator_names_the_host_that_takes_over() {
+    let mut cluster = Cluster::steady(Logs::InMemory);
+    for node in &cluster.nodes {
+        doctor_finds(node, [true, true], &[]);
+    }
+    let to = |cluster: &Cluster, at, host| cluster.asks(at, &["transfer", "--to", host]);
+    to(&cluster, 1, "3").must_fail_with("ask host 1");
+    to(&cluster, 0, "4").must_fail_with("host 4 does not vote");
+    assert_eq!(to(&cluster, 0, "1").must_succeed(), "host 1 leads already\n");
+    for (at, host) in [(0, "3"), (2, "2")] {
+        eventually("both others are fit", || cluster.counter(at, "replica.fit_voters") == 2);
+        assert_eq!(to(&cluster, at, host).must_succeed(), format!("host {host} leads\n"));
+        let (leader, _alfa) = cluster.greeted();
+        assert_eq!((leader + 1).to_string(), host);
+    }
+    cluster.nodes[0].kill9();
+    doctor_finds(&cluster.nodes[2], [true, false], &["voters"]);
+    eventually("the leader misses it", || cluster.counter(1, "replica.reachable_voters") == 2);
+    to(&cluster, 1, "1").must_fail_with("host 1 does not answer");
+    assert_eq!(cluster.counter(1, "replica.unreadable"), 0);
+}
+
+#[test]
+fn a_founder_without_a_quorum_says_that_it_waits_for_one() {
+    let cluster = Cluster::unstarted("");
+    let node = Node::launch_at(cluster.site(&Setup::default(), QUICK_MS, [&[1, 2, 3], &[]]));
+    let status = || run(rialto().args(["cluster", "status", "--config"]).arg(node.site.config())).1;
+    let said = wait_for("it is elected", || Some(status()).filter(|said| said.contains("waits")));
+    must_say(&said, &["waits for a quorum in term", "2 voters are needed, and 1 can be reached"]);
+    assert_eq!([node.stat("replica.elected"), node.stat("replica.leader")], [1, 0]);
+    let (is_well, said) = run(&mut doctor_command(&node));
+    assert!(!is_well && said.contains("no quorum"), "{said}");
+}
+
+#[test]
+fn under_manual_failover_the_followers_say_that_their_leader_is_dead() {
+    let mut cluster = Cluster::new("failover = 'manual'", [STEADY_MS, QUICK_MS], &Setup::default());
+    cluster.greeted();
+    cluster.nodes[0].kill9();
+    eventually("it hears no leader", || cluster.counter(1, "replica.leader") == 0);
+    eventually("the status has the remedy", || {
+        let said = cluster.command(1, "status");
+        said.contains("hears no leader") && said.contains("run `rialto cluster promote`")
+    });
+    eventually("the doctor has it too", || {
+        run(&mut doctor_command(&cluster.nodes[1])).1.contains("no leader, and failover is manual")
+    });
+}
+
+#[test]
+fn a_setting_that_differs_is_named_on_all_hosts_until_it_is_corrected() {
+    let mut cluster = Cluster::steady(Logs::InMemory);
+    let restart_with = |node: &mut Node, failover: &str| {
+        node.stop_in_order();
+        node.site.configure(&format!("cluster.failover = '{failover}'"));
+        node.start_again();
+    };
+    restart_with(&mut cluster.nodes[2], "manual");
+    for (at, other) in [(0, 3), (1, 3), (2, 1)] {
+        let said = doctor_finds(&cluster.nodes[at], [true, false], &["settings"]);
+        must_say(&said, &[&format!("host {other} differs: cluster.failover\n")]);
+    }
+    cluster.nodes[0].site.await_log("cluster.failover");
+    must_say(&cluster.command(0, "status"), &["; differs in cluster.failover\n"]);
+    restart_with(&mut cluster.nodes[2], "automatic");
+    doctor_finds(&cluster.nodes[0], [true, true], &[]);
+}
+
+/// Runs the current test again, in a private network of three hosts. Returns whether this process
+/// is the one in that network.
+fn is_in_lab() -> bool {
+    const INSIDE: &str = "RIALTO_TEST_IN_LAB";
+    if env::var_os(INSIDE).is_some() {
+        return true;
+    }
+    let mut lab = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/hwconfig/lab.sh"));
+    lab.args(["--nodes", "3"]).arg(env::current_exe().unwrap()).env(INSIDE, "1");
+    lab.args(["--exact", thread::current().name().unwrap(), "--nocapture"]);
+    must_say(&succeeds(&mut lab), &["1 passed"]);
+    false
+}
+
+/// The site of a host of the lab. The leader has the address 10.9.0.1.
+fn in_lab(cluster: &Cluster, host: u32) -> Site {
+    let mut site = cluster.site(&Setup { host, ..Setup::default() }, 5 * FAILOVER_MS, [&[], &[]]);
+    let members =
+        [1, 2, 3].map(|host| format!("{{ host = {host}, address = '10.9.1.{host}:9200' }}"));
+    site.configure(&format!(
+        "cluster.members = [{}]
+         order_entry = {{ listen = '10.9.0.1:9001', interface = 'front', allow = ['10.9.0.0/24'] }}
+         feed = {{ group = '239.9.9.9:9100', source = '10.9.0.1{host}' }}",
+        members.join(", ")
+    ));
+    let (program, real) = (site.disk.join("rialto"), env!("CARGO_BIN_EXE_rialto"));
+    fs::write(&program, format!("#!/bin/sh\nexec ip netns exec node{host} '{real}' \"$@\"\n"))
+        .unwrap();
+    fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
+    site.program = Some(program);
+    site
+}
+
+#[test]
+fn a_leader_without_a_link_to_the_brokers_hands_over_to_the_voter_that_has_one() {
+    if !is_in_lab() {
+        return;
+    }
+    let mut cluster = Cluster::unstarted("");
+    cluster.nodes = Node::start_cluster([1, 2, 3].map(|host| in_lab(&cluster, host)).into());
+    let pull = |cable| succeeds(Command::new("ip").args(["link", "set", cable, "down"]));
+    pull("front2");
+    doctor_finds(&cluster.nodes[1], [true, true], &["interface"]);
+    eventually("the leader knows", || cluster.command(0, "status").contains("unfit: no link"));
+    cluster.asks(0, &["transfer", "--to", "2"]).must_fail_with("worse off than the leader");
+
+    pull("front1");
+    eventually("host 3 leads", || cluster.counter(2, "replica.leads") > 0);
+    let (address, alfa) =
+        ("10.9.0.1:9001".parse().unwrap(), cluster.nodes[0].site.credentials("ALFA01"));
+    let mut alfa =
+        wait_for("a login", || Broker::login_to(address, alfa, SessionId::BLANK, 0).ok());
+    alfa.bids(100, "ACME", "24.00");
+    doctor_finds(&cluster.nodes[2], [true, false], &["successor"]);
+    assert_eq!(cluster.counter(0, "replica.hand_overs"), 1);
+}
