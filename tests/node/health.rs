@@ -122,6 +122,10 @@ fn a_setting_that_differs_is_named_on_all_hosts_until_it_is_corrected() {
         node.site.configure(&format!("cluster.failover = '{failover}'"));
         node.start_again();
     };
+    // The harness has the followers join with other settings, which the nodes must forget first.
+    for node in &cluster.nodes {
+        doctor_finds(node, [true, true], &[]);
+    }
     restart_with(&mut cluster.nodes[2], "manual");
     for (at, other) in [(0, 3), (1, 3), (2, 1)] {
         let said = doctor_finds(&cluster.nodes[at], [true, false], &["settings"]);
