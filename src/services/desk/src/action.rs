@@ -271,6 +271,11 @@ impl Action {
         )
     }
 
+    /// Whether the action names a trade by its number, which a restore can give to another trade.
+    pub(crate) const fn names_trade(&self) -> bool {
+        matches!(self, Self::Bust { .. } | Self::Correct { .. })
+    }
+
     /// Whether the action is prepared from the node's logs.
     pub(crate) const fn reads_logs(&self) -> bool {
         !matches!(

@@ -7,7 +7,9 @@ use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Table, value};
 
 use crate::desk::Credential;
 use crate::error::DeskError;
-use crate::files::{DENY_ALL_BUT_GROUP_READ, read_private, replace};
+use crate::files::{
+    DENY_ALL_BUT_GROUP_READ, mode_for_group, read_private, replace, replace_or_create,
+};
 use crate::staff::random_hex;
 
 /// Checks that keys can be added to the file.
@@ -23,10 +25,8 @@ pub(crate) fn rotate(path: &Path, account: u32, may_trade: bool) -> Result<Crede
     let old: Vec<_> = keys.iter().filter(|key| belongs_to(key, account)).collect();
     let is_suspended =
         old.iter().any(|key| key.get("suspended").and_then(Item::as_bool) == Some(true));
-    let networks = inherited_networks(&old, may_trade).ok_or_else(|| DeskError::Content {
-        path: path.to_owned(),
-        why: format!("the networks of account {account} must be a list such as [\"192.0.2.0/24\"]"),
-    })?;
+    let networks =
+        inherited_networks(&old, may_trade).ok_or_else(|| bad_networks(path, account))?;
     let key = Credential { id: random_hex::<8>()?, secret: random_hex::<32>()?, networks };
     keys.retain(|key| !belongs_to(key, account));
     let mut entry = Table::new();
@@ -42,8 +42,31 @@ pub(crate) fn rotate(path: &Path, account: u32, may_trade: bool) -> Result<Crede
         entry["suspended"] = value(true);
     }
     keys.push(entry);
-    replace(path, &file.to_string(), |_| Ok(()))?;
+    replace_or_create(path, &file.to_string(), mode_for_group(path), |_| Ok(()))?;
     Ok(key)
+}
+
+/// What [`rotate`] would do now, in words.
+pub(crate) fn describe(path: &Path, account: u32, may_trade: bool) -> Result<String, DeskError> {
+    let mut file = read_private(path, DENY_ALL_BUT_GROUP_READ)?;
+    let old: Vec<_> =
+        keys(&mut file, path)?.iter().filter(|key| belongs_to(key, account)).collect();
+    let networks =
+        inherited_networks(&old, may_trade).ok_or_else(|| bad_networks(path, account))?;
+    let networks = if networks.is_empty() { "any address".to_owned() } else { networks.join(", ") };
+    let ids: Vec<_> = old.iter().filter_map(|key| key.get("id")?.as_str()).collect();
+    let ids = if ids.is_empty() { "none".to_owned() } else { ids.join(", ") };
+    let kind = if may_trade { "trading" } else { "read-only" };
+    Ok(format!(
+        "create a {kind} key for account {account}, usable from {networks}\n\
+         revoke all other keys of the account; at the proposal: {ids}"
+    ))
+}
+
+fn bad_networks(path: &Path, account: u32) -> DeskError {
+    let why =
+        format!("the networks of account {account} must be a list such as [\"192.0.2.0/24\"]");
+    DeskError::Content { path: path.to_owned(), why }
 }
 
 /// The networks of a key that replaces the keys `old`. It trades only from where they could trade,

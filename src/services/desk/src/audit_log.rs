@@ -8,16 +8,20 @@ use std::time::{Duration, Instant};
 
 use rialto_protocol::types::AccountStatus;
 use rialto_runtime::agent::real_time;
+use rusqlite::types::FromSqlError;
 use rusqlite::{Connection, OptionalExtension as _, params};
 
 use crate::action::Action;
 use crate::case::{Case, Event, Proposal, apply_row};
 use crate::error::DeskError;
+use crate::execute::DESK;
 use crate::onboarding::subject;
 use crate::refusals::Refusals;
+use crate::restore::LogEnd;
 
 /// `event` is one of the names of [`Event`]. `step` counts the commands of an action from 1.
-/// `request` is the command's request number in the node's logs.
+/// `request` is the command's request number in the node's logs. `log_ends` has a [`LogEnd`] for each
+/// action that a restore can undo or falsify.
 const SCHEMA: &str = "
 CREATE TABLE IF NOT EXISTS audit (
     entry INTEGER PRIMARY KEY,
@@ -44,6 +48,11 @@ CREATE TRIGGER IF NOT EXISTS audit_is_not_changed BEFORE UPDATE ON audit
     BEGIN SELECT RAISE(ABORT, 'rows of the audit table are never changed'); END;
 CREATE TRIGGER IF NOT EXISTS audit_is_not_shortened BEFORE DELETE ON audit
     BEGIN SELECT RAISE(ABORT, 'rows of the audit table are never removed'); END;
+CREATE TABLE IF NOT EXISTS log_ends (
+    action INTEGER PRIMARY KEY,
+    cursor TEXT NOT NULL,
+    time INTEGER NOT NULL
+) STRICT;
 ";
 
 /// The number in the column `action` of rows that belong to no action.
@@ -157,6 +166,7 @@ impl AuditLog {
         proposal: &Proposal,
         (person, reason): (&str, &str),
         needs_approval: bool,
+        log_end: Option<LogEnd>,
     ) -> Result<u64, DeskError> {
         let subject = proposal.action.subject();
         self.check_unique(&subject)?;
@@ -166,6 +176,7 @@ impl AuditLog {
         let data = serde_json::to_string(proposal).expect("strings and numbers serialise");
         let transaction = self.connection.unchecked_transaction().map_err(self.failed())?;
         self.insert((number, Event::Proposed, person), (0, 0), (&subject, reason, &data))?;
+        self.keep_log_end(number, log_end)?;
         if !needs_approval {
             self.insert((number, Event::Approved, person), (0, 0), ("", "", ""))?;
         }
@@ -174,24 +185,76 @@ impl AuditLog {
         Ok(number)
     }
 
+    /// Keeps the end of the command log that an action depends on, if it is known.
+    pub(crate) fn keep_log_end(&self, action: u64, end: Option<LogEnd>) -> Result<(), DeskError> {
+        let Some(LogEnd { cursor, time }) = end else { return Ok(()) };
+        let values = params![action.cast_signed(), cursor.to_string(), time.cast_signed()];
+        let sql = "INSERT OR REPLACE INTO log_ends VALUES (?1, ?2, ?3)";
+        self.connection.execute(sql, values).map(drop).map_err(self.failed())
+    }
+
+    /// The log ends of the actions that may have an effect and are not in doubt, oldest action
+    /// first. An action that lacks one, as those of earlier releases do, gets `current`.
+    pub(crate) fn log_ends(&self, current: LogEnd) -> Result<Vec<(u64, LogEnd)>, DeskError> {
+        let query = || {
+            self.connection.execute(
+                "INSERT OR IGNORE INTO log_ends SELECT action, ?1, ?2 FROM audit WHERE event = \
+                 'carried out' OR (event = 'proposed' AND json_extract(data, '$.action.kind') IN \
+                 ('bust', 'correct'))",
+                params![current.cursor.to_string(), current.time.cast_signed()],
+            )?;
+            let mut statement = self.connection.prepare(
+                "SELECT action, cursor, time FROM log_ends e WHERE NOT EXISTS (SELECT 1 FROM audit \
+                 a WHERE a.action = e.action AND (a.event IN ('declined', 'in doubt') OR (a.event \
+                 = 'failed' AND NOT EXISTS (SELECT 1 FROM audit b WHERE b.action = e.action AND \
+                 b.event = 'carried out')))) ORDER BY action",
+            )?;
+            let ends = statement.query_map([], |row| {
+                let cursor = row.get::<_, String>(1)?.parse();
+                let cursor = cursor.map_err(|why: &str| FromSqlError::Other(why.into()))?;
+                let time = row.get::<_, i64>(2)?.cast_unsigned();
+                Ok((row.get::<_, i64>(0)?.cast_unsigned(), LogEnd { cursor, time }))
+            })?;
+            ends.collect::<Result<_, _>>()
+        };
+        query().map_err(self.failed())
+    }
+
+    /// Records that a restore may have lost these actions.
+    pub(crate) fn doubt(&mut self, actions: &[u64], warning: &str) -> Result<(), DeskError> {
+        let transaction = self.connection.unchecked_transaction().map_err(self.failed())?;
+        for &action in actions {
+            self.insert((action, Event::InDoubt, DESK), (0, 0), ("", warning, ""))?;
+        }
+        transaction.commit().map_err(self.failed())?;
+        self.checkpoint();
+        Ok(())
+    }
+
     /// Checks that no other action has this subject.
     ///
     /// # Errors
     /// [`DeskError::Conflict`].
     pub(crate) fn check_unique(&self, subject: &str) -> Result<(), DeskError> {
-        let Some(Case { number, state, .. }) = self.by_subject(subject)? else { return Ok(()) };
+        let Some(case) = self.by_subject(subject)? else { return Ok(()) };
+        let Case { number, state, action, doubt, .. } = case;
+        // The node knows whether it still has the transfer, and pays a reference only once.
+        let is_transfer = matches!(action, Action::Deposit(_) | Action::Withdraw(_));
+        if is_transfer && state == "done" && !doubt.is_empty() {
+            return Ok(());
+        }
         let message = format!("{subject}: duplicate of action {number}, which is {state}");
         Err(DeskError::Conflict(message))
     }
 
-    /// The action with this subject that was not declined and did not fail.
+    /// The latest action with this subject that was not declined and did not fail.
     pub(crate) fn by_subject(&self, subject: &str) -> Result<Option<Case>, DeskError> {
         if subject.is_empty() {
             return Ok(None);
         }
         let sql = "SELECT a.action FROM audit a WHERE a.subject = ?1 AND a.subject <> '' AND NOT \
                    EXISTS (SELECT 1 FROM audit b WHERE b.action = a.action AND b.event IN \
-                   ('declined', 'failed'))";
+                   ('declined', 'failed')) ORDER BY a.action DESC";
         let number = self.connection.query_row(sql, [subject], |row| row.get::<_, i64>(0));
         let number = number.optional().map_err(self.failed())?;
         number.map(|number| self.case(number.cast_unsigned())).transpose()

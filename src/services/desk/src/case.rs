@@ -32,10 +32,12 @@ pub(crate) enum Event {
     Read,
     /// The desk refused a request. The row belongs to no action.
     Denied,
+    /// The node's log was restored, and lacks the history that the action depends on.
+    InDoubt,
 }
 
 impl Event {
-    const ALL: [(Self, &str); 10] = [
+    const ALL: [(Self, &str); 11] = [
         (Self::Proposed, "proposed"),
         (Self::Approved, "approved"),
         (Self::Declined, "declined"),
@@ -46,6 +48,7 @@ impl Event {
         (Self::Failed, "failed"),
         (Self::Read, "read"),
         (Self::Denied, "denied"),
+        (Self::InDoubt, "in doubt"),
     ];
 
     pub(crate) fn name(self) -> &'static str {
@@ -108,6 +111,8 @@ const WAITING: &str = "waiting";
 pub(crate) struct Proposal {
     pub(crate) action: Action,
     pub(crate) steps: Vec<Step>,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) summary: String,
 }
 
 /// An action with its history.
@@ -135,6 +140,12 @@ pub(crate) struct Case {
     /// The desk's note on a failure or a retry.
     #[serde(default)]
     pub(crate) note: String,
+    /// The effect of an action without commands, for the approver.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) summary: String,
+    /// The desk's warning, if a restore of the node's log may have lost the action or its trade.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) doubt: String,
 }
 
 impl Case {
@@ -157,7 +168,7 @@ pub(crate) fn apply_row(
     if event == Event::Proposed {
         let data: String = row.get("data")?;
         // An action written by a later version is skipped.
-        let Ok(Proposal { action, mut steps }) = serde_json::from_str(&data) else {
+        let Ok(Proposal { action, mut steps, summary }) = serde_json::from_str(&data) else {
             return Ok(());
         };
         for step in &mut steps {
@@ -175,6 +186,8 @@ pub(crate) fn apply_row(
             decision: String::new(),
             steps,
             note: String::new(),
+            summary,
+            doubt: String::new(),
         });
         return Ok(());
     }
@@ -186,6 +199,7 @@ pub(crate) fn apply_row(
             (case.state, case.decided_by, case.decision) = (name, Some(person), text);
         }
         (Event::Done | Event::Failed, _) => (case.state, case.note) = (name, text),
+        (Event::InDoubt, _) => case.doubt = text,
         (Event::Sent, Some(step)) => {
             (step.state, step.request) = (name, row.get::<_, i64>("request")?.cast_unsigned());
         }

@@ -245,7 +245,9 @@ fn case(text: &mut String, item: &Case) {
         let decision = format!("{}{colon}{}", escape(approver), escape(&item.decision));
         let _infallible = writeln!(text, "  {verb} by {decision}");
     }
-    if item.steps.is_empty() {
+    if !item.summary.is_empty() {
+        let _infallible = writeln!(text, "  {}", escape_lines(&item.summary));
+    } else if item.steps.is_empty() {
         let action = serde_json::to_string(&item.action).unwrap_or_default();
         let _infallible = writeln!(text, "  {}", escape(&action));
     }
@@ -254,8 +256,8 @@ fn case(text: &mut String, item: &Case) {
         let request = if request == 0 { String::new() } else { format!(", request {request}") };
         let _infallible = writeln!(text, "  {what}\n    {state}{request}");
     }
-    if !item.note.is_empty() {
-        let _infallible = writeln!(text, "  {}", escape(&item.note));
+    for remark in [&item.note, &item.doubt].into_iter().filter(|remark| !remark.is_empty()) {
+        let _infallible = writeln!(text, "  {}", escape(remark));
     }
 }
 
@@ -283,7 +285,7 @@ fn escape(text: &str) -> String {
 }
 
 /// A time in milliseconds since 1970, in UTC.
-fn timestamp(time: u64) -> String {
+pub(crate) fn timestamp(time: u64) -> String {
     let second = time / 1_000;
     let date = Date::of(Nanos(time.saturating_mul(1_000_000)));
     let [hour, minute, second] = [second / 3_600 % 24, second / 60 % 60, second % 60];

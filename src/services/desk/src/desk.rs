@@ -15,6 +15,7 @@ use crate::audit_log::AuditLog;
 use crate::case::{Case, Event, Proposal};
 use crate::error::DeskError;
 use crate::log_watch::LogWatch;
+use crate::restore::LogEnd;
 use crate::serve::Args;
 use crate::settings::Settings;
 use crate::staff::{self, Person};
@@ -124,7 +125,14 @@ impl Desk {
     /// Why the node's logs are not current; `None` if they are.
     pub(crate) fn stall(&self) -> Option<String> {
         let mut log_watch = lock(&self.log_watch);
-        log_watch.stall(&self.settings().node.config().logs().directory)
+        log_watch.stall(&self.settings().node.config().logs().directory, |log| {
+            self.compare_with_log(log)
+        })
+    }
+
+    /// The end of the node's command log at this moment.
+    pub(crate) fn log_end(&self) -> Result<Option<LogEnd>, DeskError> {
+        LogEnd::in_directory(&self.settings().node.config().logs().directory)
     }
 
     /// Checks that the logs from which `action` is prepared are current. An urgent action goes
@@ -161,14 +169,22 @@ impl Desk {
         person.check(action.scope())?;
         let reason = checked_reason(&reason)?;
         let needs_approval = self.needs_approval(&action);
-        self.audit_log().check_unique(&action.subject())?;
         let stall = self.check_logs(&action)?;
+        self.audit_log().check_unique(&action.subject())?;
         let (steps, secret) = self.prepare(&action).map_err(|error| match (error, &stall) {
             (DeskError::Unknown(_), Some(why)) => DeskError::Stalled(why.clone()),
             (error, _) => error,
         })?;
-        let proposal = Proposal { action, steps };
-        let number = self.audit_log().propose(&proposal, (&person.name, reason), needs_approval)?;
+        let summary = match action {
+            Action::Key { account, read_only } => {
+                api_keys::describe(self.api_keys()?, account, !read_only)?
+            }
+            _ => String::new(),
+        };
+        let log_end = if action.names_trade() { self.log_end()? } else { None };
+        let proposal = Proposal { action, steps, summary };
+        let number =
+            self.audit_log().propose(&proposal, (&person.name, reason), needs_approval, log_end)?;
         if needs_approval {
             return Ok(ActionResponse { case: self.audit_log().case(number)?, shown: None });
         }

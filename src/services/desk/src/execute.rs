@@ -2,11 +2,12 @@
 
 use rialto_admin::CliError;
 use rialto_admin::market::Outcome;
+use rialto_protocol::types::Refusal;
 use rialto_reporter::Decision;
 use rialto_runtime::agent::real_time;
 
 use crate::action::Action;
-use crate::case::{Case, Event};
+use crate::case::{Case, Event, Step};
 use crate::desk::{Desk, LOG_TARGET, lock};
 use crate::error::DeskError;
 use crate::{api_keys, blocklist};
@@ -16,7 +17,11 @@ use crate::{api_keys, blocklist};
 const SKIP_US: u64 = 1 << 20;
 const ATTEMPTS_MAX: u32 = 32;
 /// The name of the desk in the audit log.
-const DESK: &str = "desk";
+pub(crate) const DESK: &str = "desk";
+const TRADE_IN_DOUBT: &str = "not sent: the node's log was restored since the proposal, so the \
+    number may now be another trade's; look the trade up, and propose the action again";
+const SESSION_OVER: &str = "refused: the trade's session is over, by the end of the day or by a \
+    restore of the node's log; only trades of the current session can be busted or corrected";
 
 impl Desk {
     /// Executes the remaining commands of an approved action. If the node does not respond, the
@@ -26,6 +31,18 @@ impl Desk {
         let case = self.audit_log().case(number)?;
         if case.state != "approved" {
             return Ok(case);
+        }
+        if case.action.names_trade() && !case.steps.iter().all(Step::is_answered) {
+            // Only current logs have been compared with the action.
+            if let Some(why) = self.stall() {
+                let note = format!("not executed yet, the desk will retry: {why}");
+                return Ok(Case { note, ..case });
+            }
+            let mut audit_log = self.audit_log();
+            if !audit_log.case(number)?.doubt.is_empty() {
+                audit_log.append((number, Event::Failed, DESK), (0, 0), TRADE_IN_DOUBT)?;
+                return audit_log.case(number);
+            }
         }
         for position in 1..=case.steps.len() {
             if let Err(error) = self.send(number, position) {
@@ -80,7 +97,14 @@ impl Desk {
                 step.request
             };
             let (event, text) = match self.settings().node.send(&command, request)? {
-                Outcome::Done => (Event::CarriedOut, String::new()),
+                Outcome::Done => {
+                    let log_end = self.log_end()?;
+                    self.audit_log().keep_log_end(number, log_end)?;
+                    (Event::CarriedOut, String::new())
+                }
+                Outcome::Refused(Some(Refusal::Day)) if case.action.names_trade() => {
+                    (Event::Refused, SESSION_OVER.to_owned())
+                }
                 Outcome::Refused(why) => (Event::Refused, CliError::Refused(why).to_string()),
                 // Another client of this port used a higher request number: the command was not
                 // executed and gets a new number.

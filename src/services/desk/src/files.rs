@@ -47,8 +47,29 @@ pub(crate) fn replace(
     text: &str,
     check: impl FnOnce(&Path) -> Result<(), DeskError>,
 ) -> Result<(), DeskError> {
+    replace_or_create(path, text, OWNER_ONLY, check)
+}
+
+/// The mode of a new file that a group needs to read. It may if the directory was set up for it:
+/// the directory hands down its group (setgid), admits that group, and nobody else.
+pub(crate) fn mode_for_group(path: &Path) -> u32 {
+    let mode = fs::metadata(directory_of(path)).map_or(0, |metadata| metadata.permissions().mode());
+    if mode & 0o2057 == 0o2050 { 0o640 } else { OWNER_ONLY }
+}
+
+fn directory_of(path: &Path) -> &Path {
+    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+/// As [`replace`], but a new file gets `new_mode`.
+pub(crate) fn replace_or_create(
+    path: &Path,
+    text: &str,
+    new_mode: u32,
+    check: impl FnOnce(&Path) -> Result<(), DeskError>,
+) -> Result<(), DeskError> {
     let mode =
-        fs::metadata(path).map_or(OWNER_ONLY, |metadata| metadata.permissions().mode() & 0o777);
+        fs::metadata(path).map_or(new_mode, |metadata| metadata.permissions().mode() & 0o777);
     let mut temporary = path.as_os_str().to_owned();
     temporary.push(".new");
     let temporary = Path::new(&temporary);
@@ -66,7 +87,5 @@ pub(crate) fn replace(
         let _best_effort = fs::remove_file(temporary);
     })?;
     fs::rename(temporary, path).map_err(failed)?;
-    let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-    let synced = File::open(directory.unwrap_or(Path::new("."))).and_then(|file| file.sync_all());
-    synced.map_err(failed)
+    File::open(directory_of(path)).and_then(|file| file.sync_all()).map_err(failed)
 }

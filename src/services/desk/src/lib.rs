@@ -19,6 +19,7 @@ mod log_watch;
 mod onboarding;
 mod prepare;
 mod refusals;
+mod restore;
 mod serve;
 mod settings;
 mod staff;

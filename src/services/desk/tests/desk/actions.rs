@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::site::Site;
 
 /// Both brokers trade 10 ACME at 25.00. Returns the match number.
-fn trade(site: &Site) -> String {
+pub(crate) fn trade(site: &Site) -> String {
     for (port, side) in [("BETA01", Side::Sell), ("ALFA01", Side::Buy)] {
         let mut broker = site.exchange.broker(port);
         broker.enters(order(side, 10, "ACME", "25.00"));

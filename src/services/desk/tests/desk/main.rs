@@ -8,5 +8,6 @@ mod documents;
 mod files;
 mod interrupted;
 mod people;
+mod restored;
 mod rights;
 mod site;

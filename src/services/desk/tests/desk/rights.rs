@@ -1,9 +1,10 @@
 //! Rights end when the files say so, and a key never gets more of them than it had.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
 
 use rialto_reporter::{Location, OpenKey, People};
-use rialto_site::{eventually, must_say, signal};
+use rialto_site::{eventually, must_say, prints, signal};
 use serde_json::json;
 
 use crate::people::apply;
@@ -41,13 +42,16 @@ fn a_trading_key_needs_two_people_where_the_desk_asks_for_it() {
     site.restart_desk_with(&["--four-eyes-keys"]);
     let keys = || fs::read_to_string(site.path("keys.toml")).unwrap();
     site.refuses("Ann", &["key", "0"], "there is no account 0");
-    site.done("Ann", &["key", "1001", "--read-only"]);
+    let old = site.done("Ann", &["key", "1001", "--read-only"]);
     let limited = keys() + "networks = [\"192.0.2.0/24\"]\n";
     fs::write(site.path("keys.toml"), limited.replace("= 1001", "= \"1001\"")).unwrap();
     site.refuses("Ann", &["key", "1001"], "[[key]] number 1: account must be a number");
     fs::write(site.path("keys.toml"), &limited).unwrap();
 
     let number = site.proposed("Ann", &["key", "1001"]);
+    let pending = prints(&mut site.command("Di", &["actions"]));
+    let revoked = format!("at the proposal: {}", old["shown"]["id"].as_str().unwrap());
+    must_say(&pending, &["a trading key for account 1001, usable from 192.0.2.0/24", &revoked]);
     site.refuses("Ann", &["approve", &number], "another person must approve it");
     assert_eq!(keys(), limited);
     let shown = &site.done("Di", &["approve", &number])["shown"];
@@ -104,4 +108,17 @@ fn sighup_reloads_the_settings_unless_they_are_wrong() {
     must_say(&site.second_desk(), &[fault]);
     site.refuses("Ann", &["actions"], "no staff member has this secret");
     site.done("Cy", &["halt"]);
+}
+
+#[test]
+fn a_new_file_of_keys_is_readable_only_by_a_group_that_its_directory_was_made_for() {
+    let site = Site::new();
+    let keys = site.path("keys.toml");
+    for (directory, file) in [(0o2770, 0o640), (0o770, 0o600), (0o2775, 0o600), (0o2700, 0o600)] {
+        fs::set_permissions(&site.exchange.directory, Permissions::from_mode(directory)).unwrap();
+        site.done("Ann", &["key", "1001"]);
+        let mode = fs::metadata(&keys).unwrap().permissions().mode();
+        assert_eq!(mode & 0o777, file, "in a directory of mode {directory:o}");
+        fs::remove_file(&keys).unwrap();
+    }
 }

@@ -1,0 +1,91 @@
+//! The node goes on with an older copy of its log, and the desk knows which actions that concerns.
+
+use std::fs;
+use std::process::Command;
+
+use rialto_site::{eventually, must_say, prints, succeeds};
+
+use crate::actions::trade;
+use crate::site::Site;
+
+fn deposit(reference: &str) -> [&str; 6] {
+    ["deposit", "1001", "100.00", "USD", "--reference", reference]
+}
+
+fn pay(site: &Site, reference: &str) -> String {
+    let number = site.proposed("Ann", &deposit(reference));
+    site.done("Bob", &["approve", &number]);
+    number
+}
+
+fn back_up(site: &mut Site) {
+    site.exchange.node(1).kill();
+    let logs = site.exchange.logs(1);
+    succeeds(Command::new("cp").arg("--archive").arg(&logs).arg(logs.with_extension("copy")));
+    site.exchange.open().unwrap();
+}
+
+fn restore(site: &mut Site) {
+    site.exchange.node(1).kill();
+    let logs = site.exchange.logs(1);
+    fs::remove_dir_all(&logs).unwrap();
+    fs::rename(logs.with_extension("copy"), &logs).unwrap();
+    for file in ["report.db", "report.db-wal", "report.db-shm"] {
+        let _may_be_missing = fs::remove_file(site.path(file));
+    }
+    site.exchange.open().unwrap();
+}
+
+#[test]
+fn lost_actions_are_marked_and_a_lost_deposit_is_paid_again_once() {
+    let mut site = Site::new();
+    let kept = pay(&site, "1");
+    back_up(&mut site);
+    let lost = pay(&site, "2");
+    let suspension = site.done("Ann", &["suspend", "2001"])["number"].to_string();
+    restore(&mut site);
+
+    let warning = format!("restored from an older copy: actions from number {lost} of 20");
+    let log = site.path("desk.log");
+    eventually("the desk warns", || fs::read_to_string(&log).unwrap().contains(&warning));
+    let shown = |number: &str| prints(&mut site.command("Bob", &["action", number]));
+    must_say(&shown(&lost), &[&warning]);
+    must_say(&shown(&suspension), &[&warning]);
+    assert!(!shown(&kept).contains("restored"));
+
+    site.refuses("Ann", &deposit("1"), &format!("duplicate of action {kept}"));
+    let again = pay(&site, "2");
+    site.restart_desk_with(&[]);
+    site.refuses("Ann", &deposit("2"), &format!("duplicate of action {again}"));
+    assert_eq!(site.cash(1001), "1000200.0000");
+}
+
+#[test]
+fn the_bust_of_a_lost_trade_hits_no_other_trade() {
+    let mut site = Site::new();
+    back_up(&mut site);
+    let number = trade(&site);
+    let bust = site.proposed("Ann", &["bust", &number]);
+    site.kill_desk();
+    restore(&mut site);
+    assert_eq!(trade(&site), number, "another trade has the same number and terms");
+    let cash = site.cash(1001);
+    site.start_desk();
+
+    // The first attempt may come before the desk has seen that the logs are current.
+    let _failed_or_retried = site.say("Bob", &["approve", &bust]);
+    let told = || site.say("Bob", &["action", &bust]).unwrap();
+    eventually("the bust fails", || told()["state"] == "failed");
+    must_say(told()["note"].as_str().unwrap(), &["restored", "may now be another trade's"]);
+    assert_eq!(site.cash(1001), cash);
+}
+
+#[test]
+fn the_bust_of_a_trade_of_an_earlier_session_names_that_cause() {
+    let site = Site::new();
+    let bust = site.proposed("Ann", &["bust", &trade(&site)]);
+    site.exchange.operate(&["day-end"]).unwrap();
+    site.say("Bob", &["approve", &bust]).unwrap_err();
+    let failed = site.say("Bob", &["action", &bust]).unwrap();
+    must_say(failed["steps"][0]["state"].as_str().unwrap(), &["the trade's session is over"]);
+}
