@@ -11,8 +11,9 @@ use crate::site::Site;
 
 /// Both brokers trade 10 ACME at 25.00. Returns the match number.
 pub(crate) fn trade(site: &Site) -> String {
-    for (port, side) in [("BETA01", Side::Sell), ("ALFA01", Side::Buy)] {
-        let mut broker = site.exchange.broker(port);
+    // Both stay logged in, so that no event of a logout shifts the match number.
+    let mut brokers = ["BETA01", "ALFA01"].map(|port| site.exchange.broker(port));
+    for (broker, side) in brokers.iter_mut().zip([Side::Sell, Side::Buy]) {
         broker.enters(order(side, 10, "ACME", "25.00"));
         broker.hears();
     }
