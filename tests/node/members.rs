@@ -177,7 +177,11 @@ fn a_node_is_ready_once_there_is_a_quorum_and_followers_name_the_leader() {
     let site = &cluster.nodes[0].site;
     let [market, secrets] = [site.market(), site.secrets()].map(|path| path.display().to_string());
     cluster.nodes[0].launch(&["--market", &market, "--secrets", &secrets]);
-    eventually("the node answers", || cluster.asks(0, &["status"]).1.contains("host 2"));
+    // The last values of its earlier run may name host 2, too.
+    eventually("the node answers", || {
+        let said = cluster.asks(0, &["status"]).1;
+        said.contains("host 2") && !said.contains("not running")
+    });
     let alone = cluster.command(0, "status");
     assert!(alone.contains("hears no leader"), "{alone}");
     assert!(
