@@ -38,6 +38,20 @@ LEFT_OUT = [
     "test(the_dictionary_has_every_table_and_every_column)",
     "test(a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_version)",
     "test(a_database_of_the_first_version_is_brought_to_this_one)",
+    # These expect a result that docs/reference/compatibility.md lists as corrected.
+    "test(what_the_exchange_refuses_has_its_reason)",
+    "test(what_is_refused_has_its_reason)",
+    "test(instruments_and_phases_are_told_in_both_versions)",
+    "test(a_log_without_a_control_file_is_refused_and_a_new_incarnation_continues_it)",
+    "test(an_unnecessary_new_incarnation_only_changes_the_session)",
+    "test(a_new_incarnation_keeps_the_frames_before_a_hole_left_by_a_power_loss)",
+    "test(a_power_loss_in_memory_mode_is_repaired_even_if_the_first_start_after_it_fails)",
+    "test(an_emptied_node_does_not_create_its_cluster_a_second_time)",
+    # It expects the suspensions of version 2 of the rules in a new log.
+    "test(a_number_that_another_program_overtook_is_replaced)",
+    # These compare whole JSON objects, which have gained keys.
+    "test(a_trade_is_seen_by_its_buyer_and_by_everybody)",
+    "test(yesterday_is_as_it_was)",
     # These read the layout of the sources or a wording, neither of which is promised.
     "binary(=architecture)",
     "test(the_committed_document_is_that_of_the_program)",
