@@ -180,7 +180,7 @@ fn a_node_is_ready_once_there_is_a_quorum_and_followers_name_the_leader() {
     // The last values of its earlier run may name host 2, too.
     eventually("the node answers", || {
         let said = cluster.asks(0, &["status"]).1;
-        said.contains("host 2") && !said.contains("not running")
+        said.contains("host 2") && !said.contains("its last values")
     });
     let alone = cluster.command(0, "status");
     assert!(alone.contains("hears no leader"), "{alone}");
