@@ -20,8 +20,8 @@ use crate::refusals::Refusals;
 use crate::restore::LogEnd;
 
 /// `event` is one of the names of [`Event`]. `step` counts the commands of an action from 1.
-/// `request` is the command's request number in the node's logs. `log_ends` has a [`LogEnd`] for each
-/// action that a restore can undo or falsify.
+/// `request` is the command's request number in the node's logs. `log_ends` has a [`LogEnd`] for
+/// each action that a restore can undo or falsify.
 const SCHEMA: &str = "
 CREATE TABLE IF NOT EXISTS audit (
     entry INTEGER PRIMARY KEY,
