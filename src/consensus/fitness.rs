@@ -75,7 +75,7 @@ impl fmt::Display for Troubles {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[doc(hidden)]
 pub struct Fitness {
-    /// What is wrong with it.
+    /// The conditions that make it unfit.
     pub troubles: Troubles,
     /// Number of its companions that work.
     pub companions: u32,
@@ -94,7 +94,7 @@ impl Fitness {
 #[doc(hidden)]
 pub type SettingHashes = [u32; 32];
 
-/// What a node tells the others about its health.
+/// The health report that a node sends to its peers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Report {
     pub(super) fitness: Fitness,

@@ -31,7 +31,7 @@ const HAND_OVER_PAUSE: Nanos = Nanos::from_secs(60);
 /// Time after which a leader tries again if its successor did not take over.
 const RETRY_PAUSE: Nanos = Nanos::from_secs(10);
 
-/// What a node knows of its own health and of that of the others.
+/// A node's own health, and the latest reports of its peers.
 #[derive(Debug, Default)]
 pub(super) struct Health {
     /// `None` until the node is told its fitness. Until then it neither asks nor reports.

@@ -29,7 +29,7 @@ const ROUNDS_MAX: u32 = 4;
 /// Rounds between two lines in the log of a node that waits.
 const ROUNDS_PER_WARNING: u32 = 120;
 
-/// What the other hosts have said.
+/// The answers of the other hosts.
 #[derive(Debug, Default)]
 struct Heard {
     rounds: u32,

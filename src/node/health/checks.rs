@@ -90,7 +90,7 @@ impl Facts {
     }
 }
 
-/// What a finding is about.
+/// The question that a finding answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
@@ -121,11 +121,11 @@ pub enum Level {
 pub struct Finding {
     /// The name of the check.
     pub check: &'static str,
-    /// What it is about.
+    /// The question that it answers.
     pub question: Question,
     /// How bad it is.
     pub level: Level,
-    /// What was found.
+    /// The result, as text for an operator.
     pub text: String,
     /// What to do about it; `None` if the level is [`Level::Ok`].
     pub remedy: Option<&'static str>,

@@ -95,7 +95,7 @@ impl SharedFitness {
     }
 }
 
-/// What other parts of the node know at the time of a check.
+/// The inputs of a health check from other parts of the node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Seen<'a> {
     pub(crate) disk: &'a DiskGuard,

@@ -6,7 +6,7 @@ use super::{LOGINS, Naive, Order};
 const ACCOUNTS: [(u32, &str); 5] =
     [(1, "ALFA"), (2, "BETA"), (3, "BETA"), (4, "ALFA"), (5, "ALFA")];
 
-/// Who suspends what.
+/// The cause and the target of a suspension.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in super::super) enum Cause {
     /// The market file, for account 5.
