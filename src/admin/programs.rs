@@ -19,6 +19,8 @@ pub const METRICS: &str = "rialto-metrics";
 pub const BENCH: &str = "rialto-bench";
 /// The gateway for brokers who speak FIX.
 pub const FIX: &str = "rialto-fix";
+/// The program that sets up and keeps a venue. It has several subcommands of `rialto`.
+pub const VENUE: &str = "rialto-venue";
 /// All subcommands with their programs.
 pub const PROGRAMS: &[(&str, &str)] = &[
     ("archive", ARCHIVE),

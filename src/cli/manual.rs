@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use rialto_admin::CliError;
-use rialto_admin::programs::PROGRAMS;
+use rialto_admin::programs::{PROGRAMS, VENUE};
 
 /// Arguments of `rialto manual`.
 #[derive(Debug, clap::Args)]
@@ -27,7 +27,7 @@ pub struct Args {
 pub fn run(args: &Args, command: clap::Command) -> Result<(), CliError> {
     rialto_manual::write("rialto", command, &args.directory)?;
     rialto_manual::delegate("rialto", PROGRAMS, &args.directory)?;
-    for (_, program) in PROGRAMS {
+    for program in PROGRAMS.iter().map(|&(_, program)| program).chain([VENUE]) {
         let path = env::current_exe()?.with_file_name(program);
         if !path.exists() {
             continue;

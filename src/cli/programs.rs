@@ -10,8 +10,8 @@ use std::process::Command;
 use std::{env, io};
 
 use rialto_admin::CliError;
-use rialto_admin::programs::ARCHIVE;
 pub use rialto_admin::programs::{API, BENCH, DESK, FIX, HW, METRICS, REPORTER, TOP};
+use rialto_admin::programs::{ARCHIVE, VENUE};
 use rialto_runtime::logging::pass_on;
 use rialto_runtime::sys::process::{die_with, give_way};
 
@@ -46,6 +46,16 @@ pub fn run_package(program: &'static str, args: &Args) -> Result<Infallible, Cli
     // Both are of the package that shows and serves counters.
     let package = if program == METRICS { TOP } else { program };
     replace_by(program, args, |path| CliError::NoProgram { path, package })
+}
+
+/// Replaces this process by the program that sets up and keeps a venue, which runs `subcommand`.
+///
+/// # Errors
+/// The program is missing or cannot be run.
+#[doc(hidden)]
+pub fn run_venue(subcommand: &str, mut args: Args) -> Result<(), CliError> {
+    args.arguments.insert(0, subcommand.into());
+    run_package(VENUE, &args).map(|never| match never {})
 }
 
 fn replace_by(

@@ -83,8 +83,18 @@ pub fn write(program: &'static str, command: Command, directory: &Path) -> io::R
     // `rialto hw check` has the page rialto-hw-check(1).
     let called = command.get_bin_name().unwrap_or_else(|| command.get_name()).to_owned();
     let page = called.replace(' ', "-");
-    let command = command.bin_name(called).display_name(page);
-    clap_mangen::generate_to(command.clone(), &pages)?;
+    // A program that goes by the name of another has only some of its subcommands.
+    let is_part = program.starts_with(&format!("{called}-"));
+    let mut command = command.bin_name(called).display_name(page);
+    if is_part {
+        command = command.disable_help_subcommand(true);
+        command.build();
+        for part in command.get_subcommands().filter(|part| !part.is_hide_set()) {
+            clap_mangen::generate_to(part.clone(), &pages)?;
+        }
+    } else {
+        clap_mangen::generate_to(command.clone(), &pages)?;
+    }
     for (shell, place) in SHELLS {
         let place = directory.join(place);
         fs::create_dir_all(&place)?;

@@ -1,0 +1,41 @@
+//! The `rialto-venue` program: the commands that set up and keep a venue. `rialto` runs it with
+//! the subcommand as it was typed, so `rialto init` is `rialto-venue init`.
+
+use std::io::stderr;
+use std::process::ExitCode;
+
+use clap::{Parser, Subcommand};
+use rialto_runtime::logging::{LogArgs, fail};
+
+/// An error whose text names cause and remedy.
+type Failure = Box<dyn std::error::Error + Send + Sync>;
+
+/// Sets up and keeps a venue.
+#[derive(Debug, Parser)]
+#[command(name = "rialto", bin_name = "rialto", version, arg_required_else_help = true)]
+struct Arguments {
+    #[command(flatten)]
+    log: LogArgs,
+    #[command(subcommand)]
+    command: Option<Command>,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {}
+
+fn main() -> ExitCode {
+    rialto_manual::on_request::<Arguments>("rialto-venue");
+    run(Arguments::parse()).unwrap_or_else(|error| {
+        fail("rialto", error);
+        ExitCode::FAILURE
+    })
+}
+
+fn run(Arguments { log, command }: Arguments) -> Result<ExitCode, Failure> {
+    log.start_with("info", stderr)?;
+    if let Some(command) = command {
+        match command {}
+    }
+    rialto_admin::written()?;
+    Ok(ExitCode::SUCCESS)
+}
