@@ -97,6 +97,8 @@ def page_size(limit: int | None) -> int:
 
 
 class Rialto(Exchange):
+    last_timestamp = 0
+
     def describe(self) -> Json:
         return self.deep_extend(
             super().describe(),
@@ -136,7 +138,9 @@ class Rialto(Exchange):
         headers = {"Content-Type": "application/json"} if body else {}
         if api == "private":
             self.check_required_credentials()
-            time = str(self.milliseconds())
+            # Equal requests with one timestamp have one signature, which counts once.
+            self.last_timestamp = max(self.milliseconds(), self.last_timestamp + 1)
+            time = str(self.last_timestamp)
             signed = self.encode(time + method + path + (body or ""))
             signature = self.hmac(signed, self.encode(self.secret), hashlib.sha256)
             headers |= {"X-API-KEY": self.apiKey, "X-TIMESTAMP": time, "X-SIGNATURE": signature}

@@ -103,6 +103,8 @@ impl Trader<'_> {
     }
 
     fn request(&self, request: (&str, &str, &str)) -> io::Result<(u16, String)> {
+        // Equal requests with one timestamp have one signature, which counts once.
+        thread::sleep(Duration::from_millis(1));
         let time = millis(real_time()).to_string();
         let mut stream = connect(self.server)?;
         stream.write_all(&http::signed_request(self.server, self.key, &time, request))?;

@@ -4,7 +4,9 @@
 use std::collections::HashMap;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
-use std::time::SystemTime;
+use std::sync::Mutex;
+use std::thread;
+use std::time::{Duration, SystemTime};
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use rialto::config::secrets::to_hex;
@@ -127,8 +129,17 @@ impl Caller {
     }
 }
 
-/// Milliseconds since 1970.
+/// Milliseconds since 1970, never the same twice: equal requests with one timestamp have one
+/// signature. It waits for the next millisecond, so it is never ahead of the clock.
 pub(crate) fn now() -> u64 {
-    let time = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
-    u64::try_from(time.as_millis()).unwrap()
+    static LAST: Mutex<u128> = Mutex::new(0);
+    let mut last = LAST.lock().unwrap();
+    loop {
+        let time = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap().as_millis();
+        if time > *last {
+            *last = time;
+            return u64::try_from(time).unwrap();
+        }
+        thread::sleep(Duration::from_micros(100));
+    }
 }

@@ -26,7 +26,9 @@ subprocess.run([*generate, *options.split()], check=True, stdout=sys.stderr)
 
 
 def sign(request: httpx.Request) -> httpx.Request:
-    now = str(int(time.time() * 1000))
+    # Equal requests with one timestamp have one signature, which counts once.
+    time.sleep(0.001)
+    now = str(time.time_ns() // 1_000_000)
     signed = (now + request.method).encode() + request.url.raw_path + request.content
     signature = hmac.new(os.environ["SECRET"].encode(), signed, hashlib.sha256).hexdigest()
     request.headers.update(

@@ -14,7 +14,9 @@ class Signature(AuthBase):
         body = request.body or b""
         if isinstance(body, str):
             body = body.encode()
-        now = str(int(time.time() * 1000))
+        # Equal requests with one timestamp have one signature, which counts once.
+        time.sleep(0.001)
+        now = str(time.time_ns() // 1_000_000)
         signed = (now + request.method + request.path_url).encode() + body
         signature = hmac.new(os.environ["SECRET"].encode(), signed, hashlib.sha256).hexdigest()
         request.headers.update({"X-API-KEY": os.environ["KEY"], "X-TIMESTAMP": now, "X-SIGNATURE": signature})
