@@ -6,6 +6,7 @@
 
 use std::path::Path;
 
+use rialto_client::SessionClient;
 use rialto_config::market::{Defined, Market};
 use rialto_config::{Config, decimal};
 use rialto_event_store::Reader;
@@ -89,8 +90,18 @@ impl Administration {
     /// The result is not known: the node cannot be reached, or did not answer. Then call this again
     /// with the same command and number.
     pub fn send(&self, command: &[Line], request: u64) -> Result<Outcome, CliError> {
-        let mut session = self.operator.login(SessionId::BLANK, 0)?;
-        match Requests::from(request).ask(&mut session, command) {
+        self.send_in(&mut self.operator.login(SessionId::BLANK, 0)?, command, request)
+    }
+
+    /// As [`Administration::send`], in a session of the port that the caller has opened.
+    #[doc(hidden)]
+    pub fn send_in(
+        &self,
+        session: &mut SessionClient,
+        command: &[Line],
+        request: u64,
+    ) -> Result<Outcome, CliError> {
+        match Requests::from(request).ask(session, command) {
             Ok(Answer::Done) => Ok(Outcome::Done),
             Ok(Answer::SessionOver) => Err(CliError::DayRolled),
             Err(CliError::Refused(Some(Refusal::RepeatedRequest))) => self.result_of(request),
@@ -99,8 +110,9 @@ impl Administration {
         }
     }
 
-    /// Finds the result of a request in the event log.
-    fn result_of(&self, request: u64) -> Result<Outcome, CliError> {
+    /// Finds the result of a request in the event log; `Overtaken` if the log has none.
+    #[doc(hidden)]
+    pub fn result_of(&self, request: u64) -> Result<Outcome, CliError> {
         let mut events = Reader::open(&self.config.logs().events())?;
         let mut own = PortId::NONE;
         while let Some(frame) = events.next_frame()? {

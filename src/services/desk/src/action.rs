@@ -276,6 +276,12 @@ impl Action {
         matches!(self, Self::Bust { .. } | Self::Correct { .. })
     }
 
+    /// Whether the action is meant for the present moment of trading. Until the node has it, it can
+    /// be withdrawn, and it expires with its trading day.
+    pub(crate) const fn expires(&self) -> bool {
+        matches!(self, Self::Halt { .. } | Self::Resume { .. } | Self::Phase { .. })
+    }
+
     /// Whether the action is prepared from the node's logs.
     pub(crate) const fn reads_logs(&self) -> bool {
         !matches!(

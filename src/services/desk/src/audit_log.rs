@@ -378,6 +378,16 @@ impl AuditLog {
         query().map_err(self.failed())
     }
 
+    /// Whether `stop-firm`, and not `start-firm`, is what was last approved for a firm.
+    pub(crate) fn is_stopped(&self, firm: &str) -> Result<bool, DeskError> {
+        let sql = "SELECT json_extract(data, '$.action.kind') = 'stop-firm' FROM audit WHERE event \
+                   = 'proposed' AND json_extract(data, '$.action.kind') IN ('stop-firm', \
+                   'start-firm') AND upper(json_extract(data, '$.action.firm')) = upper(?1) ORDER \
+                   BY entry DESC LIMIT 1";
+        let last = self.connection.query_row(sql, [firm], |row| row.get(0));
+        Ok(last.optional().map_err(self.failed())?.unwrap_or(false))
+    }
+
     /// The accounts that a firm's kill switch suspended by the status in their definitions, except
     /// those whose status the desk has changed again since.
     pub(crate) fn stopped(&self, firm: &str) -> Result<Vec<u32>, DeskError> {

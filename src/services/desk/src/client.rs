@@ -73,7 +73,7 @@ pub(crate) enum Query {
         /// The action's number.
         number: u64,
     },
-    /// Decline a proposed action.
+    /// Decline a proposed action, or withdraw a halt, resume or phase that the node does not have.
     Decline {
         /// The action's number.
         number: u64,
@@ -100,23 +100,23 @@ impl Client {
                 let item: Case = self.get(&format!("actions/{number}"))?;
                 self.print(&item, |text| case(text, &item))
             }
-            Query::Approve { number } => self.decide(*number, "approve"),
-            Query::Decline { number } => self.decide(*number, "decline"),
+            Query::Approve { number } => succeeded(&self.decide(*number, "approve")?),
+            Query::Decline { number } => self.decide(*number, "decline").map(drop),
         }
     }
 
     pub(crate) fn propose(&self, action: &Action) -> Result<(), DeskError> {
         let request = ActionRequest { action: action.clone(), reason: self.reason.clone() };
-        self.print_response(&self.post("actions", &request)?)
+        succeeded(&self.print_response(self.post("actions", &request)?)?)
     }
 
-    fn decide(&self, number: u64, decision: &str) -> Result<(), DeskError> {
+    fn decide(&self, number: u64, decision: &str) -> Result<Case, DeskError> {
         let body = DecisionRequest { reason: self.reason.clone() };
-        self.print_response(&self.post(&format!("actions/{number}/{decision}"), &body)?)
+        self.print_response(self.post(&format!("actions/{number}/{decision}"), &body)?)
     }
 
-    fn print_response(&self, response: &ActionResponse) -> Result<(), DeskError> {
-        self.print(response, |text| {
+    fn print_response(&self, response: ActionResponse) -> Result<Case, DeskError> {
+        self.print(&response, |text| {
             case(text, &response.case);
             if let Some(Credential { id, secret, networks }) = &response.shown {
                 if !networks.is_empty() {
@@ -130,10 +130,7 @@ impl Client {
                 let _infallible = writeln!(text, "{next}");
             }
         })?;
-        if response.case.state == "failed" {
-            return Err(DeskError::Desk(format!("action {} failed", response.case.number)));
-        }
-        Ok(())
+        Ok(response.case)
     }
 
     fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, DeskError> {
@@ -204,6 +201,13 @@ impl Client {
         }
         Ok(io::stdout().write_all(text.as_bytes())?)
     }
+}
+
+fn succeeded(case: &Case) -> Result<(), DeskError> {
+    if case.state == "failed" {
+        return Err(DeskError::Desk(format!("action {} failed", case.number)));
+    }
+    Ok(())
 }
 
 /// The secret in a text that has nothing else, or that is the output of `rialto desk person`.

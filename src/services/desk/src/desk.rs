@@ -5,6 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use rialto_admin::CliError;
+use rialto_protocol::types::{AccountId, AccountStatus};
 use rialto_reporter::People;
 use rialto_runtime::agent::real_time;
 use serde::{Deserialize, Serialize};
@@ -130,6 +132,13 @@ impl Desk {
         })
     }
 
+    /// Whether a trading day has started or ended since an action was proposed.
+    pub(crate) fn is_of_earlier_day(&self, case: &Case) -> Result<bool, DeskError> {
+        let events = self.settings().node.config().logs().events();
+        let changed = lock(&self.log_watch).day_changed(&events).map_err(CliError::from)?;
+        Ok(changed.0 / 1_000_000 > case.time)
+    }
+
     /// The end of the node's command log at this moment.
     pub(crate) fn log_end(&self) -> Result<Option<LogEnd>, DeskError> {
         LogEnd::in_directory(&self.settings().node.config().logs().directory)
@@ -207,11 +216,21 @@ impl Desk {
         number: u64,
         secret: Option<Credential>,
     ) -> Result<ActionResponse, DeskError> {
-        let case = self.execute(number)?;
+        let mut case = self.execute(number, false)?;
         let shown = match (&case.action, &*case.state) {
             (_, "failed") => None,
             (&Action::Admit { account, .. }, "done") if self.args.api_keys.is_some() => {
-                Some(self.new_key(account, true)?)
+                let defined = self.settings().node.defined()?;
+                let known = defined.account(AccountId(account));
+                if known.is_some_and(|known| known.status == AccountStatus::Approved.byte()) {
+                    Some(self.new_key(account, true)?)
+                } else {
+                    case.note = format!(
+                        "account {account} is suspended, as the accounts of a stopped firm are, \
+                         and gets no API key; create one with `rialto desk key` after `start-firm`"
+                    );
+                    None
+                }
             }
             (&Action::Key { account, read_only }, "done") => {
                 Some(self.new_key(account, !read_only)?)
@@ -237,6 +256,13 @@ impl Desk {
     ) -> Result<ActionResponse, DeskError> {
         let case = self.audit_log().case(number)?;
         person.check(case.action.scope())?;
+        if reason.len() > REASON_MAX {
+            return Err(DeskError::Invalid(format!("a reason has at most {REASON_MAX} bytes")));
+        }
+        if !is_approved && case.state == "approved" && case.action.expires() {
+            let case = self.withdraw(number, &person.name, reason)?;
+            return Ok(ActionResponse { case, shown: None });
+        }
         if case.state != "proposed" {
             let message = format!("action {number} is not pending approval: {}", case.state);
             return Err(DeskError::Conflict(message));
@@ -251,9 +277,6 @@ impl Desk {
         if is_approved && real_time().0 / 1_000_000 > case.time + PROPOSAL_TTL_MS {
             let message = format!("action {number} is too old: decline it, and propose it again");
             return Err(DeskError::Conflict(message));
-        }
-        if reason.len() > REASON_MAX {
-            return Err(DeskError::Invalid(format!("a reason has at most {REASON_MAX} bytes")));
         }
         if !is_approved {
             let mut audit_log = self.audit_log();

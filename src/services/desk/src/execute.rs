@@ -20,29 +20,35 @@ const ATTEMPTS_MAX: u32 = 32;
 pub(crate) const DESK: &str = "desk";
 const TRADE_IN_DOUBT: &str = "not sent: the node's log was restored since the proposal, so the \
     number may now be another trade's; look the trade up, and propose the action again";
+const EXPIRED: &str = "expired: it did not reach the node during its trading day";
+const UNSEEN: &str = "; the desk sends it no more, but the logs on this host are not current: check \
+    with `rialto market show` that no earlier attempt arrived";
 const SESSION_OVER: &str = "refused: the trade's session is over, by the end of the day or by a \
     restore of the node's log; only trades of the current session can be busted or corrected";
 
 impl Desk {
     /// Executes the remaining commands of an approved action. If the node does not respond, the
     /// action stays approved and is retried later.
-    pub(crate) fn execute(&self, number: u64) -> Result<Case, DeskError> {
+    pub(crate) fn execute(&self, number: u64, is_retry: bool) -> Result<Case, DeskError> {
         let sending = lock(&self.sending);
         let case = self.audit_log().case(number)?;
         if case.state != "approved" {
             return Ok(case);
         }
-        if case.action.names_trade() && !case.steps.iter().all(Step::is_answered) {
-            // Only current logs have been compared with the action.
-            if let Some(why) = self.stall() {
-                let note = format!("not executed yet, the desk will retry: {why}");
-                return Ok(Case { note, ..case });
-            }
+        let may_be_outdated = case.action.names_trade() || (is_retry && case.action.expires());
+        let is_open = !case.steps.iter().all(Step::is_answered);
+        // Only current logs show a restore, or the end of the day.
+        if is_open
+            && may_be_outdated
+            && let Some(why) = self.stall()
+        {
+            let note = format!("not executed yet, the desk will retry: {why}");
+            return Ok(Case { note, ..case });
+        }
+        if is_open && let Some(why) = self.obstacle(number, is_retry)? {
             let mut audit_log = self.audit_log();
-            if !audit_log.case(number)?.doubt.is_empty() {
-                audit_log.append((number, Event::Failed, DESK), (0, 0), TRADE_IN_DOUBT)?;
-                return audit_log.case(number);
-            }
+            audit_log.append((number, Event::Failed, DESK), (0, 0), &why)?;
+            return audit_log.case(number);
         }
         for position in 1..=case.steps.len() {
             if let Err(error) = self.send(number, position) {
@@ -73,6 +79,57 @@ impl Desk {
         if audit_log.case(number)?.state == "approved" {
             audit_log.append((number, event, DESK), (0, 0), &text)?;
         }
+        audit_log.case(number)
+    }
+
+    /// Why an approved action must no longer be sent; `None` if it may be.
+    fn obstacle(&self, number: u64, is_retry: bool) -> Result<Option<String>, DeskError> {
+        let case = self.audit_log().case(number)?;
+        let why = match &case.action {
+            action if action.names_trade() && !case.doubt.is_empty() => TRADE_IN_DOUBT.to_owned(),
+            action if action.expires() && is_retry && self.is_of_earlier_day(&case)? => {
+                EXPIRED.to_owned()
+            }
+            Action::Withdraw(transfer) => match self.suspension_by_status(transfer.account)? {
+                Some(why) => format!("not sent: {why}"),
+                None => return Ok(None),
+            },
+            _ => return Ok(None),
+        };
+        // The node answers a command that it has already, and does not execute it again.
+        Ok((case.action.names_trade() || !self.has_reached_node(&case)?).then_some(why))
+    }
+
+    /// Whether the event log has the result of a command of the action.
+    fn has_reached_node(&self, case: &Case) -> Result<bool, DeskError> {
+        for step in case.steps.iter().filter(|step| step.request != 0) {
+            if self.settings().node.result_of(step.request)? != Outcome::Overtaken {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Ends an approved action that has not reached the node.
+    pub(crate) fn withdraw(&self, number: u64, name: &str, why: &str) -> Result<Case, DeskError> {
+        let _sending = lock(&self.sending);
+        let case = self.audit_log().case(number)?;
+        let is_current = self.stall().is_none();
+        let is_answered = case.steps.iter().any(Step::is_answered);
+        if case.state != "approved"
+            || is_answered
+            || (is_current && self.has_reached_node(&case)?)
+        {
+            let message = format!("action {number} cannot be withdrawn: it has reached the node");
+            return Err(DeskError::Conflict(message));
+        }
+        let mut note =
+            format!("withdrawn by {name}{}{why}", if why.is_empty() { "" } else { ": " });
+        if !is_current {
+            note.push_str(UNSEEN);
+        }
+        let mut audit_log = self.audit_log();
+        audit_log.append((number, Event::Failed, name), (0, 0), &note)?;
         audit_log.case(number)
     }
 
@@ -167,7 +224,7 @@ impl Desk {
     pub(crate) fn retry_unfinished(&self) -> Result<(), DeskError> {
         let unfinished = self.audit_log().unfinished()?;
         for number in unfinished {
-            self.execute(number)?;
+            self.execute(number, true)?;
         }
         Ok(())
     }

@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
-use rialto_event_store::{LogTail, Reader, Stall, TailState};
+use rialto_event_store::{LogTail, Reader, Stall, StoreError, TailState};
+use rialto_protocol::types::Nanos;
+use rialto_protocol::types::event::Event;
 
 use crate::error::DeskError;
 
@@ -12,9 +14,28 @@ use crate::error::DeskError;
 pub(crate) struct LogWatch {
     tail: Option<LogTail>,
     is_compared: bool,
+    /// How far the events were searched for the starts and ends of days, and the last one's time.
+    days: Option<(Reader, Nanos)>,
 }
 
 impl LogWatch {
+    /// The log time at which a trading day last started or ended, as far as the event log in
+    /// `events` shows. A log that begins late counts as a new day.
+    pub(crate) fn day_changed(&mut self, events: &Path) -> Result<Nanos, StoreError> {
+        let (mut log, mut changed) = match self.days.take() {
+            Some((log, changed)) if log.position() >= log.beginning().end => (log, changed),
+            _ => Reader::open(events).map(|log| (log.clone(), log.beginning().time))?,
+        };
+        while let Some(frame) = log.next_frame()? {
+            let mut events = frame.records().flatten().map(|record| Event::parse(record.lines));
+            if events.any(|event| matches!(event, Ok(Event::DayStarted(_) | Event::DayEnded(_)))) {
+                changed = frame.header.time;
+            }
+        }
+        self.days = Some((log, changed));
+        Ok(changed)
+    }
+
     /// Why the logs in `directory` are not current; `None` if they are. Call it several times a
     /// second, because a stall shows only over time. Newly opened logs are current only after
     /// `compare` has accepted their command log.

@@ -14,7 +14,7 @@ use rialto_protocol::types::{
 use zerocopy::FromZeros as _;
 
 use crate::action::{Action, PhaseName, Transfer};
-use crate::case::Step;
+use crate::case::{Case, Step};
 use crate::desk::{Credential, Desk};
 use crate::error::DeskError;
 use crate::{api_keys, blocklist, suspensions};
@@ -37,7 +37,9 @@ impl Desk {
                 api_keys::check_file(self.api_keys()?)?;
                 let status = known_account(&self.settings().node.defined()?, *account)?.status;
                 if status != AccountStatus::Approved.byte() {
-                    let message = format!("account {account} may not trade: reinstate it first");
+                    let message = format!(
+                        "account {account} may not trade: reinstate it first, or start its firm"
+                    );
                     return Err(DeskError::Conflict(message));
                 }
                 Vec::new()
@@ -100,6 +102,11 @@ impl Desk {
         }
         let defined = self.settings().node.defined()?;
         let code = known_firm(&defined, firm)?;
+        // Before version 3 of the rules a stop does not reach accounts that are opened later.
+        if !defined.rules().suspensions_have_causes() && self.audit_log().is_stopped(firm)? {
+            let message = format!("firm {code} is stopped: admit the applicant after `start-firm`");
+            return Err(DeskError::Conflict(message));
+        }
         if account == 0 || defined.accounts().any(|known| known.account.0 == account) {
             let message =
                 format!("account {account} cannot be opened: choose a number that is free");
@@ -117,7 +124,22 @@ impl Desk {
 
     fn transfer(&self, transfer: &Transfer, is_withdrawal: bool) -> Result<Prepared, DeskError> {
         let Transfer { account, amount, asset, reference } = transfer;
+        if is_withdrawal && let Some(why) = self.suspension_by_status(*account)? {
+            return Err(DeskError::Conflict(why));
+        }
         Ok(self.settings().node.transfer(is_withdrawal, *account, (amount, asset), *reference)?)
+    }
+
+    /// Why nothing may leave an account that compliance suspended before version 3 of the rules.
+    /// The node does not know the cause of such a suspension, and would pay.
+    pub(crate) fn suspension_by_status(&self, account: u32) -> Result<Option<String>, DeskError> {
+        let last = self.audit_log().suspension(account)?;
+        Ok(last.filter(Case::changes_only_definitions).map(|_| {
+            format!(
+                "compliance has suspended account {account}: nothing can be withdrawn until \
+                 `rialto desk reinstate` lifts that"
+            )
+        }))
     }
 
     /// Suspends an account, or reinstates it.

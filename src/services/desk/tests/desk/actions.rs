@@ -2,21 +2,27 @@
 
 use std::fs;
 
-use rialto::types::{AccountId, AccountStatus, Side};
+use rialto::types::{AccountId, AccountStatus};
 use rialto_reporter::Question;
-use rialto_site::{order, wait_for};
+use rialto_site::wait_for;
 use serde_json::json;
 
 use crate::site::Site;
 
 /// Both brokers trade 10 ACME at 25.00. Returns the match number.
 pub(crate) fn trade(site: &Site) -> String {
-    // Both stay logged in, so that no event of a logout shifts the match number.
-    let mut brokers = ["BETA01", "ALFA01"].map(|port| site.exchange.broker(port));
-    for (broker, side) in brokers.iter_mut().zip([Side::Sell, Side::Buy]) {
-        broker.enters(order(side, 10, "ACME", "25.00"));
-        broker.hears();
+    trade_after(site, 0)
+}
+
+/// As [`trade`], but first rejected orders fill the event log up to this event. A match number is
+/// the sequence of an event.
+pub(crate) fn trade_after(site: &Site, event: u64) -> String {
+    let [mut seller, mut buyer] = ["BETA01", "ALFA01"].map(|port| site.exchange.broker(port));
+    seller.offers(10, "ACME", "25.00");
+    while site.last_event() < event {
+        buyer.must_hear_nothing();
     }
+    buyer.bids(10, "ACME", "25.00");
     wait_for("the trade is reported", || match &site.report(Question::Trades, Some(1001))[..] {
         [trade] => Some(trade["match_number"].to_string()),
         _ => None,
@@ -35,8 +41,7 @@ fn a_trade_is_corrected_and_busted_by_two_people() {
     site.done("Bob", &["approve", &told["number"].to_string()]);
     assert_ne!(site.cash(2001), before);
     // The bust was proposed for the trade as it was before the correction.
-    site.say("Bob", &["approve", &bust]).unwrap_err();
-    let failed = site.say("Bob", &["action", &bust]).unwrap();
+    let failed = site.fails("Bob", &bust);
     assert!(failed["steps"][0]["state"].as_str().unwrap().contains("busted or corrected"));
     let bust = site.proposed("Bob", &["bust", &number]);
     site.done("Ann", &["approve", &bust]);
@@ -53,8 +58,7 @@ fn each_suspension_is_lifted_only_by_its_cause_and_compliance_stops_withdrawals(
     let withdraw = ["withdraw", "2001", "100.00", "USD", "--reference", "1"];
     let number = site.proposed("Ann", &withdraw);
     site.done("Ann", &["suspend", "2001"]);
-    site.say("Bob", &["approve", &number]).unwrap_err();
-    let failed = site.say("Bob", &["action", &number]).unwrap();
+    let failed = site.fails("Bob", &number);
     assert!(failed["steps"][0]["state"].as_str().unwrap().contains("compliance"), "{failed}");
     site.refuses("Ann", &withdraw, "compliance has suspended account 2001");
 

@@ -75,7 +75,7 @@ fn programs_with_the_databases_open_do_not_block_the_kill_switch() {
         assert!(!suspension.is_finished());
         drop(writer);
     });
-    assert_eq!(site.say("Ann", &["action", "2"]).unwrap()["state"], "done");
+    assert_eq!(site.ended("2")["state"], "done");
 }
 
 #[test]
@@ -97,4 +97,10 @@ fn the_files_of_a_released_desk_open_whole() {
     let _reader = holding(&site, "desk.db", READ);
     assert_eq!(site.say("Ann", &["decline", "3"]).unwrap()["state"], "declined");
     assert_eq!(site.done("Ann", &["stop-firm", "BETA"])["number"], 4);
+
+    // The release suspended by the status alone, so only the audit log knows the cause.
+    let suspension = site.say("Ann", &["action", "1"]).unwrap();
+    let account = suspension["action"]["account"].to_string();
+    let withdraw = ["withdraw", &account, "1.00", "USD", "--reference", "99"];
+    site.refuses("Ann", &withdraw, &format!("compliance has suspended account {account}"));
 }

@@ -7,7 +7,7 @@ use rialto::cli::market::{Outcome, Prepared};
 use rialto::types::command::AccountUpdate;
 use rialto::types::{AccountId, AccountStatus, Suspension};
 use rialto_reporter::Question;
-use rialto_site::{eventually, signal, succeeds};
+use rialto_site::{eventually, must_say, signal, succeeds};
 
 use crate::site::Site;
 
@@ -88,4 +88,33 @@ fn a_log_that_stands_still_prepares_only_what_takes_rights_away() {
         site.say("Ann", &["action", "1"]).unwrap()["state"] == "done"
     });
     site.proposed("Ann", &deposit);
+}
+
+#[test]
+fn a_halt_that_was_not_sent_can_be_withdrawn_and_expires_with_its_day() {
+    let mut site = Site::new();
+    site.exchange.node(1).stop();
+    for symbol in ["ACME", "GLOBX"] {
+        assert_eq!(site.say("Cy", &["halt", "--symbol", symbol]).unwrap()["state"], "approved");
+    }
+    site.refuses("Ann", &["decline", "1"], "scope operations");
+    let withdrawn = site.say("Cy", &["decline", "1"]).unwrap();
+    must_say(withdrawn["note"].as_str().unwrap(), &["withdrawn by Cy: a test"]);
+
+    site.kill_desk();
+    site.exchange.open().unwrap();
+    site.exchange.operate(&["day-end"]).unwrap();
+    site.exchange.operate(&["day-start"]).unwrap();
+    site.start_desk();
+    must_say(site.ended("2")["note"].as_str().unwrap(), &["expired"]);
+    let mut broker = site.exchange.broker("ALFA01");
+    broker.bids(10, "ACME", "25.00");
+    assert_eq!(site.halts(), 0);
+
+    // Within its day a halt waits for the node.
+    site.exchange.node(1).stop();
+    assert_eq!(site.say("Cy", &["halt", "--symbol", "ACME"]).unwrap()["state"], "approved");
+    site.exchange.open().unwrap();
+    assert_eq!((&site.ended("3")["state"], site.halts()), (&"done".into(), 1));
+    site.refuses("Cy", &["decline", "3"], "is not pending approval: done");
 }

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use rialto_site::{eventually, must_say, prints, succeeds};
 
-use crate::actions::trade;
+use crate::actions::{trade, trade_after};
 use crate::site::Site;
 
 fn deposit(reference: &str) -> [&str; 6] {
@@ -29,7 +29,7 @@ fn restore(site: &mut Site) {
     site.exchange.node(1).kill();
     let logs = site.exchange.logs(1);
     fs::remove_dir_all(&logs).unwrap();
-    fs::rename(logs.with_extension("copy"), &logs).unwrap();
+    succeeds(Command::new("cp").arg("--archive").arg(logs.with_extension("copy")).arg(&logs));
     for file in ["report.db", "report.db-wal", "report.db-shm"] {
         let _may_be_missing = fs::remove_file(site.path(file));
     }
@@ -64,19 +64,23 @@ fn lost_actions_are_marked_and_a_lost_deposit_is_paid_again_once() {
 fn the_bust_of_a_lost_trade_hits_no_other_trade() {
     let mut site = Site::new();
     back_up(&mut site);
-    let number = trade(&site);
+    let event = site.last_event() + 50;
+    let number = trade_after(&site, event);
     let bust = site.proposed("Ann", &["bust", &number]);
     site.kill_desk();
-    restore(&mut site);
-    assert_eq!(trade(&site), number, "another trade has the same number and terms");
+    // Events that time causes may shift either number. Each attempt corrects the last one's miss.
+    let (wanted, mut event) = (number.parse::<u64>().unwrap(), event);
+    eventually("another trade has the same number and terms", || {
+        restore(&mut site);
+        let other: u64 = trade_after(&site, event).parse().unwrap();
+        event = event + wanted - other;
+        other == wanted
+    });
     let cash = site.cash(1001);
     site.start_desk();
 
-    // The first attempt may come before the desk has seen that the logs are current.
-    let _failed_or_retried = site.say("Bob", &["approve", &bust]);
-    let told = || site.say("Bob", &["action", &bust]).unwrap();
-    eventually("the bust fails", || told()["state"] == "failed");
-    must_say(told()["note"].as_str().unwrap(), &["restored", "may now be another trade's"]);
+    let failed = site.fails("Bob", &bust);
+    must_say(failed["note"].as_str().unwrap(), &["restored", "may now be another trade's"]);
     assert_eq!(site.cash(1001), cash);
 }
 
@@ -85,7 +89,6 @@ fn the_bust_of_a_trade_of_an_earlier_session_names_that_cause() {
     let site = Site::new();
     let bust = site.proposed("Ann", &["bust", &trade(&site)]);
     site.exchange.operate(&["day-end"]).unwrap();
-    site.say("Bob", &["approve", &bust]).unwrap_err();
-    let failed = site.say("Bob", &["action", &bust]).unwrap();
+    let failed = site.fails("Bob", &bust);
     must_say(failed["steps"][0]["state"].as_str().unwrap(), &["the trade's session is over"]);
 }

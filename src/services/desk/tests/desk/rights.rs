@@ -122,3 +122,16 @@ fn a_new_file_of_keys_is_readable_only_by_a_group_that_its_directory_was_made_fo
         fs::remove_file(&keys).unwrap();
     }
 }
+
+#[test]
+fn an_applicant_of_a_stopped_firm_gets_no_key_until_the_firm_is_started() {
+    let site = Site::new();
+    site.done("Bob", &["stop-firm", "BETA"]);
+    let ada = apply(&site, "Ada");
+    let told = site.done("Ann", &["admit", &ada, "--account", "2017", "--firm", "BETA"]);
+    assert!(told["shown"].is_null() && !fs::exists(site.path("keys.toml")).unwrap(), "{told:#}");
+    must_say(told["note"].as_str().unwrap(), &["gets no API key", "start-firm"]);
+    site.refuses("Ann", &["key", "2017"], "may not trade");
+    site.done("Bob", &["start-firm", "BETA"]);
+    assert!(site.done("Ann", &["key", "2017"])["shown"]["secret"].is_string());
+}

@@ -3,12 +3,15 @@
 
 use std::collections::HashMap;
 use std::fs;
+use std::path::Path;
 use std::process::{Command, Output};
 
 use rialto::cli::market::Administration;
 use rialto::types::PortName;
+use rialto::types::command::Command as Logged;
+use rialto_event_store::{Cursor, Reader};
 use rialto_reporter::{Filter, Location, OpenKey, Question, Reporter, Reports};
-use rialto_site::{Exchange, Plan, Running, prints};
+use rialto_site::{Exchange, Plan, Running, must_say, prints, wait_for};
 use serde_json::Value;
 
 /// The staff, with their scopes.
@@ -87,7 +90,9 @@ impl Site {
     /// Checks that the desk refuses a command with these words.
     #[track_caller]
     pub(crate) fn refuses(&self, name: &str, arguments: &[&str], why: &str) {
-        let told = self.say(name, arguments).unwrap_err();
+        let is_stall = why.contains("node on this host");
+        let told = if is_stall { self.say(name, arguments) } else { self.insist(name, arguments) };
+        let told = told.unwrap_err();
         assert!(told.contains(why), "{name} {arguments:?}: {told}");
     }
 
@@ -120,10 +125,54 @@ impl Site {
         Err(String::from_utf8(stderr).unwrap())
     }
 
-    /// As `say`, for an action that must succeed at once.
+    /// As `say`, repeated while the desk finds that the logs lag, as they may on a busy host.
+    fn insist(&self, name: &str, arguments: &[&str]) -> Result<Value, String> {
+        let is_stall = |error: &String| error.contains("nothing was done, because");
+        wait_for("the logs are current", || {
+            Some(self.say(name, arguments)).filter(|told| !told.as_ref().is_err_and(is_stall))
+        })
+    }
+
+    /// Waits until an approved action is done or has failed.
+    #[track_caller]
+    pub(crate) fn ended(&self, number: &str) -> Value {
+        wait_for("the action ends", || {
+            let told = self.say("Bob", &["action", number]).unwrap();
+            Some(told).filter(|told| told["state"] != "approved")
+        })
+    }
+
+    /// Approves an action that must fail, at once or at a retry. Returns the action.
+    #[track_caller]
+    pub(crate) fn fails(&self, name: &str, number: &str) -> Value {
+        match self.insist(name, &["approve", number]) {
+            Ok(told) => assert_eq!(told["state"], "approved", "{told:#}"),
+            Err(error) => must_say(&error, &[&format!("action {number} failed")]),
+        }
+        let told = self.ended(number);
+        assert_eq!(told["state"], "failed", "{told:#}");
+        told
+    }
+
+    /// The number of halts in the command log.
+    pub(crate) fn halts(&self) -> usize {
+        count_commands(&self.exchange.logs(1), |command| matches!(command, Logged::Halt(_)))
+    }
+
+    /// The sequence of the newest event.
+    pub(crate) fn last_event(&self) -> u64 {
+        let mut events = Reader::open(&self.exchange.logs(1).join("events")).unwrap();
+        while events.next_frame().unwrap().is_some() {}
+        Cursor::of(&events).unwrap().unwrap().sequence
+    }
+
+    /// As `say`, for an action that must succeed without a second person, or for an approval.
     #[track_caller]
     pub(crate) fn done(&self, name: &str, arguments: &[&str]) -> Value {
-        let told = self.say(name, arguments).unwrap();
+        let mut told = self.insist(name, arguments).unwrap();
+        if told["state"] == "approved" {
+            told = self.ended(&told["number"].to_string());
+        }
         assert_eq!(told["state"], "done", "{told:#}");
         told
     }
@@ -131,7 +180,7 @@ impl Site {
     /// As `say`, for an action that must wait for a second person; returns its number.
     #[track_caller]
     pub(crate) fn proposed(&self, name: &str, arguments: &[&str]) -> String {
-        let told = self.say(name, arguments).unwrap();
+        let told = self.insist(name, arguments).unwrap();
         assert_eq!(told["state"], "proposed", "{told:#}");
         told["number"].to_string()
     }
@@ -164,6 +213,16 @@ impl Site {
         let [row] = &rows[..] else { panic!("{rows:#?}") };
         row["closing"].as_str().unwrap().to_owned()
     }
+}
+
+/// The number of commands of a kind in a node's logs.
+pub(crate) fn count_commands(logs: &Path, counts: impl Fn(&Logged<'_>) -> bool) -> usize {
+    let (mut commands, mut count) = (Reader::open(&logs.join("commands")).unwrap(), 0);
+    while let Some(frame) = commands.next_frame().unwrap() {
+        let all = frame.records().map(|record| Logged::parse(record.unwrap().lines).unwrap());
+        count += all.filter(&counts).count();
+    }
+    count
 }
 
 fn program() -> Command {
