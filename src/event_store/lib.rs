@@ -42,6 +42,7 @@ pub mod difference;
 mod error;
 #[doc(hidden)]
 pub mod fields;
+mod identity;
 mod index;
 mod indexed;
 mod limits;
@@ -73,6 +74,8 @@ pub use copy::{LogCopy, LogRange, OpenRange};
 #[doc(hidden)]
 pub use cursor::{Cursor, Place};
 pub use error::{Damage, StoreError};
+#[doc(hidden)]
+pub use identity::{ExchangeId, Identity};
 pub use indexed::IndexedWriter;
 pub use limits::venue_limits;
 pub use reader::{Frame, LogRecord, Reader, Records};

@@ -11,7 +11,7 @@ use std::{fmt, fs};
 use rialto_protocol::types::{Nanos, Position};
 use rialto_runtime::sys::log_positions::{POSITIONS_FILE, committed_in_this_boot};
 
-use super::{Reader, StoreError, WriterState};
+use super::{Identity, Reader, StoreError, WriterState};
 
 /// The logs are examined at most this often; that takes some system calls.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -89,6 +89,13 @@ impl LogTail {
     #[must_use]
     pub fn commands(&self) -> Reader {
         self.commands.reader.clone()
+    }
+
+    /// The exchange and the generation of the logs, from the node's file beside them; `None` until
+    /// the node knows them. It explains a [`Place::Diverged`](super::Place::Diverged).
+    #[must_use]
+    pub fn identity(&self) -> Option<Identity> {
+        Identity::read(self.commands.positions.ancestors().nth(2)?).ok().flatten()
     }
 
     /// The state of the logs, at most 100 ms old; cheap enough for every poll. Ask also after a
