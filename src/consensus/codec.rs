@@ -222,6 +222,17 @@ impl Codec {
         self.sign(out);
     }
 
+    /// Whether `bytes` look like a message that only a node with a log sends. Nothing is
+    /// authenticated, so this may only be a reason to wait.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn seems_of_a_member(bytes: &[u8]) -> bool {
+        Envelope::read_from_prefix(bytes).is_ok_and(|(envelope, _)| {
+            let is_raft = RAFT_KINDS.iter().any(|(kind, _)| *kind == envelope.kind);
+            envelope.magic == MAGIC && (is_raft || envelope.kind == SURVEY && envelope.to[0] != 0)
+        })
+    }
+
     fn sign(&self, message: &mut [u8]) {
         let mac = self.mac_of(message);
         message[ENVELOPE_BYTES - MAC_BYTES..ENVELOPE_BYTES].copy_from_slice(&mac);

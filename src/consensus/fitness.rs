@@ -6,6 +6,8 @@ use std::fmt;
 use rialto_protocol::types::Nanos;
 use serde::{Deserialize, Serialize};
 
+use super::strangers::History;
+
 /// A set of troubles of a node. Each bit is worse than all lower ones together, so the lower of two
 /// sets belongs to the node that is better off.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -101,6 +103,7 @@ pub(super) struct Report {
     /// Time until the next hand-over is allowed, if this node made the last one.
     pub(super) pause: Nanos,
     pub(super) settings: SettingHashes,
+    pub(super) history: History,
 }
 
 impl Report {

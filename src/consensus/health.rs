@@ -17,6 +17,7 @@ use super::codec::Body;
 use super::fitness::Report;
 use super::log::{Control, FrameLog};
 use super::node::Node;
+use super::strangers::{History, Stranger};
 use super::{Fitness, NodeId, SettingHashes, Transport, Troubles, UNCOMMITTED_FRAMES_MAX};
 
 /// Interval between two requests to each member.
@@ -101,7 +102,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         };
         let hosts = hash(1, &self.settings.voters) ^ hash(2, &self.settings.learners);
         settings[0] = u32::try_from(hosts >> 32).expect("32 bits") | 1;
-        self.health.own = Some(Report { fitness, pause: Nanos::ZERO, settings });
+        self.health.own = Some(Report { fitness, settings, ..Report::default() });
     }
 
     /// The health of the cluster, from the last answers of the members.
@@ -227,14 +228,37 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     ) {
         let stand = self.stand(now);
         self.send(Some(from), Body::Stand(stand), transport);
-        let Some(own) = self.health.own.filter(|_| wants_report) else { return };
-        let ends = self.health.attempt.map_or(Nanos::ZERO, |(at, _)| at.after(HAND_OVER_PAUSE));
-        let report = Report { pause: ends.since(now), ..own };
-        self.codec.encode_report((self.settings.id, from), &report, &mut self.buffer);
-        transport.send(from.host, &self.buffer);
+        if wants_report {
+            self.report(now, from, None, transport);
+        }
     }
 
-    pub(super) fn note_report(&mut self, now: Nanos, from: NodeId, report: &Report) {
+    /// Sends this node's report, with the reason if it refuses the receiver.
+    fn report(
+        &mut self,
+        now: Nanos,
+        to: NodeId,
+        refusal: Option<Stranger>,
+        transport: &mut impl Transport,
+    ) {
+        let Some(own) = self.health.own else { return };
+        let history = History { refusal, ..self.history() };
+        let ends = self.health.attempt.map_or(Nanos::ZERO, |(at, _)| at.after(HAND_OVER_PAUSE));
+        let report = Report { pause: ends.since(now), history, ..own };
+        self.codec.encode_report((self.settings.id, to), &report, &mut self.buffer);
+        transport.send(to.host, &self.buffer);
+    }
+
+    pub(super) fn note_report(
+        &mut self,
+        now: Nanos,
+        from: NodeId,
+        report: &Report,
+        transport: &mut impl Transport,
+    ) {
+        if let Some(refusal) = self.note_history(from, &report.history) {
+            self.report(now, from, Some(refusal), transport);
+        }
         let ends = now.after(report.pause.min(HAND_OVER_PAUSE));
         self.health.others_pause = self.health.others_pause.max(ends);
         self.health.reports.insert(from.host, (from, now, *report));

@@ -215,6 +215,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     pub(super) fn care_for_members(&mut self, transport: &mut impl Transport) {
         if !self.is_leader() {
             self.joining.clear();
+            self.examined.clear();
             self.expected.clear();
             self.ask_to_join(transport);
         } else if self.saved.members.is_joint() {

@@ -33,6 +33,7 @@ mod settings;
 mod staging;
 mod status;
 mod storage;
+mod strangers;
 mod transport;
 pub mod udp;
 
@@ -56,4 +57,6 @@ pub use repair::Patience;
 pub use samples::Sample;
 pub use settings::{Moment, STAGING_BYTES_MAX, Settings, Timing};
 pub use status::{NotGivenUp, Stand};
+#[doc(hidden)]
+pub use strangers::Stranger;
 pub use transport::{MESSAGE_BYTES_MAX, PayloadMode, Transport};

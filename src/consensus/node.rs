@@ -21,6 +21,7 @@ use super::repair::{FETCH_BYTES_MAX, Repair};
 use super::samples::Samples;
 use super::staging::Staging;
 use super::storage::{LogStorage, applied};
+use super::strangers::Strangers;
 use super::{Change, Images, Members, Moment, NodeId, Place, Sample, Settings, Stand, Transport};
 
 /// Maximum number of messages that the leader has in flight to one follower.
@@ -57,6 +58,9 @@ pub struct Node<L: FrameLog, C> {
     incarnations: BTreeMap<u32, u32>,
     /// Nodes that asked to join, by host.
     pub(super) joining: BTreeMap<u32, NodeId>,
+    /// Nodes that asked to join, and whose history is not known yet.
+    pub(super) examined: BTreeMap<u32, NodeId>,
+    pub(super) strangers: Strangers,
     /// Hosts that an operator wants to admit.
     pub(super) expected: BTreeMap<u32, Place>,
     /// Hosts that were admitted since the last call of [`Node::newcomers`], with their addresses.
@@ -166,6 +170,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             committed,
             incarnations: BTreeMap::new(),
             joining: BTreeMap::new(),
+            examined: BTreeMap::new(),
+            strangers: Strangers::default(),
             expected: BTreeMap::new(),
             newcomers: Vec::new(),
             statuses: BTreeMap::new(),
@@ -222,20 +228,20 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let body = match received {
             Received::Body(body) => body,
             Received::Report(report) => {
-                self.note_report(now.monotonic, from, &report);
+                self.note_report(now.monotonic, from, &report, transport);
                 return Ok(());
             }
         };
         match body {
+            Body::Raft(_) | Body::Frame { .. } if self.strangers.is_proven(from) => {}
             Body::Raft(message) => self.step(message, now)?,
             Body::Frame { header, payload } => self.stage(header, payload),
             Body::Fetch(fetch) => self.serve(from, fetch, transport),
-            Body::Join => {
-                self.joining.insert(from.host, from);
-            }
+            Body::Join => self.note_join(from, transport),
             Body::Survey => self.answer_survey(now.monotonic, (from, to.is_some()), transport),
             Body::Stand(stand) => {
                 self.statuses.insert(from.host, (from, stand));
+                self.note_version(from, stand.supports);
             }
             Body::Sample(sample) => self.samples.note(from, sample),
             body => self.exchange(now, from, &body, transport)?,
@@ -436,7 +442,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
         match message.get_msg_type() {
             MessageType::MsgAppend if message.term >= self.term() => {
-                self.append(message);
+                if self.fits(&message) {
+                    self.append(message);
+                }
                 return Ok(());
             }
             // Raft answers an old leader with its own, higher term.

@@ -14,7 +14,7 @@ use super::health::ANSWER_AGE_MAX;
 use super::log::{Control, ControlState, FrameLog};
 use super::node::Node;
 use super::status::{NotGivenUp, judge};
-use super::{Change, Members, Moment, NodeId, Place, Stand, Transport, Troubles};
+use super::{Change, Members, Moment, NodeId, Place, Stand, Stranger, Transport, Troubles};
 
 /// Number of election timeouts after which a silent node counts as unreachable.
 const SILENT_TIMEOUTS: u64 = 3;
@@ -105,6 +105,10 @@ pub struct PeerState {
     #[doc(hidden)]
     #[serde(default)]
     pub differing_settings: u32,
+    /// Why it cannot be in one cluster with this node.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub stranger: Option<Stranger>,
 }
 
 impl<L: FrameLog, C: Control> Node<L, C> {
@@ -133,6 +137,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 supports: stand.supports,
                 troubles: report.map(|report| report.fitness.troubles),
                 differing_settings: heard.map_or(0, |node| self.differences(now.monotonic, node)),
+                stranger: heard.and_then(|node| self.strangers.finding(node)),
             }
         };
         self.others().into_iter().map(state).collect()

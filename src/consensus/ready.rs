@@ -204,8 +204,12 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.control.save(&self.saved)?;
         self.note_members();
         self.check_observes()?;
-        for change in &changes {
-            self.note_host(change);
+        // A restore may have given the hosts' numbers to other machines.
+        let time = self.log().header(index).map_or(Nanos::MAX, |header| header.time);
+        if !self.strangers.is_of_lost_history(time) {
+            for change in &changes {
+                self.note_host(change);
+            }
         }
         Ok(())
     }

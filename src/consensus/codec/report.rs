@@ -1,14 +1,30 @@
 //! The health report: a message that is no [`Body`](super::Body), because only nodes that ask for
 //! it know it.
 
+use rialto_event_store::{ExchangeId, Identity};
 use rialto_protocol::types::Nanos;
-use zerocopy::{FromBytes as _, IntoBytes as _};
+use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use super::{Body, Codec, CodecError, Envelope, Packet};
 use crate::fitness::Report;
+use crate::strangers::{History, Stranger};
 use crate::{Fitness, NodeId, SettingHashes, Troubles};
 
 const REPORT: u8 = 42;
+
+/// The payload of a report.
+#[derive(FromBytes, IntoBytes, Immutable)]
+#[repr(C)]
+struct Payload {
+    settings: SettingHashes,
+    /// Zero if the sender knows no identity.
+    exchange: [u8; 16],
+    generation: u64,
+    committed: u64,
+    mark: u64,
+    /// A [`Stranger`]; 0 = none.
+    refusal: u64,
+}
 
 /// The contents of a received message.
 #[derive(Debug, PartialEq)]
@@ -30,12 +46,21 @@ impl Codec {
             wanted: report.fitness.troubles.0.into(),
             index: report.fitness.companions.into(),
             commit: report.pause.0,
-            payload_bytes: u32::try_from(size_of::<SettingHashes>()).expect("small"),
+            payload_bytes: u32::try_from(size_of::<Payload>()).expect("small"),
             ..self.envelope(&Packet { from, to: Some(to), body: Body::Survey })
         };
         out.clear();
         out.extend_from_slice(envelope.as_bytes());
-        out.extend_from_slice(report.settings.as_bytes());
+        let History { identity, committed, mark, refusal } = report.history;
+        let payload = Payload {
+            settings: report.settings,
+            exchange: identity.map_or([0; 16], |identity| identity.exchange.0),
+            generation: identity.map_or(0, |identity| identity.generation),
+            committed,
+            mark,
+            refusal: refusal.map_or(0, |why| why as u64),
+        };
+        out.extend_from_slice(payload.as_bytes());
         self.sign(out);
     }
 
@@ -59,10 +84,17 @@ impl Codec {
 /// Ignores other fields and further bytes, so that a later release can report more.
 fn read(envelope: &Envelope, payload: &[u8]) -> Option<Report> {
     let troubles = Troubles(envelope.wanted.try_into().ok()?);
+    let Payload { settings, exchange, generation, committed, mark, refusal } =
+        Payload::read_from_prefix(payload).ok()?.0;
+    let identity = Identity { exchange: ExchangeId(exchange), generation };
+    let identity = (exchange != [0; 16]).then_some(identity);
+    let refusals = [Stranger::OtherExchange, Stranger::OtherHistory, Stranger::EarlierRelease];
+    let refusal = refusals.into_iter().find(|why| *why as u64 == refusal);
     Some(Report {
         fitness: Fitness { troubles, companions: envelope.index.try_into().ok()? },
         pause: Nanos(envelope.commit),
-        settings: SettingHashes::read_from_prefix(payload).ok()?.0,
+        settings,
+        history: History { identity, committed, mark, refusal },
     })
 }
 
@@ -78,11 +110,16 @@ mod tests {
         #[test]
         fn a_report_is_read_back_also_with_more_bytes_but_not_cut_or_changed(
             (troubles, companions, pause, settings) in any::<(u32, u32, u64, SettingHashes)>(),
-            at in 0..ENVELOPE_BYTES + size_of::<SettingHashes>(),
+            (id, generation, committed, mark) in any::<(u128, u64, u64, u64)>(),
+            at in 0..ENVELOPE_BYTES + size_of::<Payload>(),
         ) {
             let codec = Codec::new(7, &ClusterKey::new([7; ClusterKey::BYTES]));
             let fitness = Fitness { troubles: Troubles(troubles), companions };
-            let report = Report { fitness, pause: Nanos(pause), settings };
+            let exchange = ExchangeId((id | 1).to_le_bytes());
+            let identity = Some(Identity { exchange, generation });
+            let refusal = (mark % 2 == 0).then_some(Stranger::OtherHistory);
+            let history = History { identity, committed, mark, refusal };
+            let report = Report { fitness, pause: Nanos(pause), settings, history };
             let (from, to, mut bytes) = (NodeId::first(1), NodeId::first(2), Vec::new());
             codec.encode_report((from, to), &report, &mut bytes);
             let sent = Ok((from, Some(to), Received::Report(report)));
