@@ -108,9 +108,21 @@ pub(super) struct ClusterTable {
     heartbeat_ms: u64,
     #[serde(default = "ClusterTable::election_ms")]
     election_ms: u64,
+    /// Whether the hosts are those of the venue's file of hosts. They change one at a time, so
+    /// their number can be even.
+    #[serde(skip)]
+    is_current: bool,
 }
 
+/// The venue's file of hosts.
 #[derive(Debug, Deserialize)]
+pub(super) struct HostsFile {
+    members: Vec<PeerTable>,
+    #[serde(default)]
+    learners: Vec<PeerTable>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct PeerTable {
     host: u32,
@@ -146,12 +158,25 @@ impl ClusterTable {
         100
     }
 
+    pub(super) fn replace_hosts(&mut self, hosts: &HostsFile) {
+        self.members.clone_from(&hosts.members);
+        self.learners.clone_from(&hosts.learners);
+        self.is_current = true;
+    }
+
+    /// The address of a host, if it is listed with a valid one.
+    pub(super) fn address_of(&self, host: u32) -> Option<SocketAddrV4> {
+        let mut peers = self.members.iter().chain(&self.learners);
+        peers.find(|peer| peer.host == host)?.address.parse().ok()
+    }
+
     pub(super) fn prove(self, source: &Source, node: &Node) -> Result<Cluster, ConfigError> {
         let Self { number, members, learners, failover, .. } = self;
         let Self { mtu, tick_ms, heartbeat_ms, election_ms, .. } = self;
         let voters = members.len();
         let rule = format_args!("must be an odd number of members, at most {VOTERS_MAX}");
-        let is_odd = !voters.is_multiple_of(2) && voters <= VOTERS_MAX;
+        let is_odd =
+            (self.is_current || !voters.is_multiple_of(2)) && (1..=VOTERS_MAX).contains(&voters);
         source.rule(is_odd, "cluster.members", format_args!("({voters} of them)"), rule)?;
         let peers = peers(source, members, learners)?;
         in_range(source, "cluster.members and learners", peers.len(), &PEERS)?;

@@ -20,6 +20,8 @@ mod purpose;
 mod recovery;
 pub mod secrets;
 mod table;
+#[doc(hidden)]
+pub mod venue;
 mod zone;
 
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -31,8 +33,10 @@ pub use cluster::{Cluster, Failover, Peer};
 pub use companions::{Companions, Reporter};
 pub use dpdk::Dpdk;
 pub use error::ConfigError;
-use error::{Source, read};
+use error::read;
 pub use placement::{Placement, Stage, ThreadPlacement};
+#[doc(hidden)]
+pub use purpose::{CONFIG_VARIABLE, PACKAGE_CONFIG, default_path, locate};
 pub use recovery::Recovery;
 use rialto_engine::order_manager;
 pub use rialto_event_store::Durability;
@@ -60,6 +64,7 @@ pub struct Config {
     cluster: Option<Cluster>,
     recovery: Option<Recovery>,
     companions: Companions,
+    venue: Option<Box<venue::Venue>>,
 }
 
 /// Identity of the node.
@@ -162,6 +167,24 @@ pub struct Control {
     pub directory: PathBuf,
     /// File of the cluster key, which also keys the verifiers of the ports' secrets.
     pub cluster_key_file: PathBuf,
+}
+
+impl Control {
+    /// The file with the current hosts of a venue, which replace those of `[cluster]`. It has a
+    /// folder of its own, because companions may read it and not the cluster key.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn hosts_file(&self) -> PathBuf {
+        self.directory.join(venue::HOSTS_FILE)
+    }
+
+    /// The folder with the market and the first rows of a venue that `rialto init` has set up. It
+    /// exists until the log has them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn founding(&self) -> PathBuf {
+        self.directory.join("founding")
+    }
 }
 
 /// The services of a node for participants and operators. An observer has none.
@@ -318,13 +341,34 @@ impl Config {
         Self::parse(path, &text)
     }
 
-    /// Checks `text`. Errors call it `path`.
+    /// Checks `text`. Errors call it `path`. For a venue, `host.toml` is read from beside `path`.
     ///
     /// # Errors
     /// Those of [`Config::load`].
     pub fn parse(path: &Path, text: &str) -> Result<Self, ConfigError> {
-        let source = Source::new(path);
-        source.parse::<table::File>(text)?.prove(&source)
+        venue::parse(path, text, None)
+    }
+
+    /// As [`Config::parse`], for a host whose files are not written yet. `hosts` is the text of
+    /// [`Control::hosts_file`].
+    ///
+    /// # Errors
+    /// Those of [`Config::load`].
+    #[doc(hidden)]
+    pub fn parse_with_host(
+        path: &Path,
+        text: &str,
+        host: &venue::Host,
+        hosts: Option<&str>,
+    ) -> Result<Self, ConfigError> {
+        venue::parse(path, text, Some((host, hosts)))
+    }
+
+    /// The settings of the venue, if the file has `[venue]`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn venue(&self) -> Option<&venue::Venue> {
+        self.venue.as_deref()
     }
 
     /// Identity of the node.

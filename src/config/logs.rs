@@ -17,38 +17,30 @@ const SEGMENT_MIB: RangeInclusive<u64> = 1..=4096;
 const PERCENT: RangeInclusive<u8> = 50..=101;
 
 #[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, default)]
 pub(super) struct LogsTable {
     directory: PathBuf,
-    #[serde(default = "LogsTable::segment_mib")]
     command_segment_mib: u64,
-    #[serde(default = "LogsTable::segment_mib")]
     event_segment_mib: u64,
-    #[serde(default = "LogsTable::durability")]
     durability: String,
-    #[serde(default = "LogsTable::refuse_orders_percent")]
     refuse_orders_percent: u8,
-    #[serde(default = "LogsTable::hand_over_percent")]
     hand_over_percent: u8,
 }
 
+impl Default for LogsTable {
+    fn default() -> Self {
+        Self {
+            directory: PathBuf::new(),
+            command_segment_mib: 64,
+            event_segment_mib: 64,
+            durability: "memory".to_owned(),
+            refuse_orders_percent: 90,
+            hand_over_percent: 95,
+        }
+    }
+}
+
 impl LogsTable {
-    const fn segment_mib() -> u64 {
-        64
-    }
-
-    fn durability() -> String {
-        "memory".to_owned()
-    }
-
-    const fn refuse_orders_percent() -> u8 {
-        90
-    }
-
-    const fn hand_over_percent() -> u8 {
-        95
-    }
-
     pub(super) fn prove(self, source: &Source) -> Result<Logs, ConfigError> {
         let Self { directory, command_segment_mib, event_segment_mib, durability, .. } = self;
         let Self { refuse_orders_percent, hand_over_percent, .. } = self;

@@ -25,7 +25,9 @@ const FRAMES_PER_SECOND: RangeInclusive<u32> = 100..=100_000_000;
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct OrderEntryTable {
+    #[serde(default)]
     backend: String,
+    #[serde(default)]
     listen: String,
     ufo_port: Option<u16>,
     #[serde(default = "OrderEntryTable::prefix")]
@@ -42,6 +44,7 @@ pub(super) struct OrderEntryTable {
     #[serde(default = "OrderEntryTable::frames_per_second_per_source_max")]
     frames_per_second_per_source_max: u32,
     access_file: Option<PathBuf>,
+    #[serde(default)]
     allow: Vec<String>,
     #[serde(default)]
     neighbours: BTreeMap<String, String>,

@@ -1,10 +1,38 @@
 //! Loads a node's file for its purpose: `rialto run` needs one with services; `rialto observe`
-//! needs one of a host that does not vote, and ignores its services.
+//! needs one of a host that does not vote, and ignores its services. Operators' commands find the
+//! file of their host without a flag.
 
-use std::path::Path;
+use std::env;
+use std::path::{Path, PathBuf};
 
 use super::Config;
 use super::error::{ConfigError, Source};
+
+/// The variable of the environment that names the node's file.
+pub const CONFIG_VARIABLE: &str = "RIALTO_CONFIG";
+/// The node's file on a host that runs the shipped service.
+pub const PACKAGE_CONFIG: &str = "/etc/rialto/node.toml";
+
+/// The file that [`CONFIG_VARIABLE`] names, or else [`PACKAGE_CONFIG`] if it exists.
+#[must_use]
+pub fn default_path() -> Option<PathBuf> {
+    let named = env::var_os(CONFIG_VARIABLE).filter(|path| !path.is_empty()).map(PathBuf::from);
+    named.or_else(|| Some(PathBuf::from(PACKAGE_CONFIG)).filter(|path| path.exists()))
+}
+
+/// The node's file: the value of `--config`, or else [`default_path`].
+///
+/// # Errors
+/// There is neither.
+pub fn locate(flag: Option<&Path>) -> Result<PathBuf, ConfigError> {
+    flag.map(Path::to_owned).or_else(default_path).ok_or_else(|| ConfigError::Syntax {
+        path: PACKAGE_CONFIG.into(),
+        message: format!(
+            "No such file. Name the node's file with --config or {CONFIG_VARIABLE}, or set this \
+             host up with `rialto init` or `rialto join`"
+        ),
+    })
+}
 
 impl Config {
     /// Reads and checks the file of a node that serves participants.

@@ -12,18 +12,21 @@ use rialto_protocol::types::Nanos;
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
 use rialto_runtime::agent::Idle;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 use super::cluster::ClusterTable;
-use super::companions::{self, ApiTable, ReporterTable};
 use super::decimal::DECIMALS_MAX;
 use super::error::{ConfigError, Source};
 use super::logs::LogsTable;
 use super::order_entry::OrderEntryTable;
 use super::placement::{self, Placement, ThreadPlacement};
 use super::recovery::RecoveryTable;
+use super::venue::tables::{
+    ApiTable, ArchiveTable, DeskTable, FixTable, MetricsTable, ReporterTable, Tables, VenueTable,
+};
 use super::{
-    Admin, Backend, Capacity, Cluster, Config, Control, Dpdk, Feed, HostChecks, Kept, Logs, Node,
-    OrderEntry, Retention, Service, Snapshots, dpdk,
+    Admin, Backend, Capacity, Cluster, Companions, Config, Control, Dpdk, Feed, HostChecks, Kept,
+    Logs, Node, OrderEntry, Retention, Service, Snapshots, dpdk,
 };
 
 const ORDERS: RangeInclusive<u32> = 1_024..=64 << 20;
@@ -41,16 +44,21 @@ const IDLE_SLEEP_US: RangeInclusive<u64> = 1..=1_000_000;
 /// File systems that are lost when the machine restarts. The control directory must not be there.
 const VOLATILE: [&str; 2] = ["/dev/shm", "/run"];
 
+/// The keys that a file must have are checked by [`Required`], because a host of a venue gets them
+/// from its `host.toml`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct File {
+    #[serde(default)]
     node: NodeTable,
+    #[serde(default)]
     logs: LogsTable,
     #[serde(default)]
     snapshots: SnapshotsTable,
     #[serde(default)]
     retention: RetentionTable,
-    control: ControlTable,
+    #[serde(default)]
+    pub(super) control: ControlTable,
     order_entry: Option<OrderEntryTable>,
     dpdk: Option<DpdkTable>,
     feed: Option<FeedTable>,
@@ -59,14 +67,41 @@ pub(super) struct File {
     placement: PlacementTable,
     #[serde(default)]
     capacity: CapacityTable,
-    cluster: Option<ClusterTable>,
+    pub(super) cluster: Option<ClusterTable>,
     recovery: Option<RecoveryTable>,
-    reporter: Option<ReporterTable>,
-    api: Option<ApiTable>,
+    pub(super) reporter: Option<ReporterTable>,
+    pub(super) api: Option<ApiTable>,
+    pub(super) venue: Option<VenueTable>,
+    pub(super) fix: Option<FixTable>,
+    pub(super) desk: Option<DeskTable>,
+    pub(super) archive: Option<ArchiveTable>,
+    pub(super) metrics: Option<MetricsTable>,
 }
 
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
+/// Defines a table that only checks that its keys are there.
+macro_rules! required {
+    ($($table:ident { $($key:ident: $kind:ty),+ })+) => {$(
+        #[derive(Debug, Deserialize)]
+        #[expect(dead_code, reason = "only the parser's error matters")]
+        pub(super) struct $table { $($key: $kind),+ }
+    )+};
+}
+
+required! {
+    Required {
+        node: NodeKeys, logs: DirectoryKey, control: DirectoryKey,
+        order_entry: Option<OrderEntryKeys>, feed: Option<FeedKeys>
+    }
+    NodeKeys { id: IgnoredAny, name: IgnoredAny }
+    DirectoryKey { directory: IgnoredAny }
+    OrderEntryKeys { backend: IgnoredAny, listen: IgnoredAny, allow: IgnoredAny }
+    FeedKeys { group: IgnoredAny }
+    RequiredWithoutVenue { reporter: Option<ReporterKeys> }
+    ReporterKeys { database: IgnoredAny }
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
 struct NodeTable {
     id: u32,
     name: String,
@@ -105,10 +140,10 @@ impl Default for RetentionTable {
     }
 }
 
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct ControlTable {
-    directory: PathBuf,
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct ControlTable {
+    pub(super) directory: PathBuf,
     cluster_key_file: Option<PathBuf>,
 }
 
@@ -139,6 +174,7 @@ impl Default for DpdkTable {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct FeedTable {
+    #[serde(default)]
     group: String,
     #[serde(default = "FeedTable::source")]
     source: Ipv4Addr,
@@ -219,7 +255,7 @@ impl File {
         let feed = service.as_ref().map(|service| &service.feed);
         let recovery = self.recovery.map(|table| table.prove(source, feed)).transpose()?;
         let placement = self.placement.prove(source, service.as_ref())?;
-        Ok(Config {
+        let config = Config {
             prefaults: self.capacity.prefault.unwrap_or(placement.idle == Idle::Spin),
             cluster,
             recovery,
@@ -229,11 +265,14 @@ impl File {
             snapshots,
             logs,
             control: self.control.prove(source)?,
-            companions: companions::prove(source, (self.reporter, self.api))?,
+            companions: Companions::default(),
+            venue: None,
             placement,
             service,
             capacity: self.capacity.prove(source)?,
-        })
+        };
+        let Self { reporter, api, fix, desk, archive, metrics, .. } = self;
+        Tables { reporter, api, fix, desk, archive, metrics }.prove(source, self.venue, config)
     }
 }
 

@@ -1,0 +1,304 @@
+//! A venue: a node whose file has `[venue]`, and which runs all services of an exchange as its
+//! companions. The file is equal on all hosts; `host.toml` beside it has the rest.
+
+mod host;
+pub(super) mod tables;
+#[cfg(test)]
+mod tests;
+
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::{Path, PathBuf};
+
+pub(super) use host::parse;
+pub use host::{HOST_FILE, Host, merge};
+use rialto_net::ipv4::Ipv4Network;
+use rialto_protocol::types::PortName;
+
+use super::Reporter;
+
+/// [`Control::hosts_file`](super::Control::hosts_file) within the control directory.
+pub(super) const HOSTS_FILE: &str = "hosts/hosts.toml";
+
+/// A companion of a venue's node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Program {
+    /// REST, WebSocket and the web page.
+    Api,
+    /// The FIX gateway.
+    Fix,
+    /// The server for the staff.
+    Desk,
+    /// Keeps the database of orders and executions.
+    Reporter,
+    /// Serves the counters to Prometheus.
+    Metrics,
+    /// Relays requests to the leader, and files to new hosts.
+    Link,
+    /// Runs the calendar, archives and reconciles.
+    Days,
+}
+
+impl Program {
+    /// All companions.
+    pub const ALL: [Self; 7] =
+        [Self::Api, Self::Fix, Self::Desk, Self::Reporter, Self::Metrics, Self::Link, Self::Days];
+
+    /// The name in `venue.without`, of its directory and of its counters.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Api => "api",
+            Self::Fix => "fix",
+            Self::Desk => "desk",
+            Self::Reporter => "reporter",
+            Self::Metrics => "metrics",
+            Self::Link => "link",
+            Self::Days => "days",
+        }
+    }
+}
+
+/// A socket of a host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Endpoint {
+    /// OUCH.
+    OrderEntry,
+    /// Administration of the node.
+    Admin,
+    /// The multicast group of the feed.
+    Feed,
+    /// Replication over UDP, and the link over TCP.
+    Cluster,
+    /// FIX.
+    Fix,
+    /// The public listener of the API.
+    Api,
+    /// The API's listener for requests that other hosts forward.
+    ApiPrivate,
+    /// The desk.
+    Desk,
+    /// Prometheus.
+    Metrics,
+}
+
+impl Endpoint {
+    const COUNT: usize = 9;
+    /// Ports from `venue.port_base` on that a host may use.
+    pub const PORTS: u16 = 13;
+
+    /// The default port.
+    #[must_use]
+    pub fn port(self, port_base: Option<u16>) -> u16 {
+        let (usual, offset) = match self {
+            Self::OrderEntry => (9001, 0),
+            Self::Admin => (9002, 1),
+            Self::Feed => (9100, 2),
+            Self::Cluster => (9200, 3),
+            Self::Fix => (9878, 5),
+            Self::Api => (8080, 6),
+            Self::ApiPrivate => (8081, 7),
+            Self::Desk => (8092, 8),
+            Self::Metrics => (9464, 9),
+        };
+        port_base.map_or(usual, |base| base.saturating_add(offset))
+    }
+
+    /// The port at which the link leads to this endpoint of the leader, if it does.
+    fn relay_port(self, port_base: Option<u16>) -> Option<u16> {
+        let (usual, offset) = match self {
+            Self::Admin => (9012, 10),
+            Self::ApiPrivate => (8091, 11),
+            Self::Desk => (8090, 12),
+            _ => return None,
+        };
+        Some(port_base.map_or(usual, |base| base + offset))
+    }
+}
+
+/// The loopback address of the host with this address. Hosts on one machine each have their own.
+const fn loopback_of(host: Ipv4Addr) -> Ipv4Addr {
+    if host.is_loopback() { host } else { Ipv4Addr::LOCALHOST }
+}
+
+/// Settings of a venue on one host.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Venue {
+    /// Contains the state directory of each companion.
+    pub directory: PathBuf,
+    /// The address of OUCH, FIX and API, which follows the leader of a cluster.
+    pub address: Option<Ipv4Addr>,
+    /// The address of this host.
+    pub host_address: Ipv4Addr,
+    /// The interface that gets `address` while this host leads, unless order entry sees to that.
+    pub lease: Option<(String, Ipv4Network)>,
+    /// The database of applications for accounts; `None` turns onboarding off.
+    pub applications: Option<String>,
+    /// The directory of the archived days.
+    pub archive: PathBuf,
+    /// `[api]`.
+    pub api: Api,
+    /// `[fix]`.
+    pub fix: Fix,
+    /// `[desk]`.
+    pub desk: Desk,
+    /// `[metrics]`.
+    pub metrics: Metrics,
+    /// `[reporter]`.
+    pub reporter: Reporter,
+    without: Vec<Program>,
+    port_base: Option<u16>,
+    in_cluster: bool,
+    /// Indexed by [`Endpoint`].
+    listeners: [SocketAddrV4; Endpoint::COUNT],
+    order_entry_tls: Option<Certificate>,
+}
+
+/// The files of a TLS server, in PEM.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Certificate {
+    /// The certificate chain, leaf first.
+    pub certificate: PathBuf,
+    /// The private key.
+    pub key: PathBuf,
+}
+
+/// Settings of the API server. The flags of `rialto api serve` explain them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+#[expect(missing_docs, reason = "each field is a flag")]
+pub struct Api {
+    /// The order-entry port through which it trades; its secret is derived from the cluster key.
+    pub port: Option<PortName>,
+    pub tls: Option<Certificate>,
+    pub names: Vec<String>,
+    pub rate: u32,
+    pub connections_max: usize,
+    pub connections_each: usize,
+    pub trusted_proxies: Vec<String>,
+    pub proxy_header: String,
+    pub host_checks: bool,
+    pub applications_key: Option<String>,
+    /// Appended to its command line.
+    pub arguments: Vec<String>,
+}
+
+/// Settings of the FIX gateway. The flags of `rialto fix serve` explain them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+#[expect(missing_docs, reason = "each field is a flag")]
+pub struct Fix {
+    pub comp_id: String,
+    pub journal_mib: u64,
+    pub message_log_mib: u64,
+    pub spin: bool,
+    pub tls: Option<Certificate>,
+    pub sessions: Vec<FixSession>,
+}
+
+/// A broker's FIX session.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct FixSession {
+    /// The broker's `SenderCompID`.
+    pub comp_id: String,
+    /// The port of the market file through which it trades.
+    pub port: String,
+    /// `FIX.4.4` or `FIX.5.0SP2`.
+    #[serde(default = "tables::fix_version")]
+    pub version: String,
+    /// The allowlist of source addresses, in CIDR notation.
+    #[serde(default)]
+    pub networks: Vec<String>,
+    /// Whether the port is logged in only while the broker is.
+    #[serde(default)]
+    pub cancel_on_disconnect: bool,
+}
+
+/// Settings of the desk.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Desk {
+    /// Whether each API key that can trade needs four-eyes approval.
+    pub four_eyes_keys: bool,
+    /// The file of the private key that decrypts applications, if the registry does not have it.
+    pub applications_key: Option<PathBuf>,
+}
+
+/// Settings of the server for Prometheus.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Metrics {
+    /// Networks that may connect, besides loopback.
+    pub allow: Vec<Ipv4Network>,
+    /// Whether there are metrics per session and per instrument.
+    pub market: bool,
+}
+
+impl Venue {
+    /// The directory that a companion may write.
+    #[must_use]
+    pub fn state(&self, program: Program) -> PathBuf {
+        self.directory.join(program.name())
+    }
+
+    /// Whether the node starts this companion.
+    #[must_use]
+    pub fn runs(&self, program: Program) -> bool {
+        !self.without.contains(&program) && (self.in_cluster || program != Program::Link)
+    }
+
+    /// The address to bind.
+    #[must_use]
+    pub const fn listen(&self, at: Endpoint) -> SocketAddrV4 {
+        self.listeners[at as usize]
+    }
+
+    /// The address at which a program of this host reaches the host's own endpoint.
+    #[must_use]
+    pub const fn own(&self, at: Endpoint) -> SocketAddrV4 {
+        let listen = self.listen(at);
+        if listen.ip().is_unspecified() {
+            SocketAddrV4::new(loopback_of(self.host_address), listen.port())
+        } else {
+            listen
+        }
+    }
+
+    /// The loopback address that leads to the leader's endpoint. For an endpoint that the link does
+    /// not relay, and on a lone host, it is [`Venue::own`].
+    #[must_use]
+    pub fn leader(&self, at: Endpoint) -> SocketAddrV4 {
+        let port = at.relay_port(self.port_base).filter(|_| self.in_cluster);
+        port.map_or(self.own(at), |port| SocketAddrV4::new(loopback_of(self.host_address), port))
+    }
+
+    /// The address to which brokers connect.
+    #[must_use]
+    pub fn public(&self, at: Endpoint) -> SocketAddrV4 {
+        let listen = self.listen(at);
+        let on_one_machine = self.in_cluster && self.address.is_some_and(|ip| ip.is_loopback());
+        let is_forwarded = on_one_machine && matches!(at, Endpoint::Fix | Endpoint::Api);
+        if listen.ip().is_unspecified() || is_forwarded {
+            SocketAddrV4::new(self.address.unwrap_or(self.host_address), listen.port())
+        } else {
+            listen
+        }
+    }
+
+    /// The certificates and private keys that the node's file names. Each host needs them.
+    #[must_use]
+    pub fn files(&self) -> Vec<&Path> {
+        let servers = [&self.order_entry_tls, &self.api.tls, &self.fix.tls].into_iter().flatten();
+        let files = servers.flat_map(|tls| [&tls.certificate, &tls.key]);
+        let mut files: Vec<_> =
+            files.chain(&self.desk.applications_key).map(PathBuf::as_path).collect();
+        files.sort_unstable();
+        files.dedup();
+        files
+    }
+}
