@@ -21,8 +21,9 @@ use crate::connections::{Permit, too_many};
 use crate::error::ApiError;
 use crate::keys::{Caller, Denial};
 use crate::number::millis;
-use crate::rate_limit::Quota;
+use crate::rate_limit::{Payer, Quota};
 use crate::replay::{SKEW_MAX, Use, WINDOW_MAX};
+use crate::sessions::cookie;
 
 /// Maximum size of a request body. An order takes about 200 bytes.
 const BODY_MAX: usize = 16 * 1024;
@@ -39,6 +40,13 @@ pub(crate) struct Owner(pub(crate) AccountId);
 /// Extracts the account that the caller may trade for.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Trader(pub(crate) AccountId);
+
+/// A valid signature, and its timestamp.
+#[derive(Clone, Copy, Debug)]
+struct Signed {
+    signature: [u8; 32],
+    time: u64,
+}
 
 /// The caller of a request, or why it has none.
 pub(crate) fn caller(extensions: &Extensions) -> Result<&Caller, ApiError> {
@@ -98,16 +106,32 @@ pub(crate) async fn admit(
     if let Err(error) = app.hosts.check(&parts.headers) {
         return refuse(address, error);
     }
-    // Checked before the body is read, so that a rate-limited client costs little.
-    let quota = app.rate_limiter.take(address, Instant::now());
-    let response = match quota {
-        Some(quota) if !quota.is_granted => refuse(address, rate_limited(quota)),
-        _ => match authenticate(&app, address, parts, body).await {
-            Ok(request) => next.run(request).await,
-            Err(error) => refuse(address, error),
-        },
+    let has_credentials = has_credentials(&parts.headers);
+    let take = |payer: Payer| app.rate_limiter.take(payer, Instant::now());
+    // Without credentials the rate is checked before the body is read, so that a refusal costs
+    // little.
+    let mut quota = if has_credentials { None } else { take(address.into()) };
+    let mut admitted = match within_rate(quota) {
+        Ok(()) => authenticate(&app, address, parts, body).await,
+        Err(error) => Err(error),
+    };
+    if has_credentials {
+        // Only an account's own requests use its rate, and no neighbour at its address can.
+        let caller = admitted.as_ref().ok().and_then(|request| caller(request.extensions()).ok());
+        quota = take(caller.map_or(address.into(), |caller| Payer::Account(caller.account)));
+        admitted = within_rate(quota).and(admitted);
+    }
+    // Last, so that requests above the rate cannot fill the cache of signatures.
+    let response = match admitted.and_then(|request| check_replay(&app, request)) {
+        Ok(request) => next.run(request).await,
+        Err(error) => refuse(address, error),
     };
     with_quota(response, quota)
+}
+
+/// Whether a request names an API key or a browser's session, valid or not.
+fn has_credentials(headers: &HeaderMap) -> bool {
+    headers.contains_key("x-api-key") || cookie(headers).is_some()
 }
 
 /// Logged at debug level only, because anybody can cause any number of refusals.
@@ -143,7 +167,8 @@ async fn authenticate(
 ) -> Result<Request, ApiError> {
     let body = read_body(&parts.headers, body).await?;
     if parts.headers.contains_key("x-api-key") {
-        let caller = verify_signature(app, address, &parts, &body)?;
+        let (caller, signed) = verify_signature(app, address, &parts, &body)?;
+        parts.extensions.insert(signed);
         parts.extensions.insert(caller);
     } else if let Some(grantor) = app.sessions.caller(&parts.headers) {
         let is_mutating = parts.method != Method::GET && parts.method != Method::HEAD;
@@ -186,8 +211,7 @@ fn verify_signature(
     address: IpAddr,
     parts: &Parts,
     body: &[u8],
-) -> Result<Caller, ApiError> {
-    let unauthorized = |code, message: &str| ApiError::new(StatusCode::UNAUTHORIZED, code, message);
+) -> Result<(Caller, Signed), ApiError> {
     let header = |name: &str| parts.headers.get(name).and_then(|value| value.to_str().ok());
     let key = header("x-api-key").and_then(|id| app.keys.get(id));
     let key = key.ok_or_else(|| unauthorized("UNKNOWN_KEY", "unknown API key"))?;
@@ -214,30 +238,38 @@ fn verify_signature(
             format!("X-TIMESTAMP is not within {window} ms of the server's time, which is {now}");
         return Err(unauthorized("TIMESTAMP_OUT_OF_WINDOW", &message));
     }
-    let caller = key.caller(address).map_err(denied)?;
+    Ok((key.caller(address).map_err(denied)?, Signed { signature, time }))
+}
+
+/// Records the signature of a request, and refuses one that may have been used before.
+fn check_replay(app: &App, request: Request) -> Result<Request, ApiError> {
     // GETs are exempt: they are idempotent, and two identical ones within a millisecond have the
     // same signature.
-    if parts.method == Method::GET {
-        return Ok(caller);
-    }
-    match app.replay_cache.record(&signature, time, now) {
+    let signed = request.extensions().get::<Signed>().filter(|_| request.method() != Method::GET);
+    let Some(Signed { signature, time }) = signed else { return Ok(request) };
+    match app.replay_cache.record(signature, *time, millis(real_time())) {
         Use::Repeated => {
             Err(unauthorized("REPLAYED_REQUEST", "this signature has already been used"))
         }
         // A cancel only lowers risk, so it is carried out in case of doubt.
-        Use::Unknown if parts.method != Method::DELETE => {
+        Use::Unknown if request.method() != Method::DELETE => {
             let message = "X-TIMESTAMP is older than this server's record of used signatures, \
                 as after a restart; sign the request again";
             Err(unauthorized("TIMESTAMP_OUT_OF_WINDOW", message))
         }
-        Use::First | Use::Unknown => Ok(caller),
+        Use::First | Use::Unknown => Ok(request),
     }
 }
 
-fn rate_limited(quota: Quota) -> ApiError {
+fn unauthorized(code: &'static str, message: &str) -> ApiError {
+    ApiError::new(StatusCode::UNAUTHORIZED, code, message)
+}
+
+fn within_rate(quota: Option<Quota>) -> Result<(), ApiError> {
+    let Some(Quota { is_granted: false, reset, .. }) = quota else { return Ok(()) };
     let message = "rate limit exceeded; retry after the seconds in the Retry-After header";
-    ApiError::new(StatusCode::TOO_MANY_REQUESTS, "TOO_MANY_REQUESTS", message)
-        .with_retry_after(quota.reset.max(1))
+    Err(ApiError::new(StatusCode::TOO_MANY_REQUESTS, "TOO_MANY_REQUESTS", message)
+        .with_retry_after(reset.max(1)))
 }
 
 fn with_quota(mut response: Response, quota: Option<Quota>) -> Response {

@@ -1,15 +1,17 @@
 //! The state that all request handlers share.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use axum::http::StatusCode;
+use rialto_protocol::types::AccountId;
 
 use crate::error::ApiError;
 use crate::history::History;
 use crate::host_allowlist::HostAllowlist;
 use crate::hub::Hub;
 use crate::keys::Keys;
-use crate::market::Market;
+use crate::market::{Market, State};
 use crate::onboarding::ApplicationStore;
 use crate::open_streams::OpenStreams;
 use crate::order_entry::OrderEntry;
@@ -17,6 +19,7 @@ use crate::proxies::Proxies;
 use crate::rate_limit::RateLimiter;
 use crate::replay::ReplayCache;
 use crate::sessions::Sessions;
+use crate::shares::{Claim, Shares, UnderWay};
 
 /// Shared state of the server.
 #[derive(Debug)]
@@ -29,6 +32,9 @@ pub(crate) struct App {
     pub(crate) applications: Option<ApplicationStore>,
     pub(crate) keys: Arc<Keys>,
     pub(crate) sessions: Sessions,
+    /// The account of `--sign-in`, which trades without a key.
+    pub(crate) sign_in: Option<AccountId>,
+    pub(crate) shares: Shares,
     /// Limits HTTP requests.
     pub(crate) rate_limiter: RateLimiter,
     /// Limits the messages of WebSocket clients, apart from requests, so that subscribing never
@@ -48,6 +54,17 @@ impl App {
     /// Whether orders can be sent to the exchange now.
     pub(crate) fn accepts_orders(&self) -> bool {
         self.order_entry.as_ref().is_some_and(OrderEntry::is_up)
+    }
+
+    /// Counts an order or a replace against its account's shares.
+    pub(crate) fn claim(
+        &self,
+        state: &State,
+        claim: Claim,
+    ) -> Result<Option<UnderWay<'_>>, ApiError> {
+        let is_other = |other| other != claim.account && state.ledger.account(other).is_some();
+        let is_alone = || !self.sign_in.is_some_and(is_other) && !self.keys.any_trader(is_other);
+        self.shares.claim(&state.limits, claim, Instant::now(), is_alone)
     }
 
     pub(crate) fn history(&self) -> Result<&History, ApiError> {

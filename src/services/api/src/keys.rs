@@ -183,6 +183,12 @@ impl Keys {
         }
     }
 
+    /// Whether a key may trade for an account that `is_wanted`.
+    pub(crate) fn any_trader(&self, is_wanted: impl Fn(AccountId) -> bool) -> bool {
+        let keys = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        keys.values().any(|key| key.may_trade && is_wanted(key.id.account))
+    }
+
     fn replace(&self, keys: ById) {
         *self.0.write().unwrap_or_else(PoisonError::into_inner) = keys;
     }

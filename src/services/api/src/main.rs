@@ -38,6 +38,7 @@ mod router;
 mod serve;
 mod server;
 mod sessions;
+mod shares;
 mod soak;
 mod stream;
 mod tape;
@@ -103,7 +104,7 @@ mod tests {
 
     /// The modules, bottom first. A module may import only those that are listed before it.
     const LAYERS: &str = "number request_id error params rejects keys new_key sessions rate_limit \
-        replay connections proxies reload host_allowlist onboarding pending tape market \
+        replay connections proxies reload host_allowlist onboarding pending tape shares market \
         order_entry history views hub open_streams app admission rest stream openapi page router \
         server serve bench soak main";
 

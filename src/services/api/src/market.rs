@@ -20,6 +20,7 @@ use rialto_protocol::types::{InstrumentId, Nanos, PortName, Symbol};
 
 use crate::error::ApiError;
 use crate::pending::Pending;
+use crate::shares::Limits;
 use crate::tape::Tape;
 
 /// Frames applied per batch. Readers are blocked during a batch.
@@ -65,6 +66,7 @@ pub(crate) struct State {
     follower: Follower,
     pub(crate) ledger: Ledger,
     pub(crate) tape: Tape,
+    pub(crate) limits: Limits,
 }
 
 impl Source {
@@ -78,7 +80,8 @@ impl Source {
         };
         let follower = Follower::with_trades(tail.events(), settings)?;
         let ledger = Ledger::new(self.port, self.tracks_accounts);
-        let mut state = State { follower, ledger, tape: Tape::default() };
+        let limits = Limits::of_port(self.port);
+        let mut state = State { follower, ledger, tape: Tape::default(), limits };
         while state.follow()?.0 > 0 {
             // No client is connected yet, and a whole day's answers and changes would take much
             // memory.
@@ -167,11 +170,12 @@ impl State {
 
     /// Returns the number of frames that it applied, and of this server's barriers in them.
     fn follow(&mut self) -> Result<(usize, usize), ViewError> {
-        let Self { follower, ledger, tape } = self;
+        let Self { follower, ledger, tape, limits } = self;
         let mut barriers = 0;
         let frames = follower.follow_with(BATCH_FRAMES, |event, header, sequence, time| {
             ledger.apply(event, header, sequence, time);
             tape.apply(event, header, sequence, time);
+            limits.apply(event);
             barriers += usize::from(is_barrier(event) && ledger.is_own_port(header.port));
         })?;
         Ok((frames, barriers))

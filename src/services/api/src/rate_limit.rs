@@ -1,4 +1,4 @@
-//! Rate limiting: a token bucket per client address, with a burst of twice the rate.
+//! Rate limiting: a token bucket per account or client address, with a burst of twice the rate.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use rialto_net::Rate;
-use rialto_protocol::types::Nanos;
+use rialto_protocol::types::{AccountId, Nanos};
 
 /// The state of a client's bucket, as the `RateLimit-*` headers report it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +18,20 @@ pub(crate) struct Quota {
     pub(crate) reset: u32,
     /// Whether this request is within the limit.
     pub(crate) is_granted: bool,
+}
+
+/// The owner of a bucket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Payer {
+    Account(AccountId),
+    /// A client that is not authenticated.
+    Address(IpAddr),
+}
+
+impl From<IpAddr> for Payer {
+    fn from(address: IpAddr) -> Self {
+        Self::Address(address)
+    }
 }
 
 /// The token buckets of all clients.
@@ -34,6 +48,8 @@ pub(crate) struct RateLimiter {
 struct Buckets {
     /// The time at which each bucket is full again, since `epoch`.
     full_at: HashMap<IpAddr, Nanos>,
+    /// The same for accounts, whose number the API keys bound.
+    of_accounts: HashMap<AccountId, Nanos>,
     /// Requests of new clients that found no room.
     misses: usize,
 }
@@ -55,8 +71,11 @@ pub(crate) fn client_of(address: IpAddr) -> IpAddr {
 }
 
 impl Buckets {
-    fn of(&mut self, address: IpAddr, now: Nanos) -> &mut Nanos {
-        let mut client = client_of(address);
+    fn of(&mut self, payer: Payer, now: Nanos) -> &mut Nanos {
+        let mut client = match payer {
+            Payer::Account(account) => return self.of_accounts.entry(account).or_insert(now),
+            Payer::Address(address) => client_of(address),
+        };
         if self.full_at.len() >= BUCKETS_MAX && !self.full_at.contains_key(&client) {
             if self.misses.is_multiple_of(MISSES_PER_EVICTION) {
                 self.full_at.retain(|_, until| *until > now);
@@ -81,11 +100,11 @@ impl RateLimiter {
     }
 
     /// Takes a token for a request; `None` if there is no limit.
-    pub(crate) fn take(&self, address: IpAddr, now: Instant) -> Option<Quota> {
+    pub(crate) fn take(&self, payer: impl Into<Payer>, now: Instant) -> Option<Quota> {
         let (rate, limit) = (self.rate?, self.burst);
         let now = self.clock(now);
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
-        let bucket = buckets.of(address, now);
+        let bucket = buckets.of(payer.into(), now);
         let is_granted = rate.take(bucket, now);
         let used = u32::try_from(rate.used(*bucket, now)).unwrap_or(limit);
         let millis = bucket.since(now).0 / 1_000_000;
@@ -95,14 +114,14 @@ impl RateLimiter {
 
     /// Takes `count` tokens, on credit if the bucket has fewer. Returns how long the client must
     /// wait until the debt is paid.
-    pub(crate) fn charge(&self, address: IpAddr, count: u64, now: Instant) -> Duration {
+    pub(crate) fn charge(&self, payer: impl Into<Payer>, count: u64, now: Instant) -> Duration {
         if self.rate.is_none() {
             return Duration::ZERO;
         }
         let (now, burst) = (self.clock(now), u64::from(self.burst));
         let interval = 2 * Nanos::SECOND.0 / burst;
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
-        let bucket = buckets.of(address, now);
+        let bucket = buckets.of(payer.into(), now);
         *bucket = (*bucket).max(now).after(Nanos(interval * count));
         Duration::from_nanos(bucket.since(now).0.saturating_sub(interval * burst))
     }

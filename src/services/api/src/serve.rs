@@ -42,6 +42,7 @@ use crate::replay::{ReplayCache, SKEW_MAX};
 use crate::router::router;
 use crate::server::{Listener, serve};
 use crate::sessions::Sessions;
+use crate::shares::Shares;
 
 /// Arguments of `rialto api serve`.
 #[derive(Debug, clap::Args)]
@@ -103,8 +104,8 @@ pub(crate) struct Args {
     /// always allowed.
     #[arg(long, value_name = "HOST")]
     name: Vec<String>,
-    /// Rate limit per client address, in requests per second and as many WebSocket messages, with a
-    /// burst of twice that; 0 = unlimited.
+    /// Rate limit per account, or per address for clients without one, in requests per second and
+    /// as many WebSocket messages, with a burst of twice that; 0 = unlimited.
     #[arg(long, value_name = "N", default_value_t = 100)]
     rate: u32,
     /// Maximum number of concurrent connections, those of the WebSocket included.
@@ -208,6 +209,8 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         applications,
         keys,
         sessions: Sessions::default(),
+        sign_in: args.sign_in,
+        shares: Shares::new(),
         rate_limiter: RateLimiter::new(args.rate),
         message_limiter: RateLimiter::new(args.rate),
         streams: OpenStreams::default(),
@@ -237,7 +240,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     }
     // Wait for the horizon, so that no request that is signed after `ready` is refused.
     thread::sleep(Duration::from_millis(horizon.saturating_sub(millis(real_time()))));
-    let served = runtime.block_on(serve_until(&stop, listener, app, args.sign_in));
+    let served = runtime.block_on(serve_until(&stop, listener, app));
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     market.stop();
     let panicked = "the event log follower panicked; its message is above";
@@ -277,17 +280,12 @@ fn order_entry_of(
     Ok(Some(OrderEntry::new(address, credentials, Arc::clone(market))))
 }
 
-async fn serve_until(
-    stop: &AtomicBool,
-    listener: Listener,
-    app: Arc<App>,
-    sign_in: Option<AccountId>,
-) -> Result<(), Failure> {
+async fn serve_until(stop: &AtomicBool, listener: Listener, app: Arc<App>) -> Result<(), Failure> {
     let (shutdown, shutdown_signal) = watch::channel(false);
     let scheme = if listener.tls.is_some() { "https" } else { "http" };
     let address = listener.socket.local_addr()?;
     let server = tokio::spawn(serve(listener, router(Arc::clone(&app)), shutdown_signal));
-    let path = match sign_in {
+    let path = match app.sign_in {
         None => String::new(),
         Some(account) => {
             let caller = Caller::of_operator(account);

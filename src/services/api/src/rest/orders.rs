@@ -23,6 +23,7 @@ use crate::order_entry::{OrderRequest, Reply, unavailable};
 use crate::params::{Body, PathParams};
 use crate::pending::Outcome;
 use crate::rejects::rejected;
+use crate::shares::Claim;
 use crate::views::{self, Execution, Order};
 
 /// An accepted order, with its immediate fills.
@@ -68,15 +69,23 @@ pub(crate) async fn enter(
         let id = (account, options.client_order_id);
         find_duplicate(&app.market.read(), id, |existing| is_same(existing, &message, &options))
     };
-    let (status, placed) = match duplicate()? {
-        Some(placed) => (StatusCode::OK, placed),
-        None => match order_entry.submit(OrderRequest::Enter(message, options)).await? {
+    let (status, placed) = if let Some(placed) = duplicate()? {
+        (StatusCode::OK, placed)
+    } else {
+        let _under_way = {
+            let state = app.market.read();
+            let open = state.ledger.account(account).map(ledger::Account::open_count);
+            let open = open.filter(|_| order.may_stay_open());
+            let has_client_id = !options.client_order_id.is_none();
+            app.claim(&state, Claim { account, symbol: message.symbol, open, has_client_id })?
+        };
+        match order_entry.submit(OrderRequest::Enter(message, options)).await? {
             // A concurrent duplicate of this request won the race.
             reply if is_duplicate_id(&reply) => {
                 (StatusCode::OK, duplicate()?.ok_or_else(status_unknown)?)
             }
             reply => (StatusCode::CREATED, placed(&app.market.read(), reply)?),
-        },
+        }
     };
     let location = format!("/v1/order/{}", placed.order.order_id);
     Ok((status, [(LOCATION, location)], Json(placed)))
@@ -293,7 +302,12 @@ pub(crate) async fn replace(
         let original = known(&state, order)?;
         check_port(&state, original.0)?;
         let instrument = state.view().instrument(original.0.instrument);
-        amendment.message(original, instrument.ok_or_else(status_unknown)?, real_time())?
+        let instrument = instrument.ok_or_else(status_unknown)?;
+        let replace = amendment.message(original, instrument, real_time())?;
+        let has_client_id = !amendment.client_order_id.is_none();
+        let symbol = instrument.symbol();
+        app.claim(&state, Claim { account, symbol, open: None, has_client_id })?;
+        replace
     };
     let reply = order_entry.submit(OrderRequest::Replace { order, message, options }).await?;
     let state = app.market.read();

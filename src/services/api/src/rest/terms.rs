@@ -107,6 +107,12 @@ pub(crate) struct Terms {
 }
 
 impl NewOrder {
+    /// Whether the order can wait in the book or for an auction.
+    pub(super) fn may_stay_open(&self) -> bool {
+        let rests = self.r#type == Kind::Limit && self.time_in_force == TimeInForce::Day;
+        rests || self.auction.is_some()
+    }
+
     /// Builds the OUCH message.
     pub(super) fn message(
         &self,

@@ -22,6 +22,7 @@ use crate::connections::Permit;
 use crate::error::ApiError;
 use crate::hub::{Ending, Next, Outbox, Topic};
 use crate::open_streams::Credential;
+use crate::rate_limit::Payer;
 use crate::{admission, sessions};
 
 /// Send timeout; a slower consumer is disconnected.
@@ -107,6 +108,7 @@ impl Client {
         // When the client is pinged, or, while it is throttled, when it is read again.
         let mut wake_at = idle_since + PING_INTERVAL;
         let mut is_throttled = false;
+        let payer = self.account.as_ref().map_or(self.address.into(), |own| Payer::Account(*own));
         loop {
             let message = tokio::select! {
                 received = socket.recv(), if !is_throttled => {
@@ -117,7 +119,7 @@ impl Client {
                     };
                     // A fast sender gets backpressure: it is not read until its rate allows.
                     let now = Instant::now();
-                    let wait = self.app.message_limiter.charge(self.address, cost, now.into_std());
+                    let wait = self.app.message_limiter.charge(payer, cost, now.into_std());
                     (idle_since, is_throttled) = (now + wait, !wait.is_zero());
                     wake_at = if is_throttled { idle_since } else { now + PING_INTERVAL };
                     let Some(reply) = reply else { continue };

@@ -15,6 +15,7 @@ mod outcomes;
 mod page;
 mod renames;
 mod rights;
+mod shares;
 mod site;
 mod stream;
 mod stream_ends;

@@ -47,7 +47,7 @@ impl Site {
         let exchange = Exchange::start(&plan).unwrap();
         let followed = exchange.config(if nodes == 1 { 1 } else { 2 });
         fs::copy(followed, exchange.path("node.toml")).unwrap();
-        let [trader, reader] = ["trade", "read"].map(|scope| make_key(&exchange, scope));
+        let [trader, reader] = ["trade", "read"].map(|scope| make_key(&exchange, "1001", scope));
         let api = start_api(&exchange, arguments);
         let (address, link) = (api.address().unwrap(), api.ready().to_owned());
         let [trader, reader] = [trader, reader].map(|key| Caller::new(address, Some(key)));
@@ -59,6 +59,13 @@ impl Site {
     /// A caller without a key.
     pub(crate) fn anybody(&self) -> Caller {
         Caller::new(self.address, None)
+    }
+
+    /// A caller with a new key that may trade for this account.
+    pub(crate) fn customer(&self, account: &str) -> Caller {
+        let caller = Caller::new(self.address, Some(make_key(&self.exchange, account, "trade")));
+        eventually("the key is known", || caller.get("/v1/account").status != 401);
+        caller
     }
 
     /// Kills the API and starts it again, at another address.
@@ -149,11 +156,15 @@ fn start_api(exchange: &Exchange, arguments: &[&str]) -> Running {
     exchange.start_beside("api", command.args(arguments))
 }
 
-/// A key of account 1001: its id and its secret.
-fn make_key(exchange: &Exchange, scope: &str) -> (String, String) {
+/// A new key's id and secret.
+fn make_key(exchange: &Exchange, account: &str, scope: &str) -> (String, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-api"));
-    command.args(["key", "--account", "1001", "--network", "127.0.0.0/8", "--scope", scope]);
-    let text = prints(command.args(["--keys", &exchange.path("keys.toml")]));
+    command.args(["key", "--account", account, "--network", "127.0.0.0/8", "--scope", scope]);
+    printed_key(&prints(command.args(["--keys", &exchange.path("keys.toml")])))
+}
+
+/// The id and the secret that `rialto api key` has printed.
+pub(crate) fn printed_key(text: &str) -> (String, String) {
     let words: Vec<_> = text.split_whitespace().collect();
     let &["id", id, "secret", secret] = &words[..] else { panic!("{text}") };
     (id.to_owned(), secret.to_owned())

@@ -42,6 +42,13 @@ impl Account {
         self.orders_by_instrument.get(&instrument).map_or(&[], Vec::as_slice)
     }
 
+    /// The number of open orders.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn open_count(&self) -> usize {
+        self.open.len()
+    }
+
     /// The open orders with a higher reference than `after`, oldest first.
     pub fn open_after(&self, after: OrderRef) -> impl Iterator<Item = OrderRef> {
         self.open.range((Bound::Excluded(after), Bound::Unbounded)).copied()
