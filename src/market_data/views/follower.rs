@@ -118,6 +118,22 @@ impl Follower {
         frames_max: usize,
         mut hand_on: impl FnMut(&Event<'_>, &EventHeader, u64, Nanos),
     ) -> Result<usize, ViewError> {
+        self.follow_records(frames_max, |event, header, record, time| {
+            hand_on(event, header, record.sequence, time);
+        })
+    }
+
+    /// Like `follow_with`, with the event's record in place of its sequence. The registry reads its
+    /// rows from the record's lines.
+    ///
+    /// # Errors
+    /// As [`Follower::follow`].
+    #[doc(hidden)]
+    pub fn follow_records(
+        &mut self,
+        frames_max: usize,
+        mut hand_on: impl FnMut(&Event<'_>, &EventHeader, &LogRecord<'_>, Nanos),
+    ) -> Result<usize, ViewError> {
         for taken in 0..frames_max {
             let Self { events, past, view, trades } = self;
             match events.next_frame() {
@@ -162,7 +178,7 @@ impl Follower {
 struct Taken<'a> {
     event: Event<'a>,
     header: &'a EventHeader,
-    sequence: u64,
+    record: LogRecord<'a>,
     change: Option<Change>,
 }
 
@@ -174,7 +190,7 @@ fn take(
     frame: &Frame<'_>,
     view: &mut MarketView,
     mut trades: Option<(&mut Trades, &mut Reader)>,
-    hand_on: &mut impl FnMut(&Event<'_>, &EventHeader, u64, Nanos),
+    hand_on: &mut impl FnMut(&Event<'_>, &EventHeader, &LogRecord<'_>, Nanos),
 ) -> Result<(), ViewError> {
     let time = frame.header.time;
     let mut records = frame.records();
@@ -196,12 +212,12 @@ fn take(
         if view.has_orders() {
             prefetch(view.books(), batch);
         }
-        for Taken { event, header, sequence, change } in batch.iter().flatten() {
-            view.change(event, header, (*sequence, time), *change)?;
+        for Taken { event, header, record, change } in batch.iter().flatten() {
+            view.change(event, header, (record.sequence, time), *change)?;
             if let Some((trades, past)) = &mut trades {
-                trades.apply((event, header, *sequence), frame, past)?;
+                trades.apply((event, header, record.sequence), frame, past)?;
             }
-            hand_on(event, header, *sequence, time);
+            hand_on(event, header, record, time);
         }
     }
 }
@@ -213,7 +229,7 @@ fn read(record: LogRecord<'_>) -> Result<Option<Taken<'_>>, ViewError> {
     let wrong = |why| ViewError::Record { sequence, why };
     let header = EventHeader::view(record.lines).ok_or(wrong(RecordError::Short))?;
     match Event::parse(record.lines) {
-        Ok(event) => Ok(Some(Taken { event, header, sequence, change: change(&event, sequence) })),
+        Ok(event) => Ok(Some(Taken { event, header, record, change: change(&event, sequence) })),
         Err(RecordError::Kind(_)) if header.feed_sequence == 0 => Ok(None),
         Err(why) => Err(wrong(why)),
     }
