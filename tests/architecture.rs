@@ -15,6 +15,7 @@ const LAYERS: &[&[&str]] = &[
     &["engine", "gateway", "consensus", "client"],
     &["market-data"],
     &["config"],
+    &["registry"],
     &["node"],
     &["admin"],
     &["lab"],

@@ -11,7 +11,11 @@ use rialto_protocol::types::{ClusterKey, PortName, PortSecret};
 use rialto_runtime::sys::file;
 pub use rialto_text::hex::{decode_array as from_hex, encode as to_hex};
 
+#[doc(hidden)]
+pub use self::key_file::KeyFile;
 use super::error::{ConfigError, Source, read};
+
+mod key_file;
 
 const RANDOM: &str = "/dev/urandom";
 const OWNER_ONLY: u32 = 0o600;
@@ -25,20 +29,7 @@ const UNBIASED: u8 = 252;
 /// # Errors
 /// If the file cannot be read, contains no key, or is readable by other users.
 pub fn load_cluster_key(path: &Path) -> Result<ClusterKey, ConfigError> {
-    let text = read(path).map_err(|error| match error {
-        ConfigError::Read { path, source } if source.kind() == io::ErrorKind::NotFound => {
-            ConfigError::NoClusterKey { path }
-        }
-        error => error,
-    })?;
-    let mode = fs::metadata(path).map_err(|source| unreadable(path, source))?.permissions().mode();
-    let source = Source::new(path);
-    let rule = "other users can read the cluster key; run chmod 600 on this file";
-    let others = mode & 0o077;
-    source.rule(others == 0, "mode", format_args!("{:o}", mode & 0o777), rule)?;
-    let key = from_hex(text.trim());
-    let rule = "must be 64 hexadecimal digits";
-    key.map(ClusterKey::new).ok_or_else(|| source.broken("key", "(not shown)", rule))
+    KeyFile::read(path).map(|file| file.ring())
 }
 
 /// Reads the cluster key in `path`. If the file does not exist, creates it with a new key.
@@ -55,7 +46,7 @@ pub fn load_or_create_cluster_key(path: &Path) -> Result<ClusterKey, ConfigError
     let mut bytes = [0; ClusterKey::BYTES];
     random(&mut bytes)?;
     write_private(path, &format!("{}\n", to_hex(&bytes)))?;
-    Ok(ClusterKey::new(bytes))
+    Ok(ClusterKey::ring(bytes, &[]))
 }
 
 /// The login secrets of ports. Only this type and the file for their owners have them in clear
@@ -234,10 +225,15 @@ pub fn random(bytes: &mut [u8]) -> Result<(), ConfigError> {
 
 /// Writes the file completely or not at all, even if the machine crashes. At no moment can other
 /// users read it.
-fn write_private(path: &Path, text: &str) -> Result<(), ConfigError> {
+///
+/// # Errors
+/// If the file cannot be written.
+#[doc(hidden)]
+pub fn write_private(path: &Path, text: &str) -> Result<(), ConfigError> {
     let mut unfinished = path.as_os_str().to_owned();
     unfinished.push(".new");
     let unfinished = Path::new(&unfinished);
+    let is_new = !path.exists();
     let mut options = OpenOptions::new();
     options.write(true).create(true).truncate(true).mode(OWNER_ONLY);
     let written = options.open(unfinished).and_then(|mut file| {
@@ -246,10 +242,12 @@ fn write_private(path: &Path, text: &str) -> Result<(), ConfigError> {
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
         fs::rename(unfinished, path)?;
-        // The directory entry may not survive a crash: remove the file, so that nobody relies on
+        // The directory entry may not survive a crash: remove a new file, so that nobody relies on
         // it.
         sync_parent(path).inspect_err(|_| {
-            let _ = fs::remove_file(path);
+            if is_new {
+                let _ = fs::remove_file(path);
+            }
         })
     });
     written.map_err(|source| unwritable(path, source))

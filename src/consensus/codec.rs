@@ -5,6 +5,8 @@
 
 mod report;
 
+use std::sync::Arc;
+
 use hmac::{Hmac, KeyInit, Mac};
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 use rialto_protocol::types::{ClusterKey, FRAME_HEADER_BYTES, FrameHeader, FrameKind, Line};
@@ -149,6 +151,9 @@ pub enum CodecError {
 pub struct Codec {
     cluster: u64,
     mac: Hmac<Sha256>,
+    /// The other keys of the ring, which peers may use during a rotation.
+    accepted: Option<Arc<[Hmac<Sha256>]>>,
+    revision: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, FromBytes, IntoBytes, KnownLayout, Immutable)]
@@ -185,8 +190,19 @@ impl Codec {
     pub fn new(cluster: u64, key: &ClusterKey) -> Self {
         // The key is derived for messages only, so that a verifier of a port can never pass as the
         // MAC of a message.
-        let key = key.derive(b"rialto consensus 1");
-        Self { cluster, mac: Hmac::new_from_slice(&key).expect("a key of any length") }
+        let mac = |key: &ClusterKey| {
+            Hmac::new_from_slice(&key.derive(b"rialto consensus 1")).expect("a key of any length")
+        };
+        let (revision, keys) = (key.revision(), key.each());
+        let accepted = (keys.len() > 1).then(|| keys[1..].iter().map(mac).collect());
+        Self { cluster, mac: mac(&keys[0]), accepted, revision }
+    }
+
+    /// Takes the keys of the ring again, if they have changed.
+    pub(super) fn follow(&mut self, key: &ClusterKey) {
+        if key.revision() != self.revision {
+            *self = Self::new(self.cluster, key);
+        }
     }
 
     /// Encodes `packet` into `out`, replacing its contents.
@@ -347,16 +363,18 @@ impl Codec {
     }
 
     fn verify(&self, bytes: &[u8], mac: &[u8; MAC_BYTES]) -> Result<(), CodecError> {
-        self.fed(bytes).verify_slice(mac).map_err(|_| CodecError::Mac)
+        let fits = |key| Self::fed(key, bytes).verify_slice(mac).is_ok();
+        let mut accepted = self.accepted.iter().flat_map(|keys| keys.iter());
+        if fits(&self.mac) || accepted.any(fits) { Ok(()) } else { Err(CodecError::Mac) }
     }
 
     fn mac_of(&self, bytes: &[u8]) -> [u8; MAC_BYTES] {
-        self.fed(bytes).finalize().into_bytes().into()
+        Self::fed(&self.mac, bytes).finalize().into_bytes().into()
     }
 
     /// The MAC computation over the whole message except the MAC field.
-    fn fed(&self, bytes: &[u8]) -> Hmac<Sha256> {
-        let mut mac = self.mac.clone();
+    fn fed(key: &Hmac<Sha256>, bytes: &[u8]) -> Hmac<Sha256> {
+        let mut mac = key.clone();
         mac.update(&bytes[..ENVELOPE_BYTES - MAC_BYTES]);
         mac.update(&bytes[ENVELOPE_BYTES..]);
         mac

@@ -208,6 +208,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         if self.forgets_votes {
             self.raft.raft.vote = 0;
         }
+        self.codec.follow(&self.settings.key);
         let Ok((from, to, received)) = self.codec.clone().receive(message) else {
             self.counters.unreadable += 1;
             return Ok(());

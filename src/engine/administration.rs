@@ -5,7 +5,9 @@
 
 use rialto_protocol::types::command::AdminHeader;
 use rialto_protocol::types::event::{EventHeader, Refused};
-use rialto_protocol::types::{PortId, PortKind, Record, Refusal};
+use rialto_protocol::types::{
+    OwnPort, PortId, PortKind, PortName, Record, Refusal, TRANSFERS_BLOCKED, Table, is_own_port,
+};
 
 use super::Engine;
 use super::events::{Outlet, Route};
@@ -41,31 +43,66 @@ impl Engine {
         }
         let asker = Asker { port: common.port, request };
         let done = self.allow(asker).and_then(|()| carry_out(self, command, asker, out));
-        let Err(refusal) = done else { return };
-        let refused = refused::<C>(request, refusal);
-        // A broker's protocol has no message for this refusal, so the event is in no stream.
-        let route = if refusal == Refusal::NotAllowed {
+        if let Err(refusal) = done {
+            self.refuse::<C>(asker, refusal, out);
+        }
+    }
+
+    /// Tells the sender of a command `C` that it is refused.
+    pub(super) fn refuse<C: Record>(&mut self, asker: Asker, why: Refusal, out: &mut dyn Outlet) {
+        let port = self.manager.ports.get(asker.port.0);
+        // A broker's protocol has no message for a refusal, so the event is in no stream.
+        let route = if port.is_some_and(|port| port.kind != PortKind::Admin) {
             Route::about(asker.port)
         } else {
             Route::port(asker.port)
         };
-        self.emit(route, &refused, out);
+        self.emit(route, &refused::<C>(asker.request, why), out);
     }
 
     /// Checks that the port is an operator's and the request new, and records the request's number.
     fn allow(&mut self, asker: Asker) -> Result<(), Refusal> {
-        let Some(port) = self.manager.ports.get_mut(asker.port.0) else {
+        let Some(port) = self.manager.ports.get(asker.port.0) else {
             return Ok(()); // The node itself.
         };
-        if port.kind != PortKind::Admin {
+        let own = self.own_port(asker.port);
+        if port.kind != PortKind::Admin || own.is_some_and(|own| !own.administers()) {
             self.counters.not_allowed += 1;
             return Err(Refusal::NotAllowed);
         }
-        if asker.request <= port.last_request {
+        let mut last = port.last_request;
+        if own == Some(OwnPort::Operator) {
+            // A command takes any free one of these ports, and so does its repetition.
+            let ports = OwnPort::Operator.names().iter();
+            let ports = ports.filter_map(|&name| self.manager.port_named(name));
+            last = ports.map(|port| port.last_request).max().unwrap_or(last);
+        }
+        if asker.request <= last {
             return Err(Refusal::RepeatedRequest);
         }
-        port.last_request = asker.request;
+        self.manager.ports.get_mut(asker.port.0).expect("found above").last_request = asker.request;
         Ok(())
+    }
+
+    /// The user of a port, if it is one of the venue's own.
+    pub(super) fn own_port(&self, id: PortId) -> Option<OwnPort> {
+        let port = self.manager.ports.get(id.0).filter(|port| port.kind == PortKind::Admin)?;
+        OwnPort::named(port.name).filter(|_| self.manager.rules.has_registry())
+    }
+
+    /// Only the node defines the venue's own ports and their secrets. Otherwise any administrative
+    /// port could give itself their rights.
+    pub(super) fn may_define(&self, port: PortName, asker: Asker) -> Result<(), Refusal> {
+        let is_reserved = is_own_port(port) && self.manager.rules.has_registry();
+        if is_reserved && !asker.port.is_none() { Err(Refusal::NotAllowed) } else { Ok(()) }
+    }
+
+    /// A restore loses payments, so programs must not pay until an operator has repeated those.
+    pub(super) fn may_transfer(&self, asker: Asker) -> Result<(), Refusal> {
+        let is_operator =
+            asker.port.is_none() || self.own_port(asker.port) == Some(OwnPort::Operator);
+        let is_blocked = || self.row(Table::EXCHANGE, TRANSFERS_BLOCKED.as_bytes()).is_some();
+        if !is_operator && is_blocked() { Err(Refusal::NotAllowed) } else { Ok(()) }
     }
 }
 

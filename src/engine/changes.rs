@@ -118,6 +118,7 @@ impl Engine {
         out: &mut dyn Outlet,
     ) -> Result<(), Refusal> {
         self.may_change()?;
+        self.may_define(replace.port, asker)?;
         let id = self.manager.replace_secret(replace)?;
         let port = self.manager.ports.get(id.0).expect("just changed");
         self.emit(Route::port(asker.port), &port_defined(port, asker.request), out);

@@ -57,6 +57,7 @@ impl Engine {
         };
         self.emit(Route::port(asker.port).and_feed(true), &started, out);
         self.say_everything(out);
+        self.say_rows(out);
         self.say_system(SystemCode::StartOfSystem, out);
         let instruments = self.manager.instruments.rows();
         let trades = instruments.iter().any(|row| row.trading.phase == Phase::Continuous);

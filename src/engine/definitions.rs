@@ -12,8 +12,8 @@ use rialto_protocol::types::event::{
     PortDefined, ShortSalesSet, SystemMessage, TradingAction, VenueLimitsSet,
 };
 use rialto_protocol::types::{
-    AccountStatus, AssetKind, CancelReason, CurrencyId, FirmCode, InstrumentId, Line, Phase,
-    PortKind, Record, Refusal, Rules, Side, SystemCode, TradingState,
+    AccountStatus, AssetKind, CancelReason, CurrencyId, FirmCode, InstrumentId, Line, OwnPort,
+    Phase, PortKind, Record, Refusal, Rules, Side, SystemCode, TradingState,
 };
 
 use super::administration::{Asker, refused};
@@ -82,6 +82,7 @@ impl Engine {
         asker: Asker,
         out: &mut dyn Outlet,
     ) -> Result<(), Refusal> {
+        self.may_define(define.name, asker)?;
         let id = self.manager.define_port(define)?;
         let port = self.manager.ports.get(id.0).expect("just defined");
         let takes_orders = port.kind == PortKind::OrderEntry;
@@ -175,6 +176,11 @@ impl Engine {
         asker: Asker,
         out: &mut dyn Outlet,
     ) -> Result<(), Refusal> {
+        self.may_transfer(asker)?;
+        let is_empty = transfer.account.is_none() && transfer.amount == 0;
+        if is_empty && self.own_port(asker.port) == Some(OwnPort::Operator) {
+            return Err(self.manager.remember_reference(transfer.reference));
+        }
         let id = self.manager.transfer(transfer)?;
         let balance = self.manager.wallet.get(id);
         let event = BalanceChanged {

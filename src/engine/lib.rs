@@ -31,6 +31,7 @@ mod look_ahead;
 mod memory;
 mod modifying;
 mod phases;
+mod registry;
 mod replacing;
 mod requests;
 mod risk;
@@ -50,7 +51,7 @@ pub use agent::{EngineAgent, EngineGauges, OnClose, RecoveryError, Replayed};
 pub use day::DAY_LENGTH_MAX;
 pub use error::{ApplyError, CommandError};
 pub use memory::{CommandFrames, FrameList, MEMORY_SEGMENT_BYTES};
-use rialto_protocol::types::command::{Command, CommandKind, Identity, TimeZone, VenueLimits};
+use rialto_protocol::types::command::{Command, CommandKind, Identity, Put, TimeZone, VenueLimits};
 use rialto_protocol::types::event::{EventHeader, TimePassed};
 use rialto_protocol::types::{
     Cause, FrameChain, FrameHeader, FrameKind, FrameSink, InstrumentId, Line, Nanos, OrderHandle,
@@ -66,6 +67,7 @@ use self::due::Deadlines;
 use self::events::{EventWriter, FirstError, Outlet, Route};
 use self::look_ahead::LookAhead;
 use self::phases::Phases;
+use self::registry::Registry;
 use self::state_hash::Samples;
 use crate::matching::Books;
 pub use crate::order_manager::{Capacity, IndexSeed};
@@ -226,6 +228,8 @@ pub struct Engine {
     sequence: u64,
     /// Log time.
     now: Nanos,
+    /// Rows of the programs around the engine.
+    registry: Box<Registry>,
     /// The latest samples of the state hash.
     samples: Samples,
     /// Working memory for lists of orders to cancel, with room for every order that may rest.
@@ -304,6 +308,7 @@ impl Engine {
             next_command: 1,
             sequence: 0,
             now: Nanos::ZERO,
+            registry: Box::default(),
             samples: Samples::default(),
             to_cancel: Vec::with_capacity(orders as usize),
             #[cfg(any(test, feature = "stories"))]
@@ -457,6 +462,9 @@ impl Engine {
         match command {
             Command::StateHash(theirs) => self.compare_state(theirs, out)?,
             Command::ActivateVersion(c) => self.activate_version(c, out)?,
+            Command::Tick(c) if c.header.kind == Put::KIND => {
+                self.put(Put::view(lines).expect("`read` has checked its size"), out);
+            }
             command => self.apply_command(command, identity, out),
         }
         Ok(after)
@@ -477,7 +485,7 @@ impl Engine {
         let mut identity = None;
         if CommandKind::from_number(kind).is_none_or(|kind| kind.lines() != size) {
             identity = Identity::view(record).filter(|_| self.manager.rules.orders_have_ids());
-            if identity.is_none() {
+            if identity.is_none() && (kind, size) != (Put::KIND, Put::LINES) {
                 return Err(unreadable(RecordError::Lines { kind, lines: size }));
             }
         }

@@ -28,6 +28,7 @@ impl Engine {
             reserved: [0; 12],
         };
         self.emit(Route::NONE, &started, out);
+        self.registry.drop_parts(PortId::NONE);
         for number in 1..=self.manager.ports.len() {
             self.lose_session(PortId(number), DownReason::Lost, start.term_grace_ms, out);
         }
@@ -251,6 +252,7 @@ impl Engine {
             reserved: [0; 15],
         };
         self.emit(Route::about(id), &went_down, out);
+        self.registry.drop_parts(id);
         true
     }
 }

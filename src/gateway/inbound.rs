@@ -2,7 +2,9 @@
 
 use std::collections::HashMap;
 
-use rialto_protocol::types::command::{Command, CommandHeader, CommandKind, Identity, TimeZone};
+use rialto_protocol::types::command::{
+    AnyCommand, AnyCommandKind, Command, CommandHeader, Identity, TimeZone,
+};
 use rialto_protocol::types::{
     ClientOrderId, Epoch, LINE_BYTES, Line, Nanos, PortId, PortKind, Quantity, RECORD_LINES_MAX,
     Record, RejectReason, Rules, Side, Symbol, TradeTerms, split_record,
@@ -185,12 +187,17 @@ fn administration(
     let count = message.len() / LINE_BYTES;
     let whole = message.len().is_multiple_of(LINE_BYTES)
         && split_record(&lines[..count]).is_ok_and(|(_, rest)| rest.is_empty());
-    let command = Command::parse(&lines[..count]).map_err(|_| Violation::Message)?;
-    let kind = CommandKind::from_number(lines[0].0[0]).ok_or(Violation::Message)?;
-    if !whole || !is_sound(&command) || usize::from(kind.lines()) != count {
+    let command = AnyCommand::parse(&lines[..count]).map_err(|_| Violation::Message)?;
+    let kind = AnyCommandKind::from_number(lines[0].0[0]).ok_or(Violation::Message)?;
+    let (sound, exists) = match command {
+        AnyCommand::Released(command) => (is_sound(&command), rules.have_command(&command)),
+        AnyCommand::Put(put) => (put.is_sound(), rules.has_registry()),
+        _ => (false, false),
+    };
+    if !whole || !sound || usize::from(kind.lines()) != count {
         return Err(Violation::Message);
     }
-    if !rules.have_command(&command) {
+    if !exists {
         return Err(Violation::Version);
     }
     let header = CommandHeader::view_mut(lines).expect("at least a line");

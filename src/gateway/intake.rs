@@ -8,7 +8,7 @@ use std::net::SocketAddrV4;
 use rialto_net::{ConnectionId, NetEvent, Transport};
 use rialto_protocol::types::command::{CommandHeader, PortUp};
 use rialto_protocol::types::{
-    self as types, DownReason, Epoch, Nanos, PortId, PortKind, PortName, PortSecret,
+    self as types, DownReason, Epoch, Nanos, OwnPort, PortId, PortKind, PortName, PortSecret,
     RECORD_LINES_MAX, Record, SessionId,
 };
 use rialto_protocol::wire::inquiry::Question;
@@ -276,6 +276,8 @@ impl Core {
                 .map_or(Some(Refusal::NoDay(None)), |session| Some(Refusal::OtherSession(session)))
         } else if !open && asked.is_none() {
             Some(Refusal::NoDay(session))
+        } else if serves == PortKind::Admin && self.is_taken(port) {
+            Some(Refusal::InUse)
         } else {
             None
         };
@@ -306,6 +308,17 @@ impl Core {
             connection.login = LoginState::Held { login: *login, not_before: now };
             self.queue(slot);
         }
+    }
+
+    /// Whether a command uses this operator's port of the venue. A login must not end its session,
+    /// as it does that of other ports: there are several, and the next command takes another.
+    fn is_taken(&self, port: &Port) -> bool {
+        let logs_in = |connection: &ClientConnection| match connection.login {
+            LoginState::Sequencing { port: id, .. } => id == port.id,
+            _ => false,
+        };
+        OwnPort::named(port.name) == Some(OwnPort::Operator)
+            && (!port.epoch.is_none() || self.connections.iter().flatten().any(logs_in))
     }
 
     /// The port for which a login asks, if this gateway serves it and the secret is correct.

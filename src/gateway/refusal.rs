@@ -22,6 +22,8 @@ pub(super) enum Refusal {
     OtherSession(SessionId),
     /// The requested sequence is above the next one, which is given here.
     NotReached(u32),
+    /// Another command has the session of this operator's port.
+    InUse,
 }
 
 impl Refusal {
@@ -31,7 +33,7 @@ impl Refusal {
             Self::Elsewhere | Self::TooManyFailures(_) | Self::NotAuthorized => {
                 LoginReject::NotAuthorized
             }
-            Self::NoDay(_) | Self::OtherSession(_) | Self::NotReached(_) => {
+            Self::NoDay(_) | Self::OtherSession(_) | Self::NotReached(_) | Self::InUse => {
                 LoginReject::SessionNotAvailable
             }
         }
@@ -56,6 +58,7 @@ impl fmt::Display for Refusal {
                 write!(f, "too many failures, wait {seconds} s")
             }
             Self::NotAuthorized => f.write_str("unknown user or wrong secret for it"),
+            Self::InUse => f.write_str("another command uses this port"),
             Self::NoDay(None) => f.write_str("no trading day is open"),
             Self::NoDay(Some(last)) => {
                 write!(f, "no trading day is open{READ_AS}{last}")

@@ -28,8 +28,10 @@ mod health;
 mod host;
 #[cfg(test)]
 mod idle_tests;
+mod key_ring;
 mod latency;
 mod observing;
+mod own_ports;
 mod periodic;
 mod progress;
 mod recovery;
@@ -74,6 +76,7 @@ pub use error::NodeError;
 pub use health::checks;
 use health::{Health, SharedFitness, Upkeep, UpkeepCounters};
 pub use host::{HostCheck, HostChecks};
+use key_ring::KeyRing;
 use latency::Latency;
 use observing::Observing;
 pub use progress::{Progress, per_second};
@@ -157,6 +160,8 @@ pub struct Node {
     health: Health,
     /// Publishes the age of snapshots, archive and certificates, if there are any.
     upkeep: Option<Upkeep>,
+    /// Follows the cluster keys and keeps the venue's own ports; none outside a venue.
+    key_ring: Option<KeyRing>,
     /// Latency histograms.
     latency: Latency,
     /// Publishes the counters of the network device.
@@ -235,6 +240,7 @@ impl Node {
         if let Some(checks) = host {
             checks.publish(&mut booted.counters);
         }
+        let key_ring = KeyRing::new(config, &booted.cluster_key, booted.engine.engine())?;
         see(booted.engine.engine());
         let (role, requests, fitness) = match &booted.order {
             boot::Order::Alone(_) => (None, Requests::default(), SharedFitness::default()),
@@ -295,6 +301,7 @@ impl Node {
             disk: DiskGuard::new(config.logs(), refuses),
             health,
             upkeep: None,
+            key_ring,
             latency: stages.latency,
             devices: stages.devices,
             duties,

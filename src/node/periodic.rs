@@ -33,6 +33,9 @@ impl Node {
         self.note_days()?;
         let leads = self.role.as_ref().is_none_or(|role| role.term() != 0);
         self.disk.look(leads, &mut self.proposals);
+        if let Some(key_ring) = &mut self.key_ring {
+            key_ring.look(leads, &mut self.proposals);
+        }
         if self.health.is_due() {
             self.look_at_health();
         }
@@ -72,6 +75,9 @@ impl Node {
         for _ in 0..NOTED_FRAMES_MAX {
             let Some(frame) = self.events.next_frame()? else { break };
             for record in frame.records().map_while(Result::ok) {
+                if let Some(key_ring) = &mut self.key_ring {
+                    key_ring.learn(record.lines);
+                }
                 let day = match Event::parse(record.lines) {
                     Ok(Event::DayStarted(day)) => day,
                     Ok(Event::DayEnded(_)) => {

@@ -32,7 +32,7 @@ const TRACE_RING_LINES: usize = 1_024;
 /// Lines of the ring for state hashes on their way to the sequencer: one per 65,536 commands.
 const HASH_RING_LINES: usize = 16;
 /// Lines of the ring for commands that the node itself proposes, which are rare.
-const PROPOSAL_RING_LINES: usize = 16;
+const PROPOSAL_RING_LINES: usize = 256;
 /// Interval between two checks of the operators' connections. Each check is a system call, which
 /// would delay orders on the same core if it happened in every duty cycle.
 const OPERATORS_LOOK_INTERVAL: Nanos = Nanos::from_micros(100);

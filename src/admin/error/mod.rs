@@ -278,7 +278,10 @@ fn lines(errors: &[rialto_config::ConfigError]) -> String {
 
 fn refusal(reason: Option<Refusal>) -> &'static str {
     match reason {
-        Some(Refusal::NotAllowed) => "the port may not give this command",
+        Some(Refusal::NotAllowed) => {
+            "the port may not give this command; after a restore, transfers stay blocked until \
+             `rialto restore --release transfers`"
+        }
         Some(Refusal::RepeatedRequest) => {
             "a request with this number or a higher one was already answered"
         }

@@ -12,7 +12,9 @@ use rialto_engine::order_manager::{Asset, Balance, Instrument, Port};
 use rialto_event_store::Reader;
 use rialto_node::current_state;
 use rialto_protocol::types::command::{Command, PortUp};
-use rialto_protocol::types::{Date, InstrumentId, Nanos, PortKind, Price, SuspensionCauses};
+use rialto_protocol::types::{
+    Date, InstrumentId, Nanos, PortKind, Price, SuspensionCauses, is_own_port,
+};
 use serde_json::{Value, json};
 
 use crate::units::{show_moment, show_price};
@@ -124,7 +126,7 @@ fn text(engine: &Engine, commands: &mut Reader, out: &mut impl Write) -> Result<
     }
     suspensions(engine, out)?;
     writeln!(out, "\n{:<6} {:<5} {:<12} session", "port", "firm", "kind")?;
-    for port in manager.ports.rows() {
+    for port in manager.ports.rows().iter().filter(|port| !is_own_port(port.name)) {
         let session = match (port.is_up(), session(port, commands)) {
             (false, _) => "-".to_owned(),
             (true, None) => "logged in".to_owned(),
@@ -179,7 +181,7 @@ fn json(engine: &Engine, commands: &mut Reader) -> Value {
             "suspended_by": row.causes().names().collect::<Vec<_>>(),
         })
     });
-    let ports = manager.ports.rows().iter().map(|port| {
+    let ports = manager.ports.rows().iter().filter(|port| !is_own_port(port.name)).map(|port| {
         let session = if port.is_up() { session(port, commands) } else { None };
         let (since, from) = session.map(|session| (session.began.0, session.from)).unzip();
         json!({

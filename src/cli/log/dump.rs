@@ -6,9 +6,7 @@ use std::path::PathBuf;
 
 use rialto_admin::CliError;
 use rialto_event_store::LogRecord;
-use rialto_event_store::fields::{Content, Value, View};
-use rialto_protocol::types::command::Command;
-use rialto_protocol::types::event::Event;
+use rialto_event_store::fields::{Content, Value};
 
 use super::filter::{FilterArgs, select};
 
@@ -42,7 +40,7 @@ pub(super) fn run(args: &Args) -> Result<(), CliError> {
 }
 
 fn passes_time(content: &Content<'_>) -> bool {
-    matches!(content.view, View::Command(Command::Tick(_)) | View::Event(Event::TimePassed(_)))
+    matches!(content.name(), "Tick" | "TimePassed")
 }
 
 fn write(record: &LogRecord<'_>, content: &Content<'_>, out: &mut impl Write) -> io::Result<()> {

@@ -20,6 +20,8 @@
 //! - Busts and corrections: when one is carried out. After 16,384 in a day further ones are
 //!   refused.
 //! - Definitions: when one is added. It is refused if its table is full.
+//! - Rows of the registry: when one is stored. A write that takes its table past the quota is
+//!   refused. Their memory is allocated then, and not at the start.
 //! - Subjects of risk limits: when a limit is set. Beyond
 //!   [`SUBJECTS_MAX`](super::limits::SUBJECTS_MAX) it is refused.
 //! - Symbols counted separately for a port's message rate: when a message arrives. Those beyond 256

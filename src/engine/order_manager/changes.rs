@@ -148,6 +148,25 @@ impl OrderManager {
         Ok(port.id)
     }
 
+    /// Uses up a reference without a payment, as a migration does with those that version 2 has
+    /// forgotten. Returns the refusal that a transfer with it gets from now on.
+    pub(crate) fn remember_reference(&mut self, reference: u64) -> Refusal {
+        if reference == 0 {
+            return Refusal::Invalid;
+        }
+        if self.references.check(reference).is_ok() {
+            self.references.insert(reference);
+        }
+        Refusal::RepeatedReference
+    }
+
+    /// The port with this name, which is in upper case.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn port_named(&self, name: rialto_protocol::types::PortName) -> Option<&super::Port> {
+        self.ports.get(self.ports.find(name_key(&name.0))?)
+    }
+
     /// Removes the fees set for a firm or a symbol. Open orders keep the fees with which they were
     /// entered.
     ///

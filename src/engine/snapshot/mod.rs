@@ -26,6 +26,7 @@
 //! - Events: the end of the event log; number and position of the last event of each port's and
 //!   firm's stream; the number of the feed's last message.
 //! - Timers: calendar, phases, grace periods of ports.
+//! - Registry, since format 9: rows, unfinished values, and the latest requests.
 //! - Books: the orders by instrument, section and side, in the order in which they would trade.
 //!
 //! Counters for monitoring, such as [`EngineCounters`](super::EngineCounters), are not included.
@@ -108,6 +109,7 @@ impl Engine {
             // Belongs to the command being applied.
             sequence: _,
             now,
+            registry,
             samples,
             // Working memory.
             to_cancel: _,
@@ -133,6 +135,9 @@ impl Engine {
         events.write(manager, out);
         phases.write(out);
         deadlines.write(out);
+        if format >= 9 {
+            registry.write(out);
+        }
     }
 
     /// Restores an engine from a snapshot. `limits` are the venue's limits from the command log.
@@ -225,7 +230,11 @@ impl Engine {
         }
         self.events.read(&mut self.manager, self.now, input)?;
         self.manager.busts.check_before(self.events.next_sequence())?;
-        self.read_timers(input)
+        self.read_timers(input)?;
+        if format >= 9 {
+            self.registry.read(input, self.next_command)?;
+        }
+        Ok(())
     }
 
     /// Checks that the streams of open ports are not full.

@@ -4,7 +4,7 @@
 use proptest::prelude::*;
 use rialto_protocol::types::command::{
     BustTrade, Cancel, Command, CommandHeader, CommandKind, EnableEntry, MassCancel, Modify,
-    NewOrder, Replace, TradeCorrection,
+    NewOrder, Put, Replace, TradeCorrection,
 };
 use rialto_protocol::types::{Line, Record, TradeTerms, UserRefNum};
 use zerocopy::FromBytes;
@@ -56,7 +56,9 @@ proptest! {
 /// Whether the lines are one command of a known kind and of the right size, which includes the
 /// client order id of an order that has one.
 fn is_whole(lines: &[Line]) -> bool {
-    let Some(kind) = CommandKind::from_number(lines[0].0[0]) else { return false };
+    let Some(kind) = CommandKind::from_number(lines[0].0[0]) else {
+        return lines[0].0[..2] == [Put::KIND, Put::LINES] && lines.len() == 3;
+    };
     let size = kind.lines() + u8::from(kind.has_identity() && lines[0].0[1] > kind.lines());
     size == lines[0].0[1] && usize::from(size) == lines.len()
 }
@@ -175,6 +177,10 @@ pub(super) fn corpus() -> Vec<Vec<Line>> {
         "limit venue DuplicateWindow 10",
         "limit port A1 MessageRate 5",
         "limit venue SymbolMessageRate 3",
+        "store 2 migrated",
+        "store 16 key bytes=200",
+        "note 19 entry",
+        "delete 2 migrated",
         "term 2",
         "day end",
     ] {

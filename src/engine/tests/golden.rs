@@ -177,6 +177,11 @@ fn replace_that_asks_for_it_leaves_its_original_when_it_is_invalid() {
 }
 
 #[test]
+fn own_ports_write_rows_of_the_registry() {
+    tell("registry");
+}
+
+#[test]
 fn version_1_still_gives_the_same_events() {
     assert_eq!(tell_all_of(1), 28);
 }

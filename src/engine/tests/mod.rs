@@ -31,6 +31,7 @@ mod log;
 mod naive;
 mod oracle;
 mod phases;
+mod registry;
 mod render;
 mod render_orders;
 #[cfg(test)]

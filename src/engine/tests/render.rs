@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use rialto_protocol::types::command::CommandKind;
-use rialto_protocol::types::event::{Event, EventHeader, Rejected, RiskLimitSet};
+use rialto_protocol::types::command::AnyCommandKind;
+use rialto_protocol::types::event::{Event, EventHeader, Rejected, RiskLimitSet, RowPut};
 use rialto_protocol::types::{
     AccountStatus, AssetKind, CurrencyId, DownReason, FirmId, InstrumentId, Line, OrderRef, PortId,
     Price, Refusal, RejectReason, RiskKey, RiskScope, Symbol, SystemCode, UserRefNum,
@@ -12,7 +12,7 @@ use rialto_protocol::types::{
 
 use super::render_orders::order_event;
 use super::world::World;
-use super::{busts, changes, phases};
+use super::{busts, changes, phases, registry};
 use crate::matching::{BookSide, Section};
 use crate::order_manager::OrderManager;
 
@@ -30,7 +30,9 @@ pub(super) fn render(
         Event::TermStarted(e) => format!("term {} started by node {}", e.term, e.node),
         Event::DayStarted(e) => format!("day {} started, session {}", e.date, e.session),
         Event::DayEnded(_) => "day ended".to_owned(),
-        Event::TimePassed(e) => format!("second {}", e.second),
+        Event::TimePassed(e) => {
+            RowPut::of(record).map_or_else(|| format!("second {}", e.second), registry::render)
+        }
         Event::StateConfirmed(e) => format!("state behind {} confirmed", e.at_sequence),
         Event::VersionActivated(e) => format!("version {} active", e.version),
         Event::SystemMessage(e) => {
@@ -38,7 +40,7 @@ pub(super) fn render(
         }
         Event::Refused(e) => format!(
             "refused {:?}, {:?}",
-            CommandKind::from_number(e.command).unwrap(),
+            AnyCommandKind::from_number(e.command).unwrap(),
             Refusal::from_byte(e.reason).unwrap()
         ),
         Event::PortWentUp(e) => format!("{port} up, next {}", e.next_sequence),

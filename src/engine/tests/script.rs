@@ -113,6 +113,9 @@ impl<'a> Speaker<'a> {
                 let reason = reason.byte();
                 self.world.apply(&PortDown { header, reason, ..FromZeros::new_zeroed() })
             }
+            [action @ ("store" | "delete" | "note"), table, key, ref options @ ..] => {
+                self.put(action, table, key, options)
+            }
             ["show", "book", symbol] => vec![book(self.world, symbol)],
             ["show", "balance", account, asset] => vec![self.balance(account, asset)],
             ["show", "orders"] => {

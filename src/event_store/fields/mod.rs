@@ -10,8 +10,8 @@ use std::fmt::{self, Write as _};
 use std::sync::LazyLock;
 
 pub use json::{event_details, write_value};
-use rialto_protocol::types::command::{Command, CommandKind};
-use rialto_protocol::types::event::{Event, EventKind};
+use rialto_protocol::types::command::{AnyCommandKind, Command};
+use rialto_protocol::types::event::{AnyEventKind, Event};
 pub use rialto_protocol::types::layout::Form;
 use rialto_protocol::types::layout::Member;
 use rialto_protocol::types::{ClientOrderId, Line};
@@ -64,10 +64,12 @@ impl Table {
 /// The tables of a log, by the number of the kind.
 fn tables(kind: LogKind) -> &'static BTreeMap<u8, Table> {
     static COMMANDS: LazyLock<BTreeMap<u8, Table>> = LazyLock::new(|| {
-        CommandKind::ALL.iter().map(|&k| (k as u8, Table::new(k, k.lines(), k.fields()))).collect()
+        let kinds = AnyCommandKind::ALL.iter();
+        kinds.map(|&k| (k as u8, Table::new(k, k.lines(), k.fields()))).collect()
     });
     static EVENTS: LazyLock<BTreeMap<u8, Table>> = LazyLock::new(|| {
-        EventKind::ALL.iter().map(|&k| (k as u8, Table::new(k, k.lines(), k.fields()))).collect()
+        let kinds = AnyEventKind::ALL.iter();
+        kinds.map(|&k| (k as u8, Table::new(k, k.lines(), k.fields()))).collect()
     });
     match kind {
         LogKind::Commands => &COMMANDS,

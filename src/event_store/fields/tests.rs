@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use rialto_protocol::types::Record as _;
-use rialto_protocol::types::command::Identity;
+use rialto_protocol::types::command::{CommandKind, Identity};
 use rialto_protocol::types::event::{EventHeader, Rejected};
 
 use super::*;

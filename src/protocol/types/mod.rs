@@ -14,7 +14,9 @@ mod ids;
 #[doc(hidden)]
 pub mod layout;
 mod money;
+mod own_ports;
 mod record;
+mod registry;
 mod rules;
 mod secret;
 mod snapshot;
@@ -31,7 +33,10 @@ pub use enums::*;
 pub use frame::*;
 pub use ids::*;
 pub use money::*;
+#[doc(hidden)]
+pub use own_ports::*;
 pub use record::*;
+pub use registry::*;
 #[doc(hidden)]
 pub use rules::Rules;
 pub use secret::*;

@@ -93,13 +93,88 @@ pub fn split_record(lines: &[Line]) -> Result<(&[Line], &[Line]), RecordError> {
 }
 
 /// Defines the records of one log: an enum of their kinds, and an enum of borrowed records.
+///
+/// Both are released and exhaustive, so kinds after `later` go into a successor of each. The
+/// released enum reads such a record as `$stand_in`, a kind that changes nothing and whose fields
+/// it must share. So a program that does not know the successors can walk a newer log.
 macro_rules! records {
     (
         $(#[$kind_doc:meta])* $kind:ident
         $(#[$view_doc:meta])* $view:ident
         $( $number:literal $name:ident [$lines:literal] )*
+        ; later $any_kind:ident $any_view:ident or $stand_in:ident
+        $( $later_number:literal $later:ident [$later_lines:literal] )*
     ) => {
-        $(#[$kind_doc])*
+        records!(@kinds $(#[$kind_doc])* $kind $( $number $name [$lines] )*);
+        records!(
+            @kinds
+            #[doc = concat!("Like [`", stringify!($kind), "`], with the kinds of later versions.")]
+            #[non_exhaustive]
+            $any_kind $( $number $name [$lines] )* $( $later_number $later [$later_lines] )*
+        );
+
+        $(#[$view_doc])*
+        #[derive(Clone, Copy, Debug)]
+        pub enum $view<'a> {
+            $( #[doc = concat!("See [`", stringify!($name), "`].")] $name(&'a $name), )*
+        }
+
+        impl<'a> $view<'a> {
+            /// The record that begins at `lines[0]`. One of a later kind is read as
+            #[doc = concat!("[`", stringify!($stand_in), "`].")]
+            ///
+            /// # Errors
+            /// [`RecordError`] for an unknown kind or too few lines.
+            pub fn parse(lines: &'a [Line]) -> Result<Self, RecordError> {
+                let (record, _) = split_record(lines)?;
+                let (kind, count) = (record[0].0[0], record[0].0[1]);
+                match kind {
+                    $( $number => {
+                        let view = $name::view(record);
+                        Ok(Self::$name(view.ok_or(RecordError::Lines { kind, lines: count })?))
+                    } )*
+                    $( $later_number => {
+                        let view = $stand_in::view(record).filter(|_| count >= $later_lines);
+                        Ok(Self::$stand_in(view.ok_or(RecordError::Lines { kind, lines: count })?))
+                    } )*
+                    _ => Err(RecordError::Kind(kind)),
+                }
+            }
+        }
+
+        #[doc = concat!("Like [`", stringify!($view), "`], with the kinds of later versions.")]
+        #[derive(Clone, Copy, Debug)]
+        #[non_exhaustive]
+        pub enum $any_view<'a> {
+            /// A record of a kind that versions 1 and 2 of the rules have.
+            Released($view<'a>),
+            $( #[doc = concat!("See [`", stringify!($later), "`].")] $later(&'a $later), )*
+        }
+
+        impl<'a> $any_view<'a> {
+            /// The record that begins at `lines[0]`.
+            ///
+            /// # Errors
+            /// [`RecordError`] for an unknown kind or too few lines.
+            pub fn parse(lines: &'a [Line]) -> Result<Self, RecordError> {
+                let released = $view::parse(lines)?;
+                let later = match lines[0].0[0] {
+                    $( $later_number => $later::view(lines).map(Self::$later), )*
+                    _ => None,
+                };
+                Ok(later.unwrap_or(Self::Released(released)))
+            }
+        }
+
+        $( records!(@record $number $name [$lines]); )*
+        $( records!(@record $later_number $later [$later_lines]); )*
+    };
+
+    (
+        @kinds $(#[$attribute:meta])* $kind:ident
+        $( $number:literal $name:ident [$lines:literal] )*
+    ) => {
+        $(#[$attribute])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[repr(u8)]
         pub enum $kind {
@@ -136,39 +211,15 @@ macro_rules! records {
                 }
             }
         }
+    };
 
-        $(#[$view_doc])*
-        #[derive(Clone, Copy, Debug)]
-        pub enum $view<'a> {
-            $( #[doc = concat!("See [`", stringify!($name), "`].")] $name(&'a $name), )*
+    (@record $number:literal $name:ident [$lines:literal]) => {
+        impl Record for $name {
+            const KIND: u8 = $number;
+            const LINES: u8 = $lines;
         }
-
-        impl<'a> $view<'a> {
-            /// The record that begins at `lines[0]`.
-            ///
-            /// # Errors
-            /// [`RecordError`] for an unknown kind or too few lines.
-            pub fn parse(lines: &'a [Line]) -> Result<Self, RecordError> {
-                let (record, _) = split_record(lines)?;
-                let (kind, count) = (record[0].0[0], record[0].0[1]);
-                match kind {
-                    $( $number => {
-                        let view = $name::view(record);
-                        Ok(Self::$name(view.ok_or(RecordError::Lines { kind, lines: count })?))
-                    } )*
-                    _ => Err(RecordError::Kind(kind)),
-                }
-            }
-        }
-
-        $(
-            impl Record for $name {
-                const KIND: u8 = $number;
-                const LINES: u8 = $lines;
-            }
-            const _: () = assert!(size_of::<$name>() == $lines * LINE_BYTES);
-            const _: () = assert!(align_of::<$name>() == LINE_BYTES);
-        )*
+        const _: () = assert!(size_of::<$name>() == $lines * LINE_BYTES);
+        const _: () = assert!(align_of::<$name>() == LINE_BYTES);
     };
 }
 pub(super) use records;

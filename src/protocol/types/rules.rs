@@ -139,6 +139,14 @@ impl Rules {
         self.version >= 3
     }
 
+    /// The log has a registry, and the venue has ports of its own. Before version 3 the name of a
+    /// port gave it no rights and no limits.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn has_registry(self) -> bool {
+        self.version >= 3
+    }
+
     /// The number of decimals that an instrument's prices have on a feed configured for `feed`
     /// decimals. Before version 2 the feed had the decimals of each instrument, `own`.
     #[doc(hidden)]

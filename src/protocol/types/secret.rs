@@ -6,15 +6,66 @@
 //! passwords that people choose.
 
 use std::fmt;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, PoisonError, RwLock};
 
 use hmac::{Hmac, KeyInit, Mac};
+use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 
 use super::PortName;
 
 /// The key that the nodes of a cluster share. Without it, the verifiers in the log reveal nothing.
+///
+/// A key that was read from a file is a ring: during a rotation it has several keys, of which one
+/// is in use and all are accepted. Its clones share the ring, so that a running node can change it.
 #[derive(Clone)]
-pub struct ClusterKey([u8; Self::BYTES]);
+pub struct ClusterKey(Keys);
+
+#[derive(Clone)]
+enum Keys {
+    One([u8; ClusterKey::BYTES]),
+    Ring(Arc<Ring>),
+}
+
+struct Ring {
+    /// Never empty; the key in use is the first.
+    keys: RwLock<Vec<[u8; ClusterKey::BYTES]>>,
+    revision: AtomicU64,
+}
+
+/// The public name of a cluster key, derived from it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct KeyId(pub [u8; Self::BYTES]);
+
+impl KeyId {
+    /// Size in bytes.
+    pub const BYTES: usize = 4;
+    /// The purpose for which the key of [`KeyId::verifier`] is derived.
+    pub const VERIFIERS: &str = "rialto verifiers 1";
+
+    /// The verifier that names its cluster key: the id takes the place of the MAC's first bytes.
+    /// `derived` is that key's derivation for [`KeyId::VERIFIERS`].
+    #[must_use]
+    pub fn verifier(self, derived: &[u8; 32], port: PortName, secret: &PortSecret) -> [u8; 32] {
+        let mut verifier: [u8; 32] = port_mac(derived, port, secret).finalize().into_bytes().into();
+        verifier[..Self::BYTES].copy_from_slice(&self.0);
+        verifier
+    }
+
+    /// The key that a verifier names; random bytes for a verifier that names none.
+    #[must_use]
+    pub const fn of_verifier(&[a, b, c, d, ..]: &[u8; 32]) -> Self {
+        Self([a, b, c, d])
+    }
+}
+
+impl fmt::Display for KeyId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:08x}", u32::from_be_bytes(self.0))
+    }
+}
 
 impl ClusterKey {
     /// Size of the key in bytes.
@@ -23,19 +74,73 @@ impl ClusterKey {
     /// The key with these bytes.
     #[must_use]
     pub const fn new(bytes: [u8; Self::BYTES]) -> Self {
-        Self(bytes)
+        Self(Keys::One(bytes))
     }
 
-    /// The verifier that a port's definition stores instead of the secret.
+    /// A ring that uses one key and also accepts the others.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn ring(in_use: [u8; Self::BYTES], others: &[[u8; Self::BYTES]]) -> Self {
+        let keys = RwLock::new([&[in_use], others].concat());
+        Self(Keys::Ring(Arc::new(Ring { keys, revision: AtomicU64::new(0) })))
+    }
+
+    /// Gives this ring and all its clones the keys of `other`. A key from [`ClusterKey::new`] is no
+    /// ring and stays as it is.
+    #[doc(hidden)]
+    pub fn adopt(&self, other: &Self) {
+        let Keys::Ring(ring) = &self.0 else { return };
+        let keys = other.with(<[_]>::to_vec);
+        *ring.keys.write().unwrap_or_else(PoisonError::into_inner) = keys;
+        ring.revision.fetch_add(1, Ordering::Release);
+    }
+
+    /// Rises with each [`ClusterKey::adopt`]. Takes no lock.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn revision(&self) -> u64 {
+        match &self.0 {
+            Keys::One(_) => 0,
+            Keys::Ring(ring) => ring.revision.load(Ordering::Acquire),
+        }
+    }
+
+    /// Each key of the ring by itself, the one in use first.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn each(&self) -> Vec<Self> {
+        self.with(|keys| keys.iter().copied().map(Self::new).collect())
+    }
+
+    /// The id of the key in use.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn id(&self) -> KeyId {
+        KeyId::of_verifier(&self.derive(b"rialto key id"))
+    }
+
+    /// The verifier that a port's definition stores instead of the secret. That of a ring of
+    /// several keys begins with the id of its key, which tells which ports still need that key.
     #[must_use]
     pub fn verifier(&self, port: PortName, secret: &PortSecret) -> [u8; 32] {
-        self.mac(port, secret).finalize().into_bytes().into()
+        let (key, is_alone) = self.with(|keys| (keys[0], keys.len() == 1));
+        if is_alone {
+            return port_mac(&key, port, secret).finalize().into_bytes().into();
+        }
+        let key = Self::new(key);
+        key.id().verifier(&key.derive(KeyId::VERIFIERS.as_bytes()), port, secret)
     }
 
     /// Whether `verifier` was computed from `secret`. Takes equally long for either answer.
     #[must_use]
     pub fn verify(&self, port: PortName, secret: &PortSecret, verifier: &[u8; 32]) -> bool {
-        self.mac(port, secret).verify_slice(verifier).is_ok()
+        let fits = |key: &[u8; Self::BYTES]| {
+            let derived = Self::new(*key).derive(KeyId::VERIFIERS.as_bytes());
+            let named = port_mac(&derived, port, secret);
+            port_mac(key, port, secret).verify_slice(verifier).is_ok()
+                | named.verify_truncated_right(&verifier[KeyId::BYTES..]).is_ok()
+        };
+        self.with(|keys| keys.iter().fold(false, |found, key| found | fits(key)))
     }
 
     /// Derives a key for another purpose. This key cannot be computed from it.
@@ -44,18 +149,28 @@ impl ClusterKey {
     /// Never: an HMAC takes a key of any length.
     #[must_use]
     pub fn derive(&self, purpose: &[u8]) -> [u8; Self::BYTES] {
-        let mut mac: Hmac<Sha256> =
-            Hmac::new_from_slice(&self.0).expect("an HMAC takes a key of any length");
+        let mut mac = self.with(|keys| hmac(&keys[0]));
         mac.update(purpose);
         mac.finalize().into_bytes().into()
     }
 
-    fn mac(&self, port: PortName, secret: &PortSecret) -> Hmac<Sha256> {
-        let mut mac = Hmac::new_from_slice(&self.0).expect("an HMAC takes a key of any length");
-        mac.update(&port.upper().0);
-        mac.update(&secret.0);
-        mac
+    fn with<T>(&self, read: impl FnOnce(&[[u8; Self::BYTES]]) -> T) -> T {
+        match &self.0 {
+            Keys::One(key) => read(std::slice::from_ref(key)),
+            Keys::Ring(ring) => read(&ring.keys.read().unwrap_or_else(PoisonError::into_inner)),
+        }
     }
+}
+
+fn hmac(key: &[u8; ClusterKey::BYTES]) -> Hmac<Sha256> {
+    Hmac::new_from_slice(key).expect("an HMAC takes a key of any length")
+}
+
+fn port_mac(key: &[u8; ClusterKey::BYTES], port: PortName, secret: &PortSecret) -> Hmac<Sha256> {
+    let mut mac = hmac(key);
+    mac.update(&port.upper().0);
+    mac.update(&secret.0);
+    mac
 }
 
 impl fmt::Debug for ClusterKey {
@@ -135,6 +250,24 @@ mod tests {
         // printf 'ALFA01K3Y       ' | openssl dgst -sha256 -mac HMAC -macopt hexkey:0707...07
         let verifier = KEY.verifier(name("ALFA01"), &PortSecret::new("k3y").unwrap());
         assert_eq!(verifier[..8], [0x83, 0x11, 0x15, 0xac, 0x58, 0xae, 0x4e, 0x05]);
+    }
+
+    #[test]
+    fn a_ring_accepts_the_verifiers_of_all_its_keys_and_its_clones_follow_it() {
+        let (port, secret) = (name("ALFA01"), PortSecret::new("K3Y").unwrap());
+        let ring = ClusterKey::ring([7; 32], &[]);
+        let (clone, old) = (ring.clone(), ring.verifier(port, &secret));
+        assert_eq!(old, KEY.verifier(port, &secret));
+
+        ring.adopt(&ClusterKey::ring([8; 32], &[[7; 32]]));
+        let new = clone.verifier(port, &secret);
+        assert_eq!(KeyId::of_verifier(&new), ClusterKey::new([8; 32]).id());
+        assert!(clone.verify(port, &secret, &old) && clone.verify(port, &secret, &new));
+        assert!(!clone.verify(port, &PortSecret::new("K3Z").unwrap(), &new));
+
+        ring.adopt(&ClusterKey::new([8; 32]));
+        assert!(!clone.verify(port, &secret, &old) && clone.verify(port, &secret, &new));
+        assert_eq!(clone.revision(), 2);
     }
 
     #[test]

@@ -11,6 +11,7 @@ mod identity;
 mod market;
 mod order;
 mod phase;
+mod registry;
 mod requests;
 mod risk;
 mod session;
@@ -25,6 +26,7 @@ pub use self::identity::Identity;
 pub use self::market::{FeeRemove, InstrumentSplit, InstrumentUpdate, SecretReplace, TimeZone};
 pub use self::order::NewOrder;
 pub use self::phase::{Calendar, Halt, PriceBand, Resume, SetPhase};
+pub use self::registry::Put;
 pub use self::requests::{
     AccountQuery, Cancel, DisableEntry, EnableEntry, MassCancel, Modify, Replace,
 };
@@ -81,6 +83,8 @@ records! {
     52 SetPhase [1]
     53 BustTrade [3]
     54 TradeCorrection [3]
+    ; later AnyCommandKind AnyCommand or Tick
+    60 Put [3]
 }
 
 layout! {
@@ -179,6 +183,7 @@ const _: () = {
     assert!(offset_of!(SecretReplace, request) == request);
     assert!(offset_of!(TimeZone, request) == request);
     assert!(offset_of!(FeeRemove, request) == request);
+    assert!(offset_of!(Put, request) == request);
     assert!(offset_of!(Halt, request) == request);
     assert!(offset_of!(Resume, request) == request);
     assert!(offset_of!(SetPhase, request) == request);

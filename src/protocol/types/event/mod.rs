@@ -11,6 +11,7 @@ mod answers;
 mod market;
 mod order;
 mod phase;
+mod registry;
 mod request;
 mod risk;
 mod trade;
@@ -28,6 +29,7 @@ pub use self::order::{
 pub use self::phase::{
     CalendarSet, CancelRejected, CrossTraded, Indication, PriceBandSet, TradingAction,
 };
+pub use self::registry::RowPut;
 pub use self::request::{AccountAnswered, EntrySwitched, MassCanceled, Modified};
 pub use self::risk::{FeeSet, RiskLimitSet};
 pub use self::trade::{
@@ -95,6 +97,8 @@ records! {
     57 FillCorrected [3]
     58 Reprinted [1]
     59 OrderIdentified [2]
+    ; later AnyEventKind AnyEvent or TimePassed
+    60 RowPut [3]
 }
 
 layout! {
