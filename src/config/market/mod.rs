@@ -2,6 +2,7 @@
 //! balances. A [`Plan`] turns whatever a log lacks into commands. Replay never reads the file, and
 //! the file contains no secret.
 
+mod calendar;
 mod defined;
 mod fees;
 mod instrument;
@@ -13,6 +14,8 @@ mod table;
 
 use std::path::{Path, PathBuf};
 
+#[doc(hidden)]
+pub use calendar::{TradingCalendar, TradingDay};
 pub use defined::Defined;
 pub use plan::{Change, Plan};
 use rialto_engine::order_manager;
@@ -52,6 +55,7 @@ pub struct Market {
     /// One entry for each instrument.
     bands: Vec<PriceBand>,
     schedules: Vec<Calendar>,
+    calendar: Option<TradingCalendar>,
     accounts: Vec<AccountOpen>,
     /// The verifiers of their secrets are blank until [`Market::commands`].
     ports: Vec<PortDefine>,
@@ -85,6 +89,7 @@ impl Market {
             lives: Vec::new(),
             bands: Vec::new(),
             schedules: Vec::new(),
+            calendar: None,
             accounts: Vec::new(),
             ports: Vec::new(),
             fees: Vec::new(),
@@ -110,6 +115,9 @@ impl Market {
         for (index, table) in file.schedule.into_iter().enumerate() {
             let schedule = market.schedule(&Keys::new(&source, "schedule", index), &table)?;
             market.schedules.push(schedule);
+        }
+        if let Some(table) = &file.calendar {
+            market.calendar = Some(TradingCalendar::check(&source, table, &market.schedules)?);
         }
         for (index, table) in file.account.into_iter().enumerate() {
             let keys = Keys::new(&source, "account", index);
@@ -139,6 +147,10 @@ impl Market {
     /// [`ConfigError::Rule`], which names the list that is too long, the rate or the price.
     pub fn fits(&self, config: &Config) -> Result<(), ConfigError> {
         self.fits_capacity(config.capacity())?;
+        let rule = "needs a venue, whose leader starts and ends the days: see `rialto init`, or \
+                    `rialto migrate` for an exchange that exists";
+        let is_followed = self.calendar.is_none() || config.venue().is_some();
+        Source::new(&self.path).rule(is_followed, "calendar", "[table]", rule)?;
         let Some(service) = config.service() else { return Ok(()) };
         self.rates_are_heard(service.order_entry.messages_per_second_max)?;
         self.prices_are_told(service.feed.price_decimals)
@@ -277,6 +289,13 @@ impl Market {
         let rule =
             "is needed: without an administrative port nobody can open a day or change the market";
         source.rule(administered, "port", "(none of kind \"admin\")", rule)
+    }
+
+    /// The calendar, if the file has one.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn calendar(&self) -> Option<&TradingCalendar> {
+        self.calendar.as_ref()
     }
 
     /// The names of the ports, for which secrets are needed.

@@ -124,7 +124,7 @@ impl fmt::Display for Times {
 }
 
 /// Parses a time such as "09:30:00" since midnight. Hours from 24 on are on the next day.
-fn parse_time(text: &str) -> Option<Nanos> {
+pub(super) fn parse_time(text: &str) -> Option<Nanos> {
     let parts: Vec<u64> = text.split(':').map(digits).collect::<Option<_>>()?;
     let &[hours, minutes, seconds] = parts.as_slice() else { return None };
     let time = Nanos::from_secs(hours * 3_600 + minutes * 60 + seconds);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
+use super::calendar::CalendarTable;
 use super::fees::FeeTable;
 use super::limits::LimitTable;
 
@@ -19,6 +20,7 @@ pub(super) struct File {
     pub(super) instrument: Vec<InstrumentTable>,
     #[serde(default)]
     pub(super) schedule: Vec<ScheduleTable>,
+    pub(super) calendar: Option<CalendarTable>,
     #[serde(default)]
     pub(super) account: Vec<AccountTable>,
     #[serde(default)]
