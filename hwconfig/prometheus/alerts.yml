@@ -44,7 +44,7 @@ groups:
         expr: rialto_health_companions_failing > 0
         for: 1m
         annotations:
-          summary: "a program beside the node ends again and again"
+          summary: "a program beside the node ends again and again, or hangs"
       - alert: RialtoSettingsDiffer
         expr: rialto_replica_differing_settings > 0
         for: 5m
@@ -63,6 +63,33 @@ groups:
         expr: rialto_health_archive_age_s > 5 * 86400
         annotations:
           summary: "no day was archived for 5 days"
+      - alert: RialtoArchiveFails
+        expr: rialto_health_archive_failing_s > 0
+        for: 10m
+        annotations:
+          summary: "a day that has ended cannot be archived"
+      - alert: RialtoCalendarLate
+        expr: rialto_health_calendar_due_s > 0 and time() - rialto_health_calendar_due_s > 30
+        for: 30s
+        annotations:
+          summary: "the calendar has not started or ended a day in time"
+      - alert: RialtoReconciliationFails
+        expr: rialto_health_reconcile_failing_s > 0
+        annotations:
+          summary: "the reporter's database differs from the log, or cannot be compared"
+      - alert: RialtoReconciliationOld
+        expr: rialto_health_reconciled_s > 0 and time() - rialto_health_reconciled_s > 5 * 86400
+        annotations:
+          summary: "no day was reconciled for 5 days"
+      - alert: RialtoBackupOld
+        expr: time() - rialto_exchange_backup_ns / 1e9 > 5 * 86400
+        for: 1h
+        annotations:
+          summary: "no backup was made for 5 days"
+      - alert: RialtoRestoreNotReleased
+        expr: rialto_exchange_blocked > 0
+        annotations:
+          summary: "keys, transfers or the market are blocked since a restore"
       - alert: RialtoEngineBehind
         expr: min_over_time(rialto_engine_behind_bytes[1m]) > 0
         annotations:

@@ -20,7 +20,7 @@ use super::cluster::{LinkCounters, PeerCounters, ReplicaCounters};
 use super::companion::CompanionCounters;
 use super::durable::DurableCounters;
 use super::duty::ThreadCounters;
-use super::health::{AnswerCounters, HealthCounters, UpkeepCounters};
+use super::health::{AnswerCounters, HealthCounters, Services, UpkeepCounters};
 use super::host::HostCounters;
 use crate::sequencer::SequencerCounters;
 
@@ -33,7 +33,7 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         ("replica", PeerCounters::NAMES.to_vec()),
         ("health", [HealthCounters::NAMES, AnswerCounters::NAMES].concat()),
         ("health", [UpkeepCounters::SNAPSHOTS, UpkeepCounters::ARCHIVE].concat()),
-        ("health", UpkeepCounters::CERTIFICATES.to_vec()),
+        ("health", [UpkeepCounters::CERTIFICATES, Services::DAYS, Services::REPORTER].concat()),
         ("link", LinkCounters::NAMES.to_vec()),
         ("durable", DurableCounters::NAMES.to_vec()),
         ("engine", [EngineCounters::NAMES, EngineGauges::NAMES].concat()),

@@ -249,8 +249,8 @@ impl Node {
             }
         };
         let day_open = booted.engine.engine().day().is_some();
-        let health = Health::new(config, (fitness, day_open), &mut booted.counters)?;
-        let upkeep = UpkeepCounters::new(config, &mut booted.counters);
+        let mut health = Health::new(config, (fitness, day_open), &mut booted.counters)?;
+        let upkeep = UpkeepCounters::new(config, &mut health, &mut booted.counters);
         let operators = Operators { requests, directory: config.control().directory.clone() };
         let served = booted.counters.block("node", &["ready"]);
         let placement = config.placement();

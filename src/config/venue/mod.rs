@@ -8,6 +8,7 @@ mod tests;
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 pub(super) use host::parse;
 pub use host::{HOST_FILE, Host, merge};
@@ -18,6 +19,9 @@ use super::Reporter;
 
 /// [`Control::hosts_file`](super::Control::hosts_file) within the control directory.
 pub(super) const HOSTS_FILE: &str = "hosts/hosts.toml";
+
+/// The file in a companion's state directory whose numbers the node publishes as `health.NAME`.
+const STATUS_FILE: &str = "status.json";
 
 /// A companion of a venue's node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
@@ -244,6 +248,26 @@ impl Venue {
     #[must_use]
     pub fn state(&self, program: Program) -> PathBuf {
         self.directory.join(program.name())
+    }
+
+    /// The file in which a companion tells the node its status.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn status_file(&self, program: Program) -> PathBuf {
+        self.state(program).join(STATUS_FILE)
+    }
+
+    /// Replaces a companion's [`status_file`](Self::status_file).
+    ///
+    /// # Errors
+    /// The operating system's error.
+    #[doc(hidden)]
+    pub fn write_status(&self, program: Program, numbers: &[(&str, u64)]) -> io::Result<()> {
+        let members = numbers.iter().map(|(name, value)| format!("\"{name}\": {value}"));
+        let path = self.status_file(program);
+        let unfinished = path.with_extension("new");
+        fs::write(&unfinished, format!("{{{}}}\n", members.collect::<Vec<_>>().join(", ")))?;
+        fs::rename(unfinished, path)
     }
 
     /// Whether the node starts this companion.

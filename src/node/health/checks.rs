@@ -18,6 +18,7 @@ const CHECKS: &[(&str, Question, Check)] = &[
     ("commits", Question::Now, commits),
     ("day", Question::Now, day),
     ("entry", Question::Now, entry),
+    ("restore", Question::Now, restore),
     ("voters", Question::Failover, voters),
     ("successor", Question::Failover, successor),
     ("settings", Question::Failover, settings),
@@ -29,6 +30,8 @@ const CHECKS: &[(&str, Question, Check)] = &[
     ("certificates", Question::Host, certificates),
     ("snapshot", Question::Host, snapshot),
     ("archive", Question::Host, archive),
+    ("reconcile", Question::Host, reconciliation),
+    ("backup", Question::Host, backup),
 ];
 
 type Check = fn(&Facts) -> Option<Outcome>;
@@ -44,6 +47,10 @@ const SNAPSHOTS_MISSED_MAX: u64 = 2;
 const SNAPSHOT_PATIENCE_S: u64 = 600;
 /// The longest ordinary time without a trading day: a weekend between two holidays.
 const ARCHIVE_AGE_MAX_S: u64 = 5 * DAY_S;
+/// The calendar may be late by a failover.
+const CALENDAR_PATIENCE_S: u64 = 15;
+/// A host that has joined cannot archive until the link has brought it the earlier days.
+const ARCHIVE_PATIENCE_S: u64 = 600;
 
 /// The counters of a running node at one time.
 #[derive(Clone, Debug)]
@@ -70,6 +77,11 @@ impl Facts {
 
     fn is(&self, name: &str) -> bool {
         self.get(name) != 0
+    }
+
+    /// Seconds since a time in seconds since 1970.
+    const fn since(&self, seconds: u64) -> u64 {
+        self.now.saturating_sub(seconds)
     }
 
     fn is_in_cluster(&self) -> bool {
@@ -172,7 +184,7 @@ impl Diagnosis {
         let passes = |question| failed().all(|finding| finding.question != question);
         Self {
             ok: failed().next().is_none(),
-            can_trade: passes(Question::Now),
+            can_trade: passes(Question::Now) && facts.is("health.day_open"),
             can_fail_over: passes(Question::Failover) && facts.get("replica.voters") > 1,
             findings,
         }
@@ -265,9 +277,23 @@ fn commits(facts: &Facts) -> Option<Outcome> {
 }
 
 fn day(facts: &Facts) -> Option<Outcome> {
-    Some(match facts.find("health.day_open")? {
-        0 => failed("no trading day is open", "when it is time, run `rialto market day-start`"),
-        _ => ok("a trading day is open"),
+    let (text, step) = match facts.find("health.day_open")? {
+        0 => ("no trading day is open", "start the next"),
+        _ => ("a trading day is open", "end it"),
+    };
+    let remedy = "see the leader's log for errors of the calendar; `rialto market day-end` and \
+                  `day-start` work without it";
+    Some(match facts.get("health.calendar_due_s") {
+        0 if facts.is("health.day_open") => ok(text),
+        0 => failed(text, "when it is time, run `rialto market day-start`"),
+        due if facts.since(due) <= CALENDAR_PATIENCE_S => ok(format!(
+            "{text}; the calendar will {step} in {}",
+            span(due.saturating_sub(facts.now))
+        )),
+        due => {
+            let text = format!("{text}; the calendar was to {step} {} ago", span(facts.since(due)));
+            if facts.is("health.day_open") { warning(text, remedy) } else { failed(text, remedy) }
+        }
     })
 }
 
@@ -357,15 +383,15 @@ fn lag(facts: &Facts) -> Option<Outcome> {
 
 fn companions(facts: &Facts) -> Option<Outcome> {
     let failing = facts.find("health.companions_failing").filter(|failing| *failing > 0)?;
-    let remedy = "the node's log has their errors, and names them in `is started again`";
-    Some(failed(format!("companions that end again and again: {failing}"), remedy))
+    let remedy = "the node's log names them in `is started again` or `a companion hangs`";
+    Some(failed(format!("companions that end again and again, or hang: {failing}"), remedy))
 }
 
 fn certificates(facts: &Facts) -> Option<Outcome> {
-    let remedy = "replace its file; then restart the node, or send SIGHUP to the API server";
+    let remedy = "replace its file, and send SIGHUP to the node";
     facts.find("health.certificate_expires_s")?;
     Some(match facts.certificate_seconds() {
-        None => warning("the API server's certificate cannot be read", remedy),
+        None => warning("a server's certificate cannot be read", remedy),
         Some(0) => failed("a certificate has expired", remedy),
         Some(left) if left < CERTIFICATE_WARNING_S => {
             warning(format!("a certificate expires in {}", span(left)), remedy)
@@ -390,104 +416,55 @@ fn snapshot(facts: &Facts) -> Option<Outcome> {
 fn archive(facts: &Facts) -> Option<Outcome> {
     let age = facts.find("health.archive_age_s")?;
     let text = format!("the log has grown for {} without a newly archived day", span(age));
-    Some(if age > ARCHIVE_AGE_MAX_S {
+    let failing = facts.find("health.archive_failing_s").filter(|since| *since != 0);
+    Some(if let Some(seconds) = failing.map(|since| facts.since(since)) {
+        let text = format!("archiving has failed for {}", span(seconds));
+        let remedy = "the node's log has the cause; retention keeps these days in the logs";
+        if seconds > ARCHIVE_PATIENCE_S { failed(text, remedy) } else { warning(text, remedy) }
+    } else if age > ARCHIVE_AGE_MAX_S {
         failed(text, "run `rialto archive eod`; until then retention keeps these days in the logs")
     } else {
         ok(text)
     })
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const NOW: u64 = 1_800_000_000;
-
-    /// The diagnosis of a follower of a healthy cluster, with some counters changed.
-    fn diagnosis(changes: &[(&str, u64)]) -> Diagnosis {
-        let healthy = [
-            ("health.checked_s", NOW),
-            ("health.link_up", 1),
-            ("health.day_open", 1),
-            ("health.entry_refused", 0),
-            ("health.commit_age_ms", 100),
-            ("health.disk_percent", 40),
-            ("health.certificate_expires_s", NOW + 90 * DAY_S),
-            ("health.snapshot_age_s", 9 * DAY_S),
-            ("health.archive_age_s", DAY_S),
-            ("replica.term", 4),
-            ("replica.leader", 1),
-            ("replica.voters", 3),
-            ("replica.quorum", 2),
-            ("replica.reachable_voters", 3),
-            ("replica.fit_voters", 2),
-            ("replica.differing_settings", 0),
-        ];
-        let counters = healthy.iter().chain(changes).map(|&(name, value)| (name.to_owned(), value));
-        Diagnosis::of(&Facts { counters: counters.collect(), now: NOW })
-    }
-
-    /// Both answers, and the findings that are not in order.
-    fn summary(changes: &[(&str, u64)]) -> String {
-        let Diagnosis { ok, can_trade, can_fail_over, findings } = diagnosis(changes);
-        assert_eq!(ok, findings.iter().all(|finding| finding.level != Level::Failed));
-        let bad = findings.iter().filter(|finding| finding.level != Level::Ok);
-        let bad = bad.map(|Finding { check, level, .. }| format!(" {check}:{level:?}"));
-        format!("{can_trade} {can_fail_over}{}", bad.collect::<Vec<_>>().concat())
-    }
-
-    #[test]
-    fn each_fact_changes_the_answer_that_depends_on_it() {
-        for (name, value, expected) in [
-            ("replica.term", 5, "true true"),
-            ("health.checked_s", NOW - 11, "false false node:Failed"),
-            ("replica.leader", 0, "false true leader:Failed"),
-            ("replica.leader_troubles", 1, "true true leader:Warning"),
-            ("replica.leader_troubles", 4, "false true leader:Warning commits:Failed"),
-            ("replica.leader_troubles", 32, "false true leader:Warning link:Failed"),
-            ("health.commit_age_ms", 6_000, "false true commits:Failed"),
-            ("health.day_open", 0, "false true day:Failed"),
-            ("health.entry_refused", 1, "false true entry:Failed"),
-            ("replica.reachable_voters", 2, "true false voters:Failed"),
-            ("replica.fit_voters", 0, "true false successor:Failed"),
-            ("replica.unknown_voters", 1, "true true successor:Warning"),
-            ("replica.differing_settings", 2, "true false settings:Failed"),
-            ("replica.manual_failover", 1, "true true election:Warning"),
-            ("health.link_up", 0, "true true interface:Failed"),
-            ("health.disk_low", 1, "true true disk:Failed"),
-            ("health.lags", 1, "true true lag:Failed"),
-            ("health.companions_failing", 1, "true true companions:Failed"),
-            ("health.certificate_expires_s", NOW + DAY_S, "true true certificates:Warning"),
-            ("health.certificate_expires_s", NOW - 1, "true true certificates:Failed"),
-            ("health.snapshots_missed", 3, "true true snapshot:Failed"),
-            ("health.archive_age_s", 6 * DAY_S, "true true archive:Failed"),
-        ] {
-            assert_eq!(summary(&[(name, value)]), expected, "{name} = {value}");
-        }
-    }
-
-    #[test]
-    fn the_remedy_for_a_missing_leader_depends_on_the_quorum_and_the_kind_of_failover() {
-        let remedy = |manual, reachable| {
-            let changes = [
-                ("replica.leader", 0),
-                ("replica.manual_failover", manual),
-                ("replica.reachable_voters", reachable),
-            ];
-            diagnosis(&changes).findings[0].remedy.unwrap()
-        };
-        assert!(remedy(0, 2).starts_with("wait for the election"));
-        assert!(remedy(1, 2).contains("rialto cluster promote"));
-        assert!(remedy(1, 1).contains("rialto cluster recover-quorum"));
-    }
-
-    #[test]
-    fn five_voters_can_fail_over_while_one_is_missing() {
-        let five = |reachable| {
-            let reachable = ("replica.reachable_voters", reachable);
-            summary(&[("replica.voters", 5), ("replica.quorum", 3), reachable])
-        };
-        assert_eq!(five(4), "true true voters:Warning");
-        assert_eq!(five(3), "true false voters:Failed");
-    }
+fn reconciliation(facts: &Facts) -> Option<Outcome> {
+    let (passed, failing) =
+        (facts.find("health.reconciled_s")?, facts.get("health.reconcile_failing_s"));
+    let age = facts.since(passed);
+    let text = format!("the last day was reconciled {} ago", span(age));
+    Some(if failing != 0 {
+        let remedy = "the node's log has the differences or the error, and `rialto report \
+                      reconcile` all of them; retention keeps the day's logs";
+        failed(format!("a day has not reconciled for {}", span(facts.since(failing))), remedy)
+    } else if passed == 0 {
+        ok("no day has been reconciled on this host yet")
+    } else if age > ARCHIVE_AGE_MAX_S {
+        failed(text, "end the day, or see the node's log for errors of the reporter")
+    } else {
+        ok(text)
+    })
 }
+
+fn backup(facts: &Facts) -> Option<Outcome> {
+    let remedy = "run `rialto backup` every day, and keep the copy at another site";
+    Some(match Nanos(facts.find("exchange.backup_ns")?).second() {
+        0 => warning("no backup has been made", remedy),
+        at if facts.since(at) > ARCHIVE_AGE_MAX_S => {
+            failed(format!("the newest backup is {} old", span(facts.since(at))), remedy)
+        }
+        at => ok(format!("the newest backup is {} old", span(facts.since(at)))),
+    })
+}
+
+fn restore(facts: &Facts) -> Option<Outcome> {
+    let bits = facts.find("exchange.blocked").filter(|bits| *bits != 0)?;
+    let parts = [(1, "keys"), (2, "transfers"), (4, "market")];
+    let parts: Vec<_> = parts.iter().filter(|part| bits & part.0 != 0).map(|part| part.1).collect();
+    let text = format!("blocked since the restore: {}", parts.join(", "));
+    let remedy = "repeat what the restore has undone, then run `rialto restore --release`";
+    Some(if bits & 4 == 0 { warning(text, remedy) } else { failed(text, remedy) })
+}
+
+#[cfg(test)]
+mod tests;

@@ -3,6 +3,7 @@
 //! metrics and in `rialto doctor` for the operator.
 
 pub mod checks;
+mod services;
 mod upkeep;
 
 use std::collections::BTreeMap;
@@ -20,6 +21,8 @@ use rialto_runtime::counters::{
 };
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::interface;
+#[cfg(test)]
+pub(crate) use services::Services;
 pub(crate) use upkeep::{Upkeep, UpkeepCounters};
 
 use crate::NodeError;
@@ -50,7 +53,7 @@ counter_set! {
         disk_low,
         /// Whether the node is far behind the log, or a thread hangs.
         lags,
-        /// Companions that end again and again.
+        /// Companions that end again and again, or hang.
         companions_failing,
         /// Whether a trading day is open.
         day_open,

@@ -1,5 +1,6 @@
-//! Publishes the age of the newest snapshot and of the archive, and when certificates expire. A
-//! thread of its own reads these files, so that a slow file system delays no hand-over.
+//! Publishes the age of the newest snapshot and of the archive, and when certificates expire, and
+//! watches a venue's services. A thread of its own does it, so that a slow file system delays no
+//! hand-over.
 
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
@@ -17,9 +18,13 @@ use rialto_text::pem;
 use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
 
+use super::Health;
+use super::services::Services;
 use crate::NodeError;
 
-const INTERVAL: Duration = Duration::from_secs(5);
+const ROUND: Duration = Duration::from_secs(1);
+/// Snapshots, archive and certificates are read in one of this many rounds.
+const FILES_EVERY: u64 = 5;
 
 /// The counters of upkeep. Each exists only if the node is configured for its subject.
 #[derive(Debug)]
@@ -27,14 +32,15 @@ pub(crate) struct UpkeepCounters {
     snapshots: Option<(Snapshots, u64, CounterBlock)>,
     archive: Option<(PathBuf, CounterBlock)>,
     certificates: Option<(Certificates, CounterBlock)>,
+    services: Services,
 }
 
 #[derive(Debug)]
 struct Certificates {
     /// Expiry of the certificate of order entry, which the node reads only at its start.
     own: Option<u64>,
-    /// The certificate of the API server, which reads its file again on request.
-    api: Option<PathBuf>,
+    /// The certificates of the servers that read their files again on request.
+    reloaded: Vec<PathBuf>,
 }
 
 impl UpkeepCounters {
@@ -42,7 +48,10 @@ impl UpkeepCounters {
     pub(crate) const ARCHIVE: &[&str] = &["archive_age_s"];
     pub(crate) const CERTIFICATES: &[&str] = &["certificate_expires_s"];
 
-    pub(crate) fn new(config: &Config, counters: &mut CounterFile) -> Self {
+    pub(crate) fn new(config: &Config, health: &mut Health, counters: &mut CounterFile) -> Self {
+        let venue = config.venue();
+        let services = venue.map(|venue| Services::new(venue, counters)).unwrap_or_default();
+        health.companions.extend(services.hanging());
         let mut block = |names| counters.block("health", names);
         let every = config.snapshots().every_commands;
         let snapshots = Snapshots::new(&config.snapshots().directory);
@@ -50,14 +59,19 @@ impl UpkeepCounters {
             Retention::Needed(kept) => kept.archive.clone(),
             Retention::All => None,
         };
+        let archive = venue.map(|venue| venue.archive.clone()).or(archive);
         let tls = config.service().and_then(|service| service.order_entry.tls.as_ref());
         let own = tls.and_then(|tls| expiry(&tls.certificate).ok());
         let api = config.companions().api.as_deref().and_then(certificate_option);
+        let servers = venue.into_iter().flat_map(|venue| [&venue.api.tls, &venue.fix.tls]);
+        let reloaded: Vec<_> =
+            servers.flatten().map(|tls| tls.certificate.clone()).chain(api).collect();
         Self {
             snapshots: (every > 0).then(|| (snapshots, every, block(Self::SNAPSHOTS))),
             archive: archive.map(|directory| (directory, block(Self::ARCHIVE))),
-            certificates: (own.is_some() || api.is_some())
-                .then(|| (Certificates { own, api }, block(Self::CERTIFICATES))),
+            certificates: (own.is_some() || !reloaded.is_empty())
+                .then(|| (Certificates { own, reloaded }, block(Self::CERTIFICATES))),
+            services,
         }
     }
 
@@ -83,9 +97,9 @@ impl UpkeepCounters {
         if let Some((directory, block)) = &mut self.archive {
             publish(block, &[archive_age(directory).unwrap_or(log_age)]);
         }
-        if let Some((Certificates { own, api }, block)) = &mut self.certificates {
-            let api = api.as_deref().and_then(|path| expiry(path).ok());
-            publish(block, &[api.into_iter().chain(*own).min().unwrap_or(0)]);
+        if let Some((Certificates { own, reloaded }, block)) = &mut self.certificates {
+            let ends = reloaded.iter().filter_map(|path| expiry(path).ok());
+            publish(block, &[ends.chain(*own).min().unwrap_or(0)]);
         }
     }
 }
@@ -104,17 +118,23 @@ impl Upkeep {
         config: &Config,
         mut counters: UpkeepCounters,
     ) -> Result<Option<Self>, NodeError> {
-        if let UpkeepCounters { snapshots: None, archive: None, certificates: None } = counters {
+        if let UpkeepCounters { snapshots: None, archive: None, certificates: None, services } =
+            &counters
+            && services.is_empty()
+        {
             return Ok(None);
         }
         let (directory, (running, stopped)) = (config.logs().commands(), channel());
         let thread = thread::Builder::new().name("upkeep".to_owned()).spawn(move || {
-            loop {
+            for round in 0_u64.. {
+                counters.services.look();
                 // A new reader each time shares no lock with a stage, and keeps no old segment.
-                if let Ok(mut commands) = Reader::open(&directory) {
+                if round.is_multiple_of(FILES_EVERY)
+                    && let Ok(mut commands) = Reader::open(&directory)
+                {
                     counters.look(&mut commands);
                 }
-                if stopped.recv_timeout(INTERVAL) != Err(RecvTimeoutError::Timeout) {
+                if stopped.recv_timeout(ROUND) != Err(RecvTimeoutError::Timeout) {
                     return;
                 }
             }

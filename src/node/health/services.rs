@@ -1,0 +1,153 @@
+//! Watches the companions of a venue: probes whether its servers still serve, and publishes the
+//! status that the calendar and the reporter write into their directories.
+
+use std::collections::BTreeMap;
+use std::io::{ErrorKind, Read as _};
+use std::net::{Shutdown, SocketAddr, TcpStream};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use rialto_config::venue::{Endpoint, Program, Venue};
+use rialto_protocol::types::Nanos;
+use rialto_runtime::counters::{CounterBlock, CounterFile};
+use rialto_runtime::log::warn;
+
+/// A server is probed in one of this many rounds.
+const PROBE_EVERY: u32 = 5;
+/// A server that leaves a probe unanswered for this many rounds hangs. Rounds are counted instead
+/// of time, so that a pause of the whole host does not count.
+const HUNG_ROUNDS: u32 = 10;
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(100);
+/// A companion is not trusted to keep its file short.
+const STATUS_BYTES_MAX: u64 = 4_096;
+
+/// The companions of a node.
+#[derive(Debug, Default)]
+pub(crate) struct Services {
+    probes: Vec<Probe>,
+    statuses: Vec<(PathBuf, &'static [&'static str], CounterBlock)>,
+}
+
+impl Services {
+    pub(crate) const DAYS: &[&str] = &["calendar_due_s", "archive_failing_s"];
+    pub(crate) const REPORTER: &[&str] = &["reconciled_s", "reconcile_failing_s"];
+
+    pub(super) fn new(venue: &Venue, counters: &mut CounterFile) -> Self {
+        let servers = [
+            (Program::Fix, Endpoint::Fix),
+            (Program::Api, Endpoint::ApiPrivate),
+            (Program::Desk, Endpoint::Desk),
+        ];
+        let servers = servers.into_iter().filter(|(program, _)| venue.runs(*program));
+        let reconciles = venue.reporter.reconciles.then_some((Program::Reporter, Self::REPORTER));
+        let writers = [(Program::Days, Self::DAYS)].into_iter().chain(reconciles);
+        let statuses =
+            writers.filter(|(program, _)| venue.runs(*program)).map(|(program, names)| {
+                (venue.status_file(program), names, counters.block("health", names))
+            });
+        Self {
+            probes: servers
+                .map(|(program, at)| Probe::new(program, venue.own(at).into()))
+                .collect(),
+            statuses: statuses.collect(),
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.probes.is_empty() && self.statuses.is_empty()
+    }
+
+    /// For each server, a flag that is set while it hangs.
+    pub(super) fn hanging(&self) -> impl Iterator<Item = Arc<AtomicBool>> {
+        self.probes.iter().map(|probe| Arc::clone(&probe.hangs))
+    }
+
+    /// One round.
+    pub(super) fn look(&mut self) {
+        self.probes.iter_mut().for_each(Probe::look);
+        for (path, names, block) in &mut self.statuses {
+            let status = read_status(path).unwrap_or_default();
+            block.is_due(Nanos::MAX);
+            for name in *names {
+                block.put(status.get(*name).copied().unwrap_or(0));
+            }
+        }
+    }
+}
+
+fn read_status(path: &Path) -> Option<BTreeMap<String, u64>> {
+    path.symlink_metadata().ok().filter(std::fs::Metadata::is_file)?;
+    serde_json::from_reader(std::fs::File::open(path).ok()?.take(STATUS_BYTES_MAX)).ok()
+}
+
+/// Connects and hangs up, which works for every protocol. The kernel accepts connections also for a
+/// process that is paused or deadlocked, but only a server that runs closes them.
+#[derive(Debug)]
+struct Probe {
+    program: Program,
+    address: SocketAddr,
+    waiting: Option<TcpStream>,
+    /// Rounds since the last answer.
+    rounds: u32,
+    hangs: Arc<AtomicBool>,
+}
+
+impl Probe {
+    fn new(program: Program, address: SocketAddr) -> Self {
+        Self { program, address, waiting: None, rounds: 0, hangs: Arc::default() }
+    }
+
+    fn look(&mut self) {
+        self.rounds = if self.is_answered() { 0 } else { self.rounds.saturating_add(1) };
+        let hangs = self.rounds >= PROBE_EVERY + HUNG_ROUNDS;
+        if hangs && !self.hangs.load(Ordering::Relaxed) {
+            warn!(companion = self.program.name(), "a companion hangs: kill it, and it restarts");
+        }
+        self.hangs.store(hangs, Ordering::Relaxed);
+    }
+
+    fn is_answered(&mut self) -> bool {
+        if let Some(mut stream) = self.waiting.take() {
+            let waits = stream.read(&mut [0]).is_err_and(|why| why.kind() == ErrorKind::WouldBlock);
+            self.waiting = waits.then_some(stream);
+            return !waits;
+        }
+        if self.rounds < PROBE_EVERY {
+            return false;
+        }
+        let connected = TcpStream::connect_timeout(&self.address, CONNECT_TIMEOUT);
+        let sent = connected.and_then(|stream| {
+            stream.set_nonblocking(true)?;
+            stream.shutdown(Shutdown::Write)?;
+            self.waiting = Some(stream);
+            Ok(())
+        });
+        // A server that has ended does not hang, and its restarts are counted elsewhere.
+        sent.is_err_and(|why| why.kind() != ErrorKind::TimedOut)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use super::*;
+
+    #[test]
+    fn a_server_hangs_while_it_accepts_nothing_and_not_after_its_end() {
+        let server = TcpListener::bind("127.0.0.1:0").unwrap();
+        let mut probe = Probe::new(Program::Fix, server.local_addr().unwrap());
+        let mut hangs_after = |rounds| {
+            (0..rounds).for_each(|_| probe.look());
+            probe.hangs.load(Ordering::Relaxed)
+        };
+        assert!(!hangs_after(PROBE_EVERY + HUNG_ROUNDS - 1));
+        assert!(hangs_after(1));
+        drop(server.accept().unwrap());
+        while hangs_after(1) {}
+        drop(server);
+        assert!(!hangs_after(10 * HUNG_ROUNDS));
+    }
+}
