@@ -11,6 +11,8 @@ pub mod error;
 pub mod market;
 pub mod programs;
 pub mod units;
+#[doc(hidden)]
+pub mod venue;
 
 use std::path::Path;
 

@@ -1,13 +1,17 @@
 //! `rialto cluster`: shows the state of a cluster's node and passes an operator's requests to it.
 //!
-//! Uses files of the node instead of a connection, because followers do not listen.
+//! In a venue a request goes to the steward of this host or of the leader. Otherwise it is a file
+//! for the node on this machine, because followers do not listen.
 
 use std::io;
 use std::net::SocketAddrV4;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use rialto_admin::CliError;
+use rialto_admin::venue::{self, Task, token};
 use rialto_config::Config;
+use rialto_config::venue::Endpoint;
 use rialto_lab::{drill, soak};
 use rialto_node::{PeerState, Request, Troubles, setting_names};
 use rialto_runtime::counters::CounterReader;
@@ -16,16 +20,17 @@ use serde_json::{Map, Value, json};
 /// Arguments of `rialto cluster`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
-    rialto cluster status --config node.toml\n  \
-    rialto cluster transfer --config node.toml   before maintenance of the leader's machine\n  \
-    rialto cluster transfer --to 2 --config node.toml\n  \
-    rialto cluster promote --config node.toml    if failover = \"manual\" and the leader fails\n  \
-    rialto cluster add 4@10.9.1.4:9200 --config node.toml    at the leader; then start host 4\n  \
-    rialto cluster remove 3 --config node.toml               at the leader; then stop host 3\n  \
-    rialto cluster activate 3 --config node.toml             at the leader, after all upgrades\n  \
-    rialto cluster recover-quorum --lost 3 --config node.toml\n\n\
-    After `add` or `remove`, change the list of hosts in every node's configuration, too, before \
-    the node starts again.")]
+    rialto cluster status\n  \
+    rialto cluster transfer --to 2         before maintenance of the leader's machine\n  \
+    rialto cluster promote                 if failover = \"manual\" and the leader fails\n  \
+    rialto cluster add 4@10.9.1.4:9200     then `rialto join` on host 4\n  \
+    rialto cluster token 3                 then `rialto join` on the wiped host 3\n  \
+    rialto cluster remove 3                then stop host 3\n  \
+    rialto cluster activate 3              after all hosts were upgraded\n  \
+    rialto cluster recover-quorum --lost 3\n\n\
+    The commands work on every host of a venue. If the node is no venue, run transfer, add, remove \
+    and activate on the leader's machine, and after add or remove change the list of hosts in \
+    every node's configuration before the node starts again.")]
 pub struct Args {
     #[command(subcommand)]
     command: Command,
@@ -49,7 +54,7 @@ enum Command {
     /// Run a test cluster with its companions under load and random faults for a long time, watch
     /// memory, handles and disk, and check in the end that nothing was lost.
     Soak(soak::Args),
-    /// Have this machine's node, the leader, hand over to the fittest voter.
+    /// Have the leader hand over to the fittest voter.
     Transfer {
         /// Hand over to this host, and wait until it leads.
         #[arg(long, value_name = "HOST")]
@@ -57,7 +62,7 @@ enum Command {
         #[command(flatten)]
         node: NodeArgs,
     },
-    /// Have this machine's node, the leader, add a host to the cluster.
+    /// Add a host to the cluster; in a venue, also make its join token.
     Add {
         /// The host's number, and the address where it receives messages of the cluster.
         #[arg(value_name = "HOST@ADDRESS", value_parser = host_at)]
@@ -66,16 +71,29 @@ enum Command {
         #[arg(long)]
         learner: bool,
         #[command(flatten)]
+        token: TokenArgs,
+        #[command(flatten)]
         node: NodeArgs,
     },
-    /// Have this machine's node, the leader, remove a host permanently.
+    /// Make a join token for a host of the venue that was wiped, or whose token has expired.
+    ///
+    /// It needs no quorum. This host's earlier tokens for that host become invalid.
+    Token {
+        /// The host's number.
+        host: u32,
+        #[command(flatten)]
+        token: TokenArgs,
+        #[command(flatten)]
+        node: NodeArgs,
+    },
+    /// Remove a host permanently.
     Remove {
         /// The host's number.
         host: u32,
         #[command(flatten)]
         node: NodeArgs,
     },
-    /// Have this machine's node, the leader, switch all nodes to a version of the rules.
+    /// Switch all nodes to a version of the rules.
     Activate {
         /// The version.
         version: u32,
@@ -106,9 +124,48 @@ fn host_at(text: &str) -> Result<(u32, SocketAddrV4), String> {
 
 #[derive(Debug, clap::Args)]
 struct NodeArgs {
-    /// The node's configuration.
+    /// The node's configuration; by default `RIALTO_CONFIG`, or else /etc/rialto/node.toml.
     #[arg(long, value_name = "FILE")]
-    config: PathBuf,
+    config: Option<PathBuf>,
+}
+
+impl NodeArgs {
+    fn load(&self) -> Result<Config, CliError> {
+        venue::load(self.config.as_deref())
+    }
+}
+
+#[derive(Debug, clap::Args)]
+struct TokenArgs {
+    /// Write the host's join token to this file, instead of tokens/HOST.token in the venue's
+    /// directory.
+    #[arg(long, value_name = "FILE")]
+    token: Option<PathBuf>,
+    /// The hours until the token expires; by default 24.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..=720))]
+    hours: Option<u64>,
+}
+
+impl TokenArgs {
+    /// The file for the token of `host`, if it may be written.
+    fn file(&self, config: &Config, host: u32) -> Result<PathBuf, CliError> {
+        let why = "only a venue has join tokens, and this node's configuration lacks [venue]";
+        let venue = config.venue().ok_or_else(|| io::Error::other(why))?;
+        let usual = || venue.directory.join(format!("tokens/{host}.token"));
+        let file = self.token.clone().unwrap_or_else(usual);
+        token::check_place(&file).map(|()| file)
+    }
+
+    fn make(&self, config: &Config, host: u32) -> Result<(), CliError> {
+        let file = self.file(config, host)?;
+        let valid_for = self.hours.map_or(token::VALID_FOR, Duration::from_hours);
+        token::make(config, host, valid_for, &file)?;
+        let (file, hours) = (file.display(), valid_for.as_secs() / 3_600);
+        let own = config.venue().expect("checked above").listen(Endpoint::Cluster);
+        println!("the token of host {host} is in {file}; it works once, within {hours} h");
+        println!("copy it to that host, and run there: rialto join {own} --token FILE");
+        Ok(())
+    }
 }
 
 /// Runs the command.
@@ -116,41 +173,76 @@ struct NodeArgs {
 /// # Errors
 /// There is no such node, or it does not answer.
 pub fn run(args: &Args) -> Result<(), CliError> {
-    match &args.command {
-        Command::Status { node, json } => status(&Config::load(&node.config)?, *json),
-        Command::Drill(args) => drill::run(args),
-        Command::Soak(args) => soak::run(args),
-        Command::Promote(node) => ask(node, Request::Promote),
-        Command::Transfer { to: None, node } => ask(node, Request::Transfer),
-        Command::Transfer { to: Some(host), node } => transfer_to(*host, node),
-        &Command::Add { host: (host, address), learner, ref node } => {
-            ask(node, Request::Add { host, address, votes: !learner })
+    let (node, task) = match &args.command {
+        Command::Status { node, json } => return status(&node.load()?, *json),
+        Command::Drill(args) => return drill::run(args),
+        Command::Soak(args) => return soak::run(args),
+        Command::Token { host, token, node } => return token.make(&node.load()?, *host),
+        Command::Add { host, learner, token, node } => {
+            return add(&node.load()?, *host, !learner, token);
         }
-        Command::Remove { host, node } => ask(node, Request::Remove { host: *host }),
-        Command::Activate { version, node } => ask(node, Request::Activate { version: *version }),
+        Command::Promote(node) => (node, Task::Node(Request::Promote)),
+        Command::Transfer { to, node } => {
+            (node, to.map_or(Task::Node(Request::Transfer), Task::TransferTo))
+        }
+        &Command::Remove { host, ref node } => (node, Task::Node(Request::Remove { host })),
+        &Command::Activate { version, ref node } => {
+            (node, Task::Node(Request::Activate { version }))
+        }
         Command::RecoverQuorum { lost, node } => {
-            ask(node, Request::RecoverQuorum { lost: lost.iter().copied().collect() })
+            (node, Task::Node(Request::RecoverQuorum { lost: lost.iter().copied().collect() }))
         }
-    }
-}
-
-fn ask(node: &NodeArgs, request: Request) -> Result<(), CliError> {
-    let config = Config::load(&node.config)?;
-    println!("{}", request.ask(&config.control().directory)?);
+    };
+    println!("{}", ask(&node.load()?, task)?);
     Ok(())
 }
 
-fn transfer_to(host: u32, node: &NodeArgs) -> Result<(), CliError> {
-    let config = Config::load(&node.config)?;
-    // A node of an earlier release would drop the request without an answer.
-    let reader = CounterReader::open(&config.logs().directory)?;
-    if reader.is_running() && own_troubles(&reader).is_none() {
-        let why = "the node that runs here is of an earlier release, which does not know --to: \
-                   leave it out";
-        return Err(io::Error::other(why).into());
+fn add(
+    config: &Config,
+    (host, address): (u32, SocketAddrV4),
+    votes: bool,
+    token: &TokenArgs,
+) -> Result<(), CliError> {
+    let gets_token = config.venue().is_some() || token.token.is_some() || token.hours.is_some();
+    if gets_token {
+        token.file(config, host)?;
     }
-    println!("{}", Request::transfer_to(host, &config.control().directory)?);
+    println!("{}", ask(config, Task::Node(Request::Add { host, address, votes }))?);
+    if gets_token {
+        token.make(config, host).map_err(|error| {
+            io::Error::other(format!(
+                "the host was added, but has no token ({error}): run `rialto cluster token {host}`"
+            ))
+        })?;
+    }
     Ok(())
+}
+
+/// Passes a request to the node that it is for: in a venue this host's or the leader's, else
+/// always this machine's.
+fn ask(config: &Config, task: Task) -> Result<String, CliError> {
+    let control = &config.control().directory;
+    let has_steward = config.venue().is_some() && venue::steward_socket(config).exists();
+    Ok(match task {
+        // The node starts again when it has answered, and its steward ends with it.
+        Task::Node(request @ Request::RecoverQuorum { .. }) => request.ask(control)?,
+        Task::Node(Request::Promote | Request::Peers) if has_steward => {
+            venue::ask(config, config.node().id, &task)?
+        }
+        _ if has_steward => venue::ask_leader(config, &task)?,
+        Task::Node(request) => request.ask(control)?,
+        Task::TransferTo(host) => {
+            // A node of an earlier release would drop the request without an answer.
+            let reader = CounterReader::open(&config.logs().directory)?;
+            if reader.is_running() && own_troubles(&reader).is_none() {
+                let why = "the node that runs here is of an earlier release, which does not know \
+                           --to: leave it out";
+                return Err(io::Error::other(why).into());
+            }
+            Request::transfer_to(host, control)?
+        }
+        _ => unreachable!("no command sends another task"),
+    })
 }
 
 /// The troubles of this machine's node; `None` if it is of an earlier release.
@@ -226,7 +318,7 @@ fn status(config: &Config, as_json: bool) -> Result<(), CliError> {
 
 /// The state of the other hosts, as the node on this machine sees it.
 fn peers(config: &Config) -> Result<Vec<PeerState>, CliError> {
-    let said = Request::Peers.ask(&config.control().directory)?;
+    let said = ask(config, Task::Node(Request::Peers))?;
     Ok(serde_json::from_str(&said).map_err(io::Error::other)?)
 }
 

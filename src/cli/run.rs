@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use rialto_admin::CliError;
+use rialto_admin::venue::Steward;
 use rialto_config::Config;
 use rialto_node::{Bench, Node, NodeError, Start};
 use rialto_protocol::types::Nanos;
@@ -113,6 +114,7 @@ pub(super) fn run_to_end(
             beginning.compare(engine);
         }
     })?;
+    Steward::start(config, again.1);
     let companions = Companions::start(config, again.1, &mut node);
     if node.wait_ready(&stop)? {
         if let Some(beginning) = beginning {

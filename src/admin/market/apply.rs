@@ -12,14 +12,14 @@ use rialto_protocol::types::event::Event;
 
 use super::operator::{Answer, Operator};
 use super::secret::Handover;
-use crate::CliError;
+use crate::{CliError, venue};
 
 /// The files to compare.
 #[derive(Debug, clap::Args)]
 pub(super) struct Files {
-    /// The configuration of the node, which says where its logs are.
+    /// The configuration of the node, which says where its logs are; by default this host's.
     #[arg(long, value_name = "FILE")]
-    config: PathBuf,
+    config: Option<PathBuf>,
     /// The market file.
     #[arg(long, value_name = "FILE")]
     market: PathBuf,
@@ -41,7 +41,7 @@ pub(super) struct Args {
 
 /// Prints what the market file would change.
 pub(super) fn plan(files: &Files) -> Result<(), CliError> {
-    let plan = make_plan(&Config::load(&files.config)?, &files.market)?;
+    let plan = make_plan(&venue::load_to_read(files.config.as_deref())?, &files.market)?;
     for change in plan.changes() {
         let when = if change.waits_for_day_end() { " (once the day has ended)" } else { "" };
         println!("{change}{when}");
@@ -52,7 +52,7 @@ pub(super) fn plan(files: &Files) -> Result<(), CliError> {
 
 /// Makes the changes.
 pub(super) fn apply(args: &Args) -> Result<(), CliError> {
-    let config = args.operator.config()?;
+    let config = args.operator.current_config()?;
     let plan = make_plan(&config, &args.market)?;
     if plan.changes().is_empty() {
         end(&plan);

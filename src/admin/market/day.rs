@@ -56,7 +56,13 @@ pub(super) fn start(operator: &Operator, date: Option<Date>) -> Result<(), CliEr
         }
     };
     // The operator's own session restarts with the day, so the answer is in the new session.
-    if answered == Answer::SessionOver {
+    if answered == Answer::SessionOver && operator.uses_cluster_key() {
+        // The next login may get another port, which lacks the answer. The session id tells it.
+        session = operator.login(SessionId::BLANK, 0)?;
+        if session.session() != day.session {
+            return Err(CliError::DayRolled);
+        }
+    } else if answered == Answer::SessionOver {
         session = operator.login(day.session, 1)?;
         if answer(&mut session, requests.last())? == Answer::SessionOver {
             return Err(CliError::DayRolled);

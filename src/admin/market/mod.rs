@@ -22,6 +22,8 @@ use super::CliError;
 
 /// Arguments of `rialto market`.
 #[derive(Debug, clap::Args)]
+#[command(after_help = "The commands work on every host of a venue, for a user who can read its \
+    cluster key. A node that is no venue needs --port and --secrets, and must lead.")]
 pub struct Args {
     #[command(subcommand)]
     command: Command,
@@ -31,9 +33,8 @@ pub struct Args {
 enum Command {
     /// Start a trading day: a new session, sequences from 1, all definitions repeated.
     #[command(after_help = "Examples:\n  \
-        rialto market day-start --port OPER01 --secrets secrets.txt\n  \
-        rialto market day-start --port OPER01 --secret K3YK3YK3YK \\\n      \
-        --date \"$(TZ=Asia/Seoul date +%F)\"")]
+        rialto market day-start\n  \
+        rialto market day-start --date \"$(TZ=Asia/Seoul date +%F)\"")]
     DayStart {
         #[command(flatten)]
         operator: Operator,
@@ -43,14 +44,14 @@ enum Command {
         date: Option<Date>,
     },
     /// End the trading day: open orders are canceled and the day's sessions end.
-    #[command(after_help = "Example:\n  rialto market day-end --port OPER01 --secrets secrets.txt")]
+    #[command(after_help = "Example:\n  rialto market day-end")]
     DayEnd {
         #[command(flatten)]
         operator: Operator,
     },
     /// Halt trading: new orders are refused, cancels are accepted.
     #[command(after_help = "Example:\n  \
-        rialto market halt --port OPER01 --secrets secrets.txt --symbol ACME --reason T1\n\n\
+        rialto market halt --symbol ACME --reason T1\n\n\
         A halt outlives the day; it ends with `resume`.")]
     Halt {
         #[command(flatten)]
@@ -60,8 +61,7 @@ enum Command {
     },
     /// End a halt: orders are collected, then traded at one price.
     #[command(after_help = "Example:\n  \
-        rialto market resume --port OPER01 --secrets secrets.txt --symbol ACME --auction-ms \
-        300000")]
+        rialto market resume --symbol ACME --auction-ms 300000")]
     Resume {
         #[command(flatten)]
         operator: Operator,
@@ -73,7 +73,7 @@ enum Command {
     },
     /// Put instruments into a phase, regardless of the calendar.
     #[command(after_help = "Example:\n  \
-        rialto market phase closing-auction --port OPER01 --secrets secrets.txt")]
+        rialto market phase closing-auction")]
     Phase {
         /// The phase.
         phase: PhaseWord,
@@ -87,18 +87,14 @@ enum Command {
     },
     /// Undo a trade of the day: cash, shares and fees go back.
     #[command(after_help = "Examples:\n  \
-        rialto market bust --config node.toml --match 4711 --reason erroneous \\\n      \
-        --port OPER01 --secrets secrets.txt\n  \
-        rialto market bust --config node.toml --match 4711 --yes --port OPER01 --secret \
-        K3YK3YK3YK\n\n\
-        Run it on the node's machine: it reads the trade's terms from the event log. If an account \
-        has spent its proceeds, its balance becomes negative, and it cannot buy until the debt is \
-        paid.")]
+        rialto market bust --match 4711 --reason erroneous\n  \
+        rialto market bust --match 4711 --yes\n\n\
+        It reads the trade's terms from the event log. If an account has spent its proceeds, its \
+        balance becomes negative, and it cannot buy until the debt is paid.")]
     Bust(trade::Args),
     /// Give a trade of the day another price: both sides pay or get the difference.
     #[command(after_help = "Example:\n  \
-        rialto market correct --config node.toml --match 4711 --price 25.10 \\\n      \
-        --port OPER01 --secrets secrets.txt")]
+        rialto market correct --match 4711 --price 25.10")]
     Correct {
         #[command(flatten)]
         args: trade::Args,
@@ -108,42 +104,36 @@ enum Command {
     },
     /// Pay cash or shares into an account.
     #[command(after_help = "Examples:\n  \
-        rialto market deposit 1001 25000.00 USD --reference 4711 --config node.toml \\\n      \
-        --port OPER01 --secrets secrets.txt\n  \
-        rialto market deposit 1001 500 ACME --reference 4712 --config node.toml \\\n      \
-        --port OPER01 --secrets secrets.txt\n\n\
+        rialto market deposit 1001 25000.00 USD --reference 4711\n  \
+        rialto market deposit 1001 500 ACME --reference 4712\n\n\
         If the answer was lost, repeat the command with the same --reference: it is carried out \
         only once.")]
     Deposit(transfer::Args),
     /// Pay cash or shares out of an account, except what its open orders hold.
     #[command(after_help = "Example:\n  \
-        rialto market withdraw 1001 100.00 USD --reference 4713 --config node.toml \\\n      \
-        --port OPER01 --secrets secrets.txt")]
+        rialto market withdraw 1001 100.00 USD --reference 4713")]
     Withdraw(transfer::Args),
     /// Give a port a new secret; the old one is no longer valid.
     #[command(after_help = "Example:\n  \
-        rialto market secret ALFA01 --config node.toml --port OPER01 --secrets secrets.txt \
-        \\\n      \
-        --new-secrets alfa01.txt\n\n\
+        rialto market secret ALFA01 --new-secrets alfa01.txt\n\n\
         The port's session goes on, unless --end-session is given.")]
     Secret(secret::Args),
     /// Split an instrument's shares, or join them, between two days.
     #[command(after_help = "Example:\n  \
-        rialto market split ACME 2:1 --date 2026-12-01 --config node.toml \\\n      \
-        --port OPER01 --secrets secrets.txt\n\n\
+        rialto market split ACME 2:1 --date 2026-12-01\n\n\
         Positions and the instrument's limits in shares are multiplied, fractions of a share are \
         dropped, and the last price is divided. Possible only between two trading days.")]
     Split(split::Args),
     /// Show phases, last prices, balances, and logged-in ports.
     #[command(after_help = "Examples:\n  \
-        rialto market show --config node.toml\n  \
-        rialto market show --config node.toml --json | jq .ports\n\n\
+        rialto market show\n  \
+        rialto market show --json | jq .ports\n\n\
         Reads the logs of the node on this machine, whether it runs or not, and does not connect \
         to it. In JSON, prices and amounts are integers in units of 10^-`decimals`.")]
     Show(show::Args),
     /// Compare a market file with the node's definitions, and list what it would change.
     #[command(after_help = "Example:\n  \
-        rialto market plan --config node.toml --market market.toml\n\n\
+        rialto market plan --market market.toml\n\n\
         Limits, fees and schedules that are missing in the file are removed. Accounts, ports, \
         firms, instruments and currencies that are missing in the file are kept and listed. \
         Opening balances apply only to new accounts. The node need not run. Exit status 1 means \
@@ -151,9 +141,8 @@ enum Command {
     Plan(apply::Files),
     /// Change the node's definitions to those of a market file.
     #[command(after_help = "Example:\n  \
-        rialto market apply --config node.toml --market market.toml \\\n      \
-        --port OPER01 --secrets secrets.txt --new-secrets new-secrets.txt\n\n\
-        Carries out the changes that `rialto market plan` lists; run it on the node's machine. \
+        rialto market apply --market market.toml --new-secrets new-secrets.txt\n\n\
+        Carries out the changes that `rialto market plan` lists. \
         After an interruption, run it again to make the remaining changes. Names, lots, ticks and \
         splits change only between two trading days: exit status 1 means that some of them are \
         still to be made. The secrets of new ports are shown once, as soon as they are valid.")]

@@ -1,12 +1,13 @@
 //! An operator's session: logs in, numbers requests and waits for their answers. Independent of the
 //! commands.
 
+use std::io;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use rialto_client::{ClientError, Credentials, Heard, Incoming, SessionClient};
-use rialto_config::Config;
+use rialto_config::{Config, default_path};
 use rialto_protocol::types::command::{AdminHeader, Command};
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{
@@ -17,7 +18,7 @@ use rialto_protocol::wire::inquiry::Question;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::CounterReader;
 
-use crate::{CliError, secret_in};
+use crate::{CliError, secret_in, venue};
 
 /// The node's administrative address if neither an option nor a configuration gives it.
 const ADMIN_DEFAULT: SocketAddr = SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 9_002));
@@ -30,21 +31,23 @@ const VERSION_TIMEOUT: Duration = Duration::from_secs(2);
 /// The operator's credentials, and the node that receives the command.
 #[derive(Debug, clap::Args)]
 pub(super) struct Operator {
-    /// The node's administrative address; by default that of --config, or else 127.0.0.1:9002.
-    #[arg(long, value_name = "ADDRESS")]
+    /// The node's administrative address; by default the leader's in a venue, else that of
+    /// --config, or else 127.0.0.1:9002.
+    #[arg(long, value_name = "ADDRESS", requires = "port")]
     admin: Option<SocketAddr>,
     /// The configuration of the node on this machine, which gives its administrative address and
-    /// its logs.
+    /// its logs; by default `RIALTO_CONFIG`, or else /etc/rialto/node.toml.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// The administrative port's name.
-    #[arg(long, value_name = "NAME")]
-    port: String,
+    /// The administrative port's name. A host of a venue needs none: the command then logs in
+    /// with the cluster key.
+    #[arg(long, value_name = "NAME", requires = "credentials")]
+    port: Option<String>,
     /// The file with the port's secret, as `rialto run --secrets` wrote it.
-    #[arg(long, value_name = "FILE", required_unless_present = "secret")]
+    #[arg(long, value_name = "FILE", group = "credentials", requires = "port")]
     secrets: Option<PathBuf>,
     /// The port's secret itself.
-    #[arg(long, conflicts_with = "secrets")]
+    #[arg(long, group = "credentials", requires = "port")]
     secret: Option<String>,
     /// The request's number, which must be above all earlier ones; by default taken from the clock.
     /// To repeat a command whose answer was lost, give the same number: it is carried out only
@@ -66,7 +69,7 @@ impl Operator {
         Self {
             admin: None,
             config: Some(config.to_owned()),
-            port: port.text(),
+            port: Some(port.text()),
             secrets: Some(secrets.to_owned()),
             secret: None,
             request: None,
@@ -75,8 +78,22 @@ impl Operator {
 
     /// Loads the node's configuration, for commands that read the node's logs.
     pub(super) fn config(&self) -> Result<Config, CliError> {
-        let path = self.config.as_ref().ok_or(CliError::NoConfig)?;
-        Ok(Config::load(path)?)
+        let path = self.config.clone().or_else(default_path).ok_or(CliError::NoConfig)?;
+        Ok(Config::load(&path)?)
+    }
+
+    /// As [`Operator::config`], once the logs of a venue's follower have caught up.
+    pub(super) fn current_config(&self) -> Result<Config, CliError> {
+        let config = self.config()?;
+        if self.admin.is_none() {
+            venue::catch_up(&config)?;
+        }
+        Ok(config)
+    }
+
+    /// Whether it logs in with the cluster key, on any free port of the venue's operators.
+    pub(super) const fn uses_cluster_key(&self) -> bool {
+        self.port.is_none()
     }
 
     /// Logs in, and receives the messages from number `sequence` on.
@@ -85,21 +102,36 @@ impl Operator {
         session: SessionId,
         sequence: u64,
     ) -> Result<SessionClient, CliError> {
-        let config = self.config.as_ref().map(|path| Config::load(path)).transpose()?;
+        let Some(port) = &self.port else {
+            let config = venue::load(self.config.as_deref())?;
+            if config.venue().is_none() {
+                let why = "--port and --secrets are required, because this node is no venue";
+                return Err(io::Error::other(why).into());
+            }
+            return venue::operator(&config);
+        };
+        let config = match &self.config {
+            Some(path) => Some(Config::load(path)?),
+            // A user who has a port's secret need not be able to read the venue's file.
+            None => self.config().ok().filter(|config| config.venue().is_some()),
+        };
         let service = config.as_ref().and_then(Config::service);
         let listens = service.map(|service| SocketAddr::V4(service.admin.listen));
         let admin = self.admin.or(listens).unwrap_or(ADMIN_DEFAULT);
         let secret = match (&self.secret, &self.secrets) {
             (Some(secret), _) => secret.clone(),
-            (None, Some(path)) => secret_in(path, &self.port)?,
+            (None, Some(path)) => secret_in(path, port)?,
             (None, None) => String::new(),
         };
-        let credentials = Credentials::new(&self.port, &secret).ok_or(CliError::Credentials)?;
-        let login = SessionClient::login(admin, credentials, session, sequence, ANSWER_TIMEOUT);
-        login.map_err(|error| match &config {
-            Some(config) if self.admin.is_none() => nobody_leads_here(config, error),
-            _ => error.into(),
-        })
+        let credentials = Credentials::new(port, &secret).ok_or(CliError::Credentials)?;
+        let login = |at| SessionClient::login(at, credentials, session, sequence, ANSWER_TIMEOUT);
+        match config.filter(|_| self.admin.is_none()) {
+            Some(config) if config.venue().is_some() => {
+                venue::at_leader(&config, |leader| Ok(login(leader)?))
+            }
+            Some(config) => login(admin).map_err(|error| nobody_leads_here(&config, error)),
+            None => Ok(login(admin)?),
+        }
     }
 
     /// Numbers for this operator's requests.

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
-use rialto_config::{Config, Zone};
+use rialto_config::Zone;
 use rialto_engine::Engine;
 use rialto_engine::matching::BookSide;
 use rialto_engine::order_manager::{Asset, Balance, Instrument, Port};
@@ -18,21 +18,21 @@ use rialto_protocol::types::{
 use serde_json::{Value, json};
 
 use crate::units::{show_moment, show_price};
-use crate::{CliError, quiet_end};
+use crate::{CliError, quiet_end, venue};
 
 /// Arguments of `rialto market show`.
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
-    /// The configuration of the node, which gives the location of its logs.
+    /// The configuration of the node, which gives the location of its logs; by default this host's.
     #[arg(long, value_name = "FILE")]
-    config: PathBuf,
+    config: Option<PathBuf>,
     /// Print JSON.
     #[arg(long)]
     json: bool,
 }
 
 pub(super) fn show(args: &Args) -> Result<(), CliError> {
-    let config = Config::load(&args.config)?;
+    let config = venue::load_to_read(args.config.as_deref())?;
     let engine = current_state(&config)?;
     let mut commands = Reader::open(&config.logs().commands())?;
     let mut out = io::stdout().lock();

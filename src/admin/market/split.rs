@@ -45,7 +45,7 @@ fn ratio(text: &str) -> Result<(u32, u32), &'static str> {
 pub(super) fn split(args: &Args) -> Result<(), CliError> {
     let symbol = args.symbol;
     let decimals = if args.reference_price.is_some() || args.tick_size.is_some() {
-        let defined = read_defined(&args.operator.config()?)?;
+        let defined = read_defined(&args.operator.current_config()?)?;
         defined.instrument(symbol).map_or(0, |instrument| instrument.price_decimals)
     } else {
         0

@@ -61,7 +61,7 @@ pub(super) struct Found {
 
 /// Busts a trade: cancels it after the fact.
 pub(super) fn bust(args: &Args) -> Result<(), CliError> {
-    let found = find(args.operator.config()?.logs().events().as_path(), args.number)?;
+    let found = find(args.operator.current_config()?.logs().events().as_path(), args.number)?;
     println!("bust {}", found.text());
     confirm(args.yes)?;
     propose(args, &found.bust(args.reason.into()))
@@ -69,7 +69,7 @@ pub(super) fn bust(args: &Args) -> Result<(), CliError> {
 
 /// Changes the price of a trade.
 pub(super) fn correct(args: &Args, price: &str) -> Result<(), CliError> {
-    let found = find(args.operator.config()?.logs().events().as_path(), args.number)?;
+    let found = find(args.operator.current_config()?.logs().events().as_path(), args.number)?;
     let units = decimal::parse(price, found.decimals).map_err(CliError::Price)?;
     println!("correct to {} {}", show_price(units, found.decimals), found.text());
     confirm(args.yes)?;

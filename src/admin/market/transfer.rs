@@ -44,7 +44,7 @@ pub(super) enum Way {
 }
 
 pub(super) fn transfer(args: &Args, way: Way) -> Result<(), CliError> {
-    let defined = read_defined(&args.operator.config()?)?;
+    let defined = read_defined(&args.operator.current_config()?)?;
     let wanted = (args.account, &*args.amount, &*args.asset);
     let Some(command) = prepare(wanted, way, args.reference, &defined)? else {
         println!("reference {} was already carried out: nothing was changed", args.reference);

@@ -1,6 +1,8 @@
 //! The `rialto-venue` program: the commands that set up and keep a venue. `rialto` runs it with
 //! the subcommand as it was typed, so `rialto init` is `rialto-venue init`.
 
+mod link;
+
 use std::io::stderr;
 use std::process::ExitCode;
 
@@ -21,7 +23,11 @@ struct Arguments {
 }
 
 #[derive(Debug, Subcommand)]
-enum Command {}
+enum Command {
+    /// Connect this host with the others; the node starts it.
+    #[command(hide = true)]
+    Link(link::Args),
+}
 
 fn main() -> ExitCode {
     rialto_manual::on_request::<Arguments>("rialto-venue");
@@ -34,7 +40,9 @@ fn main() -> ExitCode {
 fn run(Arguments { log, command }: Arguments) -> Result<ExitCode, Failure> {
     log.start_with("info", stderr)?;
     if let Some(command) = command {
-        match command {}
+        match command {
+            Command::Link(args) => link::run(&args)?,
+        }
     }
     rialto_admin::written()?;
     Ok(ExitCode::SUCCESS)

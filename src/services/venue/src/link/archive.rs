@@ -1,0 +1,287 @@
+//! Fetches the days of the archive that this host lacks from other hosts, and serves its own.
+//!
+//! A day is copied into a hidden folder. It gets its name only after it was checked against this
+//! host's log and `rialto archive verify` has read all of it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Read as _, Write as _};
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use rialto_admin::programs::ARCHIVE;
+use rialto_admin::venue::hosts::Hosts;
+use rialto_event_store::manifest::{MANIFEST, Sealed, Summary, manifests};
+use rialto_event_store::{Cursor, Identity, Place, Reader};
+use rialto_protocol::types::Position;
+use rialto_runtime::log::{info, warn};
+use rialto_runtime::sys::file::{DirectoryLock, create_directory, free_bytes, sync_directory};
+use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::task::block_in_place;
+use tokio::time::sleep;
+
+use super::message::{Service, Stream, answer, receive, send};
+use super::outbound::dial;
+use super::{Link, within};
+
+/// The interval at which the other hosts are asked for their days.
+const ROUND: Duration = Duration::from_secs(3);
+/// A day that this host's log still has is left to its own archiver for this long.
+const OWN_TURN: Duration = Duration::from_mins(10);
+/// A host's copy that was refused is not fetched again for this long.
+const REFUSED_FOR: Duration = Duration::from_mins(10);
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+/// The folder of the archive in which a day is assembled.
+const STAGING: &str = ".fetching";
+const LIST_BYTES_MAX: u32 = 4 << 20;
+const MANIFEST_BYTES_MAX: u64 = 16 << 20;
+const CHUNK_BYTES: usize = 64 << 10;
+
+/// A question about a host's archive.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) enum Query {
+    /// Answered by [`Days`].
+    Days,
+    /// Answered by the size of the file, and its bytes.
+    File { day: Name, file: Name },
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Days {
+    identity: Option<Identity>,
+    names: BTreeSet<Name>,
+}
+
+/// The name of a day or of one of its files. It cannot lead out of the archive.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "String")]
+pub(super) struct Name(String);
+
+impl TryFrom<String> for Name {
+    type Error = &'static str;
+
+    fn try_from(name: String) -> Result<Self, Self::Error> {
+        let is_plain =
+            name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+        let is_valid = is_plain && (1..=100).contains(&name.len()) && !name.starts_with('.');
+        if is_valid { Ok(Self(name)) } else { Err("a name in the archive is invalid") }
+    }
+}
+
+fn own_days(link: &Link) -> io::Result<Days> {
+    let mut names = BTreeSet::new();
+    if link.venue.archive.exists() {
+        for entry in fs::read_dir(&link.venue.archive)? {
+            let entry = entry?;
+            let name = entry.file_name().into_string().ok().and_then(|name| name.try_into().ok());
+            names.extend(name.filter(|_| entry.path().join(MANIFEST).exists()));
+        }
+    }
+    Ok(Days { identity: Identity::read(&link.config.logs().directory)?, names })
+}
+
+pub(super) async fn answer_query(
+    link: &Link,
+    query: &Query,
+    caller: &mut Stream,
+) -> io::Result<()> {
+    let Query::File { day, file } = query else {
+        let days = answer(caller, block_in_place(|| own_days(link))).await?;
+        return send(caller, &days).await;
+    };
+    let mut file =
+        answer(caller, File::open(link.venue.archive.join(&day.0).join(&file.0))).await?;
+    send(caller, &file.metadata()?.len()).await?;
+    let mut chunk = vec![0; CHUNK_BYTES];
+    loop {
+        match block_in_place(|| file.read(&mut chunk))? {
+            0 => return caller.shutdown().await,
+            count => within(SILENCE_MAX, caller.write_all(&chunk[..count])).await?,
+        }
+    }
+}
+
+/// Fetches missing days, oldest first, for as long as the link runs.
+pub(super) async fn keep_complete(link: Arc<Link>) {
+    // When a host's copy of a day is looked at next.
+    let mut due: BTreeMap<(u32, Name), Instant> = BTreeMap::new();
+    loop {
+        sleep(ROUND).await;
+        let Ok(hosts) = Hosts::current(&link.config) else { continue };
+        let others: Vec<_> = hosts.all().filter(|(host, ..)| *host != link.host()).collect();
+        for (host, ..) in others {
+            // `rialto cluster status` reports a host that does not answer.
+            let Ok(missing) = missing_days(&link, host).await else { continue };
+            due.retain(|(other, day), _| *other != host || missing.contains(day));
+            for day in missing {
+                let key = (host, day);
+                let waited = due.get(&key).copied();
+                if waited.is_some_and(|due| Instant::now() < due) {
+                    continue;
+                }
+                let day = &key.1;
+                let fetched = fetch(&link, host, day, waited.is_some()).await;
+                let _ = block_in_place(|| fs::remove_dir_all(link.venue.archive.join(STAGING)));
+                let pause = match fetched {
+                    Ok(Fetched::Stored) => {
+                        info!(host, day = day.0, "fetched and verified a day of the archive");
+                        continue;
+                    }
+                    Ok(Fetched::LogIsShorter) => break,
+                    Ok(Fetched::LogHasIt) => OWN_TURN,
+                    Err(error) => {
+                        warn!(%error, host, day = day.0, "cannot fetch a day of the archive");
+                        if error.kind() == ErrorKind::InvalidData {
+                            REFUSED_FOR
+                        } else {
+                            SILENCE_MAX
+                        }
+                    }
+                };
+                due.insert(key, Instant::now() + pause);
+            }
+        }
+    }
+}
+
+/// The days that `host` has and this one lacks, if both have the same history.
+async fn missing_days(link: &Link, host: u32) -> io::Result<BTreeSet<Name>> {
+    let mut stream = dial(link, host, &Service::Archive(Query::Days)).await?;
+    let theirs: Days = within(SILENCE_MAX, receive(&mut stream, LIST_BYTES_MAX)).await?;
+    let ours = block_in_place(|| own_days(link))?;
+    Ok(if theirs.identity == ours.identity { &theirs.names - &ours.names } else { BTreeSet::new() })
+}
+
+enum Fetched {
+    Stored,
+    /// This host's log has not reached the day's end. The archiver would refuse such an archive.
+    LogIsShorter,
+    /// This host can archive the day itself.
+    LogHasIt,
+}
+
+fn refused(why: impl Into<String>) -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, why.into())
+}
+
+fn summary(manifest: &[u8]) -> io::Result<Summary> {
+    let summary = Sealed::parse(manifest).and_then(|sealed| sealed.checked(manifest));
+    summary.map_err(|why| refused(format!("its manifest is damaged: {why}")))
+}
+
+async fn fetch(link: &Link, host: u32, day: &Name, has_waited: bool) -> io::Result<Fetched> {
+    let archive = &link.venue.archive;
+    let mut manifest = Vec::new();
+    let file = Name(MANIFEST.to_owned());
+    download(link, host, (day, file), MANIFEST_BYTES_MAX, &mut manifest).await?;
+    let summary = summary(&manifest)?;
+    if let Some(later) = block_in_place(|| reason_to_wait(link, &summary, has_waited))? {
+        return Ok(later);
+    }
+    let staged = archive.join(STAGING).join(&day.0);
+    let _ = fs::remove_dir_all(&staged);
+    create_directory(&staged)?;
+    for entry in summary.files {
+        let name = Name::try_from(entry.name).map_err(refused)?;
+        let mut file = File::create_new(staged.join(&name.0))?;
+        // Half of the free space stays, because the logs may be on the same disk.
+        download(link, host, (day, name), free_bytes(&staged)? / 2, &mut file).await?;
+        block_in_place(|| file.sync_all())?;
+    }
+    block_in_place(|| {
+        let mut file = File::create_new(staged.join(MANIFEST))?;
+        file.write_all(&manifest)?;
+        file.sync_all()?;
+        sync_directory(&staged)?;
+        verify(&staged)?;
+        let busy = || io::Error::other("the archiver is writing");
+        let _lock = DirectoryLock::exclusive(archive)?.ok_or_else(busy)?;
+        // This fails if the archiver has written the day meanwhile.
+        fs::rename(&staged, archive.join(&day.0))?;
+        sync_directory(archive).map(|()| Fetched::Stored)
+    })
+}
+
+/// Checks that a day belongs to this host's history, and whether it is needed now.
+fn reason_to_wait(link: &Link, day: &Summary, has_waited: bool) -> io::Result<Option<Fetched>> {
+    let events = &day.events;
+    let hash = u64::from_str_radix(&events.hash_after, 16).map_err(|_| refused("no chain hash"))?;
+    let end = Cursor { frame: Position(events.sealed_below), sequence: events.last_sequence, hash };
+    let log = Reader::open(&link.config.logs().events()).map_err(io::Error::other)?;
+    match end.find(&log).map_err(io::Error::other)? {
+        Place::Shorter => return Ok(Some(Fetched::LogIsShorter)),
+        Place::Diverged => return Err(refused("it is not of this host's log")),
+        Place::Found(_) | Place::Retired { .. } => {}
+    }
+    // The archiver continues after the newest day, and never fills a gap.
+    let mut is_gap = false;
+    create_directory(&link.venue.archive)?;
+    for (_, manifest) in manifests(&link.venue.archive).map_err(|(_, error)| error)? {
+        let Ok(Summary { events: own, .. }) = summary(&manifest) else { continue };
+        if own.first_sequence <= events.last_sequence && events.first_sequence <= own.last_sequence
+        {
+            return Err(refused("this host has archived its events as another day"));
+        }
+        is_gap |= own.first_sequence > events.last_sequence;
+    }
+    let archives_it = link.venue.runs(rialto_config::venue::Program::Days)
+        && log.beginning().next_sequence <= events.first_sequence;
+    Ok((archives_it && !is_gap && !has_waited).then_some(Fetched::LogHasIt))
+}
+
+async fn download(
+    link: &Link,
+    host: u32,
+    (day, file): (&Name, Name),
+    bytes_max: u64,
+    to: &mut (impl io::Write + Send),
+) -> io::Result<()> {
+    let mut stream =
+        dial(link, host, &Service::Archive(Query::File { day: day.clone(), file })).await?;
+    let mut left: u64 = within(SILENCE_MAX, receive(&mut stream, 32)).await?;
+    if left > bytes_max {
+        return Err(refused(format!("a file has {left} bytes, and there is room for {bytes_max}")));
+    }
+    let (mut stream, mut chunk) = (stream.take(left), vec![0; CHUNK_BYTES]);
+    while left > 0 {
+        let count = within(SILENCE_MAX, stream.read(&mut chunk)).await?;
+        if count == 0 {
+            return Err(ErrorKind::UnexpectedEof.into());
+        }
+        block_in_place(|| to.write_all(&chunk[..count]))?;
+        left -= count as u64;
+    }
+    Ok(())
+}
+
+/// Runs `rialto archive verify`. In a process of its own it does not slow the relays down.
+fn verify(day: &Path) -> io::Result<()> {
+    let mut archiver = Command::new(std::env::current_exe()?.with_file_name(ARCHIVE));
+    let output = archiver.arg("verify").arg(day).stdin(Stdio::inherit()).output();
+    let output = output.map_err(|error| refused(format!("cannot run {ARCHIVE}: {error}")))?;
+    let why = String::from_utf8_lossy(&output.stderr);
+    if output.status.success() { Ok(()) } else { Err(refused(why.trim())) }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Component;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_name_from_another_host_stays_in_its_folder(text in "[./a\\\\\0-]{0,6}|.*") {
+            if let Ok(Name(name)) = serde_json::from_value(text.clone().into()) {
+                let parts: Vec<_> = Path::new(&name).components().collect();
+                prop_assert_eq!(parts, [Component::Normal(text.as_ref())]);
+                prop_assert!(!name.starts_with('.'));
+            }
+        }
+    }
+}
