@@ -3,6 +3,7 @@
 //! Personal data is stored only here, so it can be erased. The decisions remain, with their time
 //! and who made them.
 
+mod reasons;
 mod seal;
 
 use rialto_protocol::types::Nanos;
@@ -48,12 +49,13 @@ pub struct Standing {
 const ATTEMPTS: usize = 8;
 
 impl People {
-    /// Opens a database for applicants. Creates a missing SQLite file.
+    /// Opens a database for applicants. Creates a missing SQLite file. Of several PostgreSQL
+    /// servers it uses the primary, also after a failover.
     ///
     /// # Errors
     /// Errors of the database.
     pub fn open(database: &Location) -> Result<Self, ReportError> {
-        let store = Store::open(database)?;
+        let store = Store::open(&database.for_short_requests())?;
         store.overwrite_deleted()?;
         Ok(Self { store, location: database.clone() })
     }

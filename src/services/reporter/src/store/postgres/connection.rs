@@ -1,10 +1,14 @@
 //! A connection to a PostgreSQL server, made when it is needed.
 
-use postgres::config::{Host, SslMode};
+use std::time::Duration;
+
+use postgres::config::{Host, SslMode, TargetSessionAttrs};
 use postgres::{Client, Config, NoTls, Transaction};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use crate::{Location, ReportError};
+
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A server, and the connection to it, if there is one.
 pub(super) struct Connection {
@@ -23,7 +27,11 @@ impl std::fmt::Debug for Connection {
 
 impl Connection {
     pub(super) fn new(config: &Config, location: &Location, is_read_only: bool) -> Self {
-        let (config, location) = (config.clone(), location.clone());
+        let (mut config, location) = (config.clone(), location.clone());
+        if config.get_hosts().len() > 1 && !is_read_only {
+            // Standbys are skipped, so that a writer follows a failover.
+            config.target_session_attrs(TargetSessionAttrs::ReadWrite);
+        }
         Self { config, location, client: None, is_read_only }
     }
 
@@ -53,7 +61,12 @@ impl Connection {
 
     /// Connects, if there is no connection.
     pub(super) fn open(&mut self) -> Result<(), ReportError> {
-        if self.client.as_ref().is_none_or(Client::is_closed) {
+        // After a failover the next server takes the request that would have found the first dead.
+        let has_spare = self.config.get_hosts().len() > 1;
+        let is_dead = |client: &mut Client| {
+            client.is_closed() || (has_spare && client.is_valid(PROBE_TIMEOUT).is_err())
+        };
+        if self.client.as_mut().is_none_or(is_dead) {
             let client = connect(&self.config).map_err(ReportError::postgres(&self.location))?;
             self.client = Some(client);
         }
