@@ -282,6 +282,23 @@ impl Action {
         matches!(self, Self::Halt { .. } | Self::Resume { .. } | Self::Phase { .. })
     }
 
+    /// Whether the action is the decision on a KYC application.
+    pub(crate) const fn decides_application(&self) -> bool {
+        matches!(self, Self::Admit { .. } | Self::Reject { .. })
+    }
+
+    /// The existing account that the action concerns.
+    pub(crate) const fn account(&self) -> Option<u32> {
+        match self {
+            Self::Key { account, .. }
+            | Self::Suspend { account }
+            | Self::Reinstate { account }
+            | Self::Deposit(Transfer { account, .. })
+            | Self::Withdraw(Transfer { account, .. }) => Some(*account),
+            _ => None,
+        }
+    }
+
     /// Whether the action is prepared from the node's logs.
     pub(crate) const fn reads_logs(&self) -> bool {
         !matches!(

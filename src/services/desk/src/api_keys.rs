@@ -1,25 +1,85 @@
-//! API keys of accounts, in the file that `rialto api serve --keys` reads.
+//! API keys of accounts: rows of a venue's registry, or else the file that
+//! `rialto api serve --keys` reads.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use rialto_registry::api_keys::{self as rows, ApiKey};
 use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Table, value};
 
-use crate::desk::Credential;
+use crate::desk::{Credential, Desk};
 use crate::error::DeskError;
 use crate::files::{
-    DENY_ALL_BUT_GROUP_READ, mode_for_group, read_private, replace, replace_or_create,
+    DENY_ALL_BUT_GROUP_READ, mode_for_group, read_private, refuse_marker, replace,
+    replace_or_create,
 };
 use crate::staff::random_hex;
 
-/// Checks that keys can be added to the file.
-pub(crate) fn check_file(path: &Path) -> Result<(), DeskError> {
-    keys(&mut read_private(path, DENY_ALL_BUT_GROUP_READ)?, path).map(drop)
+impl Desk {
+    /// Whether this desk keeps API keys.
+    pub(crate) const fn has_keys(&self) -> bool {
+        self.args.api_keys.is_some() || self.grant.is_some()
+    }
+
+    fn keys_file(&self) -> Result<&Path, DeskError> {
+        self.args.api_keys.as_deref().ok_or(DeskError::Without("--api-keys"))
+    }
+
+    /// Creates a key for an account, and revokes the account's other keys.
+    pub(crate) fn rotate_key(
+        &self,
+        account: u32,
+        may_trade: bool,
+    ) -> Result<Credential, DeskError> {
+        let mut audit_log = self.audit_log();
+        audit_log.follow()?;
+        let Some(ledger) = audit_log.ledger() else {
+            return rotate(self.keys_file()?, account, may_trade);
+        };
+        let mut key = ApiKey::generate(account, may_trade)?;
+        ledger.change(|registry, writer| rows::rotate(registry, writer, &mut key))?;
+        Ok(Credential {
+            id: key.id,
+            secret: key.secret.unwrap_or_default(),
+            networks: key.networks,
+        })
+    }
+
+    /// Suspends or reinstates the keys of an account.
+    pub(crate) fn suspend_keys(&self, account: u32, is_on: bool) -> Result<(), DeskError> {
+        let mut audit_log = self.audit_log();
+        audit_log.follow()?;
+        let Some(ledger) = audit_log.ledger() else {
+            return suspend(self.keys_file()?, account, is_on);
+        };
+        ledger.change(|registry, writer| rows::suspend(registry, writer, account, is_on))
+    }
+
+    /// The effect that [`Desk::rotate_key`] would have now, in words.
+    pub(crate) fn describe_key(&self, account: u32, may_trade: bool) -> Result<String, DeskError> {
+        let (networks, ids) = match self.audit_log().ledger() {
+            Some(ledger) => {
+                let old = rows::of_account(&ledger.registry, account)?;
+                let networks = rows::inherited_networks(&old, may_trade);
+                (networks, old.into_iter().map(|row| row.value.id).collect())
+            }
+            None => networks_and_ids(self.keys_file()?, account, may_trade)?,
+        };
+        let list = |items: Vec<String>, none: &str| {
+            if items.is_empty() { none.to_owned() } else { items.join(", ") }
+        };
+        let (networks, ids) = (list(networks, "any address"), list(ids, "none"));
+        let kind = if may_trade { "trading" } else { "read-only" };
+        Ok(format!(
+            "create a {kind} key for account {account}, usable from {networks}\n\
+             revoke all other keys of the account; at the proposal: {ids}"
+        ))
+    }
 }
 
 /// Creates a key for an account, and revokes the account's other keys. The new key keeps their
 /// networks and their suspension.
-pub(crate) fn rotate(path: &Path, account: u32, may_trade: bool) -> Result<Credential, DeskError> {
+fn rotate(path: &Path, account: u32, may_trade: bool) -> Result<Credential, DeskError> {
     let mut file = read_private(path, DENY_ALL_BUT_GROUP_READ)?;
     let keys = keys(&mut file, path)?;
     let old: Vec<_> = keys.iter().filter(|key| belongs_to(key, account)).collect();
@@ -46,21 +106,19 @@ pub(crate) fn rotate(path: &Path, account: u32, may_trade: bool) -> Result<Crede
     Ok(key)
 }
 
-/// What [`rotate`] would do now, in words.
-pub(crate) fn describe(path: &Path, account: u32, may_trade: bool) -> Result<String, DeskError> {
+/// The networks that [`rotate`] would give a key now, and the ids of the keys that it would revoke.
+fn networks_and_ids(
+    path: &Path,
+    account: u32,
+    may_trade: bool,
+) -> Result<(Vec<String>, Vec<String>), DeskError> {
     let mut file = read_private(path, DENY_ALL_BUT_GROUP_READ)?;
     let old: Vec<_> =
         keys(&mut file, path)?.iter().filter(|key| belongs_to(key, account)).collect();
     let networks =
         inherited_networks(&old, may_trade).ok_or_else(|| bad_networks(path, account))?;
-    let networks = if networks.is_empty() { "any address".to_owned() } else { networks.join(", ") };
-    let ids: Vec<_> = old.iter().filter_map(|key| key.get("id")?.as_str()).collect();
-    let ids = if ids.is_empty() { "none".to_owned() } else { ids.join(", ") };
-    let kind = if may_trade { "trading" } else { "read-only" };
-    Ok(format!(
-        "create a {kind} key for account {account}, usable from {networks}\n\
-         revoke all other keys of the account; at the proposal: {ids}"
-    ))
+    let ids = old.iter().filter_map(|key| key.get("id")?.as_str());
+    Ok((networks, ids.map(str::to_owned).collect()))
 }
 
 fn bad_networks(path: &Path, account: u32) -> DeskError {
@@ -90,7 +148,7 @@ fn strings<'a>(key: &'a Table, name: &str) -> Option<Vec<&'a str>> {
 }
 
 /// Suspends or reinstates the keys of an account.
-pub(crate) fn suspend(path: &Path, account: u32, is_suspended: bool) -> Result<(), DeskError> {
+fn suspend(path: &Path, account: u32, is_suspended: bool) -> Result<(), DeskError> {
     let mut file = read_private(path, DENY_ALL_BUT_GROUP_READ)?;
     let mut count = 0;
     for key in keys(&mut file, path)?.iter_mut().filter(|key| belongs_to(key, account)) {
@@ -105,6 +163,7 @@ pub(crate) fn suspend(path: &Path, account: u32, is_suspended: bool) -> Result<(
 }
 
 fn keys<'a>(file: &'a mut DocumentMut, path: &Path) -> Result<&'a mut ArrayOfTables, DeskError> {
+    refuse_marker(file, path)?;
     let keys = file.entry("key").or_insert(Item::ArrayOfTables(ArrayOfTables::new()));
     let invalid = |why: String| DeskError::Content { path: path.to_owned(), why };
     let keys = keys.as_array_of_tables_mut().ok_or_else(|| {

@@ -1,5 +1,5 @@
 //! The audit log: every step of every action, in an append-only SQLite table. The state of an
-//! action is derived from its rows.
+//! action is derived from its rows. In a venue the table is an index of the replicated log.
 
 use std::collections::{BTreeSet, HashSet};
 use std::fs::File;
@@ -7,22 +7,23 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use rialto_protocol::types::AccountStatus;
-use rialto_runtime::agent::real_time;
 use rusqlite::types::FromSqlError;
 use rusqlite::{Connection, OptionalExtension as _, params};
 
 use crate::action::Action;
 use crate::case::{Case, Event, Proposal, apply_row};
+use crate::entry::{Batch, Entry, NO_ACTION};
 use crate::error::DeskError;
 use crate::execute::DESK;
 use crate::onboarding::subject;
 use crate::refusals::Refusals;
 use crate::restore::LogEnd;
+use crate::venue::Index;
 
 /// `event` is one of the names of [`Event`]. `step` counts the commands of an action from 1.
 /// `request` is the command's request number in the node's logs. `log_ends` has a [`LogEnd`] for
 /// each action that a restore can undo or falsify.
-const SCHEMA: &str = "
+pub(crate) const SCHEMA: &str = "
 CREATE TABLE IF NOT EXISTS audit (
     entry INTEGER PRIMARY KEY,
     time INTEGER NOT NULL,
@@ -55,8 +56,6 @@ CREATE TABLE IF NOT EXISTS log_ends (
 ) STRICT;
 ";
 
-/// The number in the column `action` of rows that belong to no action.
-const NO_ACTION: u64 = 0;
 /// The most bytes in the text of a refused request.
 const DENIED_TEXT_MAX: usize = 500;
 /// How long to wait for another program that writes the database.
@@ -65,11 +64,13 @@ const BUSY: Duration = Duration::from_secs(5);
 /// The open database.
 #[derive(Debug)]
 pub(crate) struct AuditLog {
-    connection: Connection,
-    path: PathBuf,
+    pub(crate) connection: Connection,
+    pub(crate) path: PathBuf,
+    /// `None` if the table itself is the audit log.
+    pub(crate) index: Option<Index>,
     refusals: Refusals,
     /// Locked, so that only one desk at a time executes actions.
-    _lock: File,
+    _lock: Option<File>,
 }
 
 impl AuditLog {
@@ -106,9 +107,19 @@ impl AuditLog {
             return Err(unfit("SQLite has no WAL mode here; move the file to a local file system"));
         }
         let refusals = Refusals::new(Instant::now());
-        let audit_log = Self { connection, path: path.to_owned(), refusals, _lock: lock };
+        let path = path.to_owned();
+        let audit_log = Self { connection, path, index: None, refusals, _lock: Some(lock) };
         audit_log.checkpoint();
         Ok(audit_log)
+    }
+
+    pub(crate) fn in_memory() -> Result<Self, DeskError> {
+        let path = PathBuf::from("the audit in memory");
+        let open =
+            || Connection::open_in_memory().and_then(|db| db.execute_batch(SCHEMA).map(|()| db));
+        let connection = open().map_err(|source| Self::error(&path, source))?;
+        let refusals = Refusals::new(Instant::now());
+        Ok(Self { connection, path, index: None, refusals, _lock: None })
     }
 
     /// Moves all rows from the WAL file into the database file, so that a copy of that file alone
@@ -128,7 +139,7 @@ impl AuditLog {
     pub(crate) fn maintain(&mut self, now: Instant) -> Result<(), DeskError> {
         for (name, count) in self.refusals.end_period(now) {
             let text = format!("{count} more refused requests in the last hour");
-            self.append((NO_ACTION, Event::Denied, &name), (0, 0), &text)?;
+            self.record(Event::Denied, &name, &text)?;
         }
         self.checkpoint();
         Ok(())
@@ -136,7 +147,7 @@ impl AuditLog {
 
     /// Records that a staff member read the personal data of an application.
     pub(crate) fn record_read(&mut self, name: &str, application: u64) -> Result<(), DeskError> {
-        self.append((NO_ACTION, Event::Read, name), (0, 0), &subject(application))
+        self.record(Event::Read, name, &subject(application))
     }
 
     /// Records a refused request, or only counts it if the caller has had too many.
@@ -145,14 +156,19 @@ impl AuditLog {
             return Ok(());
         }
         let text = &text[..text.floor_char_boundary(DENIED_TEXT_MAX)];
-        self.append((NO_ACTION, Event::Denied, name), (0, 0), text)
+        self.record(Event::Denied, name, text)
+    }
+
+    /// Adds a row that belongs to no action.
+    pub(crate) fn record(&mut self, event: Event, name: &str, text: &str) -> Result<(), DeskError> {
+        self.commit(&Batch { after: 0, entries: vec![Entry::new((NO_ACTION, event, name), text)] })
     }
 
     fn error(path: &Path, source: rusqlite::Error) -> DeskError {
         DeskError::Journal { path: path.to_owned(), source }
     }
 
-    fn failed(&self) -> impl Fn(rusqlite::Error) -> DeskError + use<> {
+    pub(crate) fn failed(&self) -> impl Fn(rusqlite::Error) -> DeskError + use<> {
         let path = self.path.clone();
         move |source| Self::error(&path, source)
     }
@@ -170,19 +186,22 @@ impl AuditLog {
     ) -> Result<u64, DeskError> {
         let subject = proposal.action.subject();
         self.check_unique(&subject)?;
-        let sql = "SELECT COALESCE(MAX(action), 0) + 1 FROM audit";
-        let number = self.connection.query_row(sql, [], |row| row.get::<_, i64>(0));
-        let number = number.map_err(self.failed())?.cast_unsigned();
+        let number = self.next_number()?;
         let data = serde_json::to_string(proposal).expect("strings and numbers serialise");
-        let transaction = self.connection.unchecked_transaction().map_err(self.failed())?;
-        self.insert((number, Event::Proposed, person), (0, 0), (&subject, reason, &data))?;
+        let first =
+            Entry { subject, data, ..Entry::new((number, Event::Proposed, person), reason) };
+        let approval = (!needs_approval).then(|| Entry::new((number, Event::Approved, person), ""));
+        // First, so that no action is without its end. One that a crash leaves is replaced.
         self.keep_log_end(number, log_end)?;
-        if !needs_approval {
-            self.insert((number, Event::Approved, person), (0, 0), ("", "", ""))?;
-        }
-        transaction.commit().map_err(self.failed())?;
-        self.checkpoint();
+        self.commit(&Batch { after: 0, entries: [first].into_iter().chain(approval).collect() })?;
         Ok(number)
+    }
+
+    /// The number of the next action.
+    pub(crate) fn next_number(&self) -> Result<u64, DeskError> {
+        let known = self.numbers("SELECT COALESCE(MAX(action), 0) FROM audit")?;
+        let elsewhere = self.index.as_ref().map_or(Ok(0), |index| index.ledger.last_action())?;
+        Ok(known.into_iter().fold(elsewhere, u64::max) + 1)
     }
 
     /// Keeps the end of the command log that an action depends on, if it is known.
@@ -204,7 +223,8 @@ impl AuditLog {
                 params![current.cursor.to_string(), current.time.cast_signed()],
             )?;
             let mut statement = self.connection.prepare(
-                "SELECT action, cursor, time FROM log_ends e WHERE NOT EXISTS (SELECT 1 FROM audit \
+                "SELECT action, cursor, time FROM log_ends e WHERE action IN (SELECT action FROM \
+                 audit) AND NOT EXISTS (SELECT 1 FROM audit \
                  a WHERE a.action = e.action AND (a.event IN ('declined', 'in doubt') OR (a.event \
                  = 'failed' AND NOT EXISTS (SELECT 1 FROM audit b WHERE b.action = e.action AND \
                  b.event = 'carried out')))) ORDER BY action",
@@ -222,13 +242,9 @@ impl AuditLog {
 
     /// Records that a restore may have lost these actions.
     pub(crate) fn doubt(&mut self, actions: &[u64], warning: &str) -> Result<(), DeskError> {
-        let transaction = self.connection.unchecked_transaction().map_err(self.failed())?;
-        for &action in actions {
-            self.insert((action, Event::InDoubt, DESK), (0, 0), ("", warning, ""))?;
-        }
-        transaction.commit().map_err(self.failed())?;
-        self.checkpoint();
-        Ok(())
+        actions.iter().try_for_each(|&action| {
+            self.append(&self.case(action)?, (Event::InDoubt, DESK), (0, 0), warning).map(drop)
+        })
     }
 
     /// Checks that no other action has this subject.
@@ -260,47 +276,46 @@ impl AuditLog {
         number.map(|number| self.case(number.cast_unsigned())).transpose()
     }
 
-    /// Appends a row to an action.
+    /// Appends a row to an action, unless the action has changed since `case` was read. Returns
+    /// the action as it is then.
     pub(crate) fn append(
         &mut self,
-        (action, event, person): (u64, Event, &str),
+        case: &Case,
+        (event, person): (Event, &str),
         (step, request): (usize, u64),
         text: &str,
-    ) -> Result<(), DeskError> {
-        self.insert((action, event, person), (step, request), ("", text, ""))?;
-        self.checkpoint();
-        Ok(())
+    ) -> Result<Case, DeskError> {
+        let step = step as u64;
+        let entry = Entry { step, request, ..Entry::new((case.number, event, person), text) };
+        self.commit(&Batch { after: case.rows, entries: vec![entry] })?;
+        self.case(case.number)
     }
 
-    fn insert(
-        &self,
-        (action, event, person): (u64, Event, &str),
-        (step, request): (usize, u64),
-        (subject, text, data): (&str, &str, &str),
-    ) -> Result<(), DeskError> {
-        let sql = "INSERT INTO audit (time, action, event, person, step, request, subject, text, \
-                   data) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)";
-        let time = real_time().0.cast_signed();
-        let step = i64::try_from(step).unwrap_or(i64::MAX);
-        let values = params![
-            time,
-            action.cast_signed(),
-            event.name(),
-            person,
-            step,
-            request.cast_signed(),
-            subject,
-            text,
-            data
-        ];
-        self.connection.execute(sql, values).map(drop).map_err(|source| match source {
-            rusqlite::Error::SqliteFailure(error, _)
-                if error.code == rusqlite::ErrorCode::ConstraintViolation =>
-            {
-                DeskError::Conflict(format!("action {action} was already decided"))
-            }
-            source => Self::error(&self.path, source),
-        })
+    /// Adds rows durably: to the venue's log, or else to the table.
+    pub(crate) fn commit(&mut self, batch: &Batch) -> Result<(), DeskError> {
+        let is_added = if self.index.is_some() {
+            self.publish(batch)?
+        } else {
+            let is_added = batch.apply(&self.connection).map_err(self.failed())?;
+            self.checkpoint();
+            is_added
+        };
+        let action = batch.action();
+        let message = || format!("action {action} was already decided, or has just changed");
+        is_added.then_some(()).ok_or_else(|| DeskError::Conflict(message()))
+    }
+
+    /// At most `count` rows after the one with the number `after`, with their numbers.
+    pub(crate) fn entries(&self, after: u64, count: usize) -> Result<Vec<(u64, Entry)>, DeskError> {
+        let query = || {
+            let sql = "SELECT * FROM audit WHERE entry > ?1 ORDER BY entry";
+            let mut statement = self.connection.prepare(sql)?;
+            let rows = statement.query_map([i64::try_from(after).unwrap_or(i64::MAX)], |row| {
+                Ok((row.get::<_, i64>("entry")?.cast_unsigned(), Entry::of(row)?))
+            })?;
+            rows.take(count).collect::<Result<_, _>>()
+        };
+        query().map_err(self.failed())
     }
 
     /// The highest request number that was sent.
@@ -378,14 +393,26 @@ impl AuditLog {
         query().map_err(self.failed())
     }
 
-    /// Whether `stop-firm`, and not `start-firm`, is what was last approved for a firm.
-    pub(crate) fn is_stopped(&self, firm: &str) -> Result<bool, DeskError> {
-        let sql = "SELECT json_extract(data, '$.action.kind') = 'stop-firm' FROM audit WHERE event \
-                   = 'proposed' AND json_extract(data, '$.action.kind') IN ('stop-firm', \
-                   'start-firm') AND upper(json_extract(data, '$.action.firm')) = upper(?1) ORDER \
-                   BY entry DESC LIMIT 1";
-        let last = self.connection.query_row(sql, [firm], |row| row.get(0));
-        Ok(last.optional().map_err(self.failed())?.unwrap_or(false))
+    /// The `stop-firm` of a firm, unless a `start-firm` came after it.
+    pub(crate) fn stop(&self, firm: &str) -> Result<Option<Case>, DeskError> {
+        let sql = "SELECT action FROM audit WHERE event = 'proposed' AND json_extract(data, \
+                   '$.action.kind') IN ('stop-firm', 'start-firm') AND upper(json_extract(data, \
+                   '$.action.firm')) = upper(?1) ORDER BY time DESC LIMIT 1";
+        let last = self.connection.query_row(sql, [firm], |row| row.get::<_, i64>(0));
+        let last = last.optional().map_err(self.failed())?;
+        let last = last.map(|number| self.case(number.cast_unsigned())).transpose()?;
+        Ok(last.filter(|case| matches!(case.action, Action::StopFirm { .. })))
+    }
+
+    /// Whether an action after the one with this number has given the account a key.
+    pub(crate) fn has_later_key(&self, account: u32, number: u64) -> Result<bool, DeskError> {
+        let later = self.numbers(&format!(
+            "SELECT action FROM audit a WHERE action > {number} AND event = 'proposed' AND \
+             json_extract(data, '$.action.kind') = 'key' AND json_extract(data, '$.action.account') \
+             = {account} AND EXISTS (SELECT 1 FROM audit b WHERE b.action = a.action AND b.event = \
+             'done')"
+        ))?;
+        Ok(!later.is_empty())
     }
 
     /// The accounts that a firm's kill switch suspended by the status in their definitions, except
@@ -394,7 +421,7 @@ impl AuditLog {
         let done = self.numbers(
             "SELECT action FROM audit WHERE event IN ('done', 'failed') AND action IN (SELECT \
              action FROM audit WHERE event = 'proposed' AND json_extract(data, '$.action.kind') IN \
-             ('stop-firm', 'start-firm', 'suspend', 'reinstate')) ORDER BY entry",
+             ('stop-firm', 'start-firm', 'suspend', 'reinstate')) ORDER BY time",
         )?;
         let mut accounts = BTreeSet::new();
         for number in done {
@@ -415,7 +442,7 @@ impl AuditLog {
         Ok(accounts.into_iter().collect())
     }
 
-    fn numbers(&self, sql: &str) -> Result<Vec<u64>, DeskError> {
+    pub(crate) fn numbers(&self, sql: &str) -> Result<Vec<u64>, DeskError> {
         let query = || {
             let mut statement = self.connection.prepare(sql)?;
             let numbers = statement.query_map([], |row| row.get::<_, i64>(0))?;
@@ -429,7 +456,7 @@ impl AuditLog {
     /// # Errors
     /// [`DeskError::Unknown`].
     pub(crate) fn case(&self, number: u64) -> Result<Case, DeskError> {
-        let mut case = None;
+        let (mut case, mut count) = (None, 0);
         let mut query = || {
             let sql = "SELECT time, event, person, step, request, text, data FROM audit WHERE \
                        action = ?1 ORDER BY entry";
@@ -437,10 +464,12 @@ impl AuditLog {
             let mut rows = statement.query([number.cast_signed()])?;
             while let Some(row) = rows.next()? {
                 apply_row(&mut case, number, row)?;
+                count += 1;
             }
             Ok(())
         };
         query().map_err(self.failed())?;
+        let case = case.map(|case| Case { rows: count, ..case });
         case.ok_or_else(|| DeskError::Unknown(format!("there is no action {number}")))
     }
 }

@@ -1,5 +1,6 @@
 //! The blocklist of order entry: the list `block` in the node's access file.
 
+use std::collections::HashSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -7,7 +8,7 @@ use rialto_admin::CliError;
 use rialto_admin::market::Administration;
 use rialto_config::{Access, Config};
 use rialto_net::ipv4::Ipv4Network;
-use toml_edit::{Array, Item};
+use toml_edit::{Array, Item, Value};
 
 use crate::error::DeskError;
 use crate::files::{parse, replace};
@@ -27,12 +28,9 @@ pub(crate) fn check(node: &Administration, network: &str) -> Result<(), DeskErro
     network.parse::<Ipv4Network>().map(drop).map_err(invalid)
 }
 
-/// Adds a network to the blocklist, or removes it. The node reloads the file when it changes.
-pub(crate) fn change(
-    node: &Administration,
-    network: &str,
-    is_blocked: bool,
-) -> Result<(), DeskError> {
+/// Adds networks to the blocklist (true), or removes them. The node reloads the file when it
+/// changes.
+pub(crate) fn change(node: &Administration, networks: &[(String, bool)]) -> Result<(), DeskError> {
     let path = access_file(node.config())?;
     let text = match rialto_text::file::read(&path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
@@ -44,14 +42,18 @@ pub(crate) fn change(
         path: path.clone(),
         why: "block must be a list of networks".to_owned(),
     })?;
-    let is_listed = list.iter().any(|entry| entry.as_str() == Some(network));
-    if is_listed == is_blocked {
+    let listed: HashSet<_> = list.iter().filter_map(Value::as_str).map(str::to_owned).collect();
+    let changes = networks.iter().filter(|(network, blocks)| listed.contains(network) != *blocks);
+    let changes: Vec<_> = changes.collect();
+    if changes.is_empty() {
         return Ok(());
     }
-    if is_blocked {
-        list.push(network);
-    } else {
-        list.retain(|entry| entry.as_str() != Some(network));
+    for (network, is_blocked) in changes {
+        if *is_blocked {
+            list.push(network);
+        } else {
+            list.retain(|entry| entry.as_str() != Some(network));
+        }
     }
     let allow = node.config().service().map(|service| service.order_entry.allow.clone());
     replace(&path, &access.to_string(), |written: &Path| {

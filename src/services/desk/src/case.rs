@@ -34,10 +34,12 @@ pub(crate) enum Event {
     Denied,
     /// The node's log was restored, and lacks the history that the action depends on.
     InDoubt,
+    /// An operator added, changed or removed a staff member. The row belongs to no action.
+    Staff,
 }
 
 impl Event {
-    const ALL: [(Self, &str); 11] = [
+    const ALL: [(Self, &str); 12] = [
         (Self::Proposed, "proposed"),
         (Self::Approved, "approved"),
         (Self::Declined, "declined"),
@@ -49,6 +51,7 @@ impl Event {
         (Self::Read, "read"),
         (Self::Denied, "denied"),
         (Self::InDoubt, "in doubt"),
+        (Self::Staff, "staff"),
     ];
 
     pub(crate) fn name(self) -> &'static str {
@@ -146,6 +149,9 @@ pub(crate) struct Case {
     /// The desk's warning, if a restore of the node's log may have lost the action or its trade.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) doubt: String,
+    /// The number of rows from which this state was derived.
+    #[serde(skip)]
+    pub(crate) rows: usize,
 }
 
 impl Case {
@@ -188,6 +194,7 @@ pub(crate) fn apply_row(
             note: String::new(),
             summary,
             doubt: String::new(),
+            rows: 0,
         });
         return Ok(());
     }

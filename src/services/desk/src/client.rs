@@ -7,6 +7,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use rialto_config::Config;
+use rialto_config::venue::{Endpoint, Program};
 use rialto_protocol::types::{Date, Nanos};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -18,15 +20,20 @@ use crate::case::Case;
 use crate::desk::{ActionRequest, ActionResponse, Credential};
 use crate::error::DeskError;
 use crate::onboarding::Applicant;
-use crate::serve::DecisionRequest;
+use crate::serve::{ADDRESS, Audit, AuditRow, DecisionRequest};
+use crate::venue;
 
 /// The desk's address and the caller's credentials.
 #[derive(Debug, clap::Args)]
 #[command(next_help_heading = "Options of the staff's commands")]
 pub(crate) struct Client {
-    /// Address of the desk's server.
-    #[arg(long, global = true, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:8090")]
-    desk: SocketAddr,
+    /// Address of the desk's server [default: by --config that of the leader's, else
+    /// 127.0.0.1:8090].
+    #[arg(long, global = true, value_name = "ADDRESS:PORT")]
+    desk: Option<SocketAddr>,
+    /// The configuration of the venue on this host.
+    #[arg(long, global = true, value_name = "FILE")]
+    config: Option<PathBuf>,
     /// File with your secret [default: `RIALTO_DESK_SECRET` in the environment is the secret].
     #[arg(long, global = true, value_name = "FILE")]
     secret: Option<PathBuf>,
@@ -68,6 +75,12 @@ pub(crate) enum Query {
         /// The action's number.
         number: u64,
     },
+    /// Print the rows of the audit log, and name the events whose rows are missing.
+    Audit {
+        /// Begin after the row with this number.
+        #[arg(long, value_name = "ENTRY", default_value_t = 0)]
+        after: u64,
+    },
     /// Approve another staff member's action. The desk executes it at once.
     Approve {
         /// The action's number.
@@ -100,6 +113,7 @@ impl Client {
                 let item: Case = self.get(&format!("actions/{number}"))?;
                 self.print(&item, |text| case(text, &item))
             }
+            Query::Audit { after } => self.audit(*after),
             Query::Approve { number } => succeeded(&self.decide(*number, "approve")?),
             Query::Decline { number } => self.decide(*number, "decline").map(drop),
         }
@@ -108,6 +122,30 @@ impl Client {
     pub(crate) fn propose(&self, action: &Action) -> Result<(), DeskError> {
         let request = ActionRequest { action: action.clone(), reason: self.reason.clone() };
         succeeded(&self.print_response(self.post("actions", &request)?)?)
+    }
+
+    fn audit(&self, mut after: u64) -> Result<(), DeskError> {
+        let mut all = Audit::default();
+        loop {
+            let Audit { rows, missing } = self.get(&format!("audit/{after}"))?;
+            all.missing = missing;
+            let Some(last) = rows.last() else { break };
+            after = last.entry;
+            all.rows.extend(rows);
+        }
+        self.print(&all, |text| {
+            for AuditRow { entry, columns: row } in &all.rows {
+                let time = timestamp(row.time / 1_000_000);
+                let action =
+                    if row.action == 0 { String::new() } else { format!("action {} ", row.action) };
+                let line =
+                    format!("{entry}  {time}  {action}{}  {}  {}", row.event, row.person, row.text);
+                let _infallible = writeln!(text, "{}", escape(line.trim_end()));
+            }
+            for (first, last) in &all.missing {
+                let _infallible = writeln!(text, "missing: the rows in events {first} to {last}");
+            }
+        })
     }
 
     fn decide(&self, number: u64, decision: &str) -> Result<Case, DeskError> {
@@ -134,16 +172,28 @@ impl Client {
     }
 
     fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, DeskError> {
-        self.send(Request::get(self.address(path)), String::new())
+        self.send(Request::get(self.address(path)?), String::new())
     }
 
     fn post<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T, DeskError> {
         let body = serde_json::to_string(body).expect("strings and numbers serialise");
-        self.send(Request::post(self.address(path)), body)
+        self.send(Request::post(self.address(path)?), body)
     }
 
-    fn address(&self, path: &str) -> String {
-        format!("http://{}/v1/{path}", self.desk)
+    fn address(&self, path: &str) -> Result<String, DeskError> {
+        Ok(format!("http://{}/v1/{path}", self.desk()?))
+    }
+
+    fn desk(&self) -> Result<SocketAddr, DeskError> {
+        let config = match (self.desk, self.config.as_deref()) {
+            (Some(desk), _) => return Ok(desk),
+            (None, Some(path)) => Some(venue::load(Some(path))?),
+            // The staff need not be able to read the node's files.
+            (None, None) => venue::load(None).ok(),
+        };
+        let venue = config.as_ref().and_then(Config::venue);
+        let venue = venue.filter(|venue| venue.runs(Program::Desk));
+        Ok(venue.map_or(ADDRESS, |venue| venue.leader(Endpoint::Desk).into()))
     }
 
     fn send<T: DeserializeOwned>(
@@ -151,7 +201,7 @@ impl Client {
         request: ureq::http::request::Builder,
         body: String,
     ) -> Result<T, DeskError> {
-        let desk = self.desk;
+        let desk = self.desk()?;
         let failed = |error: &dyn std::fmt::Display| {
             DeskError::Desk(format!("no response from the desk at {desk}: {error}"))
         };

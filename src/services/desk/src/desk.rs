@@ -1,31 +1,34 @@
 //! Authorisation and four-eyes approval of actions.
 
-use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto_admin::CliError;
+use rialto_config::venue::{Endpoint, Program};
 use rialto_protocol::types::{AccountId, AccountStatus};
-use rialto_reporter::People;
+use rialto_registry::Grant;
 use rialto_runtime::agent::real_time;
 use serde::{Deserialize, Serialize};
 
 use crate::action::Action;
-use crate::api_keys;
 use crate::audit_log::AuditLog;
 use crate::case::{Case, Event, Proposal};
 use crate::error::DeskError;
+use crate::execute::Attempt;
 use crate::log_watch::LogWatch;
 use crate::restore::LogEnd;
 use crate::serve::Args;
 use crate::settings::Settings;
 use crate::staff::{self, Person};
+use crate::venue::{self, Ledger, Reasons};
 
 /// The state of the desk's server.
 #[derive(Debug)]
 pub(crate) struct Desk {
     pub(crate) args: Args,
+    /// The keys of a venue's desk; `None` for a separate desk, which has files.
+    pub(crate) grant: Option<Grant>,
     settings: Mutex<Arc<Settings>>,
     audit_log: Mutex<AuditLog>,
     log_watch: Mutex<LogWatch>,
@@ -34,6 +37,9 @@ pub(crate) struct Desk {
     pub(crate) sending: Mutex<()>,
     /// Held while the state of an application is changed.
     pub(crate) deciding: Mutex<()>,
+    pub(crate) reasons: Mutex<Reasons>,
+    /// Each thread that waits for PostgreSQL has a clone.
+    pub(crate) database_calls: Arc<()>,
 }
 
 /// The body of a request that proposes an action.
@@ -85,10 +91,26 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Desk {
     pub(crate) fn open(args: &Args) -> Result<Self, DeskError> {
+        let (grant, settings, audit_log) = if let Some(journal) = &args.journal {
+            (None, Settings::load(args, None)?, AuditLog::open(journal)?)
+        } else {
+            let config = venue::load(Some(&args.config))?;
+            let venue = venue::of(&config, "pass --port, --secrets, --staff and --journal")?;
+            let grant = Grant::from_environment()?.ok_or(DeskError::Without(
+                "its grant: in a venue the node starts the desk, with `rialto run`",
+            ))?;
+            let settings = Settings::load(args, Some(&grant))?;
+            let ledger = Ledger::new(&config, venue.own(Endpoint::Admin).into(), grant.clone());
+            let audit_log = AuditLog::open(&venue.state(Program::Desk).join("desk.db"))?;
+            (Some(grant), settings, audit_log.indexing(ledger)?)
+        };
         Ok(Self {
             args: args.clone(),
-            settings: Mutex::new(Arc::new(Settings::load(args)?)),
-            audit_log: Mutex::new(AuditLog::open(&args.journal)?),
+            grant,
+            settings: Mutex::new(Arc::new(settings)),
+            audit_log: Mutex::new(audit_log),
+            reasons: Mutex::default(),
+            database_calls: Arc::default(),
             log_watch: Mutex::default(),
             sending: Mutex::default(),
             deciding: Mutex::default(),
@@ -97,7 +119,7 @@ impl Desk {
 
     /// Reads the settings again. After an error the previous ones stay.
     pub(crate) fn reload(&self) -> Result<(), DeskError> {
-        let settings = Settings::load(&self.args)?;
+        let settings = Settings::load(&self.args, self.grant.as_ref())?;
         let mut log_watch = lock(&self.log_watch);
         let directory = &settings.node.config().logs().directory;
         if *directory != self.settings().node.config().logs().directory {
@@ -115,13 +137,14 @@ impl Desk {
         lock(&self.audit_log)
     }
 
-    pub(crate) fn people(&self) -> Result<People, DeskError> {
-        let database = self.args.applications.as_ref();
-        Ok(People::open(database.ok_or(DeskError::Without("--applications"))?)?)
-    }
-
-    pub(crate) fn api_keys(&self) -> Result<&Path, DeskError> {
-        self.args.api_keys.as_deref().ok_or(DeskError::Without("--api-keys"))
+    /// The staff at this moment.
+    pub(crate) fn staff(&self) -> Result<Vec<Person>, DeskError> {
+        if let Some(path) = &self.args.staff {
+            return staff::read(path);
+        }
+        let mut audit_log = self.audit_log();
+        audit_log.lead()?;
+        audit_log.ledger().map_or(Ok(Vec::new()), |ledger| ledger.staff())
     }
 
     /// Why the node's logs are not current; `None` if they are.
@@ -139,8 +162,11 @@ impl Desk {
         Ok(changed.0 / 1_000_000 > case.time)
     }
 
-    /// The end of the node's command log at this moment.
+    /// The end of the node's command log at this moment. A venue's desk needs none.
     pub(crate) fn log_end(&self) -> Result<Option<LogEnd>, DeskError> {
+        if self.grant.is_some() {
+            return Ok(None);
+        }
         LogEnd::in_directory(&self.settings().node.config().logs().directory)
     }
 
@@ -163,9 +189,9 @@ impl Desk {
 
     /// Whether the action needs four-eyes approval at this desk.
     fn needs_approval(&self, action: &Action) -> bool {
-        let makes_trading_key = self.args.api_keys.is_some()
+        let makes_trading_key = self.has_keys()
             && matches!(action, Action::Admit { .. } | Action::Key { read_only: false, .. });
-        action.needs_approval() || (self.args.four_eyes_keys && makes_trading_key)
+        action.needs_approval() || (self.settings().four_eyes_keys && makes_trading_key)
     }
 
     /// Records an action, and executes it unless it needs four-eyes approval.
@@ -185,12 +211,11 @@ impl Desk {
             (error, _) => error,
         })?;
         let summary = match action {
-            Action::Key { account, read_only } => {
-                api_keys::describe(self.api_keys()?, account, !read_only)?
-            }
+            Action::Key { account, read_only } => self.describe_key(account, !read_only)?,
             _ => String::new(),
         };
         let log_end = if action.names_trade() { self.log_end()? } else { None };
+        let reason = &self.text_for_audit(&action, reason)?;
         let proposal = Proposal { action, steps, summary };
         let number =
             self.audit_log().propose(&proposal, (&person.name, reason), needs_approval, log_end)?;
@@ -216,10 +241,11 @@ impl Desk {
         number: u64,
         secret: Option<Credential>,
     ) -> Result<ActionResponse, DeskError> {
-        let mut case = self.execute(number, false)?;
+        let (mut case, key) = self.execute(number, Attempt::First)?;
         let shown = match (&case.action, &*case.state) {
             (_, "failed") => None,
-            (&Action::Admit { account, .. }, "done") if self.args.api_keys.is_some() => {
+            (Action::Key { .. }, _) if key.is_some() => key,
+            (&Action::Admit { account, .. }, "done") if self.has_keys() => {
                 let defined = self.settings().node.defined()?;
                 let known = defined.account(AccountId(account));
                 if known.is_some_and(|known| known.status == AccountStatus::Approved.byte()) {
@@ -232,6 +258,7 @@ impl Desk {
                     None
                 }
             }
+            // A retry was quicker, and its key was shown to nobody.
             (&Action::Key { account, read_only }, "done") => {
                 Some(self.new_key(account, !read_only)?)
             }
@@ -243,7 +270,7 @@ impl Desk {
 
     fn new_key(&self, account: u32, may_trade: bool) -> Result<Credential, DeskError> {
         let _sending = lock(&self.sending);
-        api_keys::rotate(self.api_keys()?, account, may_trade)
+        self.rotate_key(account, may_trade)
     }
 
     /// Approves or declines a proposed action. The proposer cannot approve it, and must still have
@@ -279,19 +306,19 @@ impl Desk {
             return Err(DeskError::Conflict(message));
         }
         if !is_approved {
-            let mut audit_log = self.audit_log();
-            audit_log.append((number, Event::Declined, &person.name), (0, 0), reason)?;
-            return Ok(ActionResponse { case: audit_log.case(number)?, shown: None });
+            let case = self.record_decision(&case, (Event::Declined, &person.name), reason)?;
+            return Ok(ActionResponse { case, shown: None });
         }
+        self.check_transfers(&case.action)?;
         // The node judges the other actions. It knows nothing of keys and of erased applications.
         if let Action::Admit { .. } | Action::Key { .. } = case.action {
             self.check_logs(&case.action)?;
             self.prepare(&case.action)?;
         }
         let scope = case.action.scope();
-        let has_scope = |name| staff::has_scope(&self.args.staff, name, scope);
+        let staff = self.staff()?;
         for name in [&person.name, &case.proposed_by] {
-            if !has_scope(name)? {
+            if !staff::has_scope(&staff, name, scope) {
                 return Err(DeskError::Forbidden(format!(
                     "four-eyes approval: {name} no longer has the scope {}; decline action \
                      {number}, and propose it again",
@@ -299,8 +326,29 @@ impl Desk {
                 )));
             }
         }
-        self.audit_log().append((number, Event::Approved, &person.name), (0, 0), reason)?;
+        self.record_decision(&case, (Event::Approved, &person.name), reason)?;
         self.execute_and_show(number, None)
+    }
+
+    /// The table refuses a second decision.
+    fn record_decision(
+        &self,
+        case: &Case,
+        decision: (Event, &str),
+        reason: &str,
+    ) -> Result<Case, DeskError> {
+        let reason = self.text_for_audit(&case.action, reason)?;
+        let mut audit_log = self.audit_log();
+        let case = audit_log.case(case.number)?;
+        audit_log.append(&case, decision, (0, 0), &reason)
+    }
+
+    /// Checks that the action is no transfer that a restore of the venue blocks.
+    pub(crate) fn check_transfers(&self, action: &Action) -> Result<(), DeskError> {
+        match (action, self.audit_log().ledger()) {
+            (Action::Deposit(_) | Action::Withdraw(_), Some(ledger)) => ledger.check_transfers(),
+            _ => Ok(()),
+        }
     }
 }
 

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use axum::http::StatusCode;
 use rialto_admin::CliError;
+use rialto_registry::RegistryError;
 use rialto_reporter::ReportError;
 
 /// Why a request or a command of the desk failed.
@@ -35,6 +36,18 @@ pub enum DeskError {
          on the leader's host"
     )]
     Stalled(String),
+    /// This host's node does not lead, so its desk only follows.
+    #[error(
+        "nothing was done, because this host does not lead: repeat the command, without --desk, so \
+         that it reaches the leader's desk"
+    )]
+    Follows,
+    /// The database of applications does not answer, for this reason.
+    #[error("onboarding is unavailable until the database of applications is back: {0}")]
+    Away(String),
+    /// The venue's registry cannot be read or written.
+    #[error(transparent)]
+    Registry(#[from] RegistryError),
     /// The node, its logs or its configuration.
     #[error(transparent)]
     Node(#[from] CliError),

@@ -3,13 +3,15 @@
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::de::IgnoredAny;
 use toml_edit::DocumentMut;
 
 use crate::error::DeskError;
 
+/// The only key of a marker.
+const MIGRATED_TO: &str = "migrated_to";
 /// Only the owner may read a new file.
 const OWNER_ONLY: u32 = 0o600;
 /// Forbidden mode bits of a file that only its owner may use.
@@ -38,6 +40,26 @@ pub(crate) fn parse(path: &Path, text: &str) -> Result<DocumentMut, DeskError> {
     let invalid = |why: String| DeskError::Content { path: path.to_owned(), why };
     rialto_text::toml::parse_secret::<IgnoredAny>(text).map_err(invalid)?;
     text.parse::<DocumentMut>().map_err(|error| invalid(error.message().to_owned()))
+}
+
+/// The text that takes the place of a file whose contents are now in the log of a venue.
+pub(crate) fn marker(config: &Path) -> String {
+    format!("{MIGRATED_TO} = {}\n", toml_edit::Value::from(config.display().to_string()))
+}
+
+/// The configuration of the venue that a marker names; `None` for any other file.
+pub(crate) fn marked_venue(file: &DocumentMut) -> Option<PathBuf> {
+    file.get(MIGRATED_TO)?.as_str().map(PathBuf::from)
+}
+
+/// Keeps a separate desk from working with what a venue now owns.
+pub(crate) fn refuse_marker(file: &DocumentMut, path: &Path) -> Result<(), DeskError> {
+    let Some(config) = marked_venue(file) else { return Ok(()) };
+    let why = format!(
+        "it was migrated to the venue of {}, whose node runs the desk; stop this separate desk",
+        config.display()
+    );
+    Err(DeskError::Content { path: path.to_owned(), why })
 }
 
 /// Replaces a file atomically and durably, if `check` accepts the new file. The file keeps its

@@ -2,16 +2,19 @@
 //! node. Changes to money or trades need four-eyes approval, and an audit log records every action.
 //!
 //! `rialto desk` runs this package's program, `rialto-desk`. One process, `rialto desk serve`,
-//! holds the credentials and listens on loopback; the other commands are its HTTP clients.
+//! holds the credentials and listens on loopback; the other commands are its HTTP clients. In a
+//! venue it runs on every host, keeps its state in the log, and answers on the leader's host.
 //! `docs/operating/desk.md` is the manual.
 
 mod action;
 mod api_keys;
 mod audit_log;
+mod background;
 mod blocklist;
 mod case;
 mod client;
 mod desk;
+mod entry;
 mod error;
 mod execute;
 mod files;
@@ -24,8 +27,7 @@ mod serve;
 mod settings;
 mod staff;
 mod suspensions;
-
-use std::io::{self, Write as _};
+mod venue;
 
 use action::Action;
 use clap::{Parser, Subcommand};
@@ -53,8 +55,11 @@ pub struct Arguments {
 enum Command {
     /// Run the desk's server, which holds the administrative credentials.
     Serve(Box<serve::Args>),
-    /// Add a staff member, or replace a member's scopes; prints the member's new secret.
+    /// Add or remove a staff member, or replace a member's scopes; prints the member's new secret.
     Person(staff::Args),
+    /// Import the files of a separate desk into a venue; `rialto migrate` runs this.
+    #[command(hide = true)]
+    Migrate(venue::migrate::Args),
     #[command(flatten)]
     Query(client::Query),
     #[command(flatten)]
@@ -68,7 +73,8 @@ enum Command {
 pub fn run(arguments: &Arguments) -> Result<(), DeskError> {
     match &arguments.command {
         Command::Serve(args) => serve::run(args),
-        Command::Person(args) => Ok(writeln!(io::stdout(), "secret {}", staff::add(args)?)?),
+        Command::Person(args) => staff::run(args),
+        Command::Migrate(args) => venue::migrate::run(args),
         Command::Query(query) => arguments.client.query(query),
         Command::Propose(action) => arguments.client.propose(action),
     }

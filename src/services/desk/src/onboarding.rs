@@ -1,8 +1,11 @@
 //! KYC onboarding: lists applications, and decrypts an applicant's personal data.
 
 use std::path::Path;
+use std::sync::{Arc, mpsc};
+use std::thread;
+use std::time::Duration;
 
-use rialto_reporter::{OpenKey, ReportError, Value as Cell};
+use rialto_reporter::{Location, OpenKey, People, ReportError, SealError, Value as Cell};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -11,6 +14,12 @@ use crate::case::Case;
 use crate::desk::Desk;
 use crate::error::DeskError;
 use crate::staff::Person;
+
+/// How long PostgreSQL may take, also to skip hosts that are gone.
+const DATABASE_TIMEOUT: Duration = Duration::from_secs(8);
+/// The most calls that may wait for it at a time.
+const DATABASE_CALLS_MAX: usize = 32;
+const NO_DATABASE: &str = "--applications; a venue needs the key venue.applications";
 
 /// An applicant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +49,55 @@ pub(crate) fn read_key(path: &Path) -> Result<OpenKey, DeskError> {
 }
 
 impl Desk {
+    /// Works on the database of applications. A server that hangs, or whose commit waits for a
+    /// standby, only holds a thread of its own.
+    pub(crate) fn with_people<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut People) -> Result<T, ReportError> + Send + 'static,
+    ) -> Result<T, DeskError> {
+        let database = self.settings().applications.clone();
+        let database = database.ok_or(DeskError::Without(NO_DATABASE))?;
+        if let Location::File(_) = database {
+            return Ok(work(&mut People::open(&database)?)?);
+        }
+        let silent = DeskError::Away(format!("{database} does not answer"));
+        let call = Arc::clone(&self.database_calls);
+        if Arc::strong_count(&call) > DATABASE_CALLS_MAX {
+            return Err(silent);
+        }
+        let (sender, result) = mpsc::channel();
+        thread::Builder::new().name("applications".to_owned()).spawn(move || {
+            let _too_late = sender.send(People::open(&database).and_then(|mut all| work(&mut all)));
+            drop(call);
+        })?;
+        result.recv_timeout(DATABASE_TIMEOUT).map_err(|_| silent)?.map_err(|error| match error {
+            ReportError::Postgres { .. } => DeskError::Away(error.to_string()),
+            error => error.into(),
+        })
+    }
+
+    /// Checks that an application exists. If this host lacks a part of the audit, which may have
+    /// the decision, the database must not know one either.
+    pub(crate) fn check_undecided(&self, application: u64) -> Result<(), DeskError> {
+        let decision = self.with_people(move |people| people.decided(application))?.decision;
+        if decision != "pending" && !self.audit_log().missing()?.is_empty() {
+            return Err(DeskError::Conflict(format!("application {application} is {decision}")));
+        }
+        Ok(())
+    }
+
+    /// Gives a venue its key of applications, unless it has one.
+    pub(crate) fn provide_key(&self) -> Result<(), DeskError> {
+        match (self.settings().applications_key.as_ref(), self.audit_log().ledger()) {
+            (Some(key), Some(ledger)) => ledger.add_open_key(key),
+            (None, Some(ledger)) if !ledger.has_seal_key() => {
+                let key = ledger.open_keys()?.pop();
+                ledger.add_open_key(&key.unwrap_or_else(OpenKey::generate))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// The state of an application. The audit log is authoritative, because the public API server
     /// can also write the database of applicants.
     fn state(&self, application: u64) -> Result<String, DeskError> {
@@ -62,21 +120,24 @@ impl Desk {
     ) -> Result<Vec<Applicant>, DeskError> {
         person.check(Scope::Compliance)?;
         let taken = self.audit_log().subjects()?;
-        let mut applicants = Vec::new();
-        self.people()?.list(&mut |row| {
-            let [application, time] = ["applicant", "time"].map(|name| match row.value(name) {
-                Some(Cell::Integer(value)) => value.cast_unsigned(),
-                _ => 0,
-            });
-            let is_pending = !taken.contains(&subject(application));
-            if includes_decided || is_pending {
-                let state = if is_pending { "pending".to_owned() } else { String::new() };
-                let time = time / 1_000_000;
-                let erased =
-                    matches!(row.value("personal"), Some(Cell::Text(text)) if text == "erased");
-                applicants.push(Applicant { application, time, state, erased, personal: None });
-            }
-            Ok(())
+        let mut applicants = self.with_people(move |people| {
+            let mut applicants = Vec::new();
+            people.list(&mut |row| {
+                let [application, time] = ["applicant", "time"].map(|name| match row.value(name) {
+                    Some(Cell::Integer(value)) => value.cast_unsigned(),
+                    _ => 0,
+                });
+                let is_pending = !taken.contains(&subject(application));
+                if includes_decided || is_pending {
+                    let state = if is_pending { "pending".to_owned() } else { String::new() };
+                    let time = time / 1_000_000;
+                    let erased =
+                        matches!(row.value("personal"), Some(Cell::Text(text)) if text == "erased");
+                    applicants.push(Applicant { application, time, state, erased, personal: None });
+                }
+                Ok(())
+            })?;
+            Ok(applicants)
         })?;
         for applicant in applicants.iter_mut().filter(|applicant| applicant.state.is_empty()) {
             applicant.state = self.state(applicant.application)?;
@@ -101,19 +162,14 @@ impl Desk {
         Ok(Applicant { personal, ..known })
     }
 
-    /// Whether the personal data of an application was erased.
-    pub(crate) fn is_erased(&self, application: u64) -> Result<bool, DeskError> {
-        match self.personal(application) {
-            // Data that was sealed for an earlier key is still there.
-            Err(DeskError::People(ReportError::Seal(_))) => Ok(false),
-            personal => Ok(personal?.is_none()),
-        }
-    }
-
     fn personal(&self, application: u64) -> Result<Option<Map<String, Value>>, DeskError> {
-        let settings = self.settings();
-        let key = settings.applications_key.as_ref().ok_or(DeskError::Without("--applications"))?;
-        Ok(self.people()?.personal(application, key)?)
+        let mut keys = self.audit_log().ledger().map_or(Ok(Vec::new()), |log| log.open_keys())?;
+        keys.extend(self.settings().applications_key.clone());
+        self.with_people(move |people| {
+            let mut attempts = keys.iter().map(|key| people.personal(application, key));
+            let opened = attempts.find(|opened| !matches!(opened, Err(ReportError::Seal(_))));
+            opened.unwrap_or_else(|| Err(SealError::Data.into()))
+        })
     }
 }
 

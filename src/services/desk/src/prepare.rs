@@ -9,7 +9,7 @@ use rialto_protocol::types::command::{
 };
 use rialto_protocol::types::event::AccountDefined;
 use rialto_protocol::types::{
-    AccountId, AccountStatus, FirmCode, Nanos, Phase, PortName, Record, Symbol,
+    AccountId, AccountStatus, FirmCode, Nanos, Phase, PortName, Record, Symbol, is_own_port,
 };
 use zerocopy::FromZeros as _;
 
@@ -17,7 +17,7 @@ use crate::action::{Action, PhaseName, Transfer};
 use crate::case::{Case, Step};
 use crate::desk::{Credential, Desk};
 use crate::error::DeskError;
-use crate::{api_keys, blocklist, suspensions};
+use crate::{blocklist, suspensions};
 
 impl Desk {
     /// The commands of an action, and the credential that it creates.
@@ -25,16 +25,17 @@ impl Desk {
         &self,
         action: &Action,
     ) -> Result<(Vec<Step>, Option<Credential>), DeskError> {
+        self.check_transfers(action)?;
         let prepared = match action {
             Action::Admit { application, account, firm } => {
                 vec![self.admission(*application, *account, firm)?]
             }
             Action::Reject { application } => {
-                self.people()?.decided(*application)?;
+                self.check_undecided(*application)?;
                 Vec::new()
             }
-            Action::Key { account, .. } => {
-                api_keys::check_file(self.api_keys()?)?;
+            Action::Key { account, read_only } => {
+                self.describe_key(*account, !read_only)?;
                 let status = known_account(&self.settings().node.defined()?, *account)?.status;
                 if status != AccountStatus::Approved.byte() {
                     let message = format!(
@@ -94,7 +95,8 @@ impl Desk {
     }
 
     fn admission(&self, application: u64, account: u32, firm: &str) -> Result<Prepared, DeskError> {
-        if self.is_erased(application)? {
+        self.check_undecided(application)?;
+        if self.with_people(move |people| people.is_erased(application))? {
             return Err(DeskError::Conflict(format!(
                 "the personal data of application {application} was erased: reject it, and let the \
                  person apply again"
@@ -103,7 +105,7 @@ impl Desk {
         let defined = self.settings().node.defined()?;
         let code = known_firm(&defined, firm)?;
         // Before version 3 of the rules a stop does not reach accounts that are opened later.
-        if !defined.rules().suspensions_have_causes() && self.audit_log().is_stopped(firm)? {
+        if !defined.rules().suspensions_have_causes() && self.audit_log().stop(firm)?.is_some() {
             let message = format!("firm {code} is stopped: admit the applicant after `start-firm`");
             return Err(DeskError::Conflict(message));
         }
@@ -168,13 +170,25 @@ impl Desk {
         let defined = self.settings().node.defined()?;
         let name = name.filter(|name| defined.has_port(*name));
         let name = name.ok_or_else(|| DeskError::Unknown(format!("there is no port {port:?}")))?;
-        let key = load_cluster_key(&self.settings().node.config().control().cluster_key_file);
-        let key = key.map_err(CliError::from)?;
+        let node = &self.settings().node;
+        let of_api = node.config().venue().and_then(|venue| venue.api.port).map(PortName::upper);
+        if is_own_port(name) || of_api == Some(name) {
+            return Err(DeskError::Conflict(format!(
+                "the secret of port {name} is derived from the cluster key: rotate that, with \
+                 `rialto key`"
+            )));
+        }
         let secrets = PortSecrets::generate([name]).map_err(CliError::from)?;
         let secret = secrets.get(name).expect("generated for this port");
+        let verifier = if let Some(grant) = &self.grant {
+            grant.verifier(name, secret).ok_or(DeskError::Without("the grant of a desk"))?
+        } else {
+            let key = load_cluster_key(&node.config().control().cluster_key_file);
+            key.map_err(CliError::from)?.verifier(name, secret)
+        };
         let command = SecretReplace {
             header: header::<SecretReplace>(),
-            verifier: key.verifier(name, secret),
+            verifier,
             port: name,
             ends_session: u8::from(ends_session),
             ..SecretReplace::new_zeroed()

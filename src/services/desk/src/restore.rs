@@ -43,6 +43,10 @@ impl Desk {
     /// Compares the actions with a command log that was newly opened, and records those in doubt.
     /// Returns false, and records nothing, if the log may still be catching up with one of them.
     pub(crate) fn compare_with_log(&self, log: &Reader) -> Result<bool, DeskError> {
+        // A venue's audit is in the log, and is restored with it.
+        if self.grant.is_some() {
+            return Ok(true);
+        }
         let Some(end) = LogEnd::of(log.clone()).map_err(CliError::from)? else { return Ok(false) };
         let kept = self.audit_log().log_ends(end)?;
         let mut doubted = Vec::new();

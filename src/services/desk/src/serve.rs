@@ -1,12 +1,11 @@
 //! `rialto desk serve`: the server that holds the administrative credentials, and its HTTP API.
 
 use std::io::{self, Write as _};
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::sync::atomic::AtomicBool;
 
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Path, State};
@@ -15,14 +14,17 @@ use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use rialto_config::venue::Endpoint;
 use rialto_protocol::types::PortName;
 use rialto_reporter::Location;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::action::Action;
+use crate::action::{Action, Scope};
+use crate::background;
 use crate::case::Case;
-use crate::desk::{ActionRequest, ActionResponse, Desk, WATCH_INTERVAL};
+use crate::desk::{ActionRequest, ActionResponse, Desk};
+use crate::entry::Entry;
 use crate::error::DeskError;
 use crate::onboarding::Applicant;
 use crate::refusals::STRANGER;
@@ -30,30 +32,33 @@ use crate::staff::{self, Person};
 
 /// Arguments of `rialto desk serve`.
 #[derive(Clone, Debug, clap::Args)]
-#[command(after_help = "Example:\n  \
+#[command(
+    after_help = "In a venue the node runs this command on every host, with --config alone.\n\n\
+    A separate desk has files instead, and runs on the host of the leader, as the node's user:\n  \
     rialto desk serve --config node.toml --port DESK01 --secrets desk-secret --staff staff.toml \
     \\\n      \
     --journal desk.db --applications applications.db --applications-key people.key --api-keys \
     keys.toml\n\n\
-    Run it on the host of the leader, as the node's user. It can be stopped at any moment: \
-    approved actions are executed after the next start. On SIGHUP it reads --config and \
-    --applications-key again.")]
+    A desk can be stopped at any moment: approved actions are executed after the next start. On \
+    SIGHUP it reads --config and --applications-key again."
+)]
 pub(crate) struct Args {
     /// The node's configuration.
     #[arg(long, value_name = "FILE")]
     pub(crate) config: PathBuf,
-    /// The desk's administrative port (a login), which no other program may use.
+    /// A separate desk's administrative port (a login), which no other program may use.
     #[arg(long, value_name = "NAME", value_parser = port)]
-    pub(crate) port: PortName,
+    #[arg(requires_all = ["secrets", "staff", "journal"])]
+    pub(crate) port: Option<PortName>,
     /// The file with the port's secret.
-    #[arg(long, value_name = "FILE")]
-    pub(crate) secrets: PathBuf,
+    #[arg(long, value_name = "FILE", requires = "port")]
+    pub(crate) secrets: Option<PathBuf>,
     /// The staff file, which `rialto desk person` writes.
-    #[arg(long, value_name = "FILE")]
-    pub(crate) staff: PathBuf,
+    #[arg(long, value_name = "FILE", requires = "port")]
+    pub(crate) staff: Option<PathBuf>,
     /// The SQLite database of the audit log. A missing file is created.
-    #[arg(long, value_name = "FILE")]
-    pub(crate) journal: PathBuf,
+    #[arg(long, value_name = "FILE", requires = "port")]
+    pub(crate) journal: Option<PathBuf>,
     /// The database that `rialto api serve --applications` writes.
     #[arg(long, value_name = "DATABASE", requires = "applications_key")]
     pub(crate) applications: Option<Location>,
@@ -61,27 +66,29 @@ pub(crate) struct Args {
     #[arg(long, value_name = "FILE", requires = "applications")]
     pub(crate) applications_key: Option<PathBuf>,
     /// The file of API keys that `rialto api serve --keys` reads.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", requires = "port")]
     pub(crate) api_keys: Option<PathBuf>,
     /// Require four-eyes approval for every API key that can trade: for `admit`, and for `key`
     /// without --read-only. The approver is shown the key.
     #[arg(long, requires = "api_keys")]
     pub(crate) four_eyes_keys: bool,
-    /// Address to listen on; must be a loopback address.
-    #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:8090")]
-    listen: SocketAddr,
+    /// Address to listen on; must be a loopback address [default: a venue's desk.listen, else
+    /// 127.0.0.1:8090].
+    #[arg(long, value_name = "ADDRESS:PORT")]
+    listen: Option<SocketAddr>,
 }
+
+/// The address of a separate desk, unless a flag gives another.
+pub(crate) const ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8_090);
 
 fn port(text: &str) -> Result<PortName, &'static str> {
     PortName::new(text).ok_or("a port's name has at most 6 characters")
 }
 
-/// Interval between retries of unfinished actions.
-const RETRY: Duration = Duration::from_secs(2);
 const BODY_MAX: usize = 64 * 1024;
 
 pub(crate) fn run(args: &Args) -> Result<(), DeskError> {
-    if !args.listen.ip().is_loopback() {
+    if args.listen.is_some_and(|listen| !listen.ip().is_loopback()) {
         let message = "--listen must be an address of the loopback interface; staff on other hosts \
                        connects through ssh";
         return Err(DeskError::Invalid(message.to_owned()));
@@ -89,25 +96,13 @@ pub(crate) fn run(args: &Args) -> Result<(), DeskError> {
     let is_hung_up = Arc::new(AtomicBool::new(false));
     signal_hook::flag::register(signal_hook::consts::SIGHUP, Arc::clone(&is_hung_up))?;
     let desk = Arc::new(Desk::open(args)?);
-    let listener = std::net::TcpListener::bind(args.listen)?;
+    let settings = desk.settings();
+    let venue = desk.grant.as_ref().and(settings.node.config().venue());
+    let listen = args.listen.or_else(|| Some(venue?.listen(Endpoint::Desk).into()));
+    let listener = std::net::TcpListener::bind(listen.unwrap_or(ADDRESS))?;
     listener.set_nonblocking(true)?;
     let address = listener.local_addr()?;
-    repeat("retry", RETRY, &desk, |desk| {
-        let retried = desk.retry_unfinished();
-        if let Err(error) = retried.and(desk.audit_log().maintain(Instant::now())) {
-            tracing::error!("{error}");
-        }
-    })?;
-    repeat("watch", WATCH_INTERVAL, &desk, move |desk| {
-        // The result is not needed here: the watch learns the pace of the logs.
-        desk.stall();
-        if is_hung_up.swap(false, Ordering::Relaxed) {
-            match desk.reload() {
-                Ok(()) => tracing::info!("settings reloaded"),
-                Err(error) => tracing::error!("{error}; the previous settings stay in force"),
-            }
-        }
-    })?;
+    background::start(&desk, venue.map(|venue| venue.archive.clone()), is_hung_up)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
         let listener = tokio::net::TcpListener::from_std(listener)?;
@@ -116,23 +111,6 @@ pub(crate) fn run(args: &Args) -> Result<(), DeskError> {
         axum::serve(listener, router(desk)).await
     })?;
     Ok(())
-}
-
-/// Starts a thread that does `work` and pauses for `interval`, until the process ends.
-fn repeat(
-    name: &str,
-    interval: Duration,
-    desk: &Arc<Desk>,
-    work: impl Fn(&Desk) + Send + 'static,
-) -> io::Result<()> {
-    let desk = Arc::clone(desk);
-    let thread = thread::Builder::new().name(name.to_owned()).spawn(move || {
-        loop {
-            work(&desk);
-            thread::sleep(interval);
-        }
-    });
-    thread.map(drop)
 }
 
 fn router(desk: Arc<Desk>) -> Router {
@@ -145,6 +123,7 @@ fn router(desk: Arc<Desk>) -> Router {
         .route("/v1/actions/{number}", get(action))
         .route("/v1/actions/{number}/approve", post(approve))
         .route("/v1/actions/{number}/decline", post(decline))
+        .route("/v1/audit/{after}", get(audit))
         .layer(DefaultBodyLimit::max(BODY_MAX))
         .with_state(desk)
 }
@@ -167,7 +146,7 @@ async fn serve<T: Serialize + Send + 'static>(
         let secret = head.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
         let secret = secret.and_then(|value| value.strip_prefix("Bearer "));
         let person = secret.ok_or(DeskError::Stranger);
-        let person = person.and_then(|secret| staff::authenticate(&desk.args.staff, secret));
+        let person = person.and_then(|secret| staff::authenticate(desk.staff()?, secret));
         let (name, done) = match person {
             Ok(person) => (person.name.clone(), work(&desk, &person)),
             Err(error) => (STRANGER.to_owned(), Err(error)),
@@ -186,7 +165,11 @@ fn record_refusal(desk: &Desk, name: &str, head: &Parts, error: &DeskError) {
     let action = head.extensions.get::<Action>().filter(|_| name != STRANGER);
     let action = action.and_then(|action| serde_json::to_string(action).ok()).unwrap_or_default();
     let text = format!("{} {}: {error} {action}", head.method, head.uri.path());
-    if let Err(error) = desk.audit_log().record_denied(name, text.trim_end()) {
+    let mut audit_log = desk.audit_log();
+    if let Err(error) =
+        audit_log.lead().and_then(|()| audit_log.record_denied(name, text.trim_end()))
+        && !matches!(error, DeskError::Follows)
+    {
         tracing::error!("{error}");
     }
 }
@@ -218,16 +201,64 @@ const LATEST: u16 = 100;
 
 async fn actions(State(desk): State<Arc<Desk>>, head: Parts) -> Result<Json<Vec<Case>>, DeskError> {
     let list = |desk: &Desk, _: &Person| {
-        let audit_log = desk.audit_log();
-        audit_log.latest(LATEST)?.into_iter().map(|number| audit_log.case(number)).collect()
+        let numbers = desk.audit_log().latest(LATEST)?;
+        cases(desk, &numbers)
     };
     serve(desk, head, list).await
 }
 
 async fn waiting(State(desk): State<Arc<Desk>>, head: Parts) -> Result<Json<Vec<Case>>, DeskError> {
     let list = |desk: &Desk, _: &Person| {
+        let numbers = desk.audit_log().waiting()?;
+        cases(desk, &numbers)
+    };
+    serve(desk, head, list).await
+}
+
+fn cases(desk: &Desk, numbers: &[u64]) -> Result<Vec<Case>, DeskError> {
+    let cases = numbers.iter().map(|&number| desk.audit_log().case(number));
+    let mut cases = cases.collect::<Result<Vec<_>, _>>()?;
+    desk.show_reasons(&mut cases);
+    Ok(cases)
+}
+
+fn with_reasons(desk: &Desk, mut response: ActionResponse) -> ActionResponse {
+    desk.show_reasons(std::slice::from_mut(&mut response.case));
+    response
+}
+
+/// The number of rows of the audit in a response.
+const ROWS: usize = 200;
+
+/// A part of the audit.
+#[derive(Debug, Default, Deserialize, Serialize)]
+pub(crate) struct Audit {
+    pub(crate) rows: Vec<AuditRow>,
+    /// The first and the last event of each range whose rows this host lacks.
+    pub(crate) missing: Vec<(u64, u64)>,
+}
+
+/// A row of the audit with its number.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct AuditRow {
+    pub(crate) entry: u64,
+    #[serde(flatten)]
+    pub(crate) columns: Entry,
+}
+
+async fn audit(
+    State(desk): State<Arc<Desk>>,
+    Path(after): Path<u64>,
+    head: Parts,
+) -> Result<Json<Audit>, DeskError> {
+    let list = move |desk: &Desk, person: &Person| {
+        person.check(Scope::Supervision)?;
         let audit_log = desk.audit_log();
-        audit_log.waiting()?.into_iter().map(|number| audit_log.case(number)).collect()
+        let rows = audit_log.entries(after, ROWS)?.into_iter();
+        Ok(Audit {
+            rows: rows.map(|(entry, columns)| AuditRow { entry, columns }).collect(),
+            missing: audit_log.missing()?.into_iter().map(RangeInclusive::into_inner).collect(),
+        })
     };
     serve(desk, head, list).await
 }
@@ -237,7 +268,7 @@ async fn action(
     Path(number): Path<u64>,
     head: Parts,
 ) -> Result<Json<Case>, DeskError> {
-    serve(desk, head, move |desk, _| desk.audit_log().case(number)).await
+    serve(desk, head, move |desk, _| Ok(cases(desk, &[number])?.remove(0))).await
 }
 
 fn parse<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, DeskError> {
@@ -254,7 +285,8 @@ async fn propose(
         // For the audit log, if the request is refused.
         head.extensions.insert(request.action.clone());
     }
-    serve(desk, head, move |desk, person| desk.propose(person, request?)).await
+    serve(desk, head, move |desk, person| Ok(with_reasons(desk, desk.propose(person, request?)?)))
+        .await
 }
 
 /// The body of an approval or a refusal.
@@ -293,7 +325,7 @@ async fn decide(
     let work = move |desk: &Desk, person: &Person| {
         let decision: DecisionRequest =
             if body.is_empty() { DecisionRequest::default() } else { parse(&body)? };
-        desk.decide(person, number, (is_approved, &decision.reason))
+        Ok(with_reasons(desk, desk.decide(person, number, (is_approved, &decision.reason))?))
     };
     serve(desk, head, work).await
 }

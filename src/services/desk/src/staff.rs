@@ -1,32 +1,42 @@
-//! The staff: names, scopes, and hashes of their secrets, in a file that only its owner can read.
+//! The staff: names, scopes, and hashes of their secrets, in a venue's registry, or else in a file
+//! that only its owner can read.
 
 use std::collections::HashSet;
+use std::env;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use rialto_admin::CliError;
 use rialto_config::secrets::random;
+use rialto_registry::Expect;
 use rialto_text::hex;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use toml_edit::{Array, ArrayOfTables, Item, Table, value};
 
 use crate::action::Scope;
+use crate::audit_log::AuditLog;
+use crate::case::Event;
 use crate::error::DeskError;
-use crate::files;
+use crate::{files, venue};
 
 /// A staff member.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Person {
     pub(crate) name: String,
     pub(crate) scopes: Vec<Scope>,
-    /// The SHA-256 of the person's secret.
+    /// The SHA-256 of the person's secret; empty in the row of a removed person.
     sha256: String,
 }
 
 impl Person {
     fn is_valid(&self) -> bool {
         !self.name.is_empty() && hex::decode_array::<32>(&self.sha256).is_some()
+    }
+
+    pub(crate) fn is_named(&self, name: &str) -> bool {
+        self.name.to_lowercase() == name.to_lowercase()
     }
 
     /// Checks that the person has this scope.
@@ -46,7 +56,9 @@ struct File {
 /// Reads the file. The desk reads it for each request, so a change applies at once. A missing file
 /// has no staff.
 pub(crate) fn read(path: &Path) -> Result<Vec<Person>, DeskError> {
-    let text = files::read_private(path, files::DENY_ALL_BUT_OWNER)?.to_string();
+    let document = files::read_private(path, files::DENY_ALL_BUT_OWNER)?;
+    files::refuse_marker(&document, path)?;
+    let text = document.to_string();
     let invalid = |why: String| DeskError::Content { path: path.to_owned(), why };
     let file: File = rialto_text::toml::parse_secret(&text).map_err(invalid)?;
     let mut names = HashSet::new();
@@ -72,18 +84,22 @@ pub(crate) fn check_file(path: &Path) -> Result<(), DeskError> {
     Err(DeskError::Content { path: path.to_owned(), why })
 }
 
-/// Whether a person with this name is on the staff now, and has this scope.
-pub(crate) fn has_scope(path: &Path, name: &str, scope: Scope) -> Result<bool, DeskError> {
-    let name = name.to_lowercase();
-    let is_named = |person: &Person| person.is_valid() && person.name.to_lowercase() == name;
-    Ok(read(path)?.iter().any(|person| is_named(person) && person.scopes.contains(&scope)))
+/// The configuration of the venue to which a staff file was migrated.
+pub(crate) fn migrated_to(path: &Path) -> Result<Option<PathBuf>, DeskError> {
+    Ok(files::marked_venue(&files::read_private(path, files::DENY_ALL_BUT_OWNER)?))
+}
+
+/// Whether a person with this name is on the staff, and has this scope.
+pub(crate) fn has_scope(staff: &[Person], name: &str, scope: Scope) -> bool {
+    let is_named = |person: &Person| person.is_valid() && person.is_named(name);
+    staff.iter().any(|person| is_named(person) && person.scopes.contains(&scope))
 }
 
 /// Authenticates a staff member by secret.
-pub(crate) fn authenticate(path: &Path, secret: &str) -> Result<Person, DeskError> {
+pub(crate) fn authenticate(staff: Vec<Person>, secret: &str) -> Result<Person, DeskError> {
     let hash = hash(secret);
     let owns = |person: &Person| person.is_valid() && person.sha256.eq_ignore_ascii_case(&hash);
-    read(path)?.into_iter().find(owns).ok_or(DeskError::Stranger)
+    staff.into_iter().find(owns).ok_or(DeskError::Stranger)
 }
 
 fn hash(secret: &str) -> String {
@@ -103,12 +119,18 @@ pub(crate) struct Args {
     /// The person's name.
     #[arg(value_parser = name)]
     name: String,
-    /// The staff file. A missing file is created.
+    /// The configuration of the venue on this host.
     #[arg(long, value_name = "FILE")]
-    staff: PathBuf,
+    config: Option<PathBuf>,
+    /// The staff file of a separate desk. A missing file is created.
+    #[arg(long, value_name = "FILE")]
+    staff: Option<PathBuf>,
     /// A scope to grant; may be repeated.
-    #[arg(long, value_enum, required = true)]
+    #[arg(long, value_enum, required_unless_present = "remove")]
     scope: Vec<Scope>,
+    /// Remove the person from the staff.
+    #[arg(long, conflicts_with = "scope")]
+    remove: bool,
 }
 
 fn name(text: &str) -> Result<String, String> {
@@ -120,26 +142,69 @@ fn name(text: &str) -> Result<String, String> {
     }
 }
 
-/// Adds a staff member, or replaces a member's scopes and secret. Returns the secret.
-pub(crate) fn add(args: &Args) -> Result<String, DeskError> {
-    read(&args.staff)?;
-    let mut file = files::read_private(&args.staff, files::DENY_ALL_BUT_OWNER)?;
+/// Adds a staff member, replaces a member's scopes and secret, or removes the member.
+pub(crate) fn run(args: &Args) -> Result<(), DeskError> {
     let secret = random_hex::<32>()?;
+    let sha256 = if args.remove { String::new() } else { hash(&secret) };
+    let person = Person { name: args.name.clone(), scopes: args.scope.clone(), sha256 };
+    let marked = args.staff.as_deref().map(migrated_to).transpose()?.flatten();
+    if let Some(path) = args.staff.as_deref().filter(|_| marked.is_none()) {
+        check_removal(&read(path)?, &person)?;
+        put_in_file(path, &person)?;
+    } else {
+        let config = venue::load(marked.as_deref().or(args.config.as_deref()))?;
+        let mut audit_log = AuditLog::of_operator(&config, "pass --staff FILE")?;
+        if let Some(ledger) = audit_log.ledger() {
+            ledger.synchronise()?;
+            check_removal(&ledger.staff()?, &person)?;
+        }
+        put(&mut audit_log, &person, Expect::Any)?;
+    }
+    let told =
+        if args.remove { format!("removed {}", args.name) } else { format!("secret {secret}") };
+    Ok(writeln!(io::stdout(), "{told}")?)
+}
+
+/// A mistyped name must not look like a removal.
+fn check_removal(staff: &[Person], person: &Person) -> Result<(), DeskError> {
+    let members = || staff.iter().filter(|known| !known.sha256.is_empty());
+    if person.is_valid() || members().any(|known| known.is_named(&person.name)) {
+        return Ok(());
+    }
+    let names: Vec<_> = members().map(|known| &known.name).collect();
+    Err(DeskError::Unknown(format!("{:?} is not on the staff, which is {names:?}", person.name)))
+}
+
+/// Changes the staff of a venue. The audit comes first, so that it misses no change.
+pub(crate) fn put(log: &mut AuditLog, person: &Person, expect: Expect) -> Result<(), DeskError> {
+    let scopes: Vec<_> = person.scopes.iter().map(|scope| scope.name()).collect();
+    let change = if person.is_valid() {
+        format!("scopes {}", scopes.join(", "))
+    } else {
+        "removed".to_owned()
+    };
+    let user = env::var("SUDO_USER").or_else(|_| env::var("USER")).unwrap_or_default();
+    let operator = format!("operator {user}");
+    log.record(Event::Staff, operator.trim_end(), &format!("{}: {change}", person.name))?;
+    log.ledger().map_or(Ok(()), |ledger| ledger.put_person(person, expect))
+}
+
+fn put_in_file(path: &Path, person: &Person) -> Result<(), DeskError> {
+    let mut file = files::read_private(path, files::DENY_ALL_BUT_OWNER)?;
     let people = file.entry("person").or_insert(Item::ArrayOfTables(ArrayOfTables::new()));
     let people = people.as_array_of_tables_mut().ok_or_else(|| DeskError::Content {
-        path: args.staff.clone(),
+        path: path.to_owned(),
         why: "write each person as a table [[person]]".to_owned(),
     })?;
-    let is_other = |table: &Table| {
-        let name = table.get("name").and_then(Item::as_str).unwrap_or_default();
-        name.to_lowercase() != args.name.to_lowercase()
-    };
-    people.retain(is_other);
-    let mut person = Table::new();
-    person["name"] = value(&args.name);
-    person["scopes"] = value(args.scope.iter().map(|scope| scope.name()).collect::<Array>());
-    person["sha256"] = value(hash(&secret));
-    people.push(person);
-    files::replace(&args.staff, &file.to_string(), |_| Ok(()))?;
-    Ok(secret)
+    people.retain(|table| {
+        !person.is_named(table.get("name").and_then(Item::as_str).unwrap_or_default())
+    });
+    if person.is_valid() {
+        let mut table = Table::new();
+        table["name"] = value(&person.name);
+        table["scopes"] = value(person.scopes.iter().map(|scope| scope.name()).collect::<Array>());
+        table["sha256"] = value(&person.sha256);
+        people.push(table);
+    }
+    files::replace(path, &file.to_string(), |_| Ok(()))
 }

@@ -1,0 +1,37 @@
+//! The desk of a venue, whose state is in the replicated log.
+//!
+//! Rows of the audit are notes: events that store no row of the registry, so no full table can
+//! refuse them. Every host's desk derives its `audit` table from the notes. What a host needs even
+//! if it lacks old notes is in rows: the staff, open proposals, the last action's number, the
+//! blocklist and the keys of applications.
+
+mod archive;
+mod index;
+mod ledger;
+pub(crate) mod migrate;
+mod notes;
+mod reasons;
+mod rows;
+
+use std::path::Path;
+
+use rialto_admin::CliError;
+use rialto_config::Config;
+use rialto_config::venue::Venue;
+
+pub(crate) use self::index::{Index, read_archive};
+pub(crate) use self::ledger::Ledger;
+pub(crate) use self::reasons::Reasons;
+use crate::error::DeskError;
+
+/// Loads the configuration that a flag, the environment or the default path names.
+pub(crate) fn load(flag: Option<&Path>) -> Result<Config, DeskError> {
+    let load = || Config::load(&rialto_config::locate(flag)?);
+    Ok(load().map_err(CliError::from)?)
+}
+
+/// The venue's settings. `remedy` says what to do for a node that is no venue.
+pub(crate) fn of<'a>(config: &'a Config, remedy: &str) -> Result<&'a Venue, DeskError> {
+    let message = || format!("the node's configuration has no table [venue]: {remedy}");
+    config.venue().ok_or_else(|| DeskError::Invalid(message()))
+}
