@@ -22,8 +22,10 @@ use crate::error::ApiError;
 use crate::keys::{Caller, Denial};
 use crate::number::millis;
 use crate::rate_limit::{Payer, Quota};
+use crate::relay::{Forwarded, Relay, no_leader};
 use crate::replay::{SKEW_MAX, Use, WINDOW_MAX};
 use crate::sessions::cookie;
+use crate::term::Term;
 
 /// Maximum size of a request body. An order takes about 200 bytes.
 const BODY_MAX: usize = 16 * 1024;
@@ -37,9 +39,9 @@ const WINDOW: u64 = 5_000;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Owner(pub(crate) AccountId);
 
-/// Extracts the account that the caller may trade for.
+/// Extracts the account that the caller may trade for, and the term of its admission.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Trader(pub(crate) AccountId);
+pub(crate) struct Trader(pub(crate) AccountId, pub(crate) Term);
 
 /// A valid signature, and its timestamp.
 #[derive(Clone, Copy, Debug)]
@@ -65,6 +67,11 @@ fn denied(denial: Denial) -> ApiError {
             let message = "the API key that signed this browser in has ended; sign in again";
             ApiError::new(StatusCode::UNAUTHORIZED, "NOT_SIGNED_IN", message)
         }
+        Denial::Blocked => {
+            let message = "all API keys are blocked, as after a restore, until the operator \
+                releases them; the request was not executed";
+            ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "KEYS_BLOCKED", message)
+        }
         Denial::AddressNotAllowed => {
             let message = "the client's IP address is not in this API key's allowlist";
             ApiError::new(StatusCode::FORBIDDEN, "ADDRESS_NOT_ALLOWED", message)
@@ -87,7 +94,8 @@ impl<S: Sync> FromRequestParts<S> for Trader {
         let &Caller { account, may_trade, .. } = caller(&parts.extensions)?;
         let message = "this API key is read-only; trading needs the scope trade";
         let forbidden = || ApiError::new(StatusCode::FORBIDDEN, "KEY_MAY_NOT_TRADE", message);
-        may_trade.then_some(Self(account)).ok_or_else(forbidden)
+        let term = parts.extensions.get().copied().unwrap_or_default();
+        may_trade.then_some(Self(account, term)).ok_or_else(forbidden)
     }
 }
 
@@ -107,7 +115,20 @@ pub(crate) async fn admit(
         return refuse(address, error);
     }
     let has_credentials = has_credentials(&parts.headers);
-    let take = |payer: Payer| app.rate_limiter.take(payer, Instant::now());
+    let is_forwarded = parts.extensions.get::<Forwarded>().is_some();
+    let is_private = is_for_leader(parts.uri.path(), has_credentials);
+    if let Some(relay) = app.upstream().filter(|_| is_private) {
+        // A request is forwarded once, so that it cannot circle while the leader changes.
+        let response = if is_forwarded {
+            Err(no_leader())
+        } else {
+            forward(relay, address, parts, body).await
+        };
+        return response.unwrap_or_else(|error| refuse(address, error));
+    }
+    // Another server's own questions have no client whose rate they could use.
+    let is_free = is_forwarded && !is_private;
+    let take = |payer: Payer| app.rate_limiter.take(payer, Instant::now()).filter(|_| !is_free);
     // Without credentials the rate is checked before the body is read, so that a refusal costs
     // little.
     let mut quota = if has_credentials { None } else { take(address.into()) };
@@ -134,24 +155,46 @@ fn has_credentials(headers: &HeaderMap) -> bool {
     headers.contains_key("x-api-key") || cookie(headers).is_some()
 }
 
+/// Whether a request needs state that only the leader's server has. Every host has the public data.
+fn is_for_leader(path: &str, has_credentials: bool) -> bool {
+    let is_public = |name: &str| {
+        ["time", "status", "products"].contains(&name) || name.starts_with("marketdata/")
+    };
+    match path.strip_prefix("/v1/") {
+        Some(name) => name.starts_with("application") || (has_credentials && !is_public(name)),
+        None => path == "/sign-in",
+    }
+}
+
+async fn forward(
+    relay: &Relay,
+    client: IpAddr,
+    parts: Parts,
+    body: Body,
+) -> Result<Response, ApiError> {
+    let body = read_body(&parts.headers, body).await?;
+    relay.forward(client, parts, body).await
+}
+
 /// Logged at debug level only, because anybody can cause any number of refusals.
 fn refuse(client: IpAddr, error: ApiError) -> Response {
     tracing::debug!("request of {client} refused: {}", error.code);
     error.into_response()
 }
 
-/// The client's address. Behind a trusted proxy, the request counts as a connection of the client
-/// while the returned permit is held, and handlers see the client in place of the proxy.
+/// The client's address. Behind a trusted proxy or another server, the request counts as a
+/// connection of the client while the returned permit is held, and handlers see only the client.
 fn locate(
     app: &App,
     peer: SocketAddr,
     parts: &mut Parts,
 ) -> Result<(IpAddr, Option<Arc<Permit>>), ApiError> {
     let peer = peer.ip().to_canonical();
-    if !app.proxies.trusts(peer) {
-        return Ok((peer, None));
-    }
-    let client = app.proxies.client(peer, &parts.headers)?;
+    let client = match &app.relay {
+        Some(relay) if parts.extensions.get::<Forwarded>().is_some() => relay.client(parts)?,
+        _ if app.proxies.trusts(peer) => app.proxies.client(peer, &parts.headers)?,
+        _ => return Ok((peer, None)),
+    };
     let carrier = parts.extensions.remove::<Arc<Permit>>();
     let permit = carrier.and_then(|carrier| carrier.carry(client)).ok_or_else(too_many)?;
     parts.extensions.insert(Arc::clone(&permit));
@@ -238,26 +281,36 @@ fn verify_signature(
             format!("X-TIMESTAMP is not within {window} ms of the server's time, which is {now}");
         return Err(unauthorized("TIMESTAMP_OUT_OF_WINDOW", &message));
     }
-    Ok((key.caller(address).map_err(denied)?, Signed { signature, time }))
+    Ok((app.keys.admit(&key, address).map_err(denied)?, Signed { signature, time }))
 }
 
 /// Records the signature of a request, and refuses one that may have been used before.
-fn check_replay(app: &App, request: Request) -> Result<Request, ApiError> {
-    // GETs are exempt: they are idempotent, and two identical ones within a millisecond have the
-    // same signature.
-    let signed = request.extensions().get::<Signed>().filter(|_| request.method() != Method::GET);
-    let Some(Signed { signature, time }) = signed else { return Ok(request) };
-    match app.replay_cache.record(signature, *time, millis(real_time())) {
+fn check_replay(app: &App, mut request: Request) -> Result<Request, ApiError> {
+    if request.method() == Method::GET {
+        // GETs are idempotent, and two identical ones within a millisecond have the same signature.
+        return Ok(request);
+    }
+    let (term, now) = (app.market.read().term(), millis(real_time()));
+    request.extensions_mut().insert(term);
+    let Some(Signed { signature, time }) = request.extensions().get() else { return Ok(request) };
+    match app.replay_cache.record(signature, *time, now) {
         Use::Repeated => {
             Err(unauthorized("REPLAYED_REQUEST", "this signature has already been used"))
         }
+        Use::First if *time >= term.horizon => Ok(request),
         // A cancel only lowers risk, so it is carried out in case of doubt.
-        Use::Unknown if request.method() != Method::DELETE => {
+        _ if request.method() == Method::DELETE => Ok(request),
+        _ if now < term.horizon => {
+            let message = "this server is taking over; the request was not executed: sign it \
+                again in a second";
+            let status = StatusCode::SERVICE_UNAVAILABLE;
+            Err(ApiError::new(status, "UNAVAILABLE", message).with_retry_after(1))
+        }
+        Use::First | Use::Unknown => {
             let message = "X-TIMESTAMP is older than this server's record of used signatures, \
-                as after a restart; sign the request again";
+                as after a restart or a failover; sign the request again";
             Err(unauthorized("TIMESTAMP_OUT_OF_WINDOW", message))
         }
-        Use::First | Use::Unknown => Ok(request),
     }
 }
 

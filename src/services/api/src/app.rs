@@ -1,10 +1,12 @@
 //! The state that all request handlers share.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use axum::http::StatusCode;
 use rialto_protocol::types::AccountId;
+use rialto_runtime::agent::real_time;
 
 use crate::error::ApiError;
 use crate::history::History;
@@ -12,14 +14,17 @@ use crate::host_allowlist::HostAllowlist;
 use crate::hub::Hub;
 use crate::keys::Keys;
 use crate::market::{Market, State};
+use crate::number::millis;
 use crate::onboarding::ApplicationStore;
 use crate::open_streams::OpenStreams;
 use crate::order_entry::OrderEntry;
 use crate::proxies::Proxies;
 use crate::rate_limit::RateLimiter;
+use crate::relay::Relay;
 use crate::replay::ReplayCache;
 use crate::sessions::Sessions;
 use crate::shares::{Claim, Shares, UnderWay};
+use crate::term::Term;
 
 /// Shared state of the server.
 #[derive(Debug)]
@@ -28,6 +33,10 @@ pub(crate) struct App {
     pub(crate) hub: Arc<Hub>,
     /// `None` if this server serves market data only.
     pub(crate) order_entry: Option<OrderEntry>,
+    /// Whether the node beside this server leads; a lone node always does.
+    pub(crate) leads: AtomicBool,
+    /// `None` unless the servers of a cluster act as one.
+    pub(crate) relay: Option<Relay>,
     /// `None` if this server offers no KYC onboarding.
     pub(crate) applications: Option<ApplicationStore>,
     pub(crate) keys: Arc<Keys>,
@@ -51,9 +60,20 @@ pub(crate) struct App {
 }
 
 impl App {
-    /// Whether orders can be sent to the exchange now.
+    pub(crate) fn leads(&self) -> bool {
+        self.leads.load(Ordering::Relaxed)
+    }
+
+    /// The way to the leader's server, unless this server answers all requests itself.
+    pub(crate) fn upstream(&self) -> Option<&Relay> {
+        self.relay.as_ref().filter(|_| !self.leads())
+    }
+
+    /// Whether this server can send orders to the exchange now.
     pub(crate) fn accepts_orders(&self) -> bool {
         self.order_entry.as_ref().is_some_and(OrderEntry::is_up)
+            && self.market.is_live()
+            && self.market.read().term().horizon <= millis(real_time())
     }
 
     /// Counts an order or a replace against its account's shares.
@@ -71,8 +91,8 @@ impl App {
         History::required(self.history.as_ref())
     }
 
-    pub(crate) fn order_entry(&self) -> Result<&OrderEntry, ApiError> {
-        self.order_entry.as_ref().ok_or_else(|| {
+    pub(crate) fn order_entry(&self, term: Term) -> Result<OrderEntry, ApiError> {
+        self.order_entry.as_ref().map(|entry| entry.in_term(term)).ok_or_else(|| {
             let message = "this server serves market data only and accepts no orders";
             ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "NO_TRADING_HERE", message)
         })

@@ -1,5 +1,5 @@
-//! API keys: each has an account, scopes, a secret and an optional CIDR allowlist. The keys file is
-//! reloaded when it changes.
+//! API keys: each has an account, scopes, a secret and an optional CIDR allowlist. They are rows of a
+//! venue's registry, or entries of a keys file, which is reloaded when it changes.
 //!
 //! Whatever outlives a request holds a [`Grantor`], never a copy of a key's rights, and asks
 //! [`Keys::caller`] for the rights of the moment.
@@ -10,12 +10,13 @@ use std::io::ErrorKind;
 use std::net::IpAddr;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use rialto_broker::failure::Failure;
 use rialto_config::secrets::random;
 use rialto_protocol::types::AccountId;
+use rialto_registry::api_keys::ApiKey;
 use rialto_text::cidr::Network;
 use rialto_text::{file, hex, toml};
 use serde::Deserialize;
@@ -56,6 +57,8 @@ pub(crate) enum Denial {
     /// The key was removed, suspended or replaced.
     KeyEnded,
     AddressNotAllowed,
+    /// No key counts now: see [`Keys::set_blocked`].
+    Blocked,
 }
 
 /// An API key.
@@ -77,7 +80,17 @@ type ById = HashMap<String, Arc<Key>>;
 
 /// The keys in force.
 #[derive(Debug, Default)]
-pub(crate) struct Keys(RwLock<ById>);
+pub(crate) struct Keys(RwLock<Sources>);
+
+#[derive(Debug, Default)]
+struct Sources {
+    file: ById,
+    /// A row hides the file's key of the same id, also if it is `None`: revoked or suspended.
+    rows: HashMap<String, Option<Arc<Key>>>,
+    is_blocked: bool,
+    /// Whether a marker has taken the file's place.
+    is_migrated: bool,
+}
 
 /// The keys file, watched for changes.
 #[derive(Debug)]
@@ -99,6 +112,8 @@ type Version = Result<(u64, u64, i64, i64), ErrorKind>;
 struct File {
     #[serde(default)]
     key: Vec<Entry>,
+    /// In the marker that `rialto api migrate` leaves: the configuration of the keys' venue.
+    migrated_to: Option<PathBuf>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -131,6 +146,21 @@ impl Key {
         Self { id, may_trade: false, secret, networks: Vec::new() }
     }
 
+    /// `None` if the key is revoked or suspended. Errors quote no value, because a secret may have
+    /// been pasted into any field.
+    fn of(row: &ApiKey) -> Result<Option<Self>, String> {
+        let Some(secret) = row.secret.clone().filter(|_| !row.suspended) else { return Ok(None) };
+        let networks = row.networks.iter().map(|network| network.parse());
+        let networks = networks
+            .collect::<Result<_, _>>()
+            .map_err(|_| "networks must be in CIDR notation, such as 192.0.2.0/24")?;
+        if secret.len() < SECRET_BYTES {
+            return Err(format!("secret must have at least {SECRET_BYTES} characters"));
+        }
+        let key = Self::new(row.id.clone(), AccountId(row.account), secret);
+        Ok(Some(Self { may_trade: row.may_trade, networks, ..key }))
+    }
+
     /// Whether `signature` is the HMAC-SHA256 of `parts`. Compares in constant time.
     pub(crate) fn verifies(&self, signature: &[u8; 32], parts: &[&[u8]]) -> bool {
         let mut mac = Hmac::<Sha256>::new_from_slice(self.secret.as_bytes()).expect("any length");
@@ -141,7 +171,7 @@ impl Key {
     }
 
     /// The rights of a client with this key at this address.
-    pub(crate) fn caller(&self, address: IpAddr) -> Result<Caller, Denial> {
+    fn caller(&self, address: IpAddr) -> Result<Caller, Denial> {
         let Self { id, may_trade, networks, .. } = self;
         if !networks.is_empty() && !networks.iter().any(|network| network.contains(address)) {
             return Err(Denial::AddressNotAllowed);
@@ -169,12 +199,19 @@ impl Caller {
 
 impl Keys {
     pub(crate) fn get(&self, id: &str) -> Option<Arc<Key>> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).get(id).cloned()
+        let sources = self.read();
+        sources.rows.get(id).cloned().unwrap_or_else(|| sources.file.get(id).cloned())
+    }
+
+    /// The rights that `key` gives a client at this address now.
+    pub(crate) fn admit(&self, key: &Key, address: IpAddr) -> Result<Caller, Denial> {
+        if self.read().is_blocked { Err(Denial::Blocked) } else { key.caller(address) }
     }
 
     /// The rights that `grantor` gives a client at this address now.
     pub(crate) fn caller(&self, grantor: &Grantor, address: IpAddr) -> Result<Caller, Denial> {
         match grantor {
+            _ if self.read().is_blocked => Err(Denial::Blocked),
             Grantor::Operator(account) => Ok(Caller::of_operator(*account)),
             Grantor::Key(held) => {
                 let key = self.get(&held.id).filter(|key| key.id == *held);
@@ -185,12 +222,39 @@ impl Keys {
 
     /// Whether a key may trade for an account that `is_wanted`.
     pub(crate) fn any_trader(&self, is_wanted: impl Fn(AccountId) -> bool) -> bool {
-        let keys = self.0.read().unwrap_or_else(PoisonError::into_inner);
-        keys.values().any(|key| key.may_trade && is_wanted(key.id.account))
+        let sources = self.read();
+        let of_file = sources.file.values().filter(|key| !sources.rows.contains_key(&key.id.id));
+        let mut keys = sources.rows.values().flatten().chain(of_file);
+        keys.any(|key| key.may_trade && is_wanted(key.id.account))
     }
 
-    fn replace(&self, keys: ById) {
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = keys;
+    /// Takes the registry's row of `id`. A row that cannot be read is `None`, and gives no rights.
+    pub(crate) fn set_row(&self, id: &str, row: Option<&ApiKey>) {
+        let key = row.filter(|row| row.account != 0).and_then(|row| Key::of(row).ok()?);
+        self.write().rows.insert(id.to_owned(), key.map(Arc::new));
+    }
+
+    /// Refuses all keys, or no longer. That is for times in which revocations may be missing: after
+    /// a restore, and while the registry cannot be read.
+    pub(crate) fn set_blocked(&self, is_blocked: bool) {
+        self.write().is_blocked = is_blocked;
+    }
+
+    pub(crate) fn is_migrated(&self) -> bool {
+        self.read().is_migrated
+    }
+
+    fn replace(&self, (keys, is_marker): (ById, bool)) {
+        let mut sources = self.write();
+        (sources.file, sources.is_migrated) = (keys, sources.is_migrated || is_marker);
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, Sources> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, Sources> {
+        self.0.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -217,13 +281,13 @@ impl KeysFile {
         (self.loaded, self.unsettled_polls) = (now, 0);
         let path = self.path.display();
         if matches!(now, Err(ErrorKind::NotFound | ErrorKind::NotADirectory)) {
-            keys.replace(ById::new());
+            keys.replace((ById::new(), false));
             tracing::warn!("{path}: the file was deleted, which revokes all its API keys");
             return;
         }
         match load(&self.path) {
             Ok(loaded) => {
-                let count = loaded.len();
+                let count = loaded.0.len();
                 keys.replace(loaded);
                 tracing::info!("{path}: reloaded {count} API keys");
             }
@@ -237,14 +301,15 @@ fn version(path: &Path) -> Version {
     Ok((file.ino(), file.len(), file.ctime(), file.ctime_nsec()))
 }
 
-fn load(path: &Path) -> Result<ById, Failure> {
-    let keys = read(path).and_then(|text| parse(&text));
-    let mut keys = keys.map_err(|why| Failure::File { path: path.to_owned(), why })?;
+/// The file's keys, and whether it is a marker.
+fn load(path: &Path) -> Result<(ById, bool), Failure> {
+    let keys = read(path).and_then(|text| Ok((parse(&text)?, marker(&text).is_some())));
+    let (mut keys, is_marker) = keys.map_err(|why| Failure::File { path: path.to_owned(), why })?;
     // Not an error, which would keep the file's other keys from working.
     if keys.extract_if(|_, key| key.id.account.is_none()).count() > 0 {
         tracing::warn!("{}: keys for account 0 are ignored; remove them", path.display());
     }
-    Ok(keys)
+    Ok((keys, is_marker))
 }
 
 /// The text of a keys file that is private enough.
@@ -258,30 +323,35 @@ pub(crate) fn read(path: &Path) -> Result<String, String> {
     file::read(path).map_err(|error| error.to_string())
 }
 
+/// The entries of a keys file, as rows. One without scopes is like a revoked key.
+pub(crate) fn entries(text: &str) -> Result<Vec<ApiKey>, String> {
+    let File { key, .. } = toml::parse_secret(text)?;
+    let row = |Entry { id, secret, account, scopes, networks, suspended }| {
+        let mut row = ApiKey::new(id, secret, account, scopes.contains(&Scope::Trade));
+        (row.networks, row.suspended) = (networks, suspended);
+        row.secret.take_if(|_| scopes.is_empty());
+        row
+    };
+    Ok(key.into_iter().map(row).collect())
+}
+
 /// The keys that are not suspended and have a scope.
 pub(crate) fn parse(text: &str) -> Result<ById, String> {
-    let File { key } = toml::parse_secret(text)?;
     let mut keys = ById::new();
-    for (index, entry) in key.into_iter().enumerate() {
-        let Entry { id, secret, account, scopes, networks, suspended } = entry;
-        if suspended || scopes.is_empty() {
-            continue;
-        }
-        // Errors quote no value, because a secret may have been pasted into any field.
+    for (index, row) in entries(text)?.into_iter().enumerate() {
         let invalid = |why: &str| format!("[[key]] number {}: {why}", index + 1);
-        let networks = networks.iter().map(|network| network.parse()).collect::<Result<_, _>>();
-        let networks = networks
-            .map_err(|_| invalid("networks must be in CIDR notation, such as 192.0.2.0/24"))?;
-        if secret.len() < SECRET_BYTES {
-            return Err(invalid(&format!("secret must have at least {SECRET_BYTES} characters")));
-        }
-        let may_trade = scopes.contains(&Scope::Trade);
-        let key = Key { may_trade, networks, ..Key::new(id.clone(), AccountId(account), secret) };
-        if keys.insert(id, Arc::new(key)).is_some() {
+        if let Some(key) = Key::of(&row).map_err(|why| invalid(&why))?
+            && keys.insert(row.id, Arc::new(key)).is_some()
+        {
             return Err(invalid("an earlier key has the same id"));
         }
     }
     Ok(keys)
+}
+
+/// The configuration file that `text` names, if it is the marker of a migrated keys file.
+pub(crate) fn marker(text: &str) -> Option<PathBuf> {
+    toml::parse_secret::<File>(text).ok()?.migrated_to
 }
 
 /// Parses an account number of the command line. In an order, 0 stands for the port's default
@@ -349,6 +419,23 @@ mod tests {
     }
 
     #[test]
+    fn a_row_goes_before_the_file_and_keeps_the_clients_of_its_key() {
+        let (file, keys) = (keys_file(&entry("a", SECRET)), Keys::default());
+        KeysFile::open(file.path(), &keys).unwrap();
+        let grantor = keys.get("a").unwrap().caller(HERE).unwrap().grantor;
+        let may_trade = || keys.caller(&grantor, HERE).map(|caller| caller.may_trade);
+        let mut row = ApiKey::new("a".to_owned(), SECRET.to_owned(), 1, false);
+        keys.set_row("a", Some(&row));
+        assert_eq!(may_trade(), Ok(false));
+        keys.set_blocked(true);
+        assert_eq!(may_trade(), Err(Denial::Blocked));
+        keys.set_blocked(false);
+        row.secret = None;
+        keys.set_row("a", Some(&row));
+        assert_eq!((may_trade(), keys.any_trader(|_| true)), (Err(Denial::KeyEnded), false));
+    }
+
+    #[test]
     fn a_file_that_never_settles_is_loaded_anyway() {
         let (file, keys) = (keys_file(&entry("a", SECRET)), Keys::default());
         let mut watched = KeysFile::open(file.path(), &keys).unwrap();
@@ -361,7 +448,7 @@ mod tests {
 
     #[test]
     fn a_file_of_a_release_opens_without_its_key_for_account_0() {
-        let keys = load(keys_file(include_str!("../tests/released-keys.toml")).path()).unwrap();
+        let keys = load(keys_file(include_str!("../tests/released-keys.toml")).path()).unwrap().0;
         let callers = keys.values().map(|key| key.caller(HERE).unwrap());
         let mut rights: Vec<_> = callers.map(|c| (c.account.0, c.may_trade)).collect();
         rights.sort_unstable();

@@ -16,8 +16,11 @@ mod error;
 mod history;
 mod host_allowlist;
 mod hub;
+mod key_commands;
+mod key_store;
 mod keys;
 mod market;
+mod migrate;
 mod new_key;
 mod number;
 mod onboarding;
@@ -30,18 +33,22 @@ mod pending;
 mod proxies;
 mod rate_limit;
 mod rejects;
+mod relay;
 mod reload;
 mod replay;
 mod request_id;
 mod rest;
 mod router;
+mod rows;
 mod serve;
 mod server;
 mod sessions;
+mod settings;
 mod shares;
 mod soak;
 mod stream;
 mod tape;
+mod term;
 mod views;
 
 use std::io::stderr;
@@ -64,9 +71,12 @@ struct Arguments {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Serve REST, the WebSocket and the web page.
-    Serve(Box<serve::Args>),
-    /// Create an API key for an account.
-    Key(new_key::Args),
+    Serve(Box<settings::Args>),
+    /// Create, list, renew and revoke API keys.
+    Key(key_commands::Args),
+    /// Move the keys of a keys file into the venue's log; a step of `rialto migrate`.
+    #[command(hide = true)]
+    Migrate(migrate::Args),
     /// Benchmark this server against a node of its own; an alias of `rialto bench api`.
     Bench(bench::Args),
     /// Run the API clients of `rialto cluster soak` until standard input ends.
@@ -82,7 +92,8 @@ fn main() -> ExitCode {
     let done = arguments.log.start(stderr).map_err(Failure::from).and_then(|()| {
         match &arguments.command {
             Command::Serve(args) => serve::run(args),
-            Command::Key(args) => new_key::create(args),
+            Command::Key(args) => key_commands::run(args),
+            Command::Migrate(args) => migrate::run(args),
             Command::Bench(args) => bench::run(args),
             Command::Visit(args) => soak::run(args),
             Command::Openapi => openapi::print(),
@@ -103,10 +114,11 @@ mod tests {
     use std::path::Path;
 
     /// The modules, bottom first. A module may import only those that are listed before it.
-    const LAYERS: &str = "number request_id error params rejects keys new_key sessions rate_limit \
-        replay connections proxies reload host_allowlist onboarding pending tape shares market \
-        order_entry history views hub open_streams app admission rest stream openapi page router \
-        server serve bench soak main";
+    const LAYERS: &str = "number request_id error params rejects keys new_key key_store \
+        key_commands migrate sessions rate_limit replay term connections proxies relay settings \
+        reload host_allowlist onboarding pending tape shares market order_entry history views hub \
+        open_streams app rows admission rest stream openapi page router server serve bench soak \
+        main";
 
     #[test]
     fn modules_import_in_one_direction() {

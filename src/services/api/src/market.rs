@@ -9,19 +9,22 @@ use std::thread::{self, Thread};
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use rialto_broker::ledger::{Change, Ledger};
+use rialto_broker::ledger::{Answer, Change, Ledger};
 use rialto_broker::session::is_barrier;
 use rialto_event_store::{LogTail, Reader, TailState};
 use rialto_market_data::views::{
     Candle, CandleError, Follower, Instrument, MarketView, Resolution, TradeSettings, Trades,
     ViewError,
 };
+use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{InstrumentId, Nanos, PortName, Symbol};
+use rialto_runtime::agent::real_time;
 
 use crate::error::ApiError;
 use crate::pending::Pending;
 use crate::shares::Limits;
 use crate::tape::Tape;
+use crate::term::Term;
 
 /// Frames applied per batch. Readers are blocked during a batch.
 const BATCH_FRAMES: usize = 64;
@@ -45,6 +48,8 @@ pub(crate) struct Source {
     pub(crate) port: Option<PortName>,
     /// Whether any client can authenticate, so that accounts must be tracked.
     pub(crate) tracks_accounts: bool,
+    /// Whether the servers of other hosts use the same port while their nodes lead.
+    pub(crate) shares_port: bool,
 }
 
 /// The market's state, and the requests that wait for an answer from the log.
@@ -67,6 +72,20 @@ pub(crate) struct State {
     pub(crate) ledger: Ledger,
     pub(crate) tape: Tape,
     pub(crate) limits: Limits,
+    /// `None` for a server with a port of its own.
+    term: Option<Term>,
+    /// The cluster's number of the last term whose start is in the log.
+    pub(crate) logged_term: Option<u32>,
+}
+
+/// The frames of one step.
+#[derive(Debug, Default)]
+struct Batch {
+    frames: usize,
+    /// This server's barriers in them.
+    barriers: usize,
+    /// If a term began in them, the answers before it.
+    of_last_term: Option<Vec<Answer>>,
 }
 
 impl Source {
@@ -81,8 +100,11 @@ impl Source {
         let follower = Follower::with_trades(tail.events(), settings)?;
         let ledger = Ledger::new(self.port, self.tracks_accounts);
         let limits = Limits::of_port(self.port);
-        let mut state = State { follower, ledger, tape: Tape::default(), limits };
-        while state.follow()?.0 > 0 {
+        // This server's own predecessor has used the port too.
+        let term = self.shares_port.then(|| Term::default().next(real_time(), real_time()));
+        let (tape, logged_term) = (Tape::default(), None);
+        let mut state = State { follower, ledger, tape, limits, term, logged_term };
+        while state.follow()?.frames > 0 {
             // No client is connected yet, and a whole day's answers and changes would take much
             // memory.
             drop((state.ledger.take_answers(), state.ledger.take_changes()));
@@ -106,6 +128,10 @@ impl State {
     /// A reader of the event log.
     pub(crate) fn events(&self) -> Reader {
         self.follower.events().clone()
+    }
+
+    pub(crate) fn term(&self) -> Term {
+        self.term.unwrap_or_default()
     }
 
     pub(crate) fn is_day_over(&self) -> bool {
@@ -168,17 +194,23 @@ impl State {
         self.view().day().is_none() && !self.has_whole_log()
     }
 
-    /// Returns the number of frames that it applied, and of this server's barriers in them.
-    fn follow(&mut self) -> Result<(usize, usize), ViewError> {
-        let Self { follower, ledger, tape, limits } = self;
-        let mut barriers = 0;
+    fn follow(&mut self) -> Result<Batch, ViewError> {
+        let Self { follower, ledger, tape, limits, term, logged_term } = self;
+        let (mut barriers, mut of_last_term) = (0, None);
         let frames = follower.follow_with(BATCH_FRAMES, |event, header, sequence, time| {
+            if let Event::TermStarted(started) = event {
+                *logged_term = Some(started.term);
+                if let Some(term) = term {
+                    *term = term.next(time, real_time());
+                    of_last_term.get_or_insert_with(|| ledger.take_answers());
+                }
+            }
             ledger.apply(event, header, sequence, time);
             tape.apply(event, header, sequence, time);
             limits.apply(event);
             barriers += usize::from(is_barrier(event) && ledger.is_own_port(header.port));
         })?;
-        Ok((frames, barriers))
+        Ok(Batch { frames, barriers, of_last_term })
     }
 }
 
@@ -191,8 +223,10 @@ impl Market {
             }
             if let Some((state, mut tail)) = source.open()? {
                 let is_live = tail.state_now() == TailState::Live && !state.lacks_day();
+                let mut pending = Pending::default();
+                pending.begin_term(state.term().count);
                 return Ok(Some(Arc::new(Self {
-                    pending: Mutex::default(),
+                    pending: Mutex::new(pending),
                     is_live: AtomicBool::new(is_live),
                     state: RwLock::new(state),
                     tail: Mutex::new(tail),
@@ -304,10 +338,18 @@ impl Market {
     }
 
     fn step(&self, publish: &impl Fn(&[Change], &State)) -> Result<usize, ViewError> {
-        let ((frames, barriers), answers, changes) = {
+        let (Batch { frames, barriers, of_last_term }, answers, changes) = {
             let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
             (state.follow()?, state.ledger.take_answers(), state.ledger.take_changes())
         };
+        if let Some(earlier) = of_last_term {
+            let term = self.read().term();
+            let mut pending = self.pending();
+            for answer in earlier {
+                pending.deliver(answer);
+            }
+            pending.begin_term(term.count);
+        }
         if !answers.is_empty() || barriers > 0 {
             let mut pending = self.pending();
             for answer in answers {

@@ -1,69 +1,38 @@
-//! `rialto api key`: appends a new key to the keys file.
+//! Appends a new key to a keys file.
 
 use std::fs::OpenOptions;
-use std::io::{self, Write as _};
+use std::io;
 use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::{Path, PathBuf};
-use std::str::FromStr;
+use std::path::Path;
 
 use rialto_broker::failure::Failure;
-use rialto_protocol::types::AccountId;
-use rialto_text::cidr::Network;
+use rialto_registry::api_keys::ApiKey;
 use rialto_text::file;
 
-use crate::keys::{self, SECRET_BYTES, Scope, random_hex};
+use crate::keys;
 
 /// Mode of a new keys file.
 const OWNER_ONLY: u32 = 0o600;
 
-/// Arguments of `rialto api key`.
-#[derive(Debug, clap::Args)]
-#[command(after_help = "Example:\n  \
-    rialto api key --keys keys.toml --account 1001 --scope trade --network 192.0.2.0/24\n\n\
-    Appends the key to the file, which is created if necessary, and prints the key's id and \
-    secret. A server that uses the file accepts the key within a second. To revoke a key, remove \
-    it from the file.")]
-pub(crate) struct Args {
-    /// The keys file.
-    #[arg(long, value_name = "FILE")]
-    keys: PathBuf,
-    /// The account that the key belongs to.
-    #[arg(long, value_name = "NUMBER", value_parser = keys::account)]
-    account: AccountId,
-    /// The key's permissions.
-    #[arg(long, value_enum, default_value = "read")]
-    scope: Scope,
-    /// Allow requests only from this network, in CIDR notation; repeatable [default: any address].
-    #[arg(long, value_name = "ADDRESS/BITS", value_parser = network)]
-    network: Vec<String>,
-}
-
-fn network(text: &str) -> Result<String, String> {
-    Network::from_str(text).map(|_| text.to_owned())
-}
-
-/// Creates a key.
-pub(crate) fn create(args: &Args) -> Result<(), Failure> {
-    let (id, secret) = (random_hex(8)?, random_hex(SECRET_BYTES)?);
-    let scopes = if args.scope == Scope::Trade { r#""read", "trade""# } else { r#""read""# };
-    let networks: Vec<_> = args.network.iter().map(|network| format!("\"{network}\"")).collect();
+/// Adds a generated key to the file, which is created if necessary.
+pub(crate) fn add(path: &Path, key: &ApiKey) -> Result<(), Failure> {
+    let (id, secret, account) = (&key.id, key.secret.as_deref().unwrap_or_default(), key.account);
+    let scopes = if key.may_trade { r#""read", "trade""# } else { r#""read""# };
+    let networks: Vec<_> = key.networks.iter().map(|network| format!("\"{network}\"")).collect();
     let entry = format!(
-        "[[key]]\nid = \"{id}\"\nsecret = \"{secret}\"\naccount = {}\n\
+        "[[key]]\nid = \"{id}\"\nsecret = \"{secret}\"\naccount = {account}\n\
          scopes = [{scopes}]\nnetworks = [{}]\n",
-        args.account,
         networks.join(", ")
     );
-    let invalid = |why: String| Failure::File { path: args.keys.clone(), why };
-    if args.keys.exists() {
+    let invalid = |why: String| Failure::File { path: path.to_owned(), why };
+    if path.exists() {
         // Validate first, so that the key is never appended to some other kind of file.
-        let text = keys::read(&args.keys).map_err(invalid)?;
+        let text = keys::read(path).map_err(invalid)?;
         keys::parse(&text).map_err(invalid)?;
         let why = "no key can be appended to `key = [...]`; write each key as a table [[key]]";
         keys::parse(&format!("{text}\n{entry}")).map_err(|_| invalid(why.to_owned()))?;
     }
-    append(&args.keys, &entry).map_err(|error| invalid(error.to_string()))?;
-    writeln!(io::stdout(), "id     {id}\nsecret {secret}")?;
-    Ok(())
+    append(path, &entry).map_err(|error| invalid(error.to_string()))
 }
 
 /// Appends the whole entry or nothing: half an entry would make the file invalid.
@@ -88,8 +57,7 @@ mod tests {
     fn add_to(bytes: &[u8]) -> Result<usize, String> {
         let file = tempfile::NamedTempFile::new().unwrap();
         fs::write(&file, bytes).unwrap();
-        let (keys, account) = (file.path().to_owned(), AccountId(2));
-        if let Err(error) = create(&Args { keys, account, scope: Scope::Read, network: vec![] }) {
+        if let Err(error) = add(file.path(), &ApiKey::generate(2, false).unwrap()) {
             assert_eq!(fs::read(&file).unwrap(), bytes);
             return Err(error.to_string());
         }

@@ -42,7 +42,7 @@ impl Credential {
             return Err(Ending::SESSION_ENDED);
         }
         keys.caller(&self.grantor, self.address).map(drop).map_err(|denial| match denial {
-            Denial::KeyEnded => Ending::KEY_ENDED,
+            Denial::KeyEnded | Denial::Blocked => Ending::KEY_ENDED,
             Denial::AddressNotAllowed => Ending::ADDRESS_NOT_ALLOWED,
         })
     }

@@ -25,6 +25,7 @@ use crate::rest::{
     paths(
         market::time,
         market::status,
+        market::leader,
         market::products,
         market::book,
         trades::trades,
@@ -82,8 +83,10 @@ impl Modify for CommonErrors {
         let problem = ResponseBuilder::new().content("application/json", problem).build();
         for (route, path) in &mut document.paths.paths {
             let needs_market = !["/v1/time", "/v1/status"].contains(&route.as_str());
-            let operations = [&mut path.get, &mut path.put, &mut path.post, &mut path.delete];
-            for operation in operations.into_iter().flatten() {
+            let writes = [&mut path.put, &mut path.post, &mut path.delete];
+            let writes = writes.into_iter().flatten().map(|operation| (operation, true));
+            for (operation, is_write) in path.get.iter_mut().map(|read| (read, false)).chain(writes)
+            {
                 let has_body = operation.request_body.is_some();
                 let needs_account = operation.security.is_some();
                 for (status, is_possible) in [
@@ -94,6 +97,7 @@ impl Modify for CommonErrors {
                     ("415", has_body),
                     ("429", true),
                     ("503", needs_market),
+                    ("504", is_write),
                 ] {
                     if is_possible {
                         let errors = &mut operation.responses.responses;

@@ -16,19 +16,32 @@ use rialto_client::{ClientError, Credentials, SessionClient};
 use rialto_protocol::types::{OrderRef, Quantity, SessionId, UserRefNum};
 use rialto_protocol::wire::ouch::{Cancel, Enter, Options, Replace};
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use crate::error::ApiError;
 use crate::market::Market;
 use crate::pending::{Outcome, Request};
+use crate::term::Term;
 
 /// Capacity of the request queue. When it is full, requests fail with 503 (backpressure).
 const QUEUE_CAPACITY: usize = 4_096;
+/// Interval at which the port's holder checks that it is still to hold it.
+const HOLD_POLL: Duration = Duration::from_millis(100);
 
 /// The handlers' end of the request queue.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct OrderEntry {
     requests: mpsc::Sender<Job>,
+    is_up: Arc<AtomicBool>,
+    market: Arc<Market>,
+    /// The [`Term::count`] in which the requests were admitted.
+    term: u64,
+}
+
+/// The session's end of the request queue.
+#[derive(Debug)]
+pub(crate) struct Port {
+    jobs: mpsc::Receiver<Job>,
     is_up: Arc<AtomicBool>,
     market: Arc<Market>,
 }
@@ -42,8 +55,9 @@ pub(crate) enum OrderRequest {
 }
 
 #[derive(Debug)]
-pub(crate) struct Job {
+struct Job {
     order_request: OrderRequest,
+    term: u64,
     sent: oneshot::Sender<Sent>,
 }
 
@@ -62,7 +76,7 @@ pub(crate) struct Reply {
 
 /// Writes queued requests to the session and registers them for their answers.
 #[derive(Debug)]
-pub(crate) struct Dispatcher {
+struct Dispatcher {
     market: Arc<Market>,
 }
 
@@ -73,18 +87,17 @@ pub(crate) fn unavailable() -> ApiError {
 }
 
 impl OrderEntry {
-    /// Returns the queue's sending end, and the session task that the caller must run.
-    pub(crate) fn new(
-        address: SocketAddr,
-        credentials: Credentials,
-        market: Arc<Market>,
-    ) -> (Self, ReconnectingSession<Dispatcher>) {
+    /// Returns both ends of the queue. The caller must run [`Port::hold`].
+    pub(crate) fn new(market: Arc<Market>) -> (Self, Port) {
         let (requests, jobs) = mpsc::channel(QUEUE_CAPACITY);
         let is_up = Arc::new(AtomicBool::new(false));
-        let dispatcher = Dispatcher { market: Arc::clone(&market) };
-        let keeper =
-            ReconnectingSession::new(address, credentials, dispatcher, jobs, Arc::clone(&is_up));
-        (Self { requests, is_up, market }, keeper)
+        let port = Port { jobs, is_up: Arc::clone(&is_up), market: Arc::clone(&market) };
+        (Self { requests, is_up, market, term: 0 }, port)
+    }
+
+    /// The queue for a request that was admitted in this term.
+    pub(crate) fn in_term(&self, term: Term) -> Self {
+        Self { term: term.count, ..self.clone() }
     }
 
     /// Whether the session is logged in.
@@ -107,7 +120,9 @@ impl OrderEntry {
             return Err(error);
         }
         let (sent, was_sent) = oneshot::channel();
-        self.requests.try_send(Job { order_request, sent }).map_err(|_| unavailable())?;
+        self.requests
+            .try_send(Job { order_request, term: self.term, sent })
+            .map_err(|_| unavailable())?;
         // If this wait times out, the dispatcher finds `was_sent` dropped and sends nothing.
         let sent = timeout(ANSWER_MAX, was_sent).await;
         sent.ok().and_then(Result::ok).ok_or_else(unavailable)
@@ -117,14 +132,52 @@ impl OrderEntry {
     pub(crate) async fn submit(&self, order_request: OrderRequest) -> Result<Reply, ApiError> {
         let Sent { at, answer } = self.send(order_request).await?;
         match timeout(ANSWER_MAX, answer).await {
-            Ok(Ok(outcome)) => Ok(Reply { outcome, latency: at.elapsed() }),
-            // The session disconnected before the exchange received the request.
-            Ok(Err(_)) => Err(unavailable()),
-            Err(_) => {
+            Ok(Ok(Outcome::Unknown)) | Err(_) => {
                 let message = "the exchange did not answer in time; check the order's status \
                     before retrying";
                 Err(ApiError::new(StatusCode::GATEWAY_TIMEOUT, "ORDER_STATUS_UNKNOWN", message))
             }
+            Ok(Ok(outcome)) => Ok(Reply { outcome, latency: at.elapsed() }),
+            // The session disconnected before the exchange received the request.
+            Ok(Err(_)) => Err(unavailable()),
+        }
+    }
+}
+
+impl Port {
+    /// Stays logged in at `address` while `wanted` gives credentials; never returns.
+    pub(crate) async fn hold(self, address: SocketAddr, wanted: impl Fn() -> Option<Credentials>) {
+        let Self { mut jobs, is_up, market } = self;
+        loop {
+            let Some(credentials) = wanted() else {
+                // Their callers learn at once that they were not sent.
+                while jobs.try_recv().is_ok() {}
+                sleep(HOLD_POLL).await;
+                continue;
+            };
+            let dispatcher = Dispatcher { market: Arc::clone(&market) };
+            let mut session = ReconnectingSession::new(
+                address,
+                credentials,
+                dispatcher,
+                jobs,
+                Arc::clone(&is_up),
+            );
+            // A new secret is needed only for the next login.
+            let goes_on = |now: Credentials| {
+                now.secret == credentials.secret || is_up.load(Ordering::Relaxed)
+            };
+            let outdated = async {
+                while wanted().is_some_and(goes_on) {
+                    sleep(HOLD_POLL).await;
+                }
+            };
+            tokio::select! {
+                () = session.run_observed(|_| {}) => {}
+                () = outdated => {}
+            }
+            is_up.store(false, Ordering::Relaxed);
+            jobs = session.into_jobs();
         }
     }
 }
@@ -168,7 +221,7 @@ impl SessionHandler for Dispatcher {
         &self,
         session: &mut SessionClient,
         next: &mut u32,
-        Job { order_request, sent }: Job,
+        Job { order_request, term, sent }: Job,
     ) -> Result<(), ClientError> {
         let number = *next;
         let request = match order_request {
@@ -185,7 +238,14 @@ impl SessionHandler for Dispatcher {
         if request.order().is_some_and(|order| self.market.read().ledger.order(order).is_none()) {
             return Ok(());
         }
-        self.market.pending().register(request, sender);
+        {
+            let mut pending = self.market.pending();
+            // In a term between, another server may have accepted the same signature.
+            if pending.term() != term {
+                return Ok(());
+            }
+            pending.register(request, sender);
+        }
         match order_request {
             OrderRequest::Enter(order, options) => {
                 *next += 1;

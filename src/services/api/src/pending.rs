@@ -34,6 +34,8 @@ pub(crate) enum Outcome {
     Closed,
     /// The request has had no effect, and the order's state says why.
     Ignored,
+    /// Its term ended without an answer.
+    Unknown,
 }
 
 /// The requests that wait for an answer. Their tickets count up in the order of sending.
@@ -49,6 +51,8 @@ pub(crate) struct Pending {
     session_start: u64,
     /// For each unanswered barrier, the first ticket after it.
     barriers: VecDeque<u64>,
+    /// The [`Term::count`](crate::term::Term::count) of the requests that may be registered.
+    term: u64,
     /// Waits for the answer to the query with which a session starts.
     ready: Option<oneshot::Sender<Answer>>,
 }
@@ -92,6 +96,19 @@ impl Pending {
         let (sender, receiver) = oneshot::channel();
         (self.ready, self.session_start) = (Some(sender), self.next_ticket);
         receiver
+    }
+
+    /// Gives up the requests of earlier terms. Another server may hold the port now, and gives the
+    /// same `UserRefNum`s to the orders of other accounts.
+    pub(crate) fn begin_term(&mut self, term: u64) {
+        self.term = term;
+        while let Some((&ticket, _)) = self.waiting.first_key_value() {
+            self.resolve(ticket, Outcome::Unknown);
+        }
+    }
+
+    pub(crate) const fn term(&self) -> u64 {
+        self.term
     }
 
     /// Whether any caller waits.
@@ -197,6 +214,15 @@ mod tests {
         let outcomes = answers.each_mut().map(|answer| answer.try_recv().unwrap());
         assert_eq!(outcomes, [Outcome::Closed, Outcome::Ignored, Outcome::Ignored]);
         assert!(pending.by_number.is_empty() && !pending.needs_barrier());
+    }
+
+    #[test]
+    fn an_answer_of_the_next_term_reaches_no_request_of_the_last() {
+        let mut pending = Pending::default();
+        let mut lost = send(&mut pending, Request::Enter { number: 5 });
+        pending.begin_term(1);
+        pending.deliver(Answer::Accepted { number: 5, order: ORDER });
+        assert_eq!(lost.try_recv(), Ok(Outcome::Unknown));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use axum::http::HeaderMap;
+use rialto_config::venue::Api;
 use rialto_text::cidr::Network;
 
 use crate::error::ApiError;
@@ -28,6 +29,16 @@ enum Header {
 }
 
 impl Proxies {
+    /// These options, or the keys of `[api]` if they name no proxy.
+    pub(crate) fn or_table(&self, table: &Api) -> Result<Self, String> {
+        if !self.trusted.is_empty() {
+            return Ok(self.clone());
+        }
+        let trusted = table.trusted_proxies.iter().map(|network| network.parse());
+        let header = clap::ValueEnum::from_str(&table.proxy_header, true)?;
+        Ok(Self { trusted: trusted.collect::<Result<_, _>>()?, header })
+    }
+
     pub(crate) fn trusts(&self, address: IpAddr) -> bool {
         self.trusted.iter().any(|network| network.contains(address))
     }

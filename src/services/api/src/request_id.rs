@@ -22,7 +22,8 @@ pub(crate) async fn assign(request: Request, next: Next) -> Response {
     let id = format!("{:x}-{:x}", *START, COUNT.fetch_add(1, Ordering::Relaxed));
     let header = HeaderValue::from_str(&id).expect("hexadecimal digits and a dash");
     let mut response = REQUEST_ID.scope(id, next.run(request)).await;
-    response.headers_mut().insert("x-request-id", header);
+    // A forwarded request has the id that the leader's server gave it.
+    response.headers_mut().entry("x-request-id").or_insert(header);
     response
 }
 

@@ -52,6 +52,7 @@ pub(crate) fn router(app: Arc<App>) -> Router {
         .route("/v1/application", post(applications::apply))
         .route("/v1/application/{id}", get(applications::show))
         .route("/v1/stream", get(stream::open))
+        .route("/leader", get(market::leader))
         .route("/sign-in", get(session::sign_in).head(session::preview))
         .route("/openapi.json", get(openapi::show))
         .fallback_service(get(page::show))

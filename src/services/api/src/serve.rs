@@ -1,23 +1,18 @@
 //! `rialto api serve`: starts the server's components and shuts them down gracefully.
 
 use std::io::{self, Write as _};
-use std::net::{AddrParseError, SocketAddr};
-use std::os::fd::AsFd as _;
-use std::path::PathBuf;
-use std::str::FromStr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
+use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use rialto_broker::failure::Failure;
-use rialto_broker::session::ReconnectingSession;
 use rialto_broker::tls::Certificate;
-use rialto_client::Credentials;
 use rialto_config::Config;
-use rialto_config::secrets::PortSecrets;
-use rialto_protocol::types::{AccountId, Nanos, PortName, PortSecret};
-use rialto_reporter::{Location, SealKey};
+use rialto_config::venue::Endpoint;
+use rialto_market_data::views::ViewError;
+use rialto_protocol::types::Nanos;
+use rialto_registry::Grant;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sys::process::{execute_again, raise_file_limit};
 use tokio::runtime::Builder;
@@ -29,127 +24,22 @@ use crate::connections::Connections;
 use crate::history::History;
 use crate::host_allowlist::HostAllowlist;
 use crate::hub::{Counters, Ending, Hub};
-use crate::keys::{self, Caller, Keys, KeysFile};
+use crate::keys::{Caller, Keys, KeysFile};
 use crate::market::{Market, Source};
 use crate::number::millis;
 use crate::onboarding::ApplicationStore;
 use crate::open_streams::OpenStreams;
-use crate::order_entry::{Dispatcher, OrderEntry};
-use crate::proxies::Proxies;
+use crate::order_entry::OrderEntry;
 use crate::rate_limit::RateLimiter;
-use crate::reload;
+use crate::relay::Relay;
 use crate::replay::{ReplayCache, SKEW_MAX};
 use crate::router::router;
 use crate::server::{Listener, serve};
 use crate::sessions::Sessions;
+use crate::settings::{Args, Listen, Login};
 use crate::shares::Shares;
-
-/// Arguments of `rialto api serve`.
-#[derive(Debug, clap::Args)]
-#[command(after_help = "Examples:\n  \
-    rialto api serve --config node.toml --listen 127.0.0.1:8080\n  \
-    rialto api serve --config node.toml --connect 127.0.0.1:9001 --user ALFA01 --secrets secrets \
-    --keys keys.toml\n\n\
-    Must run on a node's host, because it reads the market from the node's event log. SIGINT and \
-    SIGTERM shut it down gracefully. SIGHUP reloads the TLS certificate.")]
-pub(crate) struct Args {
-    /// The node's configuration file, which locates its logs.
-    #[arg(long, value_name = "FILE")]
-    config: PathBuf,
-    /// The address to listen on; `-` uses a listening socket on standard input, as inetd passes it.
-    #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:8080")]
-    listen: Listen,
-    /// Serve over TLS, with the certificate chain in this file.
-    #[arg(long, value_name = "PEM", requires = "tls_key")]
-    tls_certificate: Option<PathBuf>,
-    /// The certificate's private key.
-    #[arg(long, value_name = "PEM", requires = "tls_certificate")]
-    tls_key: Option<PathBuf>,
-    /// The directory in which candles are stored; it cannot be shared between servers [default:
-    /// `api` in the node's control directory].
-    #[arg(long, value_name = "DIRECTORY")]
-    state: Option<PathBuf>,
-    /// Serve the orders, executions and statements of earlier days from this database of `rialto
-    /// report run`: a SQLite file or a PostgreSQL URL. It is only read.
-    #[arg(long, value_name = "DATABASE")]
-    history: Option<Location>,
-    /// The exchange's order-entry address. Without it the server offers no trading.
-    #[arg(long, value_name = "ADDRESS:PORT", requires_all = ["user", "secrets"])]
-    connect: Option<SocketAddr>,
-    /// The order-entry port (login) to use; the accounts of its firm can trade through this server.
-    #[arg(long, value_name = "PORT", value_parser = port)]
-    user: Option<PortName>,
-    /// The file with the port's secret.
-    #[arg(long, value_name = "FILE")]
-    secrets: Option<PathBuf>,
-    /// The file of API keys, which `rialto api key` writes.
-    #[arg(long, value_name = "FILE")]
-    keys: Option<PathBuf>,
-    /// Accept KYC onboarding applications and store them in this database, which must not be the
-    /// auditors': a SQLite file or a PostgreSQL URL.
-    #[arg(long, value_name = "DATABASE", requires = "applications_key")]
-    applications: Option<Location>,
-    /// The public key with which applicants' data is encrypted; `rialto report people key` prints
-    /// it.
-    #[arg(long, value_name = "KEY", requires = "applications")]
-    applications_key: Option<SealKey>,
-    /// Print a single-use link that signs a browser in to this account.
-    #[arg(long, value_name = "ACCOUNT", value_parser = keys::account)]
-    sign_in: Option<AccountId>,
-    /// Check the host every minute and publish the results to all clients. `rialto-hw` must be in
-    /// this program's directory.
-    #[arg(long)]
-    host_checks: bool,
-    /// Add a name to the allowlist of the Host header; repeatable. IP addresses and localhost are
-    /// always allowed.
-    #[arg(long, value_name = "HOST")]
-    name: Vec<String>,
-    /// Rate limit per account, or per address for clients without one, in requests per second and
-    /// as many WebSocket messages, with a burst of twice that; 0 = unlimited.
-    #[arg(long, value_name = "N", default_value_t = 100)]
-    rate: u32,
-    /// Maximum number of concurrent connections, those of the WebSocket included.
-    #[arg(long, value_name = "N", default_value_t = 12_000)]
-    connections_max: usize,
-    /// Maximum number of concurrent connections per client address.
-    #[arg(long, value_name = "N", default_value_t = 100)]
-    connections_each: usize,
-    #[command(flatten)]
-    proxies: Proxies,
-}
-
-/// The listening socket.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Listen {
-    On(SocketAddr),
-    /// Inherited as standard input.
-    Inherited,
-}
-
-impl FromStr for Listen {
-    type Err = AddrParseError;
-
-    fn from_str(text: &str) -> Result<Self, AddrParseError> {
-        if text == "-" { Ok(Self::Inherited) } else { text.parse().map(Self::On) }
-    }
-}
-
-impl Listen {
-    fn open(self) -> Result<std::net::TcpListener, Failure> {
-        let listener = match self {
-            Self::On(address) => std::net::TcpListener::bind(address)
-                .map_err(|source| Failure::Listen { address, source })?,
-            Self::Inherited => io::stdin().as_fd().try_clone_to_owned()?.into(),
-        };
-        listener.set_nonblocking(true)?;
-        Ok(listener)
-    }
-}
-
-fn port(text: &str) -> Result<PortName, String> {
-    let name = PortName::new(text).map(PortName::upper);
-    name.ok_or_else(|| "a port name must be at most 6 printable characters".to_owned())
-}
+use crate::term::Leadership;
+use crate::{reload, rows};
 
 /// Conflation interval of the WebSocket topics.
 const TICK: Duration = Duration::from_millis(100);
@@ -169,78 +59,84 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         signal_hook::flag::register(signal, Arc::clone(&stop))?;
         signal_hook::flag::register(signal, Arc::clone(&was_signaled))?;
     }
-    let files = raise_file_limit()?;
-    if files < u64::try_from(args.connections_max).unwrap_or(u64::MAX) {
-        tracing::warn!("the open file limit, {files}, is below --connections-max; raise ulimit -n");
+    let (config, mut args) = (Config::load(&args.config)?, args.clone());
+    // Only a venue's node gives a grant. A server that is started by hand has its options alone.
+    let grant = Grant::from_environment().map_err(|error| Failure::Other(error.to_string()))?;
+    let grant = grant.filter(|_| config.venue().is_some());
+    if let Some(venue) = config.venue().filter(|_| grant.is_some()) {
+        args.complete(venue).map_err(|why| Failure::File { path: args.config.clone(), why })?;
     }
-    let config = Config::load(&args.config)?;
+    let order_entry = args.order_entry(&config, grant.as_ref())?;
+    let shares_port = matches!(order_entry, Some((_, Login::Shared(..))));
+    let (logs, is_cluster) = (config.logs().directory.clone(), config.cluster().is_some());
     let state = args.state.clone().unwrap_or_else(|| config.control().directory.join("api"));
     std::fs::create_dir_all(&state)?;
+    let has_keys = args.keys.is_some() || grant.is_some();
     let source = Source {
-        logs: config.logs().directory.clone(),
+        logs: logs.clone(),
         candles: state.join("candles"),
         port: args.user,
-        tracks_accounts: args.keys.is_some() || args.sign_in.is_some(),
+        tracks_accounts: has_keys || args.sign_in.is_some(),
+        shares_port,
     };
     let is_first_run = !source.candles.exists();
     let keys = Arc::new(Keys::default());
     let keys_file = args.keys.as_deref().map(|path| KeysFile::open(path, &keys)).transpose()?;
-    let applications = args.applications.as_ref().zip(args.applications_key.as_ref());
-    let applications =
-        applications.map(|(database, key)| ApplicationStore::open(database, key)).transpose()?;
-    // Bind before replaying the log, so that an address in use fails at once.
-    let socket = args.listen.open()?;
+    let open = |database| ApplicationStore::open(database, args.applications_key.clone());
+    let applications = args.applications.as_ref().map(open).transpose()?;
     let certificate = args.tls_certificate.as_deref().zip(args.tls_key.as_deref());
     let certificate = certificate.map(|(chain, key)| Certificate::load(chain, key)).transpose()?;
-    let tls = certificate.as_ref().map(|own| own.acceptor(&[b"http/1.1"])).transpose()?;
+    let as_one = config.venue().filter(|_| shares_port && is_cluster);
+    // Bind before replaying the log, so that an address in use fails at once.
+    let private = as_one.map(|venue| Listen::On(venue.listen(Endpoint::ApiPrivate).into()));
+    let listeners = listeners(&args, certificate.as_ref(), private)?;
     reload::start(Arc::clone(&keys), keys_file, certificate)?;
     let Some(market) = Market::open(&source, &stop)? else { return Ok(()) };
-    let hub = Arc::new(Hub::new(Counters::new(config.logs().directory.clone()), &market.read()));
-    let (order_entry, session_task) = order_entry_of(args, &market)?.unzip();
+    let hub = Arc::new(Hub::new(Counters::new(logs.clone()), &market.read()));
+    let queue = order_entry.as_ref().map(|_| OrderEntry::new(Arc::clone(&market)));
+    let (queue, port) = queue.unzip();
     // An earlier server accepted timestamps up to `SKEW_MAX` ahead of its end, and its record of
-    // used signatures is gone.
+    // used signatures is gone. With a shared port the term has that horizon.
     let may_have_predecessor = !is_first_run || market.read().ledger.totals().orders > 0;
-    let has_horizon = args.keys.is_some() && may_have_predecessor;
+    let has_horizon = has_keys && may_have_predecessor && !shares_port;
     let horizon = if has_horizon { millis(real_time()) + SKEW_MAX + 1 } else { 0 };
+    let link = as_one.map(|venue| venue.leader(Endpoint::ApiPrivate).into());
     let app = Arc::new(App {
         market: Arc::clone(&market),
         hub: Arc::clone(&hub),
-        order_entry,
+        order_entry: queue,
+        leads: AtomicBool::new(!is_cluster),
+        relay: link.zip(grant.clone()).map(|(link, grant)| Relay::new(link, grant)),
         applications,
         keys,
         sessions: Sessions::default(),
         sign_in: args.sign_in,
         shares: Shares::new(),
-        rate_limiter: RateLimiter::new(args.rate),
-        message_limiter: RateLimiter::new(args.rate),
+        rate_limiter: RateLimiter::new(args.rate()),
+        message_limiter: RateLimiter::new(args.rate()),
         streams: OpenStreams::default(),
         proxies: args.proxies.clone(),
         hosts: HostAllowlist(args.name.clone()),
         history: args.history.as_ref().map(|database| History::new(database, &market)),
         replay_cache: ReplayCache::new(horizon),
-        is_secure: tls.is_some(),
+        is_secure: listeners[0].tls.is_some(),
     });
-    let follower = {
-        let (market, hub, stop) = (Arc::clone(&market), Arc::clone(&hub), Arc::clone(&stop));
-        thread::Builder::new().name("follower".to_owned()).spawn(move || {
-            let followed = market.follow(|changes, state| hub.publish_accounts(changes, state));
-            // Without the market there is nothing to serve.
-            stop.store(true, Ordering::Relaxed);
-            followed
-        })?
-    };
+    if has_keys {
+        rows::start(&app, &args.config, &config, grant)?;
+    }
+    let follower = follow(&app, &stop)?;
     if args.host_checks {
         check_host(&hub, &stop)?;
     }
     let runtime = Builder::new_multi_thread().enable_all().build()?;
-    let connections = Connections::new(args.connections_max, args.connections_each);
-    let listener = Listener { socket, tls, connections, proxies: args.proxies.clone() };
-    if let Some(session_task) = session_task {
-        runtime.spawn(session_task.run());
+    if let Some((port, (address, login))) = port.zip(order_entry) {
+        let app = Arc::clone(&app);
+        runtime.spawn(port.hold(address, move || login.credentials(app.leads())));
     }
     // Wait for the horizon, so that no request that is signed after `ready` is refused.
     thread::sleep(Duration::from_millis(horizon.saturating_sub(millis(real_time()))));
-    let served = runtime.block_on(serve_until(&stop, listener, app));
+    let leadership = is_cluster.then(|| Leadership::new(logs));
+    let served = runtime.block_on(serve_until(&stop, listeners, &app, leadership));
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     market.stop();
     let panicked = "the event log follower panicked; its message is above";
@@ -249,6 +145,57 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         return Err(execute_again().into());
     }
     served
+}
+
+/// The public listener, and after it the private one for the requests of other servers.
+fn listeners(
+    args: &Args,
+    certificate: Option<&Arc<Certificate>>,
+    private: Option<Listen>,
+) -> Result<Vec<Listener>, Failure> {
+    let (files, (total, each)) = (raise_file_limit()?, args.connections());
+    if files < u64::try_from(total).unwrap_or(u64::MAX) {
+        tracing::warn!("the open file limit, {files}, is below --connections-max; raise ulimit -n");
+    }
+    let connections = Connections::new(total, each);
+    let mut listeners = vec![Listener {
+        socket: args.listen().open()?,
+        tls: certificate.map(|own| own.acceptor(&[b"http/1.1"])).transpose()?,
+        connections: Arc::clone(&connections),
+        proxies: Some(args.proxies.clone()),
+    }];
+    if let Some(private) = private {
+        listeners.push(Listener { socket: private.open()?, tls: None, connections, proxies: None });
+    }
+    Ok(listeners)
+}
+
+/// Starts the thread that follows the event log.
+fn follow(app: &App, stop: &Arc<AtomicBool>) -> io::Result<JoinHandle<Result<(), ViewError>>> {
+    let (market, hub, stop) = (Arc::clone(&app.market), Arc::clone(&app.hub), Arc::clone(stop));
+    thread::Builder::new().name("follower".to_owned()).spawn(move || {
+        let followed = market.follow(|changes, state| hub.publish_accounts(changes, state));
+        // Without the market there is nothing to serve.
+        stop.store(true, Ordering::Relaxed);
+        followed
+    })
+}
+
+/// Notes whether the node leads. Browsers' sessions end with the lead, so that none that was signed
+/// out elsewhere returns with it.
+fn check_lead(app: &App, leadership: Option<&Leadership>) {
+    let Some(leadership) = leadership else { return };
+    let logged = app.market.read().logged_term;
+    let leads = leadership.leads(logged);
+    if app.leads.swap(leads, Ordering::Relaxed) == leads || app.relay.is_none() {
+        return;
+    }
+    if leads {
+        tracing::info!("this host leads; its server takes the requests of all hosts");
+    } else {
+        tracing::info!("this host no longer leads; forwarding requests to the leader's server");
+        app.sessions.sign_out_all();
+    }
 }
 
 /// Starts a detached thread that checks the host periodically.
@@ -265,26 +212,21 @@ fn check_host(hub: &Arc<Hub>, stop: &Arc<AtomicBool>) -> io::Result<()> {
     thread::Builder::new().name("host checks".to_owned()).spawn(check).map(drop)
 }
 
-/// The order-entry queue and its session task; `None` without `--connect`.
-fn order_entry_of(
-    args: &Args,
-    market: &Arc<Market>,
-) -> Result<Option<(OrderEntry, ReconnectingSession<Dispatcher>)>, Failure> {
-    let (Some(address), Some(port), Some(path)) = (args.connect, args.user, &args.secrets) else {
-        return Ok(None);
-    };
-    let secrets = PortSecrets::read(path)?;
-    let secret = secrets.get(port).map(PortSecret::reveal);
-    let credentials = secret.and_then(|secret| Credentials::new(&port.text(), &secret));
-    let credentials = credentials.ok_or_else(|| Failure::NoSecret { path: path.clone(), port })?;
-    Ok(Some(OrderEntry::new(address, credentials, Arc::clone(market))))
-}
-
-async fn serve_until(stop: &AtomicBool, listener: Listener, app: Arc<App>) -> Result<(), Failure> {
+async fn serve_until(
+    stop: &AtomicBool,
+    listeners: Vec<Listener>,
+    app: &Arc<App>,
+    leadership: Option<Leadership>,
+) -> Result<(), Failure> {
     let (shutdown, shutdown_signal) = watch::channel(false);
-    let scheme = if listener.tls.is_some() { "https" } else { "http" };
-    let address = listener.socket.local_addr()?;
-    let server = tokio::spawn(serve(listener, router(Arc::clone(&app)), shutdown_signal));
+    let scheme = if app.is_secure { "https" } else { "http" };
+    let address = listeners[0].socket.local_addr()?;
+    check_lead(app, leadership.as_ref());
+    let start = |listener| serve(listener, router(Arc::clone(app)), shutdown_signal.clone());
+    let servers: Vec<_> = listeners.into_iter().map(start).map(tokio::spawn).collect();
+    let early = Arc::clone(app);
+    // Tells the operator at once of a database that is away.
+    tokio::spawn(async move { early.applications.as_ref()?.with(|_| Ok(())).await.ok() });
     let path = match app.sign_in {
         None => String::new(),
         Some(account) => {
@@ -302,6 +244,7 @@ async fn serve_until(stop: &AtomicBool, listener: Listener, app: Arc<App>) -> Re
         count = (count + 1) % TICKS_PER_SECOND;
         let due = real_time().0.saturating_sub(u64::try_from(late.as_nanos()).unwrap_or(0));
         app.hub.tick(&app.market.read(), Nanos(due), count == 0);
+        check_lead(app, leadership.as_ref());
         if !app.market.is_live() {
             app.streams.end_all(Ending::STALLED);
         } else if count.is_multiple_of(TICKS_PER_CHECK) {
@@ -309,7 +252,9 @@ async fn serve_until(stop: &AtomicBool, listener: Listener, app: Arc<App>) -> Re
         }
     }
     let _all_ended = shutdown.send(true);
-    server.await.map_err(io::Error::from)??;
+    for server in servers {
+        server.await.map_err(io::Error::from)??;
+    }
     let close_streams = async {
         while app.streams.end_all(Ending::SHUTDOWN) > 0 {
             sleep(TICK).await;

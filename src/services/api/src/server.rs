@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
-use axum::extract::ConnectInfo;
+use axum::extract::{ConnectInfo, Extension};
 use axum::http::header::CONNECTION;
 use axum::middleware::from_fn;
 use axum::response::IntoResponse;
@@ -26,6 +26,7 @@ use tower::ServiceExt as _;
 
 use crate::connections::{Connections, Permit, too_many};
 use crate::proxies::Proxies;
+use crate::relay::Forwarded;
 use crate::request_id;
 
 /// Timeout for a request's headers; also the keep-alive timeout.
@@ -46,7 +47,8 @@ pub(crate) struct Listener {
     pub(crate) socket: std::net::TcpListener,
     pub(crate) tls: Option<TlsAcceptor>,
     pub(crate) connections: Arc<Connections>,
-    pub(crate) proxies: Proxies,
+    /// `None` for the private listener, whose only peers are the venue's other servers.
+    pub(crate) proxies: Option<Proxies>,
 }
 
 /// Serves until `stop` is true.
@@ -56,6 +58,7 @@ pub(crate) async fn serve(
     mut stop: watch::Receiver<bool>,
 ) -> io::Result<()> {
     let listener = TcpListener::from_std(socket)?;
+    let router = if proxies.is_none() { router.layer(Extension(Forwarded)) } else { router };
     let overflow = Arc::new(Semaphore::new(OVERFLOW_MAX));
     let overflow_router =
         Router::new().fallback(too_many_connections).layer(from_fn(request_id::assign));
@@ -74,7 +77,7 @@ pub(crate) async fn serve(
         };
         let (tls, stop) = (tls.clone(), stop.clone());
         // Errors are ignored: the peer disconnected or does not speak HTTP.
-        let client = Some(peer.ip()).filter(|peer| !proxies.trusts(*peer));
+        let client = proxies.as_ref().filter(|all| !all.trusts(peer.ip())).map(|_| peer.ip());
         if let permit @ Some(_) = connections.open(client) {
             let handler =
                 Handler { router: router.clone(), header_timeout: HEADER_TIMEOUT, permit };

@@ -66,6 +66,11 @@ impl Sessions {
         }
     }
 
+    /// Ends all sessions.
+    pub(crate) fn sign_out_all(&self) {
+        self.lock().retain(|_, grant| grant.kind != Kind::Session);
+    }
+
     /// The grantor of the request's session cookie.
     pub(crate) fn caller(&self, headers: &HeaderMap) -> Option<Grantor> {
         self.grantor(cookie(headers)?)

@@ -25,7 +25,7 @@ use self::fields::{is_birth_date, is_country, is_email, is_postal_code};
 use crate::app::App;
 use crate::error::{ApiError, Problem};
 use crate::keys::random_hex;
-use crate::onboarding::ApplicationStore;
+use crate::onboarding::{ApplicationStore, unavailable};
 use crate::params::{Body, PathParams};
 
 const DOCUMENTS_MAX: usize = 10;
@@ -218,13 +218,13 @@ pub(crate) async fn apply(
 ) -> Result<(StatusCode, [(HeaderName, String); 1], Json<Applied>), ApiError> {
     let applications = applications(&app)?;
     application.check()?;
+    let key = applications.key()?;
     applications.admit(peer.ip().to_canonical())?;
     let secret = random_hex(SECRET_BYTES).map_err(|error| {
         tracing::error!("cannot generate an applicant's secret: {error}");
-        let message = "onboarding is unavailable; nothing was stored";
-        ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "UNAVAILABLE", message)
+        unavailable("the server has no random numbers")
     })?;
-    let (key, hash) = (applications.key.clone(), hash(&secret));
+    let hash = hash(&secret);
     let store = move |people: &mut People| {
         let now = real_time();
         let id = people.apply(&personal(&application), &key, now)?;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
+use axum::http::{Extensions, StatusCode};
 use rialto_engine::matching::BookSide;
 use rialto_market_data::views::Instrument;
 use rialto_runtime::agent::real_time;
@@ -15,6 +16,7 @@ use crate::error::{ApiError, Problem};
 use crate::market::State as MarketState;
 use crate::number::{Scale, decimal, millis};
 use crate::params::{Params, limit};
+use crate::relay::Forwarded;
 use crate::views::{Ticker, name, phase, phase_name, phase_since, ticker_of};
 
 /// Default price levels per side.
@@ -55,13 +57,17 @@ pub(crate) struct Status {
     ended: bool,
     /// Sequence number of the last feed message that this server has applied.
     feed_sequence: u64,
-    /// Whether this server accepts orders now.
+    /// Whether this server accepts orders now, also by forwarding them to the leader's server.
     trading: bool,
 }
 
 /// Returns the exchange's status and this server's position in the feed.
 #[utoipa::path(get, path = "/v1/status", tag = "market", responses((status = 200, body = Status)))]
-pub(crate) async fn status(State(app): State<Arc<App>>) -> Json<Status> {
+pub(crate) async fn status(State(app): State<Arc<App>>, request: Extensions) -> Json<Status> {
+    let trading = match app.upstream() {
+        Some(relay) => request.get::<Forwarded>().is_none() && relay.is_trading().await,
+        None => app.accepts_orders(),
+    };
     let state = app.market.read();
     let day = state.view().day();
     Json(Status {
@@ -73,8 +79,21 @@ pub(crate) async fn status(State(app): State<Arc<App>>) -> Json<Status> {
         session: day.map(|day| day.session.text()),
         ended: day.is_some_and(|day| day.is_over),
         feed_sequence: day.map_or(0, |day| day.feed_sequence),
-        trading: app.accepts_orders() && app.market.is_live(),
+        trading,
     })
+}
+
+/// A health check for load balancers: succeeds on the host whose node leads.
+#[utoipa::path(get, path = "/leader", tag = "market", responses(
+    (status = 200, description = "This host leads, and its log is current."),
+    (status = 503, description = "It does not.", body = Problem),
+))]
+pub(crate) async fn leader(State(app): State<Arc<App>>) -> Result<StatusCode, ApiError> {
+    if !app.leads() {
+        let message = "the node on this host does not lead";
+        return Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "NOT_LEADER", message));
+    }
+    app.market.check_live().map(|()| StatusCode::OK)
 }
 
 #[derive(Debug, Deserialize, IntoParams)]

@@ -156,10 +156,10 @@ pub(crate) struct Canceled {
 ))]
 pub(crate) async fn cancel_all(
     State(app): State<Arc<App>>,
-    Trader(account): Trader,
+    Trader(account, term): Trader,
     Params(query): Params<CancelAllQuery>,
 ) -> Result<Json<Canceled>, ApiError> {
-    let order_entry = app.order_entry()?;
+    let order_entry = &app.order_entry(term)?;
     let instrument = instrument(&app, query.symbol.as_deref())?;
     let is_live = app.market.is_live();
     let mut orders: Vec<_> = {

@@ -57,10 +57,10 @@ pub(crate) struct Placed {
 ))]
 pub(crate) async fn enter(
     State(app): State<Arc<App>>,
-    Trader(account): Trader,
+    Trader(account, term): Trader,
     Body(order): Body<NewOrder>,
 ) -> Result<(StatusCode, [(HeaderName, String); 1], Json<Placed>), ApiError> {
-    let order_entry = app.order_entry()?;
+    let order_entry = app.order_entry(term)?;
     let (message, options) = {
         let state = app.market.live()?;
         order.message(state.find(&order.symbol)?, account)?
@@ -116,7 +116,7 @@ fn placed(state: &MarketState, Reply { outcome, latency }: Reply) -> Result<Plac
     let reference = match outcome {
         Outcome::Accepted(order) => order,
         Outcome::Rejected(reason) => return Err(rejected(reason)),
-        Outcome::Closed | Outcome::Ignored => return Err(status_unknown()),
+        Outcome::Closed | Outcome::Ignored | Outcome::Unknown => return Err(status_unknown()),
     };
     let exchange_ns = u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX);
     with_fills(state, known(state, reference)?.0, exchange_ns)
@@ -206,10 +206,10 @@ pub(crate) async fn show(
 ))]
 pub(crate) async fn cancel(
     State(app): State<Arc<App>>,
-    Trader(account): Trader,
+    Trader(account, term): Trader,
     PathParams(OrderPath { id }): PathParams<OrderPath>,
 ) -> Result<Json<Order>, ApiError> {
-    let order_entry = app.order_entry()?;
+    let order_entry = app.order_entry(term)?;
     let (order, number) = {
         // A cancel lowers risk, so it is sent even if the view is out of date. Such a view is still
         // right about an order that has ended, but not about one that it lacks.
@@ -274,11 +274,11 @@ pub(super) fn check_port(state: &MarketState, order: &ledger::Order) -> Result<(
 ))]
 pub(crate) async fn replace(
     State(app): State<Arc<App>>,
-    Trader(account): Trader,
+    Trader(account, term): Trader,
     PathParams(OrderPath { id }): PathParams<OrderPath>,
     Body(terms): Body<Terms>,
 ) -> Result<Json<Placed>, ApiError> {
-    let order_entry = app.order_entry()?;
+    let order_entry = app.order_entry(term)?;
     let (order, amendment) = {
         let state = app.market.live()?;
         let order = find(&state, account, &id)?;
@@ -318,6 +318,8 @@ pub(crate) async fn replace(
         }
         Outcome::Closed | Outcome::Ignored => settled(&state)?.ok_or_else(unavailable),
         _ if is_duplicate_id(&reply) => settled(&state)?.ok_or_else(status_unknown),
-        Outcome::Accepted(_) | Outcome::Rejected(_) => placed(&state, reply).map(Json),
+        Outcome::Accepted(_) | Outcome::Rejected(_) | Outcome::Unknown => {
+            placed(&state, reply).map(Json)
+        }
     }
 }

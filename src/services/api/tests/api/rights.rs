@@ -14,12 +14,13 @@ use crate::stream::{ask, ending, hear, open, subscribed};
 use crate::trading::order;
 
 /// A browser that the caller's key has signed in.
-fn browser(site: &Site, caller: &Caller) -> Caller {
+pub(crate) fn browser(caller: &Caller) -> Caller {
+    let anybody = Caller::new(caller.address, None);
     let link = caller.send("POST", "/v1/session", "").json["path"].clone();
-    let cookie = site.anybody().get(link.as_str().unwrap()).headers["set-cookie"].clone();
+    let cookie = anybody.get(link.as_str().unwrap()).headers["set-cookie"].clone();
     let cookie = cookie.split(';').next().unwrap().to_owned();
-    let headers = vec![("Cookie", cookie), ("Origin", format!("http://{}", site.address))];
-    Caller { headers, ..site.anybody() }
+    let headers = vec![("Cookie", cookie), ("Origin", format!("http://{}", caller.address))];
+    Caller { headers, ..anybody }
 }
 
 /// Replaces a text in the keys file.
@@ -33,7 +34,7 @@ pub(crate) fn edit_keys(site: &Site, from: &str, to: &str) {
 #[test]
 fn a_browser_and_its_stream_follow_the_scopes_networks_and_secret_of_their_key() {
     let site = Site::new(&["--rate", "0"]);
-    let browser = browser(&site, &site.trader);
+    let browser = browser(&site.trader);
     let mut socket = subscribed(&browser, "fills");
     let buy = || browser.post("/v1/order", &order("BUY", "1", "24.00"));
     assert_eq!(buy().status, 201);
@@ -69,7 +70,7 @@ fn a_broken_file_keeps_its_keys_and_a_deleted_one_ends_them() {
     site.trader.post("/v1/order", &order("BUY", "1", "24.00"));
     assert_eq!(hear(&mut socket)["orders"][0]["status"], "NEW");
 
-    let browser = browser(&site, &site.trader);
+    let browser = browser(&site.trader);
     let mut of_browser = subscribed(&browser, "orders");
     assert_eq!(browser.send("DELETE", "/v1/session", "").status, 204);
     assert_eq!(ending(&mut of_browser), "1008 SESSION_ENDED");

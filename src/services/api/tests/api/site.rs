@@ -64,7 +64,8 @@ impl Site {
     /// A caller with a new key that may trade for this account.
     pub(crate) fn customer(&self, account: &str) -> Caller {
         let caller = Caller::new(self.address, Some(make_key(&self.exchange, account, "trade")));
-        eventually("the key is known", || caller.get("/v1/account").status != 401);
+        // An account of another firm is not found.
+        eventually("the key is known", || [200, 404].contains(&caller.get("/v1/account").status));
         caller
     }
 
