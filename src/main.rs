@@ -22,6 +22,8 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    /// Set up a venue, once, on its first host.
+    Init(cli::programs::Args),
     /// Run a node.
     Run(cli::run::Args),
     /// Follow a cluster without a vote: store its log, verify it, and let other programs read it.
@@ -79,6 +81,9 @@ enum Command {
     /// Test the port of order entry: run by `rialto hw nic selftest`.
     #[command(hide = true)]
     PortTest(cli::port_test::Args),
+    /// Become a companion of a node, without the node's rights: run by `rialto run`.
+    #[command(hide = true)]
+    Confined(cli::confined::Args),
     /// Write the manual pages and shell completions of all programs.
     Manual(cli::manual::Args),
 }
@@ -104,6 +109,7 @@ fn main() -> ExitCode {
 
 fn run(command: Command) -> Result<ExitCode, CliError> {
     let done = match command {
+        Command::Init(args) => cli::programs::run_venue("init", args),
         Command::Run(args) => cli::run::run(args),
         Command::Observe(args) => cli::observe::run(args),
         Command::Config(args) => cli::config::run(&args),
@@ -131,6 +137,7 @@ fn run(command: Command) -> Result<ExitCode, CliError> {
         Command::Fix(args) => run_package(FIX, &args).map(|never| match never {}),
         Command::Hw(args) => run_package(HW, &args).map(|never| match never {}),
         Command::PortTest(args) => cli::port_test::run(&args),
+        Command::Confined(args) => cli::confined::run(&args).map(|never| match never {}),
         Command::Manual(args) => cli::manual::run(&args, Arguments::command()),
     };
     done.map(|()| ExitCode::SUCCESS)

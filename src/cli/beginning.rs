@@ -1,10 +1,14 @@
 //! The market file of `rialto run`. An empty log begins with it, unless the node joins a cluster
 //! that exists. If the log already has a market, the node only logs how the file differs. The
 //! secrets of the first ports are shown or published only once they are valid.
+//!
+//! A venue begins with the files that `rialto init` has left in the control directory. A host
+//! without them never founds one.
 
 use std::cell::RefCell;
 use std::path::Path;
 use std::rc::Rc;
+use std::{fs, io};
 
 use rialto_admin::CliError;
 use rialto_admin::market::show_secret;
@@ -16,8 +20,10 @@ use rialto_config::{Config, ConfigError};
 use rialto_engine::Engine;
 use rialto_event_store::is_blank_log;
 use rialto_node::{MakeMarket, founds, has_begun};
-use rialto_protocol::types::Nanos;
+use rialto_protocol::types::{Line, Nanos};
+use rialto_registry::{Expect, Grant, Role, Table, Write};
 use rialto_runtime::log::{info, warn};
+use rialto_runtime::sys::file::sync_directory;
 
 /// Differences that are logged one by one. The log also names the command that lists them all.
 const NAMED_MAX: usize = 10;
@@ -46,6 +52,22 @@ enum Made {
     Prepared(PreparedSecrets),
 }
 
+/// The commands that store the first staff. The file has their rows by key.
+fn staff_rows(path: &Path, grant: &Grant) -> io::Result<Vec<Line>> {
+    let rows: serde_json::Map<_, _> = serde_json::from_slice(&fs::read(path)?)?;
+    let mut commands = Vec::new();
+    for (key, row) in &rows {
+        let write = Write::store(Table::STAFF, key, Expect::Absent, row);
+        commands.extend(write.commands(grant).map_err(io::Error::other)?);
+    }
+    Ok(commands)
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
+fn ignore(error: ConfigError) {
+    warn!(%error, "the market file is invalid and ignored; the market of the log stays in force");
+}
+
 impl<'a> Beginning<'a> {
     /// Reads the market file. It must be valid if the log begins with it; otherwise an invalid
     /// file is only logged.
@@ -66,8 +88,7 @@ impl<'a> Beginning<'a> {
             Ok(market) => Some(market),
             Err(error) if founds => return Err(error.into()),
             Err(error) => {
-                warn!(%error, "the market file is invalid and ignored; the market of the log stays \
-                               in force");
+                ignore(error);
                 None
             }
         };
@@ -79,10 +100,50 @@ impl<'a> Beginning<'a> {
         Ok(Self { config, files, secrets, market, is_empty, founds, made })
     }
 
+    /// For a venue. `compared` is the market file that is held against the market of the log.
+    pub(super) fn of_venue(
+        config: &'a Config,
+        path: &'a Path,
+        compared: Option<&'a Path>,
+    ) -> Result<Self, CliError> {
+        let founding = config.control().founding();
+        let is_empty = is_blank_log(&config.logs().commands())?;
+        let founds = is_empty && founding.exists();
+        if is_empty && !founds && config.cluster().is_none() {
+            let why = format!(
+                "{}: the log of this venue is gone. Bring the directory back, or move the venue's \
+                 files away and use `rialto restore` with a backup",
+                config.logs().commands().display()
+            );
+            return Err(io::Error::other(why).into());
+        }
+        let market = if founds {
+            let market = Market::load(&founding.join("market.toml"))?;
+            market.fits(config)?;
+            Some(market)
+        } else {
+            compared.filter(|_| !is_empty).and_then(|file| Market::load(file).map_err(ignore).ok())
+        };
+        let (files, made) = ((path, compared.unwrap_or(path)), Rc::default());
+        Ok(Self { config, files, secrets: None, market, is_empty, founds, made })
+    }
+
     /// Returns a function that makes the market's commands, if the log begins with them.
     pub(super) fn maker(&self, now: Nanos) -> Option<MakeMarket> {
         let market = self.market.clone().filter(|_| self.founds)?;
         let key_file = self.config.control().cluster_key_file.clone();
+        if self.config.venue().is_some() {
+            let founding = self.config.control().founding();
+            return Some(Box::new(move || {
+                let key = load_cluster_key(&key_file)?;
+                let secrets = PortSecrets::read(&founding.join("secrets"))?;
+                let mut commands = market.commands(&key, &secrets, now).concat();
+                let (path, grant) = (founding.join("staff.json"), Grant::of(&key, Role::Operator));
+                let staff = staff_rows(&path, &grant);
+                commands.extend(staff.map_err(|source| ConfigError::Read { path, source })?);
+                Ok(commands)
+            }));
+        }
         let (file, made) = (self.secrets.map(Path::to_owned), Rc::clone(&self.made));
         Some(Box::new(move || {
             let key = load_or_create_cluster_key(&key_file)?;
@@ -153,6 +214,13 @@ impl<'a> Beginning<'a> {
 
     /// Hands the secrets over to the user. Called once the log has their ports.
     pub(super) fn hand_over(&self) -> Result<(), ConfigError> {
+        let founding = self.config.control().founding();
+        if self.config.venue().is_some() && founding.exists() {
+            // Otherwise this host would found the venue again if it lost its log.
+            return fs::remove_dir_all(&founding)
+                .and_then(|()| sync_directory(&self.config.control().directory))
+                .map_err(|source| ConfigError::Write { path: founding, source });
+        }
         match self.made.borrow_mut().take() {
             None => Ok(()),
             Some(Made::Prepared(secrets)) => secrets.publish(),

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use rialto_admin::CliError;
 use rialto_config::market::Market;
+use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_config::{
     Access, Backend, Companions, Config, Durability, Retention, Service, Snapshots,
 };
@@ -23,8 +24,8 @@ enum Command {
     #[command(after_help = "Example:\n  \
         rialto config check hwconfig/demo.toml --market hwconfig/market-small.toml")]
     Check {
-        /// The node's configuration.
-        file: PathBuf,
+        /// The node's configuration [default: `RIALTO_CONFIG`, else /etc/rialto/node.toml].
+        file: Option<PathBuf>,
         /// A market file, which must fit the node.
         #[arg(long)]
         market: Option<PathBuf>,
@@ -37,6 +38,7 @@ enum Command {
 /// File, key, value and rule of what is wrong.
 pub fn run(args: &Args) -> Result<(), CliError> {
     let Command::Check { file, market } = &args.command;
+    let file = &rialto_config::locate(file.as_deref())?;
     let config = Config::load(file)?;
     config.placement().fits(file, &cores())?;
     print!("{}", describe(&config));
@@ -90,7 +92,7 @@ fn describe(config: &Config) -> String {
         config.control().cluster_key_file.display(),
         service(config.service()),
         threads.join("\n             "),
-        companions(config.companions()),
+        config.venue().map_or_else(|| companions(config.companions()).to_owned(), services),
         capacity.orders,
         capacity.ports,
         capacity.accounts,
@@ -118,6 +120,22 @@ fn service(service: Option<&Service>) -> String {
         feed.ttl,
         admin.listen,
     )
+}
+
+/// The companions of a venue, each with its address if it serves clients.
+fn services(venue: &Venue) -> String {
+    let service = |program: Program| {
+        let address = match program {
+            Program::Api => venue.public(Endpoint::Api),
+            Program::Fix => venue.public(Endpoint::Fix),
+            Program::Desk => venue.leader(Endpoint::Desk),
+            Program::Metrics => venue.listen(Endpoint::Metrics),
+            _ => return program.name().to_owned(),
+        };
+        format!("{} at {address}", program.name())
+    };
+    let programs = Program::ALL.into_iter().filter(|program| venue.runs(*program));
+    programs.map(service).collect::<Vec<_>>().join(", ")
 }
 
 const fn companions(companions: &Companions) -> &'static str {

@@ -14,14 +14,14 @@ use serde_json::json;
 /// Arguments of `rialto doctor`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
-    rialto doctor --config node.toml\n  \
+    rialto doctor\n  \
     rialto doctor --config node.toml --json\n\n\
     Works on every host of a cluster. Exits with 1 if a check has failed; warnings leave the \
     status at 0.")]
 pub struct Args {
-    /// The node's configuration.
+    /// The node's configuration [default: `RIALTO_CONFIG`, else /etc/rialto/node.toml].
     #[arg(long, value_name = "FILE")]
-    config: PathBuf,
+    config: Option<PathBuf>,
     /// Print JSON.
     #[arg(long)]
     json: bool,
@@ -32,7 +32,7 @@ pub struct Args {
 /// # Errors
 /// The configuration or the counters cannot be read.
 pub fn run(args: &Args) -> Result<ExitCode, CliError> {
-    let config = Config::load(&args.config)?;
+    let config = Config::load(&rialto_config::locate(args.config.as_deref())?)?;
     let diagnosis = match CounterReader::open(&config.logs().directory) {
         Ok(counters) if counters.is_running() => Diagnosis::of(&Facts::new(&counters, real_time())),
         Ok(_) | Err(CountersError::Missing { .. }) => Diagnosis::without_node(

@@ -11,6 +11,8 @@ pub mod client;
 pub mod cluster;
 mod companions;
 pub mod config;
+#[doc(hidden)]
+pub mod confined;
 pub mod doctor;
 pub mod feed;
 mod host;

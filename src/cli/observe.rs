@@ -24,9 +24,9 @@ use super::run::run_to_end;
     The observer logs its position every 5 s until it has caught up, then every minute. It stops \
     if its state differs from that of the other nodes, and keeps its files.")]
 pub struct Args {
-    /// The observer's configuration.
+    /// The observer's configuration [default: `RIALTO_CONFIG`, else /etc/rialto/node.toml].
     #[arg(long, value_name = "FILE")]
-    config: PathBuf,
+    config: Option<PathBuf>,
     /// Write all order books to this file when the observer stops.
     #[arg(long, value_name = "FILE")]
     books_out: Option<PathBuf>,
@@ -41,13 +41,15 @@ pub struct Args {
 /// # Errors
 /// Why the observer did not start, or why it stopped.
 pub fn run(args: Args) -> Result<(), CliError> {
-    let config = Config::load_observing(&args.config)?;
+    rialto_runtime::sys::process::ignore_hang_ups();
+    let path = rialto_config::locate(args.config.as_deref())?;
+    let config = Config::load_observing(&path)?;
     let start = Start {
         books_out: args.books_out,
         new_incarnation: args.new_incarnation,
         shadow: start_shadow(&config),
-        host: check_host(&config, &args.config)?,
+        host: check_host(&config, &path)?,
         ..Start::default()
     };
-    run_to_end(&config, start, real_time(), ("observe", &args.config), None)
+    run_to_end(&config, start, real_time(), ("observe", &path), None)
 }

@@ -5,16 +5,17 @@ use std::ops::RangeInclusive;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 
 use rialto_admin::CliError;
 use rialto_admin::venue::Steward;
-use rialto_config::Config;
+use rialto_config::{Config, locate};
 use rialto_node::{Bench, Node, NodeError, Start};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::{StopFlag, real_time};
 use rialto_runtime::logging::pass_on;
 use rialto_runtime::sys::memory;
-use rialto_runtime::sys::process::leave_no_files;
+use rialto_runtime::sys::process::{ignore_hang_ups, leave_no_files};
 
 use super::beginning::Beginning;
 use super::companions::Companions;
@@ -24,25 +25,26 @@ use super::log::start_shadow;
 /// Arguments of `rialto run`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
-    rialto run --config node.toml --market market.toml --secrets secrets.txt    the first start\n  \
-    rialto run --config node.toml                                               every other \
-    start\n\n\
-    An empty log begins with the market file. If the log already has a market, that market stays \
-    and the node's log lists how the file differs, so a service can always use the same command \
-    line. In a cluster, a node with an empty log joins if another host has a log.\n\
-    The first start generates the ports' secrets and shows each of them once, on the terminal or \
-    in the file of --secrets, as soon as they are valid.\n\
-    SIGINT and SIGTERM stop the node in order. The node logs to standard error; RUST_LOG=debug \
-    adds detail.")]
+    rialto run                                  the venue that `rialto init` or `rialto join` has \
+    set up\n  \
+    rialto run --config venue/node.toml         one that was set up with --directory\n  \
+    rialto run --config node.toml --market market.toml --secrets secrets.txt    a bare node\n\n\
+    A venue begins with the market file of `rialto init`. A bare node, whose file has no [venue], \
+    begins an empty log with --market, unless another host of its cluster has a log; it shows each \
+    port's secret once, on the terminal or in the file of --secrets.\n\
+    If the log already has a market, that market stays and the node's log lists how --market \
+    differs, so a service can always use the same command line.\n\
+    SIGINT and SIGTERM stop the node in order. SIGHUP reloads certificates, access lists and FIX \
+    sessions. The node logs to standard error; RUST_LOG=debug adds detail.")]
 pub struct Args {
-    /// The node's configuration.
+    /// The node's configuration [default: `RIALTO_CONFIG`, else /etc/rialto/node.toml].
     #[arg(long, value_name = "FILE")]
-    config: PathBuf,
-    /// The market file with which an empty log begins.
+    config: Option<PathBuf>,
+    /// The market file with which the empty log of a bare node begins.
     #[arg(long, value_name = "FILE")]
     market: Option<PathBuf>,
-    /// Write the generated secrets to this new file, readable by you alone, instead of the
-    /// terminal.
+    /// Write the secrets that a bare node generates to this new file, readable by you alone,
+    /// instead of the terminal.
     #[arg(long, value_name = "FILE", requires = "market")]
     secrets: Option<PathBuf>,
     /// Write all order books to this file when the node stops.
@@ -68,12 +70,15 @@ fn ports(text: &str) -> Result<RangeInclusive<u16>, String> {
 /// # Errors
 /// Why the node did not start, or why it stopped.
 pub fn run(args: Args) -> Result<(), CliError> {
-    let config = Config::load_serving(&args.config)?;
-    let beginning = match &args.market {
-        None => None,
-        Some(market) => {
-            let (files, secrets) = ((&*args.config, &**market), args.secrets.as_deref());
-            Some(Beginning::new(&config, files, secrets, args.new_incarnation)?)
+    ignore_hang_ups();
+    let path = locate(args.config.as_deref())?;
+    let config = Config::load_serving(&path)?;
+    let beginning = match (config.venue(), args.market.as_deref()) {
+        (Some(_), market) => Some(Beginning::of_venue(&config, &path, market)?),
+        (None, None) => None,
+        (None, Some(market)) => {
+            let secrets = args.secrets.as_deref();
+            Some(Beginning::new(&config, (&path, market), secrets, args.new_incarnation)?)
         }
     };
     let now = real_time();
@@ -84,11 +89,11 @@ pub fn run(args: Args) -> Result<(), CliError> {
         books_out: args.books_out,
         new_incarnation: args.new_incarnation,
         shadow: start_shadow(&config),
-        host: check_host(&config, &args.config)?,
+        host: check_host(&config, &path)?,
         bench,
         link: None,
     };
-    run_to_end(&config, start, now, ("run", &args.config), beginning.as_ref())
+    run_to_end(&config, start, now, ("run", &path), beginning.as_ref())
 }
 
 /// Runs a node until it is told to stop. If the node has to start again at once, `again` is the
@@ -108,6 +113,8 @@ pub(super) fn run_to_end(
     for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
         signal_hook::flag::register(signal, stop.shared())?;
     }
+    let hung_up = Arc::default();
+    signal_hook::flag::register(signal_hook::consts::SIGHUP, Arc::clone(&hung_up))?;
     let books_out = start.books_out.clone();
     let mut node = Node::start_shown(config, start, now, &mut |engine| {
         if let Some(beginning) = beginning {
@@ -115,7 +122,7 @@ pub(super) fn run_to_end(
         }
     })?;
     Steward::start(config, again.1);
-    let companions = Companions::start(config, again.1, &mut node);
+    let companions = Companions::start((config, again.1), &mut node, hung_up);
     if node.wait_ready(&stop)? {
         if let Some(beginning) = beginning {
             beginning.hand_over()?;
@@ -142,6 +149,7 @@ fn begin_anew((subcommand, config): (&str, &Path), books_out: Option<&Path>) -> 
     if let Err(error) = leave_no_files() {
         return error;
     }
+    ignore_hang_ups();
     let mut command = Command::new("/proc/self/exe");
     command.arg0("rialto").arg(subcommand).arg("--config").arg(config);
     if let Some(path) = books_out {

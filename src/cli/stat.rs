@@ -25,8 +25,7 @@ use serde_json::{Map, Value, json};
     has stopped, its last values remain. Counters of order entry are shown for each shard, and as \
     sums.")]
 pub struct Args {
-    /// The node's logs directory, as its configuration has it.
-    #[arg(required_unless_present = "describe")]
+    /// The node's logs directory [default: that of `RIALTO_CONFIG`, else of /etc/rialto/node.toml].
     directory: Option<PathBuf>,
     /// Print the counters every so many seconds, with their increase per second, until interrupted.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=3600))]
@@ -56,7 +55,12 @@ fn print(args: &Args, out: &mut impl Write) -> Result<(), CliError> {
     if args.describe {
         return describe(args, out);
     }
-    let Some(directory) = &args.directory else { return Ok(()) };
+    let directory = &match &args.directory {
+        Some(directory) => directory.clone(),
+        None => {
+            rialto_config::Config::load(&rialto_config::locate(None)?)?.logs().directory.clone()
+        }
+    };
     if args.errors {
         // Fails if this is no node's directory.
         CounterReader::open(directory)?;

@@ -1,5 +1,5 @@
 //! The access file, which lists the networks that may use order entry. It is read again whenever it
-//! changes.
+//! changes. A reload also renews `order_entry.allow` and the certificate of order entry.
 //!
 //! An invalid file changes nothing: the previous lists stay in force, and the log says what is
 //! wrong.
@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 
 use rialto_config::{Access, OrderEntry};
 use rialto_net::ipv4::Ipv4Network;
+#[cfg(feature = "tls")]
+use rialto_net::tls::{Identity, identity};
 use rialto_net::{AccessList, PortNetworks};
 use rialto_runtime::agent::{Publisher, Watch, steady_time};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
@@ -27,6 +29,9 @@ pub(super) struct AccessFile {
     allow: Vec<Ipv4Network>,
     list: Publisher<AccessList>,
     ports: Publisher<PortNetworks>,
+    /// The certificate of order entry over TLS.
+    #[cfg(feature = "tls")]
+    identity: Option<Publisher<Identity>>,
     /// Stamp of the file that was read last, and of the file at the last check.
     read: Option<Stamp>,
     seen: Option<Stamp>,
@@ -61,11 +66,10 @@ impl AccessFile {
     pub(super) fn open(entry: &OrderEntry, published: CounterBlock) -> Result<Self, NodeError> {
         let path = entry.access_file.clone();
         let read = path.as_ref().and_then(stamp);
-        let access = match &path {
-            None => Access::of(&entry.allow),
-            Some(path) => Access::load(path, &entry.allow)?,
-        };
+        let access = lists(entry)?;
         Ok(Self {
+            #[cfg(feature = "tls")]
+            identity: certificate(entry)?.map(Publisher::new),
             path,
             allow: entry.allow.clone(),
             list: Publisher::new(access.list),
@@ -86,6 +90,23 @@ impl AccessFile {
     /// The networks from which each port may log in, for a gateway.
     pub(super) fn ports(&self) -> Watch<PortNetworks> {
         self.ports.watch()
+    }
+
+    /// The certificate, for the gateway of order entry over TLS.
+    #[cfg(feature = "tls")]
+    pub(super) fn identity(&self) -> Option<Watch<Identity>> {
+        self.identity.as_ref().map(Publisher::watch)
+    }
+
+    /// Puts the files of a reload in force.
+    pub(super) fn renew(&mut self, renewal: Renewal) {
+        (self.path, self.allow) = (renewal.path, renewal.allow);
+        self.list.publish(renewal.access.list);
+        self.ports.publish(renewal.access.ports);
+        #[cfg(feature = "tls")]
+        if let (Some(publisher), Some(identity)) = (&self.identity, renewal.identity) {
+            publisher.publish(identity);
+        }
     }
 
     /// Applies a change of the file, if there is one. Called in each cycle; checks the file once
@@ -117,6 +138,40 @@ impl AccessFile {
             self.counters.publish(&mut self.published);
         }
     }
+}
+
+/// The access lists and the certificate of a reload, read and not yet in force.
+pub(super) struct Renewal {
+    path: Option<PathBuf>,
+    allow: Vec<Ipv4Network>,
+    access: Access,
+    #[cfg(feature = "tls")]
+    identity: Option<Identity>,
+}
+
+impl Renewal {
+    pub(super) fn read(entry: &OrderEntry) -> Result<Self, NodeError> {
+        Ok(Self {
+            path: entry.access_file.clone(),
+            allow: entry.allow.clone(),
+            access: lists(entry)?,
+            #[cfg(feature = "tls")]
+            identity: certificate(entry)?,
+        })
+    }
+}
+
+fn lists(entry: &OrderEntry) -> Result<Access, NodeError> {
+    Ok(match &entry.access_file {
+        None => Access::of(&entry.allow),
+        Some(path) => Access::load(path, &entry.allow)?,
+    })
+}
+
+#[cfg(feature = "tls")]
+fn certificate(entry: &OrderEntry) -> Result<Option<Identity>, NodeError> {
+    let read = entry.tls.as_ref().map(|tls| identity(&tls.certificate, &tls.key));
+    read.transpose().map_err(NodeError::front)
 }
 
 fn stamp(path: &PathBuf) -> Option<Stamp> {

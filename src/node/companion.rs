@@ -14,7 +14,7 @@ use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::{info, warn};
-use rialto_runtime::sys::process::terminate;
+use rialto_runtime::sys::process::{hang_up, terminate};
 
 /// Starts the process. Always called on the same thread, because the process may be set to end with
 /// the thread that started it.
@@ -31,6 +31,8 @@ const STEADY_AFTER: Duration = Duration::from_mins(1);
 /// has run for [`RECOVERED_AFTER`]. So a single crash does not make its node unfit.
 const FAILING_AFTER: u32 = 3;
 const RECOVERED_AFTER: Duration = Duration::from_secs(3);
+/// SIGHUP waits until the process has run this long.
+const HANG_UP_AFTER: Duration = Duration::from_secs(1);
 /// How long the process may take to stop in order. It loses nothing if it is killed instead.
 const STOP_MAX: Duration = Duration::from_secs(3);
 
@@ -49,6 +51,7 @@ pub struct Companion {
     thread: Option<JoinHandle<()>>,
     stop: StopFlag,
     failing: Arc<AtomicBool>,
+    hangs_up: Arc<AtomicBool>,
 }
 
 impl Companion {
@@ -61,16 +64,24 @@ impl Companion {
     ) -> io::Result<Self> {
         let stop = StopFlag::default();
         let failing = Arc::<AtomicBool>::default();
-        let shared = (stop.clone(), Arc::clone(&failing));
+        let hangs_up = Arc::<AtomicBool>::default();
+        let shared = (stop.clone(), Arc::clone(&failing), Arc::clone(&hangs_up));
         let thread = thread::Builder::new()
             .name(name.chars().take(THREAD_NAME_MAX).collect())
-            .spawn(move || keep(name, start, published, (&shared.0, &shared.1)))?;
-        Ok(Self { thread: Some(thread), stop, failing })
+            .spawn(move || keep(name, start, published, (&shared.0, &shared.1, &shared.2)))?;
+        Ok(Self { thread: Some(thread), stop, failing, hangs_up })
     }
 
     /// A flag that is set while the process ends again and again.
     pub(crate) fn failing(&self) -> Arc<AtomicBool> {
         Arc::clone(&self.failing)
+    }
+
+    /// A flag that makes the thread send SIGHUP to the process.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn hangs_up(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.hangs_up)
     }
 
     /// Tells the process to stop, and does not wait for it.
@@ -97,13 +108,13 @@ fn keep(
     name: &str,
     mut start: StartCompanion,
     mut published: CounterBlock,
-    (stop, failing): (&StopFlag, &AtomicBool),
+    (stop, failing, hangs_up): (&StopFlag, &AtomicBool, &AtomicBool),
 ) {
     let mut failures = 0;
     let (mut counters, mut back_off) = (CompanionCounters { restarts: 0 }, BACK_OFF_MIN);
     loop {
         let begun = Instant::now();
-        let why = match start().and_then(|child| watch(name, child, stop, failing)) {
+        let why = match start().and_then(|child| watch(name, child, stop, (failing, hangs_up))) {
             Ok(None) => return,
             Ok(Some(ended)) => ended,
             Err(error) => error.to_string(),
@@ -133,13 +144,17 @@ fn watch(
     name: &str,
     mut child: Child,
     stop: &StopFlag,
-    failing: &AtomicBool,
+    (failing, hangs_up): (&AtomicBool, &AtomicBool),
 ) -> io::Result<Option<String>> {
     info!(pid = child.id(), "started the {name}");
     let begun = Instant::now();
     while !stop.is_set() {
         if begun.elapsed() >= RECOVERED_AFTER {
             failing.store(false, Ordering::Relaxed);
+        }
+        // A process that has just been started has not set the signal aside yet.
+        if begun.elapsed() >= HANG_UP_AFTER && hangs_up.swap(false, Ordering::Relaxed) {
+            hang_up(&mut child)?;
         }
         if let Some(status) = child.try_wait()? {
             return Ok(Some(status.to_string()));

@@ -22,6 +22,7 @@ use super::durable::DurableCounters;
 use super::duty::ThreadCounters;
 use super::health::{AnswerCounters, HealthCounters, Services, UpkeepCounters};
 use super::host::HostCounters;
+use super::reload::{ReloadCounters, UNCONFINED};
 use crate::sequencer::SequencerCounters;
 
 /// The sets of counters, each with the stages that have one.
@@ -39,6 +40,8 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         ("engine", [EngineCounters::NAMES, EngineGauges::NAMES].concat()),
         ("reporter", vec!["behind_bytes"]),
         ("shadow", CompanionCounters::NAMES.to_vec()),
+        ("companion.api", CompanionCounters::NAMES.to_vec()),
+        ("node", [ReloadCounters::NAMES, &[UNCONFINED]].concat()),
         ("host", HostCounters::NAMES.to_vec()),
         ("access", AccessCounters::NAMES.to_vec()),
         ("market_data", [FeedCounters::NAMES, CapCounters::NAMES].concat()),

@@ -15,7 +15,7 @@ use rialto_net::ipv4::Ipv4Network;
 #[cfg(feature = "dpdk")]
 use rialto_net::steering::{PLACES, Spread, Steering};
 #[cfg(feature = "tls")]
-use rialto_net::tls::{Tls, TlsCounters};
+use rialto_net::tls::{Identity, Tls, TlsCounters};
 #[cfg(feature = "dpdk")]
 use rialto_net::{DpdkConfig, DpdkDevice, Stack, StackConfig, StackCounters};
 use rialto_net::{KernelConfig, KernelCounters, KernelTransport, Transport};
@@ -123,12 +123,13 @@ pub(super) fn order_entry_tls(
         shut: front.role.is_some(),
         ..KernelConfig::new(tls.listen)
     };
-    let identity = net::tls::identity(&tls.certificate, &tls.key).map_err(NodeError::front)?;
+    let mut renewed = access.identity().expect("the access file has read the certificate");
+    let identity = Identity::clone(&renewed.changed().expect("a new watch has a value"));
     let published = counters.block("order_entry_tls.kernel", KernelCounters::NAMES);
     let transport = KernelTransport::new(&settings, published).map_err(NodeError::front)?;
     let transport = transport.watching(Some(access.list()));
     let published = counters.block("order_entry_tls.tls", TlsCounters::NAMES);
-    front.over(Tls::new(transport, settings.connections_max, identity, published))
+    front.over(Tls::new(transport, settings.connections_max, identity, published).renewing(renewed))
 }
 
 #[cfg(not(feature = "tls"))]

@@ -36,8 +36,10 @@ mod periodic;
 mod progress;
 mod recovery;
 mod rehearsal;
+mod reload;
 mod restart;
 mod retention;
+mod service_address;
 mod threads;
 mod unsynced;
 mod venue;
@@ -81,6 +83,9 @@ use latency::Latency;
 use observing::Observing;
 pub use progress::{Progress, per_second};
 use recovery::{ServiceCounters, Services};
+#[doc(hidden)]
+pub use reload::PassOn;
+use reload::Reload;
 pub use restart::{Restart, Resumed, resume_shadow};
 use retention::Retention;
 pub use retention::{ArchiveSignError, Below, archived, reported};
@@ -98,6 +103,7 @@ use rialto_runtime::counters::{CounterBlock, CounterSet as _, ErrorsFile};
 use rialto_runtime::log::{error, info};
 use rialto_runtime::ring::Producer;
 use rialto_runtime::sys::file::is_volatile;
+use service_address::Addresses;
 use threads::{Running, in_order_of_stopping, start_threads, stop_in_order};
 pub use venue::known_limits;
 
@@ -154,6 +160,10 @@ pub struct Node {
     control: SharedControl,
     /// The access lists of order entry; none for an observer.
     access: Option<AccessFile>,
+    /// Reads the node's files again at SIGHUP.
+    reload: Reload,
+    /// The service address of a venue, if order entry does not hold it.
+    addresses: Addresses,
     /// Watches how full the disk is.
     disk: DiskGuard,
     /// Checks whether the node is fit.
@@ -251,6 +261,7 @@ impl Node {
         let day_open = booted.engine.engine().day().is_some();
         let mut health = Health::new(config, (fitness, day_open), &mut booted.counters)?;
         let upkeep = UpkeepCounters::new(config, &mut health, &mut booted.counters);
+        let (reload, addresses) = (Reload::new(config, &mut booted), Addresses::open(config)?);
         let operators = Operators { requests, directory: config.control().directory.clone() };
         let served = booted.counters.block("node", &["ready"]);
         let placement = config.placement();
@@ -298,6 +309,8 @@ impl Node {
             threads,
             control,
             access,
+            reload,
+            addresses,
             disk: DiskGuard::new(config.logs(), refuses),
             health,
             upkeep: None,
@@ -427,6 +440,7 @@ impl Node {
         if !self.has_failed() {
             self.hand_over();
         }
+        self.addresses.look(false);
         let stopped = stop_in_order(std::mem::take(&mut self.threads));
         self.latency.close();
         self.devices.look(Nanos::MAX);

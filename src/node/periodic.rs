@@ -32,6 +32,8 @@ impl Node {
         }
         self.note_days()?;
         let leads = self.role.as_ref().is_none_or(|role| role.term() != 0);
+        self.addresses.look(leads);
+        self.reload.look(self.access.as_mut());
         self.disk.look(leads, &mut self.proposals);
         if let Some(key_ring) = &mut self.key_ring {
             key_ring.look(leads, &mut self.proposals);

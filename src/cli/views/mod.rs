@@ -23,9 +23,9 @@ pub use trades::{Args as TradesArgs, run as run_trades};
 
 /// The node whose event log is read.
 #[derive(Clone, Debug, clap::Args)]
-#[group(required = true, multiple = false)]
+#[group(multiple = false)]
 struct NodeArgs {
-    /// The node's configuration, which gives the location of its logs.
+    /// The node's configuration [default: `RIALTO_CONFIG`, else /etc/rialto/node.toml].
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// The node's logs directory, as in its configuration.
@@ -44,9 +44,9 @@ pub(crate) fn symbol(text: &str) -> Result<Symbol, String> {
 impl NodeArgs {
     /// Opens the node's event log.
     fn events(&self) -> Result<Reader, CliError> {
-        let path = match (&self.config, &self.logs) {
-            (Some(config), _) => Config::load(config)?.logs().events(),
-            (_, logs) => logs.clone().unwrap_or_default().join("events"),
+        let path = match &self.logs {
+            Some(logs) => logs.join("events"),
+            None => Config::load(&rialto_config::locate(self.config.as_deref())?)?.logs().events(),
         };
         if !path.is_dir() {
             return Err(ViewsError::NoLog(path).into());

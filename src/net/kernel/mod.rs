@@ -34,7 +34,8 @@ use socket2::{Domain, Protocol, SockAddr, Socket, Type};
 pub use self::config::{KernelConfig, KernelError};
 use self::connection::{KernelConnection, Phase};
 use self::datagrams::{Datagrams, Unheard};
-use self::service_address::ServiceAddress;
+#[doc(hidden)]
+pub use self::service_address::ServiceAddress;
 use super::access::AccessList;
 use super::elapsed::Elapsed;
 use super::ethernet::MacAddress;

@@ -17,7 +17,8 @@ use crate::ipv4::Ipv4Network;
 /// service is known to run here. So the kernel removes the address by itself if the process dies or
 /// stops, or if the host is cut off from the cluster.
 #[derive(Debug)]
-pub(super) struct ServiceAddress {
+#[doc(hidden)]
+pub struct ServiceAddress {
     name: String,
     interface: Interface,
     network: Ipv4Network,
@@ -40,7 +41,10 @@ const HASTY_ANNOUNCEMENTS: u32 = 10;
 
 impl ServiceAddress {
     /// Opens the interface, and removes the address if an earlier process left it there.
-    pub(super) fn new(interface: &str, network: Ipv4Network) -> io::Result<Self> {
+    ///
+    /// # Errors
+    /// There is no such interface, or this process lacks the capabilities.
+    pub fn new(interface: &str, network: Ipv4Network) -> io::Result<Self> {
         let name = interface.to_owned();
         let interface = Interface::open(interface)?;
         let mut address = Self { name, interface, network, renew_at: None, hasty: 0 };
@@ -54,20 +58,29 @@ impl ServiceAddress {
     }
 
     /// Adds the address to this host.
-    pub(super) fn take(&mut self, now: Nanos) -> io::Result<()> {
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    pub fn take(&mut self, now: Nanos) -> io::Result<()> {
         self.hasty = HASTY_ANNOUNCEMENTS;
         self.renew(now)
     }
 
     /// Removes the address from this host.
-    pub(super) fn give_up(&mut self) -> io::Result<()> {
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    pub fn give_up(&mut self) -> io::Result<()> {
         self.renew_at = None;
         self.interface.take_back(self.address(), self.network.prefix())
     }
 
     /// Extends the address's lifetime if that is due. To be called while the service is known to
     /// run here.
-    pub(super) fn keep(&mut self, now: Nanos) -> io::Result<()> {
+    ///
+    /// # Errors
+    /// An error of the operating system.
+    pub fn keep(&mut self, now: Nanos) -> io::Result<()> {
         match self.renew_at {
             Some(due) if due <= now => self.renew(now),
             _ => Ok(()),

@@ -27,6 +27,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::Watch;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_text::pem;
 use rustls::ServerConfig;
@@ -60,10 +61,16 @@ const EVENTS_PER_CYCLE_MAX: usize = 256;
 /// Time for queued bytes to be sent after the user has closed a connection.
 const LINGER: Nanos = Nanos::from_secs(2);
 
+/// A certificate with its private key.
+#[doc(hidden)]
+pub type Identity = Arc<ServerConfig>;
+
 /// TLS over the transport `T`.
 pub struct Tls<T> {
     transport: T,
     config: Arc<ServerConfig>,
+    /// Brings the certificate for new connections after a reload.
+    renewed: Option<Watch<Identity>>,
     /// By the slots of the underlying transport.
     connections: Vec<Option<Box<TlsConnection>>>,
     /// Handshakes, oldest first. Some may be finished.
@@ -176,6 +183,7 @@ impl<T: Transport> Tls<T> {
         Self {
             transport,
             config,
+            renewed: None,
             connections: std::iter::repeat_with(|| None).take(slots).collect(),
             handshakes: VecDeque::with_capacity(HANDSHAKES_MAX),
             shaking: VecDeque::with_capacity(slots),
@@ -187,6 +195,14 @@ impl<T: Transport> Tls<T> {
             counters: TlsCounters::default(),
             published,
         }
+    }
+
+    /// Gives new connections the latest certificate of `renewed`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn renewing(mut self, renewed: Watch<Identity>) -> Self {
+        self.renewed = Some(renewed);
+        self
     }
 
     /// The counters' values now.
@@ -236,6 +252,9 @@ impl<T: Transport> Tls<T> {
 
     /// Starts the handshake of a new connection.
     fn begin(&mut self, id: ConnectionId, peer: SocketAddrV4) {
+        if let Some(identity) = self.renewed.as_mut().and_then(Watch::changed) {
+            self.config = Arc::clone(&identity);
+        }
         let Some(place) = self.connections.get_mut(id.slot as usize) else {
             return self.transport.abort(id);
         };

@@ -28,6 +28,7 @@ use rialto_consensus as consensus;
 use rialto_consensus::{CommandLog, ControlState, Members, NodeId, StoreFailure};
 use rialto_event_store::Control;
 pub(super) use role::{Led, Role};
+pub(crate) use settings::SharedSettings;
 pub use settings::setting_names;
 
 use super::durable::SharedControl;

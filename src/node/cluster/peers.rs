@@ -2,13 +2,13 @@
 //! nodes report, and logs what changes.
 
 use rialto_config::{Cluster, Config, Failover};
-use rialto_consensus::{Overview, SettingHashes};
+use rialto_consensus::Overview;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _, counter_set};
 use rialto_runtime::log::{info, warn};
 
 use super::ConsensusNode;
-use super::settings::{hashes, setting_names};
+use super::settings::{SharedSettings, setting_names};
 use crate::health::SharedFitness;
 
 counter_set! {
@@ -42,7 +42,7 @@ counter_set! {
 pub(crate) struct Peers {
     /// This node's fitness, which its main thread determines.
     pub(crate) fitness: SharedFitness,
-    settings: SettingHashes,
+    pub(crate) settings: SharedSettings,
     quorum: u64,
     is_manual: bool,
     last: Overview,
@@ -53,7 +53,7 @@ impl Peers {
     pub(super) fn new(config: &Config, cluster: &Cluster, counters: &mut CounterFile) -> Self {
         Self {
             fitness: SharedFitness::default(),
-            settings: hashes(config),
+            settings: SharedSettings::new(config),
             quorum: cluster.quorum() as u64,
             is_manual: cluster.failover == Failover::Manual,
             last: Overview::default(),
@@ -64,7 +64,7 @@ impl Peers {
     /// Called whenever the replica publishes its counters.
     pub(super) fn look(&mut self, node: &mut ConsensusNode, now: Nanos) {
         let fitness = self.fitness.get();
-        node.set_health(fitness, self.settings);
+        node.set_health(fitness, self.settings.get());
         let seen = node.overview(now);
         let last = std::mem::replace(&mut self.last, seen);
         if seen.hand_overs > last.hand_overs {

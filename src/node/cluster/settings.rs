@@ -1,5 +1,9 @@
 //! The settings that must be equal on all nodes of a cluster. The nodes exchange a hash of each.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use rialto_config::venue::{Endpoint, FixSession, Program, Venue};
 use rialto_config::{Backend, ClusterTransport, Config, OrderEntry, PayloadStream, Service};
 use rialto_consensus::SettingHashes;
 use twox_hash::XxHash3_64;
@@ -9,7 +13,7 @@ type Value = fn(&Config) -> Option<String>;
 
 /// The key and the value of each setting. Nodes of different releases compare by index and text, so
 /// new settings go at the end, and the text of a value never changes.
-const SHARED: [(&str, Value); 15] = [
+const SHARED: [(&str, Value); 23] = [
     // Consensus has the current lists.
     ("cluster.members or learners", |_| None),
     ("cluster.failover", |config| {
@@ -42,12 +46,54 @@ const SHARED: [(&str, Value); 15] = [
     ("feed.group", |config| Some(moving(config)?.feed.group.to_string())),
     ("order_entry.listen", |config| Some(moving(config)?.order_entry.listen.to_string())),
     ("order_entry.allow", |config| {
-        let networks = moving(config)?.order_entry.allow.iter().map(ToString::to_string);
-        let mut networks: Vec<_> = networks.collect();
-        networks.sort();
-        Some(networks.join(" "))
+        Some(sorted(moving(config)?.order_entry.allow.iter().map(ToString::to_string)))
+    }),
+    ("venue", |config| {
+        let venue = venue(config)?;
+        let runs = Program::ALL.into_iter().filter(|program| venue.runs(*program));
+        let address = venue.address.map(|address| address.to_string()).unwrap_or_default();
+        Some(format!("{address} {}", runs.map(Program::name).collect::<Vec<_>>().join(" ")))
+    }),
+    // The password and the order of the servers in the URL may differ.
+    ("venue.applications", |config| Some(venue(config)?.applications.is_some().to_string())),
+    ("api", |config| {
+        let (listen, api) = (venue(config)?.listen(Endpoint::Api).port(), &venue(config)?.api);
+        let port = api.port.map(|port| port.to_string()).unwrap_or_default();
+        let (tls, limits) = (api.tls.is_some(), (api.connections_max, api.connections_each));
+        let lists = [&api.names, &api.trusted_proxies].map(|list| sorted(list.iter().cloned()));
+        let (rate, header, lists) = (api.rate, &api.proxy_header, lists.join(" / "));
+        Some(format!("{listen} {port} {tls} {rate} {} {} {header} {lists}", limits.0, limits.1))
+    }),
+    ("fix", |config| {
+        let (listen, fix) = (venue(config)?.listen(Endpoint::Fix).port(), &venue(config)?.fix);
+        Some(format!("{listen} {} {}", fix.comp_id, fix.tls.is_some()))
+    }),
+    ("fix.session", |config| {
+        Some(sorted(venue(config)?.fix.sessions.iter().map(|session| {
+            let FixSession { comp_id, port, version, cancel_on_disconnect, .. } = session;
+            let networks = sorted(session.networks.iter().cloned());
+            format!("{comp_id} {port} {version} {cancel_on_disconnect} {networks};")
+        })))
+    }),
+    ("desk", |config| Some(venue(config)?.desk.four_eyes_keys.to_string())),
+    ("reporter", |config| Some(venue(config)?.reporter.reconciles.to_string())),
+    ("metrics", |config| {
+        let metrics = &venue(config)?.metrics;
+        let allow = sorted(metrics.allow.iter().map(ToString::to_string));
+        Some(format!("{} {allow}", metrics.market))
     }),
 ];
+
+/// The venue of a voter.
+fn venue(config: &Config) -> Option<&Venue> {
+    voter(config)?.venue()
+}
+
+fn sorted(texts: impl Iterator<Item = String>) -> String {
+    let mut texts: Vec<_> = texts.collect();
+    texts.sort();
+    texts.join(" ")
+}
 
 fn ticks(config: &Config, count: usize) -> Option<String> {
     Some((config.cluster()?.tick.0 * count as u64).to_string())
@@ -65,8 +111,31 @@ fn moving(config: &Config) -> Option<&Service> {
     voter(config)?.service().filter(|service| moves(&service.order_entry))
 }
 
+/// The hashes of the settings in force, written by the main thread and read by the replica.
+#[derive(Clone, Debug)]
+pub(crate) struct SharedSettings(Arc<[AtomicU32; 32]>);
+
+impl SharedSettings {
+    pub(super) fn new(config: &Config) -> Self {
+        Self(Arc::new(hashes(config).map(AtomicU32::new)))
+    }
+
+    pub(super) fn get(&self) -> SettingHashes {
+        self.0.each_ref().map(|hash| hash.load(Ordering::Relaxed))
+    }
+
+    /// Takes over the settings that a reload puts in force.
+    pub(crate) fn reload(&self, config: &Config) {
+        for ((shared, hash), (key, _)) in self.0.iter().zip(hashes(config)).zip(SHARED) {
+            if ["order_entry.allow", "fix.session"].contains(&key) {
+                shared.store(hash, Ordering::Relaxed);
+            }
+        }
+    }
+}
+
 /// The hashes of the settings of `config`.
-pub(super) fn hashes(config: &Config) -> SettingHashes {
+fn hashes(config: &Config) -> SettingHashes {
     let mut hashes = SettingHashes::default();
     for (hash, (_, value)) in hashes.iter_mut().zip(SHARED) {
         let of = |text: String| XxHash3_64::oneshot(text.as_bytes()) >> 32 | 1;
@@ -108,6 +177,26 @@ mod tests {
         let [ours, theirs] = [NODE, &NODE.replace(from, to)]
             .map(|text| hashes(&Config::parse(Path::new("node.toml"), text).unwrap()));
         setting_names((0..32).filter(|at| ours[*at] != theirs[*at]).map(|at| 1 << at).sum())
+    }
+
+    #[test]
+    fn the_tables_of_a_venue_are_compared_and_its_paths_are_not() {
+        let of = |keys: &str| {
+            let text = format!("{keys}\n{NODE}\n[venue]");
+            hashes(&Config::parse(Path::new("node.toml"), &text).unwrap())
+        };
+        for (keys, expected) in [
+            ("api.rate = 1", "api"),
+            ("fix.comp_id = 'X'", "fix"),
+            ("fix.session = [{ comp_id = 'A', port = 'A' }]", "fix.session"),
+            ("desk.four_eyes_keys = true", "desk"),
+            ("metrics.market = true", "metrics"),
+            ("archive.directory = '/other'\nreporter.database = '/r.db'", ""),
+        ] {
+            let (ours, theirs) = (of(""), of(keys));
+            let bits = (0..32).filter(|at| ours[*at] != theirs[*at]).map(|at| 1 << at);
+            assert_eq!(setting_names(bits.sum()), expected);
+        }
     }
 
     #[test]

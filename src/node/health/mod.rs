@@ -118,6 +118,8 @@ pub(crate) struct Health {
     fitness: SharedFitness,
     /// Order entry, if it uses an interface of the kernel.
     entry: Option<OrderEntry>,
+    /// The interface of a venue's service address, if order entry does not hold that.
+    leases_on: Option<String>,
     /// For each companion, whether it keeps failing.
     companions: Vec<Arc<AtomicBool>>,
     /// The node's own counters: all that the stages tell about themselves.
@@ -147,6 +149,7 @@ impl Health {
             day_open,
             fitness,
             entry: entry.filter(|entry| entry.backend == Backend::Kernel),
+            leases_on: config.venue().and_then(|venue| Some(venue.lease.clone()?.0)),
             companions: Vec::new(),
             counters: CounterReader::open(&config.logs().directory).map_err(unread)?,
             cycles: BTreeMap::new(),
@@ -175,7 +178,9 @@ impl Health {
         if self.commit.0 != seen.committed {
             self.commit = (seen.committed, Instant::now());
         }
-        let link_up = seen.port_has_link && self.entry.as_ref().is_none_or(has_link);
+        let link_up = seen.port_has_link
+            && self.entry.as_ref().is_none_or(has_link)
+            && self.leases_on.as_deref().is_none_or(is_up);
         let is_behind = facts.get("replica.behind_frames") > BEHIND_FRAMES_MAX
             || facts.get("engine.behind_bytes") > BEHIND_BYTES_MAX;
         let lags = self.hangs(&facts) || is_behind || !seen.has_joined;
@@ -228,12 +233,17 @@ impl Health {
     }
 }
 
+fn is_up(name: &str) -> bool {
+    let Ok(links) = interface::links() else { return true };
+    links.iter().any(|link| link.name == name && link.is_up)
+}
+
 /// Whether the interface of order entry has a link. An address that belongs to no single interface,
 /// such as 0.0.0.0, counts as linked.
 fn has_link(entry: &OrderEntry) -> bool {
-    let Ok(links) = interface::links() else { return true };
-    match &entry.interface {
-        Some(name) => links.iter().any(|link| link.name == *name && link.is_up),
-        None => links.iter().all(|link| link.is_up || link.address != Some(*entry.listen.ip())),
+    if let Some(name) = &entry.interface {
+        return is_up(name);
     }
+    let Ok(links) = interface::links() else { return true };
+    links.iter().all(|link| link.is_up || link.address != Some(*entry.listen.ip()))
 }

@@ -33,6 +33,8 @@ pub struct Link {
     pub name: String,
     /// The address, if it is one of IPv4.
     pub address: Option<Ipv4Addr>,
+    /// Length in bits of the mask of the address's network.
+    pub prefix: u8,
     /// Whether the interface is up and has a carrier.
     pub is_up: bool,
 }
@@ -58,11 +60,16 @@ pub fn links() -> io::Result<Vec<Link>> {
         let address = unsafe { entry.ifa_addr.as_ref() };
         let address = address.filter(|address| i32::from(address.sa_family) == libc::AF_INET);
         // In a `sockaddr_in`, the address follows two bytes of the port.
-        let address = address.map(|address| {
+        let ipv4 = |address: &libc::sockaddr| {
             Ipv4Addr::from([2, 3, 4, 5].map(|at| address.sa_data[at].to_ne_bytes()[0]))
-        });
+        };
+        let address = address.map(ipv4);
+        // SAFETY: the mask is null, or valid as long as the list.
+        let mask = unsafe { entry.ifa_netmask.as_ref() }.filter(|_| address.is_some());
+        let bits = mask.map_or(0, |mask| ipv4(mask).to_bits().leading_ones());
+        let prefix = u8::try_from(bits).expect("at most 32");
         let is_up = entry.ifa_flags & libc::IFF_RUNNING.cast_unsigned() != 0;
-        links.push(Link { name, address, is_up });
+        links.push(Link { name, address, prefix, is_up });
         next = entry.ifa_next;
     }
     // SAFETY: the list is from `getifaddrs`, and nothing refers to it any more.
@@ -250,7 +257,8 @@ mod tests {
 
     #[test]
     fn the_loopback_interface_has_its_address_and_a_link() {
-        let loopback = Link { name: "lo".into(), address: Some(Ipv4Addr::LOCALHOST), is_up: true };
+        let address = Some(Ipv4Addr::LOCALHOST);
+        let loopback = Link { name: "lo".into(), address, prefix: 8, is_up: true };
         assert!(links().unwrap().contains(&loopback));
     }
 

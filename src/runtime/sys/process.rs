@@ -29,6 +29,37 @@ pub fn terminate(child: &mut Child) -> io::Result<()> {
     signal(child, libc::SIGTERM)
 }
 
+/// Sends SIGHUP, which asks the child to read its files again.
+///
+/// # Errors
+/// An error of the operating system.
+#[doc(hidden)]
+pub fn hang_up(child: &mut Child) -> io::Result<()> {
+    signal(child, libc::SIGHUP)
+}
+
+/// Ignores SIGHUP. A program that this process becomes does so too, until it handles the signal.
+#[doc(hidden)]
+pub fn ignore_hang_ups() {
+    // SAFETY: takes only numbers, and installs no handler. It fails only for an invalid signal.
+    unsafe { libc::signal(libc::SIGHUP, libc::SIG_IGN) };
+}
+
+/// Keeps the calling thread, and every program that it becomes, from gaining capabilities or
+/// another user by `execve`.
+///
+/// # Errors
+/// An error of the operating system.
+#[doc(hidden)]
+pub fn no_new_privileges() -> io::Result<()> {
+    let (on, unused): (libc::c_ulong, libc::c_ulong) = (1, 0);
+    // SAFETY: takes only numbers.
+    match unsafe { libc::prctl(libc::PR_SET_NO_NEW_PRIVS, on, unused, unused, unused) } {
+        0 => Ok(()),
+        _ => Err(io::Error::last_os_error()),
+    }
+}
+
 /// Pauses a child, at any point of its execution.
 ///
 /// # Errors

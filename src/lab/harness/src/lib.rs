@@ -32,6 +32,8 @@ mod running;
 mod scratch;
 #[doc(hidden)]
 mod site;
+#[doc(hidden)]
+mod venue;
 mod wait;
 
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
@@ -60,6 +62,7 @@ pub use {
     random::Random,
     scratch::Scratch,
     site::{COMPOSITE, CONNECTIONS_MAX, Logs, PLACEMENTS, Setup, Site, Small},
+    venue::{Venue, VenuePlan},
     wait::{eventually, wait_for},
 };
 

@@ -19,11 +19,12 @@ use rialto_config::{Config, ConfigError};
 
 /// The node to monitor.
 #[derive(Clone, Debug, clap::Args)]
-#[group(required = true, multiple = false)]
+#[group(multiple = false)]
 pub struct NodeArgs {
     /// The node's logs directory, as set in its configuration.
     logs: Option<PathBuf>,
-    /// The node's configuration file, which names its logs directory.
+    /// The node's configuration file, which names its logs directory [default: `RIALTO_CONFIG`,
+    /// else /etc/rialto/node.toml].
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
 }
@@ -34,9 +35,13 @@ impl NodeArgs {
     /// # Errors
     /// The configuration cannot be read.
     pub fn logs(&self) -> Result<PathBuf, ConfigError> {
-        match (&self.logs, &self.config) {
-            (_, Some(config)) => Ok(Config::load(config)?.logs().directory.clone()),
-            (logs, None) => Ok(logs.clone().unwrap_or_default()),
-        }
+        let logs = self.config()?.map(|config| config.logs().directory.clone());
+        Ok(logs.or_else(|| self.logs.clone()).unwrap_or_default())
+    }
+
+    /// The node's configuration, unless the logs directory was given.
+    pub(crate) fn config(&self) -> Result<Option<Config>, ConfigError> {
+        let load = || Config::load(&rialto_config::locate(self.config.as_deref())?);
+        self.logs.is_none().then(load).transpose()
     }
 }

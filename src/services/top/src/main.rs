@@ -14,7 +14,7 @@ use rialto_top::screen::{Model, Theme, ViewState, as_text, draw};
 
 /// Live dashboard of a node: latency, queues, books, sessions, cluster, network.
 #[derive(Debug, Parser)]
-#[command(name = "rialto top", version, arg_required_else_help = true)]
+#[command(name = "rialto top", version)]
 #[command(after_help = "Examples:\n  \
     rialto top /dev/shm/rialto\n  \
     rialto top --config node.toml\n  \

@@ -158,7 +158,8 @@ impl Families {
 
 /// The label name of a placeholder.
 fn label(word: &str) -> &'static str {
-    let labels = ["gateway", "agent", "thread", "feed", "step", "message", "reason", "part"];
+    let labels =
+        ["gateway", "agent", "thread", "feed", "step", "message", "reason", "part", "program"];
     labels.into_iter().find(|label| word.eq_ignore_ascii_case(label)).unwrap_or("name")
 }
 

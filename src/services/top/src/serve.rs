@@ -3,7 +3,7 @@
 
 use std::convert::Infallible;
 use std::io::{self, Write as _};
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,7 +16,8 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use rialto_config::ConfigError;
+use rialto_config::venue::{Endpoint, Program};
+use rialto_config::{Config, ConfigError};
 use rialto_net::ipv4::Ipv4Network;
 use rialto_runtime::counters::{Meanings, logged_errors};
 use tokio::net::{TcpListener, TcpStream};
@@ -35,9 +36,9 @@ use crate::reading::Reading;
 pub struct Args {
     #[command(flatten)]
     node: NodeArgs,
-    /// Address to listen on.
-    #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:9464")]
-    listen: SocketAddr,
+    /// Address to listen on [default: metrics.listen of a venue, else 127.0.0.1:9464].
+    #[arg(long, value_name = "ADDRESS:PORT")]
+    listen: Option<SocketAddr>,
     /// Add a network (CIDR) to the allowlist; may be repeated. Loopback is always allowed.
     #[arg(long, value_name = "NETWORK")]
     allow: Vec<Ipv4Network>,
@@ -101,17 +102,25 @@ pub fn run(args: &Args) -> Result<(), ServeError> {
         signal_hook::flag::register(signal, Arc::clone(&stop))?;
     }
     let logs = args.node.logs()?;
-    let market = args.market.then(|| Market::follow(&logs)).transpose()?;
+    let config = args.node.config()?;
+    let venue = config.as_ref().and_then(Config::venue);
+    let table = venue.map(|venue| &venue.metrics);
+    let usual = SocketAddrV4::new(Ipv4Addr::LOCALHOST, Endpoint::Metrics.port(None));
+    let address =
+        args.listen.unwrap_or(venue.map_or(usual, |v| v.listen(Endpoint::Metrics)).into());
+    let allow = table.filter(|_| args.allow.is_empty()).map_or(&args.allow, |table| &table.allow);
+    let fix = venue.filter(|venue| venue.runs(Program::Fix)).map(|venue| venue.state(Program::Fix));
+    let follows_market = args.market || table.is_some_and(|table| table.market);
+    let market = follows_market.then(|| Market::follow(&logs)).transpose()?;
     let exporter = Arc::new(Exporter {
-        allow: args.allow.clone(),
+        allow: allow.clone(),
         meanings: Meanings::new(),
         watcher: Mutex::new(Watcher::new(logs.clone())),
         market,
         logs,
-        fix: args.fix.clone(),
+        fix: args.fix.clone().or(fix),
     });
     Builder::new_current_thread().enable_all().build()?.block_on(async {
-        let address = args.listen;
         let listen = |source| ServeError::Listen { address, source };
         let listener = TcpListener::bind(address).await.map_err(listen)?;
         // Fails if nobody reads standard output; the metrics are served anyway.

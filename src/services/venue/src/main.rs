@@ -1,7 +1,13 @@
 //! The `rialto-venue` program: the commands that set up and keep a venue. `rialto` runs it with
 //! the subcommand as it was typed, so `rialto init` is `rialto-venue init`.
 
+// For `println!`, which does not panic on a closed pipe.
+#[macro_use]
+extern crate rialto_admin;
+
+mod init;
 mod link;
+mod place;
 
 use std::io::stderr;
 use std::process::ExitCode;
@@ -24,6 +30,8 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    /// Set up a venue, once, on its first host.
+    Init(init::Args),
     /// Connect this host with the others; the node starts it.
     #[command(hide = true)]
     Link(link::Args),
@@ -41,6 +49,7 @@ fn run(Arguments { log, command }: Arguments) -> Result<ExitCode, Failure> {
     log.start_with("info", stderr)?;
     if let Some(command) = command {
         match command {
+            Command::Init(args) => init::run(&args)?,
             Command::Link(args) => link::run(&args)?,
         }
     }

@@ -3,8 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use std::{env, thread};
+use std::{env, io, thread};
 
+use rialto_config::Config;
 use rialto_event_store::{LogTail, TailState};
 use rialto_reporter::{Location, Progress, ReportError, Reporter};
 use rialto_runtime::sys::process::execute_again;
@@ -20,9 +21,13 @@ use super::{ARCHIVE, say};
     It can be stopped or killed at any moment. The next run continues where the database ends, so \
     no event is lost or stored twice.")]
 pub(crate) struct Args {
+    /// The node's configuration, which names its logs, and in a venue the database and the archive.
+    /// The other options override it.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
     /// The node's logs: the directory with commands/ and events/.
-    #[arg(long, value_name = "DIR")]
-    logs: PathBuf,
+    #[arg(long, value_name = "DIR", required_unless_present = "config")]
+    logs: Option<PathBuf>,
     #[arg(long, value_name = "DIR", help = ARCHIVE)]
     archive: Option<PathBuf>,
     #[arg(long, help = DATABASE_OR_VARIABLE)]
@@ -51,13 +56,47 @@ const DATABASE_OR_VARIABLE: &str = "The path of a SQLite file, or postgres://USE
 /// The environment variable with the database, whose address may have a password.
 const DATABASE_VARIABLE: &str = "RIALTO_DATABASE";
 
+/// The arguments, completed from the node's configuration.
+struct Settings {
+    logs: PathBuf,
+    archive: Option<PathBuf>,
+    reconcile: bool,
+    once: bool,
+}
+
+impl Args {
+    fn settings(&self) -> Result<(Settings, Location), ReportError> {
+        let config = self.config.as_ref().map(|path| {
+            let (path, action) = (path.clone(), "use");
+            Config::load(&path).map_err(|error| ReportError::Io {
+                action,
+                path,
+                source: io::Error::other(error),
+            })
+        });
+        let config = config.transpose()?;
+        let table = config.as_ref().and_then(|config| config.companions().reporter.as_ref());
+        let database = if let Some(database) = &self.database {
+            database.clone()
+        } else {
+            let text = env::var(DATABASE_VARIABLE).ok().or(table.map(|t| t.database.clone()));
+            text.ok_or(ReportError::NoDatabaseNamed)?.parse()?
+        };
+        let logs = config.as_ref().map(|config| &config.logs().directory);
+        let archive = config.as_ref().and_then(Config::venue).map(|venue| &venue.archive);
+        let settings = Settings {
+            logs: self.logs.as_ref().or(logs).expect("one of them is required").clone(),
+            archive: self.archive.as_ref().or(archive).cloned(),
+            reconcile: self.reconcile || !self.once && table.is_some_and(|table| table.reconciles),
+            once: self.once,
+        };
+        Ok((settings, database))
+    }
+}
+
 pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
-    let database = if let Some(database) = &args.database {
-        database.clone()
-    } else {
-        let text = env::var(DATABASE_VARIABLE).map_err(|_| ReportError::NoDatabaseNamed)?;
-        text.parse::<Location>()?
-    };
+    let (settings, database) = args.settings()?;
+    let args = &settings;
     if args.once {
         return store(args, &database, None);
     }
@@ -78,7 +117,7 @@ pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
 
 /// Stores events until the logs are replaced; without `watch`, until the database has all of them.
 fn store(
-    args: &Args,
+    args: &Settings,
     database: &Location,
     mut watch: Option<&mut Watch>,
 ) -> Result<(), ReportError> {

@@ -9,7 +9,7 @@ use rialto_top::serve::{Args, run};
 
 /// Prometheus exporter of a node's counters, with liveness and readiness probes.
 #[derive(Debug, Parser)]
-#[command(name = "rialto metrics", version, arg_required_else_help = true)]
+#[command(name = "rialto metrics", version)]
 #[command(after_help = "Examples:\n  \
     rialto metrics /dev/shm/rialto\n  \
     rialto metrics --config node.toml --listen 10.9.1.1:9464 --allow 10.9.1.0/24\n  \

@@ -1,27 +1,36 @@
-//! The programs that a node starts beside itself, as its configuration says: `rialto report run`
-//! and `rialto api serve`. If one cannot start, the node logs it, trades on, and tries again.
+//! The programs that a node starts beside itself: all services in a venue, otherwise reporter and
+//! API server if the configuration has their tables. If one cannot start, the node logs it, trades
+//! on, and tries again.
+
+mod copies;
+mod rights;
+mod venue;
 
 use std::io;
 use std::os::fd::AsFd as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
+use rialto_config::venue::Program as Kind;
 use rialto_config::{Config, Reporter, Retention};
 use rialto_node::{Companion, Node, StartCompanion};
-use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::log::warn;
 use rialto_runtime::logging::pass_on;
+
+use self::venue::{Starter, line};
+use crate::confined::has_landlock;
 
 /// The running programs. They are stopped when this is dropped.
 #[derive(Debug)]
 pub(super) struct Companions(Vec<Companion>);
 
-/// A program to start.
+/// A program of a node that is no venue.
 #[derive(Debug, PartialEq, Eq)]
 struct Program {
-    /// The name in the node's log.
-    name: &'static str,
+    kind: Kind,
     /// The command line after `rialto`.
     arguments: Vec<String>,
     /// A variable for its environment, which other users of the machine cannot read.
@@ -32,15 +41,55 @@ struct Program {
 
 impl Companions {
     /// Starts the programs of `config`, which was read from `path`. `node` is unfit while one of
-    /// them keeps failing.
-    pub(super) fn start(config: &Config, path: &Path, node: &mut Node) -> Self {
-        let started = programs(config, path).into_iter().filter_map(|program| {
-            let name = program.name;
-            let start: StartCompanion = Box::new(move || program.start());
-            let started = Companion::start(name, start, CounterBlock::none());
-            started.inspect_err(|error| warn!(%error, "cannot start the {name}")).ok()
+    /// them keeps failing, and passes its reloads on to them; SIGHUP sets `hung_up`.
+    pub(super) fn start(
+        (config, path): (&Config, &Path),
+        node: &mut Node,
+        hung_up: Arc<AtomicBool>,
+    ) -> Self {
+        let starter = config.venue().and_then(|_| {
+            let starter = Starter::new(config, path).map(Arc::new);
+            starter.inspect_err(|error| warn!(%error, "cannot start the companions")).ok()
         });
-        Self(started.inspect(|companion| node.watch(companion)).collect())
+        let mut starts: Vec<(Kind, StartCompanion)> = Vec::new();
+        if let Some(starter) = &starter {
+            for kind in starter.programs() {
+                let starter = Arc::clone(starter);
+                starts.push((kind, Box::new(move || starter.start(kind))));
+            }
+            if !starts.is_empty() && !has_landlock() {
+                warn!(
+                    "the companions can read all files of the node, the cluster key included: \
+                     confining them needs Landlock, which Linux has since 5.19"
+                );
+                node.note_unconfined(starts.len() as u64);
+            }
+        } else if config.venue().is_none() {
+            for program in programs(config, path) {
+                starts.push((program.kind, Box::new(move || program.start())));
+            }
+        }
+        let mut companions = Vec::new();
+        for (kind, start) in starts {
+            let (name, _, _) = line(kind);
+            match Companion::start(name, start, node.companion_counters(kind)) {
+                Ok(companion) => {
+                    node.watch(&companion);
+                    companions.push(companion);
+                }
+                Err(error) => warn!(%error, "cannot start the {name}"),
+            }
+        }
+        let flags: Vec<_> = companions.iter().map(Companion::hangs_up).collect();
+        let pass_on = move || {
+            starter.as_deref().map_or(Ok(()), Starter::reload)?;
+            for flag in &flags {
+                flag.store(true, Ordering::Relaxed);
+            }
+            Ok(())
+        };
+        node.reload_at(hung_up, path.to_owned(), Box::new(pass_on));
+        Self(companions)
     }
 }
 
@@ -67,12 +116,12 @@ fn programs(config: &Config, path: &Path) -> Vec<Program> {
         arguments.extend(reconciles.then(|| "--reconcile".to_owned()));
         // The address may have a password.
         let secret = Some(("RIALTO_DATABASE", database.clone()));
-        programs.push(Program { name: "reporter", arguments, secret, gives_way: true });
+        programs.push(Program { kind: Kind::Reporter, arguments, secret, gives_way: true });
     }
     if let Some(more) = &companions.api {
         let mut arguments = words(&["api", "serve", "--config", &path.display().to_string()]);
         arguments.extend_from_slice(more);
-        programs.push(Program { name: "API server", arguments, secret: None, gives_way: false });
+        programs.push(Program { kind: Kind::Api, arguments, secret: None, gives_way: false });
     }
     programs
 }
@@ -80,17 +129,26 @@ fn programs(config: &Config, path: &Path) -> Vec<Program> {
 impl Program {
     /// Starts this program again as a process that ends with the node and becomes the other one.
     fn start(&self) -> io::Result<Child> {
-        // Its output goes to the node's log.
-        let out = io::stderr().as_fd().try_clone_to_owned()?;
-        let mut command = Command::new("/proc/self/exe");
         let (subcommand, arguments) = self.arguments.split_first().expect("never empty");
-        command.arg0("rialto").arg(subcommand);
-        command.args(["--child-of", &std::process::id().to_string()]);
-        pass_on(&mut command).envs(self.secret.clone());
-        command.args(self.gives_way.then_some("--gives-way")).args(arguments);
-        // In its own process group, so that an interrupt from the keyboard reaches only the node.
-        command.stdin(Stdio::null()).stdout(out).process_group(0).spawn()
+        let mut command = child(subcommand);
+        command.envs(self.secret.clone());
+        spawn(command.args(self.gives_way.then_some("--gives-way")).args(arguments))
     }
+}
+
+/// A subcommand of this program, in a process that ends with the node.
+fn child(subcommand: &str) -> Command {
+    let mut command = Command::new("/proc/self/exe");
+    command.arg0("rialto").args([subcommand, "--child-of", &std::process::id().to_string()]);
+    pass_on(&mut command);
+    command
+}
+
+fn spawn(command: &mut Command) -> io::Result<Child> {
+    // Its output goes to the node's log.
+    let out = io::stderr().as_fd().try_clone_to_owned()?;
+    // In its own process group, so that an interrupt from the keyboard reaches only the node.
+    command.stdin(Stdio::null()).stdout(out).process_group(0).spawn()
 }
 
 #[cfg(test)]

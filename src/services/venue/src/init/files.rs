@@ -1,0 +1,198 @@
+//! The texts of a new venue's `node.toml` and market file.
+
+use std::env;
+use std::fmt::Write as _;
+use std::net::Ipv4Addr;
+use std::path::Path;
+
+use rialto_config::market::Market;
+use rialto_config::venue::Endpoint;
+use toml_edit::{Array, DocumentMut, InlineTable, Item, TableLike, Value};
+
+use super::Args;
+use crate::Failure;
+use crate::place::{named, network_of};
+
+/// The port of the market through which the API trades.
+const API_PORT: &str = "API";
+
+/// The user's market file, with the API's port.
+pub(super) struct MarketFile {
+    pub(super) text: String,
+    has_api_port: bool,
+    /// The ports that FIX sessions can use.
+    sessions: Vec<String>,
+}
+
+/// The tables of a list, however the file writes it.
+fn tables<'a>(document: &'a DocumentMut, list: &str) -> Vec<&'a dyn TableLike> {
+    match document.get(list) {
+        Some(Item::ArrayOfTables(tables)) => tables.iter().map(|table| table as _).collect(),
+        Some(Item::Value(Value::Array(values))) => {
+            values.iter().filter_map(|value| Some(value.as_inline_table()? as _)).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+fn text<'a>(table: &'a dyn TableLike, key: &str) -> &'a str {
+    table.get(key).and_then(Item::as_str).unwrap_or_default()
+}
+
+impl MarketFile {
+    /// Reads and checks the file. Unless it has the API's port, adds one for `firm`.
+    pub(super) fn read(path: &Path, firm: Option<&str>) -> Result<Self, Failure> {
+        let market = Market::load(path)?;
+        market.defines_something()?;
+        market.can_begin()?;
+        let mut whole = rialto_text::file::read(path).map_err(named(path))?;
+        let mut document: DocumentMut = whole.parse()?;
+        let mut ports = tables(&document, "port");
+        let is_api = |port: &&dyn TableLike| text(*port, "name").eq_ignore_ascii_case(API_PORT);
+        let speaks_ouch50 = |port: &dyn TableLike| text(port, "protocol") != "ouch42";
+        let own = ports.iter().position(is_api).map(|at| ports.remove(at));
+        let sessions = ports.iter().filter(|port| text(**port, "kind") != "admin");
+        let sessions = sessions.filter(|port| speaks_ouch50(**port));
+        let sessions = sessions.map(|port| text(*port, "name").to_uppercase()).collect();
+        let path = path.display();
+        if let Some(own) = own {
+            let is_fit = text(own, "kind") == "order_entry" && text(own, "disconnect") == "keep";
+            if !is_fit || !speaks_ouch50(own) || firm.is_some_and(|firm| firm != text(own, "firm"))
+            {
+                return Err(format!(
+                    "{path}: the API trades through the port {API_PORT}, so that must be an OUCH \
+                     5.0 port for order entry with disconnect = \"keep\", of the firm of \
+                     --api-firm: change it, or give it another name"
+                )
+                .into());
+            }
+            return Ok(Self { text: whole, has_api_port: true, sessions });
+        }
+        let first = ports.iter().find(|port| text(**port, "kind") == "order_entry");
+        let Some(firm) = firm.or(first.map(|port| text(*port, "firm"))).map(str::to_owned) else {
+            return Ok(Self { text: whole, has_api_port: false, sessions });
+        };
+        let accounts = tables(&document, "account");
+        let account = accounts.into_iter().find(|account| text(*account, "firm") == firm);
+        let Some(account) = account.and_then(|account| account.get("number")?.as_integer()) else {
+            return Err(format!("--api-firm {firm}: {path} has no account of such a firm").into());
+        };
+        let keys = [("name", API_PORT), ("firm", &firm), ("kind", "order_entry")];
+        let mut port: InlineTable = keys.into_iter().chain([("disconnect", "keep")]).collect();
+        port.insert("default_account", account.into());
+        if let Some(ports) = document.get_mut("port").and_then(Item::as_array_mut) {
+            ports.push(port);
+            whole = document.to_string();
+        } else {
+            let comment =
+                "# The accounts of this firm trade through the API. Added by `rialto init`.";
+            write!(whole, "\n\n{comment}\n[[port]]\n{}", port.into_table())?;
+        }
+        Ok(Self { text: whole, has_api_port: true, sessions })
+    }
+}
+
+/// The text of `node.toml`.
+pub(super) fn node(args: &Args, market: &MarketFile) -> Result<String, Failure> {
+    let Args { hosts, address, port_base, .. } = args;
+    let mut all = hosts.iter().chain(address);
+    let is_local = all.clone().next().is_some_and(Ipv4Addr::is_loopback);
+    if let Some(other) = all.find(|other| other.is_loopback() != is_local) {
+        return Err(format!(
+            "{other} does not fit the other addresses: those of --hosts and --address are all \
+             127.x.y.z, for hosts on one machine, or none is"
+        )
+        .into());
+    }
+    let mut text = "# The settings of the venue, equal on all hosts; host.toml beside it has the \
+                    rest.\n# docs/reference/configuration.md has every key.\n\n[venue]\n"
+        .to_owned();
+    if let Some(address) = address {
+        writeln!(text, "address = \"{address}\"    # brokers connect here: OUCH, FIX and API")?;
+    }
+    if let Some(base) = port_base {
+        writeln!(text, "port_base = {base}")?;
+    }
+    if let Some(url) = &args.applications {
+        let url = with_password(url, env::var("PGPASSWORD").ok().as_deref());
+        writeln!(text, "applications = {}", Value::from(url))?;
+    }
+    if !hosts.is_empty() {
+        text.push_str("\n[cluster]\n# The first hosts. `rialto cluster status` has today's.\n");
+        text.push_str("members = [\n");
+        for (host, address) in (1..).zip(hosts) {
+            let port = Endpoint::Cluster.port(*port_base);
+            writeln!(text, "    {{ host = {host}, address = \"{address}:{port}\" }},")?;
+        }
+        text.push_str("]\n");
+    }
+    let allow = Array::from_iter(allowed(args)?);
+    writeln!(text, "\n[order_entry]\nallow = {allow}    # where OUCH and FIX may come from")?;
+    text.push_str(
+        "\n[retention]\n# Once the disk is half full, days that are archived leave the logs.\n\
+         keep = \"needed\"\ndisk_percent = 50\n",
+    );
+    if market.has_api_port {
+        writeln!(text, "\n[api]\nport = \"{API_PORT}\"    # of the market file")?;
+    }
+    for (index, port) in market.sessions.iter().enumerate() {
+        let comment =
+            "# A broker logs on as comp_id, with the secret of its port as the password.\n";
+        let comment = if index == 0 { comment } else { "" };
+        writeln!(text, "\n{comment}[[fix.session]]\ncomp_id = \"{port}\"\nport = \"{port}\"")?;
+    }
+    let Some(path) = &args.settings else { return Ok(text) };
+    let settings = rialto_text::file::read(path).map_err(named(path))?;
+    let settings: toml::Table = rialto_text::toml::parse(&settings)
+        .map_err(|error| format!("{}: {error}", path.display()))?;
+    let mut document: DocumentMut = text.parse()?;
+    // Keeping everything has no other keys.
+    if settings.get("retention").is_some_and(|table| table.get("keep").is_some()) {
+        document.remove("retention");
+    }
+    merge(document.as_table_mut(), settings.to_string().parse::<DocumentMut>()?.as_table());
+    Ok(document.to_string())
+}
+
+/// The networks that may connect. The companions connect to order entry from this host's address.
+fn allowed(args: &Args) -> Result<Vec<String>, Failure> {
+    let mut networks: Vec<_> = args.allow.iter().map(ToString::to_string).collect();
+    let served = args.address.map_or_else(|| args.hosts.clone(), |address| vec![address]);
+    for address in served.into_iter().filter(|address| !address.is_loopback()) {
+        let around = network_of(address)?.filter(|_| args.allow.is_empty());
+        networks.push(around.map_or(address.to_string(), |(_, at)| at.network().to_string()));
+    }
+    networks.push("127.0.0.0/8".to_owned());
+    networks.dedup();
+    Ok(networks)
+}
+
+/// Adds a password to the URL of a PostgreSQL database.
+fn with_password(url: &str, password: Option<&str>) -> String {
+    let Some(password) = password.filter(|_| url.contains("://")) else { return url.to_owned() };
+    let mut url = format!("{url}{}password=", if url.contains('?') { '&' } else { '?' });
+    for byte in password.bytes() {
+        write!(url, "%{byte:02X}").expect("a string takes everything");
+    }
+    url
+}
+
+/// Adds or replaces the keys of `changes`. New tables go to the end.
+fn merge(table: &mut toml_edit::Table, changes: &toml_edit::Table) {
+    for (key, change) in changes {
+        match change {
+            Item::Table(changes) => {
+                let inner = table.entry(key).or_insert_with(toml_edit::table);
+                if !inner.is_table() {
+                    *inner = toml_edit::table();
+                }
+                merge(inner.as_table_mut().expect("just made"), changes);
+            }
+            Item::ArrayOfTables(list) => {
+                let inline = |table: &toml_edit::Table| table.clone().into_inline_table();
+                table[key] = toml_edit::value(list.iter().map(inline).collect::<Array>());
+            }
+            _ => table[key] = change.clone(),
+        }
+    }
+}

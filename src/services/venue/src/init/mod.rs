@@ -1,0 +1,194 @@
+//! `rialto init`: sets up a venue on its first host. It only writes files; the first start of the
+//! node puts the market and the staff into the log.
+
+mod files;
+
+use std::io;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+
+use rialto_admin::venue::token;
+use rialto_config::Config;
+use rialto_config::market::Market;
+use rialto_config::secrets::{PortSecrets, load_or_create_cluster_key, random, to_hex};
+use rialto_config::venue::{Endpoint, Venue};
+use rialto_event_store::Identity;
+use rialto_net::ipv4::Ipv4Network;
+use rialto_protocol::types::OwnPort;
+use serde_json::json;
+use sha2::{Digest as _, Sha256};
+
+use self::files::MarketFile;
+use crate::Failure;
+use crate::place::{Place, private_directory, write_new};
+
+/// All scopes of the desk.
+const SCOPES: [&str; 4] = ["compliance", "operations", "treasury", "supervision"];
+
+/// Arguments of `rialto init`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Examples:\n  \
+    rialto init --market market.toml --directory venue      one host, without root\n  \
+    rialto init --market market.toml --hosts 10.9.1.1,10.9.1.2,10.9.1.3 --address 10.9.0.1\n\n\
+    Run it once, on the first host. It writes the cluster key, node.toml, the market file, the \
+    secrets of the ports and of the first staff, and a token for each other host, which then runs \
+    `rialto join`. If it fails, it has changed nothing.")]
+pub(crate) struct Args {
+    /// The market file with which the venue begins.
+    #[arg(long, value_name = "FILE")]
+    market: PathBuf,
+    /// The addresses of the hosts of a cluster, this one first: 1, 3, 5 or 7. Without it the venue
+    /// has one host and no replication.
+    #[arg(long, value_name = "ADDRESS,...", value_delimiter = ',')]
+    hosts: Vec<Ipv4Addr>,
+    /// The address at which brokers connect. In a cluster it is a free address of a network that
+    /// all hosts are in, and follows the leader [default: each host's own; alone, 127.0.0.1].
+    #[arg(long, value_name = "ADDRESS")]
+    address: Option<Ipv4Addr>,
+    /// The networks from which brokers may connect, in CIDR notation [default: that of --address].
+    #[arg(long, value_name = "NETWORK,...", value_delimiter = ',')]
+    allow: Vec<Ipv4Network>,
+    /// The PostgreSQL database for applications, which a cluster needs for onboarding. A password
+    /// is taken from PGPASSWORD in the environment.
+    #[arg(long, value_name = "URL")]
+    applications: Option<String>,
+    /// The firm whose accounts trade through the API [default: that of the first order-entry port].
+    #[arg(long, value_name = "FIRM")]
+    api_firm: Option<String>,
+    /// The first staff, who have all scopes. Four-eyes approval needs two.
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',', value_parser = person)]
+    #[arg(default_value = "admin1,admin2")]
+    staff: Vec<String>,
+    /// Use the 13 ports from this one on, instead of the usual ones.
+    #[arg(long, value_name = "PORT")]
+    port_base: Option<u16>,
+    /// A file with more keys for node.toml, such as `[capacity]` or `[placement]`.
+    #[arg(long, value_name = "FILE")]
+    settings: Option<PathBuf>,
+    #[command(flatten)]
+    place: Place,
+}
+
+/// The name is also that of a file.
+fn person(name: &str) -> Result<String, &'static str> {
+    let is_allowed = |c: char| c.is_alphanumeric() || "._-".contains(c);
+    let is_sound = name.starts_with(char::is_alphanumeric) && name.chars().all(is_allowed);
+    let why =
+        "a name has up to 40 letters, digits, dots, _ and -; `rialto desk person` takes others";
+    (is_sound && name.chars().count() <= 40).then(|| name.to_owned()).ok_or(why)
+}
+
+pub(crate) fn run(args: &Args) -> Result<(), Failure> {
+    args.place.check_empty()?;
+    let mut names: Vec<_> = args.staff.iter().map(|name| name.to_lowercase()).collect();
+    names.sort();
+    if let Some([twice, _]) = names.windows(2).find(|pair| pair[0] == pair[1]) {
+        return Err(format!("--staff has {twice} twice").into());
+    }
+    let file = MarketFile::read(&args.market, args.api_firm.as_deref())?;
+    let plan = args.place.plan(1, &files::node(args, &file)?, None)?;
+    let market = Market::parse(&args.market, &file.text)?;
+    market.fits(&plan.config)?;
+    let own_ports: usize = OwnPort::ALL.iter().map(|user| user.names().len()).sum();
+    let (needed, ports) = (market.port_names().count() + own_ports, plan.config.capacity().ports);
+    if needed > ports as usize {
+        return Err(format!(
+            "capacity.ports = {ports}: must be at least {needed}, because the venue has \
+             {own_ports} ports of its own; set it with --settings"
+        )
+        .into());
+    }
+    let config = plan.install(&file.text, |config| {
+        found(args, config, (&market, &file.text)).map_err(io::Error::other)
+    })?;
+    tell(args, &config);
+    Ok(())
+}
+
+fn venue(config: &Config) -> &Venue {
+    config.venue().expect("the file has [venue]")
+}
+
+/// The other hosts, each with the file of its token.
+fn tokens(config: &Config) -> impl Iterator<Item = (u32, Ipv4Addr, PathBuf)> {
+    let peers = config.cluster().into_iter().flat_map(|cluster| &cluster.peers);
+    peers.filter(|peer| peer.host != config.node().id).map(|peer| {
+        let file = venue(config).directory.join(format!("tokens/{}.token", peer.host));
+        (peer.host, *peer.address.ip(), file)
+    })
+}
+
+/// Writes the keys and secrets, and the files with which the first start founds the venue.
+fn found(args: &Args, config: &Config, (market, text): (&Market, &str)) -> Result<(), Failure> {
+    let (control, data) = (config.control(), &venue(config).directory);
+    load_or_create_cluster_key(&control.cluster_key_file)?;
+    Identity::generate()?.store(&control.directory)?;
+    let founding = control.founding();
+    private_directory(&founding)?;
+    write_new(&founding.join("market.toml"), text, 0o600)?;
+    let secrets = PortSecrets::generate(market.port_names())?;
+    secrets.write_new(&founding.join("secrets"))?;
+    // The node gives the API's port a secret that is derived from the cluster key.
+    let brokers = market.port_names().filter(|port| Some(*port) != venue(config).api.port);
+    secrets.only(&brokers.collect::<Vec<_>>()).write_new(&data.join("secrets.txt"))?;
+    private_directory(&data.join("staff"))?;
+    let mut rows = serde_json::Map::new();
+    for name in &args.staff {
+        let mut bytes = [0; 32];
+        random(&mut bytes)?;
+        let secret = to_hex(&bytes);
+        write_new(
+            &data.join(format!("staff/{name}.secret")),
+            &format!("secret {secret}\n"),
+            0o600,
+        )?;
+        let row =
+            json!({"name": name, "scopes": SCOPES, "sha256": to_hex(&Sha256::digest(secret))});
+        rows.insert(name.to_lowercase(), row);
+    }
+    write_new(&founding.join("staff.json"), &json!(rows).to_string(), 0o600)?;
+    for (host, _, file) in tokens(config) {
+        token::make(config, host, token::VALID_FOR, &file)?;
+    }
+    Ok(())
+}
+
+fn tell(args: &Args, config: &Config) {
+    let (venue, place) = (venue(config), &args.place);
+    let data = venue.directory.display();
+    let api = if venue.api.tls.is_some() { "https" } else { "http" };
+    println!("The venue is set up.\n");
+    println!("  settings  {} and {}", place.config().display(), place.market().display());
+    println!("  OUCH      {}", venue.public(Endpoint::OrderEntry));
+    println!("  FIX       {}", venue.public(Endpoint::Fix));
+    println!("  API       {api}://{}/", venue.public(Endpoint::Api));
+    println!("  secrets   {data}/secrets.txt for the brokers, {data}/staff for the staff");
+    println!(
+        "\nHand the secrets to their owners, and then remove these files: the log cannot show"
+    );
+    println!("them again, and the venue does not need them.");
+    if venue.applications.is_none() {
+        println!(
+            "Onboarding is off: a cluster keeps applications in PostgreSQL (venue.applications)."
+        );
+    }
+    if venue.api.port.is_none() {
+        println!("The API does not trade: the market has no order-entry port (api.port).");
+    }
+    let indented = |lines: &str| lines.lines().for_each(|line| println!("  {line}"));
+    println!("\nStart this host:");
+    indented(&place.next_commands());
+    let own = venue.listen(Endpoint::Cluster);
+    let is_usual = own.port() == Endpoint::Cluster.port(None);
+    let own = if is_usual { own.ip().to_string() } else { own.to_string() };
+    for (host, address, file) in tokens(config) {
+        println!("\nThen on {address}, with a copy of {}, within 24 hours:", file.display());
+        if let Some(directory) = place.directory_of(host) {
+            let directory = directory.display();
+            indented(&format!("rialto join {own} --token {host}.token --directory {directory}"));
+            indented(&format!("rialto run --config {directory}/node.toml"));
+        } else {
+            indented(&format!("rialto join {own} --token {host}.token\n{}", place.next_commands()));
+        }
+    }
+}

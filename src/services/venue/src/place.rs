@@ -1,0 +1,321 @@
+//! Lays down the files of a new host, for `init`, `join` and `restore`: all of them or none.
+
+use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::io::{self, Write as _};
+use std::net::Ipv4Addr;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use rialto_config::venue::{HOST_FILE, Host};
+use rialto_config::{CONFIG_VARIABLE, Config, PACKAGE_CONFIG};
+use rialto_net::ipv4::Ipv4Network;
+use rialto_runtime::sys::file::sync_directory;
+use rialto_runtime::sys::interface::{Link, links};
+
+/// The data of a host that runs the shipped service, and the user who runs it.
+const PACKAGE_DATA: &str = "/var/lib/rialto";
+const USER: &str = "rialto";
+
+/// Where a host has its files.
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct Place {
+    /// Keep all files in this directory, instead of /etc/rialto and /var/lib/rialto. Needs no root.
+    #[arg(long, value_name = "DIRECTORY", value_parser = absolute)]
+    directory: Option<PathBuf>,
+}
+
+/// The files of a host, checked and not yet written.
+#[derive(Debug)]
+pub(crate) struct Plan {
+    /// The host's configuration.
+    pub(crate) config: Config,
+    place: Place,
+    host: Host,
+    node_toml: String,
+    hosts_toml: Option<String>,
+}
+
+fn absolute(text: &str) -> io::Result<PathBuf> {
+    std::path::absolute(text)
+}
+
+/// Adds the path to an error.
+pub(crate) fn named(path: &Path) -> impl Fn(io::Error) -> io::Error {
+    move |error| {
+        let is_denied = error.kind() == io::ErrorKind::PermissionDenied;
+        let remedy = if is_denied { "; run this as root, or use --directory" } else { "" };
+        io::Error::new(error.kind(), format!("{}: {error}{remedy}", path.display()))
+    }
+}
+
+/// Makes a directory that only its owner can enter, and its parents.
+pub(crate) fn private_directory(path: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(named(path))
+}
+
+/// Writes a new file durably.
+pub(crate) fn write_new(path: &Path, text: &str, mode: u32) -> io::Result<()> {
+    let write = || {
+        let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
+        file.write_all(text.as_bytes())?;
+        file.sync_all()?;
+        sync_directory(&path.with_file_name("."))
+    };
+    write().map_err(named(path))
+}
+
+/// The interface of this machine in whose network `address` lies, with its own address there. Of
+/// several, the one with the smallest network.
+pub(crate) fn network_of(address: Ipv4Addr) -> io::Result<Option<(Link, Ipv4Network)>> {
+    let networks = links()?.into_iter().filter_map(|link| {
+        let network = Ipv4Network::new(link.address?, link.prefix)?;
+        network.network().contains(address).then_some((link, network))
+    });
+    Ok(networks.max_by_key(|(link, _)| link.prefix))
+}
+
+impl Place {
+    /// The node's file.
+    pub(crate) fn config(&self) -> PathBuf {
+        self.directory.as_ref().map_or(PACKAGE_CONFIG.into(), |at| at.join("node.toml"))
+    }
+
+    /// The market file.
+    pub(crate) fn market(&self) -> PathBuf {
+        self.config().with_file_name("market.toml")
+    }
+
+    /// The directory of logs, keys and the companions' state.
+    pub(crate) fn data(&self) -> PathBuf {
+        self.directory.clone().unwrap_or_else(|| PACKAGE_DATA.into())
+    }
+
+    /// Checks that no exchange has its files here.
+    pub(crate) fn check_empty(&self) -> io::Result<()> {
+        let (config, data) = (self.config(), self.data());
+        let files = [config.clone(), config.with_file_name(HOST_FILE)];
+        let folders = ["control", "logs", "commands"].map(|name| data.join(name));
+        let is_used =
+            |folder: &&PathBuf| fs::read_dir(folder).is_ok_and(|mut d| d.next().is_some());
+        let file = files.iter().find(|file| file.symlink_metadata().is_ok());
+        let Some(found) = file.or_else(|| folders.iter().find(is_used)) else { return Ok(()) };
+        Err(io::Error::new(
+            io::ErrorKind::AlreadyExists,
+            format!(
+                "{} exists: this host is set up already, and nothing was changed. Start it with \
+                 `{}`. To give its exchange up, stop it and move {}, {HOST_FILE} and the contents \
+                 of {} away",
+                found.display(),
+                self.start_command(),
+                config.display(),
+                data.display(),
+            ),
+        ))
+    }
+
+    /// Checks the files of host `id` against this machine. Writes nothing.
+    pub(crate) fn plan(
+        &self,
+        id: u32,
+        node_toml: &str,
+        hosts_toml: Option<&str>,
+    ) -> io::Result<Plan> {
+        let parse = |host: &Host| {
+            Config::parse_with_host(&self.config(), node_toml, host, hosts_toml)
+                .map_err(io::Error::other)
+        };
+        let mut host = Host::new(id, self.data());
+        // The interface follows from the service address, which is known only after parsing.
+        let table: toml::Table = rialto_text::toml::parse(node_toml).map_err(io::Error::other)?;
+        let venue = table.get("venue");
+        let address = venue.and_then(|venue| venue.get("address")?.as_str()?.parse().ok());
+        let moves = |address: &Ipv4Addr| table.contains_key("cluster") && !address.is_loopback();
+        let mut hint = String::new();
+        if let Some(address) = address.filter(moves) {
+            if let Some((link, _)) = network_of(address)? {
+                (host.interface, host.prefix) = (Some(link.name), Some(link.prefix));
+                host.source = link.address;
+            } else {
+                hint = format!(". No interface of this host is in the network of {address}");
+            }
+        }
+        let config = parse(&host).map_err(|error| io::Error::other(format!("{error}{hint}")))?;
+        let own = config.venue().expect("a file with a host is that of a venue").host_address;
+        let has = |address| links().map(|links| links.iter().any(|l| l.address == Some(address)));
+        if !own.is_loopback() && !has(own)? {
+            let addresses = links()?.into_iter().filter_map(|link| Some(link.address?.to_string()));
+            return Err(io::Error::other(format!(
+                "{own}, the address of host {id}, is not one of this machine, which has {}: run \
+                 the command on that host, or correct the address",
+                addresses.collect::<Vec<_>>().join(", ")
+            )));
+        }
+        if let Some(address) = address.filter(moves).filter(|at| host.source == Some(*at)) {
+            return Err(io::Error::other(format!(
+                "this machine has the service address {address}: choose a free address of that \
+                 network, because the leader takes it and the other hosts give it up"
+            )));
+        }
+        let (node_toml, hosts_toml) = (node_toml.to_owned(), hosts_toml.map(str::to_owned));
+        Ok(Plan { config, place: self.clone(), host, node_toml, hosts_toml })
+    }
+
+    /// A `--directory` for another host, which may be on this machine; none without that flag.
+    pub(crate) fn directory_of(&self, host: u32) -> Option<PathBuf> {
+        Some(format!("{}-{host}", self.directory.as_ref()?.components().as_path().display()).into())
+    }
+
+    fn start_command(&self) -> String {
+        match self.directory {
+            None => "systemctl enable --now rialto".to_owned(),
+            Some(_) => format!("rialto run --config {}", self.config().display()),
+        }
+    }
+
+    /// The commands that start the host and let other commands find it, one a line.
+    pub(crate) fn next_commands(&self) -> String {
+        match self.directory {
+            None => self.start_command(),
+            Some(_) => format!("export {CONFIG_VARIABLE}={}\nrialto run", self.config().display()),
+        }
+    }
+}
+
+impl Plan {
+    /// Writes the host's files. `more` adds the cluster key and whatever else the command has.
+    pub(crate) fn install(
+        self,
+        market_toml: &str,
+        more: impl FnOnce(&Config) -> io::Result<()>,
+    ) -> io::Result<Config> {
+        let mut undo = Undo::default();
+        let (settings, data) = (self.place.config().with_file_name(""), self.place.data());
+        undo.make(&settings, 0o755)?;
+        undo.make(&data, 0o750)?;
+        // Of two commands at once, the second finds the files of the first.
+        let lock = File::open(&data).map_err(named(&data))?;
+        lock.lock()?;
+        if self.place.config().exists() {
+            self.place.check_empty()?;
+        }
+        // A `join` that was killed may have left these.
+        let host_file = self.place.config().with_file_name(HOST_FILE);
+        for file in [&host_file, &self.config.control().hosts_file()] {
+            if file.exists() {
+                fs::remove_file(file).map_err(named(file))?;
+            }
+        }
+        // Dropped before the lock.
+        let mut written = Undo::default();
+        written.watch(&settings)?;
+        written.watch(&data)?;
+
+        let control = self.config.control();
+        private_directory(&control.directory)?;
+        if let Some(text) = &self.hosts_toml {
+            private_directory(&control.hosts_file().with_file_name(""))?;
+            write_new(&control.hosts_file(), text, 0o600)?;
+        }
+        let entry = self.config.service().map(|service| &service.order_entry);
+        let access = entry.and_then(|entry| entry.access_file.as_ref());
+        if let Some(file) = access.filter(|file| file.starts_with(&data) && !file.exists()) {
+            private_directory(&file.with_file_name(""))?;
+            write_new(file, "", 0o640)?;
+        }
+        more(&self.config)?;
+        let market = self.place.market();
+        if fs::read(&market).ok().is_none_or(|bytes| bytes != market_toml.as_bytes()) {
+            written.set_aside(&market)?;
+            write_new(&market, market_toml, 0o640)?;
+        }
+        let files = [self.place.config(), host_file, market];
+        write_new(&files[1], &self.host.text(), 0o640)?;
+        // Last, because the service starts only if this file exists.
+        write_new(&files[0], &self.node_toml, 0o640)?;
+        if self.place.directory.is_none() {
+            give_to_service(files.iter().chain([&data]))?;
+        }
+        (undo.is_done, written.is_done) = (true, true);
+        Ok(self.config)
+    }
+}
+
+/// Gives files to the user of the shipped service, if root runs this and the package has made that
+/// user.
+fn give_to_service<'a>(paths: impl Iterator<Item = &'a PathBuf>) -> io::Result<()> {
+    let is_root = fs::metadata("/proc/self")?.uid() == 0;
+    if !is_root || !Command::new("id").arg(USER).output()?.status.success() {
+        return Ok(());
+    }
+    let output = Command::new("chown").args(["-RH", &format!("{USER}:")]).args(paths).output()?;
+    let said = String::from_utf8_lossy(&output.stderr);
+    if output.status.success() { Ok(()) } else { Err(io::Error::other(said.trim().to_owned())) }
+}
+
+/// Takes changes back when it is dropped before they are done.
+#[derive(Debug, Default)]
+struct Undo {
+    /// Directories that were made, outermost first.
+    made: Vec<PathBuf>,
+    /// Directories, each with the entries that it had.
+    watched: Vec<(PathBuf, Vec<PathBuf>)>,
+    /// A file, and the name that it has now.
+    moved: Option<(PathBuf, PathBuf)>,
+    is_done: bool,
+}
+
+fn entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
+    fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect()
+}
+
+impl Undo {
+    fn make(&mut self, folder: &Path, mode: u32) -> io::Result<()> {
+        let missing: Vec<_> = folder.ancestors().take_while(|above| !above.exists()).collect();
+        self.made.extend(missing.into_iter().rev().map(Path::to_owned));
+        DirBuilder::new().recursive(true).mode(mode).create(folder).map_err(named(folder))
+    }
+
+    fn watch(&mut self, folder: &Path) -> io::Result<()> {
+        let had = entries(folder).map_err(named(folder))?;
+        // An empty directory may be a mount point for the logs.
+        let empty = had.iter().filter(|entry| entries(entry).is_ok_and(|inner| inner.is_empty()));
+        let empty = empty.filter(|entry| entry.ends_with("control") || entry.ends_with("logs"));
+        self.watched.extend(empty.map(|entry| (entry.clone(), Vec::new())));
+        self.watched.push((folder.to_owned(), had));
+        Ok(())
+    }
+
+    /// Keeps a file of the user under another name.
+    fn set_aside(&mut self, file: &Path) -> io::Result<()> {
+        if file.exists() {
+            let mut names = (1..).map(|number| file.with_added_extension(format!("old-{number}")));
+            let aside = names.find(|name| !name.exists()).expect("endless");
+            fs::rename(file, &aside).map_err(named(file))?;
+            println!("{} differed, and is now {}.", file.display(), aside.display());
+            self.moved = Some((file.to_owned(), aside));
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Undo {
+    /// Errors are not reported, because the error that led here is.
+    fn drop(&mut self) {
+        if self.is_done {
+            return;
+        }
+        if let Some((file, aside)) = &self.moved {
+            let _ = fs::rename(aside, file);
+        }
+        for (folder, had) in &self.watched {
+            for entry in entries(folder).into_iter().flatten().filter(|entry| !had.contains(entry))
+            {
+                let _ = fs::remove_file(&entry).or_else(|_| fs::remove_dir_all(&entry));
+            }
+        }
+        for folder in self.made.iter().rev() {
+            let _ = fs::remove_dir(folder);
+        }
+    }
+}

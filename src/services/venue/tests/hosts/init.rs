@@ -1,0 +1,154 @@
+//! `rialto init`.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use rialto_config::Config;
+use rialto_config::venue::{Endpoint, Program};
+use rialto_registry::{Grant, Registry, Table};
+use rialto_site::{
+    SMALL_MARKET, Scratch, Venue, VenuePlan, eventually, fails, must_say, rialto, signal, succeeds,
+};
+
+/// Every file and directory below `folder`, with its contents.
+fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut all = BTreeMap::new();
+    for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+        if path.is_dir() {
+            all.extend(files(&path));
+        }
+        all.insert(path.clone(), fs::read(path).unwrap_or_default());
+    }
+    all
+}
+
+fn with_market(text: &str) -> Scratch {
+    let folder = Scratch::on_disk();
+    fs::write(folder.join("market.toml"), text).unwrap();
+    folder
+}
+
+fn init(folder: &Path, arguments: &str) -> Command {
+    let mut command = rialto();
+    command.args(["init", "--market", "market.toml"]).args(arguments.split(' '));
+    command.current_dir(folder).env_remove("PGPASSWORD");
+    command
+}
+
+#[test]
+fn a_lone_host_trades_after_one_command_and_keeps_its_companions_running() {
+    let mut venue = Venue::start(&VenuePlan::new(1).only(&[Program::Reporter, Program::Metrics]));
+    let (mut alfa, mut beta) = (venue.broker("ALFA01"), venue.broker("BETA01"));
+    alfa.offers(100, "ACME", "25.00");
+    beta.buys(100, "ACME", "25.00");
+    beta.must_hear(&["accepted #1 B 100 ACME 25.00", "executed #1 100 25.00 R"]);
+    // Operators' commands find the host by the environment.
+    must_say(&succeeds(&mut venue.command(1, &["config", "check"])), &["reporter, metrics at"]);
+    must_say(&succeeds(&mut venue.command(1, &["stat"])), &["companion.metrics.restarts"]);
+    eventually("the trade is in the log", || venue.run(1, &["trades", "ACME"]).1.contains("25.00"));
+    let database = venue.config(1).venue().unwrap().reporter.database.clone();
+    eventually("the reporter has the trade", || {
+        venue.run(1, &["report", "trades", "--database", &database]).1.contains("ACME")
+    });
+
+    let config = venue.config(1);
+    let registry = Registry::read(&config.logs().directory, Grant::operator(&config).unwrap());
+    let staff = registry.unwrap().rows::<serde_json::Value>(Table::STAFF).unwrap();
+    assert_eq!(staff.iter().map(|(key, _)| key).collect::<Vec<_>>(), ["admin1", "admin2"]);
+
+    signal(venue.companion(1, Program::Metrics), "KILL");
+    eventually("the restarted metrics server counts its restart", || {
+        let Ok(mut server) = TcpStream::connect(venue.address(1, Endpoint::Metrics)) else {
+            return false;
+        };
+        let mut page = String::new();
+        let asked = server.write_all(b"GET /metrics HTTP/1.0\r\n\r\n");
+        asked.and_then(|()| server.read_to_string(&mut page)).is_ok()
+            && page.contains("restarts_total{program=\"metrics\"} 1")
+    });
+    assert_eq!(venue.counter(1, "companion.reporter.restarts"), Some(0));
+
+    // A host that has lost its log does not begin the market again.
+    venue.stop(1);
+    fs::remove_dir_all(venue.directory(1).join("logs")).unwrap();
+    must_say(&fails(&mut venue.command(1, &["run"])), &["log of this venue is gone", "restore"]);
+}
+
+#[test]
+fn init_writes_short_files_keeps_secrets_private_and_says_what_comes_next() {
+    let folder = with_market(SMALL_MARKET);
+    let arguments = "--directory first --hosts 127.1.0.1,127.1.0.2,127.1.0.3 --address 127.1.0.9";
+    let said = succeeds(&mut init(&folder, arguments));
+    must_say(&said, &["FIX       127.1.0.9:9878", "Onboarding is off", "rialto run"]);
+    must_say(&said, &["rialto join 127.1.0.1 --token 2.token", "Then on 127.1.0.3"]);
+    let first = folder.join("first");
+    let text = fs::read_to_string(first.join("node.toml")).unwrap();
+    assert!(text.lines().count() < 40 && !text.contains(first.to_str().unwrap()), "{text}");
+    let config = Config::load(&first.join("node.toml")).unwrap();
+    let sessions = &config.venue().unwrap().fix.sessions;
+    assert_eq!(sessions.iter().map(|s| &s.comp_id).collect::<Vec<_>>(), ["ALFA01", "BETA01"]);
+    assert!(fs::read_to_string(first.join("market.toml")).unwrap().starts_with(SMALL_MARKET));
+    let secrets = fs::read_to_string(first.join("secrets.txt")).unwrap();
+    assert!(secrets.contains("ALFA01 ") && !secrets.contains("API "));
+    assert!(secrets.lines().all(|line| !said.contains(&line[7..])));
+    for file in ["secrets.txt", "staff/admin1.secret", "control/cluster.key"] {
+        assert_eq!(fs::metadata(first.join(file)).unwrap().permissions().mode() & 0o777, 0o600);
+    }
+}
+
+#[test]
+fn the_password_of_the_applications_comes_from_the_environment_and_is_not_printed() {
+    let folder = with_market(SMALL_MARKET);
+    let arguments = "--directory . --hosts 127.1.0.1 --applications postgres://desk@127.1.0.1/kyc";
+    let said = succeeds(init(&folder, arguments).env("PGPASSWORD", "a&\""));
+    assert!(!said.contains("Onboarding is off") && !said.contains("postgres"), "{said}");
+    let config = Config::load(&folder.join("node.toml")).unwrap();
+    let url = config.venue().unwrap().applications.as_deref();
+    assert_eq!(url, Some("postgres://desk@127.1.0.1/kyc?password=%61%26%22"));
+    // The market file got the API's port, and the user's is kept.
+    assert_eq!(fs::read_to_string(folder.join("market.toml.old-1")).unwrap(), SMALL_MARKET);
+}
+
+#[test]
+fn bad_input_gets_a_clear_error_and_changes_nothing() {
+    let refused = |folder: &Path, arguments: &str, why: &str| {
+        let before = files(folder);
+        must_say(&fails(&mut init(folder, arguments)), &[why]);
+        assert!(files(folder) == before, "{arguments} has changed files");
+    };
+    let folder = with_market(SMALL_MARKET);
+    fs::write(folder.join("small.toml"), "capacity.ports = 9").unwrap();
+    for (arguments, why) in [
+        // Addresses for documentation, which no machine has.
+        (
+            "--hosts 192.0.2.201,192.0.2.202,192.0.2.203",
+            "192.0.2.201, the address of host 1, is not",
+        ),
+        ("--address 192.0.2.201", "is not one of this machine"),
+        ("--hosts 127.1.0.1,127.1.0.2", "must be an odd number"),
+        ("--hosts 127.1.0.1,127.1.0.2,127.1.0.2", "no other node uses"),
+        ("--hosts 127.1.0.1 --address 127.1.0.1", "must not be the address of a host"),
+        ("--hosts 127.1.0.1 --address 192.0.2.201", "does not fit the other addresses"),
+        ("--hosts 127.1.0.1 --applications kyc.db", "must be postgres://"),
+        ("--api-firm NONE", "has no account of such a firm"),
+        ("--staff ann,Ann", "--staff has ann twice"),
+        ("--port-base 80", "venue.port_base = 80"),
+        ("--settings small.toml", "capacity.ports = 9: must be at least"),
+        ("--settings none.toml", "none.toml: No such file"),
+    ] {
+        refused(&folder, &format!("--directory a/b {arguments}"), why);
+    }
+    // This one fails after the key is written.
+    fs::write(folder.join("secrets.txt"), "ALFA01 K2M5Q8T0XZ\n").unwrap();
+    refused(&folder, "--directory .", "a file with secrets is never overwritten");
+    succeeds(&mut init(&folder, "--directory a/b"));
+    refused(&folder, "--directory a/b", "this host is set up already");
+    refused(&with_market("[[port]]\nnam = 1"), "--directory a", "market.toml: TOML parse error");
+    refused(&with_market(""), "--directory a", "market.toml");
+    refused(&with_market(&SMALL_MARKET.replace("OPER01", "API")), "--directory a", "the port API");
+}

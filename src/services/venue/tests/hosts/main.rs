@@ -1,0 +1,6 @@
+//! Tests the hosts of a venue: how they are set up, and how the node keeps its companions.
+#![expect(clippy::unwrap_used, reason = "this is a test, its helpers too")]
+
+mod confinement;
+mod init;
+mod reload;
