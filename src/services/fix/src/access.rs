@@ -101,6 +101,10 @@ impl Access {
         lock(&self.state).verifier
     }
 
+    pub(crate) fn is_order_entry(&self) -> bool {
+        lock(&self.state).is_order_entry
+    }
+
     /// Whether the port takes orders, and leaves them open when its OUCH session ends.
     pub(crate) fn keeps_orders(&self) -> bool {
         let state = lock(&self.state);

@@ -19,6 +19,7 @@ use crate::fields::{flag, text, time_of};
 use crate::log_follower::{STALLED, State};
 use crate::market_data;
 use crate::orders::{self, Rejection, Terms, reject, rejected};
+use crate::protocol::CLOCK_SKEW_MAX;
 use crate::refusals::REJECTED_BEFORE;
 use crate::report::{BusinessReject, Echo, MassCancelReport, Report};
 use crate::requests::{PendingRequest, Query, QueryKind, Request, RequestKey};
@@ -37,6 +38,8 @@ struct Handler<'a, 'm> {
     seq_num: u64,
     /// Whether it has `PossDupFlag` or `PossResend`.
     is_resend: bool,
+    /// Whether another gateway may have answered it.
+    is_doubted: bool,
 }
 
 impl Session {
@@ -68,9 +71,14 @@ impl Session {
     /// Returns false if the message is a request for market data that can be served.
     fn handle(&self, message: &RawMessage<'_>, unsupported: Option<(u32, String)>) -> bool {
         let seq_num = message.get_field_as(34).unwrap_or(0);
-        let is_resend = flag(message, 43) || flag(message, 97);
         let state = &mut *self.log_follower().read();
-        let mut handler = Handler { session: self, message, state, seq_num, is_resend };
+        // `PossResend` can repeat any request of the day, also one from before a takeover.
+        let is_doubted = self.seat.as_ref().is_some_and(|seat| {
+            seat.on_request(seq_num)
+                || (flag(message, 97) && self.journal.loss().1 >= state.day_start())
+        });
+        let is_resend = flag(message, 43) || flag(message, 97) || is_doubted;
+        let mut handler = Handler { session: self, message, state, seq_num, is_resend, is_doubted };
         if let Some((reason, text)) = unsupported {
             handler.reject_as(reason, Rejection { reason: reject::UNSUPPORTED, text: text.into() });
             return true;
@@ -125,7 +133,7 @@ impl Handler<'_, '_> {
         }
         let (order, options) = orders::enter(message, self.state, now())?;
         if self.is_resend {
-            let sent = text(message, 122).or_else(|| text(message, 60)).and_then(time_of);
+            let sent = self.first_sent();
             let day = self.state.view().day().map(|day| day.started.time);
             if sent.zip(day).is_some_and(|(sent, day)| sent < day) {
                 return rejected(reject::OTHER, "stale order: it is from an earlier trading day");
@@ -220,6 +228,11 @@ impl Handler<'_, '_> {
                 self.answer(Report::MassCancel(Box::new(outcome)));
                 return Ok(());
             }
+            if self.may_run_twice(&request) {
+                let text = "this resend is not executed, because it may have run before, and \
+                            orders were entered since; send a new mass cancel if needed";
+                return rejected(reject::OTHER, text);
+            }
             // One that fills a gap is in its place: the later messages are still to come.
             if flag(self.message, 97) && self.has_later_orders() {
                 let text = "this resend is not executed, because orders may have been entered \
@@ -234,13 +247,29 @@ impl Handler<'_, '_> {
         Ok(())
     }
 
+    /// When a resent message was first sent, by the broker's clock.
+    fn first_sent(&self) -> Option<Nanos> {
+        text(self.message, 122).or_else(|| text(self.message, 60)).and_then(time_of)
+    }
+
+    /// Whether the log has a mass cancel that may be this one, and open orders after it.
+    fn may_run_twice(&self, request: &Request) -> bool {
+        let skew = Nanos::from_secs(CLOCK_SKEW_MAX.as_secs());
+        let since = Nanos(self.first_sent().map_or(0, |sent| sent.0.saturating_sub(skew.0)));
+        let ran = self.session.session_state().requests.mass_cancels.may_have_run(request, since);
+        ran.is_some_and(|event| {
+            self.state.reports.has_open_order(self.session, |order| order.reference.0 > event)
+        })
+    }
+
     /// Whether the session may have entered orders since the message's `TransactTime`. Its age by
     /// the broker's own clock is free of skew.
     fn has_later_orders(&self) -> bool {
         let [sent, made] = [52, 60].map(|tag| text(self.message, tag).and_then(time_of));
         let age = sent.zip(made).map_or(u64::MAX, |(sent, made)| sent.0.saturating_sub(made.0));
+        let made = Nanos(now().0.saturating_sub(age));
         self.session.session_state().requests.awaits_exchange()
-            || self.state.reports.has_order_since(self.session, Nanos(now().0.saturating_sub(age)))
+            || self.state.reports.has_open_order(self.session, |order| order.time > made)
     }
 
     /// Handles the resend of an order or replace that the exchange has. Its reports are queued or
@@ -288,7 +317,7 @@ impl Handler<'_, '_> {
                 // It may be in the log after all, so it waits until the view is complete.
                 return Ok(());
             }
-            requests.refusals.check_resend(id)?;
+            requests.refusals.check_resend(id, self.is_doubted)?;
         }
         if self.state.is_stalled() && !self.session.is_failing_over() {
             return rejected(reject::EXCHANGE, STALLED);
@@ -312,7 +341,7 @@ impl Handler<'_, '_> {
     fn forward(&self, request: Request, ids: (ClientOrderId, ClientOrderId)) {
         let mut pending = PendingRequest::new(self.seq_num, request, ids);
         let mut state = self.session.session_state();
-        pending.is_resend = self.is_resend;
+        (pending.is_resend, pending.is_doubted) = (self.is_resend, self.is_doubted);
         pending.is_in_doubt = self.is_resend && !state.requests.has_synced();
         let key = state.add_request(pending);
         drop(state);
@@ -321,13 +350,15 @@ impl Handler<'_, '_> {
 
     fn query(&mut self, id: ClientOrderId, kind: QueryKind, echo: Echo) {
         let request = Request::Query(Box::new(Query { kind, echo }));
-        let pending = PendingRequest::new(self.seq_num, request, (id, ClientOrderId::NONE));
+        let mut pending = PendingRequest::new(self.seq_num, request, (id, ClientOrderId::NONE));
+        pending.is_doubted = self.is_doubted;
         self.state.reports.query(self.session, pending);
     }
 
     /// Answers the message without the exchange.
     fn answer(&self, report: Report) {
-        let pending = PendingRequest::new(self.seq_num, Request::Local, Default::default());
+        let mut pending = PendingRequest::new(self.seq_num, Request::Local, Default::default());
+        pending.is_doubted = self.is_doubted;
         let key = self.session.session_state().add_request(pending);
         self.session.answer(key, report);
     }

@@ -31,7 +31,7 @@ use crate::wire::{Framed, Inbound, OutboundMessage, next_frame};
 const BATCH_BYTES: usize = 64 << 10;
 /// Interval of the timers, and of the check that the broker may stay.
 const TICK: Duration = Duration::from_millis(100);
-/// Polling interval while inbound messages wait for room.
+/// Polling interval while inbound messages wait for room, or outbound ones for their mark.
 const BACKPRESSURE_POLL: Duration = Duration::from_millis(1);
 /// A broker that takes no byte for this long is disconnected.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -86,9 +86,9 @@ impl Connection {
         }
     }
 
-    /// Sends a Logout.
-    pub(crate) fn log_out(&self, why: &str) {
-        self.protocol().log_out(why, moment());
+    /// Logs the broker of this session out.
+    pub(crate) fn log_out(&self, session: &Session, why: &str) {
+        self.protocol().leave(why, session, moment());
         self.0.has_output.notify_one();
     }
 
@@ -246,23 +246,30 @@ impl<'a> Driver<'a> {
 
     /// Writes the output until the connection is closed.
     async fn write(&self, mut writer: impl AsyncWrite + Unpin) -> io::Result<()> {
-        let (mut notice, marked_event) = self.session.journal.loss();
-        let mut bytes = Vec::new();
+        let (mut bytes, mut marked_event) = (Vec::new(), None);
         loop {
             let now = moment();
             let is_closed = {
                 let mut protocol = self.connection.protocol();
                 let is_paused = lock(&self.paused_until).is_some_and(|end| now.instant < end);
                 if protocol.takes_reports() && !is_paused {
-                    if let Some(notice) = notice.take() {
-                        protocol.send(&news(&notice), 0, now);
-                    }
+                    // Not earlier, because a takeover knows its notice only now.
+                    let marked_event = *marked_event.get_or_insert_with(|| {
+                        let (notice, marked_event) = self.session.journal.loss();
+                        if let Some(notice) = notice {
+                            protocol.send(&news(&notice), 0, now);
+                        }
+                        marked_event
+                    });
                     self.add_reports(&mut protocol, marked_event, now);
                 }
                 protocol.flush(self.session, &mut bytes, now);
                 protocol.is_closed()
             };
             self.connection.0.has_room.notify_waiters();
+            while !bytes.is_empty() && !self.session.may_send() {
+                sleep(BACKPRESSURE_POLL).await;
+            }
             self.session.log_messages(|log| log.outbound(&bytes, now.time));
             let mut rest = &bytes[..];
             while !rest.is_empty() {
@@ -287,14 +294,15 @@ impl<'a> Driver<'a> {
         let mut bytes = 0;
         while bytes < BATCH_BYTES {
             let mut state = self.session.session_state();
-            let Some(report) = state.next_report() else {
+            let Some((report, is_doubted)) = state.next_report() else {
+                drop(state);
                 if self.session.is_logout_due.swap(false, Ordering::Relaxed) {
-                    protocol.log_out("new trading day; log on again to continue", now);
+                    protocol.leave("new trading day; log on again to continue", self.session, now);
                 }
                 return;
             };
             let (mut message, event) = (OutboundMessage::new(report.kind()), report.event());
-            if event.is_some_and(|event| event <= marked_event) {
+            if event.map_or(is_doubted, |event| event <= marked_event) && !report.is_repeated() {
                 message.push_bool(97, true);
             }
             encode::write(report, self.session.settings.version, &mut message);
@@ -309,7 +317,10 @@ impl<'a> Driver<'a> {
         while !self.connection.protocol().is_closed() {
             sleep(TICK).await;
             if let Some(why) = self.session.objection(self.grant) {
-                self.connection.log_out(why);
+                self.connection.log_out(self.session, why);
+            }
+            if self.session.seat.is_some() {
+                self.connection.protocol().probe(self.session, moment());
             }
             self.connection.protocol().tick(self.is_reading.load(Ordering::Relaxed), moment());
             self.connection.0.has_output.notify_one();

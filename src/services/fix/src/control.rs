@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use rialto_config::Config;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixListener;
 use tokio::time::{sleep, timeout};
@@ -19,6 +20,7 @@ use tokio::time::{sleep, timeout};
 use crate::Failure;
 use crate::gateway::Gateway;
 use crate::journal::OWNER_ONLY;
+use crate::serve::default_state;
 
 const SOCKET: &str = "control.sock";
 const DONE: &str = "ok";
@@ -29,15 +31,18 @@ const REQUEST_BYTES_MAX: u64 = 256;
 /// Arguments of `rialto fix logout`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example:\n  \
-    rialto fix logout ALFA --state /var/lib/rialto-fix\n\n\
-    The broker may log on again. To keep it out, remove its session from the sessions file and \
-    send the gateway SIGHUP.")]
+    rialto fix logout ALFA --config node.toml\n\n\
+    Run it on the host that leads. The broker may log on again. To keep it out, remove its session \
+    from the configuration and reload.")]
 pub(crate) struct Args {
     /// The broker's `SenderCompID`.
     comp_id: String,
-    /// The gateway's state directory, as given to `rialto fix serve`.
+    /// The node's configuration file; by default the host's.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// The state directory of a separate gateway, as given to `rialto fix serve`.
     #[arg(long, value_name = "DIRECTORY")]
-    state: PathBuf,
+    state: Option<PathBuf>,
 }
 
 /// Calls `action` with a short path of the socket: that of a socket may have only 107 bytes.
@@ -46,7 +51,13 @@ fn at_socket<T>(state: &Path, action: impl FnOnce(&str) -> io::Result<T>) -> io:
     action(&format!("/proc/self/fd/{}/{SOCKET}", directory.as_raw_fd()))
 }
 
-pub(crate) fn run(Args { comp_id, state }: &Args) -> Result<(), Failure> {
+pub(crate) fn run(Args { comp_id, config, state }: &Args) -> Result<(), Failure> {
+    let state = &if let Some(state) = state {
+        state.clone()
+    } else {
+        let config = Config::load(&rialto_config::locate(config.as_deref())?)?;
+        default_state(&config, config.venue())
+    };
     let ask = |path: &str| {
         let (mut stream, mut answer) = (UnixStream::connect(path)?, String::new());
         stream.set_read_timeout(Some(TIMEOUT))?;
@@ -90,6 +101,9 @@ pub(crate) async fn serve(listener: UnixListener, gateway: Arc<Gateway>) {
             let answer = match gateway.session(&comp_id) {
                 None => format!("the gateway has no session {comp_id:?}"),
                 Some(session) if session.log_out("logged out by the exchange").await => DONE.into(),
+                Some(_) if !gateway.serves() => {
+                    "this host does not lead; ask the one that does".into()
+                }
                 Some(_) => format!("{comp_id} is not logged on"),
             };
             stream.write_all(answer.as_bytes()).await

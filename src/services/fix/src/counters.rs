@@ -67,6 +67,9 @@ scalar_counts! {
     gaps,
     /// Application messages resent on a `ResendRequest`.
     repeated,
+    /// Sessions that were continued without their journal.
+    takeovers,
+    marks,
 }
 
 /// Inbound `MsgType` values and the names of their counters. The last entry counts all others.

@@ -87,7 +87,7 @@ fn write_execution(execution: &Execution, version: Version, message: &mut Outbou
         ExecType::Busted { exec_ref_id, match_number, price, quantity }
         | ExecType::Corrected { exec_ref_id, match_number, price, quantity } => {
             push_trade(message, *scale, price, quantity);
-            message.push_uint(19, exec_ref_id);
+            message.push_str(19, &exec_ref_id.text());
             message.push_uint(527, match_number.0);
         }
         ExecType::Restated => {

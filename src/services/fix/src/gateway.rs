@@ -1,10 +1,11 @@
-//! The gateway's sessions: opens those of the sessions file, and applies later changes of the file.
+//! The gateway's sessions: opens those that are configured, and applies later changes.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
+use rialto_config::Config;
 use rialto_config::secrets::PortSecrets;
 use tokio::sync::mpsc;
 use tokio::task::{JoinSet, spawn_blocking};
@@ -20,6 +21,7 @@ use crate::requests::RequestKey;
 use crate::session::Session;
 use crate::session_state::SessionState;
 use crate::settings::{self, Policy, Settings};
+use crate::takeover::{Host, Seat};
 
 /// What the command line and the node's configuration say.
 #[derive(Debug)]
@@ -29,7 +31,10 @@ pub(crate) struct Options {
     pub(crate) exchange: SocketAddr,
     pub(crate) logs: PathBuf,
     pub(crate) state: PathBuf,
+    /// The sessions file; in a venue, the node's configuration.
     pub(crate) sessions: PathBuf,
+    /// `None` for a separate gateway.
+    pub(crate) host: Option<Arc<Host>>,
     pub(crate) secrets: Option<PathBuf>,
     pub(crate) journal_bytes: u64,
     /// 0 for no message log.
@@ -47,7 +52,19 @@ pub(crate) struct Configured {
 impl Options {
     pub(crate) fn read(&self) -> Result<Configured, Failure> {
         let secrets = self.secrets.as_deref().map(PortSecrets::read).transpose()?;
-        Ok(Configured { sessions: settings::read(&self.sessions)?, secrets })
+        if self.host.is_none() {
+            return Ok(Configured { sessions: settings::read(&self.sessions)?, secrets });
+        }
+        let config = Config::load(&self.sessions)?;
+        let sessions = settings::of_venue(config.venue().map_or(&[], |venue| &venue.fix.sessions));
+        let invalid = |why| Failure::File { path: self.sessions.clone(), why };
+        Ok(Configured { sessions: sessions.map_err(invalid)?, secrets })
+    }
+}
+
+impl Configured {
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.sessions.is_empty()
     }
 }
 
@@ -71,19 +88,22 @@ struct Opened {
 }
 
 impl Gateway {
-    /// Opens the sessions, and returns once they follow the log. The receiver says when they no
+    /// Opens the sessions, and returns once they follow the log. `stops` is told when they no
     /// longer do.
     pub(crate) async fn start(
         options: Options,
         configured: Configured,
         stop: Arc<AtomicBool>,
-    ) -> Result<(Arc<Self>, mpsc::UnboundedReceiver<Stop>), Stop> {
+        stops: mpsc::UnboundedSender<Stop>,
+    ) -> Result<Arc<Self>, Stop> {
         let (cursor_file, stored) = CursorFile::open(&options.state)?;
-        let ((stops, stopped), cursor_file) = (mpsc::unbounded_channel(), Arc::new(cursor_file));
-        let sessions = Mutex::default();
+        let (cursor_file, sessions) = (Arc::new(cursor_file), Mutex::default());
         let gateway = Arc::new(Self { options, stop, cursor_file, sessions, stops });
         gateway.apply(configured, Some(stored)).await?;
-        Ok((gateway, stopped))
+        if let Some(host) = &gateway.options.host {
+            host.start(Arc::clone(&gateway))?;
+        }
+        Ok(gateway)
     }
 
     pub(crate) fn sessions(&self) -> Arc<[Arc<Session>]> {
@@ -92,6 +112,11 @@ impl Gateway {
 
     pub(crate) fn session(&self, comp_id: &str) -> Option<Arc<Session>> {
         self.sessions().iter().find(|session| session.settings.comp_id.as_str() == comp_id).cloned()
+    }
+
+    /// Whether this gateway takes connections. That of a venue does only while its node leads.
+    pub(crate) fn serves(&self) -> bool {
+        self.options.host.as_ref().is_none_or(|host| host.leads())
     }
 
     /// Whether any broker may connect from this address.
@@ -196,13 +221,20 @@ impl Gateway {
         let sessions: Vec<_> = opened.iter().map(|(session, _)| Arc::clone(session)).collect();
         // Only a start waits for the node: a reload that waits would hold up the next one.
         let mut tail = log_follower::open_tail(logs, stored.map(|_| &*self.stop))?;
-        recovery::check(&mut tail, (state, stored.unwrap_or_default()), &sessions, &self.stop)?;
+        let cursor = (state.as_path(), stored.unwrap_or_default());
+        match &self.options.host {
+            Some(host) => host.prepare(&mut tail, cursor, &sessions, &self.stop)?,
+            None => recovery::check(&mut tail, cursor, &sessions, |_| true, &self.stop)?,
+        }
         let candles = stored.map(|_| state.join("candles"));
         let cursor_file = Arc::clone(&self.cursor_file);
         let log_follower =
             Arc::new(LogFollower::open(tail, candles, cursor_file, sessions.clone())?);
-        for (session, policy) in sessions.iter().zip(&policies) {
-            self.check_policy(session, policy)?;
+        // One session's fault must not keep a venue's gateway from starting: its logons are refused.
+        if self.options.host.is_none() || stored.is_none() {
+            for (session, policy) in sessions.iter().zip(&policies) {
+                self.check_policy(session, policy)?;
+            }
         }
         for session in &sessions {
             session.set_log_follower(Arc::clone(&log_follower));
@@ -219,10 +251,22 @@ impl Gateway {
         let path = |extension: &str| state.join(format!("{}.{extension}", entry.0.comp_id));
         let outbox = Outbox::spilling(path("waiting"), entry.0.version);
         let session_state = Arc::new(Mutex::new(SessionState::new(outbox)));
-        let journal = Journal::open(&path("journal"), Arc::clone(&session_state), *journal_bytes)?;
+        let seat =
+            self.options.host.as_ref().map(|host| Seat::new(Arc::clone(host), path("owner")));
+        let open = || Journal::open(&path("journal"), Arc::clone(&session_state), *journal_bytes);
+        let journal = match (open(), &seat) {
+            // A venue's journal is a cache, so a file beside it that is damaged only devalues it.
+            (Err(failure), Some(seat)) if seat.has_token() => {
+                seat.write_token(None)?;
+                std::fs::remove_file(path("loss")).map_err(|_| failure)?;
+                open()?
+            }
+            (journal, _) => journal?,
+        };
         let message_log =
             (*message_log_bytes > 0).then(|| MessageLog::new(path("messages"), *message_log_bytes));
-        let (session, queue) = Session::new(index, entry, session_state, journal, message_log);
+        let (session, queue) =
+            Session::new(index, entry, session_state, journal, seat, message_log);
         Ok((Arc::new(session), queue))
     }
 
@@ -245,10 +289,14 @@ impl Gateway {
     /// Logs all brokers out, and waits until their connections have ended.
     pub(crate) async fn log_out_all(&self, why: &'static str) {
         let mut logouts = JoinSet::new();
+        self.options.host.as_ref().inspect(|host| host.begin_stop());
         for session in self.sessions().iter() {
             let session = Arc::clone(session);
             logouts.spawn(async move { session.log_out(why).await });
         }
         logouts.join_all().await;
+        if let Some(host) = &self.options.host {
+            host.finish_stop(&self.sessions()).await;
+        }
     }
 }

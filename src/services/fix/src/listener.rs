@@ -93,6 +93,11 @@ impl Listener {
                 }
             };
             let address = peer.ip().to_canonical();
+            if !self.gateway.serves() {
+                // At once, so that the broker tries its next address.
+                COUNTS.refused_connections.add(1);
+                continue;
+            }
             let is_allowed = self.gateway.allows(address);
             if !is_allowed || !self.pending_logons.try_add(address) {
                 COUNTS.refused_connections.add(1);

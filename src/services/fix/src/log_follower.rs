@@ -21,6 +21,7 @@ use crate::journal::lock;
 use crate::market_data::Prints;
 use crate::recovery::{CursorFile, RETIRED};
 use crate::session::Session;
+use crate::takeover::Rows;
 
 /// The released name, which `RUST_LOG` filters match.
 const LOG_TARGET: &str = "rialto_fix::floor";
@@ -29,6 +30,8 @@ const LOG_TARGET: &str = "rialto_fix::floor";
 const FRAMES_MAX: usize = 64;
 /// Polling interval while no request is pending.
 const POLL_IDLE: Duration = Duration::from_millis(10);
+/// Polling interval while all sessions stand by.
+const POLL_STANDBY: Duration = Duration::from_millis(50);
 /// Polling interval while a request is pending.
 const POLL_PENDING: Duration = Duration::from_millis(1);
 /// Pause between attempts to open the log while the node has not started.
@@ -47,9 +50,13 @@ pub(crate) const STALLED: &str =
 pub(crate) enum Stop {
     /// By a signal.
     Requested,
-    /// Other logs have taken the place of the node's.
-    Replaced,
+    /// The gateway must start again, for this reason.
+    Again(&'static str),
     Failed(Failure),
+}
+
+impl Stop {
+    pub(crate) const REPLACED: Self = Self::Again("the node's logs were replaced");
 }
 
 impl<T: Into<Failure>> From<T> for Stop {
@@ -76,6 +83,7 @@ pub(crate) struct LogFollower {
 #[derive(Debug)]
 pub(crate) struct State {
     follower: Follower,
+    rows: Rows,
     pub(crate) reports: ReportBuilder,
     pub(crate) prints: Prints,
     /// Whether the log showed the present when it was last examined.
@@ -91,6 +99,11 @@ impl State {
 
     pub(crate) const fn follower(&self) -> &Follower {
         &self.follower
+    }
+
+    /// The first event of the trading day; 0 before the first day.
+    pub(crate) fn day_start(&self) -> u64 {
+        self.view().day().map_or(0, |day| day.started.sequence)
     }
 
     /// Whether order entry is closed until the next trading day.
@@ -109,11 +122,13 @@ impl State {
     }
 
     fn follow(&mut self) -> Result<usize, ViewError> {
-        let Self { follower, reports, prints, has_skipped, .. } = self;
-        let count = follower.follow_with(FRAMES_MAX, |event, header, sequence, time| {
+        let Self { follower, rows, reports, prints, has_skipped, .. } = self;
+        let count = follower.follow_records(FRAMES_MAX, |event, header, record, time| {
+            let sequence = record.sequence;
             // Events can repeat: see `ReportBuilder::apply`.
             if sequence > reports.sequence {
                 prints.apply(event, header, sequence, time);
+                reports.learn(rows, record.lines);
             }
             *has_skipped |= (1..sequence - 1).contains(&reports.sequence);
             reports.apply(event, header, sequence, time);
@@ -146,7 +161,11 @@ pub(crate) fn follower_since(log: Reader, since: Nanos) -> Result<Follower, View
 
 /// Generates the reports of earlier days that brokers missed while the gateway was down. `next` is
 /// the follower that takes over at the start of the log's last day.
-fn catch_up(reports: &mut ReportBuilder, log: Reader, next: &Follower) -> Result<(), ViewError> {
+fn catch_up(
+    (reports, rows): (&mut ReportBuilder, &mut Rows),
+    log: Reader,
+    next: &Follower,
+) -> Result<(), ViewError> {
     let Some(last_reported) = reports.oldest_reported() else { return Ok(()) };
     let first = next.events().clone().next_frame()?.map(|frame| frame.header.first_sequence);
     if first.is_none_or(|first| first <= last_reported + 1) {
@@ -160,9 +179,10 @@ fn catch_up(reports: &mut ReportBuilder, log: Reader, next: &Follower) -> Result
         );
     }
     let mut earlier = follower_since(log.clone(), time_of_event(log, last_reported + 1)?)?;
-    let apply_frame = |reports: &mut ReportBuilder, earlier: &mut Follower| {
-        earlier.follow_with(1, |event, header, sequence, time| {
-            reports.apply(event, header, sequence, time);
+    let mut apply_frame = |reports: &mut ReportBuilder, earlier: &mut Follower| {
+        earlier.follow_records(1, |event, header, record, time| {
+            reports.learn(rows, record.lines);
+            reports.apply(event, header, record.sequence, time);
         })
     };
     while first.is_some_and(|first| reports.sequence + 1 < first)
@@ -199,12 +219,14 @@ impl LogFollower {
         let settings =
             TradeSettings { directory: candles, tape_max: TAPE_MAX, ..TradeSettings::default() };
         let follower = Follower::with_trades(reader.clone(), settings)?;
-        let new = sessions.iter().filter(|session| session.last_reported().is_none());
-        let new: Vec<_> = new.collect();
+        let served = || sessions.iter().filter(|session| !session.stands_by());
+        let new: Vec<_> = served().filter(|session| session.last_reported().is_none()).collect();
         let mut reports = ReportBuilder::new(sessions.clone(), tail.commands());
-        catch_up(&mut reports, reader, &follower)?;
+        let mut rows = Rows::default();
+        catch_up((&mut reports, &mut rows), reader, &follower)?;
         let mut state = State {
             follower,
+            rows,
             reports,
             prints: Prints::default(),
             log: tail.state(),
@@ -214,7 +236,7 @@ impl LogFollower {
         // What was retired before the start is for `recovery` to tell.
         state.has_skipped = false;
         cursor_file.cover(state.reports.sequence, || cursor_of(state.place()))?;
-        let day = state.view().day().map_or(0, |day| day.started.sequence);
+        let day = state.day_start();
         for session in new {
             let is_lost = !session.had_journal && state.reports.has_lost_journal(session);
             session.begin_at(
@@ -223,13 +245,7 @@ impl LogFollower {
                 is_lost,
             )?;
         }
-        for session in &sessions {
-            session.journal.for_each_of_day(|message| {
-                let requests = &mut session.session_state().requests;
-                requests.refusals.note_message(message);
-                requests.mass_cancels.note_message(message);
-            })?;
-        }
+        served().try_for_each(|session| session.recall_answers())?;
         let (state, failure) = (Mutex::new(state), Mutex::new(None));
         let (needs_poll, poller) = (AtomicBool::new(false), Mutex::new(()));
         let (tail, stalled_since) = (Mutex::new(tail), Mutex::new(None));
@@ -306,12 +322,11 @@ impl LogFollower {
             };
             self.set_tail_state(tail_state);
             if tail_state == TailState::Replaced {
-                return Stop::Replaced;
+                return Stop::REPLACED;
             }
             let (day, has_skipped) = {
                 let mut state = self.read();
-                let day = state.view().day().map_or(0, |day| day.started.sequence);
-                (day, std::mem::take(&mut state.has_skipped))
+                (state.day_start(), std::mem::take(&mut state.has_skipped))
             };
             // A gateway without reports must keep its cursor within the log too.
             let _logged_with_the_next_report = self.cover(day);
@@ -323,18 +338,23 @@ impl LogFollower {
                 is_pending |= session.awaits_exchange();
                 session.reject_stale();
             }
-            sleep(if is_pending { POLL_PENDING } else { POLL_IDLE }).await;
+            let stands_by = self.sessions.iter().all(|session| session.stands_by());
+            let idle = if stands_by { POLL_STANDBY } else { POLL_IDLE };
+            sleep(if is_pending { POLL_PENDING } else { idle }).await;
         }
     }
 
     fn tell_of_skipped_events(&self) {
         tracing::error!(target: LOG_TARGET, "reports are missing: events were retired unread");
         for session in self.sessions.iter().filter(|session| !session.is_removed()) {
-            if let Err(failure) = session.journal.add_notice(RETIRED) {
+            if let Some(seat) = session.seat.as_ref().filter(|_| session.stands_by()) {
+                let day = self.read().day_start();
+                seat.on_retired(day);
+            } else if let Err(failure) = session.journal.add_notice(RETIRED) {
                 tracing::error!(target: LOG_TARGET, "{failure}");
             }
             if let Some(connection) = session.connection() {
-                connection.log_out("reports may be missing; log on again for a notice");
+                connection.log_out(session, "reports may be missing; log on again for a notice");
             }
         }
     }

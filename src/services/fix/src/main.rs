@@ -6,7 +6,8 @@
 //!
 //! An order passes through `connection`, `protocol`, `application` (with `rules` and `orders`) and
 //! `ouch_link` to the exchange. Its reports pass through `log_follower`, `execution_reports`,
-//! `outbox`, `encode`, `protocol` and `journal` to the broker.
+//! `outbox`, `encode`, `protocol` and `journal` to the broker. In a venue, `takeover` continues the
+//! sessions on whichever host leads.
 
 mod access;
 mod application;
@@ -38,6 +39,7 @@ mod serve;
 mod session;
 mod session_state;
 mod settings;
+mod takeover;
 mod wire;
 
 use std::io::{self, Write as _, stderr};

@@ -2,11 +2,13 @@
 //!
 //! A mass cancel that runs twice would cancel the orders entered in between, and the log has no id
 //! of one. So a resend gets the answer that the journal has for its id. Failing that, it claims the
-//! oldest like mass cancel in the log that a killed gateway sent and never answered.
+//! oldest like mass cancel in the log that a killed gateway sent and never answered. If later
+//! reports were sent meanwhile, the log cannot tell whose that one is: the resend is then refused
+//! where it could do harm.
 
 use std::collections::{HashMap, VecDeque};
 
-use rialto_protocol::types::{ClientOrderId, Symbol};
+use rialto_protocol::types::{ClientOrderId, Nanos, Symbol};
 
 use crate::fields::{number_of, time_of, value_of};
 use crate::report::MassCancelReport;
@@ -23,10 +25,14 @@ pub(crate) struct MassCancels {
     answers: HashMap<ClientOrderId, MassCancelReport>,
     /// In the order of the log, which is that of the broker's messages.
     unclaimed: VecDeque<(Scope, MassCancelReport)>,
+    /// The event and time of the last mass cancel of each scope that lies before the last report,
+    /// and has no known answer.
+    skipped: HashMap<Scope, (u64, Nanos)>,
 }
 
 impl MassCancels {
     pub(crate) fn note(&mut self, report: &MassCancelReport) {
+        self.skipped.retain(|_, (event, _)| *event != report.event);
         if self.answers.len() >= ANSWERS_MAX {
             self.answers.clear();
         }
@@ -57,6 +63,26 @@ impl MassCancels {
         if self.unclaimed.len() < ANSWERS_MAX {
             self.unclaimed.push_back((scope, report));
         }
+    }
+
+    /// Records a mass cancel of the log that can no longer be claimed.
+    pub(crate) fn skip(&mut self, scope: Scope, report: &MassCancelReport) {
+        self.skipped.insert(scope, (report.event, report.time));
+    }
+
+    /// The broker has the reports up to this event.
+    pub(crate) fn skip_through(&mut self, event: u64) {
+        let is_told = |(_, report): &mut (Scope, MassCancelReport)| report.event <= event;
+        while let Some((scope, report)) = self.unclaimed.pop_front_if(is_told) {
+            self.skip(scope, &report);
+        }
+    }
+
+    /// The event of a skipped mass cancel that may be this request, first sent at `since` or later.
+    pub(crate) fn may_have_run(&self, request: &Request, since: Nanos) -> Option<u64> {
+        let Request::MassCancel { message, options, .. } = request else { return None };
+        let (event, time) = self.skipped.get(&(message.symbol, options.side))?;
+        (*time >= since).then_some(*event)
     }
 
     /// The broker's messages are past this event, so it will not resend the requests before it.

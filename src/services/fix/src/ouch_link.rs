@@ -119,6 +119,9 @@ pub(crate) struct OuchLink(pub(crate) Arc<Session>);
 impl OuchLink {
     /// Sends the oldest unsent request, if there is one.
     fn send_next(&self, client: &mut SessionClient, next: &mut u32) -> Result<(), ClientError> {
+        if self.0.is_deposed() {
+            return Ok(());
+        }
         let mut state = self.0.session_state();
         let Some(key) = state.requests.next_unsent() else { return Ok(()) };
         let needs_view = state.requests.get(key).is_some_and(|pending| {
@@ -154,7 +157,9 @@ impl OuchLink {
         let rejection = if may_be_known && reports.order(session, pending.id).is_some() {
             // The previous process delivered it, and it has its report.
             None
-        } else if may_be_known && let Err(rejection) = requests.refusals.check_resend(pending.id) {
+        } else if may_be_known
+            && let Err(rejection) = requests.refusals.check_resend(pending.id, pending.is_doubted)
+        {
             Some(rejection)
         } else {
             match reports.target(session, requests, key) {
@@ -223,7 +228,10 @@ impl SessionHandler for OuchLink {
 
     fn is_stalled_in(&self, session: SessionId) -> bool {
         let state = self.0.log_follower().read();
-        state.is_stalled() && state.view().day().is_some_and(|day| day.session == session)
+        // In a venue the next leader has a gateway of its own.
+        self.0.seat.is_none()
+            && state.is_stalled()
+            && state.view().day().is_some_and(|day| day.session == session)
     }
 
     fn resume_cancels(&self, client: &mut SessionClient) -> Result<(), ClientError> {

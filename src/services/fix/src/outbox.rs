@@ -169,11 +169,11 @@ mod tests {
     use tempfile::TempDir;
 
     use super::*;
-    use crate::report::{ExecId, OrderReject};
+    use crate::report::{EventId, ExecId, OrderReject};
 
     fn entry(event: u64) -> Entry {
         let report = Report::OrderReject(Box::new(OrderReject {
-            id: ExecId::Event(event),
+            id: ExecId::Event(EventId { event, generation: 0 }),
             time: Nanos(1),
             order: ClientOrderId::NONE,
             echo: vec![(55, "ACME".to_owned())],

@@ -57,7 +57,7 @@ pub(crate) struct Stored {
     /// The log time at the cursor. Whatever a restored log has after its old end is later.
     time: Option<Nanos>,
     /// The host may have crashed since, and lost the ends of the journals.
-    has_rebooted: bool,
+    pub(crate) has_rebooted: bool,
 }
 
 impl CursorFile {
@@ -115,14 +115,17 @@ fn last_event(mut log: Reader) -> Result<u64, ViewError> {
 }
 
 /// Prepares the journals of these sessions for this log. Waits while the log is shorter than they
-/// expect and may still catch up. `state` is the directory of the journals.
+/// expect and may still catch up. `state` is the directory of the journals. Sessions that fail
+/// `is_checked` are left alone.
 pub(crate) fn check(
     tail: &mut LogTail,
     (state, stored): (&Path, Stored),
     sessions: &[Arc<Session>],
+    is_checked: impl Fn(&Session) -> bool,
     stop: &AtomicBool,
 ) -> Result<(), Stop> {
-    let reported = sessions.iter().filter_map(|session| session.last_reported()).max();
+    let checked: Vec<_> = sessions.iter().filter(|session| is_checked(session)).collect();
+    let reported = checked.iter().filter_map(|session| session.last_reported()).max();
     let (mut live_since, mut has_waited) = (None, false);
     let (is_diverged, is_cursor_lost) = loop {
         let place = stored.cursor.map(|cursor| cursor.find(&tail.events()));
@@ -134,7 +137,7 @@ pub(crate) fn check(
         live_since = match tail.state_now() {
             TailState::Live => live_since.or_else(|| Some(Instant::now())),
             TailState::Stalled(_) => None,
-            TailState::Replaced => return Err(Stop::Replaced),
+            TailState::Replaced => return Err(Stop::REPLACED),
         };
         if matches!(place, Some(Place::Diverged))
             || live_since.is_some_and(|since| since.elapsed() > SHORTER_MAX)
@@ -152,7 +155,7 @@ pub(crate) fn check(
     let last = last_event(tail.events())?;
     let first = tail.events().beginning().next_sequence;
     let set_aside = |journal: &Journal| set_aside(journal, tail.events(), stored.time, last);
-    for session in sessions {
+    for session in checked {
         if is_diverged && session.had_journal {
             set_aside(&session.journal)?;
             continue;
@@ -177,13 +180,8 @@ fn set_aside(
     time: Option<Nanos>,
     last_event: u64,
 ) -> Result<(), Failure> {
-    let reported = Some(journal.progress().reported_event).filter(|e| (1..=last_event).contains(e));
-    let reported = reported.map(|event| time_of_event(log.clone(), event)).transpose()?;
-    let since = reported.into_iter().chain(time).min().unwrap_or(Nanos::MAX);
-    let mut day = follower_since(log, since)?.events().clone();
-    let first = day.next_frame().map_err(ViewError::from)?.map(|frame| frame.header.first_sequence);
-    // No day begins with a report, and 0 would stand for a new session.
-    let before = first.map_or(0, |first| (first - 1).max(1));
+    let reported = Some(journal.progress().reported_event).filter(|event| *event <= last_event);
+    let before = before_day(log, reported.unwrap_or(0), time)?;
     let kept = journal.set_aside("diverged", before, last_event, DIVERGED)?;
     tracing::error!(
         "the event log was restored, or is of another exchange; a journal with reports that it may \
@@ -191,6 +189,17 @@ fn set_aside(
         kept.display()
     );
     Ok(())
+}
+
+/// The last event before the trading day of `event`, or before that of `time` if it is earlier.
+/// Without either, `event` being 0, it is the log's last day.
+pub(crate) fn before_day(log: Reader, event: u64, time: Option<Nanos>) -> Result<u64, ViewError> {
+    let reported = (event > 0).then(|| time_of_event(log.clone(), event)).transpose()?;
+    let since = reported.into_iter().chain(time).min().unwrap_or(Nanos::MAX);
+    let mut day = follower_since(log, since)?.events().clone();
+    let first = day.next_frame()?.map(|frame| frame.header.first_sequence);
+    // No day begins with a report, and 0 would stand for a new session.
+    Ok(first.map_or(0, |first| (first - 1).max(1)))
 }
 
 /// Sets aside the journals of sessions that are not configured now. The cursor is about to be

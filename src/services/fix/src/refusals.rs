@@ -10,7 +10,7 @@ use rialto_protocol::types::ClientOrderId;
 
 use crate::fields::{number_of, value_of};
 use crate::orders::{Rejection, reject};
-use crate::report::{Report, cancel_reject};
+use crate::report::{EventId, Report, cancel_reject};
 
 /// At this size the set starts again, and is incomplete for the rest of the day.
 const IDS_MAX: usize = 65_536;
@@ -23,13 +23,17 @@ const MAYBE_REJECTED: Rejection = Rejection::new(
     reject::OTHER,
     "not entered: the session had too many rejects today to tell whether this request is one",
 );
+const NOT_ENTERED: Rejection = Rejection::new(
+    reject::OTHER,
+    "not entered: the session has moved to another gateway since; send a new request if needed",
+);
 
 #[derive(Debug, Default)]
 pub(crate) struct Refusals {
     /// For a replace the value is its `OrigClOrdID`.
     ids: HashMap<ClientOrderId, ClientOrderId>,
     /// The exchange's rejects of requests that an earlier process sent.
-    logged: HashMap<ClientOrderId, Rejection>,
+    logged: HashMap<ClientOrderId, (Rejection, EventId)>,
     is_incomplete: bool,
     /// The `OrigClOrdID` of each cancel or replace that has canceled its order. The log lacks their
     /// ids too.
@@ -74,12 +78,17 @@ impl Refusals {
     }
 
     /// Records a reject by the exchange, which the broker may not have been told.
-    pub(crate) fn note_logged(&mut self, id: ClientOrderId, rejection: Rejection) {
+    pub(crate) fn note_logged(&mut self, id: ClientOrderId, rejection: Rejection, event: EventId) {
         if self.logged.len() >= IDS_MAX {
             self.logged.clear();
             self.is_incomplete = true;
         }
-        self.logged.insert(id, rejection);
+        self.logged.insert(id, (rejection, event));
+    }
+
+    /// The event of the exchange's reject, if `rejection` repeats it.
+    pub(crate) fn logged_event(&self, id: ClientOrderId, rejection: &Rejection) -> Option<EventId> {
+        self.logged.get(&id).filter(|(logged, _)| logged == rejection).map(|(_, event)| *event)
     }
 
     /// Records a request that has canceled the order `original`.
@@ -124,13 +133,21 @@ impl Refusals {
         self.ids.contains_key(&id)
     }
 
-    /// Whether a resent order or replace that the log lacks may be entered.
-    pub(crate) fn check_resend(&self, id: ClientOrderId) -> Result<(), Rejection> {
+    /// Whether a resent order or replace that the log lacks may be entered. `is_doubted` says that
+    /// another gateway, whose refusals are unknown, may have had it.
+    pub(crate) fn check_resend(
+        &self,
+        id: ClientOrderId,
+        is_doubted: bool,
+    ) -> Result<(), Rejection> {
         if self.contains(id) {
             return Err(REJECTED_BEFORE);
         }
-        if let Some(rejection) = self.logged.get(&id) {
+        if let Some((rejection, _)) = self.logged.get(&id) {
             return Err(rejection.clone());
+        }
+        if is_doubted {
+            return Err(NOT_ENTERED);
         }
         if self.is_incomplete { Err(MAYBE_REJECTED) } else { Ok(()) }
     }
@@ -175,9 +192,12 @@ mod tests {
     fn a_full_set_starts_again_and_lets_no_resend_pass() {
         let mut refusals = Refusals::default();
         for number in 0..=IDS_MAX {
-            assert_eq!(refusals.check_resend(id("new")), Ok(()));
+            assert_eq!(refusals.check_resend(id("new"), false), Ok(()));
             refusals.note_order(id(&number.to_string()), reject::OTHER);
         }
-        assert_eq!((refusals.check_resend(id("0")), refusals.ids.len()), (Err(MAYBE_REJECTED), 1));
+        assert_eq!(
+            (refusals.check_resend(id("0"), false), refusals.ids.len()),
+            (Err(MAYBE_REJECTED), 1)
+        );
     }
 }

@@ -79,6 +79,8 @@ pub(crate) struct PendingRequest {
     pub(crate) is_in_doubt: bool,
     /// Whether its message has `PossDupFlag` or `PossResend`.
     pub(crate) is_resend: bool,
+    /// Whether another gateway may have answered it, so that it must not add risk.
+    pub(crate) is_doubted: bool,
     pub(crate) received: Instant,
     sent: Option<Instant>,
     /// Time from sending it over OUCH to its answer in the event log.
@@ -139,6 +141,7 @@ impl PendingRequest {
             target: None,
             is_in_doubt: false,
             is_resend: false,
+            is_doubted: false,
             received: Instant::now(),
             sent: None,
             exchange_latency: None,

@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::io::{self, Write as _};
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,10 +12,12 @@ use std::time::{Duration, Instant};
 use ironfix_core::types::CompId;
 use rialto_broker::tls::Certificate;
 use rialto_config::Config;
+use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_runtime::sys::process::{execute_again, raise_file_limit};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
+use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
 use crate::counters::Files;
@@ -23,6 +25,7 @@ use crate::gateway::{Gateway, Options};
 use crate::listener::Listener;
 use crate::log_follower::Stop;
 use crate::rules::dictionaries;
+use crate::takeover::Host;
 use crate::{Failure, control};
 
 /// Arguments of `rialto fix serve`.
@@ -30,42 +33,44 @@ use crate::{Failure, control};
 #[command(after_help = "Example:\n  \
     rialto fix serve --config node.toml --connect 127.0.0.1:9001 --secrets secrets \
     --sessions fix.toml\n\n\
-    It must run on a host that has the node's logs: reports and market data are read from them. \
+    That runs a separate gateway, on a host that has the node's logs. The node of a venue starts \
+    its own with --config alone, and the table [fix] has its settings. \
     SIGHUP reloads the sessions, the secrets and the certificate. \
     SIGINT and SIGTERM log all sessions out and stop it.")]
 pub(crate) struct Args {
     /// The node's configuration file, which locates its logs.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// The address to accept FIX connections on.
-    #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:9878")]
-    listen: SocketAddr,
+    /// The address to accept FIX connections on; by default 127.0.0.1:9878.
+    #[arg(long, value_name = "ADDRESS:PORT")]
+    listen: Option<SocketAddr>,
     /// The sessions file: each broker's `CompID`, port, FIX version and allowlist.
-    #[arg(long, value_name = "FILE")]
-    sessions: PathBuf,
+    #[arg(long, value_name = "FILE", requires = "connect")]
+    sessions: Option<PathBuf>,
     /// The exchange's OUCH address; in a cluster, the floating address of the leader.
     #[arg(long, value_name = "ADDRESS:PORT")]
-    connect: SocketAddr,
+    connect: Option<SocketAddr>,
     /// The secrets file of the sessions' ports. With it, the ports are logged in from the start;
     /// without it, from their brokers' first logons.
     #[arg(long, value_name = "FILE")]
     secrets: Option<PathBuf>,
-    /// The `CompID` of the exchange.
-    #[arg(long, value_name = "ID", default_value = "RIALTO")]
-    comp_id: String,
+    /// The `CompID` of the exchange; by default RIALTO.
+    #[arg(long, value_name = "ID")]
+    comp_id: Option<String>,
     /// The directory of the session journals; by default `fix` in the node's control directory.
     #[arg(long, value_name = "DIRECTORY")]
     state: Option<PathBuf>,
-    /// Size limit for messages of earlier days in a session's journal, in MiB: 1 to 65536. A
-    /// session above it is logged out when a trading day begins, and must log on again.
-    #[arg(long, value_name = "MIB", default_value_t = 64)]
+    /// Size limit for messages of earlier days in a session's journal, in MiB: 1 to 65536, by
+    /// default 64. A session above it is logged out when a trading day begins, and must log on
+    /// again.
+    #[arg(long, value_name = "MIB")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=65_536))]
-    journal_mib: u64,
+    journal_mib: Option<u64>,
     /// Keep about this much of each session's latest messages as text in the state directory, in
-    /// MiB: up to 65536, or 0 for none.
-    #[arg(long, value_name = "MIB", default_value_t = 0)]
+    /// MiB: up to 65536, by default 0 for none.
+    #[arg(long, value_name = "MIB")]
     #[arg(value_parser = clap::value_parser!(u64).range(0..=65_536))]
-    message_log_mib: u64,
+    message_log_mib: Option<u64>,
     /// Busy-poll instead of sleeping. Lowers latency if the gateway has a core of its own, and
     /// raises it on a shared core.
     #[arg(long)]
@@ -78,54 +83,80 @@ pub(crate) struct Args {
     tls_key: Option<PathBuf>,
 }
 
+const DEFAULT_LISTEN: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 9878);
 /// How long startup waits for the OUCH sessions before it accepts logons without them.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Polling interval for signals and, at startup, for the OUCH sessions.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long shutdown waits for the remaining tasks.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
+    let config = Config::load(&args.config)?;
+    let (stops, stopped) = mpsc::unbounded_channel();
+    let options = args.options(&config, &stops)?;
     let mut runtime = Builder::new_multi_thread();
-    if args.spin {
+    if options.spins {
         // Use one worker, the polling one: other workers would sleep and have to be woken.
         runtime.worker_threads(1);
     }
     let runtime = runtime.enable_all().build()?;
-    let Err(stop) = runtime.block_on(serve(args));
+    let Err(stop) = runtime.block_on(serve(args, (&config, options), (stops, stopped)));
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     match stop {
         Stop::Requested => Ok(()),
         Stop::Failed(failure) => Err(failure),
-        Stop::Replaced => {
-            tracing::warn!("the node's logs were replaced; the gateway starts again");
+        Stop::Again(why) => {
+            tracing::warn!("{why}; the gateway starts again");
             Err(execute_again().into())
         }
     }
 }
 
-async fn serve(args: &Args) -> Result<Infallible, Stop> {
+async fn serve(
+    args: &Args,
+    (config, options): (&Config, Options),
+    (stops, mut stopped): (mpsc::UnboundedSender<Stop>, mpsc::UnboundedReceiver<Stop>),
+) -> Result<Infallible, Stop> {
     let (stop, is_reload_due) = (Arc::<AtomicBool>::default(), Arc::<AtomicBool>::default());
     for (signal, flag) in [(SIGINT, &stop), (SIGTERM, &stop), (SIGHUP, &is_reload_due)] {
         signal_hook::flag::register(signal, Arc::clone(flag))?;
     }
     raise_file_limit()?;
-    let config = Config::load(&args.config).map_err(Failure::from)?;
-    let options = args.options(&config)?;
+    let (configured, venue) = (options.read()?, args.venue(config));
+    if configured.is_empty() {
+        // The address and the state directory stay free for a separate gateway.
+        tracing::info!("the venue has no FIX session; add one to [fix], and reload");
+        while !is_reload_due.load(Ordering::Relaxed) && !stop.load(Ordering::Relaxed) {
+            sleep(POLL_INTERVAL).await;
+        }
+        let is_stopped = stop.load(Ordering::Relaxed);
+        return Err(if is_stopped { Stop::Requested } else { Stop::Again("a reload is due") });
+    }
     std::fs::create_dir_all(&options.state)?;
-    let configured = options.read()?;
     let files = args.tls_certificate.as_deref().zip(args.tls_key.as_deref());
+    let table = venue.and_then(|venue| venue.fix.tls.as_ref());
+    let files = files.or(table.map(|tls| (&*tls.certificate, &*tls.key)));
     let certificate = files.map(|(chain, key)| Certificate::load(chain, key)).transpose()?;
     let tls = certificate.as_ref().map(|certificate| certificate.acceptor(&[])).transpose()?;
     // Bind before the log is read, so that an address in use is reported at once.
-    let socket = TcpListener::bind(args.listen).await;
-    let socket = socket.map_err(|source| Failure::Listen { address: args.listen, source })?;
-    let address = socket.local_addr()?;
+    let address = venue.map_or(DEFAULT_LISTEN, |venue| venue.listen(Endpoint::Fix));
+    let address = args.listen.unwrap_or(address.into());
+    let bind = async || {
+        TcpListener::bind(address).await.map_err(|source| Failure::Listen { address, source })
+    };
+    // A venue's broker has other addresses to try, and must not wait in this one's backlog.
+    let socket = Some(bind().await?).filter(|_| venue.is_none());
     let mut counter_files = Files::create(&options.state, config.node().id)?;
     // Preload the dictionaries; otherwise the first invalid message would wait for them.
     thread::Builder::new().name("dictionaries".to_owned()).spawn(dictionaries)?;
 
-    let (gateway, mut stopped) = Gateway::start(options, configured, Arc::clone(&stop)).await?;
+    let gateway = Gateway::start(options, configured, Arc::clone(&stop), stops).await?;
+    let socket = match socket {
+        Some(socket) => socket,
+        None => bind().await?,
+    };
+    let address = socket.local_addr()?;
     tokio::spawn(control::serve(control::bind(&gateway.options.state)?, Arc::clone(&gateway)));
     let started = Instant::now();
     while gateway.sessions().iter().any(|session| session.awaits_login())
@@ -148,7 +179,8 @@ async fn serve(args: &Args) -> Result<Infallible, Stop> {
     };
     accepting.abort();
     let why = match stop {
-        Stop::Replaced => "the gateway is restarting; log on again",
+        Stop::Again(_) if venue.is_some() => "the session moves to another gateway; log on again",
+        Stop::Again(_) => "the gateway is restarting; log on again",
         Stop::Requested | Stop::Failed(_) => "the gateway is shutting down",
     };
     gateway.log_out_all(why).await;
@@ -157,22 +189,51 @@ async fn serve(args: &Args) -> Result<Infallible, Stop> {
 }
 
 impl Args {
-    fn options(&self, config: &Config) -> Result<Options, Failure> {
-        let comp_id = self.comp_id.clone();
+    /// The venue that this gateway belongs to. One with a sessions file is separate.
+    fn venue<'a>(&self, config: &'a Config) -> Option<&'a Venue> {
+        config.venue().filter(|_| self.sessions.is_none())
+    }
+
+    fn options(
+        &self,
+        config: &Config,
+        stops: &mpsc::UnboundedSender<Stop>,
+    ) -> Result<Options, Failure> {
+        let venue = self.venue(config);
+        let (table, own) =
+            (venue.map(|venue| &venue.fix), venue.map(|v| v.own(Endpoint::OrderEntry)));
+        let exchange = self.connect.or(own.map(SocketAddr::V4));
+        let exchange =
+            exchange.filter(|_| venue.is_some() || self.sessions.is_some()).ok_or_else(|| {
+                let path = self.config.display();
+                Failure::Other(format!(
+                    "{path} has no [venue], so --sessions and --connect are required"
+                ))
+            })?;
+        let comp_id = self.comp_id.as_ref().or(table.map(|table| &table.comp_id));
+        let comp_id = comp_id.map_or("RIALTO", String::as_str).to_owned();
+        let journal_mib = self.journal_mib.or(table.map(|table| table.journal_mib));
+        let message_log_mib = self.message_log_mib.or(table.map(|table| table.message_log_mib));
+        let host = venue.map(|venue| Host::new(config, venue, stops.clone())).transpose()?;
         CompId::new(&comp_id)
             .map_err(|error| Failure::Other(format!("--comp-id {comp_id}: {error}")))?;
         Ok(Options {
             comp_id,
-            exchange: self.connect,
+            exchange,
             logs: config.logs().directory.clone(),
-            state: self.state.clone().unwrap_or_else(|| config.control().directory.join("fix")),
-            sessions: self.sessions.clone(),
+            state: self.state.clone().unwrap_or_else(|| default_state(config, venue)),
+            sessions: self.sessions.as_ref().unwrap_or(&self.config).clone(),
+            host: host.map(Arc::new),
             secrets: self.secrets.clone(),
-            journal_bytes: self.journal_mib << 20,
-            message_log_bytes: self.message_log_mib << 20,
-            spins: self.spin,
+            journal_bytes: journal_mib.unwrap_or(64) << 20,
+            message_log_bytes: message_log_mib.unwrap_or(0) << 20,
+            spins: self.spin || table.is_some_and(|table| table.spin),
         })
     }
+}
+
+pub(crate) fn default_state(config: &Config, venue: Option<&Venue>) -> PathBuf {
+    venue.map_or_else(|| config.control().directory.join("fix"), |venue| venue.state(Program::Fix))
 }
 
 /// Reloads whenever `is_due` is set. The certificate and the sessions are independent, so that a
@@ -184,7 +245,7 @@ async fn reload_on(
 ) {
     loop {
         while !is_due.swap(false, Ordering::Relaxed) {
-            sleep(5 * POLL_INTERVAL).await;
+            sleep(2 * POLL_INTERVAL).await;
         }
         match certificate.as_ref().map(|certificate| certificate.reload()) {
             Some(Ok(())) => tracing::info!("the certificate is reloaded"),
@@ -196,7 +257,7 @@ async fn reload_on(
             Err(Stop::Failed(failure)) => {
                 tracing::error!("{failure}; the sessions stay as they were");
             }
-            Err(Stop::Requested | Stop::Replaced) => {}
+            Err(Stop::Requested | Stop::Again(_)) => {}
         }
     }
 }

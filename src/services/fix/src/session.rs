@@ -18,6 +18,7 @@ use crate::access::Access;
 use crate::connection::{Connection, Driver, Grant, moment};
 use crate::counters::COUNTS;
 use crate::execution_reports::Port;
+use crate::fields::flag;
 use crate::journal::{Journal, lock};
 use crate::log_follower::LogFollower;
 use crate::market_data::Subscriptions;
@@ -28,6 +29,7 @@ use crate::recovery::LOST;
 use crate::requests::RequestKey;
 use crate::session_state::{Entry, SessionState};
 use crate::settings::{Policy, Settings};
+use crate::takeover::{Point, Seat};
 use crate::wire::Inbound;
 
 /// The released names, which `RUST_LOG` filters match.
@@ -40,6 +42,9 @@ const PREVIOUS_WAIT: Duration = Duration::from_secs(1);
 const DRAIN_MAX: Duration = Duration::from_secs(1);
 
 const STALLED: &str = "the gateway cannot follow the exchange at present; log on again later";
+const NOT_LEADING: &str = "this host no longer leads; log on again, at the service address";
+const NEW_GENERATION: &str = "the exchange has lost history and begun a new generation, so the \
+    sequence numbers cannot be continued: log on with ResetSeqNumFlag(141)";
 const REMOVED: &str = "the session was removed";
 
 pub(crate) struct Session {
@@ -53,6 +58,8 @@ pub(crate) struct Session {
     pub(crate) journal: Journal,
     /// Whether the journal existed at startup.
     pub(crate) had_journal: bool,
+    /// `None` in a separate gateway.
+    pub(crate) seat: Option<Seat>,
     message_log: Option<Mutex<MessageLog>>,
     pub(crate) link: LinkState,
     /// Whether the OUCH session is ready for requests.
@@ -94,6 +101,7 @@ impl Session {
         (settings, policy): (Settings, Policy),
         state: Arc<Mutex<SessionState>>,
         (journal, had_journal): (Journal, bool),
+        seat: Option<Seat>,
         message_log: Option<MessageLog>,
     ) -> (Self, mpsc::Receiver<RequestKey>) {
         let (link, queue) = LinkState::new();
@@ -105,6 +113,7 @@ impl Session {
             state,
             journal,
             had_journal,
+            seat,
             message_log: message_log.map(Mutex::new),
             link,
             is_up: Arc::new(AtomicBool::new(false)),
@@ -134,7 +143,7 @@ impl Session {
 
     /// The last event reported to the broker; `None` for a new session.
     pub(crate) fn last_reported(&self) -> Option<u64> {
-        self.had_journal
+        (self.had_journal || self.seat.is_some())
             .then(|| self.session_state().progress().reported_event)
             .filter(|event| *event > 0)
     }
@@ -171,13 +180,25 @@ impl Session {
         Ok(())
     }
 
+    /// Reads today's refusals and mass cancels from the journal.
+    pub(crate) fn recall_answers(&self) -> io::Result<()> {
+        self.journal.for_each_of_day(|message| {
+            let requests = &mut self.session_state().requests;
+            requests.refusals.note_message(message);
+            requests.mass_cancels.note_message(message);
+        })
+    }
+
     /// Starts the trading day that begins with this event.
     pub(crate) fn begin_day(&self, event: u64) {
-        if self.is_removed() {
-            return;
+        match &self.seat {
+            _ if self.is_removed() || self.is_deposed() => return,
+            Some(seat) => self.begin_marked_day(seat, event),
+            None => self.session_state().begin_day(event),
         }
-        self.session_state().begin_day(event);
-        if self.journal.begin_day(event).inspect_err(self.log_journal_error()).unwrap_or(false) {
+        if !self.stands_by()
+            && self.journal.begin_day(event).inspect_err(self.log_journal_error()).unwrap_or(false)
+        {
             self.is_logout_due.store(true, Ordering::Relaxed);
             self.has_output.notify_one();
         }
@@ -197,8 +218,9 @@ impl Session {
 
     /// Queues a report for the broker.
     pub(crate) fn enqueue(&self, entry: Entry) {
-        if !self.is_removed() {
+        if !self.is_removed() && !self.is_deposed() {
             self.session_state().enqueue(entry);
+            self.seat.as_ref().inspect(|seat| self.limit_unmarked(seat));
             self.has_output.notify_one();
         }
     }
@@ -231,6 +253,16 @@ impl Session {
         lock(&self.policy).is_none()
     }
 
+    /// Whether another gateway may serve the session by now.
+    pub(crate) fn is_deposed(&self) -> bool {
+        self.seat.as_ref().is_some_and(Seat::is_deposed)
+    }
+
+    /// Whether the journaled messages may leave.
+    pub(crate) fn may_send(&self) -> bool {
+        self.seat.as_ref().is_none_or(Seat::may_send)
+    }
+
     fn cancels_on_disconnect(&self) -> bool {
         lock(&self.policy).as_ref().is_some_and(|policy| policy.cancel_on_disconnect)
     }
@@ -243,6 +275,7 @@ impl Session {
             disconnected.is_some_and(|since| since.elapsed() < DRAIN_MAX) && self.awaits_exchange()
         };
         !self.is_removed()
+            && self.seat.as_ref().is_none_or(|seat| seat.is_open() && seat.leads())
             && (!self.cancels_on_disconnect() || self.is_logged_on() || is_draining())
     }
 
@@ -250,6 +283,8 @@ impl Session {
     pub(crate) fn objection(&self, grant: Grant) -> Option<&'static str> {
         if self.is_removed() {
             Some(REMOVED)
+        } else if self.seat.as_ref().is_some_and(|seat| !seat.leads()) {
+            Some(NOT_LEADING)
         } else if !self.allows(grant.address) {
             Some("your address is no longer in the session's allowlist")
         } else if self.access.verifier() != grant.verifier {
@@ -274,6 +309,15 @@ impl Session {
         let comp_id = &self.settings.comp_id;
         let active = timeout(PREVIOUS_WAIT, self.connection_lock.lock()).await;
         let _active = active.map_err(|_| "the session is already logged on")?;
+        let mut refusal = self.objection(grant);
+        let number = inbound.message.get_field_as(34).unwrap_or(0);
+        if let Some(seat) = &self.seat {
+            // No Logout, because the broker may have a gap: see `protocol::position`.
+            refusal.map_or(Ok(()), Err)?;
+            self.claim(seat).await?;
+            let is_reset = number == 1 || flag(&inbound.message, 141);
+            refusal = (!is_reset && seat.owes_reset_for_generation()).then_some(NEW_GENERATION);
+        }
         let (next_out, is_reset_owed) = self.journal.next_out().map_err(|_| REMOVED)?;
         let next_in = {
             let mut state = self.session_state();
@@ -282,10 +326,11 @@ impl Session {
         };
         COUNTS.receive("A");
         self.log_messages(|log| log.inbound(&inbound.message, now()));
-        let start = Start { next_out, next_in, is_reset_owed, refusal: self.objection(grant) };
+        let start = Start { next_out, next_in, is_reset_owed, refusal };
         let protocol = Protocol::accept(identity, &inbound.message, start, self, moment());
         let is_accepted = protocol.is_active();
         if is_accepted {
+            self.seat.as_ref().inspect(|seat| seat.on_logon(number));
             self.session_state().mark_processed(protocol.last_in());
             self.checkpoint();
         }
@@ -321,7 +366,7 @@ impl Session {
     pub(crate) async fn log_out(&self, why: &str) -> bool {
         let mut changes = self.connection.subscribe();
         let Some(connection) = changes.borrow_and_update().clone() else { return false };
-        connection.log_out(why);
+        connection.log_out(self, why);
         changes.changed().await.is_ok()
     }
 
@@ -338,6 +383,14 @@ impl Session {
         let _logged = self.journal.checkpoint().inspect_err(self.log_journal_error());
     }
 
+    /// In a venue, a journal that fails ends the gateway.
+    fn check<T>(&self, result: io::Result<T>) -> io::Result<T> {
+        if let (Err(error), Some(seat)) = (&result, &self.seat) {
+            seat.fail(error);
+        }
+        result
+    }
+
     fn log_journal_error(&self) -> impl FnOnce(&io::Error) {
         let comp_id = &self.settings.comp_id;
         move |error| {
@@ -350,16 +403,43 @@ impl Session {
 impl Store for Session {
     fn append(&self, bytes: &[u8], messages: &[Numbered]) -> io::Result<()> {
         let event = messages.iter().map(|message| message.event).max().unwrap_or(0);
-        self.log_follower().cover(event).inspect_err(self.log_journal_error())?;
-        self.journal.append(bytes, messages)
+        let covered = self.log_follower().cover(event).inspect_err(self.log_journal_error());
+        self.check(covered.and_then(|()| self.journal.append(bytes, messages)))?;
+        if let Some((seat, last)) = self.seat.as_ref().zip(messages.last()) {
+            seat.on_journaled(Point::new(last.number + 1, self.journal.progress()), messages);
+        }
+        Ok(())
     }
 
     fn read(&self, numbers: Range<u64>, bytes_max: usize) -> io::Result<Vec<(u64, Vec<u8>)>> {
-        self.journal.read(numbers, bytes_max)
+        self.check(self.journal.read(numbers, bytes_max))
     }
 
     fn reset(&self) -> io::Result<()> {
-        self.journal.reset()
+        let marked = self.seat.as_ref().map_or(Ok(()), |seat| self.reset_mark(seat));
+        self.check(marked.and_then(|()| self.journal.reset()))
+    }
+
+    fn is_marked(&self) -> bool {
+        self.seat.is_some()
+    }
+
+    fn awaits_place(&self) -> bool {
+        self.seat.as_ref().is_some_and(Seat::awaits_place)
+    }
+
+    fn place(&self, expected: u64) -> io::Result<u64> {
+        self.check(self.place_at(self.seat.as_ref().ok_or(io::ErrorKind::Unsupported)?, expected))
+    }
+
+    fn begin_probe(&self) -> bool {
+        let end = |(next, _)| Point::new(next, self.journal.progress());
+        let seat = self.seat.as_ref().zip(self.journal.next_out().ok().map(end));
+        seat.is_some_and(|(seat, end)| seat.begin_probe(end))
+    }
+
+    fn acknowledge(&self) {
+        self.seat.as_ref().inspect(|seat| seat.acknowledge());
     }
 }
 

@@ -32,6 +32,8 @@ pub(crate) struct SessionState {
     reported_event: u64,
     /// The `MsgSeqNum` of the last inbound message processed.
     last_processed: u64,
+    /// The reports up to this event may be gone without having been sent from here.
+    dropped: u64,
 }
 
 /// A session's recovery point, journaled with each outbound message.
@@ -105,6 +107,45 @@ impl SessionState {
         self.reported_event = event;
     }
 
+    /// Keeps only the reports after this event, for a session that another gateway may serve.
+    pub(crate) fn stand_by(&mut self, event: u64) {
+        self.drop_through(event);
+        (self.reported_event, self.dropped) = (event, event);
+    }
+
+    /// Discards the reports up to this event. The session must stand by, so that each report has an
+    /// event and none is in flight.
+    pub(crate) fn drop_through(&mut self, event: u64) {
+        while self.outbox.get(0).is_some_and(|first| first.report.event() <= Some(event)) {
+            self.drop_first();
+        }
+        self.reported_event = self.reported_event.max(event);
+        self.requests.mass_cancels.skip_through(event);
+    }
+
+    /// As [`SessionState::drop_through`], for all but the last reports.
+    pub(crate) fn keep_last(&mut self, count: usize) {
+        while self.outbox.len() > count && self.outbox.get(0).is_some() {
+            self.drop_first();
+        }
+    }
+
+    fn drop_first(&mut self) {
+        let event = self.outbox.remove(0).and_then(|entry| entry.report.event());
+        self.dropped = self.dropped.max(event.unwrap_or(0));
+    }
+
+    /// Whether a report after this event may have been discarded.
+    pub(crate) const fn has_dropped_after(&self, event: u64) -> bool {
+        self.dropped > event
+    }
+
+    /// Continues a session that has stood by.
+    pub(crate) fn resume_at(&mut self, progress: Progress) {
+        self.drop_through(progress.reported_event);
+        self.last_processed = progress.answered_seq_num;
+    }
+
     /// A trading day begins with this event. If the outbox is empty, all earlier events count as
     /// reported.
     pub(crate) fn begin_day(&mut self, event: u64) {
@@ -115,18 +156,22 @@ impl SessionState {
 
     /// Queues a report, unless the journal already has a report of its event.
     pub(crate) fn enqueue(&mut self, entry: Entry) {
-        if entry.report.event().is_none_or(|event| event > self.reported_event) {
-            self.outbox.push(entry);
-        } else if let Some(key) = entry.answers {
+        let Some(event) = entry.report.event().filter(|event| *event <= self.reported_event) else {
+            return self.outbox.push(entry);
+        };
+        self.dropped = self.dropped.max(event);
+        if let Some(key) = entry.answers {
             self.requests.remove(key);
         }
     }
 
-    /// The next report to pass to the connection.
-    pub(crate) fn next_report(&mut self) -> Option<&Report> {
+    /// The next report to pass to the connection, and whether another gateway may have answered its
+    /// request.
+    pub(crate) fn next_report(&mut self) -> Option<(&Report, bool)> {
         let entry = self.outbox.get(self.in_flight)?;
         self.in_flight += 1;
-        Some(&entry.report)
+        let pending = entry.answers.and_then(|key| self.requests.get(key));
+        Some((&entry.report, pending.is_some_and(|pending| pending.is_doubted)))
     }
 
     /// Starts a new connection, which gets all reports that are not journaled.
@@ -187,7 +232,7 @@ mod tests {
     use rialto_protocol::types::{ClientOrderId, Nanos};
 
     use super::*;
-    use crate::report::{ExecId, OrderReject};
+    use crate::report::{EventId, ExecId, OrderReject};
 
     fn id(text: &str) -> ClientOrderId {
         ClientOrderId::new(text).unwrap()
@@ -195,7 +240,7 @@ mod tests {
 
     fn report(event: u64) -> Report {
         Report::OrderReject(Box::new(OrderReject {
-            id: ExecId::Event(event),
+            id: ExecId::Event(EventId { event, generation: 0 }),
             time: Nanos::ZERO,
             order: id("a"),
             echo: Vec::new(),

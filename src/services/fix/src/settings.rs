@@ -1,11 +1,12 @@
-//! The sessions file: each broker's `CompID`, its FIX version, its allowlist, and the port that it
-//! trades through.
+//! The sessions of a venue or of a sessions file: each broker's `CompID`, its FIX version, its
+//! allowlist, and the port that it trades through.
 
 use std::collections::HashSet;
 use std::net::IpAddr;
 use std::path::Path;
 
 use ironfix_core::types::CompId;
+use rialto_config::venue::FixSession;
 use rialto_protocol::types::PortName;
 use rialto_text::cidr::Network;
 use rialto_text::{file, toml};
@@ -84,16 +85,32 @@ pub(crate) fn read(path: &Path) -> Result<Vec<(Settings, Policy)>, Failure> {
     if session.is_empty() {
         return Err(invalid("there is no [[session]]".to_owned()));
     }
+    check_all(session).map_err(invalid)
+}
+
+/// Validates the sessions of a venue's table `[fix]`.
+pub(crate) fn of_venue(sessions: &[FixSession]) -> Result<Vec<(Settings, Policy)>, String> {
+    let entry = |session: &FixSession| Entry {
+        comp_id: session.comp_id.clone(),
+        port: session.port.clone(),
+        version: if session.version == "FIX.4.4" { Version::Fix44 } else { Version::Fix50Sp2 },
+        networks: session.networks.clone(),
+        cancel_on_disconnect: session.cancel_on_disconnect,
+    };
+    check_all(sessions.iter().map(entry).collect())
+}
+
+fn check_all(entries: Vec<Entry>) -> Result<Vec<(Settings, Policy)>, String> {
     let (mut comp_ids, mut ports) = (HashSet::new(), HashSet::new());
     let mut sessions = Vec::new();
-    for entry in session {
-        let (settings, policy) = entry.check().map_err(&invalid)?;
+    for entry in entries {
+        let (settings, policy) = entry.check()?;
         if !comp_ids.insert(settings.comp_id.as_str().to_owned()) {
-            return Err(invalid(format!("two sessions have the comp_id {}", settings.comp_id)));
+            return Err(format!("two sessions have the comp_id {}", settings.comp_id));
         }
         // A port has one OUCH session at a time, so the two would keep disconnecting each other.
         if !ports.insert(settings.port) {
-            return Err(invalid(format!("two sessions have the port {}", settings.port)));
+            return Err(format!("two sessions have the port {}", settings.port));
         }
         sessions.push((settings, policy));
     }

@@ -19,8 +19,8 @@ use rialto_protocol::types::event::{
     PortDefined, Replaced,
 };
 use rialto_protocol::types::{
-    CancelReason, ClientOrderId, FirmId, InstrumentId, Nanos, OrderRef, PortId, PortKind, PortName,
-    Symbol,
+    CancelReason, ClientOrderId, FirmId, InstrumentId, Line, Nanos, OrderRef, PortId, PortKind,
+    PortName, Symbol,
 };
 
 pub(crate) use self::queries::stamp;
@@ -29,10 +29,11 @@ use crate::command_ids::CommandIds;
 use crate::mass_cancels::{MassCancels, Scope};
 use crate::orders::{Rejection, reject};
 use crate::refusals::Refusals;
-use crate::report::{ExecId, ExecType, Execution, MassCancelReport, Report};
+use crate::report::{EventId, ExecId, ExecType, Execution, MassCancelReport, Report};
 use crate::requests::{Closed, PendingRequest, Request, RequestKey, Target};
 use crate::session::Session;
 use crate::session_state::Entry;
+use crate::takeover::Rows;
 
 /// The released name, which `RUST_LOG` filters match.
 const LOG_TARGET: &str = "rialto_fix::scribe";
@@ -84,6 +85,10 @@ pub(crate) struct ReportBuilder {
     /// The sequence and log time of the last event applied.
     pub(crate) sequence: u64,
     pub(crate) time: Nanos,
+    /// The generation at that event.
+    pub(crate) generation: u64,
+    /// The node that leads, if a term has begun in the events applied.
+    pub(crate) leader: Option<u32>,
 }
 
 impl ReportBuilder {
@@ -107,8 +112,18 @@ impl ReportBuilder {
         self.port(session).is_some_and(|port| port.kind == Some(PortKind::OrderEntry))
     }
 
+    /// A generation begins with a new trading day, so all events of a day have the same.
+    const fn event_id(&self, event: u64) -> EventId {
+        EventId { event, generation: self.generation }
+    }
+
     fn scale(&self, instrument: InstrumentId) -> Scale {
         self.scales.get(&instrument).copied().unwrap_or(Scale { decimals: 0, shown: 0 })
+    }
+
+    /// Takes the record of the next event, before [`ReportBuilder::apply`].
+    pub(crate) fn learn(&mut self, rows: &mut Rows, record: &[Line]) {
+        self.generation = rows.learn(record, &self.sessions).unwrap_or(self.generation);
     }
 
     /// Applies the next event of the log.
@@ -128,6 +143,10 @@ impl ReportBuilder {
         self.ledger.apply(event, header, sequence, time);
         let at = (sequence, time);
         match event {
+            Event::TermStarted(e) => {
+                self.leader = Some(e.node);
+                self.sessions.iter().flat_map(|s| &s.seat).for_each(|seat| seat.on_term(e.node));
+            }
             Event::DayStarted(_) => self.begin_day(sequence),
             Event::DayEnded(_) => self.end_day(time),
             Event::PortDefined(e) => self.define_port(e),
@@ -163,8 +182,7 @@ impl ReportBuilder {
             Event::FillBusted(e) => self.bust(e, header, at),
             Event::FillCorrected(e) => self.correct(e, header, at),
             // No wildcard: the compiler must name this place when an event is added.
-            Event::TermStarted(_)
-            | Event::TimePassed(_)
+            Event::TimePassed(_)
             | Event::SystemMessage(_)
             | Event::Refused(_)
             | Event::VenueLimitsSet(_)
@@ -255,6 +273,8 @@ impl ReportBuilder {
                     let mut state = session.session_state();
                     if report.event > state.progress().reported_event {
                         state.requests.mass_cancels.add_unclaimed(scope, *report);
+                    } else {
+                        state.requests.mass_cancels.skip(scope, &report);
                     }
                 }
                 (Entry { report: report @ Report::MassCancel(_), answers: Some(key) }, _) => {
@@ -499,7 +519,7 @@ impl ReportBuilder {
         let execution = |copy_of| Execution {
             copy_of,
             text: text.into(),
-            ..self.execution(order, (ExecId::Event(sequence), time), exec_type)
+            ..self.execution(order, (ExecId::Event(self.event_id(sequence)), time), exec_type)
         };
         drafts.extend(recipients.map(|(index, copy_of, answers)| {
             let report = Report::Execution(Box::new(execution(copy_of)));

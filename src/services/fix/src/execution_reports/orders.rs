@@ -47,10 +47,10 @@ impl ReportBuilder {
         })
     }
 
-    /// Whether a session's port has an open order that was accepted after this time.
-    pub(crate) fn has_order_since(&self, session: &Session, time: Nanos) -> bool {
+    /// Whether a session's port has an open order that meets the condition.
+    pub(crate) fn has_open_order(&self, session: &Session, is: impl Fn(&Order) -> bool) -> bool {
         let port = self.port(session).map(|port| port.id);
-        self.ledger.all_open_orders().any(|order| Some(order.port) == port && order.time > time)
+        self.ledger.all_open_orders().any(|order| Some(order.port) == port && is(order))
     }
 
     /// Whether an order had this `ClOrdID` on the previous day. All its reports are sent or queued.
@@ -120,8 +120,9 @@ impl ReportBuilder {
         if is_closed {
             *self.late_busts.entry(order).or_default() += event.quantity.0;
         }
+        let fill = self.exec_id_of_fill(event.account, event.match_number, event.order);
         let exec_type = ExecType::Busted {
-            exec_ref_id: self.exec_id_of_fill(event.account, event.match_number, event.order),
+            exec_ref_id: self.event_id(fill),
             match_number: event.match_number,
             price: event.price,
             quantity: event.quantity.0,
@@ -139,8 +140,9 @@ impl ReportBuilder {
         let Some(order) = self.ledger.order(event.order) else { return };
         let order = self.latest(order).reference;
         let fill = self.exec_id_of_fill(event.account, event.match_number, event.order);
+        let corrected = self.corrections.insert(fill, at.0).unwrap_or(fill);
         let exec_type = ExecType::Corrected {
-            exec_ref_id: self.corrections.insert(fill, at.0).unwrap_or(fill),
+            exec_ref_id: self.event_id(corrected),
             match_number: event.match_number,
             price: event.price,
             quantity: event.quantity.0,

@@ -158,7 +158,8 @@ impl ReportBuilder {
         } else {
             Rejection::new(order_reject_reason(event.reason), refusal::reason(event.reason).1)
         };
-        let id = ExecId::Event(sequence);
+        let event_id = self.event_id(sequence);
+        let id = ExecId::Event(event_id);
         let pending = answered.as_ref().map(|(_, pending)| pending);
         for index in self.drop_copies_of(header.firm).collect::<Vec<_>>() {
             let report = self.copy_of_reject(header, pending, (id, time), &rejection);
@@ -172,7 +173,7 @@ impl ReportBuilder {
         // An earlier process sent the request, and may have died before it told the broker.
         match self.command_ids.as_mut().map(|ids| ids.find(event, header, time)) {
             Some(Ok(Some(id))) => {
-                session.session_state().requests.refusals.note_logged(id, rejection);
+                session.session_state().requests.refusals.note_logged(id, rejection, event_id);
             }
             Some(Err(error)) => tracing::warn!(
                 target: LOG_TARGET,
@@ -242,7 +243,7 @@ impl ReportBuilder {
                 self.order_reject(session, pending.id, echo, (id, time), rejection)
             }
             Request::MassCancel { kind, .. } => Report::MassCancel(Box::new(MassCancelReport {
-                event: if let ExecId::Event(event) = id { event } else { 0 },
+                event: if let ExecId::Event(id) = id { id.event } else { 0 },
                 time,
                 request: pending.id,
                 kind: *kind,
@@ -267,10 +268,17 @@ impl ReportBuilder {
         session: &Session,
         order: ClientOrderId,
         mut echo: Echo,
-        (id, time): (ExecId, Nanos),
+        (mut id, time): (ExecId, Nanos),
         rejection: Rejection,
     ) -> Report {
-        if rejection == REJECTED_BEFORE {
+        // The broker may have this reject from another gateway, and drops repeats by their ExecID.
+        if matches!(id, ExecId::Gateway(_))
+            && let Some(event) =
+                session.session_state().requests.refusals.logged_event(order, &rejection)
+        {
+            id = ExecId::Repeated(event);
+        }
+        if rejection == REJECTED_BEFORE || matches!(id, ExecId::Repeated(_)) {
             echo.insert(0, (97, "Y".to_owned()));
         }
         let Rejection { reason, text } = rejection;

@@ -25,6 +25,7 @@ use crate::Failure;
 use crate::counters::COUNTS;
 use crate::protocol::{Numbered, Store, is_resent};
 use crate::session_state::{Progress, SessionState};
+use crate::takeover::Point;
 
 pub(crate) struct Journal {
     path: PathBuf,
@@ -121,6 +122,33 @@ impl Journal {
     pub(crate) fn begin_after_loss(&self, last_event: u64, notice: &str) -> Result<(), Failure> {
         self.change_loss(|loss| *loss = Loss::new(last_event, notice))?;
         Ok(self.with(|state| state.reset(state.day.event, self.progress(), true))?)
+    }
+
+    /// Begins an empty journal for a session that a venue's mark continues at the number `next`.
+    /// `day` is the first event of the trading day. The broker may have the reports up to
+    /// `marked_event`.
+    pub(crate) fn begin_anew(
+        &self,
+        (next, is_reset_owed): (u64, bool),
+        day: u64,
+        marked_event: u64,
+    ) -> io::Result<()> {
+        self.with(|state| {
+            state.loss = Loss::new(marked_event, "");
+            state.loss.write(&self.path)?;
+            state.begin(Day { event: day, first: next }, self.progress(), is_reset_owed)
+        })
+    }
+
+    /// Whether the file has only valid records.
+    pub(crate) fn is_intact(&self) -> bool {
+        self.with(|state| Ok(state.records.condition == Condition::Intact)).unwrap_or(false)
+    }
+
+    /// The point after the first stored message of today with at least this `MsgSeqNum`.
+    pub(crate) fn point_from(&self, number: u64) -> io::Result<Option<Point>> {
+        let numbers = self.with(|state| state.records.numbers_from(number.max(state.day.first)))?;
+        Ok(numbers.map(|Numbers { next, progress }| Point::new(next, progress)))
     }
 
     /// Stores a text that the broker gets after its next logon.
@@ -236,9 +264,14 @@ impl State {
 
     /// Begins an empty file, in the trading day of this first event.
     fn reset(&mut self, event: u64, progress: Progress, is_reset_owed: bool) -> io::Result<()> {
-        let (numbers, day) = (Numbers { next: 1, progress }, Day { event, first: 1 });
+        self.begin(Day { event, first: 1 }, progress, is_reset_owed)
+    }
+
+    /// Begins an empty file at the first number of `day`.
+    fn begin(&mut self, day: Day, progress: Progress, is_reset_owed: bool) -> io::Result<()> {
+        let numbers = Numbers { next: day.first, progress };
         self.records.reset(Recovered { numbers, is_reset_owed, day })?;
-        (self.next, self.day, self.is_reset_owed) = (1, day, is_reset_owed);
+        (self.next, self.day, self.is_reset_owed) = (day.first, day, is_reset_owed);
         (self.logon, self.acknowledged) = (None, 0);
         Ok(())
     }

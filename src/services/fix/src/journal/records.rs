@@ -261,6 +261,13 @@ impl Records {
         Ok(self.end)
     }
 
+    /// The numbers in the record of the first message with at least this `MsgSeqNum`.
+    pub(super) fn numbers_from(&self, number: u64) -> io::Result<Option<Numbers>> {
+        let start = self.find(number)?;
+        let mut reader = RecordReader::new(&self.file, start)?;
+        Ok(reader.next()?.filter(|_| start < self.end).map(|record| record.numbers()))
+    }
+
     fn indexed_offset(&self, number: u64) -> u64 {
         let after = self.index.partition_point(|entry| entry.number <= number);
         self.index.get(after.saturating_sub(1)).map_or(self.end, |entry| entry.start)

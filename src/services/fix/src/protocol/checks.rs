@@ -11,7 +11,7 @@ use crate::settings::Version;
 use crate::wire::{Inbound, RejectReason};
 
 /// Limit on the difference between a `SendingTime` and the gateway's clock.
-const CLOCK_SKEW_MAX: Duration = Duration::from_mins(2);
+pub(crate) const CLOCK_SKEW_MAX: Duration = Duration::from_mins(2);
 /// `OrigSendingTime` may be this much after `SendingTime`, because their precision can differ.
 const ROUNDING: Duration = Duration::from_secs(1);
 /// The tags that every header has after `MsgType`.

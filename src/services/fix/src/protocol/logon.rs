@@ -70,6 +70,9 @@ impl Protocol {
             test_request: None,
             gap: None,
             resends: VecDeque::new(),
+            unplaced: store.awaits_place().then_some(now.instant),
+            probe: None,
+            probed: now.instant,
         };
         let answered = if let Some(refusal) = start.refusal {
             Err(refusal.to_owned())
@@ -115,6 +118,7 @@ impl Protocol {
                 return Ok(());
             }
             (self.next_in, self.output.next, self.gap) = (1, 1, None);
+            (self.unplaced, self.probe) = (None, None);
             self.resends.clear();
         } else if given < self.next_in {
             return Err(self.too_low(given));
@@ -126,9 +130,10 @@ impl Protocol {
             })?;
             // The gap fill also covers the answer, which the broker sees as too high.
             missed = (expected < next).then_some(expected..next + 1);
+            self.place(expected, store);
         }
         self.heartbeat = Duration::from_secs(seconds);
-        self.next_in += u64::from(given == self.next_in);
+        self.next_in += u64::from(given == self.next_in && self.unplaced.is_none());
 
         let mut answer = OutboundMessage::new(MsgType::Logon);
         answer.push_uint(98, 0).push_uint(108, seconds);
@@ -143,8 +148,8 @@ impl Protocol {
         }
         self.send(&answer, 0, now);
         if given >= self.next_in {
-            // A broker that uses tag 789 resends unasked.
-            self.gap = has_next_expected.then(|| Gap::new(now));
+            // A broker that uses tag 789 resends unasked, and a takeover asks later.
+            self.gap = (has_next_expected || self.unplaced.is_some()).then(|| Gap::new(now));
             self.hold(given, None, now);
         }
         self.resends.extend(missed);

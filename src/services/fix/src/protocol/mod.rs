@@ -6,6 +6,7 @@
 mod checks;
 mod logon;
 mod output;
+mod position;
 #[cfg(test)]
 mod tests;
 
@@ -17,6 +18,7 @@ use std::time::{Duration, Instant};
 use ironfix_core::message::{MsgType, RawMessage};
 use rialto_protocol::types::Nanos;
 
+pub(crate) use self::checks::CLOCK_SKEW_MAX;
 use self::checks::number;
 pub(crate) use self::logon::Start;
 pub(crate) use self::output::{Numbered, is_resent};
@@ -72,6 +74,29 @@ pub(crate) trait Store {
 
     /// Removes all messages, and begins both sequences at 1.
     fn reset(&self) -> io::Result<()>;
+
+    /// Whether another host can continue the session. Only then are the other methods used.
+    fn is_marked(&self) -> bool {
+        false
+    }
+
+    /// Whether the session is being taken over, and it is unknown which messages the broker has.
+    fn awaits_place(&self) -> bool {
+        false
+    }
+
+    /// The broker lacks this message first. Returns the next inbound `MsgSeqNum`.
+    fn place(&self, _expected: u64) -> io::Result<u64> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// Returns whether the broker should acknowledge the messages stored so far.
+    fn begin_probe(&self) -> bool {
+        false
+    }
+
+    /// The broker has all messages that were stored at the last [`Store::begin_probe`].
+    fn acknowledge(&self) {}
 }
 
 #[derive(Debug)]
@@ -87,12 +112,20 @@ pub(crate) struct Protocol {
     gap: Option<Gap>,
     /// The numbers that are still to be resent.
     resends: VecDeque<Range<u64>>,
+    /// Since when a takeover waits for the broker's `ResendRequest`.
+    unplaced: Option<Instant>,
+    /// The `TestReqID` of the unanswered probe.
+    probe: Option<u64>,
+    /// When a probe was last considered.
+    probed: Instant,
     output: Output,
 }
 
 #[derive(Debug)]
 enum Phase {
     Active,
+    /// The gateway has sent a last probe, whose answer a Logout with this text will follow.
+    Leaving(Instant, String),
     /// The gateway has sent a Logout with this text, and waits for the reply.
     LoggingOut(Instant, String),
     /// Ended for this reason. The output may still have bytes.
@@ -130,6 +163,7 @@ impl Protocol {
         let message = &inbound.message;
         let (kind, given) = (message.msg_type(), number(message, 34));
         (self.last_received, self.test_request) = (now.instant, None);
+        self.check_probe(message, store, now);
         if !self.is_active() {
             // Requests stay unprocessed, so the next logon asks for them again.
             let is_skipped = matches!(kind, MsgType::Heartbeat | MsgType::Logout);
@@ -157,7 +191,9 @@ impl Protocol {
         match kind {
             MsgType::Logout => {
                 self.next_in += u64::from(given == self.next_in);
-                self.send(&OutboundMessage::new(MsgType::Logout), 0, now);
+                if self.unplaced.is_none() {
+                    self.send(&OutboundMessage::new(MsgType::Logout), 0, now);
+                }
                 self.close("the broker logged out");
             }
             MsgType::Logon if flag(message, 141) && !flag(message, 43) => {
@@ -165,6 +201,9 @@ impl Protocol {
                 if let Err(why) = checked.and_then(|()| self.answer_logon(message, store, now)) {
                     self.log_out(&why, now);
                 }
+            }
+            _ if self.unplaced.is_some() && given >= self.next_in => {
+                self.receive_unplaced(inbound, given, store, now);
             }
             // In reset mode, the message's own number does not count.
             MsgType::SequenceReset if !flag(message, 123) => {
@@ -230,7 +269,7 @@ impl Protocol {
 
     /// The message that waited above a gap and is now next, for [`Protocol::receive_next`].
     pub(crate) fn next_held(&mut self) -> Option<Vec<u8>> {
-        while self.is_active() {
+        while self.is_active() && self.unplaced.is_none() {
             let gap = self.gap.as_mut()?;
             let Some(first) = gap.held.first_entry().filter(|first| *first.key() <= self.next_in)
             else {
@@ -316,10 +355,8 @@ impl Protocol {
                 return self.fail(&error);
             }
             // A gap fill in place of a message that cannot be read would hide the loss.
-            let unreadable = "the gateway cannot read its journal: log on again, and if this \
-                              recurs, with ResetSeqNumFlag(141); then request the status of orders";
             let Ok(page) = store.read(numbers.clone(), PAGE_BYTES) else {
-                return self.log_out(unreadable, now);
+                return self.on_unreadable(store, now);
             };
             if page.is_empty() {
                 self.output.push_gap_fill(numbers, now);
@@ -328,7 +365,7 @@ impl Protocol {
             for (number, frame) in page {
                 self.output.push_gap_fill(numbers.start..number, now);
                 if self.output.push_again(&frame, now).is_none() {
-                    return self.log_out(unreadable, now);
+                    return self.on_unreadable(store, now);
                 }
                 numbers.start = number + 1;
             }
@@ -336,6 +373,16 @@ impl Protocol {
                 self.resends.push_front(numbers);
             }
         }
+    }
+
+    fn on_unreadable(&mut self, store: &impl Store, now: Now) {
+        if store.is_marked() {
+            // A takeover follows, and the broker must not take a Logout for the missing message.
+            return self.close("the gateway cannot read its journal");
+        }
+        let why = "the gateway cannot read its journal: log on again, and if this recurs, with \
+                   ResetSeqNumFlag(141); then request the status of orders";
+        self.log_out(why, now);
     }
 
     /// Answers a message with a session-level `Reject`.
@@ -375,8 +422,18 @@ impl Protocol {
         let since = |instant: Instant| now.instant.saturating_duration_since(instant);
         match self.phase {
             Phase::Active => {}
-            Phase::LoggingOut(sent, _) if since(sent) >= LOGOUT_TIMEOUT => return self.close(""),
-            Phase::LoggingOut(..) | Phase::Closed(_) => return,
+            Phase::Leaving(sent, _) | Phase::LoggingOut(sent, _)
+                if since(sent) >= LOGOUT_TIMEOUT =>
+            {
+                return self.close("");
+            }
+            Phase::Leaving(..) | Phase::LoggingOut(..) | Phase::Closed(_) => return,
+        }
+        if let Some(logon) = self.unplaced {
+            if since(logon) >= RESEND_TIMEOUT {
+                self.close("the broker has not requested the gap that the Logon showed");
+            }
+            return;
         }
         if !is_reading {
             (self.last_received, self.test_request) = (now.instant, None);
@@ -436,7 +493,7 @@ impl Protocol {
     pub(crate) fn reason(&self) -> Option<&str> {
         match &self.phase {
             Phase::Active => None,
-            Phase::LoggingOut(_, why) | Phase::Closed(why) => Some(why),
+            Phase::Leaving(_, why) | Phase::LoggingOut(_, why) | Phase::Closed(why) => Some(why),
         }
     }
 
@@ -450,7 +507,7 @@ impl Protocol {
 
     /// Whether new reports may be sent. They wait for a resend, so that they arrive in sequence.
     pub(crate) fn takes_reports(&self) -> bool {
-        self.is_active() && self.resends.is_empty()
+        self.is_active() && self.resends.is_empty() && self.unplaced.is_none()
     }
 
     pub(crate) fn takes_market_data(&self) -> bool {

@@ -16,7 +16,8 @@ pub(super) const RULES: &[Rule] = &[
             tag(
                 17,
                 Required,
-                "sequence of the reported event; `0-` and a time if the gateway itself answers",
+                "sequence of the reported event, with `-` and the generation if the exchange has \
+                 lost history; `0-` and a time if the gateway itself answers",
             ),
             tag(
                 150,

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 
@@ -52,10 +53,24 @@ impl Client {
     /// `QuickFIX`, which trades for ALFA over FIX 4.4.
     pub(crate) fn quickfix(site: &Site) -> Self {
         let directory = site.exchange.directory.join("quickfix");
-        fs::create_dir_all(&directory).unwrap();
-        let path = directory.join("settings");
-        fs::write(&path, settings(site, &directory)).unwrap();
-        Self::start(python().arg(DAY).arg(path).arg(site.secret("ALFA01")))
+        Self::quickfix_as(("ALFA", &site.secret("ALFA01")), site.address, &directory)
+    }
+
+    /// `QuickFIX` with the settings that the pages ship, and its files in `directory`.
+    pub(crate) fn quickfix_as(
+        (comp_id, password): (&str, &str),
+        address: SocketAddr,
+        directory: &Path,
+    ) -> Self {
+        let settings = fs::read_to_string(format!("{OURS}/initiator.cfg")).unwrap();
+        let settings = settings
+            .replace("=ALFA", &format!("={comp_id}"))
+            .replace("=FIX44", &format!("={OURS}/FIX44"))
+            .replace("=9878", &format!("={}", address.port()))
+            .replace("=127.0.0.1", &format!("={}", address.ip()));
+        fs::create_dir_all(directory).unwrap();
+        fs::write(directory.join("settings"), settings).unwrap();
+        Self::start(python().args([DAY, "settings", password]).current_dir(directory))
     }
 
     /// Has `QuickFIX` enter an order.
@@ -91,20 +106,4 @@ impl Client {
         self.read(place + 1);
         self.reports[place].clone()
     }
-}
-
-/// What `quickfix` must know of its session.
-fn settings(site: &Site, directory: &Path) -> String {
-    let path = |name: &str| directory.join(name).display().to_string();
-    format!(
-        "[DEFAULT]\nConnectionType=initiator\nReconnectInterval=1\nHeartBtInt=5\n\
-         StartTime=00:00:00\nEndTime=00:00:00\nFileStorePath={}\nFileLogPath={}\n\
-         UseDataDictionary=Y\nDataDictionary={OURS}/FIX44-Rialto.xml\n\
-         [SESSION]\nBeginString=FIX.4.4\nSenderCompID=ALFA\nTargetCompID=RIALTO\n\
-         SocketConnectHost={}\nSocketConnectPort={}\n",
-        path("store"),
-        path("log"),
-        site.address.ip(),
-        site.address.port()
-    )
 }

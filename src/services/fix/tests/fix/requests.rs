@@ -21,22 +21,26 @@ pub(crate) fn status(id: &str) -> String {
 }
 
 impl Broker {
-    /// Sends requests in one TCP segment. Those for one order get its `Symbol` and `TransactTime`.
+    /// A request as a whole message. One for an order gets its `Symbol` and `TransactTime`.
+    pub(crate) fn encode(&self, number: u64, request: &str) -> String {
+        let (now, mut words) = (now(), request.split(' '));
+        let kind = words.next().unwrap();
+        let fields = words.map(|word| word.split_once('=').unwrap());
+        let mut fields: Vec<_> = fields.map(|(tag, value)| (tag.parse().unwrap(), value)).collect();
+        fields.extend(matches!(kind, "D" | "F" | "G" | "H").then_some((55, "ACME")));
+        fields.extend(matches!(kind, "D" | "F" | "G" | "q").then_some((60, &now[..])));
+        if fields.contains(&(43, "Y")) {
+            fields.push((122, &now));
+        }
+        fields.sort_by_key(|(tag, _)| !matches!(tag, 43 | 50 | 97 | 115 | 116 | 122));
+        self.write(kind, number, &now, &fields)
+    }
+
+    /// Sends requests in one TCP segment.
     pub(crate) fn together(&mut self, requests: &[impl AsRef<str>]) {
-        let (now, mut bytes) = (now(), String::new());
+        let mut bytes = String::new();
         for request in requests {
-            let mut words = request.as_ref().split(' ');
-            let kind = words.next().unwrap();
-            let fields = words.map(|word| word.split_once('=').unwrap());
-            let mut fields: Vec<_> =
-                fields.map(|(tag, value)| (tag.parse().unwrap(), value)).collect();
-            fields.extend(matches!(kind, "D" | "F" | "G" | "H").then_some((55, "ACME")));
-            fields.extend(matches!(kind, "D" | "F" | "G" | "q").then_some((60, &now[..])));
-            if fields.contains(&(43, "Y")) {
-                fields.push((122, &now));
-            }
-            fields.sort_by_key(|(tag, _)| !matches!(tag, 43 | 50 | 97 | 115 | 116 | 122));
-            bytes += &self.write(kind, self.next, &now, &fields);
+            bytes += &self.encode(self.next, request.as_ref());
             self.next += 1;
         }
         self.send_bytes(bytes.as_bytes());

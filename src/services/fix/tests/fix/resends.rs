@@ -79,6 +79,23 @@ fn a_resent_mass_cancel_runs_once_and_spares_later_orders() {
 }
 
 #[test]
+fn a_resent_mass_cancel_spares_later_orders_after_two_restarts_in_a_row() {
+    let mut site = Site::new();
+    let mut broker = site.alfa();
+    broker.ask(buy("before", 1, "24"));
+    let requests = ["q 11=all 530=7".to_owned(), buy("after", 1, "24")];
+    let mut broker = lose_answers(&mut site, broker, &requests, 3);
+    assert_eq!(broker.receive().all([150, 11]), ["4", "before"]);
+    assert_eq!(broker.receive().all([150, 11]), ["0", "after"]);
+    site.restart_gateway();
+    let mut broker = broker.come_back(site.address, &site.secret("ALFA01"));
+    let refused = broker.ask("q 11=all 530=7 43=Y");
+    assert_eq!(refused.all([35, 11, 531]), ["r", "all", "0"]);
+    assert!(refused.get(58).contains("may have run before"), "{refused:?}");
+    assert_eq!(broker.ask(status("after")).get(39), "0");
+}
+
+#[test]
 fn the_ids_of_cancels_and_rejected_replaces_lead_to_their_order() {
     let mut site = Site::new();
     let mut broker = site.alfa();

@@ -52,7 +52,7 @@ class Broker(fix.Application):
 
     def fromApp(self, message, session):
         values = [field(message, kind) for kind in KINDS]
-        print("report", *values, flush=True)
+        print("report", *values, field(message.getHeader(), fix.PossResend), flush=True)
         with self.lock:
             self.open.pop(values[3], None)
 

@@ -1,0 +1,199 @@
+//! The thread that watches whether this host leads, and writes the marks.
+//!
+//! A mark counts as stored only when the host's own event log shows it. The answer to a write only
+//! saves repeating it.
+
+use std::collections::HashMap;
+use std::io;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::thread::{self, Thread};
+use std::time::{Duration, Instant};
+
+use rialto_config::Config;
+use rialto_config::venue::{Endpoint, Venue};
+use rialto_registry::{GRANT_VARIABLE, Grant, RegistryError, Table, Write, Writer};
+use rialto_runtime::counters::CounterReader;
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+
+use super::seat::Seat;
+use crate::Failure;
+use crate::counters::COUNTS;
+use crate::gateway::Gateway;
+use crate::journal::lock;
+use crate::log_follower::Stop;
+use crate::session::Session;
+
+/// The node publishes its role every 100 ms.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How long a write waits for a leader and its answer.
+const PATIENCE: Duration = Duration::from_secs(2);
+/// How long a gateway that stops waits for its last marks.
+const LAST_MARKS_MAX: Duration = Duration::from_secs(1);
+
+/// The host of a venue's gateway.
+#[derive(Debug)]
+pub(crate) struct Host {
+    pub(super) id: u32,
+    pub(super) logs: PathBuf,
+    is_alone: bool,
+    grant: Grant,
+    /// The administrative address of the own node, and the one that leads to the leader's.
+    admin: [SocketAddr; 2],
+    leads: AtomicBool,
+    is_stopping: AtomicBool,
+    keeper: OnceLock<Thread>,
+    stops: mpsc::UnboundedSender<Stop>,
+}
+
+impl Host {
+    pub(crate) fn new(
+        config: &Config,
+        venue: &Venue,
+        stops: mpsc::UnboundedSender<Stop>,
+    ) -> Result<Self, Failure> {
+        let grant =
+            Grant::from_environment().map_err(super::startup::failure)?.ok_or_else(|| {
+                Failure::Other(format!(
+                    "{GRANT_VARIABLE} is not set: a venue's node starts its FIX gateway itself; a \
+                 separate gateway needs --sessions and --connect"
+                ))
+            })?;
+        let is_alone = config.cluster().is_none();
+        Ok(Self {
+            id: config.node().id,
+            logs: config.logs().directory.clone(),
+            is_alone,
+            grant,
+            admin: [venue.own(Endpoint::Admin), venue.leader(Endpoint::Admin)].map(SocketAddr::V4),
+            leads: AtomicBool::new(is_alone),
+            is_stopping: AtomicBool::new(false),
+            keeper: OnceLock::new(),
+            stops,
+        })
+    }
+
+    /// Whether the node beside the gateway has led a moment ago.
+    pub(crate) fn leads(&self) -> bool {
+        self.leads.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn stop(&self, why: Stop) {
+        let _stopping_already = self.stops.send(why);
+    }
+
+    pub(super) fn wake_keeper(&self) {
+        self.keeper.get().inspect(|keeper| keeper.unpark());
+    }
+
+    /// A writer that reaches the leader from any host.
+    pub(super) fn writer(&self) -> Writer {
+        Writer::new(self.admin[1], self.grant.clone()).patience(PATIENCE)
+    }
+
+    /// Starts the threads, which run until the process ends.
+    pub(crate) fn start(self: &Arc<Self>, gateway: Arc<Gateway>) -> io::Result<()> {
+        let host = Arc::clone(self);
+        let keeper = thread::Builder::new().name("marks".to_owned());
+        let _set_once =
+            self.keeper.set(keeper.spawn(move || host.keep(&gateway))?.thread().clone());
+        if !self.is_alone {
+            // A thread of its own, because a leader without a quorum holds writes up.
+            let host = Arc::clone(self);
+            thread::Builder::new().name("role".to_owned()).spawn(move || host.watch_role())?;
+        }
+        Ok(())
+    }
+
+    fn watch_role(&self) -> ! {
+        let mut counters = None;
+        loop {
+            counters = counters
+                .filter(CounterReader::is_running)
+                .or_else(|| CounterReader::open(&self.logs).ok().filter(CounterReader::is_running));
+            let leader = counters.as_ref().and_then(|counters| {
+                counters.counters().find(|(name, _)| name == "replica.leader").map(|(_, host)| host)
+            });
+            let leads = leader == Some(self.id.into());
+            if self.leads.swap(leads, Ordering::Relaxed) != leads {
+                let what = if leads { "leads; accepting" } else { "does not lead; refusing" };
+                tracing::info!("this host {what} FIX connections");
+            }
+            thread::sleep(POLL_INTERVAL);
+        }
+    }
+
+    fn keep(&self, gateway: &Gateway) -> ! {
+        let own = Writer::new(self.admin[0], self.grant.clone()).patience(PATIENCE);
+        let (mut writers, mut last_error) = ([own, self.writer()], String::new());
+        // The version of each session's last write. The next write waits until the log shows it.
+        let mut written = HashMap::new();
+        loop {
+            let (sessions, leads) = (gateway.sessions(), self.leads());
+            let is_hurried = !leads || self.is_stopping.load(Ordering::Relaxed);
+            let (mut owners, mut marks) = (Vec::new(), Vec::new());
+            for session in sessions.iter() {
+                let (key, Some(seat)) = (session.settings.comp_id.as_str(), &session.seat) else {
+                    continue;
+                };
+                let version = lock(&seat.state).row.as_ref().map(|(version, _)| *version);
+                if written.get(key).copied() <= version
+                    && let Some((version, mark)) = session.due_mark(seat, is_hurried)
+                {
+                    marks.push(Write::store(Table::FIX_MARKS, key, version.into(), &mark));
+                    owners.push(session);
+                }
+            }
+            if marks.is_empty() {
+                thread::park_timeout(POLL_INTERVAL);
+                continue;
+            }
+            // The role may be out of date, but the log is not.
+            let is_deposed = owners.iter().flat_map(|owner| &owner.seat).any(Seat::is_deposed);
+            let writer = &mut writers[usize::from(!self.is_alone && (!leads || is_deposed))];
+            let mut has_failed = false;
+            for (session, result) in owners.into_iter().zip(writer.write_all(&marks)) {
+                session.log_follower().follow();
+                match result {
+                    Ok(version) => {
+                        COUNTS.marks.add(1);
+                        written.insert(session.settings.comp_id.as_str().to_owned(), version);
+                        last_error.clear();
+                    }
+                    Err(error) => {
+                        has_failed = true;
+                        let is_usual = matches!(error, RegistryError::Conflict { .. });
+                        if !is_usual && last_error != error.to_string() {
+                            last_error = error.to_string();
+                            tracing::warn!("cannot write a session's mark: {last_error}");
+                        }
+                    }
+                }
+            }
+            if has_failed {
+                thread::sleep(POLL_INTERVAL);
+            }
+        }
+    }
+
+    /// From now on each change of a mark is written at once.
+    pub(crate) fn begin_stop(&self) {
+        self.is_stopping.store(true, Ordering::Relaxed);
+        self.wake_keeper();
+    }
+
+    /// Waits briefly until the marks say all that is known, so that a successor repeats nothing.
+    pub(crate) async fn finish_stop(&self, sessions: &[Arc<Session>]) {
+        let started = Instant::now();
+        let seats = || sessions.iter().flat_map(|session| &session.seat);
+        while !seats().all(|seat| lock(&seat.state).is_stored())
+            && started.elapsed() < LAST_MARKS_MAX
+        {
+            self.wake_keeper();
+            sleep(POLL_INTERVAL / 10).await;
+        }
+    }
+}

@@ -1,0 +1,372 @@
+//! A session's part in takeovers: it stands by, claims its mark at a Logon, and gives it up.
+//!
+//! A gateway that has lost a mark starts again, so nothing of its tenure can reach the exchange or
+//! the broker later. Locks are taken in this order: market, seat, journal, session state.
+
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+use std::{fs, io};
+
+use ironfix_core::message::MsgType;
+use rialto_runtime::sys::file::boot_id;
+use rialto_text::hex;
+use tokio::time::sleep;
+
+use super::keeper::Host;
+use super::mark::{Mark, Notice, Point, Token};
+use super::tenure::{Claim, Opening, Tenure};
+use crate::Failure;
+use crate::counters::COUNTS;
+use crate::journal::lock;
+use crate::log_follower::{State as Market, Stop};
+use crate::protocol::{Numbered, is_resent};
+use crate::session::{Session, now};
+
+/// How long a Logon waits for its claim.
+const CLAIM_TIMEOUT: Duration = Duration::from_secs(5);
+const CLAIM_POLL: Duration = Duration::from_millis(2);
+/// The reports kept for an order entry session without a mark. Its port may be in use over OUCH,
+/// and only those that come just before a first mark are needed.
+const UNMARKED_REPORTS_MAX: usize = 1_000;
+
+#[derive(Debug)]
+pub(crate) struct Seat {
+    pub(super) host: Arc<Host>,
+    /// Has the token of the journal beside it, and the boot in which that was written.
+    token_file: PathBuf,
+    pub(super) state: Mutex<State>,
+    /// Whether the mark is this gateway's, and the journal is ready.
+    is_open: AtomicBool,
+    is_deposed: AtomicBool,
+    pub(super) is_unmarked: AtomicBool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct State {
+    /// The mark that the log has, with its version.
+    pub(super) row: Option<(u64, Mark)>,
+    pub(super) tenure: Option<(Tenure, Opening)>,
+    /// See [`Claim::journal`].
+    pub(super) journal: Option<(Token, Point)>,
+    /// The generation at startup, and the version of its row.
+    pub(super) generation: (u64, u64),
+    /// The event after which the reports began at startup.
+    pub(super) start: u64,
+    /// Events before this one were retired unread.
+    pub(super) retired: u64,
+}
+
+impl Seat {
+    pub(crate) fn new(host: Arc<Host>, token_file: PathBuf) -> Self {
+        let [is_open, is_deposed, is_unmarked] = [false; 3].map(AtomicBool::new);
+        Self { host, token_file, state: Mutex::default(), is_open, is_deposed, is_unmarked }
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.is_open.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn is_deposed(&self) -> bool {
+        self.is_deposed.load(Ordering::Acquire)
+    }
+
+    /// Whether this host may serve brokers.
+    pub(crate) fn leads(&self) -> bool {
+        self.host.leads() && !self.is_deposed()
+    }
+
+    /// Whether a venue's gateway has written the journal. Otherwise it is a separate gateway's.
+    pub(crate) fn has_token(&self) -> bool {
+        self.token_file.exists()
+    }
+
+    /// The journal's token, unless the host may have crashed since and lost its last records.
+    pub(super) fn read_token(&self) -> Option<Token> {
+        let text = fs::read_to_string(&self.token_file).ok()?;
+        let mut words = text.split_whitespace();
+        let token = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
+        (words.next()? == hex::encode(&boot_id().ok()?)).then_some(token)
+    }
+
+    /// `None` says that the journal cannot continue its session.
+    pub(crate) fn write_token(&self, token: Option<Token>) -> io::Result<()> {
+        let boot = hex::encode(&boot_id()?);
+        let text = token.map(|(owner, resets)| format!("{owner} {resets} {boot}\n"));
+        fs::write(&self.token_file, text.unwrap_or_default())
+    }
+
+    fn with<T>(&self, action: impl FnOnce(&mut Tenure) -> T) -> Option<T> {
+        lock(&self.state).tenure.as_mut().map(|(tenure, _)| action(tenure))
+    }
+
+    /// Whether the journaled messages may leave. If not, a mark is on its way.
+    pub(crate) fn may_send(&self) -> bool {
+        let may_send = self.with(|tenure| tenure.may_send()) == Some(true);
+        if !may_send {
+            self.host.wake_keeper();
+        }
+        may_send
+    }
+
+    pub(crate) fn awaits_place(&self) -> bool {
+        self.with(|tenure| tenure.awaits_place()) == Some(true)
+    }
+
+    /// Whether the broker must reset because the exchange has lost history.
+    pub(crate) fn owes_reset_for_generation(&self) -> bool {
+        self.with(|tenure| tenure.mark().is_reset_owed && tenure.mark().generation > 0)
+            == Some(true)
+    }
+
+    pub(crate) fn on_logon(&self, number: u64) {
+        self.with(|tenure| tenure.on_logon(number));
+    }
+
+    /// See [`Tenure::on_request`].
+    pub(crate) fn on_request(&self, number: u64) -> bool {
+        self.with(|tenure| tenure.on_request(number)) != Some(false)
+    }
+
+    pub(crate) fn on_journaled(&self, end: Point, messages: &[Numbered]) {
+        let has_report = messages.iter().any(|message| is_resent(message.kind.as_str()));
+        let has_notice = messages.iter().any(|message| message.kind == MsgType::News);
+        self.with(|tenure| tenure.on_journaled(end, has_report, has_notice));
+    }
+
+    /// See [`Tenure::begin_probe`]. The journal ends at `end`.
+    pub(crate) fn begin_probe(&self, end: Point) -> bool {
+        self.on_journaled(end, &[]);
+        self.with(Tenure::begin_probe) == Some(true)
+    }
+
+    pub(crate) fn acknowledge(&self) {
+        self.with(Tenure::acknowledge);
+    }
+
+    /// Events before this one were retired unread.
+    pub(crate) fn on_retired(&self, event: u64) {
+        lock(&self.state).retired = event;
+    }
+
+    /// The log shows that this node leads. Another leader's gateway may claim the mark at any time,
+    /// so no report of a later event may leave.
+    pub(crate) fn on_term(&self, leader: u32) {
+        if leader != self.host.id && lock(&self.state).tenure.is_some() {
+            self.depose();
+        }
+    }
+
+    /// The log has this generation in a row with this version.
+    pub(crate) fn on_generation(&self, generation: u64, version: u64) {
+        let (known, known_version) = lock(&self.state).generation;
+        if version > known_version && generation != known {
+            self.is_deposed.store(true, Ordering::Release);
+            self.host.stop(Stop::Again("the exchange has a new generation"));
+        }
+    }
+
+    fn depose(&self) {
+        self.is_deposed.store(true, Ordering::Release);
+        self.host.stop(Stop::Again("another host leads"));
+    }
+
+    /// The journal has failed. A restart, or another host, continues the session without it.
+    pub(crate) fn fail(&self, error: &io::Error) {
+        let why = format!("{error}; the gateway stops, so that its sessions can be taken over");
+        let path = self.token_file.with_extension("journal");
+        self.host.stop(Failure::File { path, why }.into());
+    }
+}
+
+impl Session {
+    /// Whether this is a venue's session that this gateway does not serve.
+    pub(crate) fn stands_by(&self) -> bool {
+        self.seat.as_ref().is_some_and(|seat| !seat.is_open())
+    }
+
+    /// The log has this mark of the session.
+    pub(crate) fn on_mark(&self, seat: &Seat, version: u64, mark: Mark) {
+        let mut state = lock(&seat.state);
+        if self.is_removed() || state.row.as_ref().is_some_and(|(known, _)| *known >= version) {
+            return;
+        }
+        // A claim that lost against another write is made again.
+        let lost = state.tenure.take_if(|(tenure, _)| !tenure.on_stored(&mark));
+        if lost.is_some_and(|(tenure, _)| tenure.is_owner()) {
+            seat.depose();
+        } else if state.tenure.is_none() && !seat.is_deposed() {
+            let told = mark.acknowledged().told;
+            let mut session_state = self.session_state();
+            if mark.generation != state.generation.0 {
+                // The reports since `start` stay.
+            } else if session_state.has_dropped_after(told) {
+                seat.is_deposed.store(true, Ordering::Release);
+                seat.host.stop(Stop::Again("a session needs reports of earlier events"));
+            } else {
+                session_state.drop_through(told);
+            }
+        }
+        seat.is_unmarked.store(false, Ordering::Relaxed);
+        state.row = Some((version, mark));
+    }
+
+    /// Bounds the reports of a session that has no mark. A drop copy keeps those of the day.
+    pub(crate) fn limit_unmarked(&self, seat: &Seat) {
+        if seat.is_unmarked.load(Ordering::Relaxed) && self.access.is_order_entry() {
+            self.session_state().keep_last(UNMARKED_REPORTS_MAX);
+        }
+    }
+
+    /// A trading day begins with this event.
+    pub(crate) fn begin_marked_day(&self, seat: &Seat, event: u64) {
+        let mut state = self.session_state();
+        if seat.is_unmarked.load(Ordering::Relaxed) {
+            state.stand_by(event);
+        }
+        let since = state.progress().reported_event;
+        state.begin_day(event);
+        let has_passed = state.progress().reported_event > since;
+        drop(state);
+        if has_passed && seat.is_open() {
+            seat.with(|tenure| tenure.pass_to(since, event));
+        }
+    }
+
+    /// Makes the session this gateway's, before a Logon is answered.
+    pub(crate) async fn claim(&self, seat: &Seat) -> Result<(), String> {
+        let started = Instant::now();
+        while !seat.is_open() {
+            self.log_follower().follow();
+            let opened = self.advance_claim(seat, &self.log_follower().read());
+            opened.inspect_err(|error| seat.fail(error)).map_err(|error| error.to_string())?;
+            if seat.is_open() {
+                break;
+            } else if !seat.leads() {
+                return Err("this host does not lead".to_owned());
+            } else if started.elapsed() > CLAIM_TIMEOUT {
+                return Err("the session's mark could not be written within 5 s".to_owned());
+            }
+            sleep(CLAIM_POLL).await;
+        }
+        seat.with(Tenure::on_connection);
+        Ok(())
+    }
+
+    fn advance_claim(&self, seat: &Seat, market: &Market) -> io::Result<()> {
+        let mut state = lock(&seat.state);
+        let State { row, tenure, journal, generation: (generation, _), start, .. } = &mut *state;
+        let is_leader = market.reports.leader.is_none_or(|leader| leader == seat.host.id);
+        match tenure {
+            _ if !seat.leads() || !is_leader => {}
+            None if market.is_stalled() => {}
+            None => {
+                let start = match row {
+                    Some(_) => *start,
+                    None if self.access.is_order_entry() => market.reports.sequence,
+                    None => market.day_start(),
+                };
+                let row = row.as_ref().map(|(_, mark)| mark);
+                // The clock may be behind that of the last owner.
+                let owner = now().0.max(row.map_or(0, |mark| mark.token.0 + 1));
+                let claim = Claim { owner, generation: *generation, journal: *journal, start };
+                *tenure = Some(Tenure::claim(row, claim));
+                seat.is_unmarked.store(false, Ordering::Relaxed);
+                seat.host.wake_keeper();
+            }
+            Some((tenure, opening)) if tenure.is_owner() => {
+                self.open(tenure, *opening, market)?;
+                // Last, so that a crash leaves no token beside the journal of an earlier tenure.
+                seat.write_token(Some(tenure.mark().token))?;
+                self.announce(&mut state)?;
+                seat.is_open.store(true, Ordering::Release);
+            }
+            Some(_) => {}
+        }
+        Ok(())
+    }
+
+    /// Prepares the journal and the queue of reports, once the log has the claim.
+    fn open(&self, tenure: &Tenure, opening: Opening, market: &Market) -> io::Result<()> {
+        let (mut point, comp_id) = (tenure.now(), &self.settings.comp_id);
+        if tenure.awaits_place() {
+            point.told = tenure.mark().acknowledged().told;
+        }
+        self.session_state().resume_at(point.progress());
+        if opening == Opening::Continued {
+            self.recall_answers()?;
+            return self.journal.begin_day(market.day_start()).map(drop);
+        }
+        let mut marked_event = 0;
+        if opening == Opening::TakenOver {
+            // Earlier owners have reported nothing after the claim.
+            marked_event = market.reports.sequence;
+            COUNTS.takeovers.add(1);
+            tracing::info!("{comp_id}: taking the session over, from MsgSeqNum {}", point.next);
+        }
+        let is_reset_owed = tenure.mark().is_reset_owed;
+        self.journal.begin_anew((point.next, is_reset_owed), market.day_start(), marked_event)
+    }
+
+    /// Has the journal keep the notice that the broker must get, if there is one.
+    fn announce(&self, state: &mut State) -> io::Result<()> {
+        let Some((tenure, _)) = state.tenure.as_mut().filter(|(t, _)| !t.awaits_place()) else {
+            return Ok(());
+        };
+        if tenure.now().told + 1 < std::mem::take(&mut state.retired) {
+            tenure.add_notice(Notice::Missing);
+        }
+        let Some(notice) = tenure.mark().notice else { return Ok(()) };
+        self.journal.add_notice(notice.text()).map_err(|why| io::Error::other(why.to_string()))
+    }
+
+    /// See [`Tenure::place`]. Returns the next inbound `MsgSeqNum`.
+    pub(crate) fn place_at(&self, seat: &Seat, expected: u64) -> io::Result<u64> {
+        let mut state = lock(&seat.state);
+        let point = state.owned()?.place(expected);
+        self.session_state().resume_at(point.progress());
+        self.announce(&mut state)?;
+        Ok(point.done + 1)
+    }
+
+    /// See [`Tenure::reset`]. The journal's reset must follow: until the log has the new token, a
+    /// restart does not trust the journal.
+    pub(crate) fn reset_mark(&self, seat: &Seat) -> io::Result<()> {
+        let mut state = lock(&seat.state);
+        let tenure = state.owned()?;
+        tenure.reset();
+        seat.write_token(Some(tenure.mark().token))?;
+        self.announce(&mut state)
+    }
+
+    /// The mark to write now, with the version that it must replace.
+    pub(super) fn due_mark(&self, seat: &Seat, is_hurried: bool) -> Option<(Option<u64>, Mark)> {
+        let mut state = lock(&seat.state);
+        let version = state.row.as_ref().map(|(version, _)| *version);
+        if let Some((tenure, _)) = &mut state.tenure {
+            return tenure.due(Instant::now(), is_hurried).map(|mark| (version, mark.clone()));
+        }
+        // The leader also moves an absent broker's mark past the days that had no report for it.
+        let (_, mark) = state.row.as_ref().filter(|_| seat.leads())?;
+        let (told, passed) = (mark.acknowledged().told, self.journal.progress().reported_event);
+        let is_complete = mark.generation == state.generation.0 && told + 1 >= state.retired;
+        (is_complete && told < passed).then(|| {
+            let mut mark = mark.clone();
+            mark.pass_to(told, passed);
+            (version, mark)
+        })
+    }
+}
+
+impl State {
+    fn owned(&mut self) -> io::Result<&mut Tenure> {
+        let tenure = self.tenure.as_mut().map(|(tenure, _)| tenure);
+        tenure.ok_or_else(|| io::Error::other("another host has taken the session over"))
+    }
+
+    /// Whether a successor would learn nothing from a further mark.
+    pub(super) fn is_stored(&self) -> bool {
+        self.tenure.as_ref().is_none_or(|(tenure, _)| !tenure.is_owner() || tenure.is_stored())
+    }
+}
