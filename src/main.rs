@@ -74,6 +74,8 @@ enum Command {
     /// Open accounts and administer a node as the exchange's staff, with four-eyes approval where
     /// money or trades change.
     Desk(cli::programs::Args),
+    /// Rotate the cluster key while the venue trades.
+    Key(cli::programs::Args),
     /// Accept FIX sessions of brokers, and trade for them.
     Fix(cli::programs::Args),
     /// Check and tune a host: memory, cores, interrupts and network cards.
@@ -132,6 +134,7 @@ fn run(command: Command) -> Result<ExitCode, CliError> {
         Command::Report(args) => run_package(REPORTER, &args).map(|never| match never {}),
         Command::Api(args) => run_package(API, &args).map(|never| match never {}),
         Command::Desk(args) => run_package(DESK, &args).map(|never| match never {}),
+        Command::Key(args) => cli::programs::run_venue("key", args),
         Command::Top(args) => run_package(TOP, &args).map(|never| match never {}),
         Command::Metrics(args) => run_package(METRICS, &args).map(|never| match never {}),
         Command::Fix(args) => run_package(FIX, &args).map(|never| match never {}),

@@ -17,7 +17,6 @@ use super::rights::Rights;
 const LANDED: &[Program] = &[
     Program::Metrics,
     Program::Api,
-
     // fix
     Program::Desk,
     Program::Link,

@@ -6,6 +6,7 @@
 extern crate rialto_admin;
 
 mod init;
+mod key;
 mod link;
 mod place;
 
@@ -35,6 +36,8 @@ enum Command {
     /// Connect this host with the others; the node starts it.
     #[command(hide = true)]
     Link(link::Args),
+    /// Rotate the cluster key while the venue trades.
+    Key(key::Args),
 }
 
 fn main() -> ExitCode {
@@ -51,6 +54,7 @@ fn run(Arguments { log, command }: Arguments) -> Result<ExitCode, Failure> {
         match command {
             Command::Init(args) => init::run(&args)?,
             Command::Link(args) => link::run(&args)?,
+            Command::Key(args) => key::run(&args)?,
         }
     }
     rialto_admin::written()?;
