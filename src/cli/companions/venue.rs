@@ -17,7 +17,7 @@ use super::rights::Rights;
 const LANDED: &[Program] = &[
     Program::Metrics,
     Program::Api,
-    // fix
+    Program::Fix,
     Program::Desk,
     Program::Link,
     // days

@@ -230,7 +230,7 @@ impl Gateway {
         let cursor_file = Arc::clone(&self.cursor_file);
         let log_follower =
             Arc::new(LogFollower::open(tail, candles, cursor_file, sessions.clone())?);
-        // One session's fault must not keep a venue's gateway from starting: its logons are refused.
+        // A venue's gateway starts despite one session's fault, and refuses its logons.
         if self.options.host.is_none() || stored.is_none() {
             for (session, policy) in sessions.iter().zip(&policies) {
                 self.check_policy(session, policy)?;

@@ -129,8 +129,8 @@ impl Host {
     fn keep(&self, gateway: &Gateway) -> ! {
         let own = Writer::new(self.admin[0], self.grant.clone()).patience(PATIENCE);
         let (mut writers, mut last_error) = ([own, self.writer()], String::new());
-        // The version of each session's last write. The next write waits until the log shows it.
-        let mut written = HashMap::new();
+        // The version and time of each session's last write, which the log may not show yet.
+        let mut written = HashMap::<String, (u64, Instant)>::new();
         loop {
             let (sessions, leads) = (gateway.sessions(), self.leads());
             let is_hurried = !leads || self.is_stopping.load(Ordering::Relaxed);
@@ -140,7 +140,9 @@ impl Host {
                     continue;
                 };
                 let version = lock(&seat.state).row.as_ref().map(|(version, _)| *version);
-                if written.get(key).copied() <= version
+                let is_shown =
+                    |(last, at): &(u64, Instant)| Some(*last) <= version || at.elapsed() > PATIENCE;
+                if written.get(key).is_none_or(is_shown)
                     && let Some((version, mark)) = session.due_mark(seat, is_hurried)
                 {
                     marks.push(Write::store(Table::FIX_MARKS, key, version.into(), &mark));
@@ -160,7 +162,10 @@ impl Host {
                 match result {
                     Ok(version) => {
                         COUNTS.marks.add(1);
-                        written.insert(session.settings.comp_id.as_str().to_owned(), version);
+                        written.insert(
+                            session.settings.comp_id.as_str().to_owned(),
+                            (version, Instant::now()),
+                        );
                         last_error.clear();
                     }
                     Err(error) => {

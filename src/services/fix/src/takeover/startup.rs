@@ -122,7 +122,7 @@ impl Host {
         Ok(())
     }
 
-    /// Writes first marks until the log has a mark for each of these sessions, and returns its rows.
+    /// Writes first marks until the log has one for each of these sessions, and returns its rows.
     fn adopt(
         &self,
         sessions: &[(&Arc<Session>, &Seat)],
