@@ -24,6 +24,8 @@ pub(crate) struct Arguments {
 enum Command {
     /// Set up a venue, once, on its first host.
     Init(cli::programs::Args),
+    /// Set up another host of a venue, also a new or a wiped one.
+    Join(cli::programs::Args),
     /// Run a node.
     Run(cli::run::Args),
     /// Follow a cluster without a vote: store its log, verify it, and let other programs read it.
@@ -112,6 +114,7 @@ fn main() -> ExitCode {
 fn run(command: Command) -> Result<ExitCode, CliError> {
     let done = match command {
         Command::Init(args) => cli::programs::run_venue("init", args),
+        Command::Join(args) => cli::programs::run_venue("join", args),
         Command::Run(args) => cli::run::run(args),
         Command::Observe(args) => cli::observe::run(args),
         Command::Config(args) => cli::config::run(&args),

@@ -106,10 +106,7 @@ impl Record {
 }
 
 /// The id of the exchange of a control directory, as tokens have it.
-///
-/// # Errors
-/// The file of the identity cannot be read.
-pub fn exchange_of(control: &Path) -> io::Result<[u8; 16]> {
+fn exchange_of(control: &Path) -> io::Result<[u8; 16]> {
     Ok(Identity::read(control)?.map_or([0; 16], |identity| identity.exchange.0))
 }
 

@@ -6,6 +6,7 @@
 extern crate rialto_admin;
 
 mod init;
+mod join;
 mod key;
 mod link;
 mod place;
@@ -33,6 +34,8 @@ struct Arguments {
 enum Command {
     /// Set up a venue, once, on its first host.
     Init(init::Args),
+    /// Set up another host of a venue, also a new or a wiped one.
+    Join(join::Args),
     /// Connect this host with the others; the node starts it.
     #[command(hide = true)]
     Link(link::Args),
@@ -53,6 +56,7 @@ fn run(Arguments { log, command }: Arguments) -> Result<ExitCode, Failure> {
     if let Some(command) = command {
         match command {
             Command::Init(args) => init::run(&args)?,
+            Command::Join(args) => join::run(&args)?,
             Command::Link(args) => link::run(&args)?,
             Command::Key(args) => key::run(&args)?,
         }
