@@ -128,7 +128,7 @@ impl Handler<'_, '_> {
             }
             return Ok(());
         }
-        if flag(message, 43) && self.state.reports.is_from_previous_day(session, id) {
+        if self.may_be_of_previous_day(id) {
             return Ok(());
         }
         let (order, options) = orders::enter(message, self.state, now())?;
@@ -252,10 +252,15 @@ impl Handler<'_, '_> {
         text(self.message, 122).or_else(|| text(self.message, 60)).and_then(time_of)
     }
 
+    /// The earliest time by the exchange's clock at which a resent message was first sent.
+    fn earliest_sent(&self) -> Nanos {
+        let skew = Nanos::from_secs(CLOCK_SKEW_MAX.as_secs());
+        Nanos(self.first_sent().map_or(0, |sent| sent.0.saturating_sub(skew.0)))
+    }
+
     /// Whether the log has a mass cancel that may be this one, and open orders after it.
     fn may_run_twice(&self, request: &Request) -> bool {
-        let skew = Nanos::from_secs(CLOCK_SKEW_MAX.as_secs());
-        let since = Nanos(self.first_sent().map_or(0, |sent| sent.0.saturating_sub(skew.0)));
+        let since = self.earliest_sent();
         let ran = self.session.session_state().requests.mass_cancels.may_have_run(request, since);
         ran.is_some_and(|event| {
             self.state.reports.has_open_order(self.session, |order| order.reference.0 > event)
@@ -331,11 +336,18 @@ impl Handler<'_, '_> {
 
     /// Whether the message fills a gap with a request for an order of the previous day.
     fn is_of_previous_day(&self, original: ClientOrderId) -> bool {
-        let reports = &self.state.reports;
-        flag(self.message, 43)
-            && reports.is_from_previous_day(self.session, original)
-            && reports.order(self.session, original).is_none()
+        self.may_be_of_previous_day(original)
+            && self.state.reports.order(self.session, original).is_none()
             && !self.is_under_way(original)
+    }
+
+    /// Whether the message fills a gap, and may mean the previous day's order with this id. Many
+    /// brokers use the same ids each day.
+    fn may_be_of_previous_day(&self, id: ClientOrderId) -> bool {
+        let day = || self.state.view().day().map(|day| day.started.time);
+        flag(self.message, 43)
+            && self.state.reports.is_from_previous_day(self.session, id)
+            && day().is_none_or(|day| self.earliest_sent() <= day)
     }
 
     fn forward(&self, request: Request, ids: (ClientOrderId, ClientOrderId)) {

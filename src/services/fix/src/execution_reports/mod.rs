@@ -64,7 +64,7 @@ pub(crate) struct ReportBuilder {
     scales_by_symbol: HashMap<Symbol, Scale>,
     /// Today's orders by port and `ClOrdID`.
     ids: HashMap<(PortId, ClientOrderId), OrderRef>,
-    /// The previous day's ids: requests for them may be resent to fill a gap.
+    /// The ids of each port's last earlier day with orders: they may be resent to fill a gap.
     previous_day_ids: HashSet<(PortId, ClientOrderId)>,
     /// The exact expiry of each replacement that has one. OUCH counts whole seconds, which would
     /// drift with each replace.
@@ -254,7 +254,10 @@ impl ReportBuilder {
             (requests.refusals, requests.mass_cancels) =
                 (Refusals::default(), MassCancels::default());
         }
-        self.previous_day_ids = self.ids.drain().map(|(id, _)| id).collect();
+        // A broker that was away for days may still resend requests of its last one.
+        let traded: HashSet<_> = self.ids.keys().map(|(port, _)| *port).collect();
+        self.previous_day_ids.retain(|(port, _)| !traded.contains(port));
+        self.previous_day_ids.extend(self.ids.drain().map(|(id, _)| id));
         self.ports.clear();
         self.order_entry.clear();
         self.drop_copies.clear();

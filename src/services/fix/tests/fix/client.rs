@@ -26,6 +26,7 @@ pub(crate) mod value {
     pub(crate) const LEAVES_QTY: usize = 8;
     pub(crate) const EXEC_REF_ID: usize = 9;
     pub(crate) const SECONDARY_EXEC_ID: usize = 10;
+    pub(crate) const POSS_RESEND: usize = 11;
 }
 
 pub(crate) struct Client {
@@ -98,6 +99,13 @@ impl Client {
                 _ => {}
             }
         }
+    }
+
+    /// Waits until `QuickFIX` has logged on for the first time.
+    pub(crate) fn await_logon(&mut self) {
+        let mut line = String::new();
+        self.lines.read_line(&mut line).unwrap();
+        assert_eq!(line, "logged on\n");
     }
 
     /// The next report.

@@ -1,0 +1,106 @@
+//! Sessions move with the leader of a venue of three hosts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read as _;
+use std::net::TcpStream;
+use std::time::Instant;
+
+use rialto_config::venue::Endpoint;
+use rialto_site::{SOON, Venue, eventually, wait_for};
+
+use crate::client::{Client, value};
+use crate::log::facts;
+use crate::requests::buy;
+use crate::takeover::sell;
+use crate::venue::{Dealer, await_mark, plan};
+
+/// The first report of each event, with its `ExecType` and `OrderID`. A repeat must be marked.
+fn record(client: &Client) -> Vec<(u64, String, u64)> {
+    let (mut seen, mut record) = (BTreeMap::new(), Vec::new());
+    for report in client.reports.iter().filter(|report| report[value::EXEC_TYPE] != "8") {
+        let [event, order] =
+            [value::EXEC_ID, value::ORDER_ID].map(|at| report[at].parse().unwrap());
+        if let Some(first) = seen.insert(event, report) {
+            assert_eq!(report[value::POSS_RESEND], "Y", "{report:?}");
+            assert_eq!(report[..value::POSS_RESEND], first[..value::POSS_RESEND]);
+        } else {
+            record.push((event, report[value::EXEC_TYPE].clone(), order));
+        }
+    }
+    record
+}
+
+/// The `ClOrdID` of each report with this `ExecType`.
+fn ids<'a>(client: &'a Client, kind: &str) -> BTreeSet<&'a str> {
+    let reports = client.reports.iter().filter(|report| report[value::EXEC_TYPE] == kind);
+    reports.map(|report| &report[value::CL_ORD_ID][..]).collect()
+}
+
+#[test]
+fn quickfix_and_its_drop_copy_go_on_when_the_leaders_host_is_destroyed() {
+    const BURST: usize = 300;
+    let mut venue = Venue::start(&plan(3));
+    sell(&venue, "5000");
+    let [mut trader, mut copies] = ["ALFA01", "ALFACC"].map(|port| {
+        let (address, directory) = (venue.public(Endpoint::Fix), venue.folder.join(port));
+        let mut client = Client::quickfix_as((port, &venue.secret(port)), address, &directory);
+        client.await_logon();
+        client
+    });
+    for number in 0..BURST {
+        trader.enter(&format!("burst-{number}"), 1, 1, "24");
+    }
+    trader.read(BURST / 2);
+    venue.wipe(venue.leader());
+    let (lost, mut orders) = (Instant::now(), BURST);
+    // Orders that QuickFIX queues while it is disconnected are rejected.
+    loop {
+        let id = format!("after-{orders}");
+        trader.enter(&id, 1, 1, "24");
+        orders += 1;
+        let answer = std::iter::repeat_with(|| trader.hear()).find(|r| r[value::CL_ORD_ID] == id);
+        if answer.unwrap()[value::EXEC_TYPE] == "0" {
+            break;
+        }
+    }
+    eprintln!("QuickFIX trades again after {:?}", lost.elapsed());
+
+    let facts = facts(&venue.directory(venue.leader()).join("logs/events"), 1);
+    let log: Vec<_> = facts.iter().map(|f| (f.sequence, f.kind.to_owned(), f.order)).collect();
+    for client in [&mut trader, &mut copies] {
+        let end = log.last().unwrap().0.to_string();
+        while !client.reports.iter().any(|report| report[value::EXEC_ID] == end) {
+            client.hear();
+        }
+        assert_eq!(record(client), log);
+    }
+    let (accepted, rejected) = (ids(&trader, "0"), ids(&trader, "8"));
+    assert_eq!(accepted.len(), facts.iter().filter(|fact| fact.kind == "0").count());
+    assert!(accepted.is_disjoint(&rejected) && accepted.len() + rejected.len() == orders);
+    assert_eq!(ids(&trader, "F"), accepted);
+}
+
+#[test]
+fn a_session_follows_a_hand_over_and_returns_to_a_host_with_a_stale_journal() {
+    let venue = Venue::start(&plan(3));
+    let mut dealer = Dealer::new(&venue);
+    let mut last = dealer.enter(&buy("rests", 2, "24"));
+    for (host, status) in [(2, "1"), (1, "2")] {
+        await_mark(&venue, &last);
+        eventually("the lead moves", || {
+            venue.leader() == host
+                || venue.run(venue.leader(), &["cluster", "transfer", "--to", &host.to_string()]).0
+        });
+        assert_eq!(dealer.hear(), None);
+        sell(&venue, "1");
+        last = dealer.receive();
+        assert_eq!(last.all([150, 39]), ["F", status]);
+        assert_eq!(dealer.repeats, 0);
+    }
+
+    // The others turn a broker away before it has said a word.
+    let follower = venue.address(venue.followers()[0], Endpoint::Fix);
+    let mut stream = wait_for("the gateway listens", || TcpStream::connect(follower).ok());
+    stream.set_read_timeout(Some(SOON)).unwrap();
+    assert_eq!(stream.read(&mut [0]).unwrap(), 0);
+}
