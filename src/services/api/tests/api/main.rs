@@ -22,3 +22,5 @@ mod stream_ends;
 mod stream_events;
 mod terms;
 mod trading;
+mod venue;
+mod venue_keys;

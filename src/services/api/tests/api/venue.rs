@@ -1,0 +1,146 @@
+//! The servers of a venue's three hosts act as one.
+
+use std::io::ErrorKind;
+use std::net::TcpStream;
+
+use rialto_config::venue::{Endpoint, Program};
+use rialto_site::{Venue, VenuePlan, eventually, wait_for};
+use tungstenite::Error;
+
+use crate::bad_input::signed;
+use crate::caller::{Answer, Caller, now};
+use crate::rights::browser;
+use crate::site::printed_key;
+use crate::stream::{ending, hear, subscribed};
+use crate::trading::order;
+
+pub(crate) fn start(hosts: u32, settings: &str) -> Venue {
+    let settings = format!("api.rate = 0\n{settings}");
+    let venue = Venue::start(&VenuePlan::new(hosts).only(&[Program::Api]).settings(&settings));
+    for host in 1..=hosts {
+        await_trading(&venue, host);
+    }
+    venue
+}
+
+fn await_trading(venue: &Venue, host: u32) {
+    let anybody = at(venue, host, None);
+    eventually("the server listens", || TcpStream::connect(anybody.address).is_ok());
+    eventually("the server trades", || {
+        anybody.try_get("/v1/status").is_some_and(|status| status.json["trading"] == true)
+    });
+}
+
+pub(crate) fn at(venue: &Venue, host: u32, key: Option<&(String, String)>) -> Caller {
+    Caller::new(venue.address(host, Endpoint::Api), key.cloned())
+}
+
+/// What `rialto api key` with these words prints on this host.
+#[track_caller]
+pub(crate) fn key_command(venue: &Venue, host: u32, words: &str) -> String {
+    let words: Vec<_> = ["api", "key"].into_iter().chain(words.split(' ')).collect();
+    rialto_site::prints(&mut venue.command(host, &words))
+}
+
+/// A new key that may trade for account 1001, once the leader's server knows it.
+fn make_key(venue: &Venue, host: u32, more: &str) -> (String, String) {
+    let key =
+        printed_key(&key_command(venue, host, &format!("--account 1001 --scope trade{more}")));
+    let caller = at(venue, host, Some(&key));
+    eventually("the key is known", || [200, 403].contains(&caller.get("/v1/account").status));
+    key
+}
+
+/// The first answer that does not ask for a retry.
+fn settled(mut send: impl FnMut() -> Answer) -> Answer {
+    wait_for("a server answers", || Some(send()).filter(|answer| answer.status < 500))
+}
+
+#[test]
+fn any_host_serves_any_order_stream_and_browser_until_the_key_is_revoked() {
+    let venue = start(3, "api.trusted_proxies = [\"127.0.0.0/16\"]\ncluster.election_ms = 3000");
+    let (leader, followers) = (venue.leader(), venue.followers());
+    let key = make_key(&venue, followers[0], "");
+    let [first, second, leading] =
+        [followers[0], followers[1], leader].map(|host| at(&venue, host, Some(&key)));
+    assert_eq!(first.get("/leader").problem(), (503, "NOT_LEADER"));
+    assert_eq!(leading.get("/leader").status, 200);
+
+    let mut socket = subscribed(&second, "orders");
+    let body = order("BUY", "10", "24.00").to_string();
+    let mut once = signed(&first, now(), "POST", "/v1/order", &body);
+    once.push(("X-RECV-WINDOW", "60000".to_owned()));
+    let path = first.send_as("POST", "/v1/order", &once, &body).headers["location"].clone();
+    assert_eq!(second.get(&path).json["status"], "NEW");
+    assert_eq!(hear(&mut socket)["orders"][0]["status"], "NEW");
+    for caller in [&first, &second, &leading] {
+        let again = caller.send_as("POST", "/v1/order", &once, &body);
+        assert_eq!(again.problem(), (401, "REPLAYED_REQUEST"));
+        assert_eq!(again.json["requestId"], *again.headers["x-request-id"]);
+    }
+    let browser = browser(&first);
+    let mut of_browser = subscribed(&browser, "fills");
+    assert_eq!(browser.send("DELETE", &path, "").json["status"], "CANCELED");
+    assert_eq!(hear(&mut socket)["orders"][0]["status"], "CANCELED");
+
+    // The leader's server sees the client's address, and takes nobody's word but a server's for it.
+    let office = make_key(&venue, leader, " --network 127.7.0.0/24");
+    let from = |header, address: &str| {
+        let headers = vec![(header, address.to_owned())];
+        Caller { headers, ..at(&venue, followers[1], Some(&office)) }
+    };
+    assert_eq!(from("X-Forwarded-For", "127.7.0.1").get("/v1/account").status, 200);
+    let forged = from("X-Rialto-Client", &format!("127.7.0.1 {}", "0".repeat(64)));
+    assert_eq!(forged.get("/v1/account").problem(), (403, "ADDRESS_NOT_ALLOWED"));
+    let direct = Caller { address: venue.address(leader, Endpoint::ApiPrivate), ..forged };
+    assert_eq!(direct.get("/v1/account").problem(), (403, "NOT_FORWARDED"));
+
+    key_command(&venue, followers[1], &format!("revoke {}", key.0));
+    assert_eq!([ending(&mut socket), ending(&mut of_browser)], ["1008 KEY_ENDED"; 2]);
+    assert_eq!(browser.get("/v1/account").problem(), (401, "NOT_SIGNED_IN"));
+    for caller in [&first, &second, &leading] {
+        assert_eq!(caller.get("/v1/account").problem(), (401, "UNKNOWN_KEY"));
+    }
+}
+
+#[test]
+fn after_the_loss_of_the_leaders_host_keys_and_orders_stay_and_no_signature_counts_again() {
+    let mut venue = start(3, "");
+    let (key, revoked) = (make_key(&venue, 1, ""), make_key(&venue, 1, ""));
+    key_command(&venue, 1, &format!("revoke {}", revoked.0));
+    let (leader, followers) = (venue.leader(), venue.followers());
+    let [first, second] = [0, 1].map(|index| at(&venue, followers[index], Some(&key)));
+    let body = order("BUY", "10", "24.00").to_string();
+    let mut once = Vec::new();
+    let placed = wait_for("the order is entered", || {
+        // The client's clock is ahead, nearly as far as a server allows.
+        once = signed(&first, now() + 900, "POST", "/v1/order", &body);
+        once.push(("X-RECV-WINDOW", "60000".to_owned()));
+        Some(first.send_as("POST", "/v1/order", &once, &body)).filter(|answer| answer.status == 201)
+    });
+    let before = settled(|| first.get("/v1/orders")).json["orders"].clone();
+    let mut socket = subscribed(&second, "orders");
+
+    venue.kill(leader);
+    let end = std::iter::repeat_with(|| socket.read()).find_map(Result::err).unwrap();
+    assert!(!matches!(end, Error::Io(error) if error.kind() == ErrorKind::WouldBlock), "it hangs");
+    for caller in [&first, &second] {
+        let again = settled(|| caller.send_as("POST", "/v1/order", &once, &body));
+        assert_eq!(again.problem(), (401, "TIMESTAMP_OUT_OF_WINDOW"));
+    }
+    assert_eq!(settled(|| second.get("/v1/orders")).json["orders"], before);
+    let canceled = settled(|| second.send("DELETE", &placed.headers["location"], ""));
+    assert_eq!(canceled.json["status"], "CANCELED");
+    eventually("it trades", || first.post("/v1/order", &order("BUY", "1", "24.00")).status == 201);
+    let ended = at(&venue, followers[0], Some(&revoked));
+    assert_eq!(settled(|| ended.get("/v1/account")).problem(), (401, "UNKNOWN_KEY"));
+
+    // Without a quorum, a host says that it has executed nothing.
+    let leader = venue.leader();
+    let last = at(&venue, followers[0] + followers[1] - leader, Some(&key));
+    venue.kill(leader);
+    eventually("it says so", || {
+        last.post("/v1/order", &order("BUY", "1", "24.00")).problem() == (503, "NO_LEADER")
+    });
+    assert_eq!(last.get("/v1/status").json["trading"], false);
+}
