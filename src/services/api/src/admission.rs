@@ -293,20 +293,22 @@ fn check_replay(app: &App, mut request: Request) -> Result<Request, ApiError> {
     let (term, now) = (app.market.read().term(), millis(real_time()));
     request.extensions_mut().insert(term);
     let Some(Signed { signature, time }) = request.extensions().get() else { return Ok(request) };
-    match app.replay_cache.record(signature, *time, now) {
+    // A cancel only lowers risk, so it is carried out in case of doubt.
+    let is_cancel = request.method() == Method::DELETE;
+    let is_of_term = is_cancel || *time >= term.horizon;
+    match if is_of_term { app.replay_cache.record(signature, *time, now) } else { Use::Unknown } {
+        Use::First => Ok(request),
         Use::Repeated => {
             Err(unauthorized("REPLAYED_REQUEST", "this signature has already been used"))
         }
-        Use::First if *time >= term.horizon => Ok(request),
-        // A cancel only lowers risk, so it is carried out in case of doubt.
-        _ if request.method() == Method::DELETE => Ok(request),
-        _ if now < term.horizon => {
+        Use::Unknown if is_cancel => Ok(request),
+        Use::Unknown if now < term.horizon => {
             let message = "this server is taking over; the request was not executed: sign it \
                 again in a second";
             let status = StatusCode::SERVICE_UNAVAILABLE;
             Err(ApiError::new(status, "UNAVAILABLE", message).with_retry_after(1))
         }
-        Use::First | Use::Unknown => {
+        Use::Unknown => {
             let message = "X-TIMESTAMP is older than this server's record of used signatures, \
                 as after a restart or a failover; sign the request again";
             Err(unauthorized("TIMESTAMP_OUT_OF_WINDOW", message))
