@@ -47,25 +47,34 @@ pub(crate) fn site_of(format: &str) -> Site {
 
 #[test]
 fn logs_of_format_1_are_valid_and_give_the_same_events_byte_for_byte() {
-    let site = site_of("format-1");
+    logs_replay("format-1", 1, "2612180002");
+}
+
+#[test]
+fn logs_of_format_2_are_valid_and_give_the_same_events_byte_for_byte() {
+    logs_replay("format-2", 2, "2612260004");
+}
+
+fn logs_replay(format: &str, version: u32, session: &str) {
+    let site = site_of(format);
     for log in [site.commands(), site.events()] {
         let said = succeeds(rialto().args(["log", "verify"]).arg(log));
         assert!(said.starts_with("sound: ") && !said.contains("torn"), "{said}");
     }
     let replay = Replay::equal_to_event_log(&site);
-    assert_eq!(replay.engine.version(), 1);
+    assert_eq!(replay.engine.version(), version);
     let control = Control::read(&site.disk.join("control/control")).unwrap();
     let (header, _) = read_log(&site.commands()).0.pop().unwrap();
     assert_eq!((control.term, control.node, control.clean, control.cut), (2, 1, true, false));
     assert_eq!(control.durable, header.start.plus(header.frame_bytes()));
     assert_eq!(control.durable_sequence, header.first_sequence + u64::from(header.count));
-    assert_eq!(Some(control.session), SessionId::new("2612180002"));
+    assert_eq!(Some(control.session), SessionId::new(session));
 }
 
 #[test]
-fn a_node_starts_from_each_snapshot_of_format_1_and_trades() {
-    for place in 0..2 {
-        let site = site_of("format-1");
+fn a_node_starts_from_each_released_snapshot_and_trades() {
+    for (format, place) in [("format-1", 0), ("format-1", 1), ("format-2", 0), ("format-2", 1)] {
+        let site = site_of(format);
         let found = snapshots_of(&site);
         assert_eq!(found.len(), 2);
         found[..place].iter().for_each(|newer| fs::remove_file(newer).unwrap());

@@ -59,7 +59,7 @@ secret() { awk -v port="$1" '$1 == port { print $2 }' secrets new-secrets 2>/dev
 way="--connect 127.0.0.1:9001"
 trades() {
     local port=$1; shift
-    RIALTO_SECRET=$(secret "$port") "$rialto" client $way --user "$port" --json --wait-ms 40 "$@" >told
+    RIALTO_SECRET=$(secret "$port") "$rialto" client $way --user "$port" --json --wait-ms 40 "$@" >told || [ -s told ]
 }
 operator() { "$rialto" market "$@" --admin 127.0.0.1:9002 --port OPER01 --secrets secrets; }
 # Two bytes of length, and a packet of SoupBinTCP.
@@ -103,6 +103,13 @@ any_orders() { # SEED COUNT FIRST
 
 start --market "$here/market.toml" --secrets secrets
 
+# Transfers, and two days after which version 2 has forgotten them. The first release has no such command.
+if "$rialto" market deposit --help >/dev/null 2>&1; then
+    operator deposit 1001 250.00 USD --reference 4711 --config node.toml
+    operator withdraw 2001 5 ACME --reference 4712 --config node.toml
+    for _ in 1 2; do operator day-end; operator day-start; done
+fi
+
 # An opening auction, and one that is left without a price.
 operator phase opening-auction --reason OPEN
 trades ALFA01 'buy 300 ACME 25.10' 'buy 200 ACME 25.00' 'buy 50 GLOBX 112.00' 'sell 100 ACME market'
@@ -127,7 +134,7 @@ operator bust --config node.toml --yes --match "$first" --reason erroneous
 mapfile -t orders < <(any_orders 1 130 19)
 (trades ALFA01 "${orders[@]}") & trader=$!
 mapfile -t orders < <(any_orders 2 130 15)
-RIALTO_SECRET=$(secret BETA01) "$rialto" client $way --user BETA01 --wait-ms 40 "${orders[@]}" >/dev/null
+RIALTO_SECRET=$(secret BETA01) "$rialto" client $way --user BETA01 --wait-ms 40 "${orders[@]}" >/dev/null || true
 wait $trader
 trades BETA01 cancel-all
 trades ALFA01 'cancel-all ACME'

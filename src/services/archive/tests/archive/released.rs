@@ -5,13 +5,15 @@ use std::path::Path;
 use rialto_archive::{archives, verify};
 
 #[test]
-fn archives_of_format_1_are_valid() {
-    let released =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/released/format-1/archive");
-    let found = archives(&released).unwrap();
-    assert_eq!(found.len(), 1);
-    let verified = verify(&found[0]).unwrap();
-    assert_eq!(verified.manifest.session, "2612180001");
-    let rows = |table| verified.manifest.files_of(table).map(|file| file.rows).sum::<u64>();
-    assert!(rows("executions") > 100 && rows("orders") > 100, "{:?}", verified.manifest);
+fn archives_of_both_releases_are_valid() {
+    for (format, days, last) in [("format-1", 1, "2612180001"), ("format-2", 3, "2612260003")] {
+        let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/released");
+        let found = archives(&released.join(format).join("archive")).unwrap();
+        let mut verified: Vec<_> = found.iter().map(|day| verify(day).unwrap().manifest).collect();
+        assert_eq!(verified.len(), days);
+        let manifest = verified.pop().unwrap();
+        assert_eq!(manifest.session, last);
+        let rows = |table| manifest.files_of(table).map(|file| file.rows).sum::<u64>();
+        assert!(rows("executions") > 100 && rows("orders") > 100, "{manifest:?}");
+    }
 }
