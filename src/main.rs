@@ -30,6 +30,8 @@ enum Command {
     Run(cli::run::Args),
     /// Follow a cluster without a vote: store its log, verify it, and let other programs read it.
     Observe(cli::observe::Args),
+    /// Turn a node with separate services into a host of a venue, and import their files.
+    Migrate(cli::programs::Args),
     /// Check configuration files.
     Config(cli::config::Args),
     /// Log in as a broker, enter and cancel orders, and print the answers.
@@ -117,6 +119,7 @@ fn run(command: Command) -> Result<ExitCode, CliError> {
         Command::Join(args) => cli::programs::run_venue("join", args),
         Command::Run(args) => cli::run::run(args),
         Command::Observe(args) => cli::observe::run(args),
+        Command::Migrate(args) => cli::programs::run_venue("migrate", args),
         Command::Config(args) => cli::config::run(&args),
         Command::Client(args) => cli::client::run(&args),
         Command::Cluster(args) => cli::cluster::run(&args),

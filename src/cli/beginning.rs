@@ -138,6 +138,7 @@ impl<'a> Beginning<'a> {
                 let key = load_cluster_key(&key_file)?;
                 let secrets = PortSecrets::read(&founding.join("secrets"))?;
                 let mut commands = market.commands(&key, &secrets, now).concat();
+                commands.extend(rialto_admin::market::calendar::first_commands(&market));
                 let (path, grant) = (founding.join("staff.json"), Grant::of(&key, Role::Operator));
                 let staff = staff_rows(&path, &grant);
                 commands.extend(staff.map_err(|source| ConfigError::Read { path, source })?);

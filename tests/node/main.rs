@@ -53,6 +53,7 @@ mod late_subscribers;
 mod lossy;
 mod market;
 mod members;
+mod migrating;
 mod observe;
 mod operator;
 mod other_subscribers;

@@ -10,6 +10,7 @@ use rialto_event_store::Reader;
 use rialto_protocol::types::SessionId;
 use rialto_protocol::types::event::Event;
 
+use super::calendar;
 use super::operator::{Answer, Operator};
 use super::secret::Handover;
 use crate::{CliError, venue};
@@ -41,21 +42,32 @@ pub(super) struct Args {
 
 /// Prints what the market file would change.
 pub(super) fn plan(files: &Files) -> Result<(), CliError> {
-    let plan = make_plan(&venue::load_to_read(files.config.as_deref())?, &files.market)?;
+    let (plan, calendar) =
+        make_plan(&venue::load_to_read(files.config.as_deref())?, &files.market)?;
+    let dates = calendar.as_ref().map_or(&[][..], |calendar| &calendar.lines);
+    for line in dates {
+        println!("{line}");
+    }
     for change in plan.changes() {
         let when = if change.waits_for_day_end() { " (once the day has ended)" } else { "" };
         println!("{change}{when}");
     }
-    end(&plan);
+    end(&plan, dates.len());
     Ok(())
 }
 
 /// Makes the changes.
 pub(super) fn apply(args: &Args) -> Result<(), CliError> {
     let config = args.operator.current_config()?;
-    let plan = make_plan(&config, &args.market)?;
+    let (plan, calendar) = make_plan(&config, &args.market)?;
+    // The calendar first, or its program would bring back the schedules that the plan changes.
+    calendar.iter().try_for_each(|calendar| calendar.apply(&config))?;
+    let dates = calendar.as_ref().map_or(&[][..], |calendar| &calendar.lines);
+    for line in dates {
+        println!("{line}: done");
+    }
     if plan.changes().is_empty() {
-        end(&plan);
+        end(&plan, dates.len());
         return Ok(());
     }
     let key = load_cluster_key(&config.control().cluster_key_file)?;
@@ -86,16 +98,18 @@ pub(super) fn apply(args: &Args) -> Result<(), CliError> {
             }
         }
     }
-    end(&plan);
+    end(&plan, dates.len());
     session.logout()?;
     if waiting > 0 { Err(CliError::Waiting(waiting)) } else { Ok(()) }
 }
 
-fn make_plan(config: &Config, market: &Path) -> Result<Plan, CliError> {
+fn make_plan(config: &Config, market: &Path) -> Result<(Plan, Option<calendar::Change>), CliError> {
     let market = Market::load(market)?;
     market.defines_something()?;
     market.fits(config)?;
-    Plan::between(&market, &read_defined(config)?).map_err(CliError::CannotChange)
+    let mut defined = read_defined(config)?;
+    let calendar = calendar::Change::find(config, &market, &mut defined)?;
+    Ok((Plan::between(&market, &defined).map_err(CliError::CannotChange)?, calendar))
 }
 
 /// Reads the definitions in a node's event log.
@@ -115,16 +129,16 @@ pub(super) fn read_defined(config: &Config) -> Result<Defined, CliError> {
     Ok(defined)
 }
 
-/// Prints the definitions that stay, and the number of changes.
-fn end(plan: &Plan) {
+/// Prints the definitions that stay, and the number of changes; `more` are the calendar's.
+fn end(plan: &Plan, more: usize) {
     for stays in plan.passed_over().iter().chain(plan.suspensions()) {
         println!("  stays: {stays}");
     }
-    println!("{}", summary(plan));
+    println!("{}", summary(plan, more));
 }
 
-fn summary(plan: &Plan) -> String {
-    let changes = match plan.changes().len() {
+fn summary(plan: &Plan, more: usize) -> String {
+    let changes = match plan.changes().len() + more {
         0 => "nothing to change".to_owned(),
         1 => "1 change".to_owned(),
         count => format!("{count} changes"),

@@ -14,13 +14,15 @@ use crate::CliError;
 
 pub(super) fn end(operator: &Operator) -> Result<(), CliError> {
     let mut session = operator.login(SessionId::BLANK, 0)?;
-    let header = CommandHeader::internal::<DayEnd>(Nanos::ZERO);
-    let end = DayEnd { header, request: 0, reserved: [0; 32] };
-    match operator.requests().ask(&mut session, end.lines())? {
+    match operator.requests().ask(&mut session, end_command().lines())? {
         Answer::Done => println!("day of session {} ended", session.session()),
         Answer::SessionOver => return Err(CliError::DayRolled),
     }
     Ok(())
+}
+
+pub(super) const fn end_command() -> DayEnd {
+    DayEnd { header: CommandHeader::internal::<DayEnd>(Nanos::ZERO), request: 0, reserved: [0; 32] }
 }
 
 /// Starts a day in the market's time zone. The first attempt assumes UTC; if the market has another
@@ -73,7 +75,7 @@ pub(super) fn start(operator: &Operator, date: Option<Date>) -> Result<(), CliEr
 }
 
 /// The command that starts `date`, by default today, at the time `now`, after the session `last`.
-fn command(
+pub(super) fn command(
     date: Option<Date>,
     zone: &Zone,
     now: Nanos,

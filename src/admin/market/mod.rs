@@ -3,6 +3,8 @@
 
 mod administration;
 mod apply;
+#[doc(hidden)]
+pub mod calendar;
 mod day;
 mod operator;
 mod phase;
@@ -17,6 +19,8 @@ use operator::Operator;
 use phase::{Instruments, PhaseWord};
 use rialto_protocol::types::Date;
 pub use secret::show_secret;
+#[doc(hidden)]
+pub use transfer::use_up_references;
 
 use super::CliError;
 

@@ -136,7 +136,7 @@ impl Operator {
 
     /// Numbers for this operator's requests.
     pub(super) fn requests(&self) -> Requests {
-        Requests { next: self.request.unwrap_or_else(now), are_given: self.request.is_some() }
+        self.request.map_or_else(Requests::by_clock, Requests::from)
     }
 }
 
@@ -175,6 +175,11 @@ const AHEAD_MIN: u64 = 1 << 20;
 const AHEAD_MAX: u64 = 1 << 52;
 
 impl Requests {
+    /// Requests numbered by the clock.
+    pub(super) fn by_clock() -> Self {
+        Self { next: now(), are_given: false }
+    }
+
     /// Requests from this number on. A number that was used before is not replaced.
     pub(super) const fn from(first: u64) -> Self {
         Self { next: first, are_given: true }

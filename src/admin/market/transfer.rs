@@ -1,18 +1,18 @@
 //! `rialto market deposit` and `withdraw`: transfers of cash or shares into and out of the
 //! exchange.
 
-use rialto_config::decimal;
 use rialto_config::market::Defined;
+use rialto_config::{Config, decimal};
 use rialto_protocol::types::command::{CommandHeader, Transfer};
 use rialto_protocol::types::event::AccountDefined;
 use rialto_protocol::types::{
-    AccountId, AssetKind, CurrencyCode, Nanos, Record, SessionId, SuspensionCauses, Symbol,
+    AccountId, AssetKind, CurrencyCode, Nanos, Record, Refusal, SessionId, SuspensionCauses, Symbol,
 };
 use zerocopy::FromZeros as _;
 
 use super::apply::read_defined;
-use super::operator::{Answer, Operator};
-use crate::CliError;
+use super::operator::{Answer, Operator, Requests};
+use crate::{CliError, venue};
 
 /// Arguments of `rialto market deposit` and `withdraw`.
 #[derive(Debug, clap::Args)]
@@ -60,6 +60,23 @@ pub(super) fn transfer(args: &Args, way: Way) -> Result<(), CliError> {
     }
     session.logout()?;
     Ok(())
+}
+
+/// Makes the engine of a venue refuse these references from now on, and moves nothing.
+///
+/// # Errors
+/// The leader cannot be reached, or does not answer.
+pub fn use_up_references(config: &Config, references: &[u64]) -> Result<(), CliError> {
+    let (mut session, mut requests) = (venue::operator(config)?, Requests::by_clock());
+    for &reference in references {
+        let header = CommandHeader::internal::<Transfer>(Nanos::ZERO);
+        let command = Transfer { header, reference, ..Transfer::new_zeroed() };
+        match requests.ask(&mut session, command.lines()) {
+            Err(CliError::Refused(Some(Refusal::RepeatedReference))) => {}
+            answer => return Err(answer.err().unwrap_or(CliError::DayRolled)),
+        }
+    }
+    Ok(session.logout()?)
 }
 
 /// The command for a transfer of an account, an amount and an asset; `None` if it was made before.

@@ -81,10 +81,6 @@ impl Rights {
         let applications = venue.applications.as_deref().and_then(file_of);
         match program {
             Program::Reporter => rights.file(reports, true)?,
-            Program::Days => {
-                rights.file(reports, false)?;
-                rights.folder(&venue.state(Program::Reporter), false)?;
-            }
             Program::Metrics => rights.folder(&venue.state(Program::Fix), false)?,
             Program::Desk => {
                 rights.file(applications, true)?;

@@ -20,7 +20,7 @@ const LANDED: &[Program] = &[
     Program::Fix,
     Program::Desk,
     Program::Link,
-    // days
+    Program::Days,
     Program::Reporter,
 ];
 

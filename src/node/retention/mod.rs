@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 
 pub use archive::{ArchiveSignError, archived};
 pub use reporter::reported;
+use rialto_config::venue::Program;
 use rialto_config::{Config, Kept};
 use rialto_event_store::{
     ControlError, FailedSyncs, Reader, Retention as Newest, Retirement, SNAPSHOTS_KEPT,
@@ -74,12 +75,17 @@ impl Retention {
         // With readers of its own, as in another process, so that it shares no lock with a stage.
         let (commands, events) =
             (Reader::open(&config.logs().commands())?, Reader::open(&config.logs().events())?);
+        let venue = config.venue().filter(|venue| venue.runs(Program::Reporter));
         let keeper = Keeper {
             kept,
             held,
             control,
             is_behind,
             logs: config.logs().directory.clone(),
+            reported_in: venue.map_or_else(
+                || config.logs().directory.clone(),
+                |venue| venue.state(Program::Reporter),
+            ),
             snapshots: Snapshots::new(&config.snapshots().directory),
             proven: Vec::new(),
             published,
@@ -131,6 +137,8 @@ struct Keeper {
     is_behind: bool,
     /// The directory of both logs.
     logs: PathBuf,
+    /// The directory of the file `reported`. A venue's reporter may not write beside the logs.
+    reported_in: PathBuf,
     snapshots: Snapshots,
     /// Snapshots that were completely checked and belong to this log.
     proven: Vec<(PathBuf, SnapshotMark)>,
@@ -300,7 +308,7 @@ impl Keeper {
     /// wait for the reporter.
     fn reported(&mut self) -> Result<Option<Below>, NotNow> {
         let nothing = Below { commands: Position(0), events: Position(0) };
-        let reported = reported(&self.logs, &mut self.commands, &mut self.events)?;
+        let reported = reported(&self.reported_in, &mut self.commands, &mut self.events)?;
         let reported = reported.unwrap_or(nothing);
         // The database also has the frame that starts at this position.
         let start = reported.events;

@@ -31,8 +31,8 @@ pub struct Reporter {
     /// The next transactions: one that is not known to be committed, and one that was prepared
     /// meanwhile, or the reason why it could not be.
     pending: VecDeque<Result<Transaction, ReportError>>,
-    /// The directory of the logs.
-    logs: PathBuf,
+    /// The directory of the file `reported`.
+    told_in: PathBuf,
     /// With [`Reporter::hold_days`], the days that were stored and not released yet, each with a
     /// position before the events of the next day.
     held: Option<Vec<(u64, PositionRow)>>,
@@ -100,11 +100,18 @@ impl Reporter {
             intake,
             written,
             pending: VecDeque::new(),
-            logs: logs.to_owned(),
+            told_in: logs.to_owned(),
             held: None,
             told: None,
             is_node_told: true,
         })
+    }
+
+    /// Writes the file `reported` into `directory`, for a reporter that may not write beside the
+    /// logs.
+    #[doc(hidden)]
+    pub fn tell_node_in(&mut self, directory: &Path) {
+        directory.clone_into(&mut self.told_in);
     }
 
     /// Lets the node keep the logs of each day until [`Reporter::release_day`]. Call this before
@@ -194,7 +201,7 @@ impl Reporter {
         let [events, commands] = position
             .starts()
             .map(|start| (start.after, (start.frame, start.hash.unwrap_or_default())));
-        let path = self.logs.join(REPORTED_FILE);
+        let path = self.told_in.join(REPORTED_FILE);
         let unfinished = path.with_extension("new");
         let told = fs::write(&unfinished, reported_text(events, commands))
             .and_then(|()| fs::rename(&unfinished, &path));

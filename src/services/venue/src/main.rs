@@ -5,10 +5,12 @@
 #[macro_use]
 extern crate rialto_admin;
 
+mod days;
 mod init;
 mod join;
 mod key;
 mod link;
+mod migrate;
 mod place;
 
 use std::io::stderr;
@@ -36,6 +38,11 @@ enum Command {
     Init(init::Args),
     /// Set up another host of a venue, also a new or a wiped one.
     Join(join::Args),
+    /// Turn a node with separate services into a host of a venue, and import their files.
+    Migrate(migrate::Args),
+    /// Follow the calendar, and archive; the node starts it.
+    #[command(hide = true)]
+    Days(days::Args),
     /// Connect this host with the others; the node starts it.
     #[command(hide = true)]
     Link(link::Args),
@@ -57,6 +64,8 @@ fn run(Arguments { log, command }: Arguments) -> Result<ExitCode, Failure> {
         match command {
             Command::Init(args) => init::run(&args)?,
             Command::Join(args) => join::run(&args)?,
+            Command::Migrate(args) => migrate::run(&args)?,
+            Command::Days(args) => days::run(&args)?,
             Command::Link(args) => link::run(&args)?,
             Command::Key(args) => key::run(&args)?,
         }

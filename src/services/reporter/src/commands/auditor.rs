@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 
+use rialto_config::venue::{Program, Venue};
 use rialto_reporter::{
     DueDay, Location, Reconciled, ReportError, due_days, reconcile_due_with_archive,
 };
@@ -17,6 +18,8 @@ pub(crate) struct Auditor {
     logs: PathBuf,
     archive: Option<PathBuf>,
     database: Location,
+    /// The venue whose node is told each result.
+    venue: Option<Venue>,
     /// The day up to which was looked for ended days.
     day: u64,
     /// Receives the number of each reconciled day, and is closed after the last.
@@ -27,9 +30,21 @@ pub(crate) struct Auditor {
 const SAID_MAX: u64 = 20;
 
 impl Auditor {
-    pub(crate) fn new(logs: &Path, archive: Option<&Path>, database: &Location) -> Self {
+    pub(crate) fn new(
+        logs: &Path,
+        archive: Option<&Path>,
+        database: &Location,
+        venue: Option<&Venue>,
+    ) -> Self {
         let (logs, archive) = (logs.to_owned(), archive.map(Path::to_owned));
-        Self { logs, archive, database: database.clone(), day: 0, running: None }
+        Self {
+            logs,
+            archive,
+            database: database.clone(),
+            venue: venue.cloned(),
+            day: 0,
+            running: None,
+        }
     }
 
     /// Starts comparing if a day has ended since the last call. `day` is the present day. Returns a
@@ -45,7 +60,7 @@ impl Auditor {
         if day > self.day {
             self.day = day;
             let (logs, database) = (self.logs.clone(), self.database.clone());
-            let archive = self.archive.clone();
+            let (archive, venue) = (self.archive.clone(), self.venue.clone());
             let (tell, running) = channel();
             let work = move || {
                 // If this fails, the comparison only takes more of the machine.
@@ -55,7 +70,14 @@ impl Auditor {
                     Vec::new()
                 });
                 for day in days {
-                    match compare(&logs, archive.as_deref(), &database, &day) {
+                    let compared = compare(&logs, archive.as_deref(), &database, &day);
+                    if let Some(venue) = &venue {
+                        let is_equal = matches!(compared, Ok(Reconciled { differences: 0, .. }));
+                        let name = if is_equal { "reconciled_s" } else { "reconcile_failing_s" };
+                        // If this fails, the node sees the age of the result before it.
+                        let _ = venue.write_status(Program::Reporter, &[(name, now().second())]);
+                    }
+                    match compared {
                         Ok(Reconciled { differences: 0, .. }) => {
                             let _ = tell.send(day.number());
                         }

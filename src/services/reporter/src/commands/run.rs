@@ -3,15 +3,16 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use std::{env, io, thread};
+use std::{env, fs, io, thread};
 
 use rialto_config::Config;
+use rialto_config::venue::{Program, Venue};
 use rialto_event_store::{LogTail, TailState};
 use rialto_reporter::{Location, Progress, ReportError, Reporter};
 use rialto_runtime::sys::process::execute_again;
 
 use super::auditor::Auditor;
-use super::{ARCHIVE, say};
+use super::{ARCHIVE, now, say};
 
 /// Arguments of `rialto report run`.
 #[derive(Debug, clap::Args)]
@@ -62,6 +63,8 @@ struct Settings {
     archive: Option<PathBuf>,
     reconcile: bool,
     once: bool,
+    /// The venue whose companion this is.
+    venue: Option<Venue>,
 }
 
 impl Args {
@@ -83,12 +86,15 @@ impl Args {
             text.ok_or(ReportError::NoDatabaseNamed)?.parse()?
         };
         let logs = config.as_ref().map(|config| &config.logs().directory);
-        let archive = config.as_ref().and_then(Config::venue).map(|venue| &venue.archive);
+        let venue = config.as_ref().and_then(Config::venue);
+        let archive = venue.map(|venue| &venue.archive);
+        let is_companion = self.database.is_none() && !self.once;
         let settings = Settings {
             logs: self.logs.as_ref().or(logs).expect("one of them is required").clone(),
             archive: self.archive.as_ref().or(archive).cloned(),
             reconcile: self.reconcile || !self.once && table.is_some_and(|table| table.reconciles),
             once: self.once,
+            venue: venue.filter(|venue| is_companion && venue.runs(Program::Reporter)).cloned(),
         };
         Ok((settings, database))
     }
@@ -107,12 +113,41 @@ pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
     let mut watch = Watch::open(&args.logs)?;
     let stored = store(args, &database, Some(&mut watch));
     // A log that was replaced can look damaged.
-    if watch.tail.state_now() != TailState::Replaced {
-        return stored;
+    let is_replaced = watch.tail.state_now() == TailState::Replaced;
+    match (stored, &args.venue, &database) {
+        _ if is_replaced => {
+            say("the node has replaced its logs; starting again where the database ends");
+        }
+        (Err(ReportError::OtherLog { .. }), Some(venue), Location::File(file))
+            if venue.applications.as_deref().map(Path::new) != Some(file) =>
+        {
+            let aside = set_aside(file).map_err(|source| ReportError::Io {
+                action: "set aside",
+                path: file.clone(),
+                source,
+            })?;
+            let aside = aside.display();
+            say(&format!("the log has lost events: {aside} shows them; filling a new database"));
+        }
+        (stored, ..) => return stored,
     }
-    say("the node has replaced its logs; starting again where the database ends");
     let path = env::current_exe().unwrap_or_default();
     Err(ReportError::Io { action: "execute", path, source: execute_again() })
+}
+
+/// Renames a SQLite database, and returns its new path. The main file goes last, so that a new
+/// database never finds an old write-ahead log.
+fn set_aside(file: &Path) -> io::Result<PathBuf> {
+    let with = |suffix: &str| {
+        let mut path = file.as_os_str().to_owned();
+        path.push(suffix);
+        PathBuf::from(path)
+    };
+    let aside = format!(".lost-{}", now().second());
+    for part in ["-wal", "-shm", ""].into_iter().filter(|part| with(part).exists()) {
+        fs::rename(with(part), with(&format!("{aside}{part}")))?;
+    }
+    Ok(with(&aside))
 }
 
 /// Stores events until the logs are replaced; without `watch`, until the database has all of them.
@@ -134,11 +169,19 @@ fn store(
             {
                 return Err(ReportError::OtherLog { path, database });
             }
+            // A host that has joined a venue gets these events with the archive of their day.
+            (Err(error @ ReportError::Hole { .. }), _) if args.venue.is_some() => {
+                failures.wait(&error);
+            }
             (Err(error), Some(_)) if error.may_pass() => failures.wait(&error),
             (Err(error), _) => return Err(error),
         }
     };
-    let mut auditor = args.reconcile.then(|| Auditor::new(&args.logs, archive, database));
+    let venue = args.venue.as_ref();
+    if let Some(venue) = venue {
+        reporter.tell_node_in(&venue.state(Program::Reporter));
+    }
+    let mut auditor = args.reconcile.then(|| Auditor::new(&args.logs, archive, database, venue));
     if auditor.is_some() {
         reporter.hold_days();
     }
@@ -163,6 +206,10 @@ fn store(
                     }
                     thread::sleep(IDLE);
                 }
+            }
+            // Opening it again waits for the archive.
+            Err(ReportError::Hole { .. }) if venue.is_some() => {
+                return store(args, database, watch);
             }
             Err(error) if !args.once && error.may_pass() => failures.wait(&error),
             Err(error) => return Err(error),

@@ -2,5 +2,6 @@
 #![expect(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 mod confinement;
+mod days;
 mod init;
 mod reload;

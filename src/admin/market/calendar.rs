@@ -1,0 +1,141 @@
+//! The calendar's row in the registry, and the commands by which a venue follows it.
+
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use rialto_client::SessionClient;
+use rialto_config::market::{Defined, Market, TradingCalendar};
+use rialto_config::{Config, Zone};
+use rialto_protocol::types::command::Calendar;
+use rialto_protocol::types::event::{CalendarSet, Event};
+use rialto_protocol::types::{Date, Line, Nanos, Record as _, SessionId};
+use rialto_registry::{Expect, Grant, Registry, RegistryError, Table, Write, Writer};
+use zerocopy::FromZeros as _;
+
+use super::day;
+use super::operator::Requests;
+use crate::CliError;
+
+const ROW: &str = "calendar";
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The calendar in force, if there is one.
+///
+/// # Errors
+/// The row cannot be read.
+pub fn stored(registry: &Registry) -> Result<Option<TradingCalendar>, RegistryError> {
+    Ok(registry.get(Table::CALENDAR, ROW)?.map(|row| row.value))
+}
+
+/// The commands that give a new log the calendar of `market`.
+///
+/// # Panics
+/// Never: the limits of the market file keep a calendar inside a row, and the table has no key.
+#[must_use]
+pub fn first_commands(market: &Market) -> Vec<Line> {
+    let commands = market.calendar().map(|calendar| write(Some(calendar)).commands(&Grant::none()));
+    commands.transpose().expect("a calendar fits into a row").unwrap_or_default()
+}
+
+fn write(calendar: Option<&TradingCalendar>) -> Write {
+    match calendar {
+        Some(calendar) => Write::store(Table::CALENDAR, ROW, Expect::Any, calendar),
+        None => Write::delete(Table::CALENDAR, ROW, Expect::Any),
+    }
+}
+
+/// A change of the calendar's row.
+#[derive(Debug)]
+pub(super) struct Change {
+    /// Empty if the row only follows a change of the schedules.
+    pub(super) lines: Vec<String>,
+    wanted: Option<TradingCalendar>,
+}
+
+impl Change {
+    /// The change that `market` asks for. Gives `defined` the usual schedules in place of those of
+    /// a half day, with which the market file must not be compared.
+    pub(super) fn find(
+        config: &Config,
+        market: &Market,
+        defined: &mut Defined,
+    ) -> Result<Option<Self>, CliError> {
+        if config.venue().is_none() {
+            return Ok(None);
+        }
+        let registry = Registry::read(&config.logs().directory, Grant::none());
+        let there = registry.and_then(|registry| stored(&registry)).map_err(io::Error::other)?;
+        let lines = match (market.calendar(), &there) {
+            (None, None) => return Ok(None),
+            (Some(wanted), None) => vec![format!("+ calendar: {wanted}")],
+            (None, Some(there)) => vec![format!("- calendar: {there} -> days are started by hand")],
+            (Some(wanted), Some(there)) => {
+                for Calendar { opening_auction, open, closing_auction, close, group, .. } in
+                    there.schedules(None)
+                {
+                    let blank = CalendarSet { group, ..CalendarSet::new_zeroed() };
+                    let set =
+                        CalendarSet { opening_auction, open, closing_auction, close, ..blank };
+                    defined.learn(&Event::CalendarSet(&set));
+                }
+                if wanted == there {
+                    return Ok(None);
+                }
+                wanted.changes_from(there)
+            }
+        };
+        Ok(Some(Self { lines, wanted: market.calendar().cloned() }))
+    }
+
+    pub(super) fn apply(&self, config: &Config) -> Result<(), CliError> {
+        let grant = Grant::operator(config).map_err(io::Error::other)?;
+        let mut writer = Writer::new(crate::venue::leader_admin(config)?, grant);
+        writer.write(&write(self.wanted.as_ref())).map_err(io::Error::other)?;
+        Ok(())
+    }
+}
+
+/// The session of the program that follows the calendar. It learns from the log what its commands
+/// have done.
+#[derive(Debug)]
+pub struct Clerk {
+    session: SessionClient,
+    requests: Requests,
+}
+
+impl Clerk {
+    /// Logs in at a leader's administrative address.
+    pub fn login(grant: &Grant, admin: SocketAddr) -> Result<Self, CliError> {
+        let session = grant.login(admin, LOGIN_TIMEOUT).map_err(io::Error::other)?;
+        Ok(Self { session, requests: Requests::by_clock() })
+    }
+
+    /// The session id of the last day.
+    #[must_use]
+    pub fn session(&self) -> SessionId {
+        self.session.session()
+    }
+
+    /// Sets a schedule for the next day.
+    pub fn set(&mut self, schedule: &Calendar) -> Result<(), CliError> {
+        self.requests.ask(&mut self.session, schedule.lines()).map(drop)
+    }
+
+    /// Ends the day.
+    pub fn end_day(&mut self) -> Result<(), CliError> {
+        self.requests.ask(&mut self.session, day::end_command().lines()).map(drop)
+    }
+
+    /// Starts a day of `date` at the log time `now`, and returns its session id.
+    pub fn start_day(
+        &mut self,
+        date: Date,
+        zone: &Zone,
+        now: Nanos,
+    ) -> Result<SessionId, CliError> {
+        let (_, start) = day::command(Some(date), zone, now, self.session())?;
+        self.requests.ask(&mut self.session, start.lines())?;
+        Ok(start.session)
+    }
+}

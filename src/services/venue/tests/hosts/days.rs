@@ -1,0 +1,142 @@
+//! Trading days by the calendar. Each change of the day comes from a new market file, so no test
+//! depends on how soon a program starts.
+
+use std::fs;
+
+use rialto_config::Zone;
+use rialto_config::venue::Program;
+use rialto_protocol::types::{Date, Nanos};
+use rialto_runtime::agent::real_time;
+use rialto_site::{SMALL_MARKET, Venue, VenuePlan, eventually, must_say};
+
+const HOUR: u64 = 3_600;
+const DAY: u64 = 24 * HOUR;
+
+/// A time zone in which it is about noon, so that no test meets a midnight.
+struct Clock {
+    zone: Zone,
+    date: Date,
+}
+
+impl Clock {
+    fn new() -> Self {
+        let hour = i64::try_from(real_time().second() % DAY / HOUR).unwrap();
+        let zone = Zone::named(&format!("Etc/GMT{:+}", hour - 12)).unwrap();
+        Self { date: zone.date_of(real_time()), zone }
+    }
+
+    fn midnight(&self) -> u64 {
+        self.zone.midnight(self.date).second()
+    }
+
+    /// The next whole second, since midnight.
+    fn soon(&self) -> u64 {
+        real_time().second() - self.midnight() + 1
+    }
+
+    /// A market that trades every day from 08:00 to 20:00, with a new trading day at each border.
+    fn market(&self, borders: &[u64], more: &str) -> String {
+        let clock = |at: &u64| format!("{:02}:{:02}:{:02}", at / HOUR, at / 60 % 60, at % 60);
+        let times: Vec<_> =
+            [&[8 * HOUR], borders, &[20 * HOUR]].concat().iter().map(clock).collect();
+        let hours: Vec<_> = times.windows(2).map(|day| day.join("-")).collect();
+        format!(
+            "time_zone = {:?}\n{SMALL_MARKET}\n[calendar]\nhours = {hours:?}\n\
+             weekdays = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun']\n{more}",
+            self.zone.name()
+        )
+    }
+
+    fn in_days(&self, days: u64) -> Date {
+        Date::of(self.date.midnight().after(Nanos::from_secs(days * DAY)))
+    }
+}
+
+fn market(venue: &Venue, host: u32, verb: &str, text: &str) -> (bool, String) {
+    let file = venue.folder.join("new.toml");
+    fs::write(&file, text).unwrap();
+    venue.run(host, &["market", verb, "--market", file.to_str().unwrap()])
+}
+
+#[track_caller]
+fn apply(venue: &Venue, host: u32, text: &str) -> String {
+    let (is_done, said) = market(venue, host, "apply", text);
+    assert!(is_done, "{said}");
+    said
+}
+
+#[track_caller]
+fn await_due(venue: &Venue, host: u32, due: u64) {
+    eventually("the calendar's next step", || {
+        venue.counter(host, "health.calendar_due_s") == Some(due)
+    });
+}
+
+#[test]
+fn days_are_ended_archived_reconciled_and_started_also_by_the_next_leader() {
+    let clock = Clock::new();
+    let plan = VenuePlan::new(3).only(&[Program::Days, Program::Reporter]);
+    let mut venue = Venue::start(&plan.market(clock.market(&[], "")));
+    let mut borders = Vec::new();
+    for (number, hosts) in [(1, &[1, 2, 3][..]), (2, &[2, 3])] {
+        let (mut alfa, mut beta) = (venue.broker("ALFA01"), venue.broker("BETA01"));
+        assert_eq!(alfa.client.session(), clock.date.session(number));
+        alfa.bids(100, "ACME", "25.00");
+        beta.sells(60, "ACME", "25.00");
+        alfa.must_hear(&["executed #1 60 25.00 A"]);
+        if !hosts.contains(&1) {
+            venue.wipe(1);
+            venue.leader();
+        }
+        // The day before may have started in this very second.
+        borders.push(clock.soon() + 1);
+        must_say(&apply(&venue, 2, &clock.market(&borders, "")), &["~ calendar: "]);
+        for &host in hosts {
+            let day = clock.date.session(number).to_string();
+            let manifest = venue.directory(host).join("archive").join(day).join("manifest.json");
+            eventually("the day is archived", || manifest.exists());
+            await_due(&venue, host, clock.midnight() + 20 * HOUR);
+            eventually("a day is reconciled", || {
+                venue.counter(host, "health.reconciled_s") > Some(0)
+            });
+            assert_eq!(venue.counter(host, "health.reconcile_failing_s"), Some(0));
+        }
+    }
+    assert_eq!(venue.broker("ALFA01").client.session(), clock.date.session(3));
+}
+
+#[test]
+fn a_day_that_an_operator_has_ended_stays_so_and_the_next_may_be_a_half_day() {
+    let clock = Clock::new();
+    let schedule =
+        "[[schedule]]\nopen = '09:00:00'\nclosing_auction = '18:50:00'\nclose = '19:00:00'";
+    let usual = clock.market(&[], schedule);
+    let mut venue = Venue::start(&VenuePlan::new(1).only(&[Program::Days]).market(usual.clone()));
+    await_due(&venue, 1, clock.midnight() + 20 * HOUR);
+    assert!(venue.run(1, &["market", "day-end"]).0);
+    await_due(&venue, 1, clock.midnight() + DAY + 8 * HOUR);
+    venue.stop(1);
+    venue.start_host(1);
+    venue.await_ready(1);
+    let doctor = || venue.run(1, &["doctor"]).1;
+    eventually("the doctor knows the calendar", || doctor().contains("will start the next in"));
+    must_say(&doctor(), &["Can a broker trade now? no", "ok       day"]);
+
+    let (holiday, half) = (clock.in_days(1), clock.in_days(2));
+    let dates = |half| format!("holidays = [{holiday}]\nhalf_days.{half} = '13:00:00'\n{schedule}");
+    let (is_done, said) = market(&venue, 1, "apply", &clock.market(&[], &dates(holiday)));
+    assert!(!is_done && said.contains("is also in calendar.holidays"), "{said}");
+    let short = clock.market(&[], &dates(half));
+    must_say(&apply(&venue, 1, &short), &[&format!("+ holiday {holiday}: done"), "2 changes"]);
+    await_due(&venue, 1, clock.midnight() + 2 * DAY + 8 * HOUR);
+    // The market file without a calendar is held against the engine's own schedule.
+    let plain = format!("time_zone = {:?}\n{SMALL_MARKET}\n{schedule}", clock.zone.name());
+    let engine_has = |times: &str| market(&venue, 1, "plan", &plain).1.contains(times);
+    eventually("the half day is set", || engine_has("09:00:00, 12:50:00, 13:00:00 ->"));
+    must_say(&market(&venue, 1, "plan", &short).1, &["nothing to change"]);
+
+    apply(&venue, 1, &usual);
+    eventually("the usual schedule is back", || !engine_has("~ schedule"));
+    must_say(&apply(&venue, 1, &plain), &["days are started by hand"]);
+    await_due(&venue, 1, 0);
+}
