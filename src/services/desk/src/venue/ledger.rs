@@ -138,7 +138,7 @@ impl Ledger {
             return Some(0);
         }
         let counters = CounterReader::open(&self.logs).ok().filter(CounterReader::is_running)?;
-        let counter = |name| counters.counters().find(|found| found.0 == name).map(|found| found.1);
-        counter("replica.term").filter(|_| counter("replica.leads") == Some(1))
+        let (_, term) = counters.counters().find(|(name, _)| name == "replica.leads")?;
+        (term > 0).then_some(term)
     }
 }
