@@ -13,10 +13,11 @@ fn commands_of_the_readme_lead_to_a_trade() {
         readme.split("\n## ").find(|section| section.starts_with("A first order")).unwrap();
     let blocks = section.split("```sh\n").skip(1).map(|rest| rest.split("```").next().unwrap());
     let text = blocks.collect::<String>().replace("\\\n", " ");
-    let [build, run, feed, sell, buy] = text.lines().collect::<Vec<_>>().try_into().unwrap();
-    assert_eq!(build, "cargo build --release");
+    let [build, init, run, feed, sell, buy] = text.lines().collect::<Vec<_>>().try_into().unwrap();
+    assert_eq!(build, "cargo build --release --workspace");
 
     let checkout = Checkout::new();
+    checkout.start("init", init).finish();
     let node = checkout.start("node", run);
     node.wait_for("ready");
     let feed = checkout.start("feed", feed);
