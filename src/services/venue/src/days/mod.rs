@@ -11,6 +11,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto_admin::market::calendar::{self, Clerk};
+use rialto_admin::venue::counters;
 use rialto_config::market::TradingCalendar;
 use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_config::{Config, Zone};
@@ -19,7 +20,6 @@ use rialto_protocol::types::command::Calendar;
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{Date, LINE_BYTES, Nanos, Position};
 use rialto_registry::{Grant, Registry, Table, at_last_day};
-use rialto_runtime::counters::CounterReader;
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::process::execute_again;
 
@@ -109,10 +109,8 @@ fn follow(
 }
 
 fn leads(config: &Config) -> bool {
-    let says_so = |counters: CounterReader| {
-        counters.counters().any(|(name, value)| name == "replica.leads" && value == 1)
-    };
-    config.cluster().is_none() || CounterReader::open(&config.logs().directory).is_ok_and(says_so)
+    let term = || counters(&config.logs().directory, ["replica.leads"]);
+    config.cluster().is_none() || term().is_some_and(|[term]| term != 0)
 }
 
 /// The facts of the event log on which the calendar's steps depend.
