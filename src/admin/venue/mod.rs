@@ -11,7 +11,7 @@ pub mod token;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
 use std::net::SocketAddr;
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, chown};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, lchown};
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -189,6 +189,11 @@ fn no_venue() -> CliError {
 /// # Errors
 /// Errors of the operating system, with the path.
 pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    write_for(path, bytes, true)
+}
+
+/// As [`write_private`]. The file stays the writer's own unless it `is_for_node`.
+fn write_for(path: &Path, bytes: &[u8], is_for_node: bool) -> io::Result<()> {
     let parent = |path: &Path| {
         let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
         parent.map_or_else(|| PathBuf::from("."), Path::to_owned)
@@ -196,7 +201,7 @@ pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let adopt = |path: &Path| {
         let above = fs::metadata(parent(path))?;
         // Only root can give a file away, and only root needs to.
-        let _ = chown(path, Some(above.uid()), Some(above.gid()));
+        let _ = lchown(path, Some(above.uid()), Some(above.gid()));
         io::Result::Ok(())
     };
     let directory = parent(path);
@@ -213,7 +218,9 @@ pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
         let mut file = options.write(true).create_new(true).mode(0o600).open(&unfinished)?;
         file.write_all(bytes)?;
         file.sync_all()?;
-        adopt(&unfinished)?;
+        if is_for_node {
+            adopt(&unfinished)?;
+        }
         fs::rename(&unfinished, path)?;
         sync_directory(&directory)
     };

@@ -3,7 +3,7 @@
 use std::fs;
 use std::io::{self, ErrorKind, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpStream, UdpSocket};
-use std::os::unix::fs::{MetadataExt as _, chown};
+use std::os::unix::fs::{MetadataExt as _, lchown};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -84,7 +84,9 @@ pub(crate) fn run(Args { address, token, place }: &Args) -> Result<(), Failure> 
         Err(refusal) => {
             if is_first {
                 let _ = fs::remove_file(&unfinished);
-                made.iter().for_each(|folder| drop(fs::remove_dir(folder)));
+                for folder in made {
+                    let _ = fs::remove_dir(folder);
+                }
             }
             // Its sender is not authenticated.
             let shown = refusal.chars().filter(|c| !c.is_control()).take(REFUSAL_CHARS_MAX);
@@ -161,7 +163,7 @@ fn install(place: &Place, host: u32, files: &Files) -> Result<(), Failure> {
     // They may be outside of the directories that the service's user has got.
     let owner = fs::metadata(place.config())?;
     for path in &written {
-        chown(path, Some(owner.uid()), None).map_err(|error| about(path, &error))?;
+        lchown(path, Some(owner.uid()), None).map_err(|error| about(path, &error))?;
     }
     Ok(())
 }

@@ -4,4 +4,6 @@
 mod confinement;
 mod days;
 mod init;
+mod joining;
+mod link;
 mod reload;
