@@ -1,6 +1,7 @@
 //! `rialto key`.
 
 use std::fs;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -11,13 +12,23 @@ use rialto_config::secrets::{KeyFile, PortSecrets};
 use rialto_config::venue::Endpoint;
 use rialto_protocol::types::SessionId;
 use rialto_registry::{Expect, Grant, Role, Table, Write, write_grant};
-use rialto_site::{SOON, Venue, VenuePlan, eventually};
+use rialto_site::{SOON, Venue, eventually};
 
-use super::{done, follower, operator, refused, writer};
+use super::{done, follower, operator, refused, start, writer};
 
-/// Three hosts whose leader keeps its place, however busy the machine is.
-fn steady() -> Venue {
-    Venue::start(&VenuePlan::new(3).only(&[]).settings("cluster.election_ms = 10000"))
+/// Plays a story on three hosts. It is played again if it fails after an election, because on a
+/// busy machine one can end any session.
+fn without_election(story: fn(&mut Venue)) {
+    for attempts_left in (0..3).rev() {
+        let mut venue = start(3);
+        let term = |venue: &Venue| (1..=3).map(|host| venue.counter(host, "replica.term")).max();
+        let before = term(&venue);
+        match catch_unwind(AssertUnwindSafe(|| story(&mut venue))) {
+            Ok(()) => return,
+            Err(_) if attempts_left > 0 && term(&venue) > before => {}
+            Err(failure) => resume_unwind(failure),
+        }
+    }
 }
 
 fn key_path(venue: &Venue, host: u32) -> PathBuf {
@@ -60,12 +71,15 @@ impl Drop for SetAtEnd<'_> {
 
 #[test]
 fn the_cluster_key_is_replaced_on_all_hosts_while_a_broker_trades() {
-    let mut venue = steady();
+    without_election(rotate_under_trading);
+}
+
+fn rotate_under_trading(venue: &mut Venue) {
     let (leader, host) = (venue.leader(), venue.followers()[0]);
-    let old = key_file(&venue, host).in_use().to_string();
+    let old = key_file(venue, host).in_use().to_string();
     let desk = Grant::from_file(&write_grant(&venue.config(host), Role::Desk).unwrap()).unwrap();
     let (mut desk_writer, mut log) =
-        (writer(&venue, host, desk.clone()), follower(&venue, host, desk));
+        (writer(venue, host, desk.clone()), follower(venue, host, desk));
     desk_writer.write(&Write::store(Table::STAFF, "ann", Expect::Absent, &"sesame")).unwrap();
     let entry = desk_writer.write(&Write::note(Table::AUDIT, "", &"before")).unwrap();
     let entry = log.wait_for(entry, SOON).unwrap().pop().unwrap();
@@ -81,25 +95,25 @@ fn the_cluster_key_is_replaced_on_all_hosts_while_a_broker_trades() {
             }
         });
         let _ends_the_broker = SetAtEnd(&is_over);
-        refused(&venue, host, &["key", "use"], "is the only key");
-        let added = done(&venue, host, &["key", "add"]);
-        assert_eq!(done(&venue, leader, &["key", "add"]), added);
-        refused(&venue, host, &["key", "retire", &old], "is in use");
-        refused(&venue, host, &["key", "use", "00000000"], "has no key 00000000");
-        done(&venue, host, &["key", "use"]);
-        log_in(&venue, "BETA01", &venue.secret("BETA01")).unwrap();
-        refused(&venue, host, &["key", "retire", &old], "the ports ALFA01, ");
+        refused(venue, host, &["key", "use"], "is the only key");
+        let added = done(venue, host, &["key", "add"]);
+        assert_eq!(done(venue, leader, &["key", "add"]), added);
+        refused(venue, host, &["key", "retire", &old], "is in use");
+        refused(venue, host, &["key", "use", "00000000"], "has no key 00000000");
+        done(venue, host, &["key", "use"]);
+        log_in(venue, "BETA01", &venue.secret("BETA01")).unwrap();
+        refused(venue, host, &["key", "retire", &old], "the ports ALFA01, ");
 
-        let ports = ports_of(&venue, host, &old);
+        let ports = ports_of(venue, host, &old);
         assert!(ports.contains(&"OPER01".to_owned()), "{ports:?}");
-        let secrets: Vec<_> = ports.iter().map(|port| (port, renew(&venue, host, port))).collect();
-        done(&venue, host, &["key", "retire", &old]);
+        let secrets: Vec<_> = ports.iter().map(|port| (port, renew(venue, host, port))).collect();
+        done(venue, host, &["key", "retire", &old]);
         secrets.into_iter().find(|(port, _)| *port == "OPER01").unwrap().1
     });
     for other in 1..=3 {
-        assert_eq!(key_file(&venue, other).ids(), [key_file(&venue, host).in_use()]);
+        assert_eq!(key_file(venue, other).ids(), [key_file(venue, host).in_use()]);
     }
-    assert_ne!(key_file(&venue, host).in_use().to_string(), old);
+    assert_ne!(key_file(venue, host).in_use().to_string(), old);
 
     // A node that has only the new key leads, and the desk's grant reads what the old one sealed.
     venue.stop(leader);
@@ -107,51 +121,54 @@ fn the_cluster_key_is_replaced_on_all_hosts_while_a_broker_trades() {
     log.wait_for(version, SOON).unwrap();
     assert_eq!(log.registry().get::<String>(Table::STAFF, "ann").unwrap().unwrap().value, "sesame");
     assert_eq!(log.registry().value::<String>(&entry).unwrap().unwrap(), "before");
-    log_in(&venue, "OPER01", &secret).unwrap();
+    log_in(venue, "OPER01", &secret).unwrap();
 }
 
 #[test]
 fn after_a_leak_the_key_avoids_the_log_and_a_host_that_missed_it_needs_the_file() {
-    let mut venue = steady();
+    without_election(rotate_by_file);
+}
+
+fn rotate_by_file(venue: &mut Venue) {
     let (leader, followers) = (venue.leader(), venue.followers());
     let (other, away) = (followers[0], followers[1]);
-    let old = key_file(&venue, leader).in_use().to_string();
+    let old = key_file(venue, leader).in_use().to_string();
     venue.stop(away);
 
     let file = venue.directory(leader).join("new.key");
     let name = file.to_str().unwrap();
-    done(&venue, leader, &["key", "add", "--new-file", name]);
-    refused(&venue, leader, &["key", "add", "--new-file", name], "exists");
+    done(venue, leader, &["key", "add", "--new-file", name]);
+    refused(venue, leader, &["key", "add", "--new-file", name], "exists");
     refused(
-        &venue,
+        venue,
         other,
         &["key", "add", "--file", venue.config_file(other).to_str().unwrap()],
         "is not a file that",
     );
-    done(&venue, other, &["key", "add", "--file", name]);
-    assert_eq!(follower(&venue, other, Grant::none()).registry().keys(Table::NEW_KEYS).count(), 0);
-    refused(&venue, other, &["key", "use"], &format!("host {away} would lose contact"));
-    assert_eq!(key_file(&venue, other).in_use().to_string(), old);
-    done(&venue, other, &["key", "use", "--force"]);
+    done(venue, other, &["key", "add", "--file", name]);
+    assert_eq!(follower(venue, other, Grant::none()).registry().keys(Table::NEW_KEYS).count(), 0);
+    refused(venue, other, &["key", "use"], &format!("host {away} would lose contact"));
+    assert_eq!(key_file(venue, other).in_use().to_string(), old);
+    done(venue, other, &["key", "use", "--force"]);
     eventually("the leader has followed", || {
         venue.run(other, &["key", "retire", &old, "--force"]).0
     });
-    eventually("the leader has retired it", || key_file(&venue, leader).ids().len() == 1);
+    eventually("the leader has retired it", || key_file(venue, leader).ids().len() == 1);
 
-    let refusal = log_in(&venue, "BETA01", &venue.secret("BETA01")).unwrap_err();
+    let refusal = log_in(venue, "BETA01", &venue.secret("BETA01")).unwrap_err();
     assert!(refusal.to_string().contains("wrong secret"), "{refusal}");
-    assert!(ports_of(&venue, other, &key_file(&venue, other).in_use().to_string()).is_empty());
-    log_in(&venue, "BETA01", &renew(&venue, other, "BETA01")).unwrap();
+    assert!(ports_of(venue, other, &key_file(venue, other).in_use().to_string()).is_empty());
+    log_in(venue, "BETA01", &renew(venue, other, "BETA01")).unwrap();
 
-    let stale = fs::read(key_path(&venue, away)).unwrap();
-    fs::copy(key_path(&venue, other), key_path(&venue, away)).unwrap();
+    let stale = fs::read(key_path(venue, away)).unwrap();
+    fs::copy(key_path(venue, other), key_path(venue, away)).unwrap();
     venue.start_host(away);
     venue.await_ready(away);
     let note = Write::note(Table::FACTS, "", &());
-    let version = writer(&venue, away, operator(&venue, away)).write(&note).unwrap();
-    follower(&venue, away, Grant::none()).wait_for(version, SOON).unwrap();
+    let version = writer(venue, away, operator(venue, away)).write(&note).unwrap();
+    follower(venue, away, Grant::none()).wait_for(version, SOON).unwrap();
 
     venue.stop(away);
-    fs::write(key_path(&venue, away), stale).unwrap();
-    refused(&venue, away, &["run"], "which this file does not have");
+    fs::write(key_path(venue, away), stale).unwrap();
+    refused(venue, away, &["run"], "which this file does not have");
 }
