@@ -54,14 +54,13 @@ fn complete_audit(desk: &Desk, archive: &Path) -> Result<(), DeskError> {
     desk.audit_log().follow()?;
     venue::read_archive(archive, || desk.audit_log())?;
     let missing = desk.audit_log().missing()?;
-    let Some(events) = missing.first() else { return Ok(()) };
-    Err(DeskError::Desk(format!(
-        "this host lacks the audit of events {} to {}, and of {} more ranges, until its archive has \
-         these days",
-        events.start(),
-        events.end(),
-        missing.len() - 1
-    )))
+    let ranges = missing.iter().take(10).map(|gap| format!("{} to {}", gap.start(), gap.end()));
+    match ranges.collect::<Vec<_>>().join(", ") {
+        none if none.is_empty() => Ok(()),
+        events => Err(DeskError::Desk(format!(
+            "this host lacks the audit of the events {events}, until its archive has these days"
+        ))),
+    }
 }
 
 /// Writes the venue's blocklist into the access file of this host.

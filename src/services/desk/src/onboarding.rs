@@ -88,14 +88,8 @@ impl Desk {
 
     /// Gives a venue its key of applications, unless it has one.
     pub(crate) fn provide_key(&self) -> Result<(), DeskError> {
-        match (self.settings().applications_key.as_ref(), self.audit_log().ledger()) {
-            (Some(key), Some(ledger)) => ledger.add_open_key(key),
-            (None, Some(ledger)) if !ledger.has_seal_key() => {
-                let key = ledger.open_keys()?.pop();
-                ledger.add_open_key(&key.unwrap_or_else(OpenKey::generate))
-            }
-            _ => Ok(()),
-        }
+        let configured = self.settings().applications_key.clone();
+        self.audit_log().ledger().map_or(Ok(()), |ledger| ledger.provide_key(configured.as_ref()))
     }
 
     /// The state of an application. The audit log is authoritative, because the public API server

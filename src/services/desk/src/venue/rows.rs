@@ -95,24 +95,31 @@ impl Ledger {
         self.registry.version(Table::PROPOSALS, &format!("{OPEN_KEY}{}", key.seal_key())).is_some()
     }
 
-    pub(crate) fn has_seal_key(&self) -> bool {
-        self.registry.version(Table::FACTS, SEAL_KEY).is_some()
-    }
-
-    /// Adds a private key, and publishes its public key if the API has none yet.
+    /// Adds a private key.
     pub(crate) fn add_open_key(&mut self, key: &OpenKey) -> Result<(), DeskError> {
-        let public = key.seal_key().to_string();
-        if !self.has_open_key(key) {
-            let name = format!("{OPEN_KEY}{public}");
-            self.write(&Write::store(Table::PROPOSALS, &name, Expect::Any, &key.reveal()))?;
-        }
-        if self.has_seal_key() {
+        if self.has_open_key(key) {
             return Ok(());
         }
-        match self.write(&Write::store(Table::FACTS, SEAL_KEY, Expect::Absent, &public)) {
-            Err(DeskError::Registry(RegistryError::Conflict { .. })) => Ok(()),
-            written => written,
+        let name = format!("{OPEN_KEY}{}", key.seal_key());
+        self.write(&Write::store(Table::PROPOSALS, &name, Expect::Any, &key.reveal()))
+    }
+
+    /// Has the API seal applications for the key of the configuration. Without one, a venue that
+    /// has no key yet gets one.
+    pub(crate) fn provide_key(&mut self, configured: Option<&OpenKey>) -> Result<(), DeskError> {
+        let published = self.registry.get::<String>(Table::FACTS, SEAL_KEY)?;
+        let key = match configured {
+            Some(key) => key.clone(),
+            None if published.is_some() => return Ok(()),
+            None => self.open_keys()?.pop().unwrap_or_else(OpenKey::generate),
+        };
+        self.add_open_key(&key)?;
+        let public = key.seal_key().to_string();
+        if published.as_ref().is_some_and(|row| row.value == public) {
+            return Ok(());
         }
+        let expect = published.map(|row| row.version).into();
+        self.write(&Write::store(Table::FACTS, SEAL_KEY, expect, &public))
     }
 
     /// Checks that no restore blocks deposits and withdrawals.

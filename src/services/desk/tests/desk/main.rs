@@ -4,10 +4,20 @@
 
 mod actions;
 mod audit;
+mod cluster;
 mod documents;
 mod files;
 mod interrupted;
+mod migration;
+mod onboarding;
 mod people;
+#[path = "../../../reporter/tests/reporter/server.rs"]
+#[allow(dead_code, reason = "the reporter's tests use all of it")]
+mod postgresql;
+mod rebuilt;
 mod restored;
 mod rights;
 mod site;
+mod venue;
+
+use rialto_site::eventually as until;

@@ -1,7 +1,9 @@
 //! Tests applicants: their sealed data, the decisions about them, and how data is erased.
 
+use postgres::NoTls;
+use postgres::config::Host;
 use rialto::types::Nanos;
-use rialto_reporter::{Decision, OpenKey, People};
+use rialto_reporter::{Decision, Location, OpenKey, People};
 use serde_json::{Map, json};
 
 use crate::answers::told;
@@ -69,4 +71,26 @@ fn every_access_to_personal_data_leaves_a_trace_and_an_erased_applicant_is_not_a
         assert_eq!(told(&accesses, "applicant action"), "1 read\n1 read refused\n1 erased\n");
         must_end(&clerk("accesses", &key), 0, " clerk\n");
     }
+}
+
+#[test]
+fn an_address_with_two_hosts_follows_the_one_that_accepts_writes() {
+    let (standby, mut primary) = (Server::start(), Server::start());
+    let [of_standby, _] = [&standby, &primary].map(|server| server.database("people"));
+    let mut on_standby = People::open(&of_standby).unwrap();
+    let set_read_only = |value: &str| {
+        let sql = format!("ALTER DATABASE people SET default_transaction_read_only = {value}");
+        standby.config("postgres").connect(NoTls).unwrap().batch_execute(&sql).unwrap();
+    };
+    set_read_only("on");
+    let (mut both, second) = (standby.config("people"), primary.config("people"));
+    let [Host::Unix(socket)] = second.get_hosts() else { panic!("one socket") };
+    both.host_path(socket);
+    let mut people = People::open(&Location::Server(Box::new(both))).unwrap();
+    people.keep_reasons(&[(1, "before".to_owned())]).unwrap();
+
+    primary.crash();
+    set_read_only("off");
+    people.keep_reasons(&[(2, "after".to_owned())]).unwrap();
+    assert_eq!(on_standby.reasons(&[1, 2]).unwrap(), [(2, "after".to_owned())]);
 }
