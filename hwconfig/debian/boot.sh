@@ -6,7 +6,7 @@
 set -eu
 
 # Beside rialto-hw, which leaves the settings of a container's host alone.
-SERVICES="rialto rialto-api rialto-reporter rialto-metrics"
+SERVICES=rialto
 
 say() { echo "boot: $*" >&2; }
 
@@ -78,13 +78,13 @@ trade() {
     await order BETA01 sell "$1" ACME 25.00
     order ALFA01 buy "$1" ACME 25.00 | grep "executed .* $1 at"
     await has_trade "$1"
-    await inside curl --silent --fail http://127.0.0.1:8080/
+    await inside curl --silent --fail http://10.9.0.1:8080/
     await inside curl --silent --fail http://127.0.0.1:9464/readyz
     # shellcheck disable=SC2086 # several services
     inside systemctl is-active --quiet $SERVICES
 }
 has_trade() {
-    inside rialto report trades --database /var/lib/rialto-report/report.db | grep -w "$1"
+    inside rialto report trades --database /var/lib/rialto/reporter/report.db | grep -w "$1"
 }
 
 say "making a Debian system"
@@ -105,8 +105,7 @@ boot
 say "installing the package"
 apt install /rialto.deb
 examples=/usr/share/doc/rialto/examples
-inside install -D --mode 644 $examples/nodes/kernel.toml /etc/rialto/node.toml
-inside install -D --mode 644 $examples/market-small.toml /etc/rialto/market.toml
+await inside rialto init --market $examples/market-small.toml --address 10.9.0.1
 # shellcheck disable=SC2086 # several services
 inside systemctl enable --now rialto-hw $SERVICES
 trade 101
@@ -135,7 +134,7 @@ say "removing the package"
 apt purge rialto
 left=$(inside systemctl list-units --all --plain --no-legend 'rialto*')
 [ -z "$left" ] || { say "left after the removal: $left"; exit 1; }
-for kept in /etc/rialto/node.toml /var/lib/rialto/commands /var/lib/rialto-report/report.db; do
+for kept in /etc/rialto/node.toml /var/lib/rialto/logs/commands /var/lib/rialto/reporter/report.db; do
     [ -e "$root$kept" ] || { say "$kept was removed"; exit 1; }
 done
 say "installed, used, restarted, upgraded and removed"

@@ -10,24 +10,24 @@ trade() {
     cd "$1"
     rialto=$1/usr/bin/rialto
     examples=$1/usr/share/doc/rialto/examples
-    { cat "$examples/laptop.toml"; printf '[reporter]\ndatabase = "report.db"\n[api]\n'; } >node.toml
-    "$rialto" run --config node.toml --market "$examples/market-small.toml" \
-        --secrets secrets >ready 2>log &
+    "$rialto" init --market "$examples/market-small.toml" --directory venue
+    "$rialto" run --config venue/node.toml >ready 2>log &
     node=$!
     trap 'kill "$node" 2>/dev/null || true; wait "$node" || true' EXIT
     until [ -s ready ]; do
         kill -0 "$node" || { cat log >&2; exit 1; }
         sleep 0.1
     done
-    client() { "$rialto" client --connect 127.0.0.1:9001 --secrets secrets --user "$@"; }
+    client() { "$rialto" client --connect 127.0.0.1:9001 --secrets venue/secrets.txt --user "$@"; }
     client BETA01 sell 100 ACME 25.00
     client ALFA01 buy 100 ACME 25.00 >bought
     cat bought
     grep -q executed bought
     # The node runs the programs that check the host, store its trades and serve its page.
     until grep -q 'host checked' log; do sleep 0.1; done
-    until "$rialto" report trades --database report.db 2>/dev/null | grep ACME; do sleep 0.1; done
-    until grep 'ready http' log; do sleep 0.1; done
+    database=venue/reporter/report.db
+    until "$rialto" report trades --database $database 2>/dev/null | grep ACME; do sleep 0.1; done
+    until grep 'ready http://127.0.0.1:8080' log; do sleep 0.1; done
 }
 
 if [ "$1" = trade ]; then
@@ -49,7 +49,7 @@ tree_dpkg() {
 tree_dpkg --install "$package" 2>"$root/said" || { cat "$root/said" >&2; exit 1; }
 grep -q '^rialto:' "$root/etc/passwd"
 for program in rialto rialto-api rialto-archive rialto-bench rialto-desk rialto-fix rialto-hw \
-    rialto-metrics rialto-reporter rialto-top; do
+    rialto-metrics rialto-reporter rialto-top rialto-venue; do
     "$root/usr/bin/$program" --version
     test -s "$root/usr/share/bash-completion/completions/$program"
 done

@@ -194,10 +194,10 @@ impl<'a> Beginning<'a> {
                 "the market file differs from the market of the log, which stays in force"
             );
         }
+        let login = if self.config.venue().is_some() { "" } else { " --port NAME --secrets FILE" };
         warn!(
             differences = differences.len(),
-            "to apply the market file: rialto market apply --config {config} --market {file} \
-             --port NAME --secrets FILE"
+            "to apply the market file: rialto market apply --config {config} --market {file}{login}"
         );
     }
 

@@ -50,7 +50,8 @@ pub fn run(args: &Args) -> Result<(), CliError> {
     }
     if let Some(path) = market {
         let market = Market::load(path)?;
-        market.can_begin()?;
+        // A venue has administrative ports of its own.
+        config.venue().map_or_else(|| market.can_begin(), |_| market.defines_something())?;
         market.fits(&config)?;
         market.prices_can_rise(&config)?;
         println!("market       {}", market.summary());

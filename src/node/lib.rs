@@ -261,7 +261,7 @@ impl Node {
         let day_open = booted.engine.engine().day().is_some();
         let mut health = Health::new(config, (fitness, day_open), &mut booted.counters)?;
         let upkeep = UpkeepCounters::new(config, &mut health, &mut booted.counters);
-        let (reload, addresses) = (Reload::new(config, &mut booted), Addresses::open(config)?);
+        let ties = (Reload::new(config, &mut booted, &upkeep), Addresses::open(config)?);
         let operators = Operators { requests, directory: config.control().directory.clone() };
         let served = booted.counters.block("node", &["ready"]);
         let placement = config.placement();
@@ -309,8 +309,8 @@ impl Node {
             threads,
             control,
             access,
-            reload,
-            addresses,
+            reload: ties.0,
+            addresses: ties.1,
             disk: DiskGuard::new(config.logs(), refuses),
             health,
             upkeep: None,
@@ -437,6 +437,7 @@ impl Node {
             thread::sleep(STOP_POLL_INTERVAL);
             noted = self.look_after();
         }
+        self.reload.stop_first();
         if !self.has_failed() {
             self.hand_over();
         }

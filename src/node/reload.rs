@@ -1,5 +1,5 @@
 //! Reads the node's files again at SIGHUP. All of them are checked before any takes effect, so an
-//! invalid file changes nothing. Also keeps the counters of the companions until they start.
+//! invalid file changes nothing. Also keeps the node's other ties to its companions.
 
 use std::error::Error;
 use std::path::PathBuf;
@@ -17,7 +17,8 @@ use crate::Node;
 use crate::access::{AccessFile, Renewal};
 use crate::boot::{Booted, Order};
 use crate::cluster::SharedSettings;
-use crate::companion::CompanionCounters;
+use crate::companion::{Companion, CompanionCounters};
+use crate::health::{RenewedCertificate, UpkeepCounters};
 
 /// Passes a reload on to the companions. If it fails, it has changed nothing.
 pub type PassOn = Box<dyn FnMut() -> io::Result<()> + Send + Sync>;
@@ -45,6 +46,9 @@ pub(crate) struct Reload {
     published: CounterBlock,
     unconfined: CounterBlock,
     companions: Vec<(Program, CounterBlock)>,
+    /// Companions that stop while the node still leads.
+    stopped_first: Vec<Companion>,
+    certificate: RenewedCertificate,
 }
 
 impl fmt::Debug for Reload {
@@ -54,7 +58,7 @@ impl fmt::Debug for Reload {
 }
 
 impl Reload {
-    pub(crate) fn new(config: &Config, booted: &mut Booted) -> Self {
+    pub(crate) fn new(config: &Config, booted: &mut Booted, upkeep: &UpkeepCounters) -> Self {
         let runs = |program: &Program| match (config.venue(), program) {
             (Some(venue), _) => venue.runs(*program),
             (None, Program::Api) => config.companions().api.is_some(),
@@ -68,6 +72,8 @@ impl Reload {
         });
         Self {
             companions: companions.collect(),
+            stopped_first: Vec::new(),
+            certificate: upkeep.renewed.clone(),
             source: None,
             settings: match &booted.order {
                 Order::Alone(_) => None,
@@ -77,6 +83,12 @@ impl Reload {
             published: counters.block("node", ReloadCounters::NAMES),
             unconfined: counters.block("node", &[UNCONFINED]),
         }
+    }
+
+    /// Stops the companions of [`Node::stop_first`], all at the same time.
+    pub(crate) fn stop_first(&mut self) {
+        self.stopped_first.iter().for_each(Companion::begin_stop);
+        self.stopped_first.clear();
     }
 
     /// Reloads if the signal has come.
@@ -96,6 +108,9 @@ impl Reload {
             pass_on()?;
             if let (Some(access), Some(renewal)) = (access, renewal) {
                 access.renew(renewal);
+            }
+            if let Some(tls) = entry.and_then(|service| service.order_entry.tls.as_ref()) {
+                self.certificate.note(&tls.certificate);
             }
             self.settings.iter().for_each(|settings| settings.reload(&config));
             Ok(())
@@ -120,6 +135,12 @@ impl Node {
     #[doc(hidden)]
     pub fn reload_at(&mut self, flag: Arc<AtomicBool>, path: PathBuf, pass_on: PassOn) {
         self.reload.source = Some((flag, path, pass_on));
+    }
+
+    /// Has the node stop `companion` before it hands over, so that its last writes are committed.
+    #[doc(hidden)]
+    pub fn stop_first(&mut self, companion: Companion) {
+        self.reload.stopped_first.push(companion);
     }
 
     /// The counters for a companion's supervisor. Only the first call has them.

@@ -197,6 +197,31 @@ fn openssls_client_can_log_in() {
 }
 
 #[test]
+fn sighup_gives_new_connections_a_new_certificate_and_ends_no_session() {
+    let site = Site::new(&setup());
+    let files = |folder: &str| {
+        let folder = format!("{}/{folder}", env!("CARGO_MANIFEST_DIR"));
+        format!(
+            "[order_entry.tls]\ncertificate = '{folder}/certificate.pem'\nkey = '{folder}/key.pem'"
+        )
+    };
+    // `login` does not trust this one.
+    site.configure(&files("src/services/fix/tests/tls"));
+    let node = Node::start_at(site);
+    let mut beta = Broker::greeted(&node, "BETA01");
+    node.site.configure(&files("tests/tls"));
+    node.signal("HUP");
+    eventually("the reload", || node.stat("node.reloads") == 1);
+    login(&node, "ALFA01", 1).must_hear(&["system S"]);
+
+    node.site.configure(&format!("order_entry.tls.key = '{CERTIFICATE}'"));
+    node.signal("HUP");
+    eventually("the refusal", || node.stat("node.reloads_refused") == 1);
+    login(&node, "ALFA01", 1).must_hear(&["system S"]);
+    beta.bids(100, "ACME", "25.00");
+}
+
+#[test]
 fn a_node_without_a_valid_tls_key_does_not_start() {
     let site = Site::new(&setup());
     site.configure(&format!("order_entry.tls.key = '{CERTIFICATE}'"));

@@ -69,18 +69,23 @@ impl Companions {
                 starts.push((program.kind, Box::new(move || program.start())));
             }
         }
-        let mut companions = Vec::new();
+        let (mut companions, mut flags) = (Vec::new(), Vec::new());
         for (kind, start) in starts {
             let (name, _, _) = line(kind);
             match Companion::start(name, start, node.companion_counters(kind)) {
                 Ok(companion) => {
                     node.watch(&companion);
-                    companions.push(companion);
+                    flags.push(companion.hangs_up());
+                    // They finish their clients' requests, and FIX writes its last marks.
+                    if starter.is_some() && matches!(kind, Kind::Api | Kind::Fix) {
+                        node.stop_first(companion);
+                    } else {
+                        companions.push(companion);
+                    }
                 }
                 Err(error) => warn!(%error, "cannot start the {name}"),
             }
         }
-        let flags: Vec<_> = companions.iter().map(Companion::hangs_up).collect();
         let pass_on = move || {
             starter.as_deref().map_or(Ok(()), Starter::reload)?;
             for flag in &flags {

@@ -5,6 +5,7 @@ use std::{env, fs, io};
 
 use rialto_config::Config;
 use rialto_config::venue::{Program, Venue};
+use rialto_runtime::log::warn;
 use rialto_runtime::sys::file::create_directory;
 
 /// Libraries, name resolution and trusted certificates. The rest of `/etc` can have private keys.
@@ -127,10 +128,15 @@ impl Rights {
     /// If that has private files, the companion gets only the file as it is now.
     fn file(&mut self, file: Option<&Path>, writes: bool) -> io::Result<()> {
         let Some(file) = file.map(real) else { return Ok(()) };
-        match file.parent().filter(|folder| !self.has_private(folder)) {
-            Some(folder) => self.folder(folder, writes)?,
-            None => if writes { &mut self.write } else { &mut self.read }.push(file),
+        if let Some(folder) = file.parent().filter(|folder| !self.has_private(folder)) {
+            return self.folder(folder, writes);
         }
+        warn!(
+            file = %file.display(),
+            "a companion cannot replace this file, follow its replacement, or keep a journal \
+             beside it: move it to a directory without the node's own files"
+        );
+        if writes { &mut self.write } else { &mut self.read }.push(file);
         Ok(())
     }
 

@@ -13,17 +13,6 @@ use rialto_registry::{GRANT_VARIABLE, Role, write_grant};
 use super::copies::{Originals, folder};
 use super::rights::Rights;
 
-/// The companions that can run in a venue.
-const LANDED: &[Program] = &[
-    Program::Metrics,
-    Program::Api,
-    Program::Fix,
-    Program::Desk,
-    Program::Link,
-    Program::Days,
-    Program::Reporter,
-];
-
 /// Variables with secrets, which the node may have inherited from an operator's shell.
 const WITHHELD: [&str; 4] =
     [GRANT_VARIABLE, "RIALTO_SECRET", "RIALTO_DESK_SECRET", "RIALTO_DATABASE"];
@@ -91,7 +80,7 @@ impl Starter {
     pub(super) fn programs(&self) -> impl Iterator<Item = Program> {
         let serves = |program| matches!(program, Program::Api | Program::Fix | Program::Desk);
         let is_needed = move |program| self.config.service().is_some() || !serves(program);
-        LANDED.iter().copied().filter(move |each| self.venue().runs(*each) && is_needed(*each))
+        Program::ALL.into_iter().filter(move |each| self.venue().runs(*each) && is_needed(*each))
     }
 
     /// Renews the copies of all companions, or of none.

@@ -23,7 +23,7 @@ use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::interface;
 #[cfg(test)]
 pub(crate) use services::Services;
-pub(crate) use upkeep::{Upkeep, UpkeepCounters};
+pub(crate) use upkeep::{RenewedCertificate, Upkeep, UpkeepCounters};
 
 use crate::NodeError;
 use crate::companion::Companion;

@@ -3,6 +3,8 @@
 //! hand-over.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
@@ -33,11 +35,24 @@ pub(crate) struct UpkeepCounters {
     archive: Option<(PathBuf, CounterBlock)>,
     certificates: Option<(Certificates, CounterBlock)>,
     services: Services,
+    pub(crate) renewed: RenewedCertificate,
+}
+
+/// Expiry of the certificate that a reload has given to order entry; 0 before the first reload.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RenewedCertificate(Arc<AtomicU64>);
+
+impl RenewedCertificate {
+    pub(crate) fn note(&self, certificate: &Path) {
+        if let Ok(ends) = expiry(certificate) {
+            self.0.store(ends, Ordering::Relaxed);
+        }
+    }
 }
 
 #[derive(Debug)]
 struct Certificates {
-    /// Expiry of the certificate of order entry, which the node reads only at its start.
+    /// Expiry of the certificate of order entry, as the node read it at its start.
     own: Option<u64>,
     /// The certificates of the servers that read their files again on request.
     reloaded: Vec<PathBuf>,
@@ -72,6 +87,7 @@ impl UpkeepCounters {
             certificates: (own.is_some() || !reloaded.is_empty())
                 .then(|| (Certificates { own, reloaded }, block(Self::CERTIFICATES))),
             services,
+            renewed: RenewedCertificate::default(),
         }
     }
 
@@ -99,7 +115,8 @@ impl UpkeepCounters {
         }
         if let Some((Certificates { own, reloaded }, block)) = &mut self.certificates {
             let ends = reloaded.iter().filter_map(|path| expiry(path).ok());
-            publish(block, &[ends.chain(*own).min().unwrap_or(0)]);
+            let renewed = Some(self.renewed.0.load(Ordering::Relaxed)).filter(|ends| *ends != 0);
+            publish(block, &[ends.chain(renewed.or(*own)).min().unwrap_or(0)]);
         }
     }
 }
@@ -118,8 +135,9 @@ impl Upkeep {
         config: &Config,
         mut counters: UpkeepCounters,
     ) -> Result<Option<Self>, NodeError> {
-        if let UpkeepCounters { snapshots: None, archive: None, certificates: None, services } =
-            &counters
+        if let UpkeepCounters {
+            snapshots: None, archive: None, certificates: None, services, ..
+        } = &counters
             && services.is_empty()
         {
             return Ok(None);

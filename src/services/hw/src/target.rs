@@ -1,11 +1,12 @@
 //! The target that a host is judged by: its role, the node's cores and network cards, and the
 //! configuration of the node.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 
 use crate::checks::Skip;
 use crate::cpus::Cpus;
@@ -93,6 +94,20 @@ pub(crate) struct NodeFile {
     pub(crate) dpdk: Dpdk,
     placement: Placement,
     pub(crate) cluster: Option<toml::Table>,
+    venue: Option<Venue>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Venue {
+    address: Option<IpAddr>,
+}
+
+/// `host.toml`, which gives the defaults of a venue's file.
+#[derive(Debug, Deserialize)]
+struct HostFile {
+    id: i64,
+    directory: PathBuf,
+    interface: Option<String>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -101,13 +116,15 @@ struct Identity {
     id: i64,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
 struct Logs {
     directory: PathBuf,
     refuse_orders_percent: Option<u64>,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
 struct OrderEntry {
     backend: String,
     listen: Option<SocketAddr>,
@@ -140,11 +157,34 @@ struct Thread {
     core: Option<u32>,
 }
 
+fn read_toml<T: DeserializeOwned>(path: &Path) -> Result<T, TargetError> {
+    let failed = |error| TargetError::Config { path: path.to_owned(), error };
+    let text = rialto_text::file::read(path).map_err(|error| failed(error.to_string()))?;
+    rialto_text::toml::parse(&text).map_err(failed)
+}
+
 impl NodeFile {
     pub(crate) fn read(path: &Path) -> Result<Self, TargetError> {
-        let failed = |error| TargetError::Config { path: path.to_owned(), error };
-        let text = rialto_text::file::read(path).map_err(|error| failed(error.to_string()))?;
-        rialto_text::toml::parse(&text).map_err(failed)
+        let (mut node, host): (Self, _) = (read_toml(path)?, path.with_file_name("host.toml"));
+        let Some(venue) = node.venue.as_ref().filter(|_| host.exists()) else { return Ok(node) };
+        let HostFile { id, directory, interface } = read_toml(&host)?;
+        if node.node.id == 0 {
+            node.node.id = id;
+        }
+        let logs = node.logs.get_or_insert_default();
+        if logs.directory.as_os_str().is_empty() {
+            logs.directory = directory.join("logs");
+        }
+        let entry = node.order_entry.get_or_insert_default();
+        if entry.backend.is_empty() {
+            "kernel".clone_into(&mut entry.backend);
+        }
+        if entry.listen.is_none() {
+            // Only the address matters here.
+            entry.listen = venue.address.map(|address| (address, 0).into());
+            entry.interface = entry.interface.take().or(interface);
+        }
+        Ok(node)
     }
 
     /// Whether --config was given: every node's file has `[logs]`.

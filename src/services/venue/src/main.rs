@@ -29,7 +29,7 @@ struct Arguments {
     #[command(flatten)]
     log: LogArgs,
     #[command(subcommand)]
-    command: Option<Command>,
+    command: Command,
 }
 
 #[derive(Debug, Subcommand)]
@@ -60,15 +60,13 @@ fn main() -> ExitCode {
 
 fn run(Arguments { log, command }: Arguments) -> Result<ExitCode, Failure> {
     log.start_with("info", stderr)?;
-    if let Some(command) = command {
-        match command {
-            Command::Init(args) => init::run(&args)?,
-            Command::Join(args) => join::run(&args)?,
-            Command::Migrate(args) => migrate::run(&args)?,
-            Command::Days(args) => days::run(&args)?,
-            Command::Link(args) => link::run(&args)?,
-            Command::Key(args) => key::run(&args)?,
-        }
+    match command {
+        Command::Init(args) => init::run(&args)?,
+        Command::Join(args) => join::run(&args)?,
+        Command::Migrate(args) => migrate::run(&args)?,
+        Command::Days(args) => days::run(&args)?,
+        Command::Link(args) => link::run(&args)?,
+        Command::Key(args) => key::run(&args)?,
     }
     rialto_admin::written()?;
     Ok(ExitCode::SUCCESS)

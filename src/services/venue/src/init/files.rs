@@ -42,9 +42,8 @@ fn text<'a>(table: &'a dyn TableLike, key: &str) -> &'a str {
 impl MarketFile {
     /// Reads and checks the file. Unless it has the API's port, adds one for `firm`.
     pub(super) fn read(path: &Path, firm: Option<&str>) -> Result<Self, Failure> {
-        let market = Market::load(path)?;
-        market.defines_something()?;
-        market.can_begin()?;
+        // It needs no administrative port: a venue has its own.
+        Market::load(path)?.defines_something()?;
         let mut whole = rialto_text::file::read(path).map_err(named(path))?;
         let mut document: DocumentMut = whole.parse()?;
         let mut ports = tables(&document, "port");

@@ -12,7 +12,7 @@ const STAND_IN: &str = r#"#!/usr/bin/env -S --default-signal=HUP sh
 cd "$TMPDIR"
 trap 'echo >>hung-up' HUP
 echo >started
-while sleep 0.05; do
+while sleep 0.1; do
     [ -e ask ] || continue
     sh ask >answer.new 2>&1
     echo $? >>answer.new
@@ -55,12 +55,15 @@ impl StandIns {
 
 #[test]
 fn a_companion_has_its_own_files_and_nothing_of_the_node_or_of_another() {
-    let programs = [Program::Metrics, Program::Reporter];
+    let programs = [Program::Fix, Program::Api, Program::Desk, Program::Metrics, Program::Reporter];
     let database = "reporter.database = 'postgres://report:K2M5Q8@127.0.0.1:1/report'";
     let mut host = StandIns::start(VenuePlan::new(1).only(&programs).settings(database));
     assert_eq!(host.venue.counter(1, "node.unconfined_companions"), Some(0), "needs Landlock");
     let node = host.venue.node(1).id();
-    for (own, other) in [(programs[0], programs[1]), (programs[1], programs[0])] {
+    for own in programs {
+        let other = if own == Program::Api { Program::Desk } else { Program::Api };
+        let has_grant = host.run(own, "test -n \"$RIALTO_GRANT\" && wc -c $RIALTO_GRANT").0;
+        assert_eq!(has_grant, ![Program::Metrics, Program::Reporter].contains(&own));
         let (pid, name) = (host.venue.companion(1, other), other.name());
         host.run(other, "true").must_succeed();
         let status = host.run(own, "cat /proc/self/status").must_succeed();
@@ -72,13 +75,14 @@ fn a_companion_has_its_own_files_and_nothing_of_the_node_or_of_another() {
             host.run(own, allowed).must_succeed();
         }
         let settings = host.run(own, "cat $RIALTO_CONFIG").must_succeed();
-        assert_eq!(settings.contains("K2M5Q8"), own == Program::Reporter, "{settings}");
-        for denied in [
+        assert_eq!(settings.contains("K2M5Q8"), [Program::Reporter, Program::Api].contains(&own));
+        let denied = [
             "cat $DATA/control/cluster.key",
             "cat $DATA/secrets.txt",
             "cat $DATA/staff/admin1.secret",
             "cat $DATA/node.toml",
             &format!("cat $DATA/control/companions/{name}/node.toml"),
+            &format!("cat $DATA/control/companions/{name}/grant"),
             &format!("cat $DATA/{name}/started"),
             &format!("cat /proc/{pid}/environ"),
             &format!("cat /proc/{pid}/mem"),
@@ -89,8 +93,13 @@ fn a_companion_has_its_own_files_and_nothing_of_the_node_or_of_another() {
             "for file in $DATA/logs/commands/*; do echo >>$file; done",
             "rm -r $DATA/logs/events",
             "echo >$DATA/archive/file",
-        ] {
-            host.run(own, denied).must_fail_with("Permission denied");
+        ];
+        let each = denied.map(|command| format!("({command}) 2>&1 >/dev/null; echo next\n"));
+        let (_, said) = host.run(own, &each.concat());
+        let answers: Vec<_> = said.split("\nnext\n").collect();
+        assert_eq!(answers.len(), denied.len() + 1, "{said}");
+        for (command, answer) in denied.iter().zip(answers) {
+            assert!(answer.contains("Permission denied"), "{command}: {answer}");
         }
     }
     host.venue.broker("ALFA01").bids(100, "ACME", "25.00");

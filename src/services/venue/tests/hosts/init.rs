@@ -12,7 +12,8 @@ use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Program};
 use rialto_registry::{Grant, Registry, Table};
 use rialto_site::{
-    SMALL_MARKET, Scratch, Venue, VenuePlan, eventually, fails, must_say, rialto, signal, succeeds,
+    SMALL_MARKET, Scratch, Venue, VenuePlan, eventually, fails, must_say, rialto, run, signal,
+    succeeds,
 };
 
 /// Every file and directory below `folder`, with its contents.
@@ -42,7 +43,10 @@ fn init(folder: &Path, arguments: &str) -> Command {
 
 #[test]
 fn a_lone_host_trades_after_one_command_and_keeps_its_companions_running() {
-    let mut venue = Venue::start(&VenuePlan::new(1).only(&[Program::Reporter, Program::Metrics]));
+    let operator = "[[port]]\nname = \"OPER01\"\nfirm = \"XRLT\"\nkind = \"admin\"\n";
+    assert!(SMALL_MARKET.contains(operator));
+    let plan = VenuePlan::new(1).market(SMALL_MARKET.replace(operator, ""));
+    let mut venue = Venue::start(&plan.only(&[Program::Reporter, Program::Metrics]));
     let (mut alfa, mut beta) = (venue.broker("ALFA01"), venue.broker("BETA01"));
     alfa.offers(100, "ACME", "25.00");
     beta.buys(100, "ACME", "25.00");
@@ -99,6 +103,16 @@ fn init_writes_short_files_keeps_secrets_private_and_says_what_comes_next() {
     for file in ["secrets.txt", "staff/admin1.secret", "control/cluster.key"] {
         assert_eq!(fs::metadata(first.join(file)).unwrap().permissions().mode() & 0o777, 0o600);
     }
+}
+
+#[test]
+fn the_host_checks_find_the_logs_of_a_venue() {
+    let folder = with_market(SMALL_MARKET);
+    succeeds(&mut init(&folder, "--directory first"));
+    let mut check = rialto();
+    check.args(["hw", "check", "--as-configured", "--format", "json", "--config"]);
+    let (_, said) = run(check.arg(folder.join("first/node.toml")));
+    must_say(&said, &[&folder.file("first/logs")]);
 }
 
 #[test]

@@ -6,4 +6,6 @@ mod days;
 mod init;
 mod joining;
 mod link;
+mod namespaces;
+mod one_machine;
 mod reload;

@@ -1,0 +1,202 @@
+"""Sets up three hosts as docs/operating/getting-started.md says, and trades before and after the
+leader's host dies. Runs inside `hwconfig/lab.sh --nodes 3`, in an empty directory.
+
+usage: namespaces.py SOURCE RIALTO [dpdk]
+
+Each host has an /etc and a /var/lib of its own. `scp` and `systemctl` are played by this script.
+"""
+
+import hashlib
+import hmac
+import json
+import os
+import re
+import shlex
+import shutil
+import socket
+import subprocess
+import sys
+import time
+import urllib.request
+from collections.abc import Callable
+from pathlib import Path
+
+SOURCE, RIALTO = Path(sys.argv[1]), Path(sys.argv[2])
+DPDK = sys.argv[3:] == ["dpdk"]
+SERVICE = "10.9.0.1"
+OUCH = "10.9.0.2:9001" if DPDK else f"{SERVICE}:9001"
+DPDK_SETTINGS = f"""
+order_entry = {{ backend = "dpdk", listen = "{OUCH}" }}
+dpdk.device = "net_af_packet0,iface=card"
+"""
+# The programs and the hosts' files may lie below a directory that the hosts cover.
+PROGRAMS, HOSTS = Path("/run/programs"), Path("/run/hosts")
+PATIENCE_S = 120
+nodes: dict[int, subprocess.Popen[bytes]] = {}
+
+
+def on(host: int, words: list[str]) -> list[str]:
+    """The command line that runs `words` on a host."""
+    own = HOSTS / str(host)
+    enter = f"mount --bind {own}/etc /etc && mount --bind {own}/lib /var/lib && cd {own}"
+    return ["ip", "netns", "exec", f"node{host}", "sh", "-c", f'{enter} && exec "$@"', "-", *words]
+
+
+def run(words: list[str]) -> str:
+    done = subprocess.run(words, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+    if done.returncode != 0:
+        raise OSError(f"{shlex.join(words)}: {done.stdout}{done.stderr}")
+    return done.stdout
+
+
+def eventually(what: str, attempt: Callable[[], object]) -> str:
+    """Repeats an attempt until it has a result: an election may come at any time."""
+    deadline, last = time.monotonic() + PATIENCE_S, None
+    while time.monotonic() < deadline:
+        try:
+            if result := attempt():
+                return str(result)
+        except OSError as error:
+            last = error
+        time.sleep(0.2)
+    raise TimeoutError(f"{what}: {last}")
+
+
+def prepare() -> None:
+    for source, target in [(RIALTO.parent, PROGRAMS), (Path.cwd(), HOSTS)]:
+        target.mkdir()
+        run(["mount", "--bind", str(source), str(target)])
+    os.environ["PATH"] = f"{PROGRAMS}:{os.environ['PATH']}"
+    os.environ.pop("RIALTO_CONFIG", None)
+    for host in (1, 2, 3):
+        own = HOSTS / str(host)
+        (own / "lib").mkdir(parents=True)
+        (own / "etc").mkdir()
+        shutil.copy("/etc/ld.so.cache", own / "etc")
+        if DPDK:
+            inside = ["ip", "netns", "exec", f"node{host}"]
+            pair = f"ip link add card{host} type veth peer name card netns node{host}"
+            run(pair.split())
+            run(f"ip link set card{host} master front up".split())
+            run([*inside, "ip", "link", "set", "card", "up"])
+            run([*inside, "ethtool", "-K", "front", "tx", "off", "tso", "off", "gso", "off"])
+    shutil.copy(SOURCE / "hwconfig/market-small.toml", HOSTS / "1/market.toml")
+    (HOSTS / "1/dpdk.toml").write_text(DPDK_SETTINGS)
+
+
+def follow_the_page() -> None:
+    page = (SOURCE / "docs/operating/getting-started.md").read_text()
+    block = page.split("### Three hosts")[1].split("```sh\n")[1].split("```")[0]
+    parts = re.findall(r"# on 10\.9\.1\.(\d)\n([^#]*)", block)
+    assert [host for host, _ in parts] == ["1", "2", "3"], block
+    for host, lines in parts:
+        assert len(lines.splitlines()) <= 3, lines
+        for line in lines.splitlines():
+            operate(int(host), shlex.split(line))
+
+
+def operate(host: int, words: list[str]) -> None:
+    match words:
+        case ["systemctl", "enable", "--now", unit]:
+            text = (SOURCE / "hwconfig/systemd" / unit).read_text()
+            (line,) = re.findall(r"^ExecStart=(.*)", text, re.MULTILINE)
+            with (HOSTS / f"{host}.log").open("ab") as log:
+                nodes[host] = subprocess.Popen(on(host, line.split()), stdout=log, stderr=log)
+        case ["scp", remote, "."]:
+            path = remote.removeprefix("10.9.1.1:/var/")
+            shutil.copy(HOSTS / "1" / path, HOSTS / str(host))
+        case ["rialto", "init", *_]:
+            run(on(host, words + (["--settings", "dpdk.toml"] if DPDK else [])))
+        case _:
+            # A person takes longer to reach the next host than the first takes to start.
+            listens = ["ip", "netns", "exec", "node1", "ss", "-Hltn", "sport", "9200"]
+            eventually("the first host listens", lambda: run(listens))
+            run(on(host, words))
+
+
+def over_ouch(port: str, order: str) -> str:
+    secrets = str(HOSTS / "1/lib/rialto/secrets.txt")
+    return run(["rialto", "client", "--connect", OUCH, "--secrets", secrets, "--user", port, order])
+
+
+def buys_over_fix() -> bool:
+    secrets = (HOSTS / "1/lib/rialto/secrets.txt").read_text()
+    password = dict(line.split() for line in secrets.splitlines())["ALFA01"]
+    now, name = time.strftime("%Y%m%d-%H:%M:%S", time.gmtime()), f"F{time.time_ns() % 10**12}"
+
+    def message(kind: str, number: int, fields: str) -> bytes:
+        body = f"35={kind}|49=ALFA01|56=RIALTO|34={number}|52={now}|{fields}|"
+        text = f"8=FIX.4.4|9={len(body)}|{body}".replace("|", "\x01").encode()
+        return text + f"10={sum(text) % 256:03}\x01".encode()
+
+    with socket.create_connection((SERVICE, 9878), timeout=10) as gateway:
+
+        def hears(pattern: str) -> bool:
+            heard = ""
+            while not any(re.search(pattern, each) for each in heard.split("|10=")):
+                if not (more := gateway.recv(4096)):
+                    raise OSError(f"FIX ended after {heard}")
+                heard += more.decode().replace("\x01", "|")
+            return True
+
+        gateway.sendall(message("A", 1, f"98=0|108=30|141=Y|554={password}"))
+        hears(r"\|35=A\|")
+        gateway.sendall(message("D", 2, f"11={name}|55=ACME|54=1|60={now}|38=1|40=2|44=25.00"))
+        return hears(rf"(?=.*\|11={name}\|)(?=.*\|150=F\|)")
+
+
+def buys_over_rest(key: dict[str, str]) -> bool:
+    body = json.dumps({"symbol": "ACME", "side": "BUY", "quantity": "1", "price": "25.00"})
+    now = str(time.time_ns() // 10**6)
+    signed = f"{now}POST/v1/order{body}".encode()
+    headers = {
+        "X-API-KEY": key["id"],
+        "X-TIMESTAMP": now,
+        "X-SIGNATURE": hmac.new(key["secret"].encode(), signed, hashlib.sha256).hexdigest(),
+        "Content-Type": "application/json",
+    }
+    request = urllib.request.Request(f"http://{SERVICE}:8080/v1/order", body.encode(), headers)
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with direct.open(request, timeout=10) as answer:
+        return json.load(answer)["status"] == "FILLED"
+
+
+def trade(key: dict[str, str]) -> None:
+    eventually("OUCH", lambda: "executed" in over_ouch("ALFA01", "buy 1 ACME 25.00"))
+    eventually("FIX", buys_over_fix)
+    eventually("REST", lambda: buys_over_rest(key))
+
+
+def holder() -> int | None:
+    """The one running host that has the service address."""
+    hosts = [host for host in nodes if f" {SERVICE}/" in run(["ip", "-n", f"node{host}", "addr"])]
+    return hosts[0] if len(hosts) == 1 else None
+
+
+def main() -> None:
+    prepare()
+    follow_the_page()
+    for host in nodes:
+        stat = on(host, ["rialto", "stat"])
+        eventually("all vote", lambda stat=stat: re.search(r"replica\.voters +3\n", run(stat)))
+    new_key = on(2, ["rialto", "api", "key", "--account", "1001", "--scope", "trade"])
+    key = dict(
+        re.findall(r"^(id|secret) +(\S+)", eventually("a key", lambda: run(new_key)), re.MULTILINE)
+    )
+    eventually("an offer", lambda: "accepted" in over_ouch("BETA01", "sell 1000 ACME 25.00"))
+    trade(key)
+    print("traded before the failover")
+    leader = int(eventually("one host has the address", holder))
+    nodes.pop(leader).kill()
+    for link in ("front", "back"):
+        run(["ip", "link", "set", f"{link}{leader}", "down"])
+    trade(key)
+    print("traded after the failover")
+
+
+try:
+    main()
+except BaseException:
+    for log in sorted(HOSTS.glob("*.log")):
+        print(log.name, *log.read_text().splitlines()[-60:], sep="\n", file=sys.stderr)
+    raise
