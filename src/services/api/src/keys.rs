@@ -1,5 +1,5 @@
-//! API keys: each has an account, scopes, a secret and an optional CIDR allowlist. They are rows of a
-//! venue's registry, or entries of a keys file, which is reloaded when it changes.
+//! API keys: each has an account, scopes, a secret and an optional CIDR allowlist. They are rows
+//! of a venue's registry, or entries of a keys file, which is reloaded when it changes.
 //!
 //! Whatever outlives a request holds a [`Grantor`], never a copy of a key's rights, and asks
 //! [`Keys::caller`] for the rights of the moment.
