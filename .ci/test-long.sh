@@ -19,7 +19,11 @@ part() {
     case $1 in
         features) cargo clippy --workspace --no-default-features --locked --all-targets -- -D warnings ;;
         rustdoc) RUSTDOCFLAGS="-D warnings" cargo doc "${ALL[@]}" --no-deps ;;
-        tests) cargo nextest run "${ALL[@]}" --profile long --filterset 'test(long::)' ;;
+        tests)
+            # Built first, so that the tests of mixed clusters do not time out waiting for it.
+            tests/released/program.sh
+            cargo nextest run "${ALL[@]}" --profile long --filterset 'test(long::)'
+            ;;
         seeds)
             PROPTEST_CASES=${PROPTEST_CASES:-1000} cargo nextest run "${ALL[@]}" --profile long \
                 --filterset "($SEEDED | $PROPERTIES) - test(long::)"

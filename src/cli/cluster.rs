@@ -334,6 +334,9 @@ fn peer_text(peer: &PeerState, committed: u64, is_forming: bool) -> String {
             "host {host} {part}; no messages from it: not running, or unreachable from this host"
         );
     }
+    if let Some(why) = peer.stranger {
+        return format!("host {host} {part}; refused: it {why}");
+    }
     let follows = match leader {
         Some(leader) if leader == host && is_forming => "waits for a quorum".to_owned(),
         Some(leader) if leader == host => "leads".to_owned(),

@@ -12,10 +12,10 @@ use rialto_event_store::{
     StoreError, Writer, check_space, is_blank_log,
 };
 use rialto_protocol::types::command::{
-    ActivateVersion, Command, CommandHeader, DayStart, TermStart, VenueLimits,
+    ActivateVersion, AnyCommand, Command, CommandHeader, DayStart, TermStart, VenueLimits,
 };
 use rialto_protocol::types::{
-    ClusterKey, LINE_BYTES, Line, Nanos, Position, Record, SessionId, Standing,
+    ClusterKey, LINE_BYTES, Line, Nanos, Position, Record, SessionId, Standing, split_record,
 };
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
 use rialto_runtime::counters::{CounterFile, CounterSet as _};
@@ -34,7 +34,7 @@ use super::restart::{Restart, Resumed, resume};
 use super::retention::Held;
 use super::unsynced::{is_cache_lost, open_written_again};
 use super::venue::is_late;
-use super::{NodeError, Start, books, known_limits};
+use super::{NodeError, Start, books, exchange, known_limits};
 
 /// The recovered parts from which the node's stages are made.
 pub(super) struct Booted {
@@ -109,6 +109,9 @@ pub(super) fn boot(
     if !is_empty && !holds_a_day(&mut commands.reader())? {
         return Err(NodeError::MarketIncomplete { directory: directory.clone() });
     }
+    if is_empty {
+        exchange::begin_empty(config)?;
+    }
     let mut day_begins = None;
     let (limits, mut proposals) = match start.market {
         Some(_) if !is_empty => {
@@ -119,7 +122,8 @@ pub(super) fn boot(
             let market = market()?;
             let day = first_day(&market, now, known.session);
             day_begins = Some(day.session);
-            let first = first_commands(&configured, &market, &day);
+            let first =
+                first_commands(&configured, &[exchange::founding(config)?, market].concat(), &day);
             rehearse(&configured, seed, &first, now)?;
             (configured, first)
         }
@@ -198,6 +202,9 @@ pub(super) fn boot(
         if let Some((again, session)) = day_after_loss(engine.engine(), used, now) {
             (proposals, day_begins) = (again, Some(session));
         }
+        if let Some((_, logged)) = exchange::after_loss(config, engine.engine(), now)? {
+            proposals.splice(..0, logged);
+        }
     }
     if let Some(path) = start.books_out {
         engine = engine.on_close(books_to(path, config));
@@ -229,6 +236,22 @@ pub(super) fn boot(
 pub(super) fn first_commands(limits: &VenueLimits, market: &[Line], day: &DayStart) -> Vec<Line> {
     let activate = activation(VERSION_MAX);
     [limits.lines(), activate.lines(), market, day.lines()].concat()
+}
+
+/// The commands of [`first_commands`] for nodes that know only an earlier `version`.
+pub(super) fn lowered(mut first: &[Line], version: u32) -> Vec<Line> {
+    let mut commands = Vec::new();
+    while let Ok((command, rest)) = split_record(first) {
+        match AnyCommand::parse(command) {
+            Ok(AnyCommand::Released(Command::ActivateVersion(_))) => {
+                commands.extend_from_slice(activation(version).lines());
+            }
+            Ok(AnyCommand::Released(_)) => commands.extend_from_slice(command),
+            _ => {}
+        }
+        first = rest;
+    }
+    commands
 }
 
 /// The command that activates a version of the rules.

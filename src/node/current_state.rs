@@ -37,7 +37,7 @@ pub fn current_state(config: &Config) -> Result<Engine, NodeError> {
 }
 
 /// Discards events, which the node has already written.
-struct Nowhere;
+pub(super) struct Nowhere;
 
 impl FrameSink for Nowhere {
     type Error = Infallible;

@@ -61,10 +61,32 @@ pub(super) fn day_after_loss(
     used: SessionId,
     now: Nanos,
 ) -> Option<(Vec<Line>, SessionId)> {
+    let last = engine.last_session()?;
+    if engine.day().is_none() && last >= used {
+        return None;
+    }
+    let (commands, session) = day_around(engine, used, now, &[])?;
+    if engine.day().is_some() {
+        warn!(from = %last, to = %session, "committed commands may be lost: the trading day \
+                                            continues under a new session id");
+    } else {
+        warn!(from = %last, to = %session, "trading days may be lost: an empty day skips their \
+                                            session ids");
+    }
+    Some((commands, session))
+}
+
+/// As [`day_after_loss`], but always with a new day, whose first commands are `inside`. `None` if
+/// the log has had no day.
+pub(super) fn day_around(
+    engine: &Engine,
+    used: SessionId,
+    now: Nanos,
+    inside: &[Line],
+) -> Option<(Vec<Line>, SessionId)> {
     let (now, zone, last) = (now.max(engine.log_time()), zone_in(engine), engine.last_session()?);
     let date = match engine.day() {
         Some(day) => Date::from_number(day.date).expect("the engine takes no other"),
-        None if last >= used => return None,
         None => zone.date_of(now),
     };
     let (date, session) = date.session_behind(last.max(used));
@@ -72,13 +94,9 @@ pub(super) fn day_after_loss(
     let header = CommandHeader::internal::<DayEnd>(now);
     let end = DayEnd { header, request: 0, reserved: [0; 32] };
     let commands = if engine.day().is_some() {
-        warn!(from = %last, to = %session, "committed commands may be lost: the trading day \
-                                            continues under a new session id");
-        [end.lines(), start.lines()]
+        [end.lines(), start.lines(), inside]
     } else {
-        warn!(from = %last, to = %session, "trading days may be lost: an empty day skips their \
-                                            session ids");
-        [start.lines(), end.lines()]
+        [start.lines(), inside, end.lines()]
     };
     Some((commands.concat(), session))
 }

@@ -239,6 +239,9 @@ pub enum NodeError {
         /// The operating system's reason.
         source: io::Error,
     },
+    /// The identity of the exchange cannot be made or recorded.
+    #[error("identity of the exchange: {0}")]
+    Identity(#[source] io::Error),
     /// A thread could not be started.
     #[error("cannot start a thread: {0}")]
     Thread(#[source] io::Error),

@@ -20,6 +20,7 @@ use super::cluster::{LinkCounters, PeerCounters, ReplicaCounters};
 use super::companion::CompanionCounters;
 use super::durable::DurableCounters;
 use super::duty::ThreadCounters;
+use super::exchange::ExchangeCounters;
 use super::health::{AnswerCounters, HealthCounters, Services, UpkeepCounters};
 use super::host::HostCounters;
 use super::reload::{ReloadCounters, UNCONFINED};
@@ -35,6 +36,7 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         ("health", [HealthCounters::NAMES, AnswerCounters::NAMES].concat()),
         ("health", [UpkeepCounters::SNAPSHOTS, UpkeepCounters::ARCHIVE].concat()),
         ("health", [UpkeepCounters::CERTIFICATES, Services::DAYS, Services::REPORTER].concat()),
+        ("exchange", ExchangeCounters::NAMES.to_vec()),
         ("link", LinkCounters::NAMES.to_vec()),
         ("durable", DurableCounters::NAMES.to_vec()),
         ("engine", [EngineCounters::NAMES, EngineGauges::NAMES].concat()),

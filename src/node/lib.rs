@@ -21,6 +21,7 @@ mod disk;
 mod durable;
 mod duty;
 mod error;
+mod exchange;
 #[cfg(test)]
 mod explained;
 mod fronts;
@@ -38,6 +39,7 @@ mod recovery;
 mod rehearsal;
 mod reload;
 mod restart;
+mod restoring;
 mod retention;
 mod service_address;
 mod threads;
@@ -59,7 +61,7 @@ pub use boot::has_begun;
 pub use cluster::{Link, LinkCounters, Request};
 use cluster::{Requests, Role};
 #[doc(hidden)]
-pub use cluster::{founds, setting_names};
+pub use cluster::{answering_host, forget_lone_founding, founds, setting_names};
 #[doc(hidden)]
 pub use companion::Companion;
 use companion::CompanionCounters;
@@ -74,6 +76,9 @@ use disk::DiskGuard;
 use durable::{Background, DurableCounters, SharedControl};
 use duty::Threads;
 pub use error::NodeError;
+use exchange::Exchange;
+#[doc(hidden)]
+pub use exchange::{KEYS_BLOCKED, LAST_BACKUP};
 #[doc(hidden)]
 pub use health::checks;
 use health::{Health, SharedFitness, Upkeep, UpkeepCounters};
@@ -87,6 +92,8 @@ use recovery::{ServiceCounters, Services};
 pub use reload::PassOn;
 use reload::Reload;
 pub use restart::{Restart, Resumed, resume_shadow};
+#[doc(hidden)]
+pub use restoring::{MARKET_HALTED, Restored, begin_generation, halted_symbols};
 use retention::Retention;
 pub use retention::{ArchiveSignError, Below, archived, reported};
 use rialto_config as config;
@@ -164,6 +171,8 @@ pub struct Node {
     reload: Reload,
     /// The service address of a venue, if order entry does not hold it.
     addresses: Addresses,
+    /// Follows the identity of the exchange.
+    exchange: Exchange,
     /// Watches how full the disk is.
     disk: DiskGuard,
     /// Checks whether the node is fit.
@@ -252,6 +261,7 @@ impl Node {
         }
         let key_ring = KeyRing::new(config, &booted.cluster_key, booted.engine.engine())?;
         see(booted.engine.engine());
+        let exchange = Exchange::new(config, &mut booted)?;
         let (role, requests, fitness) = match &booted.order {
             boot::Order::Alone(_) => (None, Requests::default(), SharedFitness::default()),
             boot::Order::Replicated(parts) => {
@@ -311,6 +321,7 @@ impl Node {
             access,
             reload: ties.0,
             addresses: ties.1,
+            exchange,
             disk: DiskGuard::new(config.logs(), refuses),
             health,
             upkeep: None,

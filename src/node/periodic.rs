@@ -38,6 +38,7 @@ impl Node {
         if let Some(key_ring) = &mut self.key_ring {
             key_ring.look(leads, &mut self.proposals);
         }
+        self.exchange.look(leads, &mut self.proposals)?;
         if self.health.is_due() {
             self.look_at_health();
         }
@@ -80,6 +81,7 @@ impl Node {
                 if let Some(key_ring) = &mut self.key_ring {
                     key_ring.learn(record.lines);
                 }
+                self.exchange.note(record.lines)?;
                 let day = match Event::parse(record.lines) {
                     Ok(Event::DayStarted(day)) => day,
                     Ok(Event::DayEnded(_)) => {

@@ -46,6 +46,7 @@ mod firm_requests;
 mod full_disk;
 mod health;
 mod host;
+mod identity;
 mod images;
 mod incarnation;
 mod lagging;

@@ -37,7 +37,7 @@ use crate::restart::{Restart, Resumed};
 use crate::retention::Held;
 use crate::unsynced::{is_cache_lost, open_written_again, remove_positions};
 use crate::venue::is_late;
-use crate::{NodeError, Start, known_limits};
+use crate::{NodeError, Start, exchange, known_limits};
 
 /// Recovers everything. Nothing is sent to other nodes yet.
 #[allow(clippy::too_many_lines, reason = "a start is one sequence of steps")]
@@ -87,11 +87,15 @@ pub(crate) fn boot(
 
     let id = NodeId { host: config.node().id, incarnation: life.incarnation() };
     let founds = start.market.is_some();
+    if log_is_empty {
+        exchange::begin_empty(config)?;
+    }
     let (market, session) = match start.market {
         None => (Vec::new(), None),
         Some(market) => {
             let market = market()?;
             let day = first_day(&market, now, was.session);
+            let market = [exchange::founding(config)?, market].concat();
             let first = first_commands(&configured, &market, &day);
             rehearse(&configured, seed, &first, now)?;
             (first, Some(day.session))
@@ -141,7 +145,7 @@ pub(crate) fn boot(
     if let Some(path) = start.books_out {
         engine = engine.on_close(books_to(path, config));
     }
-    let again = day_that_goes_on(&was, &engine, now);
+    let again = day_that_goes_on(config, &was, &engine, now)?;
     let control = SharedControl::new(file);
     let commands_reader = commands.reader();
     let link = match start.link {
@@ -231,14 +235,22 @@ fn name_missing(members: &Members, cluster: &config::Cluster) {
     }
 }
 
-/// Commands that move on to a new session id, if commits may be lost. The lost hosts may have
-/// started days of which this one knows nothing.
-fn day_that_goes_on(was: &Control, engine: &EngineAgent, now: Nanos) -> Vec<Line> {
+/// Commands that move on to a new generation and session id, if commits may be lost. The lost hosts
+/// may have started days of which this one knows nothing.
+fn day_that_goes_on(
+    config: &Config,
+    was: &Control,
+    engine: &EngineAgent,
+    now: Nanos,
+) -> Result<Vec<Line>, NodeError> {
     if !was.cut {
-        return Vec::new();
+        return Ok(Vec::new());
     }
-    let used = was.session.max(used_by_now(engine.engine(), now));
-    day_after_loss(engine.engine(), used, now).map(|(again, _)| again).unwrap_or_default()
+    let engine = engine.engine();
+    let identity = exchange::after_loss(config, engine, now)?.map(|(_, logged)| logged);
+    let used = was.session.max(used_by_now(engine, now));
+    let day = day_after_loss(engine, used, now).map(|(again, _)| again);
+    Ok([identity, day].into_iter().flatten().flatten().collect())
 }
 
 /// Opens the event log that belongs to a command log without its beginning.

@@ -3,22 +3,25 @@
 //!
 //! Before it starts, the node asks the other hosts for their status. A node that is still asking
 //! does not answer, and a founder has a log as soon as it has elected itself. So a node that keeps
-//! answering with an empty log waits to join.
+//! answering with an empty log waits to join. A wiped host may lack the cluster key; it cannot ask
+//! then, but it still sees that a survivor sends to it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rialto_config::secrets::{load_cluster_key, load_or_create_cluster_key};
+use rialto_config::secrets::{load_cluster_key, load_or_create_cluster_key, random};
 use rialto_config::{Cluster, Config};
-use rialto_consensus::{Body, Codec, NodeId, Packet};
-use rialto_event_store::ControlFile;
+use rialto_consensus::{Body, Codec, CodecError, Members, NodeId, Packet};
+use rialto_event_store::{Control, ControlFile};
+use rialto_protocol::types::{ClusterKey, Position, SessionId};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::log::{info, warn};
 
 use super::identity::{Evidence, life};
+use super::images::remove;
 use super::link;
-use crate::NodeError;
+use crate::{NodeError, has_begun};
 
 /// A node asks in rounds of this length, and decides after each.
 const ROUND: Duration = Duration::from_millis(500);
@@ -38,12 +41,23 @@ struct Heard {
     empty: BTreeMap<u32, (u32, u32)>,
     /// Hosts that have asked too, and so have a market file.
     asking: BTreeSet<u32>,
+    /// The last round in which a node with a log sent a message under another key.
+    unreadable: Option<u32>,
 }
 
 impl Heard {
+    /// Whether a node with a log and another key runs. One of an earlier release sends only when it
+    /// calls an election.
+    fn has_survivor(&self, elections: u32) -> bool {
+        self.unreadable.is_some_and(|round| self.rounds - round <= ROUNDS_MAX + elections)
+    }
+
     /// Whether `host` founds the cluster, if no host has a log. A founder elects itself within
     /// `elections` rounds.
     fn lets_found(&self, host: u32, voters: &[u32], elections: u32) -> bool {
+        if self.has_survivor(elections) {
+            return false;
+        }
         if voters.first() == Some(&host) {
             let is_heard = |voter| self.empty.contains_key(voter) || self.asking.contains(voter);
             return self.rounds >= ROUNDS_MAX || voters[1..].iter().all(is_heard);
@@ -68,10 +82,8 @@ pub fn founds(config: &Config, new_incarnation: bool) -> Result<bool, NodeError>
     };
     let (host, voters) = (config.node().id, cluster.hosts(true));
     let key_file = &config.control().cluster_key_file;
-    if voters.first() == Some(&host) && !key_file.exists() {
-        // No other node could read a message under a key that is still to be made.
-        return Ok(true);
-    }
+    // No other node could read a message under a key that is still to be made.
+    let only_listens = || voters.first() == Some(&host) && !key_file.exists();
     // Nodes ignore earlier incarnations, so this must be the one in which the node starts.
     let file = ControlFile::open(&config.control().directory.join("control"))?;
     let (control, now) = (file.state(), real_time());
@@ -79,7 +91,13 @@ pub fn founds(config: &Config, new_incarnation: bool) -> Result<bool, NodeError>
         Evidence { control, log_is_empty: true, cache_lost: false, new_incarnation, now };
     let life = life(evidence).map_err(|gone| NodeError::gone(gone, config))?;
     let id = NodeId { host, incarnation: life.incarnation() };
-    let mut key = load_or_create_cluster_key(key_file)?;
+    let mut key = if only_listens() {
+        let mut bytes = [0; ClusterKey::BYTES];
+        random(&mut bytes)?;
+        ClusterKey::new(bytes)
+    } else {
+        load_or_create_cluster_key(key_file)?
+    };
     let mut link = link::open(config, cluster)?;
     // Twice the longest election timeout.
     let elections = Duration::from_nanos(4 * cluster.tick.0 * cluster.election_ticks as u64);
@@ -91,11 +109,19 @@ pub fn founds(config: &Config, new_incarnation: bool) -> Result<bool, NodeError>
             info!(member, "the cluster exists: joining it, without the market file");
             return Ok(false);
         }
-        if heard.lets_found(host, &voters, elections) {
+        let has_survivor = heard.has_survivor(elections);
+        if heard.lets_found(host, &voters, elections) || (only_listens() && !has_survivor) {
             info!("no other host answers with a log: founding the cluster");
             return Ok(true);
         }
-        if heard.rounds % ROUNDS_PER_WARNING == ROUNDS_MAX {
+        let is_time_to_warn = heard.rounds % ROUNDS_PER_WARNING == ROUNDS_MAX;
+        if is_time_to_warn && has_survivor {
+            warn!(
+                key_file = %key_file.display(),
+                "another host runs with a log and another cluster key, so this one founds no \
+                 exchange: copy that host's key file here to join it, or stop its node"
+            );
+        } else if is_time_to_warn {
             warn!(
                 founder = voters.first(),
                 key_file = %key_file.display(),
@@ -107,6 +133,52 @@ pub fn founds(config: &Config, new_incarnation: bool) -> Result<bool, NodeError>
         // The operator may be copying the file just now.
         key = load_cluster_key(key_file).unwrap_or(key);
     }
+}
+
+/// A host of `config` whose node answers with a log, if there is one. This host's node must not
+/// run.
+///
+/// # Errors
+/// The transport cannot be used.
+#[doc(hidden)]
+pub fn answering_host(config: &Config, key: &ClusterKey) -> Result<Option<u32>, NodeError> {
+    let Some(cluster) = config.cluster().filter(|cluster| cluster.peers.len() > 1) else {
+        return Ok(None);
+    };
+    // A higher incarnation would make the others ignore this host's node from now on.
+    let known = Control::read(&config.control().directory.join("control"));
+    let by_the_clock = u32::try_from(real_time().second()).unwrap_or(u32::MAX);
+    let incarnation = known.map_or(by_the_clock, |known| known.incarnation);
+    let id = NodeId { host: config.node().id, incarnation };
+    let (mut link, codec) = (link::open(config, cluster)?, Codec::new(cluster.number, key));
+    let mut heard = Heard::default();
+    while heard.rounds < ROUNDS_MAX {
+        if let Some(host) = ask(cluster, (id, &codec), &mut *link, &mut heard)? {
+            return Ok(Some(host));
+        }
+    }
+    Ok(None)
+}
+
+/// Discards the logs of a founder that was stopped while it was the only member, so that it can
+/// found again. They have no command, because the market waits for a quorum.
+///
+/// # Errors
+/// The node runs, or its files cannot be removed.
+#[doc(hidden)]
+pub fn forget_lone_founding(config: &Config) -> Result<(), NodeError> {
+    let (logs, path) = (config.logs(), config.control().directory.join("control"));
+    let mut file = ControlFile::open(&path)?;
+    let is_lone = |state: &&Control| Members::from_records(&state.members).all().count() == 1;
+    let waits = config.cluster().is_some_and(|cluster| cluster.quorum() > 1);
+    let Some(&state) = file.state().filter(is_lone) else { return Ok(()) };
+    if !waits || has_begun(config)? {
+        return Ok(());
+    }
+    // Otherwise the next start would miss the log. No session of this exchange was ever served.
+    file.store(Control { durable: Position::FIRST, session: SessionId::BLANK, ..state })?;
+    let removed = remove(&logs.commands()).and_then(|()| remove(&logs.events()));
+    removed.map_err(|source| NodeError::SetAside { directory: logs.directory.clone(), source })
 }
 
 /// Asks for one round. Returns a host that has a log, if one answers.
@@ -130,7 +202,11 @@ fn ask(
         thread::sleep(POLL_INTERVAL);
         link.do_work().map_err(NodeError::Asking)?;
         while link.receive(&mut message) {
-            let Ok(Packet { from, to, body }) = codec.decode(&message) else { continue };
+            let decoded = codec.decode(&message);
+            if decoded == Err(CodecError::Mac) && Codec::seems_of_a_member(&message) {
+                heard.unreadable = Some(round);
+            }
+            let Ok(Packet { from, to, body }) = decoded else { continue };
             match body {
                 Body::Stand(stand) if stand.last.1 == 0 && stand.hears.is_none() => {
                     heard.empty.entry(from.host).or_insert((round, round)).1 = round;
@@ -153,11 +229,8 @@ mod tests {
 
     fn founds(host: u32, (empty, asking): (&[u32], &[u32]), rounds: u32) -> bool {
         let empty = empty.iter().map(|host| (*host, (1, rounds))).collect();
-        Heard { rounds, empty, asking: asking.iter().copied().collect() }.lets_found(
-            host,
-            &[1, 2, 3],
-            8,
-        )
+        let asking = asking.iter().copied().collect();
+        Heard { rounds, empty, asking, unreadable: None }.lets_found(host, &[1, 2, 3], 8)
     }
 
     #[test]

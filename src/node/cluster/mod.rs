@@ -17,7 +17,7 @@ mod role;
 mod settings;
 
 pub(super) use boot::boot;
-pub use founding::founds;
+pub use founding::{answering_host, forget_lone_founding, founds};
 pub use link::{Link, LinkCounters};
 #[cfg(test)]
 pub(super) use peers::PeerCounters;

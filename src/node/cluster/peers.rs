@@ -2,13 +2,14 @@
 //! nodes report, and logs what changes.
 
 use rialto_config::{Cluster, Config, Failover};
-use rialto_consensus::Overview;
+use rialto_consensus::{Overview, Stranger};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _, counter_set};
-use rialto_runtime::log::{info, warn};
+use rialto_runtime::log::{error, info, warn};
 
 use super::ConsensusNode;
 use super::settings::{SharedSettings, setting_names};
+use crate::exchange::KnownIdentity;
 use crate::health::SharedFitness;
 
 counter_set! {
@@ -43,6 +44,8 @@ pub(crate) struct Peers {
     /// This node's fitness, which its main thread determines.
     pub(crate) fitness: SharedFitness,
     pub(crate) settings: SharedSettings,
+    /// The identity of the exchange, which the main thread follows.
+    pub(crate) identity: KnownIdentity,
     quorum: u64,
     is_manual: bool,
     last: Overview,
@@ -54,6 +57,7 @@ impl Peers {
         Self {
             fitness: SharedFitness::default(),
             settings: SharedSettings::new(config),
+            identity: KnownIdentity::default(),
             quorum: cluster.quorum() as u64,
             is_manual: cluster.failover == Failover::Manual,
             last: Overview::default(),
@@ -65,6 +69,17 @@ impl Peers {
     pub(super) fn look(&mut self, node: &mut ConsensusNode, now: Nanos) {
         let fitness = self.fitness.get();
         node.set_health(fitness, self.settings.get());
+        node.set_identity(self.identity.get());
+        for (host, why) in node.new_strangers() {
+            let remedy = match why {
+                Stranger::EarlierRelease => "upgrade that host",
+                _ => {
+                    "both logs are kept; stop the hosts whose log you give up, empty them, and let \
+                     them join again"
+                }
+            };
+            error!(host, "host {host} {why}, so it shares no cluster with this one: {remedy}");
+        }
         let seen = node.overview(now);
         let last = std::mem::replace(&mut self.last, seen);
         if seen.hand_overs > last.hand_overs {

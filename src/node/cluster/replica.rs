@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use rialto_consensus::{FrameLog as _, Moment, Place, Refused, Sample};
+use rialto_engine::VERSION_MAX;
 use rialto_protocol::types::command::{ActivateVersion, CommandHeader, StateHash, TermStart};
 use rialto_protocol::types::{Line, Nanos, Record as _};
 use rialto_runtime::agent::{
@@ -19,6 +20,7 @@ use zerocopy::FromZeros as _;
 use super::peers::Peers;
 use super::requests::{Answer, Task};
 use super::{ConsensusNode, Link, Request, Requests, Role};
+use crate::boot::lowered;
 use crate::sequencer::{FRAMES_PER_CYCLE_MAX, Intake, is_tick_due};
 
 /// Before a quorum is given up, the other hosts are asked for their state at this interval, and for
@@ -78,6 +80,7 @@ pub(crate) struct Replica {
     recovery: Option<Recovery>,
     /// When the other hosts were asked for their state, for an operator who waits for it.
     asked_peers: Option<Nanos>,
+    asked_versions: Nanos,
     /// The host that an operator wants to lead, and since when, until the operator has the answer.
     transfer: Option<(u32, Nanos)>,
     /// The term that this node leads; 0 = it follows.
@@ -171,6 +174,7 @@ impl Replica {
             samples,
             recovery: None,
             asked_peers: None,
+            asked_versions: Nanos::ZERO,
             transfer: None,
             term: 0,
             message: Vec::new(),
@@ -350,6 +354,16 @@ impl Replica {
         Ok(())
     }
 
+    /// Until it has written the market, a founder asks all hosts which version they support.
+    fn ask_for_versions(&mut self, now: Nanos) {
+        let ReplicaParts { node, link, market, .. } = &mut self.parts;
+        let founds = !market.is_empty() && node.log().chain().next_sequence == 1;
+        if founds && now.since(self.asked_versions) >= SURVEY_INTERVAL {
+            self.asked_versions = now;
+            node.survey(link);
+        }
+    }
+
     /// Gives up the leadership if a stage has given up its term.
     fn resign(&mut self, now: Moment) -> Result<(), AgentError> {
         let ReplicaParts { node, link, role, .. } = &mut self.parts;
@@ -406,8 +420,16 @@ impl Replica {
         if is_empty && market.is_empty() {
             warn!("the cluster has no market: start one of its nodes with --market FILE");
         }
-        let market: &[Line] = if is_empty { market } else { &[] };
-        [start.lines(), market, &again].concat()
+        let mut market = if is_empty { market.clone() } else { Vec::new() };
+        let version = node.version_of_all();
+        if !market.is_empty() && version < VERSION_MAX {
+            warn!(
+                version,
+                "another host runs an earlier release: the log begins with its version of the rules"
+            );
+            market = lowered(&market, version);
+        }
+        [start.lines(), &market, &again].concat()
     }
 
     /// Proposes waiting commands.
@@ -498,6 +520,7 @@ impl Agent for Replica {
             }
         }
         self.obey(moment)?;
+        self.ask_for_versions(now);
         self.resign(moment)?;
         self.follow_or_lead(moment.wall);
         self.compare();

@@ -1,0 +1,217 @@
+//! Makes the log of a stopped host the beginning of a new generation: after a backup was unpacked,
+//! or after the other hosts were lost.
+//!
+//! The commands that halt the market are appended before the node starts. So they precede every
+//! order, whichever host leads first.
+
+use std::convert::Infallible;
+
+use rialto_config::Config;
+use rialto_consensus::{Change, Members, NodeId};
+use rialto_engine::{ApplyError, Engine};
+use rialto_event_store::{
+    Control, ControlFile, Identity, LogKind, Options, Snapshots, Writer, is_blank_log,
+};
+use rialto_protocol::types::command::{CommandHeader, SetPhase};
+use rialto_protocol::types::{
+    Cause, FrameChain, FrameHeader, FrameKind, Line, Nanos, Phase, Position, Record as _, SessionId,
+};
+use rialto_registry::{Expect, TRANSFERS_BLOCKED, Table};
+use rialto_runtime::sys::file::{boot_id, is_volatile};
+use zerocopy::FromZeros as _;
+
+use super::NodeError;
+use super::boot::{open_kept_events, open_log, set_aside};
+use super::current_state::{Nowhere, current_state};
+use super::data_loss::CommandLogPast;
+use super::days::{day_around, used_by_now};
+use super::exchange::{self, KEYS_BLOCKED};
+use super::sequencer::Intake;
+use super::venue::is_late;
+
+/// The row among the facts while which the market waits for an operator after a restore. It lists
+/// the symbols that were halted before.
+#[doc(hidden)]
+pub const MARKET_HALTED: &str = "market-halted";
+
+/// The reason that the feed publishes for the halt.
+const HALT_REASON: [u8; 4] = *b"RSTR";
+
+/// What a restore has done to a log.
+#[derive(Clone, Copy, Debug)]
+#[doc(hidden)]
+#[non_exhaustive]
+pub struct Restored {
+    /// The new identity; `None` before version 3 of the rules.
+    pub identity: Option<Identity>,
+    /// Log time of the last command that was kept.
+    pub last_command: Nanos,
+    /// The session id of the day that continues; `None` between two days.
+    pub session: Option<SessionId>,
+    /// Whether API keys and transfers are blocked, as they are in a venue.
+    pub blocks: bool,
+}
+
+/// Begins a new generation with the log of `config`, whose node must not run: halts the market,
+/// moves on to a new session id, and makes this host the only member. `incarnation` is the highest
+/// that the lost hosts are known to have had.
+///
+/// # Errors
+/// The node runs, or the log is empty, damaged or without a market. Nothing was appended.
+#[doc(hidden)]
+pub fn begin_generation(
+    config: &Config,
+    incarnation: u32,
+    now: Nanos,
+) -> Result<Restored, NodeError> {
+    let logs = config.logs();
+    let mut file = ControlFile::open(&config.control().directory.join("control"))?;
+    let incomplete = || NodeError::MarketIncomplete { directory: logs.directory.clone() };
+    if is_blank_log(&logs.commands())? {
+        return Err(incomplete());
+    }
+    let (was, boot_id) = (file.state().copied(), boot_id().map_err(NodeError::BootId)?);
+    let mut options = Options::new(LogKind::Commands, logs.command_segment_bytes);
+    if let Some(CommandLogPast { known, .. }) = was.map(|was| CommandLogPast::new(&was, boot_id)) {
+        (options.durable, options.unsynced) = (known.durable, known.unsynced);
+    }
+    let mut log = open_log(config, options)?.0;
+    // Frames that were received may have been committed by the others.
+    let kept = *log.chain();
+    log.commit(kept.end);
+    let mut engine = current_state(config)?;
+    if was.is_some_and(|was| !was.clean && was.boot_id != boot_id) {
+        cut_events(config, &log, now)?;
+    }
+
+    let (was, now) = (was.unwrap_or_default(), now.max(kept.time));
+    let (identity, mut commands) = exchange::after_loss(config, &engine, now)?.unzip();
+    let blocks = config.venue().is_some() && identity.is_some();
+    if let Some(commands) = commands.as_mut().filter(|_| blocks) {
+        commands.extend(blocking(&engine, kept.time)?);
+    }
+    let used = was.session.max(used_by_now(&engine, now));
+    let (day, session) =
+        day_around(&engine, used, now, halt(now).lines()).ok_or_else(incomplete)?;
+    let term = was.term.max(kept.term) + 1;
+    let mut frames = Frames { chain: kept, term, now, sealed: Vec::new() };
+    frames.add_commands([commands.unwrap_or_default(), day].concat());
+    for (header, payload) in &frames.sealed {
+        apply(&mut engine, header, payload)?;
+    }
+    assert_eq!(engine.last_session(), Some(session), "the engine takes a higher session id");
+
+    let mut state =
+        Control { term, node: config.node().id, boot_id, session, ..Control::default() };
+    if config.cluster().is_some() {
+        let known = was.members.iter().map(|member| member.incarnation);
+        let highest = known.fold(incarnation.max(was.incarnation), u32::max);
+        let by_the_clock = u32::try_from(now.second()).unwrap_or(u32::MAX);
+        state.incarnation = by_the_clock.max(highest.saturating_add(1));
+        let id = NodeId { host: state.node, incarnation: state.incarnation };
+        frames.add(FrameKind::ConfChange, 0, Change::payload(&[Change::Found(id)]));
+        state.members = Members { voters: vec![id], ..Members::default() }.to_records();
+        state.members_index = frames.chain.index;
+    }
+    for (header, payload) in &frames.sealed {
+        log.append(header, payload)?;
+    }
+    log.sync()?;
+    let examined = |source| NodeError::Examine { directory: logs.directory.clone(), source };
+    (state.durable, state.durable_sequence) = if is_volatile(&logs.directory).map_err(examined)? {
+        (Position::FIRST, 1)
+    } else {
+        (frames.chain.end, frames.chain.next_sequence)
+    };
+    if let Some(identity) = identity {
+        identity.store(&config.control().directory).map_err(NodeError::Identity)?;
+    }
+    file.begin(&Control { clean: true, durability: logs.durability, ..state }, true)?;
+    log.commit(frames.chain.end);
+    let session = engine.day().map(|day| day.session);
+    Ok(Restored { identity, last_command: kept.time, session, blocks })
+}
+
+/// After a failure of the machine, the event log may have events of commands that are lost.
+fn cut_events(config: &Config, commands: &Writer, now: Nanos) -> Result<(), NodeError> {
+    if !is_late(&commands.reader()) {
+        return set_aside(&config.logs().events(), now);
+    }
+    let snapshots = Snapshots::new(&config.snapshots().directory);
+    let bytes = config.logs().event_segment_bytes;
+    open_kept_events(config, bytes, &snapshots, commands.chain().index, None).map(drop)
+}
+
+/// The rows that keep the venue closed until an operator has repeated what was lost `since`.
+fn blocking(engine: &Engine, since: Nanos) -> Result<Vec<Line>, NodeError> {
+    let mut commands = Vec::new();
+    for (table, key) in [(Table::FACTS, KEYS_BLOCKED), (Table::EXCHANGE, TRANSFERS_BLOCKED)] {
+        commands.extend(exchange::put(table, key, Expect::Any, &since.0)?);
+    }
+    // After an earlier restore that was not released, all instruments are halted.
+    if exchange::rows_of(engine).version(Table::FACTS, MARKET_HALTED).is_none()
+        || !is_all_halted(engine)
+    {
+        let halted = halted_symbols(engine);
+        commands.extend(exchange::put(Table::FACTS, MARKET_HALTED, Expect::Any, &halted)?);
+    }
+    Ok(commands)
+}
+
+/// The symbols of the instruments that are halted.
+#[doc(hidden)]
+#[must_use]
+pub fn halted_symbols(engine: &Engine) -> Vec<String> {
+    let instruments = engine.order_manager().instruments.rows().iter();
+    let halted = instruments.filter(|row| row.trading.phase == Phase::Halted && !row.retired);
+    halted.map(|row| row.symbol.to_string()).collect()
+}
+
+fn is_all_halted(engine: &Engine) -> bool {
+    let mut instruments = engine.order_manager().instruments.rows().iter();
+    instruments.all(|row| row.trading.phase == Phase::Halted || row.retired)
+}
+
+/// Halts all instruments. Unlike a `Halt`, this includes those that the calendar has closed, and
+/// would open later.
+fn halt(now: Nanos) -> SetPhase {
+    SetPhase {
+        header: CommandHeader::internal::<SetPhase>(now),
+        reason: HALT_REASON,
+        phase: Phase::Halted.byte(),
+        ..SetPhase::new_zeroed()
+    }
+}
+
+fn apply(engine: &mut Engine, header: &FrameHeader, payload: &[Line]) -> Result<(), NodeError> {
+    engine.apply(header, payload, &mut Nowhere).map_err(|error: ApplyError<Infallible>| match error
+    {
+        ApplyError::Command(error) => error.into(),
+        ApplyError::Sink(never) => match never {},
+    })
+}
+
+/// Frames that continue a log, before they are appended to it.
+struct Frames {
+    chain: FrameChain,
+    term: u32,
+    now: Nanos,
+    sealed: Vec<(FrameHeader, Vec<Line>)>,
+}
+
+impl Frames {
+    fn add_commands(&mut self, commands: Vec<Line>) {
+        let mut intake = Intake::new(Vec::new());
+        intake.put_first(commands);
+        while let count @ 1.. = intake.gather() {
+            let count = u16::try_from(count).expect("at most FRAME_COMMANDS_MAX");
+            self.add(FrameKind::Normal, count, intake.batch().to_vec());
+        }
+    }
+
+    fn add(&mut self, kind: FrameKind, count: u16, payload: Vec<Line>) {
+        let time = self.now.max(self.chain.time.after(Nanos(1)));
+        let cause = Cause { index: self.chain.index + 1, term: self.term, time };
+        self.sealed.push((self.chain.seal(kind, cause, count, &payload), payload));
+    }
+}

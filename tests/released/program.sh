@@ -1,0 +1,15 @@
+#!/usr/bin/env bash
+# Prints the path of the last release's program `rialto`, which is built at the first call.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+RELEASE=86137802
+tree=$(realpath -m "${CARGO_TARGET_DIR:-target}/released/$RELEASE-program")
+if [[ ! -x $tree/rialto ]]; then
+    mkdir -p "$tree/source"
+    git archive "$RELEASE" | tar -x -C "$tree/source"
+    (cd "$tree/source" && CARGO_TARGET_DIR=$tree/target cargo build --locked --bin rialto) >&2
+    mv "$tree/target/debug/rialto" "$tree/rialto"
+    rm -rf "$tree/source" "$tree/target"
+fi
+echo "$tree/rialto"
