@@ -26,6 +26,10 @@ enum Command {
     Init(cli::programs::Args),
     /// Set up another host of a venue, also a new or a wiped one.
     Join(cli::programs::Args),
+    /// Copy everything that a venue cannot rebuild, while it trades.
+    Backup(cli::programs::Args),
+    /// Continue a lost venue from a backup, or from the log of an observer.
+    Restore(cli::programs::Args),
     /// Run a node.
     Run(cli::run::Args),
     /// Follow a cluster without a vote: store its log, verify it, and let other programs read it.
@@ -117,6 +121,8 @@ fn run(command: Command) -> Result<ExitCode, CliError> {
     let done = match command {
         Command::Init(args) => cli::programs::run_venue("init", args),
         Command::Join(args) => cli::programs::run_venue("join", args),
+        Command::Backup(args) => cli::programs::run_venue("backup", args),
+        Command::Restore(args) => cli::programs::run_venue("restore", args),
         Command::Run(args) => cli::run::run(args),
         Command::Observe(args) => cli::observe::run(args),
         Command::Migrate(args) => cli::programs::run_venue("migrate", args),

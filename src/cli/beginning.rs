@@ -107,6 +107,9 @@ impl<'a> Beginning<'a> {
         compared: Option<&'a Path>,
     ) -> Result<Self, CliError> {
         let founding = config.control().founding();
+        if founding.exists() {
+            rialto_node::forget_lone_founding(config)?;
+        }
         let is_empty = is_blank_log(&config.logs().commands())?;
         let founds = is_empty && founding.exists();
         if is_empty && !founds && config.cluster().is_none() {

@@ -15,8 +15,8 @@ use rialto_runtime::log::{info, warn};
 use rialto_runtime::ring::Producer;
 use serde::Serialize;
 
-use super::NodeError;
 use super::boot::{Booted, Order};
+use super::{MARKET_HALTED, NodeError};
 
 /// The row among the facts with the log time of the last command in the newest backup.
 #[doc(hidden)]
@@ -35,7 +35,7 @@ counter_set! {
         generation,
         /// Log time of the last command in the newest backup; 0 = none.
         backup_ns,
-        /// What a restore has blocked: 1 API keys, 2 transfers.
+        /// What a restore has blocked: 1 API keys, 2 transfers, 4 the market.
         blocked,
     }
 }
@@ -137,7 +137,9 @@ impl Exchange {
         let counters = ExchangeCounters {
             generation: logged(&self.rows).map_or(0, |identity| identity.generation),
             backup_ns: backup.map_or(0, |row| row.value),
-            blocked: has(Table::FACTS, KEYS_BLOCKED) + 2 * has(Table::EXCHANGE, TRANSFERS_BLOCKED),
+            blocked: has(Table::FACTS, KEYS_BLOCKED)
+                + 2 * has(Table::EXCHANGE, TRANSFERS_BLOCKED)
+                + 4 * has(Table::FACTS, MARKET_HALTED),
         };
         self.published.is_due(Nanos::MAX);
         counters.publish(&mut self.published);

@@ -22,6 +22,8 @@ pub use secret::show_secret;
 #[doc(hidden)]
 pub use transfer::use_up_references;
 
+#[doc(hidden)]
+pub use self::phase::resume_each;
 use super::CliError;
 
 /// Arguments of `rialto market`.

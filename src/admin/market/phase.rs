@@ -4,7 +4,7 @@ use rialto_protocol::types::command::{CommandHeader, Halt, Resume, SetPhase};
 use rialto_protocol::types::{Nanos, Phase, Record, SessionId, Symbol};
 use zerocopy::FromZeros as _;
 
-use super::operator::{Answer, Operator};
+use super::operator::{Answer, Operator, Requests};
 use crate::CliError;
 
 /// The instruments that change phase, and the published reason.
@@ -62,6 +62,28 @@ pub(super) fn resume(
         ..Resume::new_zeroed()
     };
     give(operator, &resume)
+}
+
+/// Ends the halts of these instruments of a venue, each with an auction.
+///
+/// # Errors
+/// The leader cannot be reached, or refuses; the instruments before that have resumed.
+#[doc(hidden)]
+pub fn resume_each<'a>(
+    config: &rialto_config::Config,
+    symbols: impl Iterator<Item = &'a str>,
+    auction_ms: u32,
+) -> Result<(), CliError> {
+    let (mut session, mut requests) = (crate::venue::operator(config)?, Requests::by_clock());
+    for symbol in symbols.filter_map(Symbol::new) {
+        let header = CommandHeader::internal::<Resume>(Nanos::ZERO);
+        let resume =
+            Resume { header, symbol, reason: [b' '; 4], auction_ms, reserved: [0; 16], request: 0 };
+        if requests.ask(&mut session, resume.lines())? == Answer::SessionOver {
+            return Err(CliError::DayRolled);
+        }
+    }
+    Ok(())
 }
 
 pub(super) fn set(

@@ -5,6 +5,7 @@
 #[macro_use]
 extern crate rialto_admin;
 
+mod backup;
 mod days;
 mod init;
 mod join;
@@ -12,6 +13,7 @@ mod key;
 mod link;
 mod migrate;
 mod place;
+mod restore;
 
 use std::io::stderr;
 use std::process::ExitCode;
@@ -43,6 +45,10 @@ enum Command {
     /// Follow the calendar, and archive; the node starts it.
     #[command(hide = true)]
     Days(days::Args),
+    /// Copy everything that a venue cannot rebuild, while it trades.
+    Backup(backup::Args),
+    /// Continue a lost venue from a backup, or from the log of an observer.
+    Restore(restore::Args),
     /// Connect this host with the others; the node starts it.
     #[command(hide = true)]
     Link(link::Args),
@@ -65,6 +71,8 @@ fn run(Arguments { log, command }: Arguments) -> Result<ExitCode, Failure> {
         Command::Join(args) => join::run(&args)?,
         Command::Migrate(args) => migrate::run(&args)?,
         Command::Days(args) => days::run(&args)?,
+        Command::Backup(args) => backup::run(&args)?,
+        Command::Restore(args) => restore::run(&args)?,
         Command::Link(args) => link::run(&args)?,
         Command::Key(args) => key::run(&args)?,
     }

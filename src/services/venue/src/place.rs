@@ -76,6 +76,20 @@ pub(crate) fn network_of(address: Ipv4Addr) -> io::Result<Option<(Link, Ipv4Netw
 }
 
 impl Place {
+    /// The place of a host that `init` or `join` has set up, whose node's file is `file`.
+    pub(crate) fn of(file: &Path, config: &Config) -> Option<Self> {
+        let data = &config.venue()?.directory;
+        let places = [None, Some(data.clone())].map(|directory| Self { directory });
+        let place = places.into_iter().find(|it| it.config() == file && it.data() == *data);
+        place.filter(|_| file.with_file_name(HOST_FILE).exists())
+    }
+
+    /// Gives the files that root has written to the user of the shipped service.
+    pub(crate) fn give_away(&self) -> io::Result<()> {
+        let paths = [self.config(), self.config().with_file_name(HOST_FILE), self.data()];
+        if self.directory.is_none() { give_to_service(paths.iter()) } else { Ok(()) }
+    }
+
     /// The node's file.
     pub(crate) fn config(&self) -> PathBuf {
         self.directory.as_ref().map_or(PACKAGE_CONFIG.into(), |at| at.join("node.toml"))
@@ -183,6 +197,23 @@ impl Place {
 }
 
 impl Plan {
+    /// Replaces the settings of a host that is set up already.
+    pub(crate) fn replace(self) -> io::Result<Config> {
+        let (file, hosts) = (self.place.config(), self.config.control().hosts_file());
+        if self.hosts_toml.is_none() && hosts.exists() {
+            fs::remove_file(&hosts).map_err(named(&hosts))?;
+        }
+        let host = (file.with_file_name(HOST_FILE), self.host.text());
+        for (path, text) in [host, (file, self.node_toml)] {
+            let unfinished = path.with_added_extension("new");
+            drop(fs::remove_file(&unfinished));
+            write_new(&unfinished, &text, 0o640)?;
+            fs::rename(&unfinished, &path).map_err(named(&path))?;
+            sync_directory(&path.with_file_name("."))?;
+        }
+        Ok(self.config)
+    }
+
     /// Writes the host's files. `more` adds the cluster key and whatever else the command has.
     pub(crate) fn install(
         self,

@@ -1,6 +1,7 @@
 //! Tests the hosts of a venue: how they are set up, and how the node keeps its companions.
 #![expect(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
+mod backup;
 mod confinement;
 mod days;
 mod init;

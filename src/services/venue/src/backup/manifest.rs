@@ -1,0 +1,267 @@
+//! The manifest of a backup, which lists every file with its checksum and is written last, and the
+//! separate file of keys.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, Read, Write};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Component, Path, PathBuf};
+
+use rialto_event_store::manifest::{Sealed, seal};
+use rialto_event_store::{Identity, LogRange};
+use rialto_runtime::sys::file::{create_directory, sync_directory};
+use rialto_text::hex;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+use crate::Failure;
+
+const MANIFEST_FILE: &str = "backup.json";
+/// The format that this program writes and reads.
+pub(super) const FORMAT: u32 = 1;
+/// A manifest has some 200 bytes for each file, and an archived day some 20 files.
+const MANIFEST_BYTES_MAX: u64 = 256 << 20;
+const KEYS_BYTES_MAX: u64 = 16 << 20;
+const BUFFER_BYTES: usize = 1 << 20;
+
+/// The names of the files and folders in a backup.
+pub(crate) mod name {
+    pub(crate) const COMMANDS: &str = "commands.log";
+    pub(crate) const EVENTS: &str = "events.log";
+    pub(crate) const SNAPSHOTS: &str = "snapshots";
+    pub(crate) const ARCHIVE: &str = "archive";
+    pub(crate) const CANDLES: &str = "candles";
+    pub(crate) const APPLICATIONS: &str = "applications.db";
+    pub(crate) const REPORTS: &str = "report.db";
+    pub(crate) const NODE: &str = "node.toml";
+    pub(crate) const MARKET: &str = "market.toml";
+    pub(crate) const HOSTS: &str = "hosts.toml";
+    pub(crate) const ACCESS: &str = "access.toml";
+}
+
+/// The contents of a backup.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Manifest {
+    pub(crate) format: u32,
+    /// `None` before version 3 of the rules.
+    pub(crate) identity: Option<Identity>,
+    /// Whether the node ran a venue.
+    pub(crate) is_venue: bool,
+    /// The host on which it was made.
+    pub(crate) host: u32,
+    /// The highest incarnation of any member.
+    pub(crate) incarnation: u32,
+    /// Sequence and log time of the last command.
+    pub(crate) last_sequence: u64,
+    pub(crate) last_command_ns: u64,
+    pub(crate) commands: LogRange,
+    pub(crate) events: LogRange,
+    /// The checksum of the file of keys.
+    pub(crate) keys_sha256: String,
+    /// What the operator must back up by other means.
+    pub(crate) left_out: Vec<String>,
+    /// By their paths in the backup.
+    pub(crate) files: BTreeMap<PathBuf, Sum>,
+}
+
+/// Size and checksum of a file.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Sum {
+    pub(crate) bytes: u64,
+    sha256: String,
+}
+
+/// The secrets that belong to a backup. The file changes only when they do.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Keys {
+    /// The text of the cluster key file.
+    pub(crate) cluster_key: String,
+    /// The certificates and private keys that the configuration names, by their paths.
+    pub(crate) files: BTreeMap<PathBuf, String>,
+}
+
+impl Manifest {
+    pub(super) fn write(&self, backup: &Path) -> Result<(), Failure> {
+        write_new(&backup.join(MANIFEST_FILE), seal(self).as_slice()).map(drop)
+    }
+
+    /// Reads the manifest of `backup`, and checks every file against it.
+    pub(crate) fn verified(backup: &Path) -> Result<Self, Failure> {
+        let shown = backup.display();
+        let text =
+            read_small(&backup.join(MANIFEST_FILE), MANIFEST_BYTES_MAX).map_err(|error| {
+                if error.kind() == io::ErrorKind::NotFound && backup.is_dir() {
+                    format!(
+                        "{shown} has no {MANIFEST_FILE}: it is no backup, or one that was not \
+                     finished; use another backup"
+                    )
+                } else {
+                    format!("cannot read the backup {shown}: {error}")
+                }
+            })?;
+        let damaged = |what| format!("the backup {shown} is damaged: {what}; use another backup");
+        let manifest =
+            Self::parse(&text).map_err(|why| damaged(format!("{MANIFEST_FILE}: {why}")))?;
+        for (name, sum) in &manifest.files {
+            let (path, name) = (backup.join(name), name.display());
+            let found =
+                File::open(&path).and_then(|file| copy(file.take(sum.bytes + 1), io::sink()));
+            match found {
+                Ok(found) if found == *sum => {}
+                Ok(found) if found.bytes < sum.bytes => {
+                    let what = format!("{name} has only {} of {} bytes", found.bytes, sum.bytes);
+                    return Err(damaged(what).into());
+                }
+                Ok(_) => return Err(damaged(format!("{name} does not match its checksum")).into()),
+                Err(error) => return Err(damaged(format!("{name}: {error}")).into()),
+            }
+        }
+        Ok(manifest)
+    }
+
+    fn parse(text: &[u8]) -> Result<Self, String> {
+        #[derive(Deserialize)]
+        struct Version {
+            format: u32,
+        }
+        let Version { format } = Sealed::parse(text)?.checked(text)?;
+        if format != FORMAT {
+            return Err(format!("it has format {format}, which only another release can read"));
+        }
+        let manifest: Self = Sealed::parse(text)?.manifest;
+        let is_inside =
+            |path: &PathBuf| path.components().all(|c| matches!(c, Component::Normal(_)));
+        let has = |name: &str, range: &LogRange| {
+            let sum = manifest.files.get(Path::new(name));
+            range.is_sound() && sum.is_some_and(|sum| sum.bytes == range.bytes())
+        };
+        let is_sound =
+            manifest.files.iter().all(|(name, sum)| is_inside(name) && sum.bytes < 1 << 60)
+                && has(name::COMMANDS, &manifest.commands)
+                && has(name::EVENTS, &manifest.events);
+        if is_sound { Ok(manifest) } else { Err("its list of files is invalid".to_owned()) }
+    }
+
+    /// Reads the file of keys, which must be the one of this backup.
+    pub(crate) fn keys(&self, path: &Path) -> Result<Keys, Failure> {
+        let shown = path.display();
+        let text = read_small(path, KEYS_BYTES_MAX).map_err(|error| {
+            format!(
+                "cannot read the backup's keys in {shown}: {error}; name their file with --keys"
+            )
+        })?;
+        let keys = serde_json::from_slice(&text).ok().filter(|_| sha256(&text) == self.keys_sha256);
+        keys.ok_or_else(|| {
+            let what = "is damaged or belongs to another backup: name the file that `rialto \
+                        backup` wrote with this one";
+            format!("{shown} {what}").into()
+        })
+    }
+
+    /// The size of all files.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.files.values().fold(0, |bytes, sum| bytes.saturating_add(sum.bytes))
+    }
+
+    /// The files in a folder of the backup, by their paths within it.
+    pub(crate) fn within<'a>(&'a self, folder: &'a str) -> impl Iterator<Item = &'a Path> {
+        self.files.keys().filter_map(move |name| name.strip_prefix(folder).ok())
+    }
+
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.files.contains_key(Path::new(name))
+    }
+}
+
+/// The file of keys: the one that was named, or else the backup's path with `.keys`.
+pub(crate) fn keys_path(backup: &Path, named: Option<&Path>) -> PathBuf {
+    let mut beside = backup.components().as_path().as_os_str().to_owned();
+    beside.push(".keys");
+    named.map_or_else(|| beside.into(), Path::to_owned)
+}
+
+pub(super) fn sha256(bytes: &[u8]) -> String {
+    hex::encode(&Sha256::digest(bytes))
+}
+
+/// Writes a new file durably, for its owner alone.
+pub(crate) fn write_new(path: &Path, from: impl Read) -> Result<Sum, Failure> {
+    let written = || {
+        let folder = path.parent().filter(|folder| *folder != Path::new(""));
+        let folder = folder.unwrap_or(Path::new("."));
+        create_directory(folder)?;
+        let mut file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
+        let sum = copy(from, &mut file).and_then(|sum| file.sync_all().map(|()| sum));
+        let sum = sum.inspect_err(|_| drop(fs::remove_file(path)))?;
+        sync_directory(folder).map(|()| sum)
+    };
+    written().map_err(|error: io::Error| format!("cannot write {}: {error}", path.display()).into())
+}
+
+pub(crate) fn open(path: &Path) -> Result<File, Failure> {
+    File::open(path).map_err(|error| format!("cannot read {}: {error}", path.display()).into())
+}
+
+pub(super) fn copy(mut from: impl Read, mut to: impl Write) -> io::Result<Sum> {
+    let (mut hash, mut bytes, mut buffer) = (Sha256::new(), 0, vec![0; BUFFER_BYTES]);
+    while let length @ 1.. = from.read(&mut buffer)? {
+        hash.update(&buffer[..length]);
+        to.write_all(&buffer[..length])?;
+        bytes += length as u64;
+    }
+    Ok(Sum { bytes, sha256: hex::encode(&hash.finalize()) })
+}
+
+/// Reads at most `bytes_max` bytes; a longer file then fails its checksum.
+fn read_small(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
+    let mut text = Vec::new();
+    File::open(path)?.take(bytes_max).read_to_end(&mut text)?;
+    Ok(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use rialto_protocol::types::{FrameChain, Position};
+
+    use super::*;
+
+    fn manifest(more: &str) -> Manifest {
+        let range = LogRange { beginning: FrameChain::empty(1 << 20), end: Position(4_096) };
+        let sum = || Sum { bytes: range.bytes(), sha256: sha256(b"") };
+        Manifest {
+            format: FORMAT,
+            identity: None,
+            is_venue: true,
+            host: 1,
+            incarnation: 0,
+            last_sequence: 9,
+            last_command_ns: 9,
+            commands: range,
+            events: range,
+            keys_sha256: String::new(),
+            left_out: Vec::new(),
+            files: [name::COMMANDS, name::EVENTS, more].map(|name| (name.into(), sum())).into(),
+        }
+    }
+
+    #[test]
+    fn every_cut_and_every_changed_byte_of_a_manifest_is_noticed() {
+        let text = seal(&manifest("archive/day/file"));
+        assert_eq!(Manifest::parse(&text).unwrap().last_sequence, 9);
+        for at in 0..text.len() - 1 {
+            assert!(Manifest::parse(&text[..at]).is_err(), "cut at {at}");
+            let mut changed = text.clone();
+            changed[at] ^= 1;
+            assert!(Manifest::parse(&changed).is_err(), "changed at {at}");
+        }
+    }
+
+    #[test]
+    fn a_manifest_names_no_file_outside_its_backup_and_no_later_format() {
+        for name in ["../outside", "/outside", "archive/../../outside"] {
+            assert!(Manifest::parse(&seal(&manifest(name))).unwrap_err().contains("is invalid"));
+        }
+        let later = Manifest { format: FORMAT + 1, ..manifest("file") };
+        assert!(Manifest::parse(&seal(&later)).unwrap_err().contains("another release"));
+    }
+}

@@ -1,0 +1,339 @@
+//! `rialto backup`: copies everything that a venue cannot rebuild, on any host, while it trades.
+
+mod logs;
+pub(crate) mod manifest;
+
+use std::collections::BTreeMap;
+use std::fs::{self, DirBuilder, Permissions};
+use std::io::{self, Read};
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
+use std::path::{self, Path, PathBuf};
+use std::time::Duration;
+
+use rialto_admin::units::show_moment;
+use rialto_config::secrets::load_cluster_key;
+use rialto_config::venue::{Endpoint, Program, Venue};
+use rialto_config::{Config, Retention, locate};
+use rialto_event_store::manifest::{Sealed, Summary, manifests};
+use rialto_event_store::{Control, Identity, Reader, check_space};
+use rialto_node::{LAST_BACKUP, has_begun};
+use rialto_protocol::types::Nanos;
+use rialto_registry::{Expect, Grant, Table, Write, Writer};
+use rialto_runtime::agent::real_time;
+use rusqlite::{Connection, OpenFlags};
+
+use self::logs::{Image, RangeBytes};
+use self::manifest::{FORMAT, Keys, Manifest, Sum, copy, keys_path, name, open, sha256, write_new};
+use crate::Failure;
+
+/// A host whose last command is older than this has lost its leader, or does not run.
+const AGE_MAX: Nanos = Nanos::from_secs(10);
+/// How long the leader has to record the backup.
+const RECORD_PATIENCE: Duration = Duration::from_secs(5);
+
+/// Arguments of `rialto backup`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Examples:\n  \
+    rialto backup /mnt/backups/monday --keys /mnt/safe/monday.keys\n  \
+    rialto backup /mnt/backups/monday --verify\n\n\
+    Keep the keys apart from the backup: together they open every secret of the venue.")]
+pub(crate) struct Args {
+    /// The directory of the backup, which must be new or empty.
+    #[arg(value_name = "DIR")]
+    backup: PathBuf,
+    /// The node's configuration.
+    #[arg(long, value_name = "FILE", conflicts_with = "verify")]
+    config: Option<PathBuf>,
+    /// The file of the keys; by default DIR.keys.
+    #[arg(long, value_name = "FILE")]
+    keys: Option<PathBuf>,
+    /// Check an existing backup against its checksums, and with --keys that file too.
+    #[arg(long)]
+    verify: bool,
+}
+
+pub(crate) fn run(args: &Args) -> Result<(), Failure> {
+    if args.verify {
+        let manifest = Manifest::verified(&args.backup)?;
+        if let Some(path) = &args.keys {
+            manifest.keys(path)?;
+        }
+        describe(&args.backup, &manifest);
+        println!("every file matches its checksum");
+        return Ok(());
+    }
+    let file = locate(args.config.as_deref())?;
+    let config = Config::load(&file)?;
+    if !has_begun(&config)? {
+        return Err("this host has no market yet: start its node, or use another host".into());
+    }
+    let keys_file = keys_path(&args.backup, args.keys.as_deref());
+    if path::absolute(&keys_file)?.starts_with(path::absolute(&args.backup)?) {
+        return Err("the keys must not be in the backup: give --keys a file elsewhere".into());
+    }
+    let keys = keys_of(&config)?;
+    // The keys seldom change, so all backups may name one file.
+    let has_keys = keys_file.exists();
+    if has_keys && fs::read(&keys_file).ok().as_ref() != Some(&keys) {
+        let what = "exists and does not have today's keys. Earlier backups may need it: name a new \
+                    file with --keys";
+        return Err(format!("{} {what}", keys_file.display()).into());
+    }
+    let existed = make_empty(&args.backup)?;
+    let made = || {
+        let manifest = fill(&args.backup, (&config, &file), sha256(&keys))?;
+        if keys_of(&config)? != keys {
+            return Err("the keys were changed during the backup: repeat the command".into());
+        }
+        if !has_keys {
+            write_new(&keys_file, keys.as_slice())?;
+        }
+        manifest.write(&args.backup).map(|()| manifest)
+    };
+    let manifest = made().inspect_err(|_: &Failure| discard(&args.backup, existed))?;
+    describe(&args.backup, &manifest);
+    println!("keys: {}; keep them apart from the backup", keys_file.display());
+    let age = real_time().since(Nanos(manifest.last_command_ns));
+    if age > AGE_MAX {
+        let seconds = age.second();
+        eprintln!(
+            "warning: this host's last command is {seconds} s old; others may have later ones"
+        );
+    }
+    if let Some(Err(error)) = config.venue().map(|venue| record(&config, venue, &manifest)) {
+        eprintln!("warning: the backup is complete, but `rialto doctor` does not know it: {error}");
+    }
+    Ok(())
+}
+
+/// Prints what a backup has, and what it lacks.
+pub(crate) fn describe(backup: &Path, manifest: &Manifest) {
+    let of = manifest.identity.map(|identity| format!(" of {identity}")).unwrap_or_default();
+    let (files, bytes) = (manifest.files.len(), manifest.bytes());
+    println!("{}: backup{of}; {files} files, {bytes} bytes", backup.display());
+    let time = show_moment(Nanos(manifest.last_command_ns));
+    println!("last command: number {}, at {time} UTC", manifest.last_sequence);
+    for what in &manifest.left_out {
+        println!("not in the backup: {what}");
+    }
+}
+
+/// The contents of the file of keys.
+fn keys_of(config: &Config) -> Result<Vec<u8>, Failure> {
+    let text = |path: &Path| -> Result<String, Failure> {
+        io::read_to_string(open(path)?).map_err(|why| format!("{}: {why}", path.display()).into())
+    };
+    let key_file = &config.control().cluster_key_file;
+    load_cluster_key(key_file)?;
+    let files = config.venue().map(Venue::files).unwrap_or_default().into_iter();
+    let files = files.map(|path| Ok((path.to_owned(), text(path)?)));
+    let keys = Keys { cluster_key: text(key_file)?, files: files.collect::<Result<_, Failure>>()? };
+    Ok(serde_json::to_vec_pretty(&keys)?)
+}
+
+/// Makes a directory that only its owner can enter. Returns whether it existed, empty.
+fn make_empty(backup: &Path) -> Result<bool, Failure> {
+    let shown = backup.display();
+    if let Ok(mut entries) = fs::read_dir(backup) {
+        if entries.next().is_some() {
+            return Err(format!("{shown} is not empty: name a new directory").into());
+        }
+        return Ok(true);
+    }
+    let made = DirBuilder::new().recursive(true).mode(0o700).create(backup);
+    made.map(|()| false).map_err(|error| format!("cannot create {shown}: {error}").into())
+}
+
+/// Removes a backup that has failed. What is left has no manifest, so it does not pass for one.
+fn discard(backup: &Path, existed: bool) {
+    for path in fs::read_dir(backup).into_iter().flatten().flatten().map(|entry| entry.path()) {
+        drop(fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path)));
+    }
+    if !existed {
+        drop(fs::remove_dir(backup));
+    }
+}
+
+/// The archive that a node fills or waits for.
+pub(crate) fn archive_of(config: &Config) -> Option<&Path> {
+    match (config.venue(), config.retention()) {
+        (Some(venue), _) => Some(&venue.archive),
+        (None, Retention::Needed(kept)) => kept.archive.as_deref(),
+        (None, Retention::All) => None,
+    }
+}
+
+/// The file of a database, unless it is on a PostgreSQL server.
+pub(crate) fn sqlite_file(database: &str) -> Option<&Path> {
+    let is_server = ["postgres://", "postgresql://"].iter().any(|url| database.starts_with(url));
+    (!is_server).then(|| Path::new(database))
+}
+
+/// A backup that is being written.
+struct Filling<'a> {
+    backup: &'a Path,
+    files: BTreeMap<PathBuf, Sum>,
+    left_out: Vec<String>,
+}
+
+fn fill(
+    backup: &Path,
+    (config, file): (&Config, &Path),
+    keys_sha256: String,
+) -> Result<Manifest, Failure> {
+    let mut filling = Filling { backup, files: BTreeMap::new(), left_out: Vec::new() };
+    // Before the logs, so that the database has no event that they lack.
+    if let Some(venue) = config.venue().filter(|venue| lacks_history(config, &venue.archive)) {
+        filling.add_database(name::REPORTS, &venue.reporter.database, "the reporter's database")?;
+    }
+    let image = Image::take(config)?;
+    let (commands, events) = (*image.commands.range(), *image.events.range());
+    check_space(backup, commands.bytes() + events.bytes())?;
+    filling.add(name::COMMANDS, RangeBytes::new(&image.commands))?;
+    filling.add(name::EVENTS, RangeBytes::new(&image.events))?;
+    if let Some((snapshot, file)) = &image.snapshot {
+        filling.add(Path::new(name::SNAPSHOTS).join(snapshot), file)?;
+    }
+    // After the logs, so that it has every day that was retired from them.
+    let days = archive_of(config).map(days_of).transpose()?.unwrap_or_default();
+    for (day, _) in days.iter().filter(|day| day.1.commands.last_sequence <= image.last_sequence) {
+        let name = Path::new(name::ARCHIVE).join(day.file_name().unwrap_or_default());
+        filling.add_folder(&name, day, &|_| true)?;
+    }
+    filling.add(name::NODE, open(file)?)?;
+    filling.add_if_any(name::MARKET, &file.with_file_name(name::MARKET))?;
+    if let Some(path) = config.service().and_then(|it| it.order_entry.access_file.as_deref()) {
+        filling.add_if_any(name::ACCESS, path)?;
+    }
+    match config.venue() {
+        Some(venue) => filling.add_services(config, venue)?,
+        None => filling.left_out.push("the files of separate services and of TLS".to_owned()),
+    }
+    let control = Control::read(&config.control().directory.join("control"))?;
+    let members = control.members.iter().map(|member| member.incarnation);
+    Ok(Manifest {
+        format: FORMAT,
+        identity: Identity::read(&config.logs().directory)?,
+        is_venue: config.venue().is_some(),
+        host: config.node().id,
+        incarnation: members.fold(control.incarnation, u32::max),
+        last_sequence: image.last_sequence,
+        last_command_ns: image.last_command.0,
+        commands,
+        events,
+        keys_sha256,
+        left_out: filling.left_out,
+        files: filling.files,
+    })
+}
+
+/// The finished days of an archive, each with its directory.
+fn days_of(archive: &Path) -> Result<Vec<(PathBuf, Summary)>, Failure> {
+    if !archive.exists() {
+        return Ok(Vec::new());
+    }
+    let found = manifests(archive).map_err(|(path, why)| format!("{}: {why}", path.display()))?;
+    let day = |(path, text): (PathBuf, Vec<u8>)| {
+        let summary = Sealed::parse(&text).and_then(|sealed| sealed.checked(&text));
+        let summary = summary.map_err(|why| {
+            format!("{}: {why}; check it with `rialto archive verify`", path.display())
+        })?;
+        Ok((path.parent().unwrap_or(archive).to_owned(), summary))
+    };
+    found.into_iter().map(day).collect()
+}
+
+/// Whether some events are neither in the log nor in the archive, but only in the reporter's
+/// database.
+fn lacks_history(config: &Config, archive: &Path) -> bool {
+    let first = |log: PathBuf| Reader::open(&log).map_or(1, |log| log.beginning().next_sequence);
+    let days = days_of(archive).unwrap_or_default();
+    let archived = |part: fn(&Summary) -> (u64, u64)| -> u64 {
+        days.iter().map(|day| part(&day.1)).map(|(from, to)| (to + 1).saturating_sub(from)).sum()
+    };
+    let events = archived(|day| (day.events.first_sequence, day.events.last_sequence));
+    let commands = archived(|day| (day.commands.first_sequence, day.commands.last_sequence));
+    events + 1 < first(config.logs().events()) || commands + 1 < first(config.logs().commands())
+}
+
+impl Filling<'_> {
+    fn add(&mut self, name: impl Into<PathBuf>, from: impl Read) -> Result<(), Failure> {
+        let name = name.into();
+        let sum = write_new(&self.backup.join(&name), from)?;
+        self.files.insert(name, sum);
+        Ok(())
+    }
+
+    fn add_if_any(&mut self, name: impl Into<PathBuf>, path: &Path) -> Result<(), Failure> {
+        match fs::File::open(path) {
+            Ok(file) => self.add(name, file),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            Err(error) => Err(format!("cannot read {}: {error}", path.display()).into()),
+        }
+    }
+
+    /// Adds the wanted files in and below `folder`. Links are not followed: a companion can write
+    /// here, but must not get other files of the host into a backup.
+    fn add_folder(
+        &mut self,
+        name: &Path,
+        folder: &Path,
+        is_wanted: &dyn Fn(&Path) -> bool,
+    ) -> Result<(), Failure> {
+        let unreadable = |error| format!("cannot read {}: {error}", folder.display());
+        for entry in fs::read_dir(folder).map_err(unreadable)? {
+            let entry = entry.map_err(unreadable)?;
+            let (name, path, kind) =
+                (name.join(entry.file_name()), entry.path(), entry.file_type());
+            if kind.as_ref().is_ok_and(fs::FileType::is_dir) {
+                self.add_folder(&name, &path, is_wanted)?;
+            } else if kind.is_ok_and(|kind| kind.is_file()) && is_wanted(&path) {
+                self.add_if_any(name, &path)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn add_services(&mut self, config: &Config, venue: &Venue) -> Result<(), Failure> {
+        self.add_if_any(name::HOSTS, &config.control().hosts_file())?;
+        if let Some(database) = &venue.applications {
+            self.add_database(name::APPLICATIONS, database, "the database of applications")?;
+        }
+        // The candles of retired days cannot be computed from the log again.
+        let api = venue.state(Program::Api);
+        if api.exists() {
+            let is_candles = |path: &Path| path.extension().is_some_and(|end| end == "candles");
+            self.add_folder(Path::new(name::CANDLES), &api, &is_candles)?;
+        }
+        Ok(())
+    }
+
+    /// Adds a SQLite database as of one transaction, without the traces of erased rows.
+    fn add_database(&mut self, name: &str, database: &str, what: &str) -> Result<(), Failure> {
+        let Some(file) = sqlite_file(database) else {
+            self.left_out.push(format!("{what}, which is in PostgreSQL: back it up with pg_dump"));
+            return Ok(());
+        };
+        if !file.exists() {
+            return Ok(());
+        }
+        let to = path::absolute(self.backup.join(name))?;
+        let target = to.to_str().ok_or("SQLite needs a path in UTF-8: name another directory")?;
+        let copied = Connection::open_with_flags(file, OpenFlags::SQLITE_OPEN_READ_ONLY)
+            .and_then(|connection| connection.execute("VACUUM INTO ?1", [target]));
+        copied.map_err(|error| format!("cannot copy {what} in {database}: {error}"))?;
+        fs::set_permissions(&to, Permissions::from_mode(0o600))?;
+        let copy_of_it = open(&to)?;
+        copy_of_it.sync_all()?;
+        self.files.insert(name.into(), copy(copy_of_it, io::sink())?);
+        Ok(())
+    }
+}
+
+/// Tells all hosts how far the newest backup reaches.
+fn record(config: &Config, venue: &Venue, manifest: &Manifest) -> Result<(), Failure> {
+    let admin = venue.leader(Endpoint::Admin).into();
+    let row = Write::store(Table::FACTS, LAST_BACKUP, Expect::Any, &manifest.last_command_ns);
+    Writer::new(admin, Grant::operator(config)?).patience(RECORD_PATIENCE).write(&row)?;
+    Ok(())
+}

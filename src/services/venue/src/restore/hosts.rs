@@ -1,0 +1,44 @@
+//! Gives a restored venue other hosts and another service address.
+
+use std::net::Ipv4Addr;
+
+use rialto_config::venue::Endpoint;
+use toml_edit::{Array, DocumentMut, InlineTable, Item, table, value};
+
+use crate::Failure;
+
+/// The text of `node.toml` with these hosts, numbered from 1. No hosts leave those of the file; one
+/// makes it the file of a lone host.
+pub(super) fn moved(
+    node_toml: &str,
+    hosts: &[Ipv4Addr],
+    address: Option<Ipv4Addr>,
+) -> Result<String, Failure> {
+    let mut file: DocumentMut = node_toml.parse()?;
+    let alone = hosts.first().copied().filter(|_| hosts.len() == 1);
+    if let Some(address) = address.or(alone) {
+        file["venue"]["address"] = value(address.to_string());
+    }
+    if alone.is_some() {
+        file.remove("cluster");
+    } else if !hosts.is_empty() {
+        let base = file["venue"].get("port_base").and_then(Item::as_integer);
+        let port = Endpoint::Cluster.port(base.and_then(|base| base.try_into().ok()));
+        let members = (1_i64..).zip(hosts).map(|(host, address)| {
+            let mut member = InlineTable::new();
+            member.insert("host", host.into());
+            member.insert("address", format!("{address}:{port}").into());
+            member
+        });
+        let cluster = file.entry("cluster").or_insert_with(table).as_table_like_mut();
+        let cluster = cluster.ok_or("`cluster` in node.toml is no table")?;
+        cluster.remove("learners");
+        cluster.insert("members", value(members.collect::<Array>()));
+    }
+    if let Some(node) = file.get_mut("node").and_then(Item::as_table_like_mut)
+        && !hosts.is_empty()
+    {
+        node.remove("id");
+    }
+    Ok(file.to_string())
+}

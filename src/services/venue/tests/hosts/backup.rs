@@ -1,0 +1,239 @@
+//! `rialto backup` and `rialto restore`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use rialto_config::venue::Endpoint;
+use rialto_event_store::Identity;
+use rialto_site::{
+    Broker, Logs, Node, Outcome as _, Setup, Venue, VenuePlan, eventually, fails, must_say, rialto,
+    succeeds, wait_for,
+};
+use rusqlite::Connection;
+
+/// Runs an operator's command until it says these words: hosts follow their leader with a delay.
+#[track_caller]
+fn says(venue: &Venue, host: u32, command: &str, words: &str) {
+    let command: Vec<_> = command.split(' ').collect();
+    eventually(words, || venue.run(host, &command).1.contains(words));
+}
+
+/// Account 1001 of ALFA01 sells to BETA01. Returns the session, after both have heard of the trade.
+fn trade(venue: &Venue, price: &str) -> String {
+    let (mut alfa, mut beta) = (venue.broker("ALFA01"), venue.broker("BETA01"));
+    // Above the numbers of earlier calls, which have lower prices.
+    alfa.next_ref = price.replace('.', "").parse().unwrap();
+    beta.next_ref = alfa.next_ref;
+    alfa.sells(10, "ACME", price);
+    beta.buys(10, "ACME", price);
+    for broker in [&mut alfa, &mut beta] {
+        while !broker.hears().starts_with("executed") {}
+    }
+    alfa.client.session().to_string()
+}
+
+fn back_up(venue: &Venue, host: u32) -> PathBuf {
+    let backup = venue.folder.join("backup");
+    succeeds(venue.command(host, &["backup"]).arg(&backup));
+    backup
+}
+
+fn restore(backup: &Path, to: &Path) -> Command {
+    let mut command = rialto();
+    command.arg("restore").arg(backup).arg("--directory").arg(to);
+    command
+}
+
+fn identity(venue: &Venue, host: u32) -> Identity {
+    Identity::read(&venue.config(host).control().directory).unwrap().unwrap()
+}
+
+fn reopen(venue: &Venue, host: u32) {
+    eventually("all is blocked", || venue.counter(host, "exchange.blocked") == Some(7));
+    says(venue, host, "restore --release all --auction-ms 1", "market: ");
+    eventually("all is released", || venue.counter(host, "exchange.blocked") == Some(0));
+}
+
+#[test]
+fn a_lone_host_comes_back_from_its_backup_halted_and_under_a_new_session() {
+    let mut venue = Venue::start(&VenuePlan::new(1).only(&[]));
+    let applications = venue.config(1).venue().unwrap().applications.clone().unwrap();
+    fs::create_dir_all(Path::new(&applications).parent().unwrap()).unwrap();
+    // Its row is only in the write-ahead log, which a copy of the file would miss.
+    let open = Connection::open(&applications).unwrap();
+    open.execute_batch("PRAGMA journal_mode = WAL; CREATE TABLE t AS SELECT 4711 AS n").unwrap();
+    let (session, founded) = (trade(&venue, "25.03"), identity(&venue, 1));
+    let backup = back_up(&venue, 1);
+    eventually("the backup is recorded", || venue.counter(1, "exchange.backup_ns") > Some(0));
+    trade(&venue, "25.07");
+    drop(open);
+    venue.wipe(1);
+
+    let said = succeeds(&mut restore(&backup, &venue.directory(1)));
+    must_say(&said, &["The last command is of", "revocations of API keys", "--release all"]);
+    let restored = identity(&venue, 1);
+    assert!(restored.exchange == founded.exchange && restored.generation > 0, "{restored}");
+    let kept = Connection::open(&applications).unwrap();
+    assert_eq!(kept.query_row("SELECT n FROM t", [], |row| row.get::<_, i64>(0)), Ok(4711));
+    venue.start_host(1);
+    venue.await_ready(1);
+    let shown = venue.run(1, &["market", "show"]).must_succeed();
+    assert!(shown.contains("25.03") && !shown.contains("25.07"), "{shown}");
+    let mut alfa = venue.broker("ALFA01");
+    alfa.buys(1, "ACME", "25.00");
+    assert!(alfa.hears().starts_with("rejected"));
+    drop(alfa);
+    let deposit = ["market", "deposit", "1001", "5", "ACME", "--reference", "99"];
+    let mut of_a_port = venue.command(1, &deposit);
+    fails(of_a_port.args(["--port", "OPER01", "--secrets"]).arg(venue.secrets()));
+    says(&venue, 1, &deposit.join(" "), "ACME");
+
+    venue.run(1, &["restore", "--release", "market", "--keep", "NONE"]).must_fail_with("--keep");
+    reopen(&venue, 1);
+    assert!(trade(&venue, "25.09") > session);
+}
+
+#[test]
+fn a_damaged_or_partial_backup_foreign_keys_and_a_used_host_change_nothing() {
+    let [venue, other] = [(); 2].map(|()| Venue::start(&VenuePlan::new(1).only(&[])));
+    let (backup, foreign) = (back_up(&venue, 1), back_up(&other, 1).with_extension("keys"));
+    let to = venue.folder.join("new");
+    let verify = || rialto_site::run(rialto().arg("backup").arg(&backup).arg("--verify"));
+    let refused = |words: &str| {
+        verify().must_fail_with(words);
+        must_say(&fails(&mut restore(&backup, &to)), &[words]);
+    };
+    for name in ["commands.log", "events.log", "node.toml"] {
+        let (path, whole) = (backup.join(name), fs::read(backup.join(name)).unwrap());
+        let mut changed = whole.clone();
+        changed[whole.len() / 2] ^= 1;
+        fs::write(&path, changed).unwrap();
+        refused(&format!("{name} does not match its checksum"));
+        fs::write(&path, &whole[..whole.len() - 1]).unwrap();
+        refused(&format!("{name} has only"));
+        fs::remove_file(&path).unwrap();
+        refused(&format!("damaged: {name}"));
+        fs::write(&path, whole).unwrap();
+    }
+    // A backup that is killed has not written its manifest yet.
+    fs::rename(backup.join("backup.json"), venue.folder.join("aside")).unwrap();
+    refused("not finished");
+    fs::rename(venue.folder.join("aside"), backup.join("backup.json")).unwrap();
+    verify().must_succeed();
+
+    must_say(&fails(restore(&backup, &to).arg("--keys").arg(&foreign)), &["another backup"]);
+    must_say(&fails(restore(&backup, &to).args(["--hosts", "127.0.0.8,127.0.0.9"])), &["members"]);
+    assert!(!to.exists());
+    must_say(&fails(&mut restore(&backup, &venue.directory(1))), &["set up already"]);
+    venue.run(1, &["restore", "--from-log"]).must_fail_with("stop it first");
+    must_say(&fails(venue.command(1, &["backup"]).arg(&backup)), &["is not empty"]);
+    let mut over_keys = venue.command(1, &["backup"]);
+    must_say(&fails(over_keys.arg(&to).arg("--keys").arg(&foreign)), &["today's keys"]);
+    assert!(!to.exists());
+    trade(&venue, "25.03");
+}
+
+#[test]
+fn a_cluster_is_restored_from_a_followers_backup_and_refuses_a_host_of_the_lost_history() {
+    let mut venue = Venue::start(&VenuePlan::new(3).only(&[]));
+    let session = trade(&venue, "25.03");
+    says(&venue, 2, "market show", "25.03");
+    let backup = back_up(&venue, 2);
+    trade(&venue, "25.07");
+    says(&venue, 3, "market show", "25.07");
+    venue.wipe(1);
+    venue.wipe(2);
+    let hosts = [1, 2, 3].map(|host| venue.ip(host).to_string()).join(",");
+    let mut restore = restore(&backup, &venue.directory(1));
+    must_say(&fails(restore.args(["--hosts", &hosts])), &["host 3 answers with a log"]);
+    assert!(!venue.directory(1).exists());
+
+    venue.kill(3);
+    must_say(&succeeds(&mut restore), &["rialto join"]);
+    venue.start_host(1);
+    venue.start_host(3);
+    for (host, other) in [(1, 3), (3, 1)] {
+        let words = format!("host {other} has another history");
+        eventually(&words, || venue.log_text(host).contains(&words));
+    }
+    venue.kill(3);
+    venue.join(2);
+    venue.start_host(2);
+    venue.await_ready(2);
+    reopen(&venue, 2);
+    assert!(trade(&venue, "25.09") > session);
+    assert_eq!(identity(&venue, 2), identity(&venue, 1));
+}
+
+#[test]
+fn an_observer_takes_over_for_a_lost_site_with_other_hosts() {
+    let mut venue = Venue::start(&VenuePlan::new(3).only(&[]));
+    let port = venue.address(1, Endpoint::Cluster).port();
+    let (observer, token) = (format!("4@{}:{port}", venue.ip(4)), venue.folder.file("added"));
+    says(&venue, 1, &format!("cluster add {observer} --learner --token {token}"), "host 4");
+    venue.join(4);
+    venue.start_host(4);
+    let session = trade(&venue, "25.03");
+    says(&venue, 4, "market show", "25.03");
+    venue.stop(4);
+    let hosts = [4, 5, 6].map(|host| venue.ip(host).to_string()).join(",");
+    let take_over = ["restore", "--from-log", "--hosts", &hosts];
+    venue.run(4, &take_over).must_fail_with("answers with a log");
+    (1..=3).for_each(|host| venue.wipe(host));
+
+    venue.run(4, &take_over).must_succeed();
+    assert_eq!(venue.config(4).node().id, 1);
+    venue.start_host(4);
+    let first = venue.address(4, Endpoint::Cluster);
+    wait_for("the link listens", || std::net::TcpStream::connect(first).ok());
+    let mut join = rialto();
+    join.args(["join", &first.to_string(), "--directory"]).arg(venue.directory(5));
+    succeeds(join.arg("--token").arg(venue.directory(4).join("tokens/2.token")));
+    venue.start_host(5);
+    venue.await_ready(5);
+    says(&venue, 5, "market show", "25.03");
+    reopen(&venue, 5);
+    assert!(trade(&venue, "25.09") > session);
+}
+
+#[test]
+fn a_founder_that_is_restarted_before_its_quorum_still_founds() {
+    let mut venue = Venue::prepare(&VenuePlan::new(3).only(&[]));
+    venue.start_host(1);
+    eventually("it has a log", || venue.counter(1, "replica.committed_index") > Some(0));
+    venue.kill(1);
+    venue.start_host(1);
+    eventually("it runs", || venue.counter(1, "replica.host") == Some(1));
+    venue.join(2);
+    venue.start_host(2);
+    trade(&venue, "25.03");
+}
+
+#[test]
+fn a_node_without_a_venue_whose_first_commands_were_retired_is_restored_from_a_snapshot() {
+    let retention = "keep = 'needed'";
+    let setup = Setup { segment_mib: 1, snapshot_every: 500, retention, ..Setup::default() };
+    let mut node = Node::start_with(&Setup { logs: Logs::BehindOnDisk, ..setup });
+    let mut alfa = Broker::greeted(&node, "ALFA01");
+    let session = alfa.client.session();
+    eventually("the first segment is retired", || {
+        for _ in 0..500 {
+            alfa.buys(1, "NONE", "1.00");
+        }
+        (0..500).for_each(|_| drop(alfa.hears()));
+        node.site.commands().join("beginning").exists()
+    });
+    let (backup, config) = (node.site.disk.join("backup"), node.site.config());
+    let with_config =
+        |verb: &str| rialto_site::run(rialto().arg(verb).arg(&backup).arg("--config").arg(&config));
+    eventually("a snapshot is usable", || with_config("backup").0);
+    node.kill9();
+    with_config("restore").must_fail_with("has data already");
+    fs::remove_dir_all(&node.site.logs).unwrap();
+    fs::remove_dir_all(node.site.disk.join("control")).unwrap();
+    must_say(&with_config("restore").must_succeed(), &["rialto market resume"]);
+    node.start_again();
+    node.market(&["resume"]).must_succeed();
+    assert!(Broker::login(&node, "ALFA01").client.session() > session);
+}
