@@ -243,6 +243,7 @@ impl Node {
     /// # Errors
     /// As [`Node::start`].
     #[doc(hidden)]
+    #[allow(clippy::too_many_lines, reason = "a start is one sequence of steps")]
     pub fn start_shown(
         config: &Config,
         mut start: Start,
