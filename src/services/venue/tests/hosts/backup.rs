@@ -145,12 +145,13 @@ fn a_cluster_is_restored_from_a_followers_backup_and_refuses_a_host_of_the_lost_
     venue.wipe(1);
     venue.wipe(2);
     let hosts = [1, 2, 3].map(|host| venue.ip(host).to_string()).join(",");
-    let mut restore = restore(&backup, &venue.directory(1));
-    must_say(&fails(restore.args(["--hosts", &hosts])), &["host 3 answers with a log"]);
-    assert!(!venue.directory(1).exists());
+    let to = venue.directory(1);
+    let said = fails(restore(&backup, &to).args(["--hosts", &hosts]));
+    must_say(&said, &["host 3 answers with a log"]);
+    assert!(!to.exists());
 
     venue.kill(3);
-    must_say(&succeeds(&mut restore), &["rialto join"]);
+    must_say(&succeeds(restore(&backup, &to).args(["--hosts", &hosts])), &["rialto join"]);
     venue.start_host(1);
     venue.start_host(3);
     for (host, other) in [(1, 3), (3, 1)] {
