@@ -95,12 +95,11 @@ impl Listener {
             let address = peer.ip().to_canonical();
             if !self.gateway.serves() {
                 // At once, so that the broker tries its next address.
-                COUNTS.refused_connections.add(1);
                 continue;
             }
             let is_allowed = self.gateway.allows(address);
             if !is_allowed || !self.pending_logons.try_add(address) {
-                COUNTS.refused_connections.add(1);
+                COUNTS.refused_connections.add(usize::from(!self.may_be_probe(&stream)));
                 let why =
                     if is_allowed { "too many pending logons" } else { "not in an allowlist" };
                 tracing::debug!(target: LOG_TARGET, "connection from {address} closed: {why}");
@@ -110,7 +109,19 @@ impl Listener {
         }
     }
 
+    /// The node of a venue connects every few seconds and hangs up, to see that the gateway runs.
+    fn may_be_probe(&self, stream: &TcpStream) -> bool {
+        let ends = stream.peer_addr().ok().zip(stream.local_addr().ok());
+        self.gateway.options.host.is_some()
+            && ends.is_some_and(|(peer, own)| peer.ip().is_loopback() || peer.ip() == own.ip())
+    }
+
     async fn serve(self: Arc<Self>, stream: TcpStream, address: IpAddr) {
+        if self.may_be_probe(&stream)
+            && !matches!(timeout(LOGON_TIMEOUT, stream.peek(&mut [0])).await, Ok(Ok(1)))
+        {
+            return self.pending_logons.remove(address);
+        }
         if let Err(why) = self.connect(stream, address).await {
             COUNTS.refused_logons.add(1);
             tracing::info!(target: LOG_TARGET, "logon from {address} failed: {why}");

@@ -212,6 +212,7 @@ impl Session {
     /// The session's gauges: logged on, OUCH session up, pending requests, queued reports.
     pub(crate) fn gauges(&self) -> [u64; 4] {
         let (requests, reports) = self.session_state().backlog();
+        let reports = if self.stands_by() { 0 } else { reports };
         let is_up = self.is_up.load(Ordering::Relaxed);
         [self.is_logged_on().into(), is_up.into(), requests as u64, reports as u64]
     }

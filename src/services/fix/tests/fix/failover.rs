@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read as _;
+use std::iter::repeat_with;
 use std::net::TcpStream;
 use std::time::Instant;
 
@@ -36,9 +37,16 @@ fn ids<'a>(client: &'a Client, kind: &str) -> BTreeSet<&'a str> {
     reports.map(|report| &report[value::CL_ORD_ID][..]).collect()
 }
 
+fn hand_over(venue: &Venue, host: u32) {
+    eventually("the lead moves", || {
+        venue.leader() == host
+            || venue.run(venue.leader(), &["cluster", "transfer", "--to", &host.to_string()]).0
+    });
+}
+
 #[test]
-fn quickfix_and_its_drop_copy_go_on_when_the_leaders_host_is_destroyed() {
-    const BURST: usize = 300;
+fn quickfix_and_its_drop_copy_go_on_after_a_hand_over_and_a_destroyed_host() {
+    const BURST: usize = 600;
     let mut venue = Venue::start(&plan(3));
     sell(&venue, "5000");
     let [mut trader, mut copies] = ["ALFA01", "ALFACC"].map(|port| {
@@ -47,23 +55,33 @@ fn quickfix_and_its_drop_copy_go_on_when_the_leaders_host_is_destroyed() {
         client.await_logon();
         client
     });
-    for number in 0..BURST {
-        trader.enter(&format!("burst-{number}"), 1, 1, "24");
-    }
-    trader.read(BURST / 2);
-    venue.wipe(venue.leader());
-    let (lost, mut orders) = (Instant::now(), BURST);
-    // Orders that QuickFIX queues while it is disconnected are rejected.
-    loop {
-        let id = format!("after-{orders}");
-        trader.enter(&id, 1, 1, "24");
+    let mut orders = 0;
+    let mut enter = |trader: &mut Client| {
         orders += 1;
-        let answer = std::iter::repeat_with(|| trader.hear()).find(|r| r[value::CL_ORD_ID] == id);
-        if answer.unwrap()[value::EXEC_TYPE] == "0" {
-            break;
+        trader.enter(&format!("order-{orders}"), 1, 1, "24");
+        format!("order-{orders}")
+    };
+    for is_destroyed in [false, true] {
+        (0..BURST).for_each(|_| drop(enter(&mut trader)));
+        trader.read(trader.reports.len() + BURST / 2);
+        if is_destroyed {
+            venue.wipe(venue.leader());
+        } else {
+            hand_over(&venue, 2);
         }
+        let since = Instant::now();
+        // Orders that QuickFIX queues while it is disconnected are rejected.
+        loop {
+            let id = enter(&mut trader);
+            let answer = repeat_with(|| trader.hear()).find(|r| r[value::CL_ORD_ID] == id);
+            if answer.unwrap()[value::EXEC_TYPE] == "0" {
+                break;
+            }
+        }
+        let told = trader.reports.iter().filter(|report| report[value::EXEC_TYPE] != "8").count();
+        let repeats = told - record(&trader).len();
+        eprintln!("QuickFIX trades again after {:?}; {repeats} repeats so far", since.elapsed());
     }
-    eprintln!("QuickFIX trades again after {:?}", lost.elapsed());
 
     let facts = facts(&venue.directory(venue.leader()).join("logs/events"), 1);
     let log: Vec<_> = facts.iter().map(|f| (f.sequence, f.kind.to_owned(), f.order)).collect();
@@ -87,10 +105,7 @@ fn a_session_follows_a_hand_over_and_returns_to_a_host_with_a_stale_journal() {
     let mut last = dealer.enter(&buy("rests", 2, "24"));
     for (host, status) in [(2, "1"), (1, "2")] {
         await_mark(&venue, &last);
-        eventually("the lead moves", || {
-            venue.leader() == host
-                || venue.run(venue.leader(), &["cluster", "transfer", "--to", &host.to_string()]).0
-        });
+        hand_over(&venue, host);
         assert_eq!(dealer.hear(), None);
         sell(&venue, "1");
         last = dealer.receive();

@@ -10,6 +10,8 @@ use crate::requests::{buy, cancel, status};
 use crate::venue::{Dealer, await_mark, kill_gateway, plan};
 
 pub(crate) fn sell(venue: &Venue, quantity: &str) {
+    // A new leader listens a moment after its election.
+    drop(venue.broker("BETA01"));
     let (address, secrets) = (venue.public(Endpoint::OrderEntry).to_string(), venue.secrets());
     let mut client = venue.command(venue.leader(), &["client", "--connect", &address, "--secrets"]);
     succeeds(client.arg(secrets).args(["--user", "BETA01", "sell", quantity, "ACME", "24.00"]));
