@@ -292,14 +292,14 @@ impl Engine {
     #[must_use]
     pub fn new(limits: &VenueLimits, seed: IndexSeed) -> Self {
         let capacity = Capacity::from(limits);
-        let Capacity { orders, instruments, ports, .. } = capacity;
+        let Capacity { orders, instruments, .. } = capacity;
         Self {
             limits: *limits,
             limits_set: false,
             manager: OrderManager::new(&capacity, seed),
             books: Books::new(orders, instruments),
             events: EventWriter::new(limits),
-            deadlines: Deadlines::new(ports, orders),
+            deadlines: Deadlines::new(capacity.all_ports(), orders),
             phases: Phases::new(instruments, orders),
             day: None,
             time_zone: [b' '; TimeZone::NAME_BYTES],

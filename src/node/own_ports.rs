@@ -14,13 +14,11 @@ use rialto_protocol::types::{
 };
 use rialto_registry::Grant;
 use rialto_runtime::agent::steady_time;
-use rialto_runtime::log::warn;
 use rialto_runtime::ring::Producer;
 use zerocopy::FromZeros as _;
 
-/// Time after which a proposal without effect is repeated. It doubles up to the maximum.
-const PAUSE_MIN: Duration = Duration::from_secs(1);
-const PAUSE_MAX: Duration = Duration::from_secs(64);
+/// Time after which a proposal without effect is repeated.
+const PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(super) struct OwnPorts {
@@ -30,8 +28,8 @@ pub(super) struct OwnPorts {
     wanted: BTreeMap<PortName, [u8; 32]>,
     /// Their verifiers in the log.
     defined: BTreeMap<PortName, [u8; 32]>,
-    /// When the last proposals were made, and the pause after them.
-    proposed: Option<(Instant, Duration)>,
+    /// When the last proposals were made.
+    proposed: Option<Instant>,
 }
 
 impl OwnPorts {
@@ -80,18 +78,10 @@ impl OwnPorts {
             self.proposed = None;
             return;
         }
-        let pause = match self.proposed {
-            Some((at, pause)) if at.elapsed() < pause => return,
-            Some((_, pause)) => (pause * 2).min(PAUSE_MAX),
-            None => PAUSE_MIN,
-        };
-        if pause > 4 * PAUSE_MIN {
-            warn!(
-                "the venue's own ports are not defined yet; they need room for 13 ports in \
-                 capacity.ports"
-            );
+        if self.proposed.is_some_and(|at| at.elapsed() < PAUSE) {
+            return;
         }
-        self.proposed = Some((Instant::now(), pause));
+        self.proposed = Some(Instant::now());
         for (&name, &verifier) in self.wanted.iter().filter(|&port| !is_right(port)) {
             let command = command(name, verifier, self.defined.contains_key(&name));
             let _repeated_after_the_pause = proposals.push(&command);

@@ -76,7 +76,15 @@ const OPEN_ORDERS_DEFAULT: u32 = 100_000;
 /// The number of firms without a limit that a venue has room for.
 const FIRMS_BY_DEFAULT: u32 = 8;
 
+/// Room for the venue's own ports, which do not count against the capacity.
+const OWN_PORTS_MAX: u32 = 16;
+
 impl Capacity {
+    /// The most ports, with the venue's own.
+    pub(crate) fn all_ports(&self) -> u32 {
+        self.ports.saturating_add(OWN_PORTS_MAX).min(Self::PORTS_MAX)
+    }
+
     /// The most open orders of a firm whose definition sets no limit: 100,000, or an eighth of the
     /// venue's `orders` if that is less.
     #[must_use]

@@ -6,7 +6,7 @@ use rialto_protocol::types::command::{
     FeeRemove, InstrumentSplit, InstrumentUpdate, SecretReplace,
 };
 use rialto_protocol::types::{
-    Date, InstrumentId, PortId, Price, Quantity, Refusal, RiskKey, RiskScope,
+    Date, InstrumentId, OwnPort, PortId, PortName, Price, Quantity, Refusal, RiskKey, RiskScope,
 };
 
 use super::table::{is_name, name_key};
@@ -160,10 +160,23 @@ impl OrderManager {
         Refusal::RepeatedReference
     }
 
+    /// Checks that a new port fits. The venue's own ports have room beyond the capacity, which an
+    /// exchange chose for ever, perhaps before it became a venue.
+    pub(super) fn check_room_for_port(&self, name: PortName) -> Result<(), Refusal> {
+        if self.ports.len() < self.ports_max || self.port_named(name).is_some() {
+            return Ok(());
+        }
+        let own = OwnPort::ALL.iter().flat_map(|user| user.names());
+        let own = own.filter(|&&name| self.port_named(name).is_some()).count();
+        let others = self.ports.rows().len() - own;
+        let fits = OwnPort::named(name).is_some() || others < self.ports_max as usize;
+        if fits && self.rules.has_registry() { Ok(()) } else { Err(Refusal::Capacity) }
+    }
+
     /// The port with this name, which is in upper case.
     #[doc(hidden)]
     #[must_use]
-    pub fn port_named(&self, name: rialto_protocol::types::PortName) -> Option<&super::Port> {
+    pub fn port_named(&self, name: PortName) -> Option<&super::Port> {
         self.ports.get(self.ports.find(name_key(&name.0))?)
     }
 

@@ -66,6 +66,8 @@ pub struct OrderManager {
     pub(crate) busts: Busts,
     /// The most resting orders in the whole venue.
     pub(super) orders_max: u32,
+    /// The most ports, without the venue's own.
+    pub(super) ports_max: u32,
     /// Predicted rows of the command that is applied now.
     pub(crate) guess: Guess,
     /// The active rules.
@@ -246,13 +248,13 @@ impl OrderManager {
         Self {
             currencies: Table::new(usize::from(capacity.currencies), seed),
             firms: Table::new(usize::from(capacity.firms), seed),
-            ports: Table::new(capacity.ports as usize, seed),
+            ports: Table::new(capacity.all_ports() as usize, seed),
             accounts: Table::new(capacity.accounts as usize, seed),
             instruments: Table::new(usize::from(capacity.instruments), seed),
             wallet: Wallet::new(capacity, seed),
             orders: OpenOrders::new(capacity.orders, capacity.ports, seed),
             recent: RecentOrders::new(capacity.accounts),
-            symbol_messages: SymbolMessages::new(capacity.ports, capacity.instruments),
+            symbol_messages: SymbolMessages::new(capacity.all_ports(), capacity.instruments),
             firm_activity: FirmActivity::new(capacity),
             limits: Limits::new(capacity.balances, seed),
             fees: Fees::default(),
@@ -261,6 +263,7 @@ impl OrderManager {
             client_order_ids: ClientOrderIds::new(capacity, seed),
             busts: Busts::new(BUSTS_MAX, seed),
             orders_max: capacity.orders,
+            ports_max: capacity.ports,
             guess: Guess::default(),
             rules: Rules::FIRST,
         }
@@ -343,6 +346,7 @@ impl OrderManager {
         } else {
             self.firm(define.firm).ok_or(Refusal::Unknown)?
         };
+        self.check_room_for_port(name)?;
         let id = PortId(self.ports.len() + 1);
         let port = Port {
             id,

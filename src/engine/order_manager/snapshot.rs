@@ -126,6 +126,7 @@ impl OrderManager {
             client_order_ids,
             busts,
             orders_max: _,
+            ports_max: _,
             guess: _,
             // The engine writes the version before this part.
             rules: _,
@@ -195,6 +196,7 @@ impl OrderManager {
         }
         for row in input.take::<Vec<Port>>()? {
             self.check_port(&row)?;
+            consistent(self.check_room_for_port(row.name).is_ok(), "too many ports")?;
             add(&mut self.ports, name_key(&row.name.0), row)?;
             self.symbol_messages.add_port();
         }

@@ -43,10 +43,10 @@ pub(super) fn render(row: &RowPut) -> String {
 
 #[cfg(test)]
 mod tests {
-    use rialto_protocol::types::Record as _;
+    use rialto_protocol::types::{OwnPort, Record as _};
 
     use super::super::super::{Capacity, Engine};
-    use super::super::script::run;
+    use super::super::script::{lines, run};
     use super::super::world::{SEED, SEGMENT_BYTES, World};
     use super::*;
 
@@ -93,6 +93,27 @@ mod tests {
             world.engine = Engine::from_snapshot(&world.engine.snapshot(), &limits, SEED).unwrap();
         }
         assert_eq!(world.engine.row(Table::FACTS, b"long").unwrap().1, value);
+    }
+
+    #[test]
+    fn the_own_ports_neither_need_nor_take_the_capacity_for_ports() {
+        let capacity = Capacity { ports: 6, ..Capacity::SMALL };
+        let mut world = World::with(capacity);
+        let market = lines(include_str!("../../../tests/golden/market.txt")).map(str::to_owned);
+        let own = OwnPort::ALL.iter().flat_map(|user| user.names());
+        let own = own.map(|name| format!("port {name} - admin"));
+        // The last port has a number above the capacity, and still trades and loses its orders.
+        let last = ["port A3 ALFA orders account=1 grace=1s", "up A3", "A3 buy 1 10 ACME @10.00"];
+        for line in market.chain(own).chain(last.map(str::to_owned)) {
+            assert!(!run(&mut world, &line).concat().contains("refused"), "{line}");
+        }
+        for line in ["port A4 ALFA orders", "port @MORE - admin"] {
+            assert_eq!(run(&mut world, line), ["refused PortDefine, Capacity"]);
+        }
+        run(&mut world, "down A3");
+        let limits = capacity.limits(SEGMENT_BYTES);
+        world.engine = Engine::from_snapshot(&world.engine.snapshot(), &limits, SEED).unwrap();
+        assert!(run(&mut world, "wait 2s").concat().contains("canceled A3.1"));
     }
 
     #[test]

@@ -14,7 +14,6 @@ use rialto_config::secrets::{PortSecrets, load_or_create_cluster_key, random, to
 use rialto_config::venue::{Endpoint, Venue};
 use rialto_event_store::Identity;
 use rialto_net::ipv4::Ipv4Network;
-use rialto_protocol::types::OwnPort;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
@@ -89,15 +88,6 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let plan = args.place.plan(1, &files::node(args, &file)?, None)?;
     let market = Market::parse(&args.market, &file.text)?;
     market.fits(&plan.config)?;
-    let own_ports: usize = OwnPort::ALL.iter().map(|user| user.names().len()).sum();
-    let (needed, ports) = (market.port_names().count() + own_ports, plan.config.capacity().ports);
-    if needed > ports as usize {
-        return Err(format!(
-            "capacity.ports = {ports}: must be at least {needed}, because the venue has \
-             {own_ports} ports of its own; set it with --settings"
-        )
-        .into());
-    }
     let config = plan.install(&file.text, |config| {
         found(args, config, (&market, &file.text)).map_err(io::Error::other)
     })?;

@@ -136,7 +136,7 @@ fn bad_input_gets_a_clear_error_and_changes_nothing() {
         assert!(files(folder) == before, "{arguments} has changed files");
     };
     let folder = with_market(SMALL_MARKET);
-    fs::write(folder.join("small.toml"), "capacity.ports = 9").unwrap();
+    fs::write(folder.join("small.toml"), "capacity.ports = 2").unwrap();
     for (arguments, why) in [
         // Addresses for documentation, which no machine has.
         (
@@ -152,7 +152,7 @@ fn bad_input_gets_a_clear_error_and_changes_nothing() {
         ("--api-firm NONE", "has no account of such a firm"),
         ("--staff ann,Ann", "--staff has ann twice"),
         ("--port-base 80", "venue.port_base = 80"),
-        ("--settings small.toml", "capacity.ports = 9: must be at least"),
+        ("--settings small.toml", "capacity.ports = 2"),
         ("--settings none.toml", "none.toml: No such file"),
     ] {
         refused(&folder, &format!("--directory a/b {arguments}"), why);
