@@ -10,9 +10,12 @@ BACKEND ?= dpdk
 DIR ?= target/demo
 # How often the leader of `make cluster` is killed.
 KILLS ?= 3
-# Seconds of `make soak`, and the seed of its faults: by default another one each time.
+# Length of `make soak`, and the seed of its faults: by default another one each time.
 SECONDS ?= $(or $(DURATION),1800)
+MINUTES ?= $(shell expr '(' $(SECONDS) + 59 ')' / 60)
 SEED ?=
+# A directory with the programs of the last release: `make soak` then begins by upgrading from them.
+RELEASED ?=
 # The parts of `make test-long` to run: by default all.
 PARTS ?=
 
@@ -43,11 +46,11 @@ cluster: setup ## build, then three nodes whose leader is killed, stopped and cu
 	@$(BUILD) --bin rialto
 	@$(RIALTO) cluster drill --kills $(KILLS) --dir target/cluster
 
-soak: setup ## build, then a cluster under load and random faults for 30 minutes; SECONDS=600 SEED=7
+soak: setup-test ## build, then a whole venue under all faults, checked against its log; MINUTES=30 SEED=7
 	@rm -rf target/soak
-	@$(BUILD) --bin rialto --bin rialto-api --bin rialto-reporter
-	@$(RIALTO) cluster soak --seconds $(SECONDS) \
-		$(if $(SEED),--seed $(SEED)) --dir target/soak
+	@$(BUILD) --bins
+	@$(RIALTO)-checker target/soak --timed --minutes $(MINUTES) --python .python/bin/python \
+		$(if $(SEED),--seed $(SEED)) $(if $(RELEASED),--released $(RELEASED))
 
 # Not rialto-fix, which takes another minute to build: its benchmark is skipped, unless it was built before.
 bench: setup-bench ## build, then the benchmarks for a short time, in some ten minutes

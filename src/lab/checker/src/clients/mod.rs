@@ -1,0 +1,154 @@
+//! The clients. Each runs in a thread, reconnects as the pages tell a client to, and records all
+//! that it sends and hears. None judges an answer.
+
+mod desk;
+mod feed;
+pub(crate) mod fix;
+pub(crate) mod ouch;
+mod quickfix;
+pub(crate) mod rest;
+mod stream;
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::fs::File;
+use std::io::Write as _;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::Duration;
+
+use self::rest::Key;
+use crate::Failure;
+use crate::hosts::Site;
+use crate::market::{COPY, FIX, Party};
+use crate::records::{Records, Time, now};
+use crate::script::{Script, Step};
+
+/// A lost host answers no connection, so a client soon tries again.
+const CONNECT: Duration = Duration::from_millis(250);
+/// Pause between two attempts, and the longest wait for a message.
+const PAUSE: Duration = Duration::from_millis(25);
+/// Time between two bursts of a client.
+const BURST_MS: Time = 100;
+/// A connection that is silent for this long counts as lost.
+const SILENCE_MS: Time = 3_000;
+
+/// The state that the clients share with the thread that causes faults.
+#[derive(Debug)]
+pub(crate) struct Shared {
+    pub(crate) site: Site,
+    pub(crate) seed: u64,
+    /// The secrets of the ports.
+    secrets: Mutex<BTreeMap<String, String>>,
+    /// The key of the REST client.
+    pub(crate) key: Key,
+    records: Mutex<Records>,
+    sends: AtomicBool,
+    transcript: File,
+}
+
+impl Shared {
+    pub(crate) fn new(site: Site, seed: u64, key: Key) -> Result<Self, Failure> {
+        let path = site.directory.join("clients.log");
+        let transcript = File::options().create(true).append(true).open(path)?;
+        let (records, sends) = (Mutex::default(), AtomicBool::new(false));
+        Ok(Self { site, seed, secrets: Mutex::default(), key, records, sends, transcript })
+    }
+
+    pub(crate) fn records(&self) -> MutexGuard<'_, Records> {
+        self.records.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The present secret of a port.
+    pub(crate) fn secret(&self, port: &str) -> String {
+        let secrets = self.secrets.lock().unwrap_or_else(PoisonError::into_inner);
+        secrets.get(port).cloned().unwrap_or_default()
+    }
+
+    /// Takes the secrets of ports from a file's text or a command's output.
+    pub(crate) fn learn_secrets(&self, text: &str) {
+        let new = text.lines().filter_map(|line| match Vec::from_iter(line.split(' '))[..] {
+            [port, secret] | ["port", port, "secret", secret] => Some((port.into(), secret.into())),
+            _ => None,
+        });
+        self.secrets.lock().unwrap_or_else(PoisonError::into_inner).extend(new);
+    }
+
+    /// Lets the clients send requests, or only listen.
+    pub(crate) fn let_send(&self, sends: bool) {
+        self.sends.store(sends, Ordering::Relaxed);
+    }
+
+    fn sends(&self) -> bool {
+        self.sends.load(Ordering::Relaxed)
+    }
+
+    /// Adds a line to `clients.log`, which people read to find the cause of a finding.
+    fn note(&self, client: &str, line: impl Display) {
+        let line = format!("{} {client}: {line}\n", now());
+        let _only_for_people = (&self.transcript).write_all(line.as_bytes());
+    }
+
+    /// An order that was sent at this time has just been accepted.
+    fn traded(&self, party: Party, sent: Time) {
+        self.records().traded.entry(party.name).or_default().push((sent, now()));
+    }
+}
+
+/// Starts all clients; `python` has `QuickFIX`. They end with the process.
+pub(crate) fn start(shared: &Arc<Shared>, python: Option<PathBuf>) {
+    type Client = Box<dyn FnOnce(&Shared) -> Result<(), Failure> + Send>;
+    let mut clients: Vec<Client> = vec![
+        Box::new(|shared| ouch::run(shared)),
+        Box::new(feed::run),
+        Box::new(|shared| fix::run(shared, FIX)),
+        Box::new(|shared| fix::run(shared, COPY)),
+        Box::new(|shared| rest::run(shared)),
+        Box::new(|shared| stream::run(shared)),
+        Box::new(|shared| desk::run(shared)),
+        Box::new(desk::ask_doctors),
+    ];
+    if let Some(python) = python {
+        clients.push(Box::new(move |shared| quickfix::run(shared, &python)));
+    }
+    for client in clients {
+        let shared = Arc::clone(shared);
+        thread::spawn(move || {
+            if let Err(error) = client(&shared) {
+                shared.records().crashes.push(format!("a client has ended: {error}"));
+            }
+        });
+    }
+}
+
+/// Gives a client its bursts. The next one waits for an answer to the last, or for a second, so
+/// that a slow machine gets less load.
+#[derive(Debug)]
+struct Pace {
+    script: Script,
+    sent: Time,
+    is_answered: bool,
+}
+
+impl Pace {
+    fn new(shared: &Shared, party: Party) -> Self {
+        Self { script: Script::new(shared.seed, party.name), sent: 0, is_answered: true }
+    }
+
+    fn due(&mut self, shared: &Shared) -> Vec<Step> {
+        let pause = if self.is_answered { BURST_MS } else { 1_000 };
+        if !shared.sends() || now() < self.sent + pause {
+            return Vec::new();
+        }
+        (self.sent, self.is_answered) = (now(), false);
+        self.script.burst()
+    }
+}
+
+/// The big-endian number in these bytes of a message; 0 if the message is too short.
+fn field(message: &[u8], at: usize, size: usize) -> u64 {
+    let bytes = message.get(at..at + size).unwrap_or_default();
+    bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte))
+}

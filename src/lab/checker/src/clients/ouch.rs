@@ -1,0 +1,159 @@
+//! A broker that trades over OUCH.
+
+use std::collections::BTreeMap;
+use std::thread;
+use std::time::Duration;
+
+use rialto_client::{ClientError, Credentials, SoupClient};
+use rialto_protocol::types::{
+    ClientOrderId, Price, Quantity, SessionId, Side, Symbol, TimeInForce, UserRefNum,
+};
+use rialto_protocol::wire::ouch::{
+    CANCEL_BYTES_MAX, Cancel, ENTER_BYTES_MAX, Enter, Options, REPLACE_BYTES_MAX, Replace,
+};
+use rialto_protocol::wire::soup::{LoginReject, LoginRequest, Packet};
+
+use super::{CONNECT, PAUSE, Pace, SILENCE_MS, Shared, field};
+use crate::market::{OUCH, OUCH_PORT, address};
+use crate::records::{Numbered, Time, Wire, now};
+use crate::script::{Action, Step, id};
+
+/// Logs in at the leader. Returns the connection and its session.
+pub(crate) fn log_in(
+    (port, secret): (&str, &str),
+    session: SessionId,
+    sequence: u64,
+) -> Result<(SoupClient, SessionId), ClientError> {
+    let invalid = ClientError::Refused(LoginReject::NotAuthorized);
+    let Credentials { name, secret } = Credentials::new(port, secret).ok_or(invalid)?;
+    let mut connection = SoupClient::connect(address(None, OUCH_PORT), CONNECT)?;
+    let request = LoginRequest { name, secret, session, sequence, heartbeat_timeout_ms: None };
+    let accepted = connection.login(&request, Duration::from_millis(SILENCE_MS))?;
+    Ok((connection, accepted.session))
+}
+
+/// The message of a step. OUCH has no status request.
+pub(crate) fn message(&Step { number, is_buy, action }: &Step) -> Option<Vec<u8>> {
+    let client_order_id = ClientOrderId::new(&id(number))?;
+    let (options, own) = (Options { client_order_id, ..Options::default() }, UserRefNum(number));
+    Some(match action {
+        Action::Enter { shares, cents, is_immediate } => {
+            let side = if is_buy { Side::Buy } else { Side::Sell };
+            let duration =
+                if is_immediate { TimeInForce::ImmediateOrCancel } else { TimeInForce::Day };
+            let (symbol, price) = (Symbol::new("ACME")?, Price(cents * 100));
+            let mut bytes = [0; ENTER_BYTES_MAX];
+            let order = Enter::new(own, side, Quantity(shares), symbol, price, duration);
+            let length = order.emit(&options, &mut bytes);
+            bytes[..length].to_vec()
+        }
+        Action::Replace { of, shares, cents } => {
+            let mut bytes = [0; REPLACE_BYTES_MAX];
+            let replace = Replace::new(UserRefNum(of), own, Quantity(shares), Price(cents * 100));
+            let size = replace.emit(&options, &mut bytes);
+            bytes[..size].to_vec()
+        }
+        Action::Cancel { of } => {
+            let mut bytes = [0; CANCEL_BYTES_MAX];
+            let cancel = Cancel::new(UserRefNum(of), Quantity(0));
+            let size = cancel.emit(&Options::default(), &mut bytes);
+            bytes[..size].to_vec()
+        }
+        Action::Status { .. } => return None,
+    })
+}
+
+/// Decodes a message by the offsets of the specification.
+fn decode(message: &[u8]) -> Wire {
+    let at = |at, size| field(message, at, size);
+    let kind = char::from(message.first().copied().unwrap_or(0));
+    let (order, values) = match kind {
+        'A' => (at(9, 4), [at(14, 4), at(26, 8), at(36, 8)]),
+        'U' => (at(13, 4), [at(18, 4), at(30, 8), at(40, 8)]),
+        'E' | 'F' => (at(9, 4), [at(13, 4), at(17, 8), at(26, 8)]),
+        'C' => (at(9, 4), [at(13, 4), 0, 0]),
+        'J' => (at(9, 4), [at(13, 2), 0, 0]),
+        'B' => (at(9, 4), [0, 0, at(13, 8)]),
+        _ => return Wire::OTHER,
+    };
+    Wire { kind, order, values }
+}
+
+struct Broker<'a> {
+    shared: &'a Shared,
+    pace: Pace,
+    session: SessionId,
+    next: u64,
+    has_ended: bool,
+    /// Requests after the last answered one, which are sent again after a login.
+    pending: BTreeMap<u64, (Time, Vec<u8>)>,
+}
+
+pub(super) fn run(shared: &Shared) -> ! {
+    let (pace, session, pending) = (Pace::new(shared, OUCH), SessionId::BLANK, BTreeMap::new());
+    let mut broker = Broker { shared, pace, session, next: 1, has_ended: true, pending };
+    loop {
+        if let Err(error) = broker
+            .connect(&shared.secret(OUCH.port))
+            .and_then(|connection| broker.trade(connection))
+        {
+            shared.note(OUCH.name, error);
+        }
+        thread::sleep(PAUSE);
+    }
+}
+
+impl Broker<'_> {
+    /// Continues the session, or else begins the one that the exchange has now.
+    fn connect(&mut self, secret: &str) -> Result<SoupClient, ClientError> {
+        if !self.has_ended {
+            match log_in((OUCH.port, secret), self.session, self.next) {
+                Err(ClientError::Refused(LoginReject::SessionNotAvailable)) => {}
+                other => return other.map(|(connection, _)| connection),
+            }
+        }
+        let (connection, session) = log_in((OUCH.port, secret), SessionId::BLANK, 1)?;
+        if session == self.session {
+            return Err(ClientError::OutOfPlace("that offers a session which it has refused"));
+        }
+        (self.session, self.next, self.has_ended) = (session, 1, false);
+        self.pending.clear();
+        Ok(connection)
+    }
+
+    fn trade(&mut self, mut connection: SoupClient) -> Result<(), ClientError> {
+        let (shared, session) = (self.shared, self.session.text());
+        shared.note(OUCH.name, format_args!("logged in to {session} at {}", self.next));
+        self.pending.values().try_for_each(|(_, message)| connection.queue(message))?;
+        let mut heard = now();
+        loop {
+            for step in self.pace.due(shared) {
+                let Some(message) = message(&step) else { continue };
+                shared.note(OUCH.name, format_args!("> {step:?}"));
+                shared.records().ouch.sent.push((session.clone(), step));
+                connection.queue(&message)?;
+                self.pending.insert(step.number.into(), (now(), message));
+            }
+            let message = match connection.receive(PAUSE)? {
+                Some(Packet::SequencedData(message)) => Some(decode(message)),
+                Some(Packet::EndOfSession) => None,
+                Some(_) => return Err(ClientError::OutOfPlace("in a session")),
+                None if now() > heard + SILENCE_MS => return Ok(()),
+                None => continue,
+            };
+            heard = now();
+            shared.note(OUCH.name, format_args!("< {} {message:?}", self.next));
+            let (session, number) = (session.clone(), self.next);
+            shared.records().ouch.heard.push(Numbered { at: heard, session, number, message });
+            self.has_ended = message.is_none();
+            let Some(Wire { kind, order, .. }) = message else { return Ok(()) };
+            (self.next, self.pace.is_answered) = (number + 1, true);
+            if let ('A', Some((sent, _))) = (kind, self.pending.get(&order)) {
+                shared.traded(OUCH, *sent);
+            }
+            if matches!(kind, 'A' | 'U' | 'J') {
+                self.pending = self.pending.split_off(&(order + 1));
+            }
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! The faults. Each waits until it has had its effect, so that none passes by doing nothing, and
+//! then until the venue is whole again.
+
+mod hosts;
+mod rights;
+
+use clap::ValueEnum;
+
+pub(crate) use self::rights::Revoked;
+use crate::Failure;
+use crate::hosts::Network;
+use crate::run::Run;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Fault {
+    /// The leader's host is destroyed with its disk, and an empty one joins in its place.
+    DestroyLeader,
+    /// The same for a follower.
+    DestroyFollower,
+    /// All programs of the leader are killed and started again.
+    KillLeader,
+    /// The leader's node is paused until another leads.
+    PauseLeader,
+    /// The leader is killed, and its successor as soon as it is elected.
+    DoubleFailover,
+    /// Both followers are paused for ten seconds.
+    LoseQuorum,
+    /// A follower's node is paused until its API server says so.
+    PauseFollower,
+    /// A companion, mostly the leader's, is killed.
+    KillCompanion,
+    /// A companion, mostly the leader's, is paused for some seconds.
+    PauseCompanion,
+    /// The leader loses its link to the other hosts.
+    CutHosts,
+    /// The leader loses its link to the brokers.
+    CutBrokers,
+    /// The disk of the leader's logs fills up.
+    FillDisk,
+    /// A journal of the FIX gateway is damaged.
+    DamageJournal,
+    /// A follower is stopped until the others have retired the frames that it lacks.
+    Image,
+    /// An operator moves the lead to another host.
+    HandOver,
+    /// An API key is revoked.
+    RevokeKey,
+    /// The secret of a port is replaced.
+    RevokeSecret,
+    /// An account is suspended while the market file is applied and the lead moves.
+    Suspend,
+    /// A deposit is made, and earlier ones are repeated.
+    RepeatTransfer,
+    /// The cluster key is replaced.
+    RotateKey,
+    /// All hosts are lost some time after a backup, and the venue is restored from it.
+    Restore,
+}
+
+impl Fault {
+    pub(crate) fn name(self) -> String {
+        self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+    }
+}
+
+impl Run {
+    pub(crate) fn cause(&mut self, fault: Fault) -> Result<(), Failure> {
+        match fault {
+            Fault::DestroyLeader => self.destroy(true),
+            Fault::DestroyFollower => self.destroy(false),
+            Fault::KillLeader => self.kill_leader(),
+            Fault::PauseLeader => self.pause_leader(),
+            Fault::DoubleFailover => self.fail_over_twice(),
+            Fault::LoseQuorum => self.lose_quorum(),
+            Fault::PauseFollower => self.pause_follower(),
+            Fault::KillCompanion => self.kill_companion(),
+            Fault::PauseCompanion => self.pause_companion(),
+            Fault::CutHosts => self.cut(Network::Hosts),
+            Fault::CutBrokers => self.cut(Network::Brokers),
+            Fault::FillDisk => self.fill_disk(),
+            Fault::DamageJournal => self.damage_journal(),
+            Fault::Image => self.force_image(),
+            Fault::HandOver => self.hand_over(),
+            Fault::RevokeKey => self.revoke_key(),
+            Fault::RevokeSecret => self.revoke_secret(),
+            Fault::Suspend => self.suspend(),
+            Fault::RepeatTransfer => self.repeat_transfer(),
+            Fault::RotateKey => self.rotate_key(),
+            Fault::Restore => self.restore(),
+        }?;
+        self.venue.await_whole()?;
+        self.await_trading()?;
+        self.try_revoked();
+        Ok(())
+    }
+}

@@ -1,0 +1,250 @@
+//! Three hosts in the network of `lab.sh`. Each has the package's directories to itself, and runs
+//! the command line of the shipped service.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+
+use rialto_runtime::counters::CounterReader;
+
+use crate::Failure;
+use crate::records::now;
+
+pub(crate) const HOSTS: [u32; 3] = [1, 2, 3];
+const UNIT: &str = include_str!("../../../../hwconfig/systemd/rialto.service");
+/// Size of the file system of a host's logs.
+const DISK_MIB: u64 = 384;
+
+/// Gives this mount namespace an `/etc` that has the directory `rialto`.
+const OWN_ETC: &str = "mkdir /run/etc && mount --rbind /etc /run/etc && mount -t tmpfs none /etc \
+    && ln -s /run/etc/* /etc/ && rm -f /etc/rialto && mkdir /etc/rialto";
+/// Runs a command with the directories of the host in `$0`, in the mount namespace that
+/// `ip netns exec` makes.
+const ON_HOST: &str =
+    r#"mount --bind "$0/etc" /etc/rialto && mount --rbind "$0/lib" /var/lib && exec "$@""#;
+
+/// The hosts' files and command lines, for any thread.
+#[derive(Clone, Debug)]
+pub(crate) struct Site {
+    pub(crate) directory: PathBuf,
+    pub(crate) programs: PathBuf,
+}
+
+/// Runs a command to its end. Returns its output, or an error with its error output.
+pub(crate) fn output(command: &mut Command) -> Result<String, Failure> {
+    let done = command.stdin(Stdio::null()).output()?;
+    let [said, complained] = [&done.stdout, &done.stderr].map(|text| String::from_utf8_lossy(text));
+    if done.status.success() {
+        return Ok(said.into_owned());
+    }
+    Err(format!("{}: {}", done.status, (said + complained).trim()).into())
+}
+
+/// Runs a tool; no word of `line` has a space.
+fn tool(line: &str, paths: &[&Path]) -> Result<(), Failure> {
+    let mut words = line.split(' ');
+    let mut command = Command::new(words.next().unwrap_or_default());
+    output(command.args(words).args(paths)).map(drop).map_err(|e| format!("{line}: {e}").into())
+}
+
+impl Site {
+    fn root(&self, host: u32) -> PathBuf {
+        self.directory.join(format!("host{host}"))
+    }
+
+    /// The directory that the host sees as `/etc/rialto`.
+    pub(crate) fn etc(&self, host: u32) -> PathBuf {
+        self.root(host).join("etc")
+    }
+
+    /// The directory that the host sees as `/var/lib/rialto`.
+    pub(crate) fn data(&self, host: u32) -> PathBuf {
+        self.root(host).join("lib/rialto")
+    }
+
+    pub(crate) fn logs(&self, host: u32) -> PathBuf {
+        self.data(host).join("logs")
+    }
+
+    /// The output of the host's service, over all its starts.
+    pub(crate) fn journal(&self, host: u32) -> PathBuf {
+        self.directory.join(format!("host{host}.log"))
+    }
+
+    /// A command of `rialto` on a host. It runs in the checker's directory, which all hosts see.
+    pub(crate) fn command(&self, host: u32, line: &str) -> Command {
+        let mut command = Command::new("ip");
+        command.args(["netns", "exec", &format!("node{host}"), "sh", "-c", ON_HOST]);
+        command.arg(self.root(host)).arg(self.programs.join("rialto")).args(line.split(' '));
+        command.current_dir(&self.directory);
+        command
+    }
+
+    /// Runs a command of `rialto` on a host, and notes it in `commands.log`.
+    pub(crate) fn rialto(&self, host: u32, line: &str) -> Result<String, Failure> {
+        let (began, done) = (now(), output(&mut self.command(host, line)));
+        let outcome = done.as_ref().map_or_else(ToString::to_string, |_| "done".to_owned());
+        let log =
+            File::options().create(true).append(true).open(self.directory.join("commands.log"));
+        log?.write_all(format!("{began} {} host {host}: {line}: {outcome}\n", now()).as_bytes())?;
+        done.map_err(|error| format!("host {host}: rialto {line}: {error}").into())
+    }
+
+    /// Starts a command of `rialto` on a host, with its output in the host's journal.
+    pub(crate) fn spawn(&self, host: u32, line: &str) -> Result<Child, Failure> {
+        let journal = File::options().create(true).append(true).open(self.journal(host))?;
+        let mut command = self.command(host, line);
+        Ok(command.stdin(Stdio::null()).stdout(journal.try_clone()?).stderr(journal).spawn()?)
+    }
+
+    /// A counter of the host's node; 0 if it has none.
+    pub(crate) fn counter(&self, host: u32, name: &str) -> u64 {
+        let Ok(reader) = CounterReader::open(&self.logs(host)) else { return 0 };
+        reader.counters().find(|(counter, _)| counter == name).map_or(0, |(_, value)| value)
+    }
+}
+
+/// One of a host's two networks.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Network {
+    Brokers,
+    Hosts,
+}
+
+#[derive(Debug)]
+pub(crate) struct Hosts {
+    pub(crate) site: Site,
+    /// The node of each host whose service runs.
+    nodes: BTreeMap<u32, Child>,
+}
+
+impl Hosts {
+    /// Makes three empty hosts.
+    pub(crate) fn new(site: Site) -> Result<Self, Failure> {
+        output(Command::new("sh").args(["-c", OWN_ETC]))?;
+        let hosts = Self { site, nodes: BTreeMap::new() };
+        HOSTS.into_iter().try_for_each(|host| hosts.give_disk(host))?;
+        Ok(hosts)
+    }
+
+    fn give_disk(&self, host: u32) -> Result<(), Failure> {
+        let logs = self.site.logs(host);
+        fs::create_dir_all(self.site.etc(host))?;
+        fs::create_dir_all(&logs)?;
+        tool(&format!("mount -t tmpfs -o size={DISK_MIB}m,mode=750 none"), &[&logs])
+    }
+
+    /// Replaces the disks of a host that does not run by empty ones.
+    pub(crate) fn wipe(&self, host: u32) -> Result<(), Failure> {
+        tool("umount --lazy", &[&self.site.logs(host)])?;
+        fs::remove_dir_all(self.site.root(host))?;
+        self.give_disk(host)
+    }
+
+    /// Fills the disk of the logs to 96 %, or makes room again.
+    pub(crate) fn fill_disk(&self, host: u32, is_full: bool) -> Result<(), Failure> {
+        let logs = self.site.logs(host);
+        if !is_full {
+            return Ok(fs::remove_file(logs.join("ballast"))?);
+        }
+        let used = output(Command::new("df").args(["-k", "--output=used"]).arg(&logs))?;
+        let used: u64 = used.split_whitespace().last().unwrap_or_default().parse()?;
+        let more = (DISK_MIB * 1_024 * 96 / 100).saturating_sub(used);
+        tool(&format!("fallocate -l {more}KiB"), &[&logs.join("ballast")])
+    }
+
+    /// Pulls a host's cable out of the switch, or plugs it in again.
+    pub(crate) fn plug(host: u32, network: Network, is_in: bool) -> Result<(), Failure> {
+        let switch = match network {
+            Network::Brokers => "front",
+            Network::Hosts => "back",
+        };
+        tool(&format!("ip link set {switch}{host} {}", if is_in { "up" } else { "down" }), &[])
+    }
+
+    /// Starts the service.
+    pub(crate) fn start(&mut self, host: u32) -> Result<(), Failure> {
+        let line = UNIT.lines().find_map(|line| line.strip_prefix("ExecStart=rialto "));
+        self.adopt(host, self.site.spawn(host, line.ok_or("the unit has no command line")?)?);
+        Ok(())
+    }
+
+    /// Takes a process as the host's node.
+    pub(crate) fn adopt(&mut self, host: u32, node: Child) {
+        self.nodes.insert(host, node);
+    }
+
+    /// The hosts whose services run.
+    pub(crate) fn running(&self) -> Vec<u32> {
+        self.nodes.keys().copied().collect()
+    }
+
+    /// Starts nodes again that have ended by themselves, as systemd would, and describes them.
+    pub(crate) fn restart_ended(&mut self) -> Result<Vec<String>, Failure> {
+        let mut ended = Vec::new();
+        for host in self.running() {
+            if let Some(status) = self.nodes.get_mut(&host).and_then(|n| n.try_wait().ok()?) {
+                let journal = fs::read_to_string(self.site.journal(host))?;
+                let last = journal.lines().rfind(|line| line.contains("rialto: "));
+                ended.push(format!("host {host}'s node ended, {status}: {}", last.unwrap_or("")));
+                self.start(host)?;
+            }
+        }
+        Ok(ended)
+    }
+
+    /// The node's process.
+    pub(crate) fn node(&self, host: u32) -> Vec<u32> {
+        self.nodes.get(&host).map(Child::id).into_iter().collect()
+    }
+
+    /// The node's process and all below it.
+    pub(crate) fn processes(&self, host: u32) -> Vec<u32> {
+        let mut found = self.node(host);
+        let mut at = 0;
+        while let Some(parent) = found.get(at) {
+            let threads = fs::read_dir(format!("/proc/{parent}/task")).into_iter().flatten();
+            for thread in threads.flatten() {
+                let children = fs::read_to_string(thread.path().join("children"));
+                let children = children.unwrap_or_default();
+                found.extend(children.split_whitespace().filter_map(|id| id.parse::<u32>().ok()));
+            }
+            at += 1;
+        }
+        found
+    }
+
+    /// The process of a companion, by the end of its program's name or by its subcommand.
+    pub(crate) fn companion(&self, host: u32, name: &str) -> Option<u32> {
+        self.processes(host).into_iter().skip(1).find(|id| {
+            let line = fs::read_to_string(format!("/proc/{id}/cmdline")).unwrap_or_default();
+            line.split('\0').take(2).any(|word| word.rsplit('-').next() == Some(name))
+        })
+    }
+
+    /// Sends a signal. The processes are the checker's own: its PID namespace has no others.
+    pub(crate) fn signal(processes: &[u32], name: &str) {
+        let mut command = Command::new("sh");
+        command.args(["-c", r#"kill -s "$0" "$@""#, name]);
+        let _some_have_ended = output(command.args(processes.iter().map(u32::to_string)));
+    }
+
+    /// Ends the service by `KILL` or `TERM`, and waits for its end.
+    pub(crate) fn stop(&mut self, host: u32, signal: &str) -> Result<(), Failure> {
+        let all = self.processes(host);
+        Self::signal(if signal == "KILL" { &all } else { &all[..all.len().min(1)] }, signal);
+        if let Some(mut node) = self.nodes.remove(&host) {
+            node.wait()?;
+        }
+        Self::signal(&all, "KILL");
+        Ok(())
+    }
+
+    /// The host that leads in the highest term.
+    pub(crate) fn leader(&self) -> Option<u32> {
+        let term = |host: &u32| self.site.counter(*host, "replica.leads");
+        self.running().into_iter().filter(|host| term(host) > 0).max_by_key(term)
+    }
+}

@@ -1,0 +1,174 @@
+//! The `rialto-checker` program: runs a whole venue under faults, and compares everything that its
+//! clients sent and heard with its log.
+//!
+//! It runs twice: the outer process makes a private network by `lab.sh`, and the inner one is the
+//! first process of a PID namespace there, so that everything ends with it.
+#![expect(clippy::print_stdout, reason = "the report is this program's output")]
+
+mod clients;
+mod faults;
+mod hosts;
+mod log;
+mod market;
+mod records;
+mod report;
+mod rules;
+mod run;
+mod script;
+mod upgrade;
+mod views;
+mod witness;
+
+use std::os::unix::process::CommandExt as _;
+use std::path::{self, PathBuf};
+use std::process::{Command, ExitCode};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use std::{env, fs};
+
+use clap::{Parser, ValueEnum as _};
+use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::flag;
+
+use crate::faults::Fault;
+use crate::hosts::Site;
+use crate::records::now;
+use crate::rules::Rule;
+use crate::rules::planted::{self, PLANTED};
+use crate::run::Run;
+
+type Failure = Box<dyn std::error::Error + Send + Sync>;
+
+const LAB: &str = include_str!("../../../../hwconfig/lab.sh");
+
+/// Runs a venue of three hosts under faults, and compares what its clients heard with its log.
+#[derive(Debug, Parser)]
+#[command(version, after_help = "The other programs of Rialto must lie beside this one.")]
+struct Arguments {
+    /// New directory for the hosts' files and for the logs of the run; must be on a disk.
+    directory: PathBuf,
+    /// Causes these faults, in this order, and no others.
+    #[arg(long, value_delimiter = ',', conflicts_with = "minutes")]
+    faults: Vec<Fault>,
+    /// Causes all faults in a random order, again and again, for this long.
+    #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..=60))]
+    minutes: u64,
+    /// Chooses the faults and the requests [default: another one each time].
+    #[arg(long)]
+    seed: Option<u64>,
+    /// Also judges limits in seconds, for which the machine must have time to spare.
+    #[arg(long)]
+    timed: bool,
+    /// A Python that has the package quickfix: adds a broker that trades with it.
+    #[arg(long, value_name = "PROGRAM")]
+    python: Option<PathBuf>,
+    /// A directory with the programs of the last release: begins with their cluster and separate
+    /// services, and upgrades them to a venue while clients trade.
+    #[arg(long, value_name = "DIRECTORY")]
+    released: Option<PathBuf>,
+    /// Length of a trading day.
+    #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(5..=600))]
+    day_seconds: u64,
+    /// The venue's `cluster.election_ms`.
+    #[arg(long, default_value_t = 200)]
+    election_ms: u32,
+    /// How long to wait for anything before the run fails.
+    #[arg(long, value_name = "SECONDS", default_value_t = 240)]
+    patience: u64,
+    /// Set for the inner process.
+    #[arg(long, hide = true)]
+    inside: bool,
+}
+
+fn main() -> ExitCode {
+    let mut arguments = Arguments::parse();
+    let outcome = if arguments.inside { check(&mut arguments) } else { Err(enter_lab()) };
+    match outcome {
+        Ok(()) => {
+            println!("nothing was found");
+            ExitCode::SUCCESS
+        }
+        Err(error) => {
+            println!("FAILED: {error}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+/// Replaces this process by `lab.sh`, which runs the inner one.
+fn enter_lab() -> Failure {
+    match env::current_exe() {
+        Ok(this) => {
+            let mut lab = Command::new("sh");
+            lab.args(["-c", LAB, "lab", "--nodes", "3"]).arg(this).args(env::args_os().skip(1));
+            lab.arg("--inside").exec().into()
+        }
+        Err(error) => error.into(),
+    }
+}
+
+fn check(arguments: &mut Arguments) -> Result<(), Failure> {
+    // The first process of a PID namespace gets only the signals that it handles.
+    for signal in [SIGINT, SIGTERM] {
+        flag::register_conditional_shutdown(signal, 1, Arc::new(true.into()))?;
+    }
+    let directory = path::absolute(&arguments.directory)?;
+    fs::create_dir(&directory).map_err(|e| format!("cannot make {}: {e}", directory.display()))?;
+    arguments.python = arguments.python.as_ref().map(path::absolute).transpose()?;
+    let seed = arguments.seed.unwrap_or(now() % 1_000_000);
+    println!("seed {seed}; the logs of hosts, clients and commands are in {}", directory.display());
+    let site = Site { directory, programs: env::current_exe()?.with_file_name("") };
+    let (mut run, upgraded) = if let Some(released) = &arguments.released {
+        let released = Site { programs: path::absolute(released)?, ..site.clone() };
+        let (mut run, gateway) = Run::begin_released(arguments, &site, &released, seed)?;
+        let upgraded = run.upgrade(arguments, &released, gateway);
+        (run, upgraded)
+    } else {
+        (Run::begin(arguments, &site, seed)?, Ok(()))
+    };
+    let ended = upgraded.and_then(|()| disturb(arguments, &mut run)).and_then(|()| run.end());
+
+    if ended.is_err() {
+        // So that requests under way are not reported as unanswered.
+        run.shared.let_send(false);
+        run.venue.pass(3_000)?;
+    }
+    let evidence = run.evidence()?;
+    let mut findings = rules::check(&evidence, arguments.timed);
+    if ended.is_err() {
+        findings.retain(|finding| ![Rule::Views, Rule::Coverage].contains(&finding.rule));
+    }
+    let lines: Vec<_> = findings.iter().map(|finding| format!("{finding}\n")).collect();
+    fs::write(site.directory.join("findings.log"), lines.concat())?;
+    report::print(&evidence, &findings);
+    ended?;
+    if !findings.is_empty() {
+        return Err(format!("{} findings with seed {seed}", findings.len()).into());
+    }
+    let unnoticed = planted::unnoticed(&evidence);
+    if !unnoticed.is_empty() {
+        return Err(format!("the rules miss planted faults: {}", unnoticed.join("; ")).into());
+    }
+    println!("the rules find all {} faults that were planted in these records", PLANTED.len());
+    Ok(())
+}
+
+fn disturb(arguments: &Arguments, run: &mut Run) -> Result<(), Failure> {
+    run.await_trading()?;
+    let (began, whole) = (Instant::now(), Duration::from_mins(arguments.minutes));
+    let mut left: Vec<_> = arguments.faults.iter().rev().copied().collect();
+    loop {
+        if left.is_empty() && arguments.faults.is_empty() {
+            // Each round has every fault once.
+            for fault in Fault::value_variants() {
+                left.insert(run.random.below(left.len() + 1), *fault);
+            }
+        }
+        let is_over = arguments.faults.is_empty() && began.elapsed() > whole;
+        let Some(fault) = left.pop().filter(|_| !is_over) else { return Ok(()) };
+        let calm = 500 + run.random.below(if arguments.faults.is_empty() { 6_000 } else { 1_000 });
+        run.venue.pass(calm as u64)?;
+        println!("{} ({} s): {}", now(), began.elapsed().as_secs(), fault.name());
+        run.cause(fault).map_err(|error| format!("{}: {error}", fault.name()))?;
+    }
+}

@@ -1,0 +1,127 @@
+//! The market and the settings of the checked venue.
+
+use std::fmt::Write as _;
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::sync::LazyLock;
+
+use crate::Arguments;
+use crate::faults::Fault;
+use crate::records::now;
+
+/// The address that follows the leader.
+pub(crate) const SERVICE: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 1);
+/// The clients' own address, which `lab.sh` gives them.
+pub(crate) const CLIENTS: Ipv4Addr = Ipv4Addr::new(10, 9, 0, 100);
+pub(crate) const FEED: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(239, 9, 9, 9), 9_100);
+pub(crate) const OUCH_PORT: u16 = 9_001;
+pub(crate) const RECOVERY_PORT: u16 = 9_101;
+pub(crate) const FIX_PORT: u16 = 9_878;
+pub(crate) const API_PORT: u16 = 8_080;
+
+/// Seconds between two trading days.
+const NIGHT: u64 = 2;
+/// Trading days in the calendar.
+const DAYS: u64 = 90;
+
+/// The brokers' way to a host, or with `None` to the leader.
+pub(crate) fn address(host: Option<u32>, port: u16) -> SocketAddr {
+    let own = |host| Ipv4Addr::from_bits(Ipv4Addr::new(10, 9, 0, 10).to_bits() + host);
+    (host.map_or(SERVICE, own), port).into()
+}
+
+/// A client of the venue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Party {
+    pub(crate) name: &'static str,
+    pub(crate) port: &'static str,
+    pub(crate) firm: &'static str,
+    /// 0 for a drop copy.
+    pub(crate) account: u32,
+}
+
+pub(crate) const OUCH: Party = Party { name: "OUCH", port: "BETA01", firm: "BETA", account: 2001 };
+pub(crate) const FIX: Party = Party { name: "FIX", port: "ALFA01", firm: "ALFA", account: 1001 };
+/// Its port is the one that `rialto init` adds.
+pub(crate) const REST: Party = Party { name: "REST", port: "API", firm: "ALFA", account: 1002 };
+pub(crate) const QUICKFIX: Party =
+    Party { name: "QuickFIX", port: "ALFA03", firm: "ALFA", account: 1003 };
+pub(crate) const COPY: Party =
+    Party { name: "drop copy", port: "ALFACC", firm: "ALFA", account: 0 };
+/// It does not trade. Its keys and secrets are revoked.
+pub(crate) const SPARE: Party =
+    Party { name: "spare", port: "ALFA04", firm: "ALFA", account: 1004 };
+
+/// The market's administrative port.
+pub(crate) const OPERATOR: &str = "OPER01";
+
+/// Hours east of UTC of the market's time zone. A run begins there between two and three o'clock,
+/// so no date ends during it.
+static EAST: LazyLock<u64> = LazyLock::new(|| (26 - now() / 3_600_000 % 24) % 24);
+
+/// The market file's calendar: short days from now on.
+pub(crate) fn calendar(day_seconds: u64) -> String {
+    let local = (now() / 1_000 + *EAST * 3_600) % 86_400;
+    let time = |at: u64| format!("{:02}:{:02}:{:02}", at / 3_600, at / 60 % 60, at % 60);
+    let begins = (0..DAYS).map(|day| local + day * (day_seconds + NIGHT));
+    let hours: Vec<_> =
+        begins.map(|at| format!("{}-{}", time(at), time(at + day_seconds))).collect();
+    format!(
+        "[calendar]\nweekdays = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun']\n\
+         hours = {hours:?}\n"
+    )
+}
+
+/// The table of a party's order-entry port.
+pub(crate) fn port(Party { port, firm, account, .. }: Party) -> String {
+    format!(
+        "[[port]]\nname = '{port}'\nfirm = '{firm}'\nkind = 'order_entry'\n\
+         disconnect = 'keep'\ndefault_account = {account}\n"
+    )
+}
+
+/// The market file without a calendar, and without the port of the API.
+pub(crate) fn market() -> String {
+    let east = *EAST;
+    let zone = if east <= 14 { format!("-{east}") } else { format!("+{}", 24 - east) };
+    let mut text = format!(
+        "time_zone = 'Etc/GMT{zone}'\n\
+         [[currency]]\ncode = 'USD'\ncash_decimals = 4\n\
+         [[instrument]]\nsymbol = 'ACME'\ncurrency = 'USD'\ntick_size = '0.01'\n\
+         reference_price = '25.00'\n\
+         [[firm]]\ncode = 'ALFA'\nopen_orders_max = 40000\n\
+         [[firm]]\ncode = 'BETA'\nopen_orders_max = 10000\n\
+         [[port]]\nname = '{OPERATOR}'\nfirm = 'BETA'\nkind = 'admin'\n"
+    );
+    for party @ Party { port, firm, account, .. } in [FIX, OUCH, REST, QUICKFIX, SPARE] {
+        let _infallible = writeln!(
+            text,
+            "[[account]]\nnumber = {account}\nfirm = '{firm}'\nstatus = 'approved'\n\
+             cash = {{ USD = '90000000000.00' }}\nshares = {{ ACME = 1000000000 }}"
+        );
+        if port != REST.port {
+            text += &self::port(party);
+        }
+    }
+    text + &format!(
+        "[[port]]\nname = '{}'\nfirm = '{}'\nkind = 'drop_copy'\n",
+        COPY.port, COPY.firm
+    )
+}
+
+/// Additions to the `node.toml` that `rialto init` writes. Segments are small so that old ones are
+/// retired within minutes, and all clients have one address, so its rate is not limited.
+pub(crate) fn settings(arguments: &Arguments) -> String {
+    let retires = arguments.faults.is_empty() || arguments.faults.contains(&Fault::Image);
+    format!(
+        "cluster.election_ms = {}\n\
+         logs.command_segment_mib = 1\nlogs.event_segment_mib = 1\n\
+         snapshots.every_commands = 5000\n\
+         retention.keep = '{}'\n\
+         capacity = {{ orders = 65536, ports = 64, accounts = 64, instruments = 64 }}\n\
+         feed.group = '{FEED}'\n\
+         recovery = {{ requests = '0.0.0.0:{RECOVERY_PORT}', allow = ['{CLIENTS}'] }}\n\
+         api.rate = 0\n",
+        arguments.election_ms,
+        if retires { "needed" } else { "all" },
+    )
+}

@@ -1,0 +1,253 @@
+//! One run: builds the venue, lets faults happen while clients trade, and brings it to rest.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+use crate::clients::rest::Key;
+use crate::clients::{self, Shared};
+use crate::faults::Revoked;
+use crate::hosts::{HOSTS, Hosts, Site};
+use crate::market::{self, COPY, FIX, OUCH, QUICKFIX, REST, SERVICE};
+use crate::records::{Fix, Time, now};
+use crate::rules::{self, Evidence, Rule};
+use crate::script::Random;
+use crate::witness::Witness;
+use crate::{Arguments, Failure, views};
+
+const LOOK: Duration = Duration::from_millis(100);
+/// The hosts' addresses in their own network, which `lab.sh` gives them.
+pub(crate) const MEMBERS: &str = "10.9.1.1,10.9.1.2,10.9.1.3";
+
+/// The hosts, and the one reader of their logs.
+#[derive(Debug)]
+pub(crate) struct Venue {
+    pub(crate) hosts: Hosts,
+    pub(crate) witness: Witness,
+    /// Bounds every wait. It only ends a run that has failed.
+    patience: Duration,
+    crashes: Vec<String>,
+}
+
+impl Venue {
+    /// Three empty hosts.
+    pub(crate) fn new(arguments: &Arguments, site: Site) -> Result<Self, Failure> {
+        let (hosts, patience) = (Hosts::new(site)?, Duration::from_secs(arguments.patience));
+        Ok(Self { hosts, witness: Witness::new(), patience, crashes: Vec::new() })
+    }
+
+    /// Reads the new events of all hosts, and notices nodes that have ended.
+    pub(crate) fn look(&mut self) -> Result<(), Failure> {
+        self.crashes.extend(self.hosts.restart_ended()?);
+        HOSTS.into_iter().try_for_each(|host| self.witness.read(host, &self.hosts.site.logs(host)))
+    }
+
+    /// Repeats an attempt until it succeeds. An error at the end has the last one.
+    pub(crate) fn until<T>(
+        &mut self,
+        what: &str,
+        mut attempt: impl FnMut(&mut Self) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let began = Instant::now();
+        loop {
+            self.look()?;
+            let tried = Instant::now();
+            match attempt(self) {
+                Ok(result) => return Ok(result),
+                Err(error) if began.elapsed() > self.patience => {
+                    return Err(format!("waited in vain until {what}: {error}").into());
+                }
+                // Dear attempts get longer pauses, so that they leave time to the venue.
+                Err(_) => thread::sleep((2 * tried.elapsed()).clamp(LOOK, 20 * LOOK)),
+            }
+        }
+    }
+
+    pub(crate) fn wait(
+        &mut self,
+        what: &str,
+        is_so: impl Fn(&Self) -> bool,
+    ) -> Result<(), Failure> {
+        self.until(what, |venue| if is_so(venue) { Ok(()) } else { Err("it is not so".into()) })
+    }
+
+    /// Lets time pass.
+    pub(crate) fn pass(&mut self, ms: Time) -> Result<(), Failure> {
+        let end = now() + ms;
+        while now() < end {
+            thread::sleep(LOOK);
+            self.look()?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn leader(&mut self) -> Result<u32, Failure> {
+        self.until("a host leads", |venue| venue.hosts.leader().ok_or_else(|| "none does".into()))
+    }
+
+    /// Runs an operator's command that may be repeated until it succeeds.
+    pub(crate) fn insist(&mut self, host: u32, line: &str) -> Result<String, Failure> {
+        self.until("a command succeeds", |venue| venue.hosts.site.rialto(host, line))
+    }
+
+    /// Starts the first host, which `init` or `restore` has prepared, and joins the others to it.
+    pub(crate) fn form(&mut self) -> Result<(), Failure> {
+        self.hosts.start(1)?;
+        for host in [2, 3] {
+            let site = &self.hosts.site;
+            let token = site.data(1).join(format!("tokens/{host}.token"));
+            fs::copy(token, site.directory.join("token"))?;
+            self.join(host, 1)?;
+        }
+        self.await_whole()
+    }
+
+    /// Joins an empty host with the file `token`, and starts its service.
+    pub(crate) fn join(&mut self, host: u32, through: u32) -> Result<(), Failure> {
+        self.insist(host, &format!("join 10.9.1.{through} --token token"))?;
+        fs::remove_file(self.hosts.site.directory.join("token"))?;
+        self.hosts.start(host)
+    }
+
+    /// Waits until all hosts vote and have caught up.
+    pub(crate) fn await_whole(&mut self) -> Result<(), Failure> {
+        self.look()?;
+        let end = self.witness.log().end;
+        self.until("all hosts vote and have caught up", |venue| {
+            let leader = venue.hosts.leader().ok_or("no host leads")?;
+            let counter = |host, name| venue.hosts.site.counter(host, name);
+            let lags = |host: &u32| {
+                counter(*host, "replica.leader") != u64::from(leader)
+                    || counter(*host, "replica.votes") == 0
+                    || counter(*host, "replica.voters") != 3
+                    || venue.witness.end_of(*host) <= end
+            };
+            HOSTS.into_iter().find(lags).map_or(Ok(()), |host| Err(format!("not {host}").into()))
+        })
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Run {
+    pub(crate) venue: Venue,
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) random: Random,
+    /// Keys and secrets that must stay refused, with the index of their record.
+    pub(crate) revoked: Vec<(usize, Revoked)>,
+}
+
+impl Run {
+    /// Builds the venue by the commands of the manual, and lets the clients trade.
+    pub(crate) fn begin(arguments: &Arguments, site: &Site, seed: u64) -> Result<Self, Failure> {
+        let file = |name: &str| site.directory.join(name);
+        let market = market::market() + &market::calendar(arguments.day_seconds);
+        fs::write(file("market.toml"), market)?;
+        fs::write(file("settings.toml"), market::settings(arguments))?;
+        let mut venue = Venue::new(arguments, site.clone())?;
+        let init = format!(
+            "init --market market.toml --hosts {MEMBERS} --address {SERVICE} --allow 10.9.0.0/24 \
+             --api-firm {} --settings settings.toml",
+            REST.firm
+        );
+        site.rialto(1, &init)?;
+        venue.form()?;
+        for name in ["admin1.secret", "admin2.secret"] {
+            fs::copy(site.data(1).join("staff").join(name), file(name))?;
+        }
+        let key = venue.insist(2, &format!("api key --account {} --scope trade", REST.account))?;
+        let key = Key::parse(&key)?;
+        venue.until("all hosts know the key", |_| {
+            HOSTS.into_iter().try_for_each(|h| key.works(h))
+        })?;
+        Self::trade(arguments, venue, key, seed)
+    }
+
+    /// Starts the clients.
+    pub(crate) fn trade(
+        arguments: &Arguments,
+        mut venue: Venue,
+        key: Key,
+        seed: u64,
+    ) -> Result<Self, Failure> {
+        let site = venue.hosts.site.clone();
+        let file = site.data(1).join("secrets.txt");
+        let text = venue.until("the secrets are written", |_| Ok(fs::read_to_string(&file)?))?;
+        let shared = Arc::new(Shared::new(site, seed, key)?);
+        shared.learn_secrets(&text);
+        let sessions = [FIX, COPY].into_iter().chain(arguments.python.as_ref().map(|_| QUICKFIX));
+        shared.records().fix.extend(sessions.map(|party| (party.port, Fix::default())));
+        clients::start(&shared, arguments.python.clone());
+        let is_on = |fix: &Fix| fix.heard.iter().any(|message| message.get(35) == "A");
+        venue.wait("all sessions of FIX are on", |_| shared.records().fix.values().all(is_on))?;
+        shared.let_send(true);
+        Ok(Self { venue, shared, random: Random::new(seed, "faults"), revoked: Vec::new() })
+    }
+
+    /// Waits until every client has an answer to an order that it sends from now on.
+    pub(crate) fn await_trading(&mut self) -> Result<(), Failure> {
+        let (shared, since) = (&self.shared, now());
+        self.venue.until("all clients trade", |_| {
+            let records = shared.records();
+            let waits = [OUCH, REST, FIX, QUICKFIX].into_iter().find(|party| {
+                let last = records.traded.get(party.name).and_then(|traded| traded.last());
+                (*party != QUICKFIX || records.fix.contains_key(party.port))
+                    && last.is_none_or(|(sent, _)| *sent <= since)
+            });
+            waits.map_or(Ok(()), |party| Err(format!("{} does not", party.name).into()))
+        })
+    }
+
+    /// Lets clients trade until all have done enough, then ends the day and waits until nothing is
+    /// missing in their records or in a host's views.
+    pub(crate) fn end(&mut self) -> Result<(), Failure> {
+        let shared = &self.shared;
+        self.venue.until("all clients have done enough", |venue| {
+            venue.pass(500)?;
+            let idle = rules::idle(&evidence(shared, venue)?);
+            idle.first().map_or(Ok(()), |finding| Err(finding.to_string().into()))
+        })?;
+        shared.let_send(false);
+        self.venue.pass(500)?;
+        self.venue.until("the last day with orders is archived", |venue| {
+            let log = venue.witness.log();
+            let last = log.orders.values().next_back().ok_or("there is no order")?;
+            if log.days[last.day].ended.is_none() {
+                venue.hosts.site.rialto(1, "market day-end")?;
+                return Err("it is open".into());
+            }
+            let day = format!("archive/{}", log.days[last.day].session);
+            let lacks = HOSTS.into_iter().find(|host| !shared.site.data(*host).join(&day).exists());
+            lacks.map_or(Ok(()), |host| Err(format!("host {host} lacks {day}").into()))
+        })?;
+        // The findings of the last attempt are those of the report.
+        let _found = self.venue.until("the venue has come to rest", |venue| {
+            let views = HOSTS.map(|host| (host, views::read(shared, host)));
+            shared.records().views = views.into();
+            let findings = rules::check(&evidence(shared, venue)?, false);
+            let may_pass = [Rule::Delivery, Rule::Outcome, Rule::Views];
+            let waits = findings.iter().any(|finding| may_pass.contains(&finding.rule));
+            if waits { Err("something is missing".into()) } else { Ok(()) }
+        });
+        Ok(())
+    }
+
+    /// Everything so far, with the panics in the hosts' journals.
+    pub(crate) fn evidence(&mut self) -> Result<Evidence, Failure> {
+        let mut evidence = evidence(&self.shared, &mut self.venue)?;
+        for host in HOSTS {
+            let journal = fs::read(self.shared.site.journal(host))?;
+            let journal = String::from_utf8_lossy(&journal);
+            let panics = journal.lines().filter(|line| line.contains("panicked"));
+            evidence.records.crashes.extend(panics.map(|line| format!("host {host}: {line}")));
+        }
+        Ok(evidence)
+    }
+}
+
+/// The records are taken first, so that the log has everything that was heard.
+fn evidence(shared: &Shared, venue: &mut Venue) -> Result<Evidence, Failure> {
+    let mut records = shared.records().clone();
+    venue.look()?;
+    records.crashes.extend_from_slice(&venue.crashes);
+    Ok(Evidence { logs: venue.witness.logs.clone(), records })
+}

@@ -1,0 +1,70 @@
+//! Reads the databases and views of a host.
+
+use std::fs;
+
+use serde_json::Value;
+
+use crate::Failure;
+use crate::clients::Shared;
+use crate::records::{DeskAction, FillRow, OrderRow, Views, number};
+
+/// Paths as a host sees them.
+const DATABASE: &str = "--database /var/lib/rialto/reporter/report.db";
+const ARCHIVE: &str = "/var/lib/rialto/archive";
+const LOGS: &str = "/var/lib/rialto/logs";
+
+pub(crate) fn read(shared: &Shared, host: u32) -> Views {
+    let mut views = Views::default();
+    let readers = [read_rest, read_reporter, read_archive, read_desk];
+    let errors = readers.map(|read| read(shared, host, &mut views).err());
+    views.errors = errors.iter().flatten().map(ToString::to_string).collect();
+    views
+}
+
+fn read_rest(shared: &Shared, host: u32, views: &mut Views) -> Result<(), Failure> {
+    let all = |path: &str, rows: &str, (parameter, next): (&str, &str)| -> Result<_, Failure> {
+        let (mut all, mut after) = (Vec::new(), Some(0));
+        while let Some(at) = after {
+            let path = format!("/v1/{path}?startTime=1&limit=1000&{parameter}={at}");
+            let (status, page) = shared.key.call(Some(host), ("GET", &path, ""), 60);
+            let rows = page[rows].as_array().ok_or_else(|| format!("{path}: {status} {page}"))?;
+            all.extend_from_slice(rows);
+            after = number(&page[next]);
+        }
+        Ok(all)
+    };
+    let orders = all("orders", "orders", ("after", "next"))?;
+    views.orders = orders.iter().filter_map(OrderRow::new).collect();
+    let fills = all("execution", "executions", ("cursor", "nextCursor"))?;
+    let keys = ["executionId", "orderId"];
+    views.fills = fills.iter().filter_map(|fill| FillRow::new(fill, keys)).collect();
+    Ok(())
+}
+
+fn read_reporter(shared: &Shared, host: u32, views: &mut Views) -> Result<(), Failure> {
+    let report = |line: &str| shared.site.rialto(host, &format!("report {line} {DATABASE}"));
+    for line in report("orders --format json")?.lines() {
+        let row: Value = serde_json::from_str(line)?;
+        let numbers = ["order_number", "leaves", "executed"].map(|name| number(&row[name]));
+        let is_open = row["state"] == "open" || row["state"] == "partly filled";
+        views.reported_orders.push((numbers.map(|number| number.unwrap_or(u64::MAX)), is_open));
+    }
+    for line in report("executions --format json")?.lines() {
+        let row = FillRow::new(&serde_json::from_str(line)?, ["match_number", "order_number"]);
+        views.reported_fills.extend(row);
+    }
+    report(&format!("reconcile --logs {LOGS}")).map(drop)
+}
+
+fn read_archive(shared: &Shared, host: u32, views: &mut Views) -> Result<(), Failure> {
+    for day in fs::read_dir(shared.site.data(host).join("archive"))? {
+        views.archived.insert(day?.file_name().to_string_lossy().into_owned());
+    }
+    shared.site.rialto(host, &format!("archive verify {ARCHIVE}")).map(drop)
+}
+
+fn read_desk(shared: &Shared, host: u32, views: &mut Views) -> Result<(), Failure> {
+    let actions = shared.desk(host, 1, "actions --all")?;
+    views.actions = actions.as_array().into_iter().flatten().filter_map(DeskAction::new).collect();
+    Ok(())
+}
