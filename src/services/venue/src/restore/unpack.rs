@@ -78,8 +78,8 @@ impl Backup<'_> {
         Ok(check_space(&logs.directory, need(commands) + need(events))?)
     }
 
-    /// Writes all but the configuration and the keys. Without a control file, which comes later, the node
-    /// refuses these logs.
+    /// Writes all but the configuration and the keys. Without a control file, which comes later,
+    /// the node refuses these logs.
     pub(super) fn unpack(&self, config: &Config, made: &mut Made) -> Result<(), Failure> {
         let logs = config.logs();
         self.unpack_log(name::COMMANDS, self.manifest.commands, &logs.commands(), made)?;
