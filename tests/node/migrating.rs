@@ -29,6 +29,14 @@ fn a_released_node_becomes_a_venue_with_its_keys_staff_and_references() {
     done(&["cluster", "activate", "3"]);
     eventually("the log has version 3", || on_host(&["migrate", "--dry-run"]).0);
     assert_eq!(fs::read_to_string(&config).unwrap(), released);
+    let beside = config.with_file_name("keys.toml");
+    fs::write(
+        &config,
+        format!("{released}\n[api]\narguments = ['--keys', '{}']", beside.display()),
+    )
+    .unwrap();
+    must_say(&on_host(&["migrate"]).1, &["keys.toml lies beside the node's own files"]);
+    fs::write(&config, &released).unwrap();
     must_say(&done(&["migrate"]), &["[venue]", "Restart this node"]);
     node.stop_in_order();
     node.start_again();

@@ -107,6 +107,7 @@ fn add_venue(path: &Path, config: &Config, is_dry: bool) -> Result<(), Failure> 
     let old = rialto_text::file::read(path).map_err(|error| about(path, &error))?;
     let new = format!("{}\n\n{table}", old.trim_end());
     Config::parse(path, &new).map_err(|error| format!("as a venue's file, {error}"))?;
+    check_confinement(path, config)?;
     let name = path.display();
     if is_dry {
         println!("would add to {name}:\n{table}");
@@ -117,6 +118,32 @@ fn add_venue(path: &Path, config: &Config, is_dry: bool) -> Result<(), Failure> 
         "added to {name}:\n{table}\nRestart this node, and do the same on the other hosts. Then run \
          `rialto migrate` again with the files of API and desk; none has been imported yet."
     );
+    Ok(())
+}
+
+/// A confined companion gets the directory of each file that is replaced or has a journal, and
+/// never a directory with the node's own files. It would miss a revocation in such a keys file.
+fn check_confinement(path: &Path, config: &Config) -> Result<(), Failure> {
+    let real = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let (companions, control) = (config.companions(), config.control());
+    let own = [path, &control.directory, &control.cluster_key_file, &config.logs().directory];
+    let words = companions.api.iter().flatten().flat_map(|word| word.splitn(2, '='));
+    let words: Vec<_> = words.collect();
+    let is_file = |option| ["--keys", "--history", "--applications"].contains(&option);
+    let of_api = words.windows(2).filter(|pair| is_file(pair[0])).map(|pair| pair[1]);
+    let of_reporter = companions.reporter.iter().map(|reporter| reporter.database.as_str());
+    for file in of_api.chain(of_reporter).filter(|file| !file.contains("://")) {
+        let file = real(&std::path::absolute(file)?);
+        if file.parent().is_some_and(|folder| own.iter().any(|own| real(own).starts_with(folder))) {
+            let file = file.display();
+            return Err(format!(
+                "{file} lies beside the node's own files, where a venue's companions cannot use \
+                 it: stop the node, move it to a directory of its own, and name it there in {}",
+                path.display()
+            )
+            .into());
+        }
+    }
     Ok(())
 }
 
