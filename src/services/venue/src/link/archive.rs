@@ -13,6 +13,8 @@ use std::time::{Duration, Instant};
 
 use rialto_admin::programs::ARCHIVE;
 use rialto_admin::venue::hosts::Hosts;
+use rialto_admin::venue::write_private;
+use rialto_config::venue::Program;
 use rialto_event_store::manifest::{MANIFEST, Sealed, Summary, manifests};
 use rialto_event_store::{Cursor, Identity, Place, Reader};
 use rialto_protocol::types::Position;
@@ -152,7 +154,30 @@ async fn missing_days(link: &Link, host: u32) -> io::Result<BTreeSet<Name>> {
     let mut stream = dial(link, host, &Service::Archive(Query::Days)).await?;
     let theirs: Days = within(SILENCE_MAX, receive(&mut stream, LIST_BYTES_MAX)).await?;
     let ours = block_in_place(|| own_days(link))?;
-    Ok(if theirs.identity == ours.identity { &theirs.names - &ours.names } else { BTreeSet::new() })
+    if theirs.identity != ours.identity {
+        return Ok(BTreeSet::new());
+    }
+    let state = link.venue.state(Program::Link);
+    block_in_place(|| wanted(&state, &ours.names, &theirs.names))
+}
+
+/// The days of `theirs` that `ours` lacks, except the oldest ones that an operator has moved out of
+/// this archive. To tell those, a file in the directory `state` names the oldest day it ever had.
+fn wanted(
+    state: &Path,
+    ours: &BTreeSet<Name>,
+    theirs: &BTreeSet<Name>,
+) -> io::Result<BTreeSet<Name>> {
+    let (path, mut missing) = (state.join("oldest-day"), theirs - ours);
+    let had = fs::read_to_string(&path).ok().and_then(|name| Name::try_from(name).ok());
+    match (had, ours.first()) {
+        (Some(had), Some(has)) if had <= *has => missing.retain(|day| !(&had..has).contains(&day)),
+        (_, Some(has)) => write_private(&path, has.0.as_bytes())?,
+        // The archive's disk may have been replaced.
+        (Some(_), None) => fs::remove_file(&path)?,
+        (None, None) => {}
+    }
+    Ok(missing)
 }
 
 enum Fetched {
@@ -227,8 +252,8 @@ fn reason_to_wait(link: &Link, day: &Summary, has_waited: bool) -> io::Result<Op
         }
         is_gap |= own.first_sequence > events.last_sequence;
     }
-    let archives_it = link.venue.runs(rialto_config::venue::Program::Days)
-        && log.beginning().next_sequence <= events.first_sequence;
+    let archives_it =
+        link.venue.runs(Program::Days) && log.beginning().next_sequence <= events.first_sequence;
     Ok((archives_it && !is_gap && !has_waited).then_some(Fetched::LogHasIt))
 }
 
@@ -273,6 +298,18 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn the_oldest_days_stay_away_once_they_were_moved_out() {
+        let state = rialto_site::Scratch::on_disk();
+        let days = |days: &str| days.chars().map(|day| Name(day.into())).collect();
+        let wanted = |ours| wanted(&state, &days(ours), &days("12345")).unwrap();
+        assert_eq!(wanted("4"), days("1235"));
+        assert_eq!(wanted("14"), days("235"));
+        assert_eq!(wanted("35"), days("4"));
+        assert_eq!(wanted(""), days("12345"));
+        assert_eq!(wanted("5"), days("1234"));
+    }
 
     proptest! {
         #[test]
