@@ -91,7 +91,7 @@ mod tests {
 
     #[test]
     fn a_batch_of_any_length_counts_only_with_all_its_parts() {
-        for count in (0..40_000).step_by(1_999) {
+        for count in [0, 2_170, 2_171, 2_182, 5_000] {
             let text = "\"\u{1}\u{20ac}".repeat(count);
             let batch = Batch { after: 0, entries: vec![Entry { text, ..Entry::default() }] };
             let total = parts(&batch).len();

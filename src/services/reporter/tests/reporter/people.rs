@@ -77,7 +77,7 @@ fn every_access_to_personal_data_leaves_a_trace_and_an_erased_applicant_is_not_a
 fn an_address_with_two_hosts_follows_the_one_that_accepts_writes() {
     let (standby, mut primary) = (Server::start(), Server::start());
     let [of_standby, _] = [&standby, &primary].map(|server| server.database("people"));
-    let mut on_standby = People::open(&of_standby).unwrap();
+    let mut promoted = People::open(&of_standby).unwrap();
     let set_read_only = |value: &str| {
         let sql = format!("ALTER DATABASE people SET default_transaction_read_only = {value}");
         standby.config("postgres").connect(NoTls).unwrap().batch_execute(&sql).unwrap();
@@ -92,5 +92,5 @@ fn an_address_with_two_hosts_follows_the_one_that_accepts_writes() {
     primary.crash();
     set_read_only("off");
     people.keep_reasons(&[(2, "after".to_owned())]).unwrap();
-    assert_eq!(on_standby.reasons(&[1, 2]).unwrap(), [(2, "after".to_owned())]);
+    assert_eq!(promoted.reasons(&[1, 2]).unwrap(), [(2, "after".to_owned())]);
 }
