@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use rialto_admin::CliError;
 use rialto_admin::market::{Administration, Prepared};
 use rialto_config::Config;
+use rialto_config::venue::Program;
 use rialto_event_store::Reader;
 use rialto_protocol::types::event::Event as Logged;
 use rialto_protocol::types::{AccountId, FirmCode, PortName, Refusal};
@@ -265,6 +266,15 @@ impl Migration {
         }
         // An action that is still being executed may change what the audit shows.
         self.await_end(&self.audit_log.unfinished()?)?;
+        for number in self.audit_log.unfinished()? {
+            let case = self.audit_log.case(number)?;
+            if let Action::Suspend { account } | Action::Reinstate { account } = case.action
+                && !case.steps.iter().all(Step::is_answered)
+                && accounts.remove(&account)
+            {
+                self.say(&format!("leave account {account} to action {number}, which is open"))?;
+            }
+        }
         for firm in firms {
             let stop = self.audit_log.stop(&firm)?.filter(Case::changes_only_definitions);
             if let Some(code) = stop.and(FirmCode::new(&firm)).filter(|&it| defined.has_firm(it)) {
@@ -282,7 +292,14 @@ impl Migration {
                 pending.push(self.impose(Action::Suspend { account }, steps)?);
             }
         }
+        if !pending.is_empty() && !self.runs_desk() {
+            self.say("leave these causes to the venue's desk, which gives them when it starts")?;
+        }
         self.await_end(&pending)
+    }
+
+    fn runs_desk(&self) -> bool {
+        self.config.venue().is_some_and(|venue| venue.runs(Program::Desk))
     }
 
     fn impose(&mut self, action: Action, steps: Vec<Prepared>) -> Result<u64, DeskError> {
@@ -291,10 +308,11 @@ impl Migration {
         self.audit_log.propose(&proposal, (DESK, REASON), false, None)
     }
 
-    /// Waits until the node has answered all commands of these actions.
+    /// Waits until the node has answered all commands of these actions, if a desk sends them.
     fn await_end(&mut self, numbers: &[u64]) -> Result<(), DeskError> {
         let deadline = Instant::now() + EXECUTION_WAIT;
-        for &number in numbers.iter().filter(|_| !self.is_dry) {
+        let is_executed = !self.is_dry && self.runs_desk();
+        for &number in numbers.iter().filter(|_| is_executed) {
             let is_open =
                 |case: Case| case.state == "approved" && !case.steps.iter().all(Step::is_answered);
             while is_open(self.audit_log.case(number)?) {
