@@ -177,6 +177,8 @@ impl Gateway {
                 session.access.offer(secret);
             }
             match secret {
+                // A new venue's gateway starts before its market is in the log.
+                _ if session.seat.is_some() && session.log_follower().read().day_start() == 0 => {}
                 _ if session.access.verifier().is_none() => tracing::warn!(
                     "{comp_id}: the market has no port {port}; the broker cannot log on without it"
                 ),

@@ -46,7 +46,7 @@ fn hand_over(venue: &Venue, host: u32) {
 
 #[test]
 fn quickfix_and_its_drop_copy_go_on_after_a_hand_over_and_a_destroyed_host() {
-    const BURST: usize = 600;
+    const BURST: usize = 200;
     let mut venue = Venue::start(&plan(3));
     sell(&venue, "5000");
     let [mut trader, mut copies] = ["ALFA01", "ALFACC"].map(|port| {

@@ -147,3 +147,26 @@ fn a_separate_gateways_session_moves_into_the_venue_with_its_numbers() {
     sell(&venue, "1");
     assert_eq!(dealer.receive().all([150, 39]), ["F", "2"]);
 }
+
+#[test]
+fn a_new_generation_demands_a_reset_and_has_new_exec_ids() {
+    let mut venue = Venue::start(&plan(1));
+    let mut dealer = Dealer::new(&venue);
+    let first = dealer.enter(&buy("rests", 1, "24"));
+    dealer.disconnect();
+    venue.stop(1);
+    succeeds(&mut venue.command(1, &["restore", "--from-log"]));
+    venue.start_host(1);
+    venue.await_ready(1);
+
+    let refusal = dealer.log_on();
+    assert!(refusal.get(35) == "5" && refusal.get(58).contains("new generation"), "{refusal:?}");
+    let mut dealer = Dealer::new(&venue);
+    dealer.is_reset_due = true;
+    let news = dealer.receive();
+    assert!(news.get(35) == "B" && news.get(58).contains("earlier state"), "{news:?}");
+    assert_eq!(dealer.receive().all([17, 97]), [first.get(17), "Y"]);
+    let expiry = dealer.receive();
+    let (event, generation) = expiry.get(17).split_once('-').unwrap();
+    assert!(event != "0" && generation.parse::<u64>().unwrap() > 0, "{expiry:?}");
+}
