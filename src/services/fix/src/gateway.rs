@@ -223,6 +223,9 @@ impl Gateway {
         let sessions: Vec<_> = opened.iter().map(|(session, _)| Arc::clone(session)).collect();
         // Only a start waits for the node: a reload that waits would hold up the next one.
         let mut tail = log_follower::open_tail(logs, stored.map(|_| &*self.stop))?;
+        if let Some(identity) = tail.identity().filter(|_| self.options.host.is_some()) {
+            identity.claim(state).map_err(|error| Failure::Other(error.to_string()))?;
+        }
         let cursor = (state.as_path(), stored.unwrap_or_default());
         match &self.options.host {
             Some(host) => host.prepare(&mut tail, cursor, &sessions, &self.stop)?,

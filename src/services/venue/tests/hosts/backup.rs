@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use rialto_config::venue::Endpoint;
+use rialto_config::venue::{Endpoint, Program};
 use rialto_event_store::Identity;
 use rialto_site::{
     Broker, Logs, Node, Outcome as _, Setup, Venue, VenuePlan, eventually, fails, must_say, rialto,
@@ -196,6 +196,18 @@ fn an_observer_takes_over_for_a_lost_site_with_other_hosts() {
     says(&venue, 5, "market show", "25.03");
     reopen(&venue, 5);
     assert!(trade(&venue, "25.09") > session);
+}
+
+#[test]
+fn a_gateway_with_the_files_of_another_exchange_stops_and_the_node_trades() {
+    let mut venue = Venue::prepare(&VenuePlan::new(1).only(&[Program::Fix]));
+    let other = Identity::generate().unwrap();
+    other.claim(&venue.config(1).venue().unwrap().state(Program::Fix)).unwrap();
+    venue.start_host(1);
+    let ours = identity(&venue, 1).exchange;
+    let words = format!("exchange {}, but the logs are of exchange {ours}", other.exchange);
+    eventually(&words, || venue.log_text(1).contains(&words));
+    trade(&venue, "25.03");
 }
 
 #[test]
