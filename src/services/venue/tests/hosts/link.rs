@@ -3,7 +3,7 @@
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::thread;
 
 use rialto_admin::venue::socket::{Answer, connect, receive, send};
@@ -175,28 +175,18 @@ fn copy_folder(from: &Path, to: &Path) {
     }
 }
 
-#[test]
-fn a_host_whose_log_lacks_a_day_fetches_its_archive_and_refuses_a_damaged_copy() {
-    let settings = "logs = { command_segment_mib = 1, event_segment_mib = 1 }
-                    snapshots.every_commands = 1500
-                    retention.keep = 'needed'
-                    cluster.election_ms = 5000";
-    let mut venue = Venue::start(&VenuePlan::new(3).only(&[]).settings(settings));
-    venue.wipe(3);
-    let logs = |host| venue.directory(host).join("logs");
-    let mut broker = venue.broker("BETA01");
-    while !logs(1).join("events/00000002.seg").exists() {
-        burst(&mut broker);
-    }
-    done(&venue, 2, "market day-end");
+/// Ends the day, and gives host 1 a damaged archive of it and host 2 a whole one. Returns the path
+/// that the day would have on host 3.
+fn archive_a_day(venue: &Venue) -> PathBuf {
+    let logs = venue.directory(1).join("logs");
+    done(venue, 2, "market day-end");
     let made = venue.folder.join("made");
     eventually("the day is archived", || {
-        run(rialto().args(["archive", "eod"]).arg(&made).arg("--logs").arg(logs(1))).0
+        run(rialto().args(["archive", "eod"]).arg(&made).arg("--logs").arg(&logs)).0
     });
-    done(&venue, 2, "market day-start");
+    done(venue, 2, "market day-start");
     let day = fs::read_dir(&made).unwrap().next().unwrap().unwrap().file_name();
-    let archived = |venue: &Venue, host| venue.directory(host).join("archive").join(&day);
-    let has_refused = |venue: &Venue, host| venue.log_text(host).contains("cannot fetch a day");
+    let archived = |host| venue.directory(host).join("archive").join(&day);
 
     let damaged = venue.folder.join("damaged");
     copy_folder(&made.join(&day), &damaged);
@@ -204,21 +194,55 @@ fn a_host_whose_log_lacks_a_day_fetches_its_archive_and_refuses_a_damaged_copy()
     let mut bytes = fs::read(&file).unwrap();
     bytes[20] ^= 1;
     fs::write(file, bytes).unwrap();
-    fs::rename(damaged, archived(&venue, 1)).unwrap();
-    eventually("host 2 refuses the damaged copy", || has_refused(&venue, 2));
-    assert!(!archived(&venue, 2).exists());
-    fs::rename(made.join(&day), archived(&venue, 2)).unwrap();
-
-    // Once the archived day has left the logs, a new host can begin only with an image.
-    let mut broker = venue.broker("BETA01");
-    eventually("the day leaves the logs", || {
-        burst(&mut broker);
-        let is_gone = |host, log| !logs(host).join(log).join("00000000.seg").exists();
-        is_gone(2, "events") && is_gone(1, "commands") && is_gone(2, "commands")
+    fs::rename(damaged, archived(1)).unwrap();
+    eventually("host 2 refuses the damaged copy", || {
+        venue.log_text(2).contains("cannot fetch a day")
     });
+    assert!(!archived(2).exists());
+    fs::rename(made.join(&day), archived(2)).unwrap();
+
+    archived(3)
+}
+
+fn fetches(venue: &mut Venue, day: &Path) {
     venue.join(3);
     venue.start_host(3);
-    eventually("host 3 has the day", || archived(&venue, 3).exists());
-    succeeds(rialto().args(["archive", "verify"]).arg(archived(&venue, 3)));
-    assert!(!venue.directory(3).join("logs/commands/00000000.seg").exists());
+    eventually("host 3 has the day", || day.exists());
+    succeeds(rialto().args(["archive", "verify"]).arg(day));
+}
+
+#[test]
+fn a_new_host_fetches_the_archive_and_refuses_a_damaged_copy() {
+    let mut venue = Venue::start(&VenuePlan::new(3).only(&[]));
+    venue.wipe(3);
+    let day = archive_a_day(&venue);
+    fetches(&mut venue, &day);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn a_host_that_begins_with_an_image_fetches_the_days_before_it() {
+        let settings = "logs = { command_segment_mib = 1, event_segment_mib = 1 }
+                        snapshots.every_commands = 1500
+                        retention.keep = 'needed'
+                        cluster.election_ms = 5000";
+        let mut venue = Venue::start(&VenuePlan::new(3).only(&[]).settings(settings));
+        venue.wipe(3);
+        let logs = |host| venue.directory(host).join("logs");
+        let mut broker = venue.broker("BETA01");
+        while !logs(1).join("events/00000002.seg").exists() {
+            burst(&mut broker);
+        }
+        let day = archive_a_day(&venue);
+        let mut broker = venue.broker("BETA01");
+        eventually("the day leaves the logs", || {
+            burst(&mut broker);
+            let is_gone = |host, log| !logs(host).join(log).join("00000000.seg").exists();
+            is_gone(2, "events") && is_gone(1, "commands") && is_gone(2, "commands")
+        });
+        fetches(&mut venue, &day);
+        assert!(!venue.directory(3).join("logs/commands/00000000.seg").exists());
+    }
 }
