@@ -27,6 +27,7 @@ use std::sync::Arc;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::Watch;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::log::warn;
 use rialto_runtime::sys::epoll::Epoll;
 use rialto_runtime::sys::reuse_port::choose_by_source;
 use socket2::{Domain, Protocol, SockAddr, Socket, Type};
@@ -98,6 +99,8 @@ pub struct KernelTransport {
     shards: u8,
     /// `None` while the transport is shut.
     listener: Option<TcpListener>,
+    /// When to try again to listen at an address that another node of this machine still holds.
+    listens_at: Option<Nanos>,
     /// The addresses that may connect, and where changes are reported.
     access: Arc<AccessList>,
     watch: Option<Watch<AccessList>>,
@@ -159,6 +162,7 @@ impl KernelTransport {
             listen: config.listen,
             shards: config.shards,
             listener: None,
+            listens_at: None,
             access: Arc::new(AccessList::new(&config.allow, &[])),
             watch: None,
             service,
@@ -350,6 +354,9 @@ impl KernelTransport {
     }
 }
 
+/// Time between two attempts to listen at an address that is in use.
+const LISTEN_INTERVAL: Nanos = Nanos::from_millis(5);
+
 fn mark_busy(connection: &mut KernelConnection, slot: u32, busy: &mut VecDeque<u32>) {
     if !connection.busy {
         connection.busy = true;
@@ -403,13 +410,26 @@ impl Transport for KernelTransport {
         if self.listener.is_none() {
             let place = (self.listen, self.shards);
             let listener = listen(place, self.service.as_mut(), self.clock.now());
+            // Hosts on one machine share a service address 127.x.y.z, which the old leader may
+            // close only after the new one is elected.
+            let ip = *self.listen.ip();
+            if let Err(KernelError::Listen { address, source }) = &listener
+                && source.kind() == ErrorKind::AddrInUse
+                && (ip.is_loopback() && ip != Ipv4Addr::LOCALHOST)
+            {
+                if self.listens_at.replace(self.clock.now().after(LISTEN_INTERVAL)).is_none() {
+                    warn!(%address, "the address is still in use; listening as soon as it is free");
+                }
+                return Ok(());
+            }
             listener.and_then(|listener| self.attend(listener)).map_err(io::Error::other)?;
+            self.listens_at = None;
         }
         Ok(())
     }
 
     fn shut(&mut self) {
-        self.listener = None;
+        (self.listener, self.listens_at) = (None, None);
         self.datagrams.stop_receiving();
         for slot in 0..self.connections.len() {
             // Connections that are being opened or closed are reset too.
@@ -442,6 +462,10 @@ impl Transport for KernelTransport {
         if self.clock.now() >= self.looks_at {
             self.looks_at = self.clock.now().after(self.look_interval);
             self.learn();
+            if self.listens_at.is_some_and(|due| due <= self.clock.now()) && self.open().is_err() {
+                self.counters.address_errors += 1;
+                self.listens_at = Some(self.clock.now().after(LISTEN_INTERVAL));
+            }
         }
         self.accept() + self.serve()
     }

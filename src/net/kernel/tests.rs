@@ -387,6 +387,21 @@ fn datagrams_above_one_senders_rate_are_dropped() {
 }
 
 #[test]
+fn a_new_leader_listens_once_the_old_one_of_its_machine_has_left_the_address() {
+    let old = TcpListener::bind("127.0.0.100:0").unwrap();
+    let SocketAddr::V4(listen) = old.local_addr().unwrap() else { unreachable!() };
+    let config = KernelConfig { shut: true, listen, ..config() };
+    let mut transport = KernelTransport::new(&config, CounterBlock::none()).unwrap();
+    transport.open().unwrap();
+    assert!(transport.local_address().is_err());
+    drop(old);
+    for second in 1..=3 {
+        transport.poll(now().after(Nanos::from_secs(second)));
+    }
+    assert_eq!(transport.local_address().unwrap(), listen.into());
+}
+
+#[test]
 fn shutting_a_transport_closes_its_connections_and_stops_listening() {
     let config = KernelConfig { shut: true, ..config() };
     let mut transport = KernelTransport::new(&config, CounterBlock::none()).unwrap();
