@@ -257,7 +257,8 @@ fn verify_signature(
 ) -> Result<(Caller, Signed), ApiError> {
     let header = |name: &str| parts.headers.get(name).and_then(|value| value.to_str().ok());
     let key = header("x-api-key").and_then(|id| app.keys.get(id));
-    let key = key.ok_or_else(|| unauthorized("UNKNOWN_KEY", "unknown API key"))?;
+    let unknown = "the API key is unknown, revoked or suspended";
+    let key = key.ok_or_else(|| unauthorized("UNKNOWN_KEY", unknown))?;
     let stamp = header("x-timestamp").unwrap_or_default();
     let number = |text: &str| text.parse::<u64>().ok();
     let time = number(stamp).ok_or_else(|| {

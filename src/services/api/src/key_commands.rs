@@ -114,6 +114,9 @@ fn create(args: &Args) -> Result<(), Failure> {
         Owner::File(path) => new_key::add(path, &key)?,
         Owner::Venue(config) => {
             let mut store = KeyStore::open(&config)?;
+            if let Some(why) = key_store::why_unserved(&config, account)? {
+                tracing::warn!("{why}");
+            }
             let others = of_account(store.registry(), account).map_err(failure)?;
             key.suspended = others.iter().any(|row| row.value.suspended);
             store.write(&[key.add()])?;

@@ -1,14 +1,19 @@
 //! An operator's access to the API keys of a venue: it reads this host's log, and writes through
 //! the leader.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
 use rialto_broker::failure::Failure;
 use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Venue};
+use rialto_event_store::LogTail;
+use rialto_protocol::types::event::Event;
 use rialto_registry::api_keys::ApiKey;
-use rialto_registry::{Follower, Grant, Registry, RegistryError, Table, Write, Writer};
+use rialto_registry::{
+    Follower, Grant, Registry, RegistryError, Table, Write, Writer, at_last_day,
+};
 
 /// How long this host's log may take to show a write.
 const CATCH_UP: Duration = Duration::from_secs(10);
@@ -43,6 +48,47 @@ pub(crate) fn read(path: &Path) -> Result<Registry, Failure> {
 /// The key with this id, revoked or not.
 pub(crate) fn find(registry: &Registry, id: &str) -> Result<Option<ApiKey>, Failure> {
     Ok(registry.get(Table::API_KEYS, id).map_err(failure)?.map(|row| row.value))
+}
+
+/// Why the venue's servers would not serve a key of this account, by this host's log.
+pub(crate) fn why_unserved(path: &Path, account: u32) -> Result<Option<String>, Failure> {
+    let config = Config::load(path)?;
+    let port = venue(path, &config)?.api.port;
+    let read = || -> Result<_, RegistryError> {
+        let (mut firms, mut served) = (BTreeMap::new(), None);
+        let Some(tail) = LogTail::open(&config.logs().directory)? else {
+            return Ok((firms, served));
+        };
+        // The start of a day repeats all accounts and ports.
+        let mut events = at_last_day(tail.events())?;
+        let end = events.committed();
+        while events.position() < end
+            && let Some(frame) = events.next_frame()?
+        {
+            for record in frame.records().flatten() {
+                match Event::parse(record.lines) {
+                    Ok(Event::AccountDefined(e)) => _ = firms.insert(e.account.0, e.firm_id),
+                    Ok(Event::PortDefined(e)) if Some(e.name.upper()) == port => {
+                        served = Some(e.firm_id);
+                    }
+                    _ => {}
+                }
+            }
+        }
+        Ok((firms, served))
+    };
+    let (firms, served) = read().map_err(failure)?;
+    Ok(match (firms.get(&account), served) {
+        (None, _) if !firms.is_empty() => Some(format!(
+            "there is no account {account}: the key will work for whoever gets this number; if \
+             that is a mistake, revoke it"
+        )),
+        (Some(&firm), Some(served)) if firm != served => Some(format!(
+            "account {account} is not of the firm of api.port: the venue's servers answer its \
+             keys with UNKNOWN_ACCOUNT"
+        )),
+        _ => None,
+    })
 }
 
 impl KeyStore {

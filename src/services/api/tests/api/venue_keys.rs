@@ -65,6 +65,16 @@ fn a_key_is_made_listed_renewed_and_blocked_and_its_secret_is_in_no_file() {
         let (is_done, said) = venue.run(1, &[&["api", "key"], &words[..]].concat());
         assert!(!is_done && said.contains(cause) && !said.contains(&new.1), "{said}");
     }
+    let create = |account| {
+        let (is_done, said) = venue.run(1, &["api", "key", "--account", account]);
+        assert!(is_done, "{said}");
+        said
+    };
+    assert!(!create("1001").contains("account"));
+    assert!(create("7777").contains("there is no account 7777"));
+    assert!(create("2001").contains("account 2001 is not of the firm of api.port"));
+    let ended = at(&venue, 1, Some(&old)).get("/v1/account");
+    assert!(ended.json["message"].as_str().unwrap().contains("revoked or suspended"));
     let mut grep = rialto_site::installed("grep", "grep");
     grep.args(["--recursive", "--devices=skip", "--quiet", "--fixed-strings", "--file=-"]);
     let mut grep =
