@@ -13,7 +13,7 @@ use rialto_protocol::types::{Date, Nanos};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use ureq::http::Request;
+use ureq::http::{Method, Request};
 
 use crate::action::Action;
 use crate::case::Case;
@@ -205,6 +205,15 @@ impl Client {
         let failed = |error: &dyn std::fmt::Display| {
             DeskError::Desk(format!("no response from the desk at {desk}: {error}"))
         };
+        let only_reads = request.method_ref() == Some(&Method::GET);
+        let lost = |error: ureq::Error| match error {
+            ureq::Error::Io(io) if io.kind() == io::ErrorKind::ConnectionRefused => failed(&io),
+            _ if only_reads => failed(&error),
+            _ => failed(&format!(
+                "{error}; the command may have taken effect: look at `rialto desk actions --all` \
+                 before you repeat it"
+            )),
+        };
         let secret = format!("Bearer {}", self.secret()?);
         let request = request.header("Authorization", secret).body(body);
         let request = request.map_err(|error| failed(&error))?;
@@ -215,8 +224,8 @@ impl Client {
             .proxy(None)
             .build()
             .new_agent();
-        let mut response = agent.run(request).map_err(|error| failed(&error))?;
-        let text = response.body_mut().read_to_string().map_err(|error| failed(&error))?;
+        let mut response = agent.run(request).map_err(lost)?;
+        let text = response.body_mut().read_to_string().map_err(lost)?;
         if response.status().is_success() {
             return serde_json::from_str(&text).map_err(|error| failed(&error));
         }

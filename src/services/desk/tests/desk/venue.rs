@@ -132,6 +132,22 @@ pub(crate) fn deposit(reference: &str) -> [&str; 6] {
     ["deposit", "1001", "100.00", "USD", "--reference", reference]
 }
 
+#[test]
+fn a_command_whose_answer_is_lost_says_that_it_may_have_taken_effect() {
+    let mute = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = mute.local_addr().unwrap().to_string();
+    std::thread::spawn(move || mute.incoming().for_each(drop));
+    let error = |words: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-desk"));
+        command.args(words).args(["--desk", &address]).env("RIALTO_DESK_SECRET", "c0ffee");
+        let error = outcome(&mut command).unwrap_err();
+        assert!(error.contains("no response from the desk"), "{error}");
+        error
+    };
+    assert!(error(&["suspend", "1001", "--reason", "complaint"]).contains("may have taken effect"));
+    assert!(!error(&["actions"]).contains("may have taken effect"));
+}
+
 fn may_be_repeated(error: &str, only_reads: bool) -> bool {
     let unsent = ["nothing was done", "nothing was sent", "no leader", "Connection refused"];
     unsent.iter().any(|words| error.contains(words))
