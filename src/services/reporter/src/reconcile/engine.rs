@@ -115,7 +115,8 @@ fn from_snapshot(logs: &Path, commands: &mut Reader, last: u64) -> Option<Engine
 /// The part of a frame up to the command `last`; `None` if the frame begins after it.
 fn up_to<'a>(frame: &Frame<'a>, last: u64) -> Option<(FrameHeader, &'a [Line])> {
     let Frame { header, payload } = *frame;
-    let wanted = (last + 1).saturating_sub(header.first_sequence);
+    // Frames of consensus hold no commands, and one may follow the frame that was cut.
+    let wanted = last.checked_sub(header.first_sequence)? + 1;
     let count = u16::try_from(wanted).unwrap_or(u16::MAX);
     if count >= header.count {
         return Some((*header, payload));
@@ -124,8 +125,7 @@ fn up_to<'a>(frame: &Frame<'a>, last: u64) -> Option<(FrameHeader, &'a [Line])> 
     for _ in 0..count {
         (_, rest) = split_record(rest).ok()?;
     }
-    (count > 0)
-        .then_some((FrameHeader { count, ..*header }, &payload[..payload.len() - rest.len()]))
+    Some((FrameHeader { count, ..*header }, &payload[..payload.len() - rest.len()]))
 }
 
 /// Discards the events of the engine.

@@ -95,6 +95,23 @@ fn a_lone_host_comes_back_from_its_backup_halted_and_under_a_new_session() {
 }
 
 #[test]
+fn a_lone_host_that_serves_at_its_own_address_becomes_a_cluster() {
+    let mut venue = Venue::start(&VenuePlan::new(1).only(&[]));
+    assert!(venue.config(1).venue().unwrap().address.is_some());
+    let backup = back_up(&venue, 1);
+    let hosts = [1, 2, 3].map(|host| venue.ip(host).to_string());
+    venue.wipe(1);
+    let to = venue.directory(1);
+    let mut at_a_host = restore(&backup, &to);
+    at_a_host.args(["--hosts", &hosts.join(","), "--address", &hosts[0]]);
+    must_say(&fails(&mut at_a_host), &["must not be the address of a host"]);
+
+    let said = succeeds(restore(&backup, &to).args(["--hosts", &hosts.join(",")]));
+    must_say(&said, &["3.token", "no service address", "Keep the lost hosts stopped"]);
+    assert_eq!(venue.config(1).cluster().unwrap().peers.len(), 3);
+}
+
+#[test]
 fn a_damaged_or_partial_backup_foreign_keys_and_a_used_host_change_nothing() {
     let [venue, other] = [(); 2].map(|()| Venue::start(&VenuePlan::new(1).only(&[])));
     let (backup, foreign) = (back_up(&venue, 1), back_up(&other, 1).with_extension("keys"));
@@ -136,7 +153,7 @@ fn a_damaged_or_partial_backup_foreign_keys_and_a_used_host_change_nothing() {
 
 #[test]
 fn a_cluster_is_restored_from_a_followers_backup_and_refuses_a_host_of_the_lost_history() {
-    let mut venue = Venue::start(&VenuePlan::new(3).only(&[]));
+    let mut venue = Venue::start(&VenuePlan::new(3).only(&[Program::Reporter]));
     let session = trade(&venue, "25.03");
     says(&venue, 2, "market show", "25.03");
     let backup = back_up(&venue, 2);
@@ -165,6 +182,9 @@ fn a_cluster_is_restored_from_a_followers_backup_and_refuses_a_host_of_the_lost_
     reopen(&venue, 2);
     assert!(trade(&venue, "25.09") > session);
     assert_eq!(identity(&venue, 2), identity(&venue, 1));
+    // The restore has ended a day within a frame, and a frame without commands follows that one.
+    eventually("the day is reconciled", || venue.counter(2, "health.reconciled_s") > Some(0));
+    assert_eq!(venue.counter(2, "health.reconcile_failing_s"), Some(0));
 }
 
 #[test]
