@@ -8,7 +8,7 @@ use toml_edit::{Array, DocumentMut, InlineTable, Item, table, value};
 use crate::Failure;
 
 /// The text of `node.toml` with these hosts, numbered from 1. No hosts leave those of the file; one
-/// makes it the file of a lone host.
+/// makes it the file of a lone host. A cluster drops an old service address that is a host's.
 pub(super) fn moved(
     node_toml: &str,
     hosts: &[Ipv4Addr],
@@ -22,6 +22,13 @@ pub(super) fn moved(
     if alone.is_some() {
         file.remove("cluster");
     } else if !hosts.is_empty() {
+        // A lone host serves at its own address, which cannot follow a leader.
+        let old = file["venue"].get("address").and_then(Item::as_str).filter(|_| address.is_none());
+        if old.and_then(|old| old.parse().ok()).is_some_and(|old| hosts.contains(&old))
+            && let Some(venue) = file["venue"].as_table_like_mut()
+        {
+            venue.remove("address");
+        }
         let base = file["venue"].get("port_base").and_then(Item::as_integer);
         let port = Endpoint::Cluster.port(base.and_then(|base| base.try_into().ok()));
         let members = (1_i64..).zip(hosts).map(|(host, address)| {

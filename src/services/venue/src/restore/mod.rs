@@ -219,8 +219,18 @@ fn tell(config: &Config, restored: &Restored, start: &str) {
         );
         println!("  rialto join {} --token {host}.token", own.address);
     }
-    if config.venue().is_none() && peers.count() > 1 {
-        println!("Then start the other hosts with the cluster key file and empty directories.");
+    if peers.count() > 1 {
+        match config.venue() {
+            None => println!(
+                "Then start the other hosts with the cluster key file and empty directories."
+            ),
+            Some(venue) if venue.address.is_none() => println!(
+                "There is no service address (venue.address): brokers connect to the host that \
+                 leads."
+            ),
+            Some(_) => {}
+        }
+        println!("Keep the lost hosts stopped: a majority of them would trade on by itself.");
     }
     println!(
         "\nRepeat what happened after that time and still applies:\n  \

@@ -37,9 +37,12 @@ pub(super) fn run(
     let halted = halted_symbols(&engine);
     if wants(Part::Market) && before.is_some() {
         if engine.day().is_none() {
-            return Err("the market reopens only in a trading day: wait for it, or run `rialto \
-                        market day-start`"
-                .into());
+            return Err(
+                "the market reopens only in a trading day, and nothing was released: with \
+                        the node running, wait for the day or run `rialto market day-start`. \
+                        `--release keys` and `--release transfers` need no open day"
+                    .into(),
+            );
         }
         if let Some(symbol) = keep.iter().find(|symbol| !halted.contains(symbol)) {
             return Err(format!("--keep {symbol}: no halted instrument has this symbol").into());
