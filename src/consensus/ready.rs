@@ -126,7 +126,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             let payload = self.staged(&header);
             if entry.term == self.term() {
                 // Frames of earlier terms can be of any age, so the clock does not follow them.
-                self.log_clock.follow(now.monotonic, header.time);
+                self.log_clock.follow(now.monotonic, now.wall, header.time);
             }
             (header, payload)
         };

@@ -15,6 +15,8 @@ use crate::log::{info, warn};
 const SLEW_DIVISOR: u64 = 10;
 /// Differences from this size on are logged, and so are later changes of the difference by as much.
 const SAID_FROM: Nanos = Nanos::from_millis(100);
+/// A frame whose time is this far behind the running log time has waited on its way.
+const LATE_FROM: Nanos = Nanos::from_millis(250);
 
 /// The clock that gives frames their time.
 #[derive(Clone, Copy, Debug)]
@@ -26,6 +28,8 @@ pub struct LogClock {
     time: Nanos,
     /// When log time will equal the system's clock, as last logged; `None` while they are equal.
     agrees_at: Option<Nanos>,
+    /// Whether `time` comes from a leader, and not only from this host's clock.
+    is_established: bool,
 }
 
 impl LogClock {
@@ -34,7 +38,7 @@ impl LogClock {
     #[doc(hidden)]
     #[must_use]
     pub fn new(now: Nanos, real: Nanos, last: Nanos) -> Self {
-        Self { seen: now, time: real.max(last), agrees_at: None }
+        Self { seen: now, time: real.max(last), agrees_at: None, is_established: false }
     }
 
     /// Log time at the steady time `now`, while the system's clock shows `real`. It never
@@ -46,14 +50,22 @@ impl LogClock {
         let most = passed.0 / SLEW_DIVISOR;
         let free = self.time.after(passed);
         self.time = Nanos(real.0.clamp(free.0 - most, free.0.saturating_add(most)));
+        self.is_established = true;
         self.tell(real);
         self.time
     }
 
     /// Continues from `time`, with which another leader has stamped a frame that arrived at `now`.
+    ///
+    /// A frame that is read late, as after a pause of the process, does not set the clock back.
+    /// Otherwise this node, once elected, would lag for ten times as long as the pause, and the
+    /// programs beside the nodes would take their logs for stale.
     #[doc(hidden)]
-    pub fn follow(&mut self, now: Nanos, time: Nanos) {
-        *self = Self { seen: now, time, agrees_at: None };
+    pub fn follow(&mut self, now: Nanos, real: Nanos, time: Nanos) {
+        let expected = self.time.after(now.since(self.seen)).min(real);
+        let is_late = self.is_established && expected.since(time) > LATE_FROM;
+        let time = if is_late { expected } else { time };
+        *self = Self { seen: now, time, agrees_at: None, is_established: true };
     }
 
     /// Logs when log time and the system's clock begin to differ, and when they are equal again.
@@ -161,9 +173,21 @@ mod tests {
     #[test]
     fn a_new_leader_continues_from_the_last_leaders_log_time() {
         let mut clock = LogClock::new(START, START, Nanos::ZERO);
-        clock.follow(START, START.after(HOUR));
+        clock.follow(START, START, START.after(HOUR));
         let now = START.after(Nanos::SECOND);
         assert_eq!(clock.at(now, now), START.after(HOUR).after(Nanos::from_millis(900)));
+    }
+
+    #[test]
+    fn a_frame_that_is_read_after_a_pause_does_not_set_the_clock_back() {
+        // This host's clock is right, or an hour ahead of the leader's.
+        for off in [Nanos::ZERO, HOUR] {
+            let mut clock = LogClock::new(START, START.after(off), Nanos::ZERO);
+            clock.follow(START, START.after(off), START);
+            let now = START.after(Nanos::from_secs(12));
+            clock.follow(now, now.after(off), START.after(Nanos::from_millis(100)));
+            assert_eq!(clock.at(now, now.after(off)), now);
+        }
     }
 
     #[test]
