@@ -186,15 +186,7 @@ impl Run {
     /// Waits until every client has an answer to an order that it sends from now on.
     pub(crate) fn await_trading(&mut self) -> Result<(), Failure> {
         let (shared, since) = (&self.shared, now());
-        self.venue.until("all clients trade", |_| {
-            let records = shared.records();
-            let waits = [OUCH, REST, FIX, QUICKFIX].into_iter().find(|party| {
-                let last = records.traded.get(party.name).and_then(|traded| traded.last());
-                (*party != QUICKFIX || records.fix.contains_key(party.port))
-                    && last.is_none_or(|(sent, _)| *sent <= since)
-            });
-            waits.map_or(Ok(()), |party| Err(format!("{} does not", party.name).into()))
-        })
+        self.venue.until("all clients trade", |_| all_trade(shared, since))
     }
 
     /// Lets clients trade until all have done enough, then ends the day and waits until nothing is
@@ -250,4 +242,15 @@ fn evidence(shared: &Shared, venue: &mut Venue) -> Result<Evidence, Failure> {
     venue.look()?;
     records.crashes.extend_from_slice(&venue.crashes);
     Ok(Evidence { logs: venue.witness.logs.clone(), records })
+}
+
+/// Fails unless every client has an answer to an order that it has sent after this time.
+pub(crate) fn all_trade(shared: &Shared, since: Time) -> Result<(), Failure> {
+    let records = shared.records();
+    let waits = [OUCH, REST, FIX, QUICKFIX].into_iter().find(|party| {
+        let last = records.traded.get(party.name).and_then(|traded| traded.last());
+        (*party != QUICKFIX || records.fix.contains_key(party.port))
+            && last.is_none_or(|(sent, _)| *sent <= since)
+    });
+    waits.map_or(Ok(()), |party| Err(format!("{} does not", party.name).into()))
 }

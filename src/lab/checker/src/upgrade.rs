@@ -11,7 +11,7 @@ use crate::market::{
     self, API_PORT, COPY, FIX, FIX_PORT, OUCH_PORT, Party, QUICKFIX, REST, SERVICE, SPARE,
 };
 use crate::records::now;
-use crate::run::{Run, Venue};
+use crate::run::{Run, Venue, all_trade};
 use crate::{Arguments, Failure};
 
 const CONFIG: &str = "--config /etc/rialto/node.toml";
@@ -31,14 +31,16 @@ fn node_toml(arguments: &Arguments, host: u32, is_migrated: bool) -> String {
     );
     if is_migrated {
         let _infallible = writeln!(text, "api = {{ port = '{}', rate = 0 }}", REST.port);
-        text += &format!("[venue]\naddress = '{SERVICE}'\n{}", sessions("fix.session"));
+        let sessions = sessions("fix.session");
+        let _infallible = write!(text, "[venue]\naddress = '{SERVICE}'\n{sessions}");
     } else if host == 1 {
         let api = format!(
             "--listen 0.0.0.0:{API_PORT} --rate 0 --keys {DATA}/keys.toml --user {} \
              --secrets {DATA}/secrets.txt --connect {SERVICE}:{OUCH_PORT}",
             REST.port
         );
-        let _infallible = writeln!(text, "api.arguments = {:?}", Vec::from_iter(api.split(' ')));
+        let _infallible =
+            writeln!(text, "api.arguments = {:?}", api.split(' ').collect::<Vec<_>>());
     }
     text
 }
@@ -94,22 +96,29 @@ impl Run {
         Ok((Self::trade(arguments, venue, key, seed)?, gateway))
     }
 
-    /// Restarts a host's node from these programs. Then the first host leads again, because the
-    /// clients reach its services at the leader's address.
+    /// Restarts a host's node from these programs.
     fn roll(&mut self, host: u32, programs: &Site) -> Result<(), Failure> {
         self.venue.hosts.stop(host, "TERM")?;
         self.venue.hosts.adopt(host, programs.spawn(host, &format!("run {CONFIG}"))?);
         self.venue.await_whole()?;
-        self.venue.until("the first host leads", |venue| match venue.hosts.leader() {
-            Some(1) => Ok(()),
-            Some(leader) => {
-                programs.rialto(leader, &format!("cluster transfer {CONFIG}"))?;
-                venue.pass(1_000)?;
-                Err(format!("host {leader} does").into())
+        self.trade_at_first()
+    }
+
+    /// Waits until all clients trade. The first host must lead for that, because the clients reach
+    /// its services at the leader's address.
+    fn trade_at_first(&mut self) -> Result<(), Failure> {
+        let (shared, since) = (&self.shared, now());
+        self.venue.until("all clients trade at the first host", |venue| {
+            let leader = venue.hosts.leader().ok_or("no host leads")?;
+            if leader != 1 {
+                // The released nodes cannot be told a successor, but the new ones can.
+                let transfer =
+                    |to| shared.site.rialto(leader, &format!("cluster transfer{to} {CONFIG}"));
+                transfer(" --to 1").or_else(|_| transfer(""))?;
+                return Err(format!("host {leader} leads").into());
             }
-            None => Err("none does".into()),
-        })?;
-        self.await_trading()
+            all_trade(shared, since)
+        })
     }
 
     pub(crate) fn upgrade(
@@ -119,6 +128,7 @@ impl Run {
         gateway: Child,
     ) -> Result<(), Failure> {
         let site = self.shared.site.clone();
+        self.trade_at_first()?;
         println!("upgrade: two hosts, back again with one, then all");
         for (host, programs) in [(3, &site), (2, &site), (2, released), (2, &site), (1, &site)] {
             self.roll(host, programs)?;
@@ -126,9 +136,9 @@ impl Run {
         stop_gateway(gateway)?;
         self.shared.records().upgraded = now();
         let gateway = start_gateway(&site)?;
-        self.await_trading()?;
+        self.trade_at_first()?;
         self.venue.insist(1, &format!("cluster activate 3 {CONFIG}"))?;
-        self.await_trading()?;
+        self.trade_at_first()?;
 
         println!("upgrade: migration");
         for host in [3, 2, 1] {

@@ -69,7 +69,7 @@ impl Shared {
 
     /// Takes the secrets of ports from a file's text or a command's output.
     pub(crate) fn learn_secrets(&self, text: &str) {
-        let new = text.lines().filter_map(|line| match Vec::from_iter(line.split(' '))[..] {
+        let new = text.lines().filter_map(|line| match line.split(' ').collect::<Vec<_>>()[..] {
             [port, secret] | ["port", port, "secret", secret] => Some((port.into(), secret.into())),
             _ => None,
         });
