@@ -36,7 +36,7 @@ fn ouch(evidence: &Evidence, findings: &mut Vec<Finding>) {
 
 fn requests(evidence: &Evidence, findings: &mut Vec<Finding>) {
     let ouch = &evidence.records.ouch;
-    // The exchange takes requests in order, so all orders before the last answered one have answers.
+    // The exchange takes requests in order, so all orders before an answered one have answers.
     let (mut answers, mut last) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::new());
     for Numbered { session, message, .. } in &ouch.heard {
         if let Some(Wire { kind: kind @ ('A' | 'U' | 'J'), order, .. }) = *message {
