@@ -41,6 +41,7 @@ pub fn run(args: &Args) -> Result<(), CliError> {
     let file = &rialto_config::locate(file.as_deref())?;
     let config = Config::load(file)?;
     config.placement().fits(file, &cores())?;
+    rialto_node::check_certificates(&config)?;
     print!("{}", describe(&config));
     if let Some(Service { order_entry: entry, .. }) = config.service()
         && let Some(path) = &entry.access_file

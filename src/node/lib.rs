@@ -88,9 +88,9 @@ use latency::Latency;
 use observing::Observing;
 pub use progress::{Progress, per_second};
 use recovery::{ServiceCounters, Services};
-#[doc(hidden)]
-pub use reload::PassOn;
 use reload::Reload;
+#[doc(hidden)]
+pub use reload::{PassOn, check_certificates};
 pub use restart::{Restart, Resumed, resume_shadow};
 #[doc(hidden)]
 pub use restoring::{MARKET_HALTED, Restored, begin_generation, halted_symbols};

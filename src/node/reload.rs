@@ -101,10 +101,7 @@ impl Reload {
             let config = Config::load(path)?;
             let entry = config.service().filter(|_| access.is_some());
             let renewal = entry.map(|service| Renewal::read(&service.order_entry)).transpose()?;
-            #[cfg(feature = "tls")]
-            for tls in config.venue().into_iter().flat_map(|v| v.api.tls.iter().chain(&v.fix.tls)) {
-                rialto_net::tls::identity(&tls.certificate, &tls.key)?;
-            }
+            check_certificates(&config)?;
             pass_on()?;
             if let (Some(access), Some(renewal)) = (access, renewal) {
                 access.renew(renewal);
@@ -128,6 +125,19 @@ impl Reload {
         self.published.is_due(Nanos::MAX);
         self.counters.publish(&mut self.published);
     }
+}
+
+/// Checks that the certificates of a venue's API and FIX gateway can be used with their keys.
+///
+/// # Errors
+/// The first file that cannot.
+#[cfg_attr(not(feature = "tls"), expect(unused_variables, reason = "only TLS reads them"))]
+pub fn check_certificates(config: &Config) -> io::Result<()> {
+    #[cfg(feature = "tls")]
+    for tls in config.venue().into_iter().flat_map(|v| v.api.tls.iter().chain(&v.fix.tls)) {
+        rialto_net::tls::identity(&tls.certificate, &tls.key).map_err(io::Error::other)?;
+    }
+    Ok(())
 }
 
 impl Node {

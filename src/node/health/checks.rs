@@ -241,7 +241,8 @@ fn leader(facts: &Facts) -> Option<Outcome> {
     } else if voters < quorum || (leader == 0 && reachable < needed) {
         let text = format!("no quorum: {needed} voters are needed, and {reachable} can be reached");
         let remedy = "start the other nodes, or repair the network between them; if they are lost, \
-                      run `rialto cluster recover-quorum`";
+                      and the venue has not been restored elsewhere, run `rialto cluster \
+                      recover-quorum`";
         failed(text, remedy)
     } else if leader == 0 && facts.is("replica.manual_failover") {
         let remedy = "run `rialto cluster promote` on the voter with the longest log";
@@ -462,7 +463,7 @@ fn restore(facts: &Facts) -> Option<Outcome> {
     let parts = [(1, "keys"), (2, "transfers"), (4, "market")];
     let parts: Vec<_> = parts.iter().filter(|part| bits & part.0 != 0).map(|part| part.1).collect();
     let text = format!("blocked since the restore: {}", parts.join(", "));
-    let remedy = "repeat what the restore has undone, then run `rialto restore --release`";
+    let remedy = "repeat what the restore has undone, then run `rialto restore --release all`";
     Some(if bits & 4 == 0 { warning(text, remedy) } else { failed(text, remedy) })
 }
 

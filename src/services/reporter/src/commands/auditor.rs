@@ -1,5 +1,6 @@
 //! Reconciles each day when it has ended, in a thread of its own, while the reporter goes on.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
@@ -70,13 +71,17 @@ impl Auditor {
                     Vec::new()
                 });
                 for day in days {
-                    let compared = compare(&logs, archive.as_deref(), &database, &day);
+                    // A comparison that panics has failed too, and the node must learn that.
+                    let attempt = || compare(&logs, archive.as_deref(), &database, &day);
+                    let compared = catch_unwind(AssertUnwindSafe(attempt));
                     if let Some(venue) = &venue {
-                        let is_equal = matches!(compared, Ok(Reconciled { differences: 0, .. }));
+                        let is_equal =
+                            matches!(compared, Ok(Ok(Reconciled { differences: 0, .. })));
                         let name = if is_equal { "reconciled_s" } else { "reconcile_failing_s" };
                         // If this fails, the node sees the age of the result before it.
                         let _ = venue.write_status(Program::Reporter, &[(name, now().second())]);
                     }
+                    let Ok(compared) = compared else { break };
                     match compared {
                         Ok(Reconciled { differences: 0, .. }) => {
                             let _ = tell.send(day.number());

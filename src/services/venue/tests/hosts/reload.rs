@@ -25,6 +25,8 @@ fn a_reload_reaches_the_companions_and_a_bad_file_changes_nothing() {
         ("order_entry.access_file = '/none.toml'", "/none.toml: cannot be read"),
     ]) {
         venue.configure(1, &format!("{session}\norder_entry.allow = ['192.0.2.0/24']\n{changes}"));
+        let (is_valid, said) = venue.run(1, &["config", "check"]);
+        assert!(!is_valid && said.contains(why), "{said}");
         venue.signal(1, "HUP");
         eventually("the refusal", || venue.counter(1, "node.reloads_refused") == Some(count));
         eventually("its reason", || venue.log_text(1).contains(why));
