@@ -35,7 +35,7 @@ fn node_toml(arguments: &Arguments, host: u32, is_migrated: bool) -> String {
         let _infallible = write!(text, "[venue]\naddress = '{SERVICE}'\n{sessions}");
     } else if host == 1 {
         let api = format!(
-            "--listen 0.0.0.0:{API_PORT} --rate 0 --keys {DATA}/keys.toml --user {} \
+            "--listen 0.0.0.0:{API_PORT} --rate 0 --keys {DATA}/keys/keys.toml --user {} \
              --secrets {DATA}/secrets.txt --connect {SERVICE}:{OUCH_PORT}",
             REST.port
         );
@@ -79,7 +79,9 @@ impl Run {
             fs::write(site.etc(host).join("market.toml"), market)?;
         }
         fs::write(site.etc(1).join("fix.toml"), sessions("session"))?;
-        let key = format!("api key --keys {DATA}/keys.toml --account {}", REST.account);
+        // A migration refuses a keys file beside the node's own files.
+        fs::create_dir(site.data(1).join("keys"))?;
+        let key = format!("api key --keys {DATA}/keys/keys.toml --account {}", REST.account);
         let key = Key::parse(&released.rialto(1, &(key + " --scope trade"))?)?;
 
         let founding = format!("--market /etc/rialto/market.toml --secrets {DATA}/secrets.txt");
