@@ -236,8 +236,9 @@ impl Run {
         // A client that was sent something just before has read it when it is cut off this long.
         self.venue.pass(4_000)?;
         HOSTS.into_iter().try_for_each(|host| self.replace(host))?;
-        self.shared.site.rialto(1, &format!("restore {backup} --hosts {MEMBERS}"))?;
+        // First, because the command itself starts the new generation's day.
         self.venue.witness.begin_generation(kept);
+        self.shared.site.rialto(1, &format!("restore {backup} --hosts {MEMBERS}"))?;
         self.venue.form()?;
         self.venue.insist(host, "restore --release all --auction-ms 1000").map(drop)
     }
