@@ -35,7 +35,7 @@ counter_set! {
         generation,
         /// Log time of the last command in the newest backup; 0 = none.
         backup_ns,
-        /// What a restore has blocked: 1 API keys, 2 transfers, 4 the market.
+        /// The parts that a restore has blocked: 1 API keys, 2 transfers, 4 the market.
         blocked,
     }
 }

@@ -37,7 +37,7 @@ pub const MARKET_HALTED: &str = "market-halted";
 /// The reason that the feed publishes for the halt.
 const HALT_REASON: [u8; 4] = *b"RSTR";
 
-/// What a restore has done to a log.
+/// The changes that a restore has made to a log.
 #[derive(Clone, Copy, Debug)]
 #[doc(hidden)]
 #[non_exhaustive]

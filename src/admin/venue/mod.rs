@@ -89,7 +89,7 @@ pub fn leader(config: &Config) -> Result<u32, CliError> {
 /// An address on this host that leads to the leader's administrative port.
 ///
 /// # Errors
-/// Those of [`leader`]; the configuration is not a venue's.
+/// No leader is known, or the configuration is not a venue's.
 pub fn leader_admin(config: &Config) -> Result<SocketAddr, CliError> {
     let venue = config.venue().ok_or_else(no_venue)?;
     let is_here = config.cluster().is_none() || leader(config)? == config.node().id;
@@ -99,7 +99,7 @@ pub fn leader_admin(config: &Config) -> Result<SocketAddr, CliError> {
 /// Logs in at the leader, on a port whose secret is derived from the cluster key.
 ///
 /// # Errors
-/// Those of [`leader_admin`]; the cluster key cannot be read; the login fails.
+/// No leader is known, the cluster key cannot be read, or the login fails.
 pub fn operator(config: &Config) -> Result<SessionClient, CliError> {
     let grant = Grant::operator(config).map_err(io::Error::other)?;
     at_leader(config, |admin| Ok(grant.login(admin, LOGIN_TIMEOUT).map_err(io::Error::other)?))
@@ -137,7 +137,7 @@ const fn is_rejection(error: &CliError) -> bool {
 /// command which reads them sees the effect of the command before it.
 ///
 /// # Errors
-/// Those of [`leader`]; this host lags.
+/// No leader is known, or this host lags.
 pub(crate) fn catch_up(config: &Config) -> Result<(), CliError> {
     if config.venue().is_none() || config.cluster().is_none() || leader(config)? == config.node().id
     {

@@ -102,7 +102,7 @@ pub fn ask(config: &Config, host: u32, task: &Task) -> io::Result<String> {
 /// Sends `task` to the leader's steward, and waits for the answer.
 ///
 /// # Errors
-/// Those of [`leader`] and [`ask`].
+/// No leader is known, or [`ask`] fails.
 pub fn ask_leader(config: &Config, task: &Task) -> Result<String, CliError> {
     let begun = Instant::now();
     // The counters name a new leader a moment late.

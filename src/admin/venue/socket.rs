@@ -33,7 +33,7 @@ pub fn encode(message: &impl Serialize) -> Vec<u8> {
 /// Writes a message.
 ///
 /// # Errors
-/// Those of the stream.
+/// The stream fails.
 pub fn send(stream: &mut impl Write, message: &impl Serialize) -> io::Result<()> {
     stream.write_all(&encode(message))
 }
@@ -41,7 +41,7 @@ pub fn send(stream: &mut impl Write, message: &impl Serialize) -> io::Result<()>
 /// Reads a message of at most `bytes_max` bytes, and nothing after it.
 ///
 /// # Errors
-/// Those of the stream; the message is too long or malformed.
+/// The stream fails, or the message is too long or malformed.
 pub fn receive<T: DeserializeOwned>(stream: &mut impl Read, bytes_max: u32) -> io::Result<T> {
     let mut length = [0; 4];
     stream.read_exact(&mut length)?;

@@ -80,7 +80,7 @@ pub(super) fn check(evidence: &Evidence, findings: &mut Vec<Finding>) {
     }
 }
 
-/// What the clients have not done yet, so that rules would hold for want of records.
+/// The requests and messages that clients still lack. Without them, rules would hold vacuously.
 pub(crate) fn idle(evidence: &Evidence) -> Vec<Finding> {
     let Evidence { logs, records } = evidence;
     let mut findings = Vec::new();
