@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <rte_dev.h>
 #include <rte_eal.h>
 #include <rte_errno.h>
 #include <rte_ethdev.h>
@@ -26,6 +27,8 @@
 
 /* Number of free buffers that each thread keeps, to access the pool's shared ring less often. */
 #define POOL_CACHE 256
+/* The largest table of a hash that is filled: that of an Intel E810. */
+#define PLACES_MAX 2048
 
 static inline struct rte_mempool *pool_in(const struct rialto_pool *pool)
 {
@@ -69,6 +72,29 @@ int rialto_first_cpu(void)
 	for (int cpu = 0; cpu < CPU_SETSIZE; cpu++)
 		if (CPU_ISSET(cpu, &allowed))
 			return cpu;
+	return -ENOENT;
+}
+
+int rialto_cpu_among(const uint32_t *cpus, uint32_t count)
+{
+	cpu_set_t allowed;
+	int result = pthread_getaffinity_np(pthread_self(), sizeof(allowed), &allowed);
+
+	if (result != 0)
+		return -result;
+	for (uint32_t at = 0; at < count; at++)
+		if (CPU_ISSET(cpus[at], &allowed))
+			return (int)cpus[at];
+	for (uint32_t at = 0; at < count; at++) {
+		cpu_set_t only;
+
+		CPU_ZERO(&only);
+		CPU_SET(cpus[at], &only);
+		if (pthread_setaffinity_np(pthread_self(), sizeof(only), &only) == 0) {
+			pthread_setaffinity_np(pthread_self(), sizeof(allowed), &allowed);
+			return (int)cpus[at];
+		}
+	}
 	return -ENOENT;
 }
 
@@ -210,8 +236,10 @@ int rialto_mbuf_stamp(const struct rialto_mbuf *mbuf, uint64_t *stamp)
 void rialto_mbuf_fill_checksum(struct rialto_mbuf *mbuf, int is_tcp)
 {
 	struct rte_mbuf *inner = mbuf_in(mbuf);
+	const struct rte_ether_hdr *header = rte_pktmbuf_mtod(inner, const struct rte_ether_hdr *);
+	int is_tagged = header->ether_type == RTE_BE16(RTE_ETHER_TYPE_VLAN);
 
-	inner->l2_len = RTE_ETHER_HDR_LEN;
+	inner->l2_len = RTE_ETHER_HDR_LEN + (is_tagged ? sizeof(struct rte_vlan_hdr) : 0);
 	inner->l3_len = sizeof(struct rte_ipv4_hdr);
 	inner->ol_flags |= RTE_MBUF_F_TX_IPV4 |
 			   (is_tcp ? RTE_MBUF_F_TX_TCP_CKSUM : RTE_MBUF_F_TX_UDP_CKSUM);
@@ -224,31 +252,56 @@ int rialto_port_first(void)
 	return port < RTE_MAX_ETHPORTS ? port : -ENODEV;
 }
 
-int rialto_port_queues_max(uint16_t port)
+int rialto_port_named(const char *name)
+{
+	struct rte_eth_dev_info info;
+	uint16_t port;
+
+	/* By the name of the device, because some drivers give their ports other names. */
+	RTE_ETH_FOREACH_DEV(port)
+		if (rte_eth_dev_info_get(port, &info) == 0 && info.device != NULL &&
+		    strcmp(rte_dev_name(info.device), name) == 0)
+			return port;
+	return -ENODEV;
+}
+
+#define BY_ADDRESS (RTE_ETH_RSS_IPV4 | RTE_ETH_RSS_FRAG_IPV4 | RTE_ETH_RSS_NONFRAG_IPV4_OTHER)
+#define BY_FLOW (RTE_ETH_RSS_NONFRAG_IPV4_TCP | RTE_ETH_RSS_NONFRAG_IPV4_UDP)
+
+int rialto_port_describe(uint16_t port, struct rialto_port_info *described)
 {
 	struct rte_eth_dev_info info;
 	int result = rte_eth_dev_info_get(port, &info);
 
 	if (result < 0)
 		return result;
-	return info.max_rx_queues < info.max_tx_queues ? info.max_rx_queues : info.max_tx_queues;
+	described->driver = info.driver_name == NULL ? "" : info.driver_name;
+	described->hashes = 0;
+	if ((info.flow_type_rss_offloads & RTE_ETH_RSS_IPV4) != 0)
+		described->hashes |= RIALTO_HASH_ADDRESSES;
+	if ((info.flow_type_rss_offloads & BY_FLOW) == BY_FLOW)
+		described->hashes |= RIALTO_HASH_FLOWS;
+	described->key_bytes = info.hash_key_size;
+	described->queues_max = RTE_MIN(info.max_rx_queues, info.max_tx_queues);
+	return 0;
 }
 
-/* Whether the port can hash packets by their two addresses alone, with a given key. */
-static int can_spread(const struct rte_eth_dev_info *info)
+int rialto_port_gather(uint16_t port)
 {
-	return (info->flow_type_rss_offloads & RTE_ETH_RSS_IPV4) != 0 &&
-	       info->hash_key_size >= RIALTO_SPREAD_KEY_BYTES_MIN &&
-	       info->hash_key_size <= RIALTO_SPREAD_KEY_BYTES;
+	/* The driver reads its arguments when it is first configured. */
+	struct rte_eth_conf conf;
+
+	memset(&conf, 0, sizeof(conf));
+	return rte_eth_dev_configure(port, 1, 1, &conf);
 }
 
 /* Fills the table that maps hashes to queues. Returns the table's size, or 0 if it cannot be
  * set. */
 static uint16_t fill_table(uint16_t port, uint16_t places, uint16_t queues)
 {
-	struct rte_eth_rss_reta_entry64 table[RTE_ETH_RSS_RETA_SIZE_512 / RTE_ETH_RETA_GROUP_SIZE];
+	struct rte_eth_rss_reta_entry64 table[PLACES_MAX / RTE_ETH_RETA_GROUP_SIZE];
 
-	if (places == 0 || places > RTE_ETH_RSS_RETA_SIZE_512)
+	if (places == 0 || places > PLACES_MAX)
 		return 0;
 	memset(table, 0, sizeof(table));
 	for (uint16_t place = 0; place < places; place++) {
@@ -260,19 +313,20 @@ static uint16_t fill_table(uint16_t port, uint16_t places, uint16_t queues)
 	return rte_eth_dev_rss_reta_update(port, table, places) < 0 ? 0 : places;
 }
 
-int rialto_port_start(uint16_t port, struct rialto_pool *pool, uint16_t queues, const uint8_t *key,
-		      uint16_t rx_descriptors, uint16_t tx_descriptors, uint32_t *offloads,
-		      uint16_t *places)
+int rialto_port_start(uint16_t port, struct rialto_pool *pool,
+		      const struct rialto_port_setup *setup, uint32_t *offloads, uint16_t *places)
 {
 	const uint64_t verifies = RTE_ETH_RX_OFFLOAD_CHECKSUM;
 	const uint64_t fills = RTE_ETH_TX_OFFLOAD_TCP_CKSUM | RTE_ETH_TX_OFFLOAD_UDP_CKSUM;
-	const uint64_t by_address =
-		RTE_ETH_RSS_IPV4 | RTE_ETH_RSS_FRAG_IPV4 | RTE_ETH_RSS_NONFRAG_IPV4_OTHER;
+	const uint16_t queues = setup->queues;
+	/* The queues lie beside the buffers: the port's own NUMA node may have no huge pages. */
+	const int socket = pool_in(pool)->socket_id;
+	uint16_t rx_descriptors = setup->rx_descriptors;
+	uint16_t tx_descriptors = setup->tx_descriptors;
 	struct rte_eth_dev_info info;
 	struct rte_eth_conf conf;
-	int socket = rte_eth_dev_socket_id(port);
 	uint64_t ticks;
-	int spreads;
+	int filters;
 	int result;
 
 	*offloads = 0;
@@ -294,12 +348,19 @@ int rialto_port_start(uint16_t port, struct rialto_pool *pool, uint16_t queues, 
 	if ((info.rx_offload_capa & RTE_ETH_RX_OFFLOAD_TIMESTAMP) != 0 &&
 	    rialto_port_clock(port, &ticks) != -ENOTSUP)
 		conf.rxmode.offloads |= RTE_ETH_RX_OFFLOAD_TIMESTAMP;
-	spreads = queues > 1 && can_spread(&info);
-	if (spreads) {
+	/* Without a filter that names them, virtio and virtual functions drop tagged frames. */
+	filters = setup->vlan_count > 0 &&
+		  (info.rx_offload_capa & RTE_ETH_RX_OFFLOAD_VLAN_FILTER) != 0;
+	if (filters)
+		conf.rxmode.offloads |= RTE_ETH_RX_OFFLOAD_VLAN_FILTER;
+	conf.rxmode.mtu = setup->mtu;
+	if (setup->hash != 0) {
+		uint64_t kinds = BY_ADDRESS | (setup->hash == RIALTO_HASH_FLOWS ? BY_FLOW : 0);
+
 		conf.rxmode.mq_mode = RTE_ETH_MQ_RX_RSS;
-		conf.rx_adv_conf.rss_conf.rss_key = (uint8_t *)(uintptr_t)key;
+		conf.rx_adv_conf.rss_conf.rss_key = (uint8_t *)(uintptr_t)setup->key;
 		conf.rx_adv_conf.rss_conf.rss_key_len = info.hash_key_size;
-		conf.rx_adv_conf.rss_conf.rss_hf = info.flow_type_rss_offloads & by_address;
+		conf.rx_adv_conf.rss_conf.rss_hf = info.flow_type_rss_offloads & kinds;
 	}
 	result = rte_eth_dev_configure(port, queues, queues, &conf);
 	if (result < 0)
@@ -320,7 +381,15 @@ int rialto_port_start(uint16_t port, struct rialto_pool *pool, uint16_t queues, 
 	result = rte_eth_dev_start(port);
 	if (result < 0)
 		goto close;
-	if (spreads)
+	for (uint32_t at = 0; filters && at < setup->vlan_count; at++) {
+		result = rte_eth_dev_vlan_filter(port, setup->vlans[at], 1);
+		/* Some drivers always receive VLAN 0, and refuse to be told. */
+		if (result < 0 && setup->vlans[at] != 0) {
+			rte_eth_dev_stop(port);
+			goto close;
+		}
+	}
+	if (setup->hash != 0)
 		*places = fill_table(port, info.reta_size, queues);
 	/* Drivers that timestamp frames have registered the field by now. */
 	find_stamps();
@@ -333,6 +402,29 @@ close:
 	/* The caller will free the pool, so the queues must release their buffers first. */
 	rte_eth_dev_close(port);
 	return result;
+}
+
+int rialto_port_flow_control(uint16_t port, int is_on)
+{
+	const enum rte_eth_fc_mode mode = is_on ? RTE_ETH_FC_FULL : RTE_ETH_FC_NONE;
+	struct rte_eth_fc_conf conf;
+	/* The other fields stay: igb refuses a change of `autoneg`, ixgbe checks the thresholds. */
+	int result = rte_eth_dev_flow_ctrl_get(port, &conf);
+
+	if (result < 0)
+		return result;
+	/* Also if the mode seems right: before the link is up, drivers report none. */
+	conf.mode = mode;
+	return rte_eth_dev_flow_ctrl_set(port, &conf);
+}
+
+void rialto_port_count_queues(uint16_t port, uint16_t queues)
+{
+	/* Without this mapping, ixgbe counts the frames of all queues as those of the first. */
+	for (uint16_t queue = 1; queue < queues; queue++) {
+		rte_eth_dev_set_rx_queue_stats_mapping(port, queue, (uint8_t)queue);
+		rte_eth_dev_set_tx_queue_stats_mapping(port, queue, (uint8_t)queue);
+	}
 }
 
 int rialto_port_clock(uint16_t port, uint64_t *ticks)
@@ -351,9 +443,13 @@ int rialto_port_hear(uint16_t port, const uint8_t *macs, uint32_t count)
 
 int rialto_port_close(uint16_t port)
 {
-	int stopped = rte_eth_dev_stop(port);
-	int closed = rte_eth_dev_close(port);
+	int stopped;
+	int closed;
 
+	if (!rte_eth_dev_is_valid_port(port))
+		return 0;
+	stopped = rte_eth_dev_stop(port);
+	closed = rte_eth_dev_close(port);
 	return stopped < 0 ? stopped : closed;
 }
 
@@ -368,20 +464,19 @@ int rialto_port_mac(uint16_t port, uint8_t *mac)
 	return 0;
 }
 
-/* The MTU of a kernel interface, or -errno if it cannot be read. */
-static int interface_mtu(unsigned int index)
+/* Asks the kernel about an interface. Returns 0 or -errno. */
+static int ask_interface(unsigned int index, unsigned long question, struct ifreq *request)
 {
-	struct ifreq request;
 	int fd;
 	int result;
 
-	memset(&request, 0, sizeof(request));
-	if (if_indextoname(index, request.ifr_name) == NULL)
+	memset(request, 0, sizeof(*request));
+	if (if_indextoname(index, request->ifr_name) == NULL)
 		return -errno;
 	fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 	if (fd < 0)
 		return -errno;
-	result = ioctl(fd, SIOCGIFMTU, &request) < 0 ? -errno : request.ifr_mtu;
+	result = ioctl(fd, question, request) < 0 ? -errno : 0;
 	close(fd);
 	return result;
 }
@@ -389,6 +484,7 @@ static int interface_mtu(unsigned int index)
 int rialto_port_mtu(uint16_t port)
 {
 	struct rte_eth_dev_info info;
+	struct ifreq request;
 	uint16_t mtu;
 	int result = rte_eth_dev_get_mtu(port, &mtu);
 
@@ -398,16 +494,32 @@ int rialto_port_mtu(uint16_t port)
 		return result;
 	/* Drivers that use a kernel interface report Ethernet's MTU, and lose frames that are too
 	 * long for the interface. */
-	result = info.if_index == 0 ? mtu : interface_mtu(info.if_index);
-	return result < 0 || result > mtu ? mtu : result;
+	if (info.if_index == 0 || ask_interface(info.if_index, SIOCGIFMTU, &request) < 0)
+		return mtu;
+	return request.ifr_mtu < mtu ? request.ifr_mtu : mtu;
 }
 
-int rialto_port_link(uint16_t port)
+int rialto_port_link(uint16_t port, int asks_kernel, uint32_t *mbps)
 {
+	struct rte_eth_dev_info info;
 	struct rte_eth_link link;
+	struct ifreq request;
 	int result = rte_eth_link_get_nowait(port, &link);
 
-	return result < 0 ? result : link.link_status == RTE_ETH_LINK_UP;
+	*mbps = 0;
+	if (result < 0)
+		return result;
+	if (link.link_status != RTE_ETH_LINK_UP)
+		return 0;
+	if (asks_kernel && rte_eth_dev_info_get(port, &info) == 0 && info.if_index != 0) {
+		result = ask_interface(info.if_index, SIOCGIFFLAGS, &request);
+		/* ENXIO: the interface was deleted. */
+		if (result == -ENXIO || (result == 0 && (request.ifr_flags & IFF_RUNNING) == 0))
+			return 0;
+	}
+	if (link.link_speed != RTE_ETH_SPEED_NUM_UNKNOWN)
+		*mbps = link.link_speed;
+	return 1;
 }
 
 int rialto_port_stats(uint16_t port, uint64_t *stats)

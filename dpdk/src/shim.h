@@ -58,6 +58,10 @@ int rialto_log_open(rialto_log_fn log);
 /** The first CPU on which the calling thread may run, or an error. */
 int rialto_first_cpu(void);
 
+/** One of `count` CPUs to which the calling thread can be pinned, or an error. A CPU on which it
+ * may run now is preferred. Its affinity is restored before the function returns. */
+int rialto_cpu_among(const uint32_t *cpus, uint32_t count);
+
 /** Starts EAL, once per process. The caller's CPU affinity is restored before the function returns.
  * EAL's own threads run on `cpu`, or if that is negative, where EAL places them. */
 int rialto_eal_init(int argc, char **argv, int cpu);
@@ -113,32 +117,78 @@ uint32_t rialto_mbuf_checksum(const struct rialto_mbuf *mbuf);
 int rialto_mbuf_stamp(const struct rialto_mbuf *mbuf, uint64_t *stamp);
 
 /** Makes the port fill in the checksum of a TCP segment, or of a UDP segment if `is_tcp` is 0. The
- * segment must follow an Ethernet header of 14 bytes and an IPv4 header of 20 bytes, and have the
- * sum of the pseudo header in its checksum field. */
+ * segment must follow an Ethernet header with at most one VLAN tag and an IPv4 header of 20 bytes,
+ * and have the sum of the pseudo header in its checksum field. */
 void rialto_mbuf_fill_checksum(struct rialto_mbuf *mbuf, int is_tcp);
 
 /** The number of the first port, or -ENODEV. */
 int rialto_port_first(void);
 
+/** The number of the first port of the device with this name or PCI address, or -ENODEV. */
+int rialto_port_named(const char *name);
+
 /** Longest and shortest key, in bytes, that ports use for their hash. */
 #define RIALTO_SPREAD_KEY_BYTES 52
 #define RIALTO_SPREAD_KEY_BYTES_MIN 40
 
-/** The most pairs of receive and transmit queues that a port can have, or an error. */
-int rialto_port_queues_max(uint16_t port);
+/** What a port's hash covers (receive side scaling, RSS). */
+enum rialto_hash {
+	/** The two addresses of an IPv4 packet. */
+	RIALTO_HASH_ADDRESSES = 1,
+	/** The two addresses and the two ports of a TCP or UDP packet. */
+	RIALTO_HASH_FLOWS = 2
+};
 
-/** Configures a port with `queues` receive and `queues` transmit queues, and starts it. The driver
- * may change the numbers of descriptors. The bits of enum rialto_offload that the port supports
- * are stored in `offloads`.
+/** What a port can do. */
+struct rialto_port_info {
+	/** The name of its driver, a static string. */
+	const char *driver;
+	/** The bits of enum rialto_hash that it supports. */
+	uint32_t hashes;
+	/** The length of its hash key. */
+	uint16_t key_bytes;
+	/** The most pairs of receive and transmit queues. */
+	uint16_t queues_max;
+};
+
+/** Stores what a port can do in `info`. */
+int rialto_port_describe(uint16_t port, struct rialto_port_info *info);
+
+/** Makes a bonding port take the members that its arguments name. Before that it can do nothing. */
+int rialto_port_gather(uint16_t port);
+
+/** Settings of a port. */
+struct rialto_port_setup {
+	/** The number of receive queues, and of transmit queues. */
+	uint16_t queues;
+	/** Descriptors of each queue. The driver may change the numbers. */
+	uint16_t rx_descriptors, tx_descriptors;
+	/** The MTU, or 0 for that of Ethernet. */
+	uint16_t mtu;
+	/** One of enum rialto_hash that the port supports, or 0. */
+	uint32_t hash;
+	/** The key of the hash, of RIALTO_SPREAD_KEY_BYTES bytes. */
+	const uint8_t *key;
+	/** The VLANs whose frames must be received, and their number. */
+	const uint16_t *vlans;
+	uint32_t vlan_count;
+};
+
+/** Configures a port and starts it. The bits of enum rialto_offload that the port supports are
+ * stored in `offloads`.
  *
- * If the port supports it, received packets are distributed over the queues by a hash of their two
- * IPv4 addresses with `key`, which has RIALTO_SPREAD_KEY_BYTES bytes. The hash modulo `places` is
- * an index into a table, and this index modulo `queues` is the queue. If the port does not support
- * it, `places` is set to 0 and the driver decides. If an error occurs after the port was
- * configured, the port is closed. */
-int rialto_port_start(uint16_t port, struct rialto_pool *pool, uint16_t queues, const uint8_t *key,
-		      uint16_t rx_descriptors, uint16_t tx_descriptors, uint32_t *offloads,
-		      uint16_t *places);
+ * With a hash, its value modulo `places` is an index into a table, and this index modulo the number
+ * of queues is the packet's queue. If there is no such table, `places` is set to 0 and the driver
+ * decides. If an error occurs after the port was configured, the port is closed. */
+int rialto_port_start(uint16_t port, struct rialto_pool *pool,
+		      const struct rialto_port_setup *setup, uint32_t *offloads, uint16_t *places);
+
+/** Makes a started port send and obey pause frames, or neither. Returns -ENOTSUP if its driver has
+ * no flow control. */
+int rialto_port_flow_control(uint16_t port, int is_on);
+
+/** Makes a started port count each of its queues separately, if it must be told to. */
+void rialto_port_count_queues(uint16_t port, uint16_t queues);
 
 /** Also receives frames to these `count` multicast addresses of six bytes each. If the driver has
  * no list of such addresses, frames to all multicast addresses are received. Returns 0, or an
@@ -149,7 +199,7 @@ int rialto_port_hear(uint16_t port, const uint8_t *macs, uint32_t count);
  * none. */
 int rialto_port_clock(uint16_t port, uint64_t *ticks);
 
-/** Stops and closes a port. */
+/** Stops and closes a port, unless it is closed. */
 int rialto_port_close(uint16_t port);
 
 /** Stores the port's Ethernet address, six bytes, in `mac`. */
@@ -159,8 +209,9 @@ int rialto_port_mac(uint16_t port, uint8_t *mac);
  * kernel, it is at most that interface's MTU. */
 int rialto_port_mtu(uint16_t port);
 
-/** Whether the link is up: 1, 0 or an error. */
-int rialto_port_link(uint16_t port);
+/** Whether the link is up: 1, 0 or an error. Stores its speed in Mbit/s in `mbps`; 0 if that is not
+ * known. With `asks_kernel`, the port's interface in the kernel must have a carrier too. */
+int rialto_port_link(uint16_t port, int asks_kernel, uint32_t *mbps);
 
 /** Stores the port's counters in `stats`, an array of RIALTO_STAT_COUNT elements. Other threads may
  * use the port's queues meanwhile; this also holds for the next two functions. */

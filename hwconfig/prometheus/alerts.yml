@@ -26,7 +26,20 @@ groups:
         expr: rialto_health_link_up == 0
         for: 10s
         annotations:
-          summary: "the interface of order entry has no link"
+          summary: "the interface of order entry or a DPDK port has no link"
+      - alert: RialtoNoStandbyLink
+        expr: rialto_network_link_devices_down > 0 and rialto_network_link_up == 1
+        for: 1m
+        annotations:
+          summary: "one of a port's two links is down"
+      - alert: RialtoLinkFlaps
+        expr: increase(rialto_network_link_changes_total[10m]) > 4
+        annotations:
+          summary: "a link goes down again and again"
+      - alert: RialtoCrcErrors
+        expr: increase(rialto_network_link_crc_errors_total[10m]) > 0
+        annotations:
+          summary: "a port receives damaged frames: a bad cable or transceiver"
       - alert: RialtoDiskLow
         expr: rialto_health_disk_low == 1
         annotations:

@@ -34,7 +34,7 @@ pub fn run(args: &Args) -> Result<(), CliError> {
     }
     let Some(service) = config.service() else { return Ok(()) };
     match service.order_entry.backend {
-        Backend::Dpdk => over_dpdk(service, args.peer),
+        Backend::Dpdk => over_dpdk((&config, service), args.peer),
         Backend::Kernel => over_kernel(service),
     }
 }
@@ -88,7 +88,7 @@ fn over_kernel(service: &Service) -> Result<(), CliError> {
 }
 
 #[cfg(not(feature = "dpdk"))]
-fn over_dpdk(_: &Service, _: Option<Ipv4Addr>) -> Result<(), CliError> {
+fn over_dpdk(_: (&Config, &Service), _: Option<Ipv4Addr>) -> Result<(), CliError> {
     Err(missing("this program was built without DPDK".to_owned()))
 }
 
@@ -106,10 +106,9 @@ mod dpdk {
     use rialto_net::arp::{ArpOperation, ArpPacket};
     use rialto_net::device::Device as _;
     use rialto_net::ethernet::{ETHER_TYPE_ARP, EthernetHeader, MacAddress};
-    use rialto_net::{DpdkConfig, DpdkDevice};
-    use rialto_runtime::counters::CounterBlock;
+    use rialto_net::{DpdkDevice, Marking, Ports};
 
-    use super::{CliError, Service, missing};
+    use super::{CliError, Config, Service, missing};
 
     const REQUESTS: usize = 10;
     /// The shortest Ethernet frame, without its checksum.
@@ -118,8 +117,12 @@ mod dpdk {
     const ANSWER_MAX: Duration = Duration::from_millis(300);
     const LINK_MAX: Duration = Duration::from_secs(10);
 
-    pub(super) fn over_dpdk(service: &Service, peer: Option<Ipv4Addr>) -> Result<(), CliError> {
-        let (entry, port) = (&service.order_entry, &service.dpdk);
+    pub(super) fn over_dpdk(
+        (config, service): (&Config, &Service),
+        peer: Option<Ipv4Addr>,
+    ) -> Result<(), CliError> {
+        let (entry, network) = (&service.order_entry, config.network());
+        let port = network.port.as_ref().expect("the backend is DPDK");
         let peer = peer.or(entry.gateway).ok_or_else(|| {
             missing(
                 "--peer ADDRESS is needed: a host on the network of order entry, such as a \
@@ -127,14 +130,8 @@ mod dpdk {
                     .to_owned(),
             )
         })?;
-        let settings = DpdkConfig {
-            eal_arguments: port.eal_arguments(),
-            queues: port.queues,
-            mbufs: port.mbufs,
-            rx_descriptors: port.rx_descriptors,
-            tx_descriptors: port.tx_descriptors,
-        };
-        let opened = DpdkDevice::open_queues(&settings, CounterBlock::none());
+        let ports = Ports::start(&service.dpdk.eal_args_for(&[port]), &[port]);
+        let opened = ports.and_then(|ports| ports.open(port));
         let mut queues = opened.map_err(|error| missing(error.to_string()))?;
         let start = Instant::now();
         while !queues[0].link_is_up() {
@@ -153,8 +150,8 @@ mod dpdk {
         let (mut times, mut heard) = (Vec::new(), 0_u64);
         for _ in 0..REQUESTS {
             let sent = Instant::now();
-            send(&mut queues[0], &request);
-            if hears(&mut queues, peer, &mut heard) {
+            send(&mut queues[0], network.marking, &request);
+            if hears(&mut queues, (peer, network.marking.vlan), &mut heard) {
                 times.push(sent.elapsed());
             }
         }
@@ -180,7 +177,7 @@ mod dpdk {
         Ok(())
     }
 
-    fn send(device: &mut DpdkDevice, request: &ArpPacket) {
+    fn send(device: &mut DpdkDevice, marking: Marking, request: &ArpPacket) {
         let header = EthernetHeader {
             destination: MacAddress::BROADCAST,
             source: request.sender_mac,
@@ -189,21 +186,25 @@ mod dpdk {
         let mut frame = [0; FRAME_BYTES];
         frame[..EthernetHeader::LEN].copy_from_slice(&header.emit());
         frame[EthernetHeader::LEN..][..ArpPacket::LEN].copy_from_slice(&request.emit());
-        device.transmit(FRAME_BYTES, |bytes| bytes.copy_from_slice(&frame));
+        device.transmit(FRAME_BYTES + marking.tag_bytes(), |tagged| {
+            marking.write(tagged, |bytes| bytes.copy_from_slice(&frame));
+        });
         device.flush();
     }
 
     /// Waits for an answer of `peer`, and counts all frames that arrive.
-    fn hears(queues: &mut [DpdkDevice], peer: Ipv4Addr, heard: &mut u64) -> bool {
+    fn hears(queues: &mut [DpdkDevice], (peer, vlan): (Ipv4Addr, u16), heard: &mut u64) -> bool {
         let start = Instant::now();
         while start.elapsed() < ANSWER_MAX {
             for queue in &mut *queues {
                 let Some(mut burst) = queue.receive() else { continue };
                 while let Some(frame) = burst.next_frame() {
                     *heard += 1;
-                    let packet = EthernetHeader::parse(frame)
-                        .filter(|(header, _)| header.ether_type == ETHER_TYPE_ARP)
-                        .and_then(|(_, packet)| ArpPacket::parse(packet));
+                    let packet = EthernetHeader::parse_tagged(frame)
+                        .filter(|(header, tag, _)| {
+                            header.ether_type == ETHER_TYPE_ARP && *tag == vlan
+                        })
+                        .and_then(|(.., packet)| ArpPacket::parse(packet));
                     let answers = |packet: ArpPacket| {
                         packet.operation == ArpOperation::Reply && packet.sender == peer
                     };

@@ -1,8 +1,18 @@
-//! The `[dpdk]` section: the device, and the arguments of EAL (the environment abstraction layer of
-//! DPDK). This module starts nothing.
-//!
-//! Virtual devices are tested. For PCI devices the settings are checked and the arguments tested,
-//! but no physical NIC has carried an order yet.
+//! A DPDK port: its device and buffers, and the arguments of EAL (the environment abstraction layer
+//! of DPDK). This module starts nothing.
+
+use std::ops::RangeInclusive;
+
+use rialto_net::device::BUFFERS_SPARE;
+use rialto_net::{PortSettings, device_name};
+
+use super::error::{ConfigError, Source};
+use super::table::{in_range, quoted};
+
+const MBUFS: RangeInclusive<u32> = 512..=1 << 20;
+const MBUFS_DEFAULT: u32 = 8_192;
+const DESCRIPTORS: RangeInclusive<u16> = 64..=4096;
+const DESCRIPTORS_DEFAULT: u16 = 1_024;
 
 /// Settings of the DPDK port. [`Backend::Kernel`](super::Backend::Kernel) ignores them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,15 +47,96 @@ impl Dpdk {
     /// driver.
     #[must_use]
     pub fn driver(&self) -> &str {
-        let name = self.device.split(',').next().unwrap_or_default();
+        let name = device_name(&self.device);
         if is_virtual(name) { name.trim_end_matches(|c: char| c.is_ascii_digit()) } else { name }
     }
+
+    /// The settings of the port, without a standby, VLANs or an MTU.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn port(&self) -> PortSettings {
+        let &Self { ref device, queues, mbufs, rx_descriptors, tx_descriptors, .. } = self;
+        let device = device.clone();
+        PortSettings { device, queues, mbufs, rx_descriptors, tx_descriptors, ..Default::default() }
+    }
+
+    /// The arguments of an EAL that serves all `ports`, without their devices. The defaults for a
+    /// virtual device give way to those for a PCI device.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn eal_args_for(&self, ports: &[&PortSettings]) -> Vec<String> {
+        let card = ports.iter().flat_map(|port| port.devices()).find(|device| !is_virtual(device));
+        let card = card.filter(|_| self.eal_args == default_eal_args(&self.device));
+        card.map_or_else(|| self.eal_args.clone(), default_eal_args)
+    }
+}
+
+/// The keys that every table of a port has.
+#[derive(Debug, Default)]
+pub(super) struct PortTable {
+    /// Default: what the device needs.
+    pub(super) eal_args: Option<Vec<String>>,
+    pub(super) device: Option<String>,
+    /// Default: enough for all queues.
+    pub(super) mbufs: Option<u32>,
+    pub(super) rx_descriptors: Option<u16>,
+    pub(super) tx_descriptors: Option<u16>,
+}
+
+impl PortTable {
+    /// Checks the keys of `table` for a port with `queues` pairs of queues.
+    pub(super) fn prove(
+        self,
+        source: &Source,
+        table: &str,
+        queues: u8,
+    ) -> Result<Dpdk, ConfigError> {
+        let key = |key: &str| format!("{table}.{key}");
+        let device = self.device.as_deref().unwrap_or("net_af_packet0,iface=rialto0");
+        let device = checked_device(source, &key("device"), device, queues)?;
+        let eal_args = self.eal_args.unwrap_or_else(|| default_eal_args(&device));
+        let named = eal_args.iter().find(|arg| arg.contains('\0') || arg.is_empty());
+        let said = format!("{eal_args:?}");
+        let rule = "must not be empty or hold a zero byte";
+        source.rule(named.is_none(), key("eal_args"), &said, rule)?;
+        if let Some(rule) = conflict(&device, &eal_args) {
+            return Err(source.broken(key("eal_args"), said, rule));
+        }
+        let [rx_descriptors, tx_descriptors] = [self.rx_descriptors, self.tx_descriptors]
+            .map(|descriptors| descriptors.unwrap_or(DESCRIPTORS_DEFAULT));
+        in_range(source, &key("rx_descriptors"), rx_descriptors, &DESCRIPTORS)?;
+        in_range(source, &key("tx_descriptors"), tx_descriptors, &DESCRIPTORS)?;
+        let descriptors = u32::from(rx_descriptors) + u32::from(tx_descriptors);
+        let least = u32::from(queues) * (descriptors + BUFFERS_SPARE);
+        let mbufs = self.mbufs.unwrap_or_else(|| least.next_power_of_two().max(MBUFS_DEFAULT) - 1);
+        in_range(source, &key("mbufs"), mbufs, &MBUFS)?;
+        let rule = format_args!(
+            "must be at least {least}: each queue needs {descriptors} for the descriptors of its \
+             two rings and {BUFFERS_SPARE} for packets in progress"
+        );
+        source.rule(mbufs >= least || self.mbufs.is_none(), key("mbufs"), mbufs, rule)?;
+        let mbufs = mbufs.max(least);
+        Ok(Dpdk { eal_args, device, queues: queues.into(), mbufs, rx_descriptors, tx_descriptors })
+    }
+}
+
+/// The device that `key` names, as EAL takes it for a port with `queues` pairs of queues.
+pub(super) fn checked_device(
+    source: &Source,
+    key: &str,
+    device: &str,
+    queues: u8,
+) -> Result<String, ConfigError> {
+    let rule = "must be a virtual device, such as net_af_packet0,iface=rialto0, or a PCI address, \
+                such as 0000:03:00.0";
+    let whole = whole_device(device).ok_or_else(|| source.broken(key, quoted(device), rule))?;
+    Ok(with_queues(whole, queues))
 }
 
 /// Default arguments of EAL for a device. For a virtual device: no huge pages, no shared files and
 /// no PCI scan, so that it needs no privileges. For a PCI device: huge pages without a mounted file
 /// system, and no access to other devices.
-pub(super) fn default_eal_args(device: &str) -> Vec<String> {
+fn default_eal_args(device: &str) -> Vec<String> {
     let args: &[&str] = if is_virtual(device) {
         &["--no-pci", "--no-telemetry", "--no-huge", "-m", "128", "--no-shconf"]
     } else {
@@ -56,7 +147,7 @@ pub(super) fn default_eal_args(device: &str) -> Vec<String> {
 
 /// The device with its PCI address completed and in lower case. `None` if it is neither a virtual
 /// device nor a PCI address.
-pub(super) fn whole_device(device: &str) -> Option<String> {
+fn whole_device(device: &str) -> Option<String> {
     if device.contains(char::is_whitespace) {
         return None;
     }
@@ -81,7 +172,7 @@ pub(super) fn whole_device(device: &str) -> Option<String> {
 
 /// Appends the number of queue pairs to the arguments of drivers that need it, unless the file
 /// already gives it.
-pub(super) fn with_queues(device: String, queues: u8) -> String {
+fn with_queues(device: String, queues: u8) -> String {
     let argument = match device.split(char::is_numeric).next() {
         Some("net_af_packet") => "qpairs",
         Some("net_af_xdp") => "queue_count",
@@ -92,7 +183,7 @@ pub(super) fn with_queues(device: String, queues: u8) -> String {
 }
 
 /// The rule that `eal_args` break by themselves or together with this device.
-pub(super) fn conflict(device: &str, eal_args: &[String]) -> Option<&'static str> {
+fn conflict(device: &str, eal_args: &[String]) -> Option<&'static str> {
     let has = |wanted: &str| eal_args.iter().any(|arg| arg == wanted);
     if has("--no-huge") && has("--in-memory") {
         return Some("\"--no-huge\" and \"--in-memory\" exclude each other: remove one of them");
@@ -101,7 +192,7 @@ pub(super) fn conflict(device: &str, eal_args: &[String]) -> Option<&'static str
     blind.then_some("\"--no-pci\" hides the PCI device that dpdk.device names: leave it out")
 }
 
-fn is_virtual(device: &str) -> bool {
+pub(super) fn is_virtual(device: &str) -> bool {
     device.starts_with("net_")
 }
 

@@ -14,6 +14,7 @@ mod dpdk;
 mod error;
 mod logs;
 pub mod market;
+mod network;
 mod order_entry;
 mod placement;
 mod purpose;
@@ -34,6 +35,8 @@ pub use companions::{Companions, Reporter};
 pub use dpdk::Dpdk;
 pub use error::ConfigError;
 use error::read;
+#[doc(hidden)]
+pub use network::{Capture, FeedNetwork, Network};
 pub use placement::{Placement, Stage, ThreadPlacement};
 #[doc(hidden)]
 pub use purpose::{CONFIG_VARIABLE, PACKAGE_CONFIG, default_path, locate};
@@ -58,6 +61,7 @@ pub struct Config {
     retention: Retention,
     control: Control,
     service: Option<Service>,
+    network: Network,
     placement: Placement,
     prefaults: bool,
     capacity: Capacity,
@@ -423,6 +427,13 @@ impl Config {
     #[must_use]
     pub const fn service(&self) -> Option<&Service> {
         self.service.as_ref()
+    }
+
+    /// How order entry and the feed use their DPDK ports.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn network(&self) -> &Network {
+        &self.network
     }
 
     /// Which threads run which stages.

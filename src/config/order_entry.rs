@@ -29,6 +29,7 @@ pub(super) struct OrderEntryTable {
     backend: String,
     #[serde(default)]
     listen: String,
+    local: Option<String>,
     ufo_port: Option<u16>,
     #[serde(default = "OrderEntryTable::prefix")]
     prefix: u8,
@@ -83,6 +84,18 @@ impl OrderEntryTable {
     /// Four sessions at the highest default rate, with one order per frame.
     const fn frames_per_second_per_source_max() -> u32 {
         200_000
+    }
+
+    /// The loopback address at which programs of this host reach order entry.
+    pub(super) fn local(&self, source: &Source) -> Result<Option<SocketAddrV4>, ConfigError> {
+        let Some(text) = &self.local else { return Ok(None) };
+        let key = "order_entry.local";
+        let rule = "is only for DPDK: programs of this host reach a kernel socket at `listen`";
+        source.rule(self.backend != "kernel", key, quoted(text), rule)?;
+        let rule = "must be a loopback address and a port, such as 127.0.0.1:9001";
+        let local: SocketAddrV4 = parsed(source, key, text, rule)?;
+        source.rule(local.ip().is_loopback(), key, local, rule)?;
+        Ok(Some(local))
     }
 
     pub(super) fn prove(

@@ -7,7 +7,6 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use rialto_net::device::BUFFERS_SPARE;
 use rialto_protocol::types::Nanos;
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
 use rialto_runtime::agent::Idle;
@@ -18,6 +17,7 @@ use super::cluster::ClusterTable;
 use super::decimal::DECIMALS_MAX;
 use super::error::{ConfigError, Source};
 use super::logs::LogsTable;
+use super::network::{DpdkTable, Network};
 use super::order_entry::OrderEntryTable;
 use super::placement::{self, Placement, ThreadPlacement};
 use super::recovery::RecoveryTable;
@@ -25,8 +25,8 @@ use super::venue::tables::{
     ApiTable, ArchiveTable, DeskTable, FixTable, MetricsTable, ReporterTable, Tables, VenueTable,
 };
 use super::{
-    Admin, Backend, Capacity, Cluster, Companions, Config, Control, Dpdk, Feed, HostChecks, Kept,
-    Logs, Node, OrderEntry, Retention, Service, Snapshots, dpdk,
+    Admin, Capacity, Cluster, Companions, Config, Control, Feed, HostChecks, Kept, Logs, Node,
+    Retention, Service, Snapshots,
 };
 
 const ORDERS: RangeInclusive<u32> = 1_024..=64 << 20;
@@ -36,9 +36,6 @@ const ACCOUNTS: RangeInclusive<u32> = 1..=16 << 20;
 const INSTRUMENTS: RangeInclusive<u32> = 1..=65_535;
 /// With more of the disk in use, there may be no room for the next segment.
 const DISK_PERCENT_MAX: u8 = 90;
-const MBUFS: RangeInclusive<u32> = 512..=1 << 20;
-const MBUFS_DEFAULT: u32 = 8_192;
-const DESCRIPTORS: RangeInclusive<u16> = 64..=4096;
 /// Longer sleeps would delay heartbeats.
 const IDLE_SLEEP_US: RangeInclusive<u64> = 1..=1_000_000;
 /// File systems that are lost when the machine restarts. The control directory must not be there.
@@ -148,30 +145,6 @@ pub(super) struct ControlTable {
 }
 
 #[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-struct DpdkTable {
-    /// Default: what the device needs.
-    eal_args: Option<Vec<String>>,
-    device: String,
-    /// Default: enough for all queues.
-    mbufs: Option<u32>,
-    rx_descriptors: u16,
-    tx_descriptors: u16,
-}
-
-impl Default for DpdkTable {
-    fn default() -> Self {
-        Self {
-            eal_args: None,
-            device: "net_af_packet0,iface=rialto0".to_owned(),
-            mbufs: None,
-            rx_descriptors: 1_024,
-            tx_descriptors: 1_024,
-        }
-    }
-}
-
-#[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct FeedTable {
     #[serde(default)]
@@ -251,7 +224,7 @@ impl File {
         let retention = self.retention.prove(source, &snapshots)?;
         let cluster = self.cluster.map(|table| table.prove(source, &node)).transpose()?;
         let tables = (self.order_entry, self.dpdk, self.feed, self.admin);
-        let service = service(source, tables, (&node, cluster.as_ref()))?;
+        let (service, network) = service(source, tables, (&node, cluster.as_ref()))?.unzip();
         let feed = service.as_ref().map(|service| &service.feed);
         let recovery = self.recovery.map(|table| table.prove(source, feed)).transpose()?;
         let placement = self.placement.prove(source, service.as_ref())?;
@@ -269,6 +242,7 @@ impl File {
             venue: None,
             placement,
             service,
+            network: network.unwrap_or_default(),
             capacity: self.capacity.prove(source)?,
         };
         let Self { reporter, api, fix, desk, archive, metrics, .. } = self;
@@ -287,17 +261,17 @@ fn service(
         Option<AdminTable>,
     ),
     (node, cluster): (&Node, Option<&Cluster>),
-) -> Result<Option<Service>, ConfigError> {
+) -> Result<Option<(Service, Network)>, ConfigError> {
     let learns = cluster.is_some_and(|cluster| !cluster.votes(node.id));
     match (order_entry, feed) {
         (Some(order_entry), Some(feed)) => {
+            let local = order_entry.local(source)?;
             let order_entry = order_entry.prove(source, cluster.is_some())?;
-            Ok(Some(Service {
-                dpdk: dpdk.unwrap_or_default().prove(source, &order_entry)?,
-                feed: feed.prove(source)?,
-                admin: admin.unwrap_or_default().prove(source)?,
-                order_entry,
-            }))
+            let (dpdk, network) = dpdk.unwrap_or_default().prove(source, &order_entry)?;
+            let (feed, admin) = (feed.prove(source)?, admin.unwrap_or_default().prove(source)?);
+            let is_free = local.is_none_or(|local| local.port() == 0 || local != admin.listen);
+            source.rule(is_free, "order_entry.local", admin.listen, "must not be admin.listen")?;
+            Ok(Some((Service { order_entry, dpdk, feed, admin }, Network { local, ..network })))
         }
         (None, None) if learns && dpdk.is_none() && admin.is_none() => Ok(None),
         (order_entry, _) => {
@@ -390,39 +364,6 @@ impl ControlTable {
         let key_file = self.cluster_key_file.unwrap_or_else(|| directory.join("cluster.key"));
         let cluster_key_file = whole(source, "control.cluster_key_file", key_file)?;
         Ok(Control { directory, cluster_key_file })
-    }
-}
-
-impl DpdkTable {
-    fn prove(self, source: &Source, order_entry: &OrderEntry) -> Result<Dpdk, ConfigError> {
-        let Self { eal_args, device, mbufs, rx_descriptors, tx_descriptors } = self;
-        let is_used = order_entry.backend == Backend::Dpdk;
-        let queues = if is_used { order_entry.shards } else { 1 };
-        let rule = "must be a virtual device, such as net_af_packet0,iface=rialto0, or a PCI \
-                    address, such as 0000:03:00.0";
-        let device = dpdk::whole_device(&device)
-            .ok_or_else(|| source.broken("dpdk.device", quoted(&device), rule))?;
-        let device = dpdk::with_queues(device, queues);
-        let eal_args = eal_args.unwrap_or_else(|| dpdk::default_eal_args(&device));
-        let named = eal_args.iter().find(|arg| arg.contains('\0') || arg.is_empty());
-        let said = format!("{eal_args:?}");
-        let rule = "must not be empty or hold a zero byte";
-        source.rule(named.is_none(), "dpdk.eal_args", &said, rule)?;
-        if let Some(rule) = dpdk::conflict(&device, &eal_args) {
-            return Err(source.broken("dpdk.eal_args", said, rule));
-        }
-        in_range(source, "dpdk.rx_descriptors", rx_descriptors, &DESCRIPTORS)?;
-        in_range(source, "dpdk.tx_descriptors", tx_descriptors, &DESCRIPTORS)?;
-        let descriptors = u32::from(rx_descriptors) + u32::from(tx_descriptors);
-        let least = u32::from(queues) * (descriptors + BUFFERS_SPARE);
-        let mbufs = mbufs.unwrap_or_else(|| least.next_power_of_two().max(MBUFS_DEFAULT) - 1);
-        in_range(source, "dpdk.mbufs", mbufs, &MBUFS)?;
-        let rule = format_args!(
-            "must be at least {least}: each queue needs {descriptors} for the descriptors of its \
-             two rings and {BUFFERS_SPARE} for packets in progress"
-        );
-        source.rule(mbufs >= least, "dpdk.mbufs", mbufs, rule)?;
-        Ok(Dpdk { eal_args, device, queues: queues.into(), mbufs, rx_descriptors, tx_descriptors })
     }
 }
 

@@ -9,6 +9,7 @@
 #[cfg(test)]
 mod behaviour;
 mod buffer;
+mod capture;
 mod datagram;
 pub mod device;
 #[cfg(feature = "dpdk")]
@@ -30,13 +31,22 @@ use std::io;
 use std::net::SocketAddrV4;
 use std::time::Instant;
 
+#[doc(hidden)]
+pub use capture::{Capture, CaptureCounters, SNAP_BYTES_MAX, Tap};
 pub use datagram::{DATAGRAM_BYTES_MAX, DATAGRAM_LINES_MAX, Datagram};
 #[cfg(feature = "dpdk")]
 pub use device::dpdk::{DpdkConfig, DpdkDevice};
+#[doc(hidden)]
+pub use device::marked::Marking;
 pub use device::memory::MemoryDevice;
 #[cfg(feature = "dpdk")]
 #[doc(hidden)]
 pub use device::port_counters::PortCounters;
+#[cfg(feature = "dpdk")]
+#[doc(hidden)]
+pub use device::ports::Ports;
+#[doc(hidden)]
+pub use device::settings::{MTU_MAX, PortSettings, device_name};
 pub use device::{Device, steering};
 pub use echo::WithEcho;
 pub use kernel::{KernelConfig, KernelCounters, KernelError, KernelTransport};

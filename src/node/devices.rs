@@ -1,45 +1,113 @@
-//! The counters of the network device. The main thread of the node reads them, because the driver
-//! of a network card takes longer for that than an order may wait.
+//! The DPDK ports of a node: those of order entry, of the feed and of the cluster.
+//!
+//! The main thread watches their links and reads their counters, because the driver of a network
+//! card takes longer for that than an order may wait.
 
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use rialto_config::{Config, Dpdk};
+use rialto_net::dpdk::DpdkError;
+use rialto_net::{DpdkDevice, PortCounters, PortSettings, Ports};
 use rialto_protocol::types::Nanos;
+use rialto_runtime::counters::CounterFile;
 
-/// The counters of the device that carries order entry; none if that is the kernel's.
+use super::capture::Capturing;
+
+/// The open ports of a node; none if it uses only kernel sockets.
 #[derive(Debug, Default)]
 pub(super) struct Devices {
-    #[cfg(feature = "dpdk")]
-    port: Option<rialto_net::PortCounters>,
+    ports: Vec<PortCounters>,
+    pub(super) capture: Option<Capturing>,
+    /// Whether this node has the cluster's port, which is closed with it.
+    has_cluster_port: bool,
+}
+
+/// The cluster's port while no transport uses it. It belongs to the process, like EAL: DPDK cannot
+/// open a closed port again, and a host asks for its cluster before its node starts.
+static IDLE: Mutex<Option<DpdkDevice>> = Mutex::new(None);
+/// The counters of that port, until the node watches them.
+static UNWATCHED: Mutex<Option<PortCounters>> = Mutex::new(None);
+
+fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The port for the messages between the nodes, if there is one.
+fn cluster_port(_config: &Config) -> Option<&Dpdk> {
+    None
+}
+
+/// Opens a port of `config`. The first call starts EAL with the devices of all its ports.
+fn open(config: &Config, port: &PortSettings) -> Result<Vec<DpdkDevice>, DpdkError> {
+    let (network, cluster) = (config.network(), cluster_port(config));
+    let of_cluster = cluster.map(Dpdk::port);
+    let ports: Vec<_> = network.ports().chain(&of_cluster).collect();
+    let brokers = config.service().filter(|_| network.port.is_some()).map(|service| &service.dpdk);
+    let eal_args = brokers.or(cluster).ok_or(DpdkError::NoPort)?.eal_args_for(&ports);
+    Ports::start(&eal_args, &ports)?.open(port)
+}
+
+/// Opens the cluster's port, or takes it from its last user.
+#[allow(dead_code, reason = "no transport uses the port yet")]
+pub(crate) fn open_cluster_port(config: &Config, port: &Dpdk) -> Result<DpdkDevice, DpdkError> {
+    if let Some(device) = lock(&IDLE).take() {
+        return Ok(device);
+    }
+    let mut device = open(config, &port.port())?.swap_remove(0);
+    *lock(&UNWATCHED) = device.take_counters();
+    Ok(device)
+}
+
+/// Keeps the cluster's port open for its next user.
+#[allow(dead_code, reason = "no transport uses the port yet")]
+pub(crate) fn keep_cluster_port(mut device: DpdkDevice) {
+    device.leave_thread();
+    *lock(&IDLE) = Some(device);
 }
 
 impl Devices {
-    /// Publishes these counters from now on.
-    #[cfg(feature = "dpdk")]
-    pub(super) fn watch(&mut self, port: rialto_net::PortCounters) {
-        self.port = Some(port);
+    /// Watches the cluster's port, if it was opened.
+    pub(super) fn new(counters: &mut CounterFile) -> Self {
+        let mut port = lock(&UNWATCHED).take();
+        if let Some(port) = &mut port {
+            port.publish_in(counters, "cluster", &[]);
+        }
+        Self { has_cluster_port: port.is_some(), ports: Vec::from_iter(port), capture: None }
     }
 
-    /// Publishes the counters if that is due; always at [`Nanos::MAX`].
-    #[cfg(feature = "dpdk")]
+    /// Opens a port of `config` and watches it. Its counters begin with `network`, and those of its
+    /// queues with the names in `queues`.
+    pub(super) fn open(
+        &mut self,
+        (config, port): (&Config, &PortSettings),
+        counters: &mut CounterFile,
+        (network, queues): (&str, &[String]),
+    ) -> Result<Vec<DpdkDevice>, DpdkError> {
+        let mut devices = open(config, port)?;
+        if let Some(mut port) = devices[0].take_counters() {
+            port.publish_in(counters, network, queues);
+            self.ports.push(port);
+        }
+        Ok(devices)
+    }
+
+    /// Reads the links and publishes the counters if that is due; always at [`Nanos::MAX`].
     pub(super) fn look(&mut self, now: Nanos) {
-        if let Some(port) = &mut self.port {
+        for port in &mut self.ports {
             port.look(now);
         }
     }
 
-    /// Whether the device has a link.
-    #[cfg(feature = "dpdk")]
+    /// Whether every port has a link.
     pub(super) fn has_link(&self) -> bool {
-        self.port.as_ref().is_none_or(rialto_net::PortCounters::link_is_up)
+        self.ports.iter().all(PortCounters::link_is_up)
     }
+}
 
-    /// Without DPDK, no device can lack a link.
-    #[cfg(not(feature = "dpdk"))]
-    #[expect(clippy::unused_self, reason = "the same function with DPDK uses it")]
-    pub(super) fn has_link(&self) -> bool {
-        true
+impl Drop for Devices {
+    fn drop(&mut self) {
+        if self.has_cluster_port {
+            lock(&IDLE).take();
+        }
     }
-
-    /// Without DPDK, no device counts.
-    #[cfg(not(feature = "dpdk"))]
-    #[expect(clippy::unused_self, reason = "the same function with DPDK uses it")]
-    pub(super) fn look(&self, _now: Nanos) {}
 }

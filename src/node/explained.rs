@@ -11,7 +11,7 @@ use rialto_net::dpdk::QueueStats;
 #[cfg(feature = "tls")]
 use rialto_net::tls::TlsCounters;
 #[cfg(feature = "dpdk")]
-use rialto_net::{DpdkDevice, StackCounters};
+use rialto_net::{CaptureCounters, DpdkDevice, PortCounters, StackCounters};
 use rialto_runtime::agent::STAGES;
 use rialto_runtime::counters::{CounterSet as _, Meanings};
 
@@ -63,6 +63,9 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
     sets.extend([
         ("order_entry.stack", StackCounters::NAMES.to_vec()),
         ("order_entry.port", DpdkDevice::counter_names()),
+        ("order_entry.link", PortCounters::link_names()),
+        ("feed.port", DpdkDevice::counter_names()),
+        ("capture", CaptureCounters::NAMES.to_vec()),
         ("order_entry.queue", QueueStats::NAMES.to_vec()),
     ]);
     sets

@@ -1,32 +1,32 @@
 //! Builds the gateways of order entry, each with its transport. If order entry has several shards,
 //! their transports share the address.
 
-#[cfg(feature = "tls")]
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
 
 use rialto_config as config;
-use rialto_config::{Backend, OrderEntry, Service, Stage};
+use rialto_config::{Backend, Config, OrderEntry, Service, Stage};
 use rialto_event_store::Reader;
 use rialto_gateway::{Gateway, GatewayConfig};
 use rialto_net as net;
-#[cfg(feature = "dpdk")]
-use rialto_net::dpdk::QueueStats;
 use rialto_net::ipv4::Ipv4Network;
 #[cfg(feature = "dpdk")]
-use rialto_net::steering::{PLACES, Spread, Steering};
+use rialto_net::steering::Steering;
 #[cfg(feature = "tls")]
 use rialto_net::tls::{Identity, Tls, TlsCounters};
 #[cfg(feature = "dpdk")]
-use rialto_net::{DpdkConfig, DpdkDevice, Stack, StackConfig, StackCounters};
+use rialto_net::{Capture, DpdkDevice, Stack, StackConfig, StackCounters};
 use rialto_net::{KernelConfig, KernelCounters, KernelTransport, Transport};
 use rialto_protocol::types::{Nanos, Standing};
-use rialto_runtime::agent::{Agent, Leads};
+use rialto_runtime::agent::{Agent, AgentError, Leads, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
 use rialto_runtime::ring::{Consumer, Producer};
 
 use super::NodeError;
+#[cfg(feature = "dpdk")]
+use super::capture::Capturing;
 use super::cluster::{Led, Role};
 use super::devices::Devices;
+use super::wiring::OPERATORS_LOOK_INTERVAL;
 use crate::Bench;
 use crate::access::AccessFile;
 
@@ -59,10 +59,10 @@ pub(super) fn shard_name(entry: &OrderEntry, shard: u8) -> String {
     }
 }
 
-/// Builds the shards of order entry with their transports. Also returns the device that carries
-/// them.
+/// Builds the shards of order entry with their transports. Also returns the node's DPDK ports.
+#[cfg_attr(not(feature = "dpdk"), expect(unused_variables, reason = "only DPDK needs `config`"))]
 pub(super) fn order_entry(
-    service: &Service,
+    (config, service): (&Config, &Service),
     fronts: Vec<Front<'_>>,
     counters: &mut CounterFile,
     bench: Option<&Bench>,
@@ -87,11 +87,11 @@ pub(super) fn order_entry(
                 front.over_benched(transport.watching(Some(access.list())), bench)
             };
             let shards = (0..).zip(fronts).map(over).collect::<Result<_, NodeError>>()?;
-            Ok((shards, Devices::default()))
+            Ok((shards, Devices::new(counters)))
         }
         #[cfg(feature = "dpdk")]
         Backend::Dpdk => {
-            let (stacks, devices) = dpdk_stacks(service, counters, receive_port, shut)?;
+            let (stacks, devices) = dpdk_stacks((config, service), counters, receive_port, shut)?;
             let over = |(front, stack): (Front<'_>, Stack<DpdkDevice>)| {
                 front.over_benched(stack.watching(Some(access.list())), bench)
             };
@@ -101,6 +101,47 @@ pub(super) fn order_entry(
         }
         #[cfg(not(feature = "dpdk"))]
         Backend::Dpdk => unreachable!("a configuration for DPDK is not proven without it"),
+    }
+}
+
+/// Builds the gateway for programs of this host, whose kernel cannot reach a DPDK port. Like `admin`
+/// it uses kernel sockets, so it runs as a part of that stage.
+pub(super) fn order_entry_local(
+    (config, entry): (&Config, &OrderEntry),
+    listen: SocketAddrV4,
+    front: Front<'_>,
+    counters: &mut CounterFile,
+    admin: Box<dyn Agent>,
+) -> Result<Box<dyn Agent>, NodeError> {
+    let alone = config.placement().threads.iter().any(|thread| thread.stages == [Stage::Admin]);
+    let settings = KernelConfig {
+        multicast_interface: Ipv4Addr::LOCALHOST,
+        connections_max: entry.connections_max as usize,
+        // All programs connect from loopback.
+        connections_per_source_max: entry.connections_max as usize,
+        look_interval: if alone { Nanos::ZERO } else { OPERATORS_LOOK_INTERVAL },
+        shut: front.role.is_some(),
+        ..KernelConfig::new(listen)
+    };
+    let published = counters.block("order_entry_local.kernel", KernelCounters::NAMES);
+    let transport = KernelTransport::new(&settings, published).map_err(NodeError::front)?;
+    Ok(Box::new(Both(admin, front.over(transport)?)))
+}
+
+/// Two agents as one stage, which has the name of the first.
+struct Both(Box<dyn Agent>, Box<dyn Agent>);
+
+impl Agent for Both {
+    fn name(&self) -> &'static str {
+        self.0.name()
+    }
+
+    fn do_work(&mut self, now: Nanos) -> WorkResult {
+        Ok(self.0.do_work(now)? + self.1.do_work(now)?)
+    }
+
+    fn on_close(&mut self) -> Result<(), AgentError> {
+        self.0.on_close().and(self.1.on_close())
     }
 }
 
@@ -167,29 +208,21 @@ fn kernel_settings(service: &Service, receive_port: Option<u16>, shut: bool) -> 
 /// counters the node publishes.
 #[cfg(feature = "dpdk")]
 fn dpdk_stacks(
-    service: &Service,
+    (config, service): (&Config, &Service),
     counters: &mut CounterFile,
     receive_port: Option<u16>,
     shut: bool,
 ) -> Result<(Vec<Stack<DpdkDevice>>, Devices), NodeError> {
-    let Service { order_entry: entry, dpdk: port, feed, .. } = service;
-    let settings = DpdkConfig {
-        eal_arguments: port.eal_arguments(),
-        queues: port.queues,
-        mbufs: port.mbufs,
-        rx_descriptors: port.rx_descriptors,
-        tx_descriptors: port.tx_descriptors,
-    };
-    let published = counters.block("order_entry.port", &DpdkDevice::counter_names());
-    let mut devices = DpdkDevice::open_queues(&settings, published).map_err(NodeError::front)?;
-    let mut watched = Devices::default();
-    if let Some(mut port) = devices.first_mut().and_then(DpdkDevice::take_counters) {
-        for shard in 0..entry.shards {
-            let name = shard_name(entry, shard) + ".queue";
-            port.add_queue(counters.block(&name, QueueStats::NAMES));
-        }
-        watched.watch(port);
-    }
+    let (Service { order_entry: entry, feed, .. }, network) = (service, config.network());
+    let port = network.port.as_ref().expect("the backend is DPDK");
+    let mut watched = Devices::new(counters);
+    let queues: Vec<_> = (0..entry.shards).map(|at| shard_name(entry, at) + ".queue").collect();
+    let devices = watched.open((config, port), counters, (Stage::OrderEntry.name(), &queues));
+    let devices = devices.map_err(NodeError::front)?;
+    let feed_port = network.feed.as_ref().and_then(|feed| feed.port.as_ref());
+    let feed_device = feed_port.map(|port| watched.open((config, port), counters, ("feed", &[])));
+    let mut feed_device = feed_device.transpose().map_err(NodeError::front)?.unwrap_or_default();
+    let mut capture = network.capture.as_ref().map(begin_capture).transpose()?;
     let settings = StackConfig {
         gateway: entry.gateway,
         connections_max: entry.connections_max as usize,
@@ -203,18 +236,36 @@ fn dpdk_stacks(
         multicast_ttl: feed.ttl,
         ..StackConfig::new(*entry.listen.ip(), entry.prefix, entry.listen.port())
     };
-    let places = devices.first().map_or(0, DpdkDevice::places);
-    let places = if places == 0 { PLACES } else { places };
-    let spread = Spread::new(entry.shards, *entry.listen.ip(), places);
-    let parts = Steering::mesh(&spread, entry.gateway);
+    let parts = Steering::mesh(&devices[0].spread(entry.shards, *entry.listen.ip()), entry.gateway);
     let stack = |((shard, device), part)| {
         let name = shard_name(entry, shard) + ".stack";
         let published = counters.block(&name, StackCounters::NAMES);
+        let mut tap = || capture.as_mut().map(Capture::tap);
         let stack = Stack::new(settings.clone(), device, published).map_err(NodeError::front)?;
+        let mut stack = stack.marked(network.marking).captured(tap());
+        if let Some(mss) = network.mss {
+            stack = stack.with_mss(mss);
+        }
+        // The first shard sends the feed. On a shared port, any shard may be asked for its address.
+        if let Some(feed) = network.feed.as_ref().filter(|_| shard == 0 || feed_port.is_none()) {
+            let port = feed_device.pop().map(|device| (device, tap()));
+            stack = stack.with_feed(feed.address, feed.marking, port).map_err(NodeError::front)?;
+        }
         Ok(if entry.shards == 1 { stack } else { stack.steered(part) })
     };
     let stacks = (0..).zip(devices).zip(parts).map(stack).collect::<Result<_, NodeError>>()?;
+    let capturing = capture.map(|capture| Capturing::start(capture, counters));
+    watched.capture = capturing.transpose().map_err(NodeError::Thread)?;
     Ok((stacks, watched))
+}
+
+#[cfg(feature = "dpdk")]
+fn begin_capture(capture: &config::Capture) -> Result<Capture, NodeError> {
+    Capture::create(&capture.file, capture.bytes, capture.snap_bytes).map_err(|error| {
+        let file = capture.file.display();
+        let text = format!("cannot capture into {file}: {error}; change dpdk.capture.file");
+        NodeError::front(std::io::Error::new(error.kind(), text))
+    })
 }
 
 impl Front<'_> {

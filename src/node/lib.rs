@@ -11,11 +11,14 @@ mod access;
 mod alone;
 mod books;
 mod boot;
+#[cfg(feature = "dpdk")]
+mod capture;
 mod cluster;
 mod companion;
 mod current_state;
 mod data_loss;
 mod days;
+#[cfg_attr(not(feature = "dpdk"), path = "no_devices.rs")]
 mod devices;
 mod disk;
 mod durable;
@@ -183,7 +186,7 @@ pub struct Node {
     key_ring: Option<KeyRing>,
     /// Latency histograms.
     latency: Latency,
-    /// Publishes the counters of the network device.
+    /// Watches the DPDK ports.
     devices: Devices,
     /// Publishes the duty cycles of the threads.
     duties: Threads,
@@ -309,7 +312,7 @@ impl Node {
             Some(service) => {
                 let published = booted.counters.block("access", AccessCounters::NAMES);
                 let access = AccessFile::open(&service.order_entry, published)?;
-                (wiring::wire(service, booted, bench.as_ref(), &access)?, Some(access))
+                (wiring::wire((config, service), booted, bench.as_ref(), &access)?, Some(access))
             }
         };
         if let Some(session) = session {

@@ -1,6 +1,6 @@
 //! Connects the stages of the pipeline with rings and log readers.
 
-use rialto_config::{Admin, Service, Stage};
+use rialto_config::{Admin, Config, Service, Stage};
 use rialto_engine::Engine;
 use rialto_engine::order_manager::Instrument;
 use rialto_event_store::Durability;
@@ -18,7 +18,7 @@ use super::access::AccessFile;
 use super::boot::{Alone, Booted, Order};
 use super::cluster::{LinkCounters, Replica, ReplicaCounters, Role};
 use super::devices::Devices;
-use super::fronts::{Front, led, order_entry, order_entry_tls, shard_name};
+use super::fronts::{Front, led, order_entry, order_entry_local, order_entry_tls, shard_name};
 use super::latency::Latency;
 use super::{Bench, NodeError};
 use crate::sequencer::{Sequencer, SequencerCounters};
@@ -35,13 +35,14 @@ const HASH_RING_LINES: usize = 16;
 const PROPOSAL_RING_LINES: usize = 256;
 /// Interval between two checks of the operators' connections. Each check is a system call, which
 /// would delay orders on the same core if it happened in every duty cycle.
-const OPERATORS_LOOK_INTERVAL: Nanos = Nanos::from_micros(100);
+pub(super) const OPERATORS_LOOK_INTERVAL: Nanos = Nanos::from_micros(100);
 /// Maximum number of connected operators.
 const OPERATORS_MAX: usize = 16;
-/// The shard numbers of the operators' gateway and of the TLS gateway. Those of order entry start
-/// from 0.
+/// The shard numbers of the operators' gateway, of the TLS gateway and of the gateway for this
+/// host's programs. Those of order entry start from 0.
 const ADMIN_SHARD: u8 = u8::MAX;
 const TLS_SHARD: u8 = u8::MAX - 1;
+const LOCAL_SHARD: u8 = u8::MAX - 2;
 
 /// The stages of a node. Each is taken once, by its thread.
 pub(super) struct Stages {
@@ -107,12 +108,12 @@ fn warn_of_unfit_settings(engine: &Engine, service: &Service) {
 ///
 /// Each shard of order entry has its own ring and reads the whole event log, so it knows all
 /// sessions. The first shard also sends the feed, and its orders are the ones that are traced. The
-/// TLS gateway is a further shard.
+/// TLS gateway and the gateway for this host's programs are further shards.
 ///
 /// In a cluster, the replica takes the sequencer's place, and the engine reads only committed
 /// frames.
 pub(super) fn wire(
-    service: &Service,
+    (config, service): (&Config, &Service),
     booted: Booted,
     bench: Option<&Bench>,
     access: &AccessFile,
@@ -121,10 +122,12 @@ pub(super) fn wire(
     let shards = entry.shards;
     let (orders_in, mut inputs): (Vec<_>, Vec<_>) =
         (0..shards).map(|_| ring(COMMAND_RING_LINES, RECORD_LINES_MAX)).unzip();
-    let tls = entry.tls.as_ref();
-    let (tls_in, tls_orders): (Option<_>, Option<_>) =
-        tls.map(|_| ring(COMMAND_RING_LINES, RECORD_LINES_MAX)).unzip();
-    inputs.extend(tls_orders);
+    let (tls, local) = (entry.tls.as_ref(), config.network().local);
+    let [tls_in, local_in] = [tls.is_some(), local.is_some()].map(|is_there| {
+        let (commands, input) = is_there.then(|| ring(COMMAND_RING_LINES, RECORD_LINES_MAX))?;
+        inputs.push(input);
+        Some(commands)
+    });
     let (operators_in, operators) = ring(COMMAND_RING_LINES, RECORD_LINES_MAX);
     let (hashes_in, hashes) = ring(HASH_RING_LINES, RECORD_LINES_MAX);
     let (datagrams_in, datagrams) = ring(DATAGRAM_RING_LINES, DATAGRAM_LINES_MAX);
@@ -182,22 +185,25 @@ pub(super) fn wire(
         }
     });
     let fronts: Vec<_> = fronts.collect();
-    let tls_front = tls_in.map(|commands| {
+    let mut further = |commands, shard, name, role| {
         let serves = ReadyFlag::default();
         ready.push(serves.clone());
         Front {
-            config: gateway(PortKind::OrderEntry, TLS_SHARD, &serves),
+            config: gateway(PortKind::OrderEntry, shard, &serves),
             commands,
             datagrams: None,
             events: events.clone(),
             standing,
-            published: counters.block(Stage::OrderEntryTls.name(), GatewayCounters::NAMES),
-            role: role.clone(),
+            published: counters.block(name, GatewayCounters::NAMES),
+            role,
         }
-    });
+    };
+    let tls_name = Stage::OrderEntryTls.name();
+    let tls_front = tls_in.map(|commands| further(commands, TLS_SHARD, tls_name, role.clone()));
     // Late messages to operators and subscribers do no harm. So only order entry, which has the
     // service address, gives up the leadership after a stall.
     let role = role.map(|(role, _)| (role, Nanos::MAX));
+    let own_front = local_in.map(|to| further(to, LOCAL_SHARD, "order_entry_local", role.clone()));
     let back = Front {
         config: gateway(PortKind::Admin, ADMIN_SHARD, &admin_ready),
         commands: operators_in,
@@ -216,18 +222,23 @@ pub(super) fn wire(
     if let Some(standing) = standing {
         market_data = market_data.resume(standing)?;
     }
-    let (order_entry, devices) = order_entry(service, fronts, &mut counters, bench, access)?;
+    let (order_entry, devices) =
+        order_entry((config, service), fronts, &mut counters, bench, access)?;
     let mut stages: Vec<(Stage, Box<dyn Agent>)> =
         order_entry.into_iter().map(|shard| (Stage::OrderEntry, shard)).collect();
     if let (Some(front), Some(tls)) = (tls_front, tls) {
         let front = order_entry_tls(entry, tls, front, &mut counters, access)?;
         stages.push((Stage::OrderEntryTls, front));
     }
+    let mut admin = back.over(operators_transport)?;
+    if let (Some(front), Some(local)) = (own_front, local) {
+        admin = order_entry_local((config, entry), local, front, &mut counters, admin)?;
+    }
     stages.extend([
         (Stage::Sequencer, sequencer),
         (Stage::Engine, Box::new(engine.proposing(hashes_in).waking(alarm).traced(tracer)) as _),
         (Stage::MarketData, led(market_data, role)),
-        (Stage::Admin, back.over(operators_transport)?),
+        (Stage::Admin, admin),
     ]);
     Ok(Stages { agents: stages, ready, latency, devices, proposals })
 }
@@ -250,7 +261,7 @@ pub(super) fn wire_observer(booted: Booted) -> Stages {
         ],
         ready: Vec::new(),
         latency: Latency::new(times, &mut counters),
-        devices: Devices::default(),
+        devices: Devices::new(&mut counters),
         proposals,
     }
 }

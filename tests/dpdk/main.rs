@@ -6,6 +6,8 @@ mod lab;
 #[cfg(feature = "dpdk")]
 mod memif;
 #[cfg(feature = "dpdk")]
+mod network;
+#[cfg(feature = "dpdk")]
 mod node;
 #[cfg(feature = "dpdk")]
 mod port;

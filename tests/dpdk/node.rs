@@ -16,7 +16,7 @@ use crate::lab::{
 };
 use crate::{LAB, with_node_files};
 
-const ORDER_ENTRY: (Ipv4Addr, u16) = (OURS, 9_001);
+pub(crate) const ORDER_ENTRY: (Ipv4Addr, u16) = (OURS, 9_001);
 
 #[test]
 fn node_with_too_small_an_mtu_does_not_start_and_names_the_remedy() {
@@ -135,15 +135,15 @@ fn trade_over_two_shards(device: &str, interface: &str) {
 }
 
 /// Runs `story` at `place` in a new lab, whose first process stays at the node's end of the wire.
-fn as_brokers(place: &[&str], story: impl FnOnce()) {
+pub(crate) fn as_brokers(place: &[&str], story: impl FnOnce()) {
     both_ends(place, |mut brokers| assert!(brokers.status().unwrap().success()), story);
 }
 
 /// The files of a node.
-struct Files(Scratch);
+pub(crate) struct Files(pub(crate) Scratch);
 
 impl Files {
-    fn new(changes: &str) -> Self {
+    pub(crate) fn new(changes: &str) -> Self {
         Self(with_node_files(Scratch::on_disk(), changes))
     }
 
@@ -159,33 +159,43 @@ impl Files {
     }
 
     /// Starts the node in the network of the lab's first process.
-    fn start(&self) -> Running {
+    pub(crate) fn start(&self) -> Running {
         let mut command = self.command(&["nsenter", "--target", "1", "--net"]);
         Running::start(&mut command, &self.0.join("log")).unwrap()
     }
 
-    fn log_in(&self, port: &str, sequence: u64) -> Broker {
+    /// The output of a command of `rialto` in the node's network.
+    pub(crate) fn rialto(&self, arguments: &[&str]) -> String {
+        let mut command = Command::new("nsenter");
+        command.args(["--target", "1", "--net", env!("CARGO_BIN_EXE_rialto")]).args(arguments);
+        let output = command.current_dir(&self.0).output().unwrap();
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    }
+
+    pub(crate) fn log_in(&self, port: &str, sequence: u64) -> Broker {
         let credentials = credentials(&self.0.join("secrets"), port).unwrap();
         Broker::login_to(ORDER_ENTRY.into(), credentials, SessionId::BLANK, sequence).unwrap()
     }
 
+    /// The value of a counter; `None` if the node does not have it.
+    pub(crate) fn counter(&self, name: &str) -> Option<u64> {
+        let reader = CounterReader::open(&self.0.join("logs")).unwrap();
+        reader.counters().find(|(known, _)| known == name).map(|(_, value)| value)
+    }
+
     /// The value of a counter for each shard.
     fn of_shards(&self, name: &str) -> [u64; 2] {
-        let reader = CounterReader::open(&self.0.join("logs")).unwrap();
-        [0, 1].map(|shard| {
-            let name = format!("order_entry.{shard}.{name}");
-            reader.counters().find(|(known, _)| *known == name).expect("it is counted").1
-        })
+        [0, 1].map(|shard| self.counter(&format!("order_entry.{shard}.{name}")).expect("counted"))
     }
 }
 
-fn enter(broker: &mut Broker, number: u8, side: Side) {
+pub(crate) fn enter(broker: &mut Broker, number: u8, side: Side) {
     broker.enters_as(number.into(), order(side, 100, "ACME", "25.00"));
 }
 
 /// Receives messages whose texts begin like these.
 #[track_caller]
-fn must_hear(broker: &mut Broker, expected: &[impl AsRef<str>]) {
+pub(crate) fn must_hear(broker: &mut Broker, expected: &[impl AsRef<str>]) {
     for start in expected.iter().map(AsRef::as_ref) {
         let heard = broker.hears();
         assert!(heard.starts_with(start), "{heard} instead of {start}");

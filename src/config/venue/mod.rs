@@ -157,6 +157,8 @@ pub struct Venue {
     in_cluster: bool,
     /// Indexed by [`Endpoint`].
     listeners: [SocketAddrV4; Endpoint::COUNT],
+    /// Where this host reaches its order entry, if a DPDK port has the brokers' address.
+    local_entry: Option<SocketAddrV4>,
     order_entry_tls: Option<Certificate>,
 }
 
@@ -285,7 +287,10 @@ impl Venue {
     /// The address at which a program of this host reaches the host's own endpoint.
     #[must_use]
     pub const fn own(&self, at: Endpoint) -> SocketAddrV4 {
-        let listen = self.listen(at);
+        let listen = match (at, self.local_entry) {
+            (Endpoint::OrderEntry, Some(local)) => local,
+            _ => self.listen(at),
+        };
         if listen.ip().is_unspecified() {
             SocketAddrV4::new(loopback_of(self.host_address), listen.port())
         } else {

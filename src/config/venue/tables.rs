@@ -123,7 +123,16 @@ impl Tables {
             config.companions = self.without_venue(source)?;
             return Ok(config);
         };
-        let venue = self.of_venue(source, venue, &config)?;
+        let mut venue = self.of_venue(source, venue, &config)?;
+        // The kernel cannot reach the address of a DPDK port, and API and FIX use the kernel.
+        if config.network.port.is_some() && (venue.runs(Program::Api) || venue.runs(Program::Fix)) {
+            let port = venue.listen(Endpoint::OrderEntry).port();
+            config
+                .network
+                .local
+                .get_or_insert(SocketAddrV4::new(loopback_of(venue.host_address), port));
+        }
+        venue.local_entry = config.network.local;
         config.companions = Companions {
             reporter: venue.runs(Program::Reporter).then(|| venue.reporter.clone()),
             api: venue.runs(Program::Api).then(|| venue.api.arguments.clone()),
@@ -234,6 +243,7 @@ impl Tables {
             port_base: table.port_base,
             in_cluster: peer.is_some(),
             listeners,
+            local_entry: None,
             order_entry_tls: entry
                 .and_then(|entry| entry.tls.clone())
                 .map(|tls| Certificate { certificate: tls.certificate, key: tls.key }),

@@ -3,28 +3,28 @@
 //! EAL's arguments select the driver, such as `net_af_packet` or that of a physical NIC.
 
 use std::fmt;
-use std::path::Path;
+use std::net::Ipv4Addr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Instant;
 
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::CounterBlock;
-use rialto_runtime::sys::interface::{exists, may_use_interfaces};
 
 use super::clock::{DeviceClock, Reading};
 use super::port_counters::PortCounters;
-use super::steering::SPREAD_KEY;
-#[cfg(doc)]
-use super::steering::Spread;
-use super::{BUFFERS_SPARE, Checksum, Device, FrameBurst, Offloads, RX_BURST_MAX};
+use super::settings::PortSettings;
+use super::steering::{ADDRESS_KEY, PLACES, SPREAD_KEY, Spread};
+use super::{Checksum, Device, FrameBurst, Offloads, RX_BURST_MAX, diagnosis};
+use crate::dpdk::drivers::{self, Hash};
 use crate::dpdk::{
-    Burst, DpdkError, Eal, FrameChecksum, Mempool, Port, PortConfig, PortStats, SPREAD_KEY_BYTES,
+    Burst, Card, DpdkError, Eal, FrameChecksum, Mempool, Port, PortConfig, PortStats,
+    SPREAD_KEY_BYTES, Setup,
 };
-use crate::ethernet::{EthernetHeader, MacAddress};
+use crate::ethernet::MacAddress;
 use crate::ipv4::PROTOCOL_TCP;
 
-/// A receive queue and a transmit queue of a DPDK port. A process can have only one port, because
-/// opening it starts EAL.
+/// A receive queue and a transmit queue of a DPDK port.
 pub struct DpdkDevice {
     port: Port,
     eal: Arc<Eal>,
@@ -33,6 +33,8 @@ pub struct DpdkDevice {
     clock: DeviceClock,
     /// The counters of the port, which the first device has until somebody else takes them.
     counters: Option<PortCounters>,
+    /// Raised by whoever has the counters; see [`Device::link_epoch`].
+    link_epoch: Arc<AtomicU32>,
 }
 
 /// Settings of a DPDK port.
@@ -46,8 +48,9 @@ pub struct DpdkConfig {
     /// Packet buffers for all queues together, some 2.3 kB each. One less than a power of two
     /// wastes no memory.
     pub mbufs: u32,
-    /// Descriptors of each receive queue. `net_af_packet` ignores this and `tx_descriptors`: its
-    /// rings have `framecnt` frames, a device argument that defaults to 512.
+    /// Descriptors of each receive queue, rounded up to a power of two. `net_af_packet` ignores
+    /// this and `tx_descriptors`: its rings have `framecnt` frames, a device argument that defaults
+    /// to 512.
     pub rx_descriptors: u16,
     /// Descriptors of each transmit queue.
     pub tx_descriptors: u16,
@@ -66,42 +69,6 @@ impl DpdkConfig {
             argument.strip_prefix("--vdev=").or_else(|| argument.strip_prefix("--allow="))
         })
     }
-}
-
-/// Explains why DPDK found no port for the configured device.
-fn without_port(device: &str) -> DpdkError {
-    let mut arguments = device.split(',');
-    let name = arguments.next().unwrap_or_default().to_owned();
-    if is_pci(&name) {
-        return DpdkError::NotBound { device: name };
-    }
-    let interface = arguments.find_map(|argument| argument.strip_prefix("iface="));
-    // `net_tap` creates its interface; other drivers need an existing one.
-    let missing = interface.filter(|interface| !name.starts_with("net_tap") && !exists(interface));
-    let why = match (missing, interface) {
-        (Some(interface), _) => format!(
-            "there is no interface {interface}: `ip link` lists the interfaces of this network \
-             namespace; set dpdk.device to one of them"
-        ),
-        (None, Some(interface)) if !may_use_interfaces() => format!(
-            "this process may not use interface {interface}: it needs the capabilities \
-             CAP_NET_ADMIN and CAP_NET_RAW (AmbientCapabilities= in a systemd unit, \
-             or setcap on the program)"
-        ),
-        _ => {
-            "DPDK cannot create this device: see its driver's messages in the log, and correct its \
-              arguments in dpdk.device"
-                .to_owned()
-        }
-    };
-    DpdkError::NotMade { device: name, why }
-}
-
-/// The directory in which the kernel lists PCI devices by address.
-const PCI_DEVICES: &str = "/sys/bus/pci/devices";
-
-fn is_pci(device: &str) -> bool {
-    device.contains(':')
 }
 
 const _: () = assert!(SPREAD_KEY.len() == SPREAD_KEY_BYTES);
@@ -138,7 +105,7 @@ impl DpdkDevice {
     }
 
     /// Starts EAL and opens the first port, which belongs to the configured device. The counters of
-    /// the driver and of the buffers go to `published`.
+    /// the driver and of the buffers go to `published`. A process can do this only once.
     ///
     /// Any thread may call this. Once a device was polled, only that thread may use it, because it
     /// then has buffer caches.
@@ -149,40 +116,69 @@ impl DpdkDevice {
         config: &DpdkConfig,
         published: CounterBlock,
     ) -> Result<Vec<Self>, DpdkError> {
-        let descriptors = u32::from(config.rx_descriptors) + u32::from(config.tx_descriptors);
-        let least = u32::from(config.queues) * (descriptors + BUFFERS_SPARE);
-        if config.mbufs < least {
-            return Err(DpdkError::PoolSize { count: config.mbufs, least });
+        let &DpdkConfig { queues, mbufs, rx_descriptors, tx_descriptors, .. } = config;
+        let settings =
+            PortSettings { queues, mbufs, rx_descriptors, tx_descriptors, ..Default::default() };
+        let least = settings.mbufs_least();
+        if mbufs < least {
+            return Err(DpdkError::PoolSize { count: mbufs, least });
         }
-        let device = config.device();
-        let name = device.and_then(|device| device.split(',').next());
-        if let Some(address) = name.filter(|name| is_pci(name))
-            && !Path::new(PCI_DEVICES).join(address).exists()
-        {
-            return Err(DpdkError::NoDevice { device: address.to_owned() });
-        }
-        let eal = Eal::start(&config.eal_arguments)?;
-        let pool = Mempool::new(&eal, config.mbufs)?;
-        let queues = PortConfig {
-            queues: config.queues,
-            spread_key: &SPREAD_KEY,
-            rx_descriptors: config.rx_descriptors,
-            tx_descriptors: config.tx_descriptors,
+        let devices = Vec::from_iter(config.device());
+        diagnosis::check(&devices)?;
+        let open = || {
+            let eal = Eal::start(&config.eal_arguments)?;
+            Self::start(&eal, (Card::first(&eal)?, Vec::new()), &settings, published)
         };
-        let ports = Port::start(&pool, queues).map_err(|error| match (error, device) {
-            (DpdkError::NoPort, Some(device)) => without_port(device),
-            (error, _) => error,
-        })?;
+        open().map_err(|error| diagnosis::explain(error, &devices))
+    }
+
+    /// Starts a port, which has `members` if it is a bond, with a pool of its own.
+    pub(super) fn start(
+        eal: &Arc<Eal>,
+        (port, members): (Card, Vec<Card>),
+        settings: &PortSettings,
+        published: CounterBlock,
+    ) -> Result<Vec<Self>, DpdkError> {
+        let [rx_descriptors, tx_descriptors] =
+            [settings.rx_descriptors, settings.tx_descriptors].map(drivers::descriptors);
+        let rounded = PortSettings { rx_descriptors, tx_descriptors, ..settings.clone() };
+        let mbufs = settings.mbufs.max(rounded.mbufs_least());
+        let bytes = settings.mtu.map_or(Mempool::FRAME_BYTES, drivers::buffer_bytes);
+        let pool = Mempool::in_node(eal, mbufs, bytes, members.first().unwrap_or(&port).node(eal))?;
+        let &PortSettings { queues, mtu, flow_control, ref vlans, .. } = settings;
+        let config = PortConfig { queues, spread_key: &SPREAD_KEY, rx_descriptors, tx_descriptors };
+        let setup = Setup { port, members, mtu, vlans, flow_control, flow_key: &ADDRESS_KEY };
+        let ports = Port::start_with(&pool, config, setup)?;
         // The driver counts for the whole port, so only the first device publishes.
-        let mut published = Some(published);
-        let device = |port| {
-            let pool = (Arc::clone(&pool), config.mbufs);
-            let counters =
-                published.take().map(|published| PortCounters::new(&port, pool, published));
-            let (eal, clock) = (Arc::clone(&eal), DeviceClock::default());
-            Self { port, eal, registered: false, clock, counters }
+        let counters = PortCounters::new(&ports[0], (pool, mbufs), published);
+        let (link_epoch, mut counters) = (counters.link_epoch(), Some(counters));
+        let device = |port| Self {
+            port,
+            eal: Arc::clone(eal),
+            registered: false,
+            clock: DeviceClock::default(),
+            counters: counters.take(),
+            link_epoch: Arc::clone(&link_epoch),
         };
         Ok(ports.into_iter().map(device).collect())
+    }
+
+    /// The rule by which the port distributes the hosts that talk to `ours` over its queues. If the
+    /// port has its own way, this is the rule by which shards pass frames on.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn spread(&self, shards: u8, ours: Ipv4Addr) -> Spread {
+        match self.port.spread() {
+            None => Spread::new(shards, ours, PLACES),
+            Some((Hash::Addresses, places)) => Spread::new(shards, ours, places),
+            Some((Hash::Flows, places)) => Spread::with_key(shards, ours, places, &ADDRESS_KEY),
+        }
+    }
+
+    /// Makes the next poll register its thread, because the device moves to another one.
+    #[doc(hidden)]
+    pub fn leave_thread(&mut self) {
+        self.registered = false;
     }
 
     /// Size of the table with which the port distributes hosts over its queues, see [`Spread`]; 0
@@ -268,12 +264,16 @@ impl Device for DpdkDevice {
         self.port.hear(&groups);
     }
 
+    fn link_epoch(&self) -> u32 {
+        self.link_epoch.load(Ordering::Relaxed)
+    }
+
     fn mac(&self) -> MacAddress {
         MacAddress(self.port.mac())
     }
 
     fn mtu(&self) -> usize {
-        usize::from(self.port.mtu()).min(usize::from(Mempool::FRAME_BYTES) - EthernetHeader::LEN)
+        self.port.mtu().into()
     }
 }
 

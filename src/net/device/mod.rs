@@ -6,10 +6,18 @@
 #[cfg(feature = "dpdk")]
 mod clock;
 #[cfg(feature = "dpdk")]
+mod diagnosis;
+#[cfg(feature = "dpdk")]
 pub(super) mod dpdk;
+#[cfg(feature = "dpdk")]
+mod link_watch;
+pub(super) mod marked;
 pub(super) mod memory;
 #[cfg(feature = "dpdk")]
 pub(super) mod port_counters;
+#[cfg(feature = "dpdk")]
+pub(super) mod ports;
+pub(super) mod settings;
 pub mod steering;
 
 use std::time::Instant;
@@ -60,6 +68,12 @@ pub trait Device: Send {
 
     /// Sets the multicast groups whose frames are received. Most devices have no filter.
     fn hear_groups(&mut self, _groups: &[MacAddress]) {}
+
+    /// A number that changes whenever the link comes up or another cable takes over, so that
+    /// switches must learn where the device is. It never changes for most devices.
+    fn link_epoch(&self) -> u32 {
+        0
+    }
 
     /// The device's Ethernet address.
     fn mac(&self) -> MacAddress;

@@ -38,6 +38,15 @@ pub const SPREAD_KEY: [u8; 52] = [
     0x6a, 0x42, 0xb7, 0x3b, 0xbe, 0xac, 0x01, 0xfa, 0x6d, 0x5a, 0x56, 0xda, 0x25, 0x5b, 0x0e, 0xc2,
     0x41, 0x67, 0x25, 0x3d,
 ];
+/// The key for devices whose hash always covers the ports of TCP and UDP: [`SPREAD_KEY`] with
+/// zeroes after its first 8 bytes. Bit `n` of the input selects the key's bits from `n` on, and the
+/// ports begin at bit 64, so they have no effect and all packets of a host have one hash.
+#[cfg(any(feature = "dpdk", test))]
+pub(crate) const ADDRESS_KEY: [u8; 52] = {
+    let mut key = [0; 52];
+    key.split_at_mut(8).0.copy_from_slice(SPREAD_KEY.split_at(8).0);
+    key
+};
 /// Table size for devices that do not report theirs.
 pub const PLACES: u16 = 128;
 
@@ -48,11 +57,15 @@ impl Spread {
     /// If `shards` is 0 or above [`SHARDS_MAX`], or `places` is 0.
     #[must_use]
     pub fn new(shards: u8, ours: Ipv4Addr, places: u16) -> Self {
+        Self::with_key(shards, ours, places, &SPREAD_KEY)
+    }
+
+    pub(crate) fn with_key(shards: u8, ours: Ipv4Addr, places: u16, key: &[u8; 52]) -> Self {
         assert!((1..=SHARDS_MAX).contains(&shards) && places > 0);
         let byte = |at: usize, value: u8| {
             (0..8).fold(0, |hash, bit| {
                 let is_set = value & (0x80 >> bit) != 0;
-                hash ^ if is_set { window(8 * at + bit) } else { 0 }
+                hash ^ if is_set { window(key, 8 * at + bit) } else { 0 }
             })
         };
         let theirs: Vec<_> = (0..4)
@@ -74,10 +87,9 @@ impl Spread {
 }
 
 /// The 32 bits of the key that start at `bit`.
-fn window(bit: usize) -> u32 {
+fn window(key: &[u8; 52], bit: usize) -> u32 {
     let (byte, shift) = (bit / 8, bit % 8);
-    let bytes =
-        SPREAD_KEY[byte..byte + 5].iter().fold(0_u64, |all, &next| all << 8 | u64::from(next));
+    let bytes = key[byte..byte + 5].iter().fold(0_u64, |all, &next| all << 8 | u64::from(next));
     u32::try_from(bytes >> (8 - shift) & 0xFFFF_FFFF).expect("32 bits")
 }
 
@@ -116,7 +128,7 @@ pub enum Way {
 /// lines where the ring expects it, and the length in bytes.
 const PREFIX_BYTES: usize = 4;
 /// The longest frame that a device delivers.
-const FRAME_BYTES_MAX: usize = 2_048;
+const FRAME_BYTES_MAX: usize = 9_216;
 const FRAME_LINES_MAX: usize = (PREFIX_BYTES + FRAME_BYTES_MAX).div_ceil(LINE_BYTES);
 /// Size of the ring to another shard. Frames that do not fit are lost, as on a wire.
 const RING_LINES: usize = 8 * 1_024;
@@ -153,7 +165,7 @@ impl Steering {
 
     /// Where a frame belongs, and the host that sent it, if the frame is IPv4.
     pub(crate) fn way_of(&self, frame: &[u8]) -> (Way, Option<Ipv4Addr>) {
-        let Some((header, payload)) = EthernetHeader::parse(frame) else {
+        let Some((header, _, payload)) = EthernetHeader::parse_tagged(frame) else {
             return (Way::Here, None);
         };
         let source_at = match header.ether_type {
@@ -257,6 +269,32 @@ mod tests {
         frame(MacAddress::BROADCAST, ETHER_TYPE_ARP, &arp.emit())
     }
 
+    proptest! {
+        /// The oracle is a card's Toeplitz hash over both addresses and both ports.
+        #[test]
+        fn a_hash_of_flows_with_the_address_key_finds_the_shard_of_the_host(
+            host: [u8; 4],
+            ports: [u8; 4],
+            shards in 1..=SHARDS_MAX,
+        ) {
+            let input = [host, OURS.octets(), ports].concat();
+            let bits = (0..96).filter(|bit| input[bit / 8] & 0x80 >> (bit % 8) != 0);
+            let hash = bits.fold(0, |hash, bit| hash ^ window(&ADDRESS_KEY, bit));
+            let shard = Spread::with_key(shards, OURS, 512, &ADDRESS_KEY).shard_of(host.into());
+            prop_assert_eq!(u32::from(shard), hash % 512 % u32::from(shards));
+        }
+    }
+
+    #[test]
+    fn a_tag_does_not_change_the_shard_of_a_frame() {
+        let parts = Steering::mesh(&Spread::new(4, OURS, PLACES), None);
+        for host in (2..40).map(|host| Ipv4Addr::new(10, 9, 0, host)) {
+            let plain = packet_of(host);
+            let tagged = [&plain[..12], &[0x81, 0, 0, 100], &plain[12..]].concat();
+            assert_eq!(parts[0].way_of(&tagged), parts[0].way_of(&plain));
+        }
+    }
+
     #[test]
     fn the_hash_matches_the_vendors_verification_values() {
         let cases = [
@@ -311,7 +349,7 @@ mod tests {
     fn frames_of_any_length_are_passed_on_and_lost_if_the_ring_is_full() {
         let mut parts = Steering::mesh(&Spread::new(3, OURS, PLACES), None);
         let [mut one, mut two, mut three] = [parts.remove(0), parts.remove(0), parts.remove(0)];
-        for length in [0, 1, 59, 60, 61, 1_514, 2_048] {
+        for length in [0, 1, 59, 60, 61, 1_514, 2_048, 9_018] {
             let sent = vec![7; length];
             assert!(one.pass(1, &sent, Checksum::Right));
             assert!(three.pass(1, &sent, Checksum::Unknown));

@@ -1,12 +1,13 @@
 //! The environment abstraction layer (EAL) of DPDK: its start, its end, and its log.
 
 use std::ffi::{CString, c_char, c_int};
-use std::sync::Arc;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use tracing::{debug, error, info, warn};
 
-use super::{DpdkError, reason};
+use super::{DpdkError, numa, reason};
 
 /// A running EAL. Pools and ports share it; it ends when the last of them is dropped.
 #[derive(Debug)]
@@ -16,13 +17,19 @@ pub struct Eal {
 }
 
 static STARTED: AtomicBool = AtomicBool::new(false);
+/// The first error lines of DPDK, which often name the cause of a failure.
+static ERRORS: Mutex<Vec<String>> = Mutex::new(Vec::new());
+const ERRORS_MAX: usize = 64;
+/// The number of lcore ids.
+const LCORES: i32 = 128;
 
 impl Eal {
     /// Starts EAL with `arguments`, as DPDK's manual lists them, without the program's name.
     ///
     /// EAL gets one core, unless the arguments name cores. By default EAL would take every core of
     /// the machine; DPDK has 128 lcore ids for cores and for threads with buffer caches, so larger
-    /// machines would leave none for the polling threads.
+    /// machines would leave none for the polling threads. The core is in the NUMA node of the first
+    /// PCI device, or else in one that has huge pages.
     ///
     /// The calling thread keeps its CPU affinity. Log lines of EAL go to the node's log, target
     /// `dpdk`.
@@ -35,7 +42,11 @@ impl Eal {
     pub fn start(arguments: &[String]) -> Result<Arc<Self>, DpdkError> {
         let cpu =
             if arguments.iter().any(|argument| names_cores(argument)) { -1 } else { first_cpu() };
-        let lcores = (cpu >= 0).then(|| format!("--lcores=0@{cpu}"));
+        let lcores = (cpu >= 0).then(|| {
+            let main = cpu_among(&numa::cpus(Path::new("/sys"), arguments)).unwrap_or(cpu);
+            // EAL takes the NUMA node of an lcore from the CPU that has the lcore's number.
+            format!("--lcores={}@{main}", if main < LCORES { main } else { 0 })
+        });
         let owned = std::iter::once("rialto")
             .chain(lcores.as_deref())
             .chain(arguments.iter().map(String::as_str))
@@ -67,6 +78,11 @@ impl Eal {
             return Err(failed(result));
         }
         Ok(Arc::new(Self { _started: () }))
+    }
+
+    /// The first error lines that DPDK has logged in this process.
+    pub(crate) fn errors() -> Vec<String> {
+        ERRORS.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Gives the calling thread its own buffer caches in every pool, so that it rarely uses the
@@ -104,6 +120,14 @@ fn first_cpu() -> i32 {
     unsafe { dpdk_sys::rialto_first_cpu() }
 }
 
+/// One of `cpus` to which this thread can be pinned.
+fn cpu_among(cpus: &[u32]) -> Option<i32> {
+    let count = u32::try_from(cpus.len()).ok()?;
+    // SAFETY: `cpus` has `count` elements, which are only read during the call.
+    let cpu = unsafe { dpdk_sys::rialto_cpu_among(cpus.as_ptr(), count) };
+    (cpu >= 0).then_some(cpu)
+}
+
 /// Receives each log message from the shim.
 extern "C" fn log_line(level: u32, text: *const c_char, length: usize) {
     // SAFETY: the shim passes `length` bytes that stay valid and unchanged during this call.
@@ -111,7 +135,13 @@ extern "C" fn log_line(level: u32, text: *const c_char, length: usize) {
     let text = String::from_utf8_lossy(bytes);
     for line in text.lines().filter(|line| !line.trim().is_empty()) {
         match level {
-            0..=4 => error!(target: "dpdk", "{line}"),
+            0..=4 => {
+                error!(target: "dpdk", "{line}");
+                let mut errors = ERRORS.lock().unwrap_or_else(PoisonError::into_inner);
+                if errors.len() < ERRORS_MAX {
+                    errors.push(line.to_owned());
+                }
+            }
             5 => warn!(target: "dpdk", "{line}"),
             6 => info!(target: "dpdk", "{line}"),
             _ => debug!(target: "dpdk", "{line}"),

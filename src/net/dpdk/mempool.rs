@@ -8,13 +8,13 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use dpdk_sys::rialto_pool;
 use tracing::warn;
 
-use super::{DpdkError, Eal, reason};
+use super::{Card, DpdkError, Eal, reason};
 
 /// A pool of buffers for complete Ethernet frames. It is freed after its last buffer.
 #[derive(Debug)]
 pub struct Mempool {
     pool: NonNull<rialto_pool>,
-    _eal: Arc<Eal>,
+    pub(super) eal: Arc<Eal>,
 }
 
 // SAFETY: the pool uses DPDK's default operations (a ring for several producers and consumers) and
@@ -34,12 +34,22 @@ impl Mempool {
     /// # Errors
     /// [`DpdkError::Pool`].
     pub fn new(eal: &Arc<Eal>, count: u32) -> Result<Arc<Self>, DpdkError> {
-        let node = port_node(eal);
-        let pool = create(eal, count, node).or_else(|error| {
+        let node = Card::first(eal).map_or(ANY_NODE, |card| card.node(eal));
+        Self::in_node(eal, count, Self::FRAME_BYTES, node)
+    }
+
+    /// Makes a pool of buffers of `frame_bytes`, in the NUMA node `node` if that has room.
+    pub(crate) fn in_node(
+        eal: &Arc<Eal>,
+        count: u32,
+        frame_bytes: u16,
+        node: i32,
+    ) -> Result<Arc<Self>, DpdkError> {
+        let pool = create(eal, count, frame_bytes, node).or_else(|error| {
             if node < 0 {
                 return Err(error);
             }
-            let pool = create(eal, count, ANY_NODE)?;
+            let pool = create(eal, count, frame_bytes, ANY_NODE)?;
             warn!(
                 target: "dpdk", node, reason = reason(error),
                 "packet buffers are not in the NUMA node of the port: reserve hugepages in that \
@@ -48,7 +58,7 @@ impl Mempool {
             Ok(pool)
         });
         match pool {
-            Ok(pool) => Ok(Arc::new(Self { pool, _eal: Arc::clone(eal) })),
+            Ok(pool) => Ok(Arc::new(Self { pool, eal: Arc::clone(eal) })),
             Err(error) => Err(DpdkError::Pool { count, reason: reason(error) }),
         }
     }
@@ -68,19 +78,15 @@ impl Mempool {
 /// Any NUMA node.
 const ANY_NODE: i32 = -1;
 
-/// The NUMA node of the first port; negative if it has none.
-fn port_node(_runs: &Eal) -> i32 {
-    // SAFETY: EAL is running, since `_runs` exists.
-    let first = unsafe { dpdk_sys::rialto_port_first() };
-    let Ok(port) = u16::try_from(first) else { return ANY_NODE };
-    // SAFETY: EAL is running, and has this port.
-    unsafe { dpdk_sys::rialto_port_node(port) }
-}
-
 /// Creates a pool in the memory of a NUMA node, or returns DPDK's error.
-fn create(_runs: &Eal, count: u32, node: i32) -> Result<NonNull<rialto_pool>, i32> {
+fn create(
+    _runs: &Eal,
+    count: u32,
+    frame_bytes: u16,
+    node: i32,
+) -> Result<NonNull<rialto_pool>, i32> {
     let name = pool_name();
-    let (frame_bytes, mut error) = (Mempool::FRAME_BYTES, 0);
+    let mut error = 0;
     // SAFETY: EAL is running, since `_runs` exists. The name is zero-terminated and copied; `error`
     // is valid during the call.
     let pool = unsafe {

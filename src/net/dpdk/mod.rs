@@ -3,17 +3,22 @@
 //! Safe types over the C shim in `dpdk-sys`. A process can start EAL only once.
 #![allow(unsafe_code)]
 
+mod card;
+pub(crate) mod drivers;
 mod eal;
 mod mbuf;
 mod mempool;
+mod numa;
 mod port;
 mod stats;
 
 use std::ffi::CStr;
 
+pub(crate) use card::Card;
 pub use eal::Eal;
 pub use mbuf::{Burst, FrameChecksum};
 pub use mempool::Mempool;
+pub(crate) use port::Setup;
 pub use port::{Port, PortConfig, SPREAD_KEY_BYTES};
 pub use stats::{PortStats, PortWatch, QueueStats};
 

@@ -8,7 +8,9 @@ use std::sync::Arc;
 use dpdk_sys::rialto_mbuf;
 use tracing::{debug, warn};
 
-use super::{Burst, DpdkError, Mempool, PortStats, PortWatch, reason};
+use super::card::check;
+use super::drivers::{self, Hash};
+use super::{Burst, Card, DpdkError, Mempool, PortStats, PortWatch, reason};
 
 /// A pair of queues of a started port.
 #[derive(Debug)]
@@ -20,7 +22,8 @@ pub struct Port {
     verifies_checksums: bool,
     fills_checksums: bool,
     stamps: bool,
-    places: u16,
+    /// What the hash covers by which the port distributes packets, and the size of its table.
+    spread: Option<(Hash, u16)>,
     /// `outbox[..queued]` are frames to send, oldest first; `outbox[queued..ready]` are empty
     /// buffers for the next frames. All of them belong to this value.
     outbox: [*mut rialto_mbuf; Port::OUTBOX_MAX],
@@ -35,8 +38,25 @@ pub(super) struct Started {
     pub(super) number: u16,
     /// Number of its pairs of queues.
     pub(super) queues: u16,
+    /// The port itself, or the members of a bond with the primary first.
+    pub(super) cards: Vec<Card>,
     /// Also keeps EAL running.
-    pool: Arc<Mempool>,
+    pub(super) pool: Arc<Mempool>,
+}
+
+/// The port to start, and its settings besides those of [`PortConfig`].
+#[derive(Debug)]
+pub(crate) struct Setup<'a> {
+    pub(crate) port: Card,
+    /// The members, if the port is a bond; the primary first.
+    pub(crate) members: Vec<Card>,
+    pub(crate) mtu: Option<u16>,
+    /// The VLANs whose frames are received.
+    pub(crate) vlans: &'a [u16],
+    /// Whether pause frames are sent and obeyed; `None` = as the driver sets it.
+    pub(crate) flow_control: Option<bool>,
+    /// The key for a port that can only hash by [`Hash::Flows`].
+    pub(crate) flow_key: &'static [u8; SPREAD_KEY_BYTES],
 }
 
 /// Settings of a port.
@@ -74,40 +94,69 @@ impl Port {
     /// # Errors
     /// [`DpdkError::NoPort`], [`DpdkError::Queues`], [`DpdkError::Port`].
     pub fn start(pool: &Arc<Mempool>, config: PortConfig) -> Result<Vec<Self>, DpdkError> {
-        // SAFETY: EAL is running, since the pool exists.
-        let first = unsafe { dpdk_sys::rialto_port_first() };
-        let number = u16::try_from(first).map_err(|_| DpdkError::NoPort)?;
-        let check = |action, result: i32| match result {
-            0.. => Ok(result),
-            _ => Err(DpdkError::Port { port: number, action, reason: reason(result) }),
-        };
-        let queues = config.queues.max(1);
-        // SAFETY: EAL is running, and has this port.
-        let most = unsafe { dpdk_sys::rialto_port_queues_max(number) };
-        let most = check("read its capabilities", most)?;
-        if i32::from(queues) > most {
+        let (port, flow_key) = (Card::first(&pool.eal)?, config.spread_key);
+        let (members, vlans) = (Vec::new(), &[]);
+        let setup = Setup { port, members, mtu: None, vlans, flow_control: None, flow_key };
+        Self::start_with(pool, config, setup)
+    }
+
+    /// Starts the port of `setup`; see [`Port::start`].
+    pub(crate) fn start_with(
+        pool: &Arc<Mempool>,
+        config: PortConfig,
+        setup: Setup<'_>,
+    ) -> Result<Vec<Self>, DpdkError> {
+        let Setup { port, members, mtu, vlans, flow_control, flow_key } = setup;
+        let (number, queues) = (port.number, config.queues.max(1));
+        let check = |action, result| check(number, action, result);
+        if queues > port.queues_max {
+            let most = port.queues_max.into();
             return Err(DpdkError::Queues { port: number, wanted: queues, most });
         }
-
+        let hash = drivers::hash(queues, port.hashes, port.key_bytes);
+        let (covered, key) = match hash {
+            None => (0, config.spread_key),
+            Some(Hash::Addresses) => (dpdk_sys::RIALTO_HASH_ADDRESSES, config.spread_key),
+            Some(Hash::Flows) => (dpdk_sys::RIALTO_HASH_FLOWS, flow_key),
+        };
+        let setup = dpdk_sys::rialto_port_setup {
+            queues,
+            rx_descriptors: config.rx_descriptors,
+            tx_descriptors: config.tx_descriptors,
+            mtu: mtu.unwrap_or(0),
+            hash: covered,
+            key: key.as_ptr(),
+            vlans: vlans.as_ptr(),
+            vlan_count: u32::try_from(vlans.len()).unwrap_or(0),
+        };
         let (mut offloads, mut places) = (0, 0);
         // SAFETY: EAL is running and the pool is alive; the Arc below keeps both until the port is
-        // closed. The key has the length that the shim expects, and is copied; `offloads` and
-        // `places` are valid during the call.
+        // closed. The key is static and has the length that the shim expects; `setup`, its VLANs,
+        // `offloads` and `places` are valid during the call.
         let result = unsafe {
             dpdk_sys::rialto_port_start(
                 number,
                 pool.as_ptr(),
-                queues,
-                config.spread_key.as_ptr(),
-                config.rx_descriptors,
-                config.tx_descriptors,
+                &raw const setup,
                 &raw mut offloads,
                 &raw mut places,
             )
         };
-        check("start (does the interface exist, is it up, and may this process open it?)", result)?;
-        // From here on, dropping `started` closes the port.
-        let started = Arc::new(Started { number, queues, pool: Arc::clone(pool) });
+        // From here on, dropping `started` closes what is open: after a failure, the members.
+        let cards = if members.is_empty() { vec![port] } else { members };
+        let started = Arc::new(Started { number, queues, cards, pool: Arc::clone(pool) });
+        let action = match mtu {
+            None => "start (does the interface exist, is it up, and may this process open it?)",
+            Some(_) => "start (does it support this MTU, and may this process open it?)",
+        };
+        check(action, result)?;
+        for card in &started.cards {
+            // SAFETY: EAL is running.
+            unsafe { dpdk_sys::rialto_port_count_queues(card.number, queues) };
+            if let Some(is_on) = flow_control {
+                card.set_flow_control(&pool.eal, is_on);
+            }
+        }
         let mut mac = [0; 6];
         // SAFETY: EAL is running; `mac` has six bytes that are valid during the call.
         let result = unsafe { dpdk_sys::rialto_port_mac(number, mac.as_mut_ptr()) };
@@ -123,7 +172,7 @@ impl Port {
             verifies_checksums: offloads & dpdk_sys::RIALTO_OFFLOAD_VERIFIES != 0,
             fills_checksums: offloads & dpdk_sys::RIALTO_OFFLOAD_FILLS != 0,
             stamps: queue == 0 && offloads & dpdk_sys::RIALTO_OFFLOAD_STAMPS != 0,
-            places,
+            spread: hash.filter(|_| places > 0).map(|hash| (hash, places)),
             outbox: [std::ptr::null_mut(); Self::OUTBOX_MAX],
             queued: 0,
             ready: 0,
@@ -136,7 +185,15 @@ impl Port {
     /// if the port does not support this and distributes them in its own way.
     #[must_use]
     pub fn places(&self) -> u16 {
-        self.places
+        match self.spread {
+            Some((Hash::Addresses, places)) => places,
+            _ => 0,
+        }
+    }
+
+    /// What the hash covers by which the port distributes packets, and the size of its table.
+    pub(crate) fn spread(&self) -> Option<(Hash, u16)> {
+        self.spread
     }
 
     /// The port's Ethernet address.
@@ -232,8 +289,7 @@ impl Port {
     /// Whether the link is up; `true` if the driver does not know.
     #[must_use]
     pub fn link_is_up(&self) -> bool {
-        // SAFETY: the port is open.
-        unsafe { dpdk_sys::rialto_port_link(self.number) != 0 }
+        self.started.links().any(|link| link.is_some())
     }
 
     /// Returns received frames, at most [`Burst::MAX`].
@@ -325,14 +381,24 @@ impl Drop for Port {
     }
 }
 
+impl Started {
+    /// For each card, the speed of its link in Mbit/s; `None` if the link is down.
+    pub(super) fn links(&self) -> impl Iterator<Item = Option<u32>> {
+        self.cards.iter().map(|card| card.link(&self.pool.eal))
+    }
+}
+
 impl Drop for Started {
     fn drop(&mut self) {
-        // SAFETY: the port is open, none of its queues is used any more, and this is the only
-        // close.
-        let result = unsafe { dpdk_sys::rialto_port_close(self.number) };
-        if result < 0 {
-            let reason = reason(result);
-            warn!(target: "dpdk", port = self.number, reason, "cannot close the port");
+        // A bond stops its members and leaves them open.
+        let members = self.cards.iter().map(|card| card.number).filter(|&card| card != self.number);
+        for port in std::iter::once(self.number).chain(members) {
+            // SAFETY: EAL is running, and none of the port's queues is used any more. The shim
+            // does nothing if a failed start has closed the port.
+            let result = unsafe { dpdk_sys::rialto_port_close(port) };
+            if result < 0 {
+                warn!(target: "dpdk", port, reason = reason(result), "cannot close the port");
+            }
         }
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use dpdk_sys as c;
 
+use super::drivers::{self, Counted, OfLink, OfQueue};
 use super::port::Started;
 
 /// The counters of a port since its start.
@@ -46,25 +47,21 @@ pub struct QueueStats {
 #[derive(Debug)]
 pub struct PortWatch {
     started: Arc<Started>,
-    /// The driver's counters of queues: the position of each among its detailed counters, the queue
-    /// to which it belongs, and what it counts.
-    places: Vec<u64>,
-    counted: Vec<(usize, Counted)>,
-    values: Vec<u64>,
+    /// The detailed counters of each card.
+    details: Vec<Details>,
     queues: Vec<QueueStats>,
 }
 
-/// What a driver's counter of a queue counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Counted {
-    RxPackets,
-    RxDropped,
-    TxPackets,
-    TxDropped,
+/// Those of a card's detailed counters that are published.
+#[derive(Debug)]
+struct Details {
+    port: u16,
+    /// For each counter: its position among the driver's, what it counts, and its last value.
+    places: Vec<u64>,
+    counted: Vec<Counted>,
+    values: Vec<u64>,
 }
 
-/// Parts of the names of counters of lost and damaged frames.
-const LOSSES: [&str; 6] = ["err", "drop", "miss", "discard", "no_mbuf", "nombuf"];
 const NAME_BYTES: usize = c::RIALTO_DETAIL_NAME_BYTES as usize;
 
 impl Started {
@@ -89,15 +86,15 @@ impl Started {
         }
     }
 
-    /// The names of the driver's detailed counters; none if it has no such counters.
-    fn detail_names(&self) -> Vec<String> {
+    /// The names of the detailed counters of one of the cards; none if it has no such counters.
+    fn detail_names(&self, card: usize) -> Vec<String> {
+        let port = self.cards[card].number;
         // SAFETY: the port is open; without room for a name, nothing is stored.
-        let count = unsafe { c::rialto_port_detail_names(self.number, std::ptr::null_mut(), 0) };
+        let count = unsafe { c::rialto_port_detail_names(port, std::ptr::null_mut(), 0) };
         let count = u32::try_from(count).unwrap_or(0);
         let mut names = vec![[0_u8; NAME_BYTES]; count as usize];
         // SAFETY: the port is open, and `names` has room for `count` names.
-        let stored =
-            unsafe { c::rialto_port_detail_names(self.number, names.as_mut_ptr().cast(), count) };
+        let stored = unsafe { c::rialto_port_detail_names(port, names.as_mut_ptr().cast(), count) };
         if u32::try_from(stored) != Ok(count) {
             return Vec::new();
         }
@@ -112,17 +109,15 @@ impl Started {
 impl PortWatch {
     pub(super) fn new(started: Arc<Started>) -> Self {
         let queues = vec![QueueStats::default(); usize::from(started.queues)];
-        let (mut places, mut counted) = (Vec::new(), Vec::new());
-        for (place, name) in (0..).zip(started.detail_names()) {
-            if let Some((queue, what)) =
-                counter_of_queue(&name).filter(|(at, _)| *at < queues.len())
-            {
-                places.push(place);
-                counted.push((queue, what));
-            }
-        }
-        let values = vec![0; places.len()];
-        Self { started, places, counted, values, queues }
+        let details = started.cards.iter().enumerate().map(|(at, card)| {
+            let names = (0..).zip(started.detail_names(at));
+            let (places, counted): (Vec<u64>, Vec<_>) = names
+                .filter_map(|(place, name)| Some((place, drivers::counted(&card.driver, &name)?)))
+                .filter(|(_, what)| !matches!(what, Counted::Queue(at, _) if *at >= queues.len()))
+                .unzip();
+            Details { port: card.number, values: vec![0; places.len()], places, counted }
+        });
+        Self { details: details.collect(), started, queues }
     }
 
     /// The driver's counters of the whole port; zeroes if it has none.
@@ -131,76 +126,61 @@ impl PortWatch {
         self.started.stats()
     }
 
-    /// Whether the link is up; `true` if the driver does not know.
-    pub(crate) fn link_is_up(&self) -> bool {
-        // SAFETY: the port is open.
-        unsafe { c::rialto_port_link(self.started.number) != 0 }
+    /// The names of the cards: the port itself, or the members of a bond with the primary first.
+    pub(crate) fn cards(&self) -> impl Iterator<Item = &str> {
+        self.started.cards.iter().map(|card| card.name.as_str())
+    }
+
+    /// For each card, the speed of its link in Mbit/s; `None` if the link is down.
+    pub(crate) fn links(&self) -> impl Iterator<Item = Option<u32>> {
+        self.started.links()
+    }
+
+    /// Whether the drivers count by queue.
+    pub(crate) fn counts_queues(&self) -> bool {
+        let counts = |details: &Details| {
+            details.counted.iter().any(|what| matches!(what, Counted::Queue(..)))
+        };
+        self.details.iter().all(counts)
+    }
+
+    /// A counter of the link as of the last call of [`PortWatch::queues`]; `None` if the drivers do
+    /// not have it.
+    pub(crate) fn of_link(&self, wanted: OfLink) -> Option<u64> {
+        let found = self.values().filter(|(what, _)| *what == Counted::Link(wanted));
+        found.map(|(_, value)| value).reduce(u64::saturating_add)
+    }
+
+    fn values(&self) -> impl Iterator<Item = (Counted, u64)> {
+        self.details.iter().flat_map(|of| of.counted.iter().copied().zip(of.values.iter().copied()))
     }
 
     /// The counters of each pair of queues.
     pub fn queues(&mut self) -> &[QueueStats] {
-        let Self { started, places, counted, values, queues } = self;
-        let count = u32::try_from(places.len()).unwrap_or(0);
-        if count == 0 {
-            return queues;
-        }
-        // SAFETY: the port is open; `places` and `values` have `count` elements each.
-        let stored = unsafe {
-            c::rialto_port_details(started.number, places.as_ptr(), values.as_mut_ptr(), count)
-        };
-        if u32::try_from(stored) == Ok(count) {
-            queues.fill(QueueStats::default());
-            for (&(queue, what), value) in counted.iter().zip(values) {
-                let queue = &mut queues[queue];
-                let sum = match what {
-                    Counted::RxPackets => &mut queue.rx_packets,
-                    Counted::RxDropped => &mut queue.rx_dropped,
-                    Counted::TxPackets => &mut queue.tx_packets,
-                    Counted::TxDropped => &mut queue.tx_dropped,
+        for Details { port, places, values, .. } in &mut self.details {
+            let count = u32::try_from(places.len()).unwrap_or(0);
+            if count > 0 {
+                // SAFETY: the port is open; `places` and `values` have `count` elements each. After
+                // an error the earlier values stay.
+                unsafe {
+                    c::rialto_port_details(*port, places.as_ptr(), values.as_mut_ptr(), count)
                 };
-                *sum = sum.saturating_add(*value);
             }
         }
-        queues
-    }
-}
-
-/// The queue of a driver's counter, and what it counts; `None` for other counters. The names are
-/// not the same for all drivers, but those of queues begin with `rx_q0_` or `tx_q0_`.
-fn counter_of_queue(name: &str) -> Option<(usize, Counted)> {
-    let (direction, rest) = name.split_once("_q")?;
-    let (queue, what) = rest.split_once('_')?;
-    let is_packets = matches!(what, "packets" | "good_packets");
-    let is_loss = LOSSES.iter().any(|loss| what.contains(loss));
-    let what = match (direction, is_packets, is_loss) {
-        ("rx", true, _) => Counted::RxPackets,
-        ("tx", true, _) => Counted::TxPackets,
-        ("rx", _, true) => Counted::RxDropped,
-        ("tx", _, true) => Counted::TxDropped,
-        _ => return None,
-    };
-    Some((queue.parse().ok()?, what))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn counters_of_queues_are_found_by_the_names_of_several_drivers() {
-        for (name, expected) in [
-            ("rx_q0_packets", Some((0, Counted::RxPackets))),
-            ("rx_q12_good_packets", Some((12, Counted::RxPackets))),
-            ("rx_q3_errors", Some((3, Counted::RxDropped))),
-            ("rx_q1_dropped", Some((1, Counted::RxDropped))),
-            ("tx_q1_packets", Some((1, Counted::TxPackets))),
-            ("tx_q0_errors", Some((0, Counted::TxDropped))),
-            ("rx_q0_bytes", None),
-            ("rx_good_packets", None),
-            ("rx_missed_errors", None),
-            ("rx_qos_errors", None),
-        ] {
-            assert_eq!(counter_of_queue(name), expected, "{name}");
+        let mut queues = std::mem::take(&mut self.queues);
+        queues.fill(QueueStats::default());
+        for (counted, value) in self.values() {
+            let Counted::Queue(queue, what) = counted else { continue };
+            let queue = &mut queues[queue];
+            let sum = match what {
+                OfQueue::RxPackets => &mut queue.rx_packets,
+                OfQueue::RxDropped => &mut queue.rx_dropped,
+                OfQueue::TxPackets => &mut queue.tx_packets,
+                OfQueue::TxDropped => &mut queue.tx_dropped,
+            };
+            *sum = sum.saturating_add(value);
         }
+        self.queues = queues;
+        &self.queues
     }
 }

@@ -1,6 +1,4 @@
-//! Ethernet II: addresses and the 14-byte header.
-//!
-//! Frames with a VLAN tag have an ether type that is not supported; tags are never removed.
+//! Ethernet II: addresses, the 14-byte header, and the VLAN tag of IEEE 802.1Q.
 
 use std::fmt;
 use std::net::Ipv4Addr;
@@ -25,6 +23,8 @@ pub struct EthernetHeader {
 pub const ETHER_TYPE_IPV4: u16 = 0x0800;
 /// Ether type of ARP.
 pub const ETHER_TYPE_ARP: u16 = 0x0806;
+/// Ether type of a VLAN tag. Its priority and VLAN follow, then the ether type of the payload.
+pub(crate) const ETHER_TYPE_VLAN: u16 = 0x8100;
 
 impl MacAddress {
     /// The address of all hosts on the segment.
@@ -93,6 +93,21 @@ impl EthernetHeader {
             ether_type: u16::from_be_bytes([t0, t1]),
         };
         Some((header, payload))
+    }
+
+    /// Splits a frame that may have a VLAN tag into its header with the payload's ether type, its
+    /// VLAN, and its payload. The VLAN is 0 without a tag, and with a tag that only has a priority.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn parse_tagged(frame: &[u8]) -> Option<(Self, u16, &[u8])> {
+        let (header, payload) = Self::parse(frame)?;
+        if header.ether_type != ETHER_TYPE_VLAN {
+            return Some((header, 0, payload));
+        }
+        let (&[c0, c1, t0, t1], payload) = payload.split_first_chunk()?;
+        let header = Self { ether_type: u16::from_be_bytes([t0, t1]), ..header };
+        Some((header, u16::from_be_bytes([c0, c1]) & 0x0fff, payload))
     }
 
     /// Encodes the header.

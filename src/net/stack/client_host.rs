@@ -38,7 +38,8 @@ const BUFFER_BYTES: usize = 16 * 1024;
 impl<D: Device> ClientHost<D> {
     /// Creates a host with the address of `network`, in which `server` must be too.
     pub fn new(mut device: D, network: Ipv4Network, server: SocketAddrV4, now: Nanos) -> Self {
-        let interface = engine(&mut device, network, now.0, now);
+        let mtu = device.mtu();
+        let interface = engine(&mut device, network, (now.0, mtu), now);
         let neighbours = Neighbours::new(device.mac(), network);
         Self { device, server, neighbours, interface, sockets: SocketSet::new(Vec::new()), now }
     }

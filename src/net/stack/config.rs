@@ -162,8 +162,10 @@ pub(super) fn check(config: &StackConfig, mtu: usize) -> Result<Ipv4Network, Sta
     if !(BUFFER_MIN..=RX_BUFFER_MAX).contains(&rx) || tx < BUFFER_MIN {
         return Err(StackError::Buffers(rx, tx));
     }
-    if mtu < MTU_MIN {
-        return Err(StackError::Mtu(mtu));
-    }
+    check_mtu(mtu)?;
     Ok(network)
+}
+
+pub(super) fn check_mtu(mtu: usize) -> Result<(), StackError> {
+    if mtu < MTU_MIN { Err(StackError::Mtu(mtu)) } else { Ok(()) }
 }

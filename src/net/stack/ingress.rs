@@ -54,6 +54,7 @@ impl<D: Device> Stack<D> {
                 if self.offloads.verifies { burst.next_checksum() } else { Checksum::Unknown };
             let Some(frame) = burst.next_frame() else { break };
             frames += 1;
+            self.device.capture(frame);
             if checksum == Checksum::Wrong {
                 self.counters.checksum_wrong += 1;
                 continue;
@@ -102,14 +103,16 @@ impl<D: Device> Stack<D> {
     }
 
     fn take_frame(&mut self, frame: &[u8], checksum: Checksum) {
-        let Some((header, payload)) =
-            EthernetHeader::parse(frame).filter(|(header, _)| header.source.is_unicast())
+        let Some((header, vlan, payload)) =
+            EthernetHeader::parse_tagged(frame).filter(|(header, ..)| header.source.is_unicast())
         else {
             self.counters.malformed += 1;
             return;
         };
         let to_us = header.destination == self.mac;
         match header.ether_type {
+            ETHER_TYPE_ARP if self.answers_for_feed(false, vlan, payload) => {}
+            _ if vlan != self.device.marking.vlan => self.counters.not_ours += 1,
             ETHER_TYPE_ARP if to_us || header.destination == MacAddress::BROADCAST => {
                 self.take_arp(header.source, payload);
             }
@@ -325,7 +328,7 @@ impl<D: Device> Stack<D> {
         // and the time (RFC 6528).
         let seed = self.secret.hash_one((peer, now.0, self.counters.rx_frames, slot));
         let network = self.neighbours.network();
-        let mut engine = engine(&mut self.device, network, seed, now);
+        let mut engine = engine(&mut self.device, network, (seed, self.tcp_mtu), now);
 
         let local = IpListenEndpoint {
             addr: Some(self.config.address.into()),

@@ -19,22 +19,29 @@ pub(super) struct Link<'a, D> {
     packet: Option<&'a [u8]>,
     neighbour: MacAddress,
     progress: Option<&'a mut Progress>,
+    /// The longest packet, if the device's MTU allows it.
+    mtu: usize,
 }
 
 impl<'a, D: Device> Link<'a, D> {
     /// For sending to `neighbour`.
     pub(super) fn to(device: &'a mut D, neighbour: MacAddress) -> Self {
-        Self { device, packet: None, neighbour, progress: None }
+        Self { device, packet: None, neighbour, progress: None, mtu: usize::MAX }
     }
 
     /// For processing `packet` from `neighbour`. The device must have room for an answer.
     pub(super) fn with(device: &'a mut D, neighbour: MacAddress, packet: &'a [u8]) -> Self {
-        Self { device, packet: Some(packet), neighbour, progress: None }
+        Self { device, packet: Some(packet), neighbour, progress: None, mtu: usize::MAX }
     }
 
     /// Records the sequence numbers of sent segments in `progress`.
     pub(super) fn noting(self, progress: &'a mut Progress) -> Self {
         Self { progress: Some(progress), ..self }
+    }
+
+    /// For creating an engine whose packets have at most `mtu` bytes.
+    pub(super) fn limited(self, mtu: usize) -> Self {
+        Self { mtu, ..self }
     }
 
     fn outgoing(&mut self) -> Outgoing<'_, D> {
@@ -65,7 +72,7 @@ impl<D: Device> phy::Device for Link<'_, D> {
     fn capabilities(&self) -> DeviceCapabilities {
         let mut capabilities = DeviceCapabilities::default();
         capabilities.medium = Medium::Ip;
-        capabilities.max_transmission_unit = self.device.mtu();
+        capabilities.max_transmission_unit = self.device.mtu().min(self.mtu);
         capabilities.checksum.tcp = engine_checksums(self.device.offloads());
         capabilities
     }

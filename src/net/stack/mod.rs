@@ -11,6 +11,8 @@ mod config;
 mod connection;
 mod counters;
 mod datagrams;
+mod egress;
+mod feed;
 #[cfg(test)]
 mod fuzz;
 mod ingress;
@@ -30,7 +32,7 @@ use std::time::Instant;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::Watch;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _};
-use smoltcp::iface::{Config, Interface, PollResult, SocketSet};
+use smoltcp::iface::{Config, Interface, SocketSet};
 use smoltcp::wire::{HardwareAddress, IpCidr};
 
 pub use self::client_host::{ClientConnection, ClientHost};
@@ -40,10 +42,13 @@ pub use self::config::{CONNECTIONS_MAX, StackConfig, StackError};
 use self::connection::{Phase, StackConnection};
 pub use self::counters::Counters;
 use self::datagrams::DATAGRAMS_WAITING_MAX;
+use self::feed::Feed;
 use self::link::Link;
 use self::presence::Announcing;
 use super::access::AccessList;
 use super::arp::{ArpPacket, Neighbours};
+use super::capture::Tap;
+use super::device::marked::{Marked, Marking};
 use super::device::{Device, Offloads, RX_BURST_MAX};
 use super::elapsed::Elapsed;
 use super::ethernet::{ETHER_TYPE_ARP, EthernetHeader, MacAddress};
@@ -57,12 +62,6 @@ use super::steering::Steering;
 use super::wheel::Wheel;
 use super::{ConnectionId, NetEvent, RateLimit, Transport};
 
-/// Segments that one connection sends in its turn.
-const EGRESS_SEGMENTS_PER_TURN_MAX: usize = 32;
-/// Segments that all connections together send in one flush.
-const EGRESS_SEGMENTS_PER_CYCLE_MAX: usize = 256;
-/// Timers handled in one duty cycle. Few, so that many timers at once do not delay received frames.
-const TIMERS_MAX: usize = 64;
 /// Time for a peer to finish its handshake. Shorter than the second after which an unanswered peer
 /// repeats its request.
 const HALF_OPEN: Nanos = Nanos::from_millis(500);
@@ -96,7 +95,13 @@ const HASTY_INTERVAL: Nanos = Nanos::from_millis(100);
 /// TCP connections and UDP datagrams over a [`Device`].
 pub struct Stack<D> {
     config: StackConfig,
-    device: D,
+    device: Marked<D>,
+    /// The address, VLAN or port of multicast datagrams, if they have their own.
+    feed: Option<Box<Feed<D>>>,
+    /// The epoch of the links at the last poll; see [`Device::link_epoch`].
+    link_epoch: u32,
+    /// The longest TCP packet.
+    tcp_mtu: usize,
     mac: MacAddress,
     clock: Elapsed,
     neighbours: Neighbours,
@@ -152,7 +157,8 @@ impl<D: Device> Stack<D> {
         let network = check(&config, device.mtu())?;
         let clock = Elapsed::new();
         let mac = device.mac();
-        let engine = engine(&mut device, network, 0, clock.now());
+        let tcp_mtu = device.mtu();
+        let engine = engine(&mut device, network, (0, tcp_mtu), clock.now());
         let slots = config.connections_max;
         let secret = RandomState::new();
         let membership = Membership::new(&config.groups, secret.hash_one(mac), clock.now());
@@ -203,7 +209,10 @@ impl<D: Device> Stack<D> {
             counters: Counters::default(),
             published,
             config,
-            device,
+            feed: None,
+            link_epoch: device.link_epoch(),
+            tcp_mtu,
+            device: Marked::new(device),
         })
     }
 
@@ -221,6 +230,40 @@ impl<D: Device> Stack<D> {
         Self { announcing, steering: Some(Box::new(steering)), ..self }
     }
 
+    /// Puts the stack in the VLAN of `marking`, and marks all that it sends.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn marked(mut self, marking: Marking) -> Self {
+        self.device.marking = marking;
+        self
+    }
+
+    /// Limits the TCP segments that the stack sends and asks for to `mss` bytes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_mss(mut self, mss: u16) -> Self {
+        const HEADERS: usize = 40;
+        self.tcp_mtu = self.device.mtu().min(usize::from(mss) + HEADERS);
+        let (network, now) = (self.neighbours.network(), self.clock.now());
+        self.engine = engine(&mut self.device, network, (0, self.tcp_mtu), now);
+        self
+    }
+
+    /// Copies all frames of the device to `tap`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn captured(mut self, tap: Option<Tap>) -> Self {
+        self.device.tap = tap.map(Box::new);
+        self
+    }
+
+    /// Ends the stack, and returns its device.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn into_device(self) -> D {
+        self.device.inner
+    }
+
     /// The counters' values now.
     #[must_use]
     pub fn counters(&self) -> &Counters {
@@ -230,12 +273,12 @@ impl<D: Device> Stack<D> {
     /// The device.
     #[must_use]
     pub fn device(&self) -> &D {
-        &self.device
+        &self.device.inner
     }
 
     /// The device, to be changed by the stack's creator.
     pub fn device_mut(&mut self) -> &mut D {
-        &mut self.device
+        &mut self.device.inner
     }
 
     /// Number of connections, including those in handshake and those that are closing.
@@ -319,97 +362,6 @@ impl<D: Device> Stack<D> {
         }
     }
 
-    fn run_timers(&mut self) -> usize {
-        let mut work = 0;
-        while work < TIMERS_MAX
-            && let Some(slot) = self.timers.due(self.clock.now())
-        {
-            work += 1;
-            self.counters.visits += 1;
-            let now = self.clock.now();
-            let connection = &mut self.connections[slot as usize];
-            if connection.deadline <= now {
-                // A peer that never finished its handshake may not exist, so nothing is sent.
-                let half_open = connection.phase == Phase::HalfOpen;
-                self.counters.half_open_expired += u64::from(half_open);
-                if half_open || connection.is_past() {
-                    self.release(slot);
-                    continue;
-                }
-                self.counters.linger_expired += 1;
-                // Keep the slot a little longer, so that the reset can be sent. It needs no answer.
-                connection.abort(now.after(LINGER));
-            }
-            if connection.recovery.probe_at <= now {
-                self.probe(slot);
-            }
-            // Often the timer's cause is gone meanwhile, and there is nothing to send.
-            self.look(slot);
-        }
-        work
-    }
-
-    /// Makes the engine retransmit what is not acknowledged.
-    fn probe(&mut self, slot: u32) {
-        let now = self.clock.now();
-        let connection = &mut self.connections[slot as usize];
-        let shown = connection.recovery.engine_time(now);
-        let deadline = self.engine.poll_at(shown, &connection.sockets);
-        let deadline = deadline.filter(|_| connection.awaits_acknowledgment());
-        self.counters.tail_probes += u64::from(connection.recovery.probe(now, deadline));
-    }
-
-    /// Sends for the connections that have something to send, in turn, until the device is full or
-    /// the cycle's bound is reached. The remaining connections are the first in the next cycle.
-    fn egress(&mut self) -> usize {
-        let mut left = EGRESS_SEGMENTS_PER_CYCLE_MAX;
-        for _ in 0..self.dirty.len() {
-            if left == 0 || !self.has_room(1) {
-                self.counters.egress_cut += 1;
-                break;
-            }
-            let Some(slot) = self.dirty.pop_front() else { break };
-            let connection = &mut self.connections[slot as usize];
-            connection.dirty = false;
-            self.counters.visits += 1;
-            if connection.phase == Phase::Free {
-                continue;
-            }
-            let sent = self.turn(slot, EGRESS_SEGMENTS_PER_TURN_MAX.min(left));
-            // A turn without a segment also counts, because it takes time.
-            left -= sent.max(1);
-            self.look(slot);
-        }
-        EGRESS_SEGMENTS_PER_CYCLE_MAX - left
-    }
-
-    /// Sends up to `most` segments of one connection.
-    fn turn(&mut self, slot: u32, most: usize) -> usize {
-        let now = self.clock.now();
-        // The engine drops a retransmission that it cannot hand over, so it is only called when the
-        // device has room.
-        for sent in 0..most {
-            if !self.has_room(1) {
-                return sent;
-            }
-            let connection = &mut self.connections[slot as usize];
-            if !connection.may_send() {
-                return sent;
-            }
-            let shown = connection.recovery.engine_time(now);
-            let before = connection.progress;
-            let mut link =
-                Link::to(&mut self.device, connection.neighbour).noting(&mut connection.progress);
-            let result = self.engine.poll_egress(shown, &mut link, &mut connection.sockets);
-            if result == PollResult::None {
-                return sent;
-            }
-            connection.note_sent(&before, now);
-            self.counters.repeated += u64::from(connection.progress.repeats_since(&before));
-        }
-        most
-    }
-
     /// Whether the device has room for this many frames, after sending queued frames if needed.
     fn has_room(&mut self, frames: usize) -> bool {
         if self.device.room() >= frames {
@@ -421,6 +373,9 @@ impl<D: Device> Stack<D> {
 
     fn flush_device(&mut self) {
         self.counters.tx_frames += self.device.flush() as u64;
+        if let Some(port) = self.feed.as_mut().and_then(|feed| feed.port.as_mut()) {
+            self.counters.tx_frames += port.flush() as u64;
+        }
     }
 
     /// The Ethernet address to which a datagram for `host` is sent. If it is unknown, it is
@@ -456,11 +411,17 @@ fn free_slots(slots: usize) -> Vec<u32> {
     (0..count).rev().collect()
 }
 
-/// Creates a TCP engine with our address. Its initial sequence numbers depend on `seed`.
-fn engine<D: Device>(device: &mut D, network: Ipv4Network, seed: u64, now: Nanos) -> Interface {
+/// Creates a TCP engine with our address. Its initial sequence numbers depend on `seed`, and its
+/// packets have at most `mtu` bytes.
+fn engine<D: Device>(
+    device: &mut D,
+    network: Ipv4Network,
+    (seed, mtu): (u64, usize),
+    now: Nanos,
+) -> Interface {
     let mut config = Config::new(HardwareAddress::Ip);
     config.random_seed = seed;
-    let mut link = Link::to(device, MacAddress::default());
+    let mut link = Link::to(device, MacAddress::default()).limited(mtu);
     let mut engine = Interface::new(config, &mut link, engine_time(now));
     engine.update_ip_addrs(|addresses| {
         let address = IpCidr::new(network.address().into(), network.prefix());
@@ -481,14 +442,16 @@ impl<D: Device> Transport for Stack<D> {
 
     fn poll(&mut self, now: Nanos) -> usize {
         self.clock.advance(now);
+        let of_feed = if self.feed.is_some() { self.poll_feed_port() } else { 0 };
         if self.is_shut {
-            return self.ignore();
+            return of_feed + self.ignore();
         }
         self.follow_access();
+        self.follow_link();
         self.announce();
         self.report_membership();
         self.first_stamp = None;
-        self.run_timers() + self.ingress()
+        of_feed + self.run_timers() + self.ingress()
     }
 
     fn next_event(&mut self) -> Option<NetEvent> {
@@ -565,6 +528,9 @@ impl<D: Device> Transport for Stack<D> {
     }
 
     fn send_datagram(&mut self, to: SocketAddrV4, payload: &[u8]) -> bool {
+        if self.feed.is_some() && to.ip().is_multicast() {
+            return self.is_shut || self.emit_feed(to, payload);
+        }
         self.is_shut || self.emit_datagram(to, payload)
     }
 
@@ -578,7 +544,7 @@ impl<D: std::fmt::Debug> std::fmt::Debug for Stack<D> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Stack")
             .field("counters", &self.counters)
-            .field("device", &self.device)
+            .field("device", &self.device.inner)
             .finish_non_exhaustive()
     }
 }

@@ -1,6 +1,8 @@
 //! Opens and shuts the stack at its address: announces the address and the multicast groups while
 //! open, and is silent while shut.
 
+use std::hash::BuildHasher as _;
+
 use rialto_protocol::types::Nanos;
 
 use super::connection::Phase;
@@ -9,7 +11,7 @@ use super::{
 };
 use crate::device::{Device, FrameBurst};
 use crate::ethernet::{ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
-use crate::igmp::Report;
+use crate::igmp::{Membership, Report};
 use crate::ipv4::{Ipv4Header, PROTOCOL_IGMP};
 
 /// Announcements of our address that are still to be sent.
@@ -25,7 +27,7 @@ impl Announcing {
     /// After the start.
     pub(super) const AT_START: Self =
         Self { left: ANNOUNCEMENTS, next_at: Nanos::ZERO, interval: ANNOUNCE_INTERVAL };
-    /// After the address has moved here from another host.
+    /// After the address has moved here from another host or cable.
     const AT_ONCE: Self =
         Self { left: HASTY_ANNOUNCEMENTS, next_at: Nanos::ZERO, interval: HASTY_INTERVAL };
     /// None.
@@ -38,8 +40,24 @@ impl<D: Device> Stack<D> {
     pub(super) fn appear(&mut self) {
         if self.is_shut {
             self.is_shut = false;
-            let speaks = self.steering.as_ref().is_none_or(|steering| steering.is_first());
-            self.announcing = if speaks { Announcing::AT_ONCE } else { Announcing::OVER };
+            self.announce_at_once();
+        }
+    }
+
+    fn announce_at_once(&mut self) {
+        let speaks = self.steering.as_ref().is_none_or(|steering| steering.is_first());
+        self.announcing = if speaks { Announcing::AT_ONCE } else { Announcing::OVER };
+    }
+
+    /// Announces the address and the groups again if a link has come up: the switch has forgotten
+    /// them, or knows them at another cable.
+    pub(super) fn follow_link(&mut self) {
+        let of_feed = self.feed.as_ref().and_then(|feed| feed.port.as_ref());
+        let epoch = self.device.link_epoch().wrapping_add(of_feed.map_or(0, Device::link_epoch));
+        if std::mem::replace(&mut self.link_epoch, epoch) != epoch {
+            self.announce_at_once();
+            let seed = self.secret.hash_one(epoch);
+            self.membership = Membership::new(&self.config.groups, seed, self.clock.now());
         }
     }
 
@@ -100,7 +118,8 @@ impl<D: Device> Stack<D> {
         }
         let Some(mut burst) = self.device.receive() else { return 0 };
         let mut frames = 0;
-        while burst.next_frame().is_some() {
+        while let Some(frame) = burst.next_frame() {
+            self.device.capture(frame);
             frames += 1;
         }
         self.counters.rx_frames += frames as u64;
@@ -119,6 +138,7 @@ impl<D: Device> Stack<D> {
         let packet = self.neighbours.announcement();
         if send_arp(&mut self.device, MacAddress::BROADCAST, &packet) {
             self.announcing = Announcing { left: left - 1, next_at: now.after(interval), interval };
+            self.announce_feed();
         }
     }
 }

@@ -24,6 +24,7 @@ const CHECKS: &[(&str, Question, Check)] = &[
     ("settings", Question::Failover, settings),
     ("election", Question::Failover, election),
     ("interface", Question::Host, interface),
+    ("cables", Question::Host, cables),
     ("disk", Question::Host, disk),
     ("lag", Question::Host, lag),
     ("companions", Question::Host, companions),
@@ -364,7 +365,29 @@ fn election(facts: &Facts) -> Option<Outcome> {
 fn interface(facts: &Facts) -> Option<Outcome> {
     let remedy = "repair the cable, the switch port or the interface";
     let is_down = facts.find("health.link_up")? == 0;
-    is_down.then(|| failed("the interface of order entry has no link", remedy))
+    let port = PORTS.iter().find(|(port, _)| facts.find(&format!("{port}.link.up")) == Some(0));
+    let what = port.map_or("the interface of order entry", |(_, what)| what);
+    is_down.then(|| failed(format!("{what} has no link"), remedy))
+}
+
+/// The DPDK ports: the prefix of their counters, and their names in findings.
+const PORTS: [(&str, &str); 3] = [
+    ("order_entry", "the port of order entry"),
+    ("feed", "the port of the feed"),
+    ("cluster", "the port of the cluster"),
+];
+
+fn cables(facts: &Facts) -> Option<Outcome> {
+    PORTS.iter().find_map(|(port, what)| {
+        let get = |name: &str| facts.get(&format!("{port}.link.{name}"));
+        let text = match (get("up") * get("devices_down"), get("on_standby"), get("crc_errors")) {
+            (0, _, 0) => return None,
+            (0, _, errors) => format!("{what} has received {errors} frames with CRC errors"),
+            (_, 0, _) => format!("the standby link of {what} is down"),
+            _ => format!("{what} runs on its standby link"),
+        };
+        Some(warning(text, "repair the cable, the transceiver or the switch port"))
+    })
 }
 
 fn disk(facts: &Facts) -> Option<Outcome> {

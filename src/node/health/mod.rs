@@ -102,7 +102,7 @@ impl SharedFitness {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Seen<'a> {
     pub(crate) disk: &'a DiskGuard,
-    /// Whether the DPDK port has a link; `true` without one.
+    /// Whether every DPDK port has a link; `true` without one.
     pub(crate) port_has_link: bool,
     /// The commit position of the command log.
     pub(crate) committed: Position,

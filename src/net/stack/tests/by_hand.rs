@@ -140,7 +140,7 @@ impl Bench {
     /// The frames that were put on the wire and not received by the stack.
     pub(crate) fn sent(mut self) -> Vec<Vec<u8>> {
         self.far.flush();
-        received(&mut self.stack.device)
+        received(self.stack.device_mut())
     }
 }
 

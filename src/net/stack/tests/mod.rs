@@ -4,7 +4,7 @@
 //! everything that proper clients do not send: `frames` tests single frames, `hostile` floods,
 //! `forged` forged addresses and numbers, `admission` access lists and rates. `presence` tests
 //! opening and shutting, `loss` the delay caused by lost frames, `scale` ten thousand connections,
-//! and `shards` several stacks of one device.
+//! `marks` VLANs and the feed's own way, and `shards` several stacks of one device.
 
 mod admission;
 pub(super) mod by_hand;
@@ -15,16 +15,18 @@ mod groups;
 mod hostile;
 mod loss;
 mod lossy;
+mod marks;
 mod offload;
 mod presence;
 mod scale;
 mod shards;
 
-use smoltcp::iface::SocketHandle;
+use smoltcp::iface::{PollResult, SocketHandle};
 use smoltcp::socket::tcp::{Socket, SocketBuffer, State};
 use smoltcp::wire::{HardwareAddress, IpAddress};
 
 use self::lossy::Lossy;
+use super::egress::{EGRESS_SEGMENTS_PER_CYCLE_MAX, EGRESS_SEGMENTS_PER_TURN_MAX, TIMERS_MAX};
 use super::*;
 use crate::MemoryDevice;
 use crate::behaviour::{Seen, World, behaviours};

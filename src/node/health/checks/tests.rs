@@ -9,6 +9,7 @@ fn diagnosis(changes: &[(&str, u64)]) -> Diagnosis {
     let healthy = [
         ("health.checked_s", NOW),
         ("health.link_up", 1),
+        ("feed.link.up", 1),
         ("health.day_open", 1),
         ("health.entry_refused", 0),
         ("health.commit_age_ms", 100),
@@ -57,6 +58,8 @@ fn each_fact_changes_the_answer_that_depends_on_it() {
         ("replica.differing_settings", 2, "true false settings:Failed"),
         ("replica.manual_failover", 1, "true true election:Warning"),
         ("health.link_up", 0, "true true interface:Failed"),
+        ("feed.link.devices_down", 1, "true true cables:Warning"),
+        ("order_entry.link.crc_errors", 3, "true true cables:Warning"),
         ("health.disk_low", 1, "true true disk:Failed"),
         ("health.lags", 1, "true true lag:Failed"),
         ("health.companions_failing", 1, "true true companions:Failed"),

@@ -170,3 +170,13 @@ fn a_new_generation_demands_a_reset_and_has_new_exec_ids() {
     let (event, generation) = expiry.get(17).split_once('-').unwrap();
     assert!(event != "0" && generation.parse::<u64>().unwrap() > 0, "{expiry:?}");
 }
+
+/// `net_ring` is a DPDK port that leads nowhere, so the kernel cannot reach the brokers' address.
+#[test]
+fn the_gateway_reaches_order_entry_on_a_host_whose_port_belongs_to_dpdk() {
+    let port = "order_entry = { backend = 'dpdk', listen = '10.9.0.1:9001' }
+                dpdk.device = 'net_ring0'";
+    let venue = Venue::start(&plan(1).settings(port));
+    Dealer::new(&venue).enter(&buy("rests", 3, "24"));
+    eventually("a local login", || venue.counter(1, "order_entry_local.logins") >= Some(1));
+}

@@ -113,6 +113,8 @@ fn each_alert_of_health_fires_for_its_fault_alone(prometheus: SocketAddr) {
         ("replica_quorum", "2", "1", None),
         ("health_checked_s", "time()", "time() - 300", Some("NodeHangs")),
         ("health_link_up", "1", "0", Some("NoLink")),
+        ("network_link_up", "1", "0", None),
+        ("network_link_devices_down", "0", "1", Some("NoStandbyLink")),
         ("health_disk_low", "0", "1", Some("DiskLow")),
         ("health_entry_refused", "0", "1", Some("EntryRefused")),
         ("health_lags", "0", "1", Some("NodeLags")),

@@ -1,0 +1,67 @@
+//! Finds the cause when EAL or a port does not start.
+
+use std::path::Path;
+
+use rialto_runtime::sys::interface::{exists, may_use_interfaces};
+
+use super::settings::device_name;
+use crate::dpdk::{DpdkError, Eal, drivers};
+
+/// Checks what can be known about the configured `devices` before EAL starts.
+pub(super) fn check(devices: &[&str]) -> Result<(), DpdkError> {
+    for name in devices.iter().map(|device| device_name(device)) {
+        if is_pci(name) && !Path::new(PCI_DEVICES).join(name).exists() {
+            return Err(DpdkError::NoDevice { device: name.to_owned() });
+        }
+    }
+    Ok(())
+}
+
+/// Replaces an error of EAL, a pool or a port by one that names its cause, if that can be found.
+/// `devices` are the configured devices that the error concerns.
+pub(super) fn explain(error: DpdkError, devices: &[&str]) -> DpdkError {
+    let Some(device) = devices.first() else { return error };
+    match (drivers::missing_package(&Eal::errors()), error) {
+        (Some(why), DpdkError::NoPort | DpdkError::Eal { .. }) => {
+            DpdkError::NotMade { device: device_name(device).to_owned(), why: why.to_owned() }
+        }
+        (_, DpdkError::NoPort) => without_port(device),
+        (_, error) => error,
+    }
+}
+
+/// Explains why DPDK found no port for the configured device.
+fn without_port(device: &str) -> DpdkError {
+    let mut arguments = device.split(',');
+    let name = arguments.next().unwrap_or_default().to_owned();
+    if is_pci(&name) {
+        return DpdkError::NotBound { device: name };
+    }
+    let interface = arguments.find_map(|argument| argument.strip_prefix("iface="));
+    // `net_tap` creates its interface; other drivers need an existing one.
+    let missing = interface.filter(|interface| !name.starts_with("net_tap") && !exists(interface));
+    let why = match (missing, interface) {
+        (Some(interface), _) => format!(
+            "there is no interface {interface}: `ip link` lists the interfaces of this network \
+             namespace; set dpdk.device to one of them"
+        ),
+        (None, Some(interface)) if !may_use_interfaces() => format!(
+            "this process may not use interface {interface}: it needs the capabilities \
+             CAP_NET_ADMIN and CAP_NET_RAW (AmbientCapabilities= in a systemd unit, \
+             or setcap on the program)"
+        ),
+        _ => {
+            "DPDK cannot create this device: see its driver's messages in the log, and correct its \
+              arguments in dpdk.device"
+                .to_owned()
+        }
+    };
+    DpdkError::NotMade { device: name, why }
+}
+
+/// The directory in which the kernel lists PCI devices by address.
+const PCI_DEVICES: &str = "/sys/bus/pci/devices";
+
+pub(super) fn is_pci(device: &str) -> bool {
+    device.contains(':')
+}

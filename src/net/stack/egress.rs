@@ -1,0 +1,108 @@
+//! Runs the timers of connections, and sends their segments in turn.
+
+use smoltcp::iface::PollResult;
+
+use super::connection::Phase;
+use super::link::Link;
+use super::{LINGER, Stack};
+use crate::device::Device;
+
+/// Segments that one connection sends in its turn.
+pub(super) const EGRESS_SEGMENTS_PER_TURN_MAX: usize = 32;
+/// Segments that all connections together send in one flush.
+pub(super) const EGRESS_SEGMENTS_PER_CYCLE_MAX: usize = 256;
+/// Timers handled in one duty cycle. Few, so that many timers at once do not delay received frames.
+pub(super) const TIMERS_MAX: usize = 64;
+
+impl<D: Device> Stack<D> {
+    pub(super) fn run_timers(&mut self) -> usize {
+        let mut work = 0;
+        while work < TIMERS_MAX
+            && let Some(slot) = self.timers.due(self.clock.now())
+        {
+            work += 1;
+            self.counters.visits += 1;
+            let now = self.clock.now();
+            let connection = &mut self.connections[slot as usize];
+            if connection.deadline <= now {
+                // A peer that never finished its handshake may not exist, so nothing is sent.
+                let half_open = connection.phase == Phase::HalfOpen;
+                self.counters.half_open_expired += u64::from(half_open);
+                if half_open || connection.is_past() {
+                    self.release(slot);
+                    continue;
+                }
+                self.counters.linger_expired += 1;
+                // Keep the slot a little longer, so that the reset can be sent. It needs no answer.
+                connection.abort(now.after(LINGER));
+            }
+            if connection.recovery.probe_at <= now {
+                self.probe(slot);
+            }
+            // Often the timer's cause is gone meanwhile, and there is nothing to send.
+            self.look(slot);
+        }
+        work
+    }
+
+    /// Makes the engine retransmit what is not acknowledged.
+    fn probe(&mut self, slot: u32) {
+        let now = self.clock.now();
+        let connection = &mut self.connections[slot as usize];
+        let shown = connection.recovery.engine_time(now);
+        let deadline = self.engine.poll_at(shown, &connection.sockets);
+        let deadline = deadline.filter(|_| connection.awaits_acknowledgment());
+        self.counters.tail_probes += u64::from(connection.recovery.probe(now, deadline));
+    }
+
+    /// Sends for the connections that have something to send, in turn, until the device is full or
+    /// the cycle's bound is reached. The remaining connections are the first in the next cycle.
+    pub(super) fn egress(&mut self) -> usize {
+        let mut left = EGRESS_SEGMENTS_PER_CYCLE_MAX;
+        for _ in 0..self.dirty.len() {
+            if left == 0 || !self.has_room(1) {
+                self.counters.egress_cut += 1;
+                break;
+            }
+            let Some(slot) = self.dirty.pop_front() else { break };
+            let connection = &mut self.connections[slot as usize];
+            connection.dirty = false;
+            self.counters.visits += 1;
+            if connection.phase == Phase::Free {
+                continue;
+            }
+            let sent = self.turn(slot, EGRESS_SEGMENTS_PER_TURN_MAX.min(left));
+            // A turn without a segment also counts, because it takes time.
+            left -= sent.max(1);
+            self.look(slot);
+        }
+        EGRESS_SEGMENTS_PER_CYCLE_MAX - left
+    }
+
+    /// Sends up to `most` segments of one connection.
+    fn turn(&mut self, slot: u32, most: usize) -> usize {
+        let now = self.clock.now();
+        // The engine drops a retransmission that it cannot hand over, so it is only called when the
+        // device has room.
+        for sent in 0..most {
+            if !self.has_room(1) {
+                return sent;
+            }
+            let connection = &mut self.connections[slot as usize];
+            if !connection.may_send() {
+                return sent;
+            }
+            let shown = connection.recovery.engine_time(now);
+            let before = connection.progress;
+            let mut link =
+                Link::to(&mut self.device, connection.neighbour).noting(&mut connection.progress);
+            let result = self.engine.poll_egress(shown, &mut link, &mut connection.sockets);
+            if result == PollResult::None {
+                return sent;
+            }
+            connection.note_sent(&before, now);
+            self.counters.repeated += u64::from(connection.progress.repeats_since(&before));
+        }
+        most
+    }
+}

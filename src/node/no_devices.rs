@@ -1,0 +1,21 @@
+//! Stands in for the DPDK ports in a build without DPDK.
+
+use rialto_protocol::types::Nanos;
+use rialto_runtime::counters::CounterFile;
+
+/// No ports.
+#[derive(Debug)]
+pub(super) struct Devices;
+
+#[expect(clippy::unused_self, reason = "the same functions with DPDK use it")]
+impl Devices {
+    pub(super) fn new(_counters: &mut CounterFile) -> Self {
+        Self
+    }
+
+    pub(super) fn look(&self, _now: Nanos) {}
+
+    pub(super) fn has_link(&self) -> bool {
+        true
+    }
+}
