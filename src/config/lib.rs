@@ -405,6 +405,16 @@ impl Config {
         &self.retention
     }
 
+    /// The directory of the archived days: the venue's, or the one that retention waits for.
+    #[must_use]
+    pub fn archive(&self) -> Option<&Path> {
+        match (self.venue(), &self.retention) {
+            (Some(venue), _) => Some(&venue.archive),
+            (None, Retention::Needed(kept)) => kept.archive.as_deref(),
+            (None, Retention::All) => None,
+        }
+    }
+
     /// Files that must survive a crash of the machine.
     #[must_use]
     pub const fn control(&self) -> &Control {

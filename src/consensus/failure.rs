@@ -22,8 +22,8 @@ pub enum NodeFailure {
     /// The node lacked frames that the other nodes no longer have, and has received an image
     /// instead.
     #[error(
-        "received an image of another node up to frame {index}: start the node again, and it \
-         continues from the image"
+        "received an image of another node up to frame {index}: the node restarts and continues \
+         from the image"
     )]
     Moved {
         /// Index of the last frame in the image.

@@ -155,7 +155,7 @@ pub(crate) fn boot(
     let settings = settings(config, cluster, id, cluster_key.clone());
     let moment = Moment { monotonic: steady_time(), wall: real_time() };
     let readers = (commands_reader.clone(), reader.clone());
-    let images = NodeImages::new(&logs.directory, snapshots, readers, control.clone());
+    let images = NodeImages::new(config, snapshots, readers, control.clone());
     let kept = KeptControl::new(control.clone());
     let node = ConsensusNode::new(settings, commands, Box::new(images), kept, moment)?;
     let booted = Booted {

@@ -1,12 +1,15 @@
 //! Images of a node. An image consists of the newest snapshot, the end of the command log from
-//! which the snapshot continues, and the day's events, which sessions replay. The giving node reads
-//! them from its ordinary files. The receiving node assembles them next to its logs, and starts
-//! from them at its next start.
+//! which the snapshot continues, and the day's events, which sessions replay. Where days are
+//! archived it has all retained commands, or the new node could not archive the open day.
+//!
+//! The giving node reads them from its ordinary files. The receiving node assembles them next to
+//! its logs, and starts from them at its next start.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
+use rialto_config::Config;
 use rialto_consensus::{
     IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, Images, Members, Offer, StoreFailure,
 };
@@ -46,6 +49,7 @@ pub(super) struct Description {
 pub(super) struct NodeImages {
     /// The directory of both logs.
     directory: PathBuf,
+    is_archived: bool,
     snapshots: Snapshots,
     commands: Reader,
     events: Reader,
@@ -114,13 +118,15 @@ impl Description {
 
 impl NodeImages {
     pub(super) fn new(
-        directory: &Path,
+        config: &Config,
         snapshots: Snapshots,
         (commands, events): (Reader, Reader),
         control: SharedControl,
     ) -> Self {
-        let (open, taking, directory) = (Vec::new(), None, directory.to_owned());
-        Self { directory, snapshots, commands, events, control, open, taking, said: None }
+        let (directory, is_archived) =
+            (config.logs().directory.clone(), config.archive().is_some());
+        let (open, taking, said) = (Vec::new(), None, None);
+        Self { directory, is_archived, snapshots, commands, events, control, open, taking, said }
     }
 
     /// Opens the newest image, if it includes the frame with this index.
@@ -134,7 +140,8 @@ impl NodeImages {
         self.commands.has_passed(&mark.commands)?;
         let last_line = |end: Position| Position(end.0.saturating_sub(LINE_BYTES as u64));
         let end = mark.commands.end;
-        let commands = OpenRange::open(&self.commands, last_line(end), end)?;
+        let from = if self.is_archived { self.commands.beginning().end } else { last_line(end) };
+        let commands = OpenRange::open(&self.commands, from, end)?;
         let from = self.events.beginning().end;
         let events = OpenRange::open(&self.events, from, mark.events.end)?;
         let snapshot = File::open(&path)?;

@@ -13,9 +13,9 @@ use std::time::Duration;
 use rialto_admin::units::show_moment;
 use rialto_config::secrets::load_cluster_key;
 use rialto_config::venue::{Endpoint, Program, Venue};
-use rialto_config::{Config, Retention, locate};
+use rialto_config::{Config, locate};
 use rialto_event_store::manifest::{Sealed, Summary, manifests};
-use rialto_event_store::{Control, Identity, Reader, check_space};
+use rialto_event_store::{Control, Identity, LogRange, Reader, check_space};
 use rialto_node::{LAST_BACKUP, has_begun};
 use rialto_protocol::types::Nanos;
 use rialto_registry::{Expect, Grant, Table, Write, Writer};
@@ -154,15 +154,6 @@ fn discard(backup: &Path, existed: bool) {
     }
 }
 
-/// The archive that a node fills or waits for.
-pub(crate) fn archive_of(config: &Config) -> Option<&Path> {
-    match (config.venue(), config.retention()) {
-        (Some(venue), _) => Some(&venue.archive),
-        (None, Retention::Needed(kept)) => kept.archive.as_deref(),
-        (None, Retention::All) => None,
-    }
-}
-
 /// The file of a database, unless it is on a PostgreSQL server.
 pub(crate) fn sqlite_file(database: &str) -> Option<&Path> {
     let is_server = ["postgres://", "postgresql://"].iter().any(|url| database.starts_with(url));
@@ -195,10 +186,15 @@ fn fill(
         filling.add(Path::new(name::SNAPSHOTS).join(snapshot), file)?;
     }
     // After the logs, so that it has every day that was retired from them.
-    let days = archive_of(config).map(days_of).transpose()?.unwrap_or_default();
+    let days = config.archive().map(days_of).transpose()?.unwrap_or_default();
     for (day, _) in days.iter().filter(|day| day.1.commands.last_sequence <= image.last_sequence) {
         let name = Path::new(name::ARCHIVE).join(day.file_name().unwrap_or_default());
         filling.add_folder(&name, day, &|_| true)?;
+    }
+    if config.archive().is_some() && has_gap(&days, [&commands, &events]) {
+        let what = "days before the logs that this host's archive still lacks: make another backup \
+                    once `rialto doctor` finds the archive in order";
+        filling.left_out.push(what.to_owned());
     }
     filling.add(name::NODE, open(file)?)?;
     filling.add_if_any(name::MARKET, &file.with_file_name(name::MARKET))?;
@@ -241,6 +237,13 @@ fn days_of(archive: &Path) -> Result<Vec<(PathBuf, Summary)>, Failure> {
         Ok((path.parent().unwrap_or(archive).to_owned(), summary))
     };
     found.into_iter().map(day).collect()
+}
+
+/// Whether the logs begin after the last archived day, as on a host that has just joined.
+fn has_gap(days: &[(PathBuf, Summary)], [commands, events]: [&LogRange; 2]) -> bool {
+    let last = |part: fn(&Summary) -> u64| days.iter().map(|day| part(&day.1)).max().unwrap_or(0);
+    commands.beginning.next_sequence > last(|day| day.commands.last_sequence) + 1
+        || events.beginning.next_sequence > last(|day| day.events.last_sequence) + 1
 }
 
 /// Whether some events are neither in the log nor in the archive, but only in the reporter's

@@ -15,7 +15,7 @@ use rialto_admin::programs::ARCHIVE;
 use rialto_admin::venue::hosts::Hosts;
 use rialto_admin::venue::write_private;
 use rialto_config::venue::Program;
-use rialto_event_store::manifest::{MANIFEST, Sealed, Summary, manifests};
+use rialto_event_store::manifest::{MANIFEST, Part, Sealed, Summary, manifests};
 use rialto_event_store::{Cursor, Identity, Place, Reader};
 use rialto_protocol::types::Position;
 use rialto_runtime::log::{info, warn};
@@ -252,8 +252,13 @@ fn reason_to_wait(link: &Link, day: &Summary, has_waited: bool) -> io::Result<Op
         }
         is_gap |= own.first_sequence > events.last_sequence;
     }
+    // The archiver begins at the frame with the last record of the day before.
+    let has = |log: &Reader, part: &Part| {
+        log.beginning().next_sequence <= part.first_sequence.saturating_sub(1).max(1)
+    };
+    let commands = Reader::open(&link.config.logs().commands()).map_err(io::Error::other)?;
     let archives_it =
-        link.venue.runs(Program::Days) && log.beginning().next_sequence <= events.first_sequence;
+        link.venue.runs(Program::Days) && has(&log, events) && has(&commands, &day.commands);
     Ok((archives_it && !is_gap && !has_waited).then_some(Fetched::LogHasIt))
 }
 

@@ -11,7 +11,7 @@ use rialto_event_store::{LogCopy, LogRange, check_space};
 
 use crate::Failure;
 use crate::backup::manifest::{Keys, Manifest, name, open, write_new};
-use crate::backup::{archive_of, sqlite_file};
+use crate::backup::sqlite_file;
 
 const BUFFER_BYTES: usize = 1 << 20;
 
@@ -60,7 +60,7 @@ impl Backup<'_> {
         let control = config.control().directory.join("control");
         let folders =
             [logs.commands(), logs.events(), config.snapshots().directory.clone(), control];
-        let archive = archive_of(config).map(Path::to_owned);
+        let archive = config.archive().map(Path::to_owned);
         let databases = self.databases(config).map(|(_, file)| file.to_owned());
         let mut places = folders.into_iter().chain(archive).chain(databases);
         if let Some(path) = places.find(|path| path.exists() && !is_empty(path)) {
@@ -87,7 +87,7 @@ impl Backup<'_> {
         let api = config.venue().map(|venue| venue.state(Program::Api));
         let folders = [
             (name::SNAPSHOTS, Some(config.snapshots().directory.as_path())),
-            (name::ARCHIVE, archive_of(config)),
+            (name::ARCHIVE, config.archive()),
             (name::CANDLES, api.as_deref()),
         ];
         let mut files: Vec<(PathBuf, PathBuf)> = Vec::new();
@@ -130,7 +130,7 @@ impl Backup<'_> {
         let databases = [name::APPLICATIONS, name::REPORTS].into_iter();
         let databases = databases.filter(|name| self.manifest.has(name) && !is_placed(*name));
         let has_days = self.manifest.within(name::ARCHIVE).next().is_some();
-        let archive = (has_days && archive_of(config).is_none())
+        let archive = (has_days && config.archive().is_none())
             .then_some((name::ARCHIVE, "the configuration names no archive"));
         let why = "the configuration names no SQLite file for it";
         databases.map(|name| (name, why)).chain(archive).collect()

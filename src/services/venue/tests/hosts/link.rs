@@ -8,7 +8,7 @@ use std::thread;
 
 use rialto_admin::venue::socket::{Answer, connect, receive, send};
 use rialto_admin::venue::{Call, steward_socket};
-use rialto_config::venue::Endpoint;
+use rialto_config::venue::{Endpoint, Program};
 use rialto_site::{
     Broker, SMALL_MARKET, SOON, Venue, VenuePlan, eventually, must_say, rialto, run, succeeds,
     wait_for,
@@ -244,5 +244,44 @@ mod long {
         });
         fetches(&mut venue, &day);
         assert!(!venue.directory(3).join("logs/commands/00000000.seg").exists());
+    }
+
+    #[test]
+    fn a_host_that_begins_with_an_image_archives_the_open_day_itself() {
+        let settings = "logs = { command_segment_mib = 1, event_segment_mib = 1 }
+                        snapshots.every_commands = 1500
+                        retention.keep = 'needed'
+                        cluster.election_ms = 5000";
+        let mut venue = Venue::start(&VenuePlan::new(3).only(&[Program::Days]).settings(settings));
+        venue.wipe(3);
+        let segments = |host, number| {
+            venue.directory(host).join(format!("logs/commands/{number:08}.seg")).exists()
+        };
+        let mut broker = venue.broker("BETA01");
+        while !segments(1, 2) {
+            burst(&mut broker);
+        }
+        done(&venue, 2, "market day-end");
+        done(&venue, 2, "market day-start");
+        // The newest snapshot then lies several segments after the beginning of the day.
+        let mut broker = venue.broker("BETA01");
+        eventually("the first day leaves the logs", || {
+            burst(&mut broker);
+            !segments(1, 0) && !segments(2, 0) && segments(1, 6)
+        });
+        venue.join(3);
+        venue.start_host(3);
+        eventually("the image", || venue.log_text(3).contains("begins with an image"));
+        done(&venue, 2, "market day-end");
+        eventually("host 3 archives", || venue.log_text(3).contains("archived and verified"));
+        let archive = venue.directory(3).join("archive");
+        must_say(&succeeds(rialto().args(["archive", "verify"]).arg(&archive)), &["0001", "0002"]);
+
+        let back_up =
+            |venue: &Venue, name| done(venue, 3, &format!("backup {}", venue.folder.file(name)));
+        assert!(!back_up(&venue, "whole").contains("still lacks"));
+        venue.stop(3);
+        fs::remove_dir_all(&archive).unwrap();
+        must_say(&back_up(&venue, "partial"), &["archive still lacks"]);
     }
 }
