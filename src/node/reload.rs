@@ -106,9 +106,7 @@ impl Reload {
             if let (Some(access), Some(renewal)) = (access, renewal) {
                 access.renew(renewal);
             }
-            if let Some(tls) = entry.and_then(|service| service.order_entry.tls.as_ref()) {
-                self.certificate.note(&tls.certificate);
-            }
+            self.certificate.note(&config);
             self.settings.iter().for_each(|settings| settings.reload(&config));
             Ok(())
         };

@@ -10,7 +10,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use std::{fs, io};
 
-use rialto_config::{Config, Retention};
+use rialto_config::Config;
 use rialto_event_store::manifest::MANIFEST;
 use rialto_event_store::{Reader, Snapshots};
 use rialto_protocol::types::{LINE_BYTES, Nanos, Position};
@@ -33,29 +33,30 @@ const FILES_EVERY: u64 = 5;
 pub(crate) struct UpkeepCounters {
     snapshots: Option<(Snapshots, u64, CounterBlock)>,
     archive: Option<(PathBuf, CounterBlock)>,
-    certificates: Option<(Certificates, CounterBlock)>,
+    /// With the files that API server and FIX gateway would read if they were restarted.
+    certificates: Option<(Vec<PathBuf>, CounterBlock)>,
     services: Services,
     pub(crate) renewed: RenewedCertificate,
 }
 
-/// Expiry of the certificate that a reload has given to order entry; 0 before the first reload.
+/// When the first of the certificates expires that were read at the start or by the last reload; 0
+/// without one. A renewed file counts only once it is served.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RenewedCertificate(Arc<AtomicU64>);
 
 impl RenewedCertificate {
-    pub(crate) fn note(&self, certificate: &Path) {
-        if let Ok(ends) = expiry(certificate) {
+    pub(crate) fn note(&self, config: &Config) {
+        let entry = config.service().and_then(|service| service.order_entry.tls.as_ref());
+        let servers = config.venue().into_iter().flat_map(|v| v.api.tls.iter().chain(&v.fix.tls));
+        let files = servers.map(|tls| &tls.certificate).chain(entry.map(|tls| &tls.certificate));
+        if let Some(ends) = files.filter_map(|path| expiry(path).ok()).min() {
             self.0.store(ends, Ordering::Relaxed);
         }
     }
-}
 
-#[derive(Debug)]
-struct Certificates {
-    /// Expiry of the certificate of order entry, as the node read it at its start.
-    own: Option<u64>,
-    /// The certificates of the servers that read their files again on request.
-    reloaded: Vec<PathBuf>,
+    fn expiry(&self) -> Option<u64> {
+        Some(self.0.load(Ordering::Relaxed)).filter(|ends| *ends != 0)
+    }
 }
 
 impl UpkeepCounters {
@@ -70,24 +71,19 @@ impl UpkeepCounters {
         let mut block = |names| counters.block("health", names);
         let every = config.snapshots().every_commands;
         let snapshots = Snapshots::new(&config.snapshots().directory);
-        let archive = match config.retention() {
-            Retention::Needed(kept) => kept.archive.clone(),
-            Retention::All => None,
-        };
-        let archive = venue.map(|venue| venue.archive.clone()).or(archive);
-        let tls = config.service().and_then(|service| service.order_entry.tls.as_ref());
-        let own = tls.and_then(|tls| expiry(&tls.certificate).ok());
+        let renewed = RenewedCertificate::default();
+        renewed.note(config);
         let api = config.companions().api.as_deref().and_then(certificate_option);
         let servers = venue.into_iter().flat_map(|venue| [&venue.api.tls, &venue.fix.tls]);
         let reloaded: Vec<_> =
             servers.flatten().map(|tls| tls.certificate.clone()).chain(api).collect();
         Self {
             snapshots: (every > 0).then(|| (snapshots, every, block(Self::SNAPSHOTS))),
-            archive: archive.map(|directory| (directory, block(Self::ARCHIVE))),
-            certificates: (own.is_some() || !reloaded.is_empty())
-                .then(|| (Certificates { own, reloaded }, block(Self::CERTIFICATES))),
+            archive: config.archive().map(|directory| (directory.into(), block(Self::ARCHIVE))),
+            certificates: (renewed.expiry().is_some() || !reloaded.is_empty())
+                .then(|| (reloaded, block(Self::CERTIFICATES))),
             services,
-            renewed: RenewedCertificate::default(),
+            renewed,
         }
     }
 
@@ -113,10 +109,9 @@ impl UpkeepCounters {
         if let Some((directory, block)) = &mut self.archive {
             publish(block, &[archive_age(directory).unwrap_or(log_age)]);
         }
-        if let Some((Certificates { own, reloaded }, block)) = &mut self.certificates {
+        if let Some((reloaded, block)) = &mut self.certificates {
             let ends = reloaded.iter().filter_map(|path| expiry(path).ok());
-            let renewed = Some(self.renewed.0.load(Ordering::Relaxed)).filter(|ends| *ends != 0);
-            publish(block, &[ends.chain(renewed.or(*own)).min().unwrap_or(0)]);
+            publish(block, &[ends.chain(self.renewed.expiry()).min().unwrap_or(0)]);
         }
     }
 }

@@ -5,7 +5,10 @@ use std::io::Read as _;
 use std::net::TcpStream;
 
 use rialto_config::venue::{Endpoint, Program};
-use rialto_site::{Outcome as _, SOON, VenuePlan, eventually, must_say};
+use rialto_site::{
+    Outcome as _, SOON, Scratch, Venue, VenuePlan, eventually, installed, must_say, succeeds,
+    wait_for,
+};
 
 use crate::confinement::StandIns;
 
@@ -49,4 +52,34 @@ fn a_reload_reaches_the_companions_and_a_bad_file_changes_nothing() {
     stranger.set_read_timeout(Some(SOON)).unwrap();
     assert_eq!(stranger.read(&mut [0]).unwrap_or_default(), 0);
     assert_eq!(venue.companion(1, Program::Metrics), pid);
+}
+
+#[test]
+fn a_renewed_certificate_counts_for_the_doctor_only_once_it_is_served() {
+    let files = Scratch::on_disk();
+    let [chain, key] = ["chain.pem", "key.pem"].map(|name| files.file(name));
+    let issue = |days, key: &str| {
+        let mut openssl = installed("openssl", "openssl");
+        openssl.args(["req", "-x509", "-nodes", "-newkey", "ec", "-subj", "/CN=t", "-days", days]);
+        openssl.args(["-pkeyopt", "ec_paramgen_curve:P-256", "-out", &chain, "-keyout", key]);
+        succeeds(&mut openssl);
+    };
+    issue("2", &key);
+    let settings = format!("api = {{ tls_certificate = '{chain}', tls_key = '{key}' }}");
+    let venue = Venue::start(&VenuePlan::new(1).only(&[]).settings(&settings));
+    let expiry = || venue.counter(1, "health.certificate_expires_s").filter(|at| *at != 0);
+    let first = wait_for("the first expiry", expiry);
+
+    issue("90", &files.file("another.pem"));
+    venue.signal(1, "HUP");
+    eventually("the refusal", || venue.counter(1, "node.reloads_refused") == Some(1));
+    // This age is published together with the expiry.
+    let age = || venue.counter(1, "health.archive_age_s");
+    let refused = age();
+    eventually("the next look", || age() > refused);
+    assert_eq!(expiry(), Some(first));
+
+    issue("90", &key);
+    venue.signal(1, "HUP");
+    eventually("the new expiry", || expiry() > Some(first + 80 * 86_400));
 }
