@@ -16,6 +16,7 @@ use rialto_net::KernelError;
 use rialto_net::kernel::ServiceAddress;
 use rialto_runtime::agent::steady_time;
 use rialto_runtime::log::warn;
+use rialto_runtime::sys::listener::listen;
 
 use crate::NodeError;
 
@@ -93,9 +94,7 @@ impl Forwarder {
             return Ok(());
         }
         if self.listener.is_none() {
-            let listener = TcpListener::bind(self.from)?;
-            listener.set_nonblocking(true)?;
-            self.listener = Some(listener);
+            self.listener = Some(listen(self.from)?);
         }
         self.connections.retain(|pair| pair.strong_count() > 0);
         for _ in self.connections.len()..FORWARDED_MAX {

@@ -11,6 +11,7 @@ pub mod cpu_time;
 pub mod epoll;
 pub mod file;
 pub mod interface;
+pub mod listener;
 pub mod log_memory;
 pub mod log_positions;
 pub mod log_sync;

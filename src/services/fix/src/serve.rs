@@ -13,6 +13,7 @@ use ironfix_core::types::CompId;
 use rialto_broker::tls::Certificate;
 use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Program, Venue};
+use rialto_runtime::sys::listener::listen;
 use rialto_runtime::sys::process::{execute_again, raise_file_limit};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use tokio::net::TcpListener;
@@ -142,11 +143,13 @@ async fn serve(
     // Bind before the log is read, so that an address in use is reported at once.
     let address = venue.map_or(DEFAULT_LISTEN, |venue| venue.listen(Endpoint::Fix));
     let address = args.listen.unwrap_or(address.into());
-    let bind = async || {
-        TcpListener::bind(address).await.map_err(|source| Failure::Listen { address, source })
+    let bind = || {
+        listen(address)
+            .and_then(TcpListener::from_std)
+            .map_err(|source| Failure::Listen { address, source })
     };
     // A venue's broker has other addresses to try, and must not wait in this one's backlog.
-    let socket = Some(bind().await?).filter(|_| venue.is_none());
+    let socket = Some(bind()?).filter(|_| venue.is_none());
     let mut counter_files = Files::create(&options.state, config.node().id)?;
     // Preload the dictionaries; otherwise the first invalid message would wait for them.
     thread::Builder::new().name("dictionaries".to_owned()).spawn(dictionaries)?;
@@ -154,7 +157,7 @@ async fn serve(
     let gateway = Gateway::start(options, configured, Arc::clone(&stop), stops).await?;
     let socket = match socket {
         Some(socket) => socket,
-        None => bind().await?,
+        None => bind()?,
     };
     let address = socket.local_addr()?;
     tokio::spawn(control::serve(control::bind(&gateway.options.state)?, Arc::clone(&gateway)));

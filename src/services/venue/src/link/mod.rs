@@ -23,6 +23,7 @@ use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Venue};
 use rialto_registry::Grant;
 use rialto_runtime::log::{info, warn};
+use rialto_runtime::sys::listener;
 use rialto_runtime::sys::process::raise_file_limit;
 use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::Semaphore;
@@ -83,16 +84,16 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     Ok(runtime?.block_on(serve(Arc::new(link)))?)
 }
 
-async fn listen(address: SocketAddrV4) -> io::Result<TcpListener> {
-    let listener = TcpListener::bind(address).await;
+fn listen(address: SocketAddrV4) -> io::Result<TcpListener> {
+    let listener = listener::listen(address).and_then(TcpListener::from_std);
     listener.map_err(|error| io::Error::other(format!("cannot listen on {address}: {error}")))
 }
 
 async fn serve(link: Arc<Link>) -> io::Result<()> {
     let address = link.venue.listen(Endpoint::Cluster);
-    let hosts = listen(address).await?;
+    let hosts = listen(address)?;
     for relay in Relay::ALL {
-        let listener = listen(link.venue.leader(relay.endpoint())).await?;
+        let listener = listen(link.venue.leader(relay.endpoint()))?;
         tokio::spawn(outbound::serve_relay(Arc::clone(&link), relay, listener));
     }
     let operators = socket::bind(&link_socket(&link.config).expect("a venue"))?;
