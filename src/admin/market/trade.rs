@@ -105,9 +105,11 @@ fn confirm(yes: bool) -> Result<(), CliError> {
 pub(super) fn find(events: &Path, number: u64) -> Result<Found, CliError> {
     let mut search = TradeSearch::new(MatchNumber(number));
     let (mut decimals, mut ports) = (BTreeMap::<Symbol, u8>::new(), BTreeMap::new());
-    for _ in 0..2 {
-        let mut reader = Reader::open(events)?;
-        while let Some(frame) = reader.next_frame()? {
+    let log = Reader::open(events)?;
+    // Both passes end here: a trade that only the second one saw would lack its orders.
+    let end = log.committed();
+    for mut reader in [log.clone(), log] {
+        while let Some(frame) = reader.next_frame()?.filter(|frame| frame.header.start < end) {
             for record in frame.records() {
                 let record = record?;
                 // An event of a kind from a later version cannot concern a trade that this version
