@@ -64,7 +64,7 @@ impl OwnPort {
             Self::Operator => true,
             // The desk could otherwise lift the block that a restore has put on its transfers.
             Self::Desk => !matches!(table, Table::EXCHANGE | Table::KEY_RING | Table::NEW_KEYS),
-            Self::Days => !table.is_sealed() && !matches!(table, Table::EXCHANGE | Table::KEY_RING),
+            Self::Days => false,
             Self::Fix => matches!(table, Table::FIX_MARKS),
         }
     }

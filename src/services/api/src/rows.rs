@@ -118,7 +118,7 @@ impl Rows {
 
     fn complain(&mut self, error: String) {
         if error != self.error {
-            tracing::error!("{error}");
+            tracing::warn!("{error}");
             self.error = error;
         }
     }
