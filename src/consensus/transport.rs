@@ -15,6 +15,9 @@ pub trait Transport {
 
     /// Sends a message with a payload to all other hosts.
     fn publish(&mut self, message: &[u8]);
+
+    /// Sends what the transport has collected, if it sends in batches.
+    fn flush(&mut self) {}
 }
 
 impl<T: Transport + ?Sized> Transport for Box<T> {
@@ -24,6 +27,10 @@ impl<T: Transport + ?Sized> Transport for Box<T> {
 
     fn publish(&mut self, message: &[u8]) {
         (**self).publish(message);
+    }
+
+    fn flush(&mut self) {
+        (**self).flush();
     }
 }
 

@@ -1,17 +1,28 @@
-//! The transport over kernel UDP sockets. Messages go to each peer directly, so the network needs
-//! no multicast. The transport repeats nothing and never blocks; consensus and repair request lost
-//! messages again.
+//! The transport over UDP, with kernel sockets or another [`Wire`]. Messages go to each peer
+//! directly; with a multicast group, a message for all peers is sent once. The transport repeats
+//! nothing and never blocks; consensus and repair request lost messages again.
 
 mod fragment;
+mod group;
 mod reassembly;
+mod sockets;
+mod wire;
 
 use std::hash::{BuildHasher, RandomState};
-use std::io::{self, ErrorKind, IoSlice};
-use std::net::{SocketAddr, SocketAddrV4, UdpSocket};
+use std::io;
+use std::net::{SocketAddr, SocketAddrV4};
+use std::ops::Range;
 
 pub use fragment::{FRAGMENT_HEADER_BYTES, Fragment, MessageShape, STRIDE_MIN};
+use group::{Group, Reception, Signal};
 pub use reassembly::{KEPT_MESSAGES_MAX, Reassembly, ReassemblyCounters};
-use socket2::{SockAddr, SockRef};
+use rialto_protocol::types::Nanos;
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::sys::datagrams::Received;
+#[doc(hidden)]
+pub use sockets::Sockets;
+#[doc(hidden)]
+pub use wire::{Batch, Loss, Wire};
 
 use super::Transport;
 
@@ -21,9 +32,6 @@ pub const PEERS_MAX: usize = 15;
 pub const MTU_MAX: usize = 65_535;
 /// See [`MTU_MAX`].
 pub const MTU_MIN: usize = IP_AND_UDP_BYTES + FRAGMENT_HEADER_BYTES + STRIDE_MIN;
-/// Socket buffer to request from the kernel for each direction: room for a burst of 16 of the
-/// largest messages, with the kernel's own overhead.
-const SOCKET_BUFFER_BYTES: usize = 4 << 20;
 /// Maximum number of datagrams that one call reads in search of a complete message.
 const DATAGRAMS_AT_ONCE_MAX: usize = 64;
 const IP_AND_UDP_BYTES: usize = 20 + 8;
@@ -98,58 +106,101 @@ pub struct UdpCounters {
     pub abandoned: u64,
 }
 
-/// The transport: a socket, and the incomplete messages of each peer.
+counter_set! {
+    /// How the transport sends.
+    #[doc(hidden)]
+    pub struct BatchCounters {
+        /// Batches of datagrams handed to the wire.
+        batches,
+        /// Messages sent once to the multicast group.
+        multicasts,
+        /// Peers that are known to receive the group now.
+        group_hosts,
+    }
+}
+
+/// The transport: a wire, and the incomplete messages of each peer.
 #[derive(Debug)]
-pub struct UdpTransport {
+pub struct UdpTransport<W = Sockets> {
     host: u32,
     bind: SocketAddrV4,
-    socket: UdpSocket,
+    wire: W,
     peers: Vec<Peer>,
-    /// Size of the part of a message in each datagram.
-    stride: usize,
+    group: Option<Group>,
     /// Number of the next message. It starts at a random value, so that parts still in flight from
     /// an earlier process of this host do not mix with new ones, and no other host can guess it.
     number: u64,
-    /// Buffer of the last datagram, with room for the longest possible one.
-    datagram: Box<[u8]>,
+    /// Whether messages wait in `batch` for a flush.
+    batches: bool,
+    batch: Batch,
+    inbox: Received,
+    /// Number of datagrams in `inbox` that were read.
+    read: usize,
+    /// Whether `inbox` got all datagrams that were waiting, so that another poll would be in vain.
+    is_drained: bool,
     counters: UdpCounters,
+    batch_counters: BatchCounters,
+    published: CounterBlock,
 }
-
-const DATAGRAM_BYTES_MAX: usize = MTU_MAX - IP_AND_UDP_BYTES;
 
 #[derive(Debug)]
 struct Peer {
     host: u32,
     address: SocketAddrV4,
-    /// The peer's address as the kernel's type.
-    destination: SockAddr,
     parts: Reassembly,
+    reception: Reception,
 }
 
 impl UdpTransport {
-    /// Binds the socket. All memory is allocated here: half a megabyte for each peer.
+    /// Binds the socket of a transport that sends each message at once. All memory is allocated
+    /// here: half a megabyte for each peer.
     ///
     /// # Errors
     /// [`UdpError`].
     pub fn new(config: &UdpConfig) -> Result<Self, UdpError> {
+        let transport = Self::over(Sockets::bind(config)?, config, None, CounterBlock::none())?;
+        Ok(Self { batches: false, ..transport })
+    }
+
+    /// Address at which the transport receives.
+    ///
+    /// # Errors
+    /// Errors of the operating system.
+    pub fn address(&self) -> io::Result<SocketAddr> {
+        self.wire.address()
+    }
+}
+
+impl<W: Wire> UdpTransport<W> {
+    /// A transport that collects messages until [`Transport::flush`] or [`Self::do_work`]. The wire
+    /// must have joined `group`. The [`BatchCounters`] go to `published`.
+    ///
+    /// # Errors
+    /// [`UdpError`].
+    #[doc(hidden)]
+    pub fn over(
+        wire: W,
+        config: &UdpConfig,
+        group: Option<SocketAddrV4>,
+        published: CounterBlock,
+    ) -> Result<Self, UdpError> {
         config.check()?;
-        let failed = |source| UdpError::Socket { address: config.bind, source };
-        let socket = UdpSocket::bind(config.bind).map_err(failed)?;
-        socket.set_nonblocking(true).map_err(failed)?;
-        let options = SockRef::from(&socket);
-        // The kernel limits these sizes: see `net.core.rmem_max` and `net.core.wmem_max`.
-        options.set_recv_buffer_size(SOCKET_BUFFER_BYTES).map_err(failed)?;
-        options.set_send_buffer_size(SOCKET_BUFFER_BYTES).map_err(failed)?;
         let peers = config.peers.iter().map(|&(host, address)| Peer::new(host, address));
         Ok(Self {
             host: config.host,
             bind: config.bind,
-            socket,
+            wire,
             peers: peers.collect(),
-            stride: config.mtu - IP_AND_UDP_BYTES - FRAGMENT_HEADER_BYTES,
+            group: group.map(Group::new),
             number: RandomState::new().hash_one(config.host),
-            datagram: vec![0; DATAGRAM_BYTES_MAX].into(),
+            batches: true,
+            batch: Batch::new(config.datagram_bytes()),
+            inbox: Received::new(),
+            read: 0,
+            is_drained: false,
             counters: UdpCounters::default(),
+            batch_counters: BatchCounters::default(),
+            published,
         })
     }
 
@@ -170,72 +221,89 @@ impl UdpTransport {
         Ok(())
     }
 
+    /// Runs the timers, and sends the collected messages.
+    #[doc(hidden)]
+    pub fn do_work(&mut self, now: Nanos) {
+        self.wire.tend(now, self.peers.iter().map(|peer| peer.address));
+        if let Some(group) = &mut self.group
+            && let Some(probe) = group.due(now)
+        {
+            for peer in &mut self.peers {
+                peer.reception.end_interval(peer.host, group);
+            }
+            let to = group.address;
+            self.signal(probe, to);
+        }
+        self.flush();
+        if self.published.is_due(now) {
+            self.batch_counters().publish(&mut self.published);
+        }
+    }
+
     /// The next complete message, and the host whose address it came from. `None` if there is none
     /// within the limit of datagrams for one call. The address does not prove the sender; the
     /// message's MAC does. Never blocks.
     pub fn receive(&mut self) -> Option<(u32, &[u8])> {
-        let (peer, length) = self.find_whole()?;
+        let peer = self.find_whole()?;
         self.counters.received += 1;
-        let fragment = Fragment::read(&self.datagram[..length])?;
+        let fragment = Fragment::read(self.inbox.get(self.read - 1)?.1)?;
         let Peer { host, parts, .. } = &self.peers[peer];
         parts.whole(&fragment).map(|message| (*host, message))
     }
 
-    /// Reads datagrams until a message is complete. Returns the peer that sent it, and the size of
-    /// its last datagram.
-    fn find_whole(&mut self) -> Option<(usize, usize)> {
-        let Self { socket, peers, datagram, counters, .. } = self;
+    /// Reads datagrams until one completes a message, and returns the peer that sent it.
+    fn find_whole(&mut self) -> Option<usize> {
         for _ in 0..DATAGRAMS_AT_ONCE_MAX {
-            // Any error except an empty buffer concerns an earlier datagram that was sent; the next
-            // call continues. The socket is of IPv4, so no other addresses occur.
-            let Ok((length, SocketAddr::V4(from))) = socket.recv_from(datagram) else {
-                return None;
-            };
-            counters.datagrams_received += 1;
-            let Some(peer) = peers.iter().position(|peer| peer.address == from) else {
-                counters.strangers += 1;
+            if self.inbox.get(self.read).is_none() && !std::mem::take(&mut self.is_drained) {
+                self.inbox.clear();
+                self.read = 0;
+                let is_more = self.wire.receive(&mut self.inbox);
+                self.is_drained = self.batches && !is_more && self.inbox.get(0).is_some();
+            }
+            let (from, datagram) = self.inbox.get(self.read)?;
+            self.read += 1;
+            self.counters.datagrams_received += 1;
+            let Some(at) = self.peers.iter().position(|peer| peer.address == from) else {
+                self.counters.strangers += 1;
                 continue;
             };
-            let Some(fragment) = Fragment::read(&datagram[..length]) else {
-                counters.malformed += 1;
+            let Peer { host, parts, reception, .. } = &mut self.peers[at];
+            if let Some(fragment) = Fragment::read(datagram) {
+                reception.note_alive();
+                if parts.take(&fragment) {
+                    return Some(at);
+                }
                 continue;
-            };
-            if peers[peer].parts.take(&fragment) {
-                return Some((peer, length));
+            }
+            match Signal::read(datagram).zip(self.group.as_ref()) {
+                Some((Signal::Probe(probe), _)) => self.signal(Signal::Confirmation(probe), from),
+                Some((Signal::Confirmation(probe), group)) => {
+                    reception.confirm(*host, group, probe);
+                }
+                None => self.counters.malformed += 1,
             }
         }
         None
     }
 
-    /// Sends all parts, or only those before the first one that the kernel refuses: the remaining
-    /// parts would be useless without it.
-    fn send_to(&mut self, peer: usize, message: &[u8]) {
-        let Self { socket, peers, counters, stride, .. } = self;
-        let socket = SockRef::from(&*socket);
-        for fragment in Fragment::of(message, self.number, *stride) {
-            let header = fragment.header();
-            let datagram = [IoSlice::new(&header), IoSlice::new(fragment.part)];
-            match socket.send_to_vectored(&datagram, &peers[peer].destination) {
-                Ok(_) => {}
-                Err(error) if error.kind() == ErrorKind::WouldBlock => {
-                    counters.not_sent_full += 1;
-                    return;
-                }
-                Err(_) => {
-                    counters.not_sent_refused += 1;
-                    return;
-                }
-            }
+    fn signal(&mut self, signal: Signal, to: SocketAddrV4) {
+        if !self.batch.has_room(Signal::BYTES, 1) {
+            self.flush();
         }
-        counters.sent += 1;
+        self.batch.put_datagram(&signal.bytes(), to);
     }
 
-    /// Address at which the transport receives.
-    ///
-    /// # Errors
-    /// Errors of the operating system.
-    pub fn address(&self) -> io::Result<SocketAddr> {
-        self.socket.local_addr()
+    /// Stores a message in the batch, with room for this number of parcels.
+    fn store(&mut self, message: &[u8], parcels: usize) -> Range<usize> {
+        if !self.batch.has_room(message.len(), parcels) {
+            self.flush();
+        }
+        self.number = self.number.wrapping_add(1);
+        self.batch.put_message(message, self.number)
+    }
+
+    fn group_hosts(&self) -> u64 {
+        self.peers.iter().filter(|peer| peer.reception.is_confirmed()).count() as u64
     }
 
     /// Counters of messages sent, not sent and received.
@@ -248,33 +316,78 @@ impl UdpTransport {
         }
         counters
     }
+
+    /// Counters of batches and multicast.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn batch_counters(&self) -> BatchCounters {
+        BatchCounters { group_hosts: self.group_hosts(), ..self.batch_counters }
+    }
 }
 
-impl Transport for UdpTransport {
+impl<W: Wire> Transport for UdpTransport<W> {
     fn send(&mut self, host: u32, message: &[u8]) {
-        self.number = self.number.wrapping_add(1);
-        match self.peers.iter().position(|peer| peer.host == host) {
-            Some(peer) => self.send_to(peer, message),
-            None => self.counters.not_sent_unknown += 1,
+        let Some(&Peer { address, .. }) = self.peers.iter().find(|peer| peer.host == host) else {
+            self.counters.not_sent_unknown += 1;
+            return;
+        };
+        let stored = self.store(message, 1);
+        self.batch.address(stored, address, 1);
+        if !self.batches {
+            self.flush();
         }
     }
 
-    /// Sends to each peer in turn.
+    /// Sends once to the group, and to each peer that is not known to receive the group.
     fn publish(&mut self, message: &[u8]) {
-        self.number = self.number.wrapping_add(1);
-        for peer in 0..self.peers.len() {
-            self.send_to(peer, message);
+        if self.peers.is_empty() {
+            return;
         }
+        let stored = self.store(message, self.peers.len());
+        if let (Some(group), hosts @ 1..) = (&self.group, self.group_hosts()) {
+            self.batch.address(stored.clone(), group.address, hosts);
+            self.batch_counters.multicasts += 1;
+        }
+        for peer in self.peers.iter().filter(|peer| !peer.reception.is_confirmed()) {
+            self.batch.address(stored.clone(), peer.address, 1);
+        }
+        if !self.batches {
+            self.flush();
+        }
+    }
+
+    fn flush(&mut self) {
+        let Self { wire, batch, counters, .. } = self;
+        let parcels = batch.parcels().len();
+        if parcels == 0 {
+            return;
+        }
+        counters.sent += (0..parcels).map(|parcel| batch.hosts(parcel)).sum::<u64>();
+        wire.send(batch, |parcel, loss| {
+            let hosts = batch.hosts(parcel);
+            counters.sent -= hosts;
+            match loss {
+                Loss::Full => counters.not_sent_full += hosts,
+                Loss::Refused => counters.not_sent_refused += hosts,
+            }
+        });
+        batch.clear();
+        self.batch_counters.batches += 1;
     }
 }
 
 impl Peer {
     fn new(host: u32, address: SocketAddrV4) -> Self {
-        Self { host, address, destination: address.into(), parts: Reassembly::new() }
+        Self { host, address, parts: Reassembly::new(), reception: Reception::default() }
     }
 }
 
 impl UdpConfig {
+    /// Size of the largest datagram.
+    const fn datagram_bytes(&self) -> usize {
+        self.mtu - IP_AND_UDP_BYTES
+    }
+
     fn check(&self) -> Result<(), UdpError> {
         if !(MTU_MIN..=MTU_MAX).contains(&self.mtu) {
             return Err(UdpError::Mtu(self.mtu));
@@ -301,5 +414,7 @@ impl UdpConfig {
     }
 }
 
+#[cfg(test)]
+mod batch_tests;
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,7 @@
 //! Tests the transport between real sockets on loopback: loss, reordering and duplicates, and
 //! datagrams of strangers.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, UdpSocket};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -9,11 +9,11 @@ use super::*;
 use crate::MESSAGE_BYTES_MAX;
 
 /// Timeout of a datagram from one socket of this host to another.
-const PATIENCE: Duration = Duration::from_secs(20);
+pub(super) const PATIENCE: Duration = Duration::from_secs(20);
 const LOOPBACK: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
 
 /// A plain socket, with which a test can reorder, repeat and forge datagrams.
-fn raw() -> (UdpSocket, SocketAddrV4) {
+pub(super) fn raw() -> (UdpSocket, SocketAddrV4) {
     let socket = UdpSocket::bind(LOOPBACK).unwrap();
     socket.set_read_timeout(Some(PATIENCE)).unwrap();
     let SocketAddr::V4(address) = socket.local_addr().unwrap() else { unreachable!() };
@@ -46,7 +46,7 @@ fn cluster(port: u16) -> Vec<UdpTransport> {
 }
 
 /// Receives `enough` messages, and returns them with their senders.
-fn receive(transport: &mut UdpTransport, enough: usize) -> Vec<(u32, Vec<u8>)> {
+pub(super) fn receive(transport: &mut UdpTransport, enough: usize) -> Vec<(u32, Vec<u8>)> {
     let mut came = Vec::new();
     let since = Instant::now();
     while came.len() < enough {
@@ -73,7 +73,7 @@ fn send(socket: &UdpSocket, fragment: &Fragment<'_>) {
     socket.send(&[&fragment.header()[..], fragment.part].concat()).unwrap();
 }
 
-fn message(fill: u8, bytes: usize) -> Vec<u8> {
+pub(super) fn message(fill: u8, bytes: usize) -> Vec<u8> {
     (0..bytes).map(|at| at.to_le_bytes()[0].wrapping_mul(13) ^ fill).collect()
 }
 

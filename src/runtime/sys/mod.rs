@@ -8,6 +8,8 @@ pub mod alloc_count;
 mod cache_mark;
 pub(crate) mod clock;
 pub mod cpu_time;
+#[doc(hidden)]
+pub mod datagrams;
 pub mod epoll;
 pub mod file;
 pub mod interface;

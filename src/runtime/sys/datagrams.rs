@@ -1,0 +1,221 @@
+//! Sends and receives batches of UDP datagrams with one system call (`sendmmsg`, `recvmmsg`),
+//! without allocation. The sockets must be of IPv4.
+
+use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
+use std::os::fd::AsRawFd as _;
+use std::{io, ptr};
+
+/// Most datagrams of one system call.
+pub const BATCH_MAX: usize = 32;
+/// The longest payload of a datagram. It also limits a send that the kernel segments.
+pub const PAYLOAD_BYTES_MAX: usize = 65_507;
+
+const NO_ADDRESS: libc::sockaddr_in = address(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0));
+const NO_BYTES: libc::iovec = libc::iovec { iov_base: ptr::null_mut(), iov_len: 0 };
+
+/// A queue of received datagrams. It is filled in batches, and reused once it has been read.
+#[derive(Debug)]
+pub struct Received {
+    /// One place of [`PAYLOAD_BYTES_MAX`] for each datagram. Only pages in use take memory.
+    places: Box<[u8]>,
+    /// The sender and the length of each datagram.
+    datagrams: Vec<(SocketAddrV4, usize)>,
+}
+
+impl Received {
+    /// Room for one batch from each of two sockets.
+    const PLACES: usize = 2 * BATCH_MAX;
+
+    /// An empty queue.
+    #[must_use]
+    pub fn new() -> Self {
+        let places = vec![0; Self::PLACES * PAYLOAD_BYTES_MAX].into();
+        Self { places, datagrams: Vec::with_capacity(Self::PLACES) }
+    }
+
+    /// The sender and the payload of the datagram at `index`.
+    #[inline]
+    #[must_use]
+    pub fn get(&self, index: usize) -> Option<(SocketAddrV4, &[u8])> {
+        let &(from, length) = self.datagrams.get(index)?;
+        Some((from, &self.places[index * PAYLOAD_BYTES_MAX..][..length]))
+    }
+
+    /// Removes all datagrams.
+    #[inline]
+    pub fn clear(&mut self) {
+        self.datagrams.clear();
+    }
+
+    /// Appends a datagram that came from elsewhere than a socket.
+    ///
+    /// # Panics
+    /// If the queue holds two full batches, or the payload is longer than [`PAYLOAD_BYTES_MAX`].
+    #[inline]
+    pub fn push(&mut self, from: SocketAddrV4, payload: &[u8]) {
+        let place = &mut self.places[self.datagrams.len() * PAYLOAD_BYTES_MAX..];
+        place[..PAYLOAD_BYTES_MAX][..payload.len()].copy_from_slice(payload);
+        self.datagrams.push((from, payload.len()));
+    }
+
+    /// Appends up to [`BATCH_MAX`] datagrams that wait at `socket`, as far as there is room, and
+    /// returns their number. Never blocks.
+    ///
+    /// # Errors
+    /// [`io::ErrorKind::WouldBlock`] if none waits, or another error of the operating system.
+    pub fn receive(&mut self, socket: &UdpSocket) -> io::Result<usize> {
+        let (mut senders, mut buffers) = ([NO_ADDRESS; BATCH_MAX], [NO_BYTES; BATCH_MAX]);
+        let free = self.places.chunks_exact_mut(PAYLOAD_BYTES_MAX).skip(self.datagrams.len());
+        let mut count = 0;
+        for (buffer, place) in buffers.iter_mut().zip(free) {
+            *buffer = libc::iovec { iov_base: place.as_mut_ptr().cast(), iov_len: place.len() };
+            count += 1;
+        }
+        let mut headers = headers(&mut senders, &mut buffers);
+        let (descriptor, first) = (socket.as_raw_fd(), headers.as_mut_ptr());
+        // SAFETY: the descriptor is open, since it is borrowed. Each of the first `count` headers
+        // points to an address of the length that it states, and to one buffer, which is a place of
+        // its own in `self.places`. Nothing else uses or moves any of these during the call.
+        let result = unsafe {
+            libc::recvmmsg(descriptor, first, count, libc::MSG_DONTWAIT, ptr::null_mut())
+        };
+        let count = usize::try_from(result).map_err(|_| io::Error::last_os_error())?;
+        for (header, sender) in headers.iter().zip(senders).take(count) {
+            let ip = Ipv4Addr::from_bits(u32::from_be(sender.sin_addr.s_addr));
+            let from = SocketAddrV4::new(ip, u16::from_be(sender.sin_port));
+            self.datagrams.push((from, header.msg_len as usize));
+        }
+        Ok(count)
+    }
+}
+
+impl Default for Received {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+/// Sends the first [`BATCH_MAX`] of `datagrams`, each a receiver and a payload. Stops at the first
+/// one that the kernel refuses, and returns how many were sent. Never blocks.
+///
+/// # Errors
+/// The error of the first datagram, if the kernel refuses that one.
+pub fn send<'a>(
+    socket: &UdpSocket,
+    datagrams: impl Iterator<Item = (SocketAddrV4, &'a [u8])>,
+) -> io::Result<usize> {
+    let (mut receivers, mut buffers) = ([NO_ADDRESS; BATCH_MAX], [NO_BYTES; BATCH_MAX]);
+    let mut count = 0;
+    for ((receiver, buffer), (to, bytes)) in receivers.iter_mut().zip(&mut buffers).zip(datagrams) {
+        *receiver = address(to);
+        *buffer = libc::iovec { iov_base: bytes.as_ptr().cast_mut().cast(), iov_len: bytes.len() };
+        count += 1;
+    }
+    let mut headers = headers(&mut receivers, &mut buffers);
+    // SAFETY: the descriptor is open, since it is borrowed. Each of the first `count` headers points
+    // to an address of the length that it states, and to one buffer that is borrowed for `'a`. The
+    // kernel only reads these, and writes only to the headers.
+    let result = unsafe {
+        libc::sendmmsg(socket.as_raw_fd(), headers.as_mut_ptr(), count, libc::MSG_DONTWAIT)
+    };
+    usize::try_from(result).map_err(|_| io::Error::last_os_error())
+}
+
+/// Makes the kernel or the network card split each longer payload of `socket` into datagrams of
+/// `bytes` (UDP segmentation offload, GSO), at most 64 of them. 0 turns that off.
+///
+/// # Errors
+/// An error of the operating system.
+pub fn segment_at(socket: &UdpSocket, bytes: u16) -> io::Result<()> {
+    let value = libc::c_int::from(bytes);
+    let (pointer, size) = ((&raw const value).cast(), c_size_of::<libc::c_int>());
+    // SAFETY: the descriptor is open, since it is borrowed. `value` has the type that this option
+    // requires, with size `size`, and is valid during the call, which copies it.
+    let result = unsafe {
+        libc::setsockopt(socket.as_raw_fd(), libc::SOL_UDP, libc::UDP_SEGMENT, pointer, size)
+    };
+    if result < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
+}
+
+/// One header for each address and buffer. The headers hold pointers to both.
+fn headers(
+    addresses: &mut [libc::sockaddr_in; BATCH_MAX],
+    buffers: &mut [libc::iovec; BATCH_MAX],
+) -> [libc::mmsghdr; BATCH_MAX] {
+    // SAFETY: a header consists of integers and raw pointers, for which zero is a valid value.
+    let mut headers: [libc::mmsghdr; BATCH_MAX] = unsafe { std::mem::zeroed() };
+    for ((header, address), buffer) in headers.iter_mut().zip(addresses).zip(buffers) {
+        header.msg_hdr.msg_name = ptr::from_mut(address).cast();
+        header.msg_hdr.msg_namelen = c_size_of::<libc::sockaddr_in>();
+        header.msg_hdr.msg_iov = buffer;
+        header.msg_hdr.msg_iovlen = 1;
+    }
+    headers
+}
+
+#[expect(clippy::cast_possible_truncation, reason = "the number of the family is 2")]
+const fn address(address: SocketAddrV4) -> libc::sockaddr_in {
+    libc::sockaddr_in {
+        sin_family: libc::AF_INET as libc::sa_family_t,
+        sin_port: address.port().to_be(),
+        sin_addr: libc::in_addr { s_addr: address.ip().to_bits().to_be() },
+        sin_zero: [0; 8],
+    }
+}
+
+fn c_size_of<T>() -> libc::socklen_t {
+    libc::socklen_t::try_from(size_of::<T>()).expect("a few bytes")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::SocketAddr;
+    use std::time::{Duration, Instant};
+
+    use super::*;
+
+    fn socket() -> (UdpSocket, SocketAddrV4) {
+        let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let SocketAddr::V4(address) = socket.local_addr().unwrap() else { unreachable!() };
+        (socket, address)
+    }
+
+    fn take(socket: &UdpSocket, count: usize) -> Vec<(SocketAddrV4, Vec<u8>)> {
+        let (mut received, start) = (Received::new(), Instant::now());
+        while received.get(count - 1).is_none() {
+            assert!(received.receive(socket).unwrap_or(0) <= BATCH_MAX);
+            assert!(start.elapsed() < Duration::from_mins(1));
+        }
+        (0..).map_while(|at| received.get(at)).map(|(from, bytes)| (from, bytes.to_vec())).collect()
+    }
+
+    #[test]
+    fn batches_arrive_in_order_with_their_sender() {
+        let ((near, from), (far, to)) = (socket(), socket());
+        assert_eq!(Received::new().receive(&far).unwrap_err().kind(), io::ErrorKind::WouldBlock);
+        let mut payloads: Vec<_> = (0..40).map(|fill| vec![fill; fill.into()]).collect();
+        payloads.push(vec![7; PAYLOAD_BYTES_MAX]);
+        let datagrams = payloads.iter().map(|payload| (to, &payload[..]));
+        assert_eq!(send(&near, datagrams.clone()).unwrap(), BATCH_MAX);
+        assert_eq!(send(&near, datagrams.skip(BATCH_MAX)).unwrap(), 9);
+        assert!(take(&far, 41).into_iter().eq(payloads.into_iter().map(|payload| (from, payload))));
+    }
+
+    #[test]
+    fn a_batch_ends_before_a_refused_datagram() {
+        let ((near, _), (_far, to)) = (socket(), socket());
+        let (fits, too_long) = ((to, &[0][..]), (to, &vec![0; PAYLOAD_BYTES_MAX + 1][..]));
+        assert_eq!(send(&near, [fits, too_long, fits].into_iter()).unwrap(), 1);
+        let refused = send(&near, [too_long, fits].into_iter()).unwrap_err();
+        assert_eq!(refused.raw_os_error(), Some(libc::EMSGSIZE));
+    }
+
+    #[test]
+    fn a_segmented_payload_arrives_as_separate_datagrams() {
+        let ((near, from), (far, to)) = (socket(), socket());
+        segment_at(&near, 4).unwrap();
+        assert_eq!(send(&near, [(to, &b"0123456789"[..])].into_iter()).unwrap(), 1);
+        let parts = ["0123", "4567", "89"].map(|part| (from, part.as_bytes().to_vec()));
+        assert_eq!(take(&far, 3), parts);
+    }
+}
