@@ -13,7 +13,7 @@ DNF_PACKAGES="git make gcc pkgconf-pkg-config clang-devel dpdk-devel iproute eth
 # A command and the package that brings it. Node.js and npm often come from elsewhere than Debian.
 BENCH_COMMANDS="wrk:wrk"
 TEST_COMMANDS="tshark:tshark node:nodejs npm:npm python3:python3 chromium:chromium
-systemd-analyze:systemd valgrind:valgrind shellcheck:shellcheck openssl:openssl curl:curl"
+systemd-analyze:systemd valgrind:valgrind shellcheck:shellcheck openssl:openssl curl:curl strace:strace"
 # Where linters and commands of cargo are put that the system lacks.
 TOOLS=$(dirname "$0")/../target/tools
 # The least version of CMake that builds Aeron, and where one is put if the system's is older.

@@ -11,6 +11,7 @@ use serde::Deserialize;
 use super::Node;
 use super::aeron::{AeronTable, ClusterTransport, transport};
 use super::error::{ConfigError, Source};
+use super::replication::{ClusterPortTable, ReplicationKeys};
 use super::table::{in_range, parsed, quoted};
 
 /// Settings of the cluster that a node belongs to.
@@ -100,6 +101,10 @@ pub(super) struct ClusterTable {
     #[serde(default = "ClusterTable::transport")]
     transport: String,
     aeron: Option<AeronTable>,
+    group: Option<String>,
+    ttl: Option<u8>,
+    network: Option<String>,
+    dpdk: Option<ClusterPortTable>,
     #[serde(default = "ClusterTable::mtu")]
     mtu: usize,
     #[serde(default = "ClusterTable::tick_ms")]
@@ -162,6 +167,17 @@ impl ClusterTable {
         self.members.clone_from(&hosts.members);
         self.learners.clone_from(&hosts.learners);
         self.is_current = true;
+    }
+
+    /// Takes the keys that choose the path of replication.
+    pub(super) fn take_replication(&mut self) -> ReplicationKeys {
+        let Self { group, ttl, network, dpdk, .. } = self;
+        ReplicationKeys {
+            group: group.take(),
+            ttl: *ttl,
+            network: network.take(),
+            dpdk: dpdk.take(),
+        }
     }
 
     /// The address of a host, if it is listed with a valid one.

@@ -19,6 +19,7 @@ mod order_entry;
 mod placement;
 mod purpose;
 mod recovery;
+mod replication;
 pub mod secrets;
 mod table;
 #[doc(hidden)]
@@ -41,6 +42,8 @@ pub use placement::{Placement, Stage, ThreadPlacement};
 #[doc(hidden)]
 pub use purpose::{CONFIG_VARIABLE, PACKAGE_CONFIG, default_path, locate};
 pub use recovery::Recovery;
+#[doc(hidden)]
+pub use replication::{ClusterPort, Replication};
 use rialto_engine::order_manager;
 pub use rialto_event_store::Durability;
 use rialto_net::ethernet::MacAddress;
@@ -66,6 +69,7 @@ pub struct Config {
     prefaults: bool,
     capacity: Capacity,
     cluster: Option<Cluster>,
+    replication: Replication,
     recovery: Option<Recovery>,
     companions: Companions,
     venue: Option<Box<venue::Venue>>,
@@ -470,6 +474,13 @@ impl Config {
     #[must_use]
     pub const fn cluster(&self) -> Option<&Cluster> {
         self.cluster.as_ref()
+    }
+
+    /// The path of the messages between the nodes of the cluster.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn replication(&self) -> &Replication {
+        &self.replication
     }
 }
 

@@ -21,6 +21,7 @@ use super::network::{DpdkTable, Network};
 use super::order_entry::OrderEntryTable;
 use super::placement::{self, Placement, ThreadPlacement};
 use super::recovery::RecoveryTable;
+use super::replication::Surroundings;
 use super::venue::tables::{
     ApiTable, ArchiveTable, DeskTable, FixTable, MetricsTable, ReporterTable, Tables, VenueTable,
 };
@@ -216,19 +217,25 @@ impl Default for CapacityTable {
 }
 
 impl File {
-    pub(super) fn prove(self, source: &Source) -> Result<Config, ConfigError> {
+    pub(super) fn prove(mut self, source: &Source) -> Result<Config, ConfigError> {
         let logs = self.logs.prove(source)?;
         let snapshots = self.snapshots.prove(source, &logs)?;
         let host_checks = self.node.host_checks(source)?;
         let node = self.node.prove(source)?;
         let retention = self.retention.prove(source, &snapshots)?;
+        let keys = self.cluster.as_mut().map(ClusterTable::take_replication);
         let cluster = self.cluster.map(|table| table.prove(source, &node)).transpose()?;
         let tables = (self.order_entry, self.dpdk, self.feed, self.admin);
         let (service, network) = service(source, tables, (&node, cluster.as_ref()))?.unzip();
         let feed = service.as_ref().map(|service| &service.feed);
         let recovery = self.recovery.map(|table| table.prove(source, feed)).transpose()?;
         let placement = self.placement.prove(source, service.as_ref())?;
+        let replication = keys.zip(cluster.as_ref()).map(|(keys, cluster)| {
+            let (service, is_venue) = (service.as_ref(), self.venue.is_some());
+            keys.prove(source, Surroundings { host: node.id, cluster, service, is_venue })
+        });
         let config = Config {
+            replication: replication.transpose()?.unwrap_or_default(),
             prefaults: self.capacity.prefault.unwrap_or(placement.idle == Idle::Spin),
             cluster,
             recovery,

@@ -1,6 +1,7 @@
 //! Tests each rule of `node.toml` by the text of its error.
 
 mod cluster;
+mod replication;
 
 use std::time::Duration;
 

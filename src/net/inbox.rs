@@ -11,35 +11,52 @@ pub(super) struct Inbox {
     places: Box<[Place]>,
     first: usize,
     waiting: usize,
+    /// Whether datagrams to all UDP ports are wanted, not only those to the configured one.
+    pub(super) is_for_every_port: bool,
 }
 
 #[derive(Clone, Debug)]
 struct Place {
     from: SocketAddrV4,
+    to: SocketAddrV4,
     length: usize,
     bytes: [u8; DATAGRAM_BYTES_MAX],
 }
 
+const NOWHERE: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
+
 impl Place {
-    const EMPTY: Self = Self {
-        from: SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0),
-        length: 0,
-        bytes: [0; DATAGRAM_BYTES_MAX],
-    };
+    const EMPTY: Self =
+        Self { from: NOWHERE, to: NOWHERE, length: 0, bytes: [0; DATAGRAM_BYTES_MAX] };
 }
 
 impl Inbox {
     pub(super) fn new(places: usize) -> Self {
-        Self { places: vec![Place::EMPTY; places].into_boxed_slice(), first: 0, waiting: 0 }
+        let places = vec![Place::EMPTY; places].into_boxed_slice();
+        Self { places, first: 0, waiting: 0, is_for_every_port: false }
+    }
+
+    pub(super) fn for_every_port(places: usize) -> Self {
+        Self { is_for_every_port: true, ..Self::new(places) }
     }
 
     /// Appends a datagram; `false` if there is no free place or the payload is too long.
     pub(super) fn push(&mut self, from: SocketAddrV4, payload: &[u8]) -> bool {
+        self.push_addressed(from, NOWHERE, payload)
+    }
+
+    /// As [`Inbox::push`], and keeps the receiver's address.
+    pub(super) fn push_addressed(
+        &mut self,
+        from: SocketAddrV4,
+        to: SocketAddrV4,
+        payload: &[u8],
+    ) -> bool {
         if self.waiting == self.places.len() || payload.len() > DATAGRAM_BYTES_MAX {
             return false;
         }
         let place = &mut self.places[(self.first + self.waiting) % self.places.len()];
-        place.from = from;
+        (place.from, place.to) = (from, to);
         place.length = payload.len();
         place.bytes[..payload.len()].copy_from_slice(payload);
         self.waiting += 1;
@@ -53,10 +70,15 @@ impl Inbox {
 
     /// Removes the oldest datagram and returns its sender and payload.
     pub(super) fn pop(&mut self) -> Option<(SocketAddrV4, &[u8])> {
+        self.pop_addressed().map(|(from, _, payload)| (from, payload))
+    }
+
+    /// Removes the oldest datagram and returns its sender, its receiver and its payload.
+    pub(super) fn pop_addressed(&mut self) -> Option<(SocketAddrV4, SocketAddrV4, &[u8])> {
         self.waiting = self.waiting.checked_sub(1)?;
         let place = &self.places[self.first];
         self.first = (self.first + 1) % self.places.len();
-        Some((place.from, &place.bytes[..place.length]))
+        Some((place.from, place.to, &place.bytes[..place.length]))
     }
 }
 

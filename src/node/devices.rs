@@ -33,8 +33,8 @@ fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// The port for the messages between the nodes, if there is one.
-fn cluster_port(_config: &Config) -> Option<&Dpdk> {
-    None
+fn cluster_port(config: &Config) -> Option<&Dpdk> {
+    config.replication().port.as_ref().map(|port| &port.dpdk)
 }
 
 /// Opens a port of `config`. The first call starts EAL with the devices of all its ports.
@@ -48,7 +48,6 @@ fn open(config: &Config, port: &PortSettings) -> Result<Vec<DpdkDevice>, DpdkErr
 }
 
 /// Opens the cluster's port, or takes it from its last user.
-#[allow(dead_code, reason = "no transport uses the port yet")]
 pub(crate) fn open_cluster_port(config: &Config, port: &Dpdk) -> Result<DpdkDevice, DpdkError> {
     if let Some(device) = lock(&IDLE).take() {
         return Ok(device);
@@ -59,7 +58,6 @@ pub(crate) fn open_cluster_port(config: &Config, port: &Dpdk) -> Result<DpdkDevi
 }
 
 /// Keeps the cluster's port open for its next user.
-#[allow(dead_code, reason = "no transport uses the port yet")]
 pub(crate) fn keep_cluster_port(mut device: DpdkDevice) {
     device.leave_thread();
     *lock(&IDLE) = Some(device);

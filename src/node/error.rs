@@ -224,6 +224,9 @@ pub enum NodeError {
     /// The transport of order entry cannot be opened.
     #[error("order entry: {0}")]
     Front(#[source] Box<dyn std::error::Error + Send + Sync>),
+    /// The DPDK port for the messages between the nodes cannot be opened.
+    #[error("the cluster's port, [cluster.dpdk]: {0}")]
+    ClusterPort(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// The operators' listener cannot be opened.
     #[error("administration: {0}")]
     Admin(#[source] Box<dyn std::error::Error + Send + Sync>),

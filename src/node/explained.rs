@@ -1,6 +1,7 @@
 //! Every counter of a node is explained in the documentation, which explains nothing else but the
 //! counters of the FIX gateway: its package compares those.
 
+use rialto_consensus::udp::BatchCounters;
 use rialto_engine::{EngineCounters, EngineGauges};
 use rialto_gateway::GatewayCounters;
 use rialto_market_data::recovery::{RequestsCounters, SnapshotsCounters};
@@ -37,7 +38,7 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         ("health", [UpkeepCounters::SNAPSHOTS, UpkeepCounters::ARCHIVE].concat()),
         ("health", [UpkeepCounters::CERTIFICATES, Services::DAYS, Services::REPORTER].concat()),
         ("exchange", ExchangeCounters::NAMES.to_vec()),
-        ("link", LinkCounters::NAMES.to_vec()),
+        ("link", [LinkCounters::NAMES, BatchCounters::NAMES].concat()),
         ("durable", DurableCounters::NAMES.to_vec()),
         ("engine", [EngineCounters::NAMES, EngineGauges::NAMES].concat()),
         ("reporter", vec!["behind_bytes"]),

@@ -2,6 +2,8 @@
 #![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
 #[cfg(feature = "dpdk")]
+mod cluster;
+#[cfg(feature = "dpdk")]
 mod lab;
 #[cfg(feature = "dpdk")]
 mod memif;
@@ -14,6 +16,8 @@ mod port;
 mod selftest;
 #[cfg(feature = "dpdk")]
 mod stack;
+#[cfg(feature = "dpdk")]
+mod switch;
 mod unprivileged;
 
 use std::fs;

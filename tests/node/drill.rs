@@ -43,9 +43,33 @@ fn over_dpdk_a_failed_leader_is_replaced_without_losing_an_order() {
     drill("dpdk", [1, 1, 1, 1], &["--backend", "dpdk"]);
 }
 
+#[cfg(feature = "dpdk")]
+#[test]
+fn with_replication_over_dpdk_a_failed_leader_is_replaced_without_losing_an_order() {
+    let ports = ["--backend", "dpdk", "--cluster-backend", "dpdk", "--transport", "udp-multicast"];
+    drill("second-port", [1, 0, 1, 0], &ports);
+}
+
 #[cfg(feature = "aeron")]
 mod long {
     use super::*;
+
+    #[test]
+    fn over_udp_multicast_a_failed_leader_is_replaced_without_losing_an_order() {
+        drill("udp-multicast", [1, 1, 1, 1], &["--transport", "udp-multicast"]);
+    }
+
+    #[cfg(feature = "dpdk")]
+    #[test]
+    fn with_each_transport_over_dpdk_a_failed_leader_is_replaced_without_losing_an_order() {
+        for transport in ["udp", "udp-multicast"] {
+            drill(
+                transport,
+                [1, 1, 1, 1],
+                &["--cluster-backend", "dpdk", "--transport", transport],
+            );
+        }
+    }
 
     #[test]
     fn over_aeron_multicast_a_failed_leader_is_replaced_without_losing_an_order() {

@@ -44,6 +44,7 @@ mod failed_sync;
 mod feed;
 mod firm_requests;
 mod full_disk;
+mod group;
 mod health;
 mod host;
 mod identity;

@@ -32,13 +32,15 @@ pub struct Host {
     pub prefix: Option<u8>,
     /// The address from which this host sends the feed.
     pub source: Option<Ipv4Addr>,
+    /// This host's device for `[cluster.dpdk]`.
+    pub cluster_device: Option<String>,
 }
 
 impl Host {
     /// A host without a service address.
     #[must_use]
     pub const fn new(id: u32, directory: PathBuf) -> Self {
-        Self { id, directory, interface: None, prefix: None, source: None }
+        Self { id, directory, interface: None, prefix: None, source: None, cluster_device: None }
     }
 
     /// The text of [`HOST_FILE`].
@@ -170,6 +172,12 @@ pub(crate) fn parse(
     if let Some(host) = &host {
         let mut whole = host.defaults(&file, &written);
         merge(&mut whole, written);
+        if let Some(device) = &host.cluster_device {
+            let port = whole.get_mut("cluster").and_then(|it| it.get_mut("dpdk")?.as_table_mut());
+            let rule = "needs the table [cluster.dpdk] in the node's file";
+            let lacks = || Source::new(&host_file).broken("cluster_device", device, rule);
+            port.ok_or_else(lacks)?.insert("device".to_owned(), device.as_str().into());
+        }
         file = source.parse(&whole.to_string())?;
         replace_hosts(&mut file);
     }

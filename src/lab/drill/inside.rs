@@ -30,7 +30,11 @@ const LOOK: Duration = Duration::from_millis(5);
 
 pub(super) fn run(args: &Args, logs: &Path) -> Result<(), CliError> {
     let ended = network::stop_flag()?;
-    let cluster = Cluster::begin(&args.setup(), &args.dir, logs)?;
+    let cluster =
+        Cluster::begin_with(&args.setup(), &args.dir, logs, |text| match args.cluster_backend {
+            site::BackendArg::Kernel => text,
+            site::BackendArg::Dpdk => site::with_cluster_port(&text),
+        })?;
     Drill { cluster }.go(args, &ended)?.tell(args.json, &args.dir)
 }
 

@@ -52,6 +52,9 @@ pub struct Args {
     /// Network backend of order entry and feed.
     #[arg(long, value_enum, default_value_t = BackendArg::Kernel)]
     backend: BackendArg,
+    /// Network backend of the messages between nodes; dpdk gives each node a second port.
+    #[arg(long, value_enum, default_value_t = BackendArg::Kernel)]
+    cluster_backend: BackendArg,
     /// Transport of the messages between nodes.
     #[arg(long, value_enum, default_value_t = TransportArg::Udp)]
     transport: TransportArg,
@@ -87,8 +90,9 @@ impl Args {
         format!(
             "--kills {kills} --pauses {pauses} --partitions {partitions} --unplugs {unplugs} \
              --brokers {brokers} --rate {rate} --election-ms {election_ms} --backend {} \
-             --transport {}",
+             --cluster-backend {} --transport {}",
             self.backend.name(),
+            self.cluster_backend.name(),
             transport.get_name()
         )
     }

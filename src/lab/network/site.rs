@@ -45,6 +45,8 @@ impl BackendArg {
 pub enum TransportArg {
     /// UDP, to each node directly.
     Udp,
+    /// UDP, payloads by multicast.
+    UdpMulticast,
     /// Aeron, payloads by multicast.
     Aeron,
     /// Aeron without multicast.
@@ -172,6 +174,7 @@ impl Site {
         let aeron = format!("[cluster.aeron]\ndirectory = \"{}\"\n", driver.display());
         let (transport, aeron) = match setup.transport {
             TransportArg::Udp => ("udp", String::new()),
+            TransportArg::UdpMulticast => ("udp", format!("group = \"{PAYLOADS}\"\n")),
             TransportArg::Aeron => ("aeron", format!("{aeron}group = \"{PAYLOADS}\"\n")),
             TransportArg::AeronUnicast => {
                 ("aeron", format!("{aeron}control_port = {CONTROL_PORT}\n"))
@@ -183,6 +186,14 @@ impl Site {
              members = [{members}]\n{aeron}"
         )
     }
+}
+
+/// A node's configuration with replication moved to a DPDK port on the nodes' network. The kernel
+/// keeps the members' addresses there, so the port has one of another subnet.
+#[must_use]
+pub fn with_cluster_port(text: &str) -> String {
+    let keys = "network = \"10.9.2.0/24\"\ndpdk.device = \"net_af_packet1,iface=back\"\n";
+    text.replacen("[cluster]\n", &format!("[cluster]\n{keys}"), 1)
 }
 
 /// The name of a broker's port; brokers are numbered from 1.

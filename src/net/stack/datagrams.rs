@@ -5,7 +5,7 @@
 
 use std::net::SocketAddrV4;
 
-use super::Stack;
+use super::{Stack, Unsent};
 use crate::device::Device;
 use crate::ethernet::{ETHER_TYPE_IPV4, EthernetHeader};
 use crate::ipv4::{Ipv4Header, PROTOCOL_UDP};
@@ -23,11 +23,13 @@ impl<D: Device> Stack<D> {
             self.counters.malformed += 1;
             return;
         };
-        if self.config.receive_port != Some(udp.destination_port) {
+        if self.config.receive_port != Some(udp.destination_port) && !self.inbox.is_for_every_port {
             self.counters.datagrams_unwanted += 1;
             return;
         }
-        if self.inbox.push(SocketAddrV4::new(ip.source, udp.source_port), payload) {
+        let from = SocketAddrV4::new(ip.source, udp.source_port);
+        let to = SocketAddrV4::new(ip.destination, udp.destination_port);
+        if self.inbox.push_addressed(from, to, payload) {
             self.counters.datagrams_received += 1;
         } else {
             self.counters.datagrams_lost += 1;
@@ -36,20 +38,27 @@ impl<D: Device> Stack<D> {
 
     /// Sends a datagram; see [`Transport::send_datagram`](crate::Transport::send_datagram).
     pub(super) fn emit_datagram(&mut self, to: SocketAddrV4, payload: &[u8]) -> bool {
+        let port = self.config.receive_port.filter(|_| !to.ip().is_multicast());
+        self.emit_datagram_from(port.unwrap_or(self.config.datagram_port), to, payload).is_ok()
+    }
+
+    /// Sends a datagram from the UDP port `source_port`.
+    pub(super) fn emit_datagram_from(
+        &mut self,
+        source_port: u16,
+        to: SocketAddrV4,
+        payload: &[u8],
+    ) -> Result<(), Unsent> {
         let length = UdpHeader::LEN + payload.len();
         assert!(Ipv4Header::LEN + length <= self.device.mtu(), "datagrams are never fragmented");
         if !self.has_room(1) {
-            return false;
+            return Err(Unsent::Full);
         }
         let Some(destination) = self.resolve(*to.ip()) else {
             self.counters.neighbour_unknown += 1;
-            return false;
+            return Err(Unsent::Unreachable);
         };
-        let (ttl, source_port) = if to.ip().is_multicast() {
-            (self.config.multicast_ttl, self.config.datagram_port)
-        } else {
-            (UNICAST_TTL, self.config.receive_port.unwrap_or(self.config.datagram_port))
-        };
+        let ttl = if to.ip().is_multicast() { self.config.multicast_ttl } else { UNICAST_TTL };
         let ip = Ipv4Header {
             source: self.config.address,
             destination: *to.ip(),
@@ -74,6 +83,6 @@ impl<D: Device> Stack<D> {
             self.device.fill_checksum(PROTOCOL_UDP);
         }
         self.counters.datagrams += u64::from(sent.is_some());
-        sent.is_some()
+        sent.ok_or(Unsent::Full)
     }
 }

@@ -10,6 +10,7 @@ mod clock;
 mod config;
 mod connection;
 mod counters;
+mod datagram_port;
 mod datagrams;
 mod egress;
 mod feed;
@@ -41,6 +42,8 @@ use self::config::check;
 pub use self::config::{CONNECTIONS_MAX, StackConfig, StackError};
 use self::connection::{Phase, StackConnection};
 pub use self::counters::Counters;
+#[doc(hidden)]
+pub use self::datagram_port::{DatagramPort, Unsent};
 use self::datagrams::DATAGRAMS_WAITING_MAX;
 use self::feed::Feed;
 use self::link::Link;

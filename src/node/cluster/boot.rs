@@ -150,7 +150,7 @@ pub(crate) fn boot(
     let commands_reader = commands.reader();
     let link = match start.link {
         Some(link) => link,
-        None => link::open(config, cluster)?,
+        None => link::open(config, cluster, Some(&mut counters))?,
     };
     let settings = settings(config, cluster, id, cluster_key.clone());
     let moment = Moment { monotonic: steady_time(), wall: real_time() };
@@ -386,7 +386,7 @@ fn settings(config: &Config, cluster: &config::Cluster, id: NodeId, key: Cluster
         id,
         voters: cluster.hosts(true),
         learners: cluster.hosts(false),
-        payload: link::payload_mode(&cluster.transport),
+        payload: link::payload_mode(config, cluster),
         durability: config.logs().durability,
         campaigns: cluster.failover == Failover::Automatic,
         observes: config.service().is_none(),

@@ -98,7 +98,7 @@ pub fn founds(config: &Config, new_incarnation: bool) -> Result<bool, NodeError>
     } else {
         load_or_create_cluster_key(key_file)?
     };
-    let mut link = link::open(config, cluster)?;
+    let mut link = link::open(config, cluster, None)?;
     // Twice the longest election timeout.
     let elections = Duration::from_nanos(4 * cluster.tick.0 * cluster.election_ticks as u64);
     let elections = u32::try_from(elections.as_millis() / ROUND.as_millis()).expect("minutes");
@@ -150,7 +150,7 @@ pub fn answering_host(config: &Config, key: &ClusterKey) -> Result<Option<u32>, 
     let by_the_clock = u32::try_from(real_time().second()).unwrap_or(u32::MAX);
     let incarnation = known.map_or(by_the_clock, |known| known.incarnation);
     let id = NodeId { host: config.node().id, incarnation };
-    let (mut link, codec) = (link::open(config, cluster)?, Codec::new(cluster.number, key));
+    let (mut link, codec) = (link::open(config, cluster, None)?, Codec::new(cluster.number, key));
     let mut heard = Heard::default();
     while heard.rounds < ROUNDS_MAX {
         if let Some(host) = ask(cluster, (id, &codec), &mut *link, &mut heard)? {

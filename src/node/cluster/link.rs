@@ -1,18 +1,22 @@
 //! The transport between the nodes of a cluster.
 
+#[cfg(feature = "aeron")]
+use std::net::Ipv4Addr;
 use std::net::SocketAddrV4;
 
 use rialto_config as config;
-use rialto_config::{ClusterTransport, Config, Peer};
+use rialto_config::{ClusterTransport, Config, Peer, Replication};
 #[cfg(feature = "aeron")]
 use rialto_consensus::aeron::{AeronConfig, AeronTransport, PayloadStream};
-use rialto_consensus::udp::{UdpConfig, UdpTransport};
+use rialto_consensus::udp::{BatchCounters, Sockets, UdpConfig, UdpTransport, Wire};
 use rialto_consensus::{PayloadMode, Transport};
 #[cfg(feature = "aeron")]
 use rialto_runtime::agent::AgentError;
-use rialto_runtime::agent::WorkResult;
-use rialto_runtime::counters::counter_set;
+use rialto_runtime::agent::{WorkResult, steady_time};
+use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _, counter_set};
 
+#[cfg(feature = "dpdk")]
+use super::port::{self, PortWire};
 use crate::NodeError;
 
 counter_set! {
@@ -62,7 +66,12 @@ pub trait Link: Transport + Send {
     }
 }
 
-impl Link for UdpTransport {
+impl<W: Wire + Send> Link for UdpTransport<W> {
+    fn do_work(&mut self) -> WorkResult {
+        Self::do_work(self, steady_time());
+        Ok(0)
+    }
+
     fn receive(&mut self, message: &mut Vec<u8>) -> bool {
         // The message's MAC tells which host wrote it.
         keep(Self::receive(self), message)
@@ -119,52 +128,123 @@ fn keep(received: Option<(u32, &[u8])>, message: &mut Vec<u8>) -> bool {
     })
 }
 
-/// How the configured transport distributes payloads.
-pub(super) const fn payload_mode(transport: &ClusterTransport) -> PayloadMode {
-    match transport {
-        ClusterTransport::Udp => PayloadMode::Unicast,
-        ClusterTransport::Aeron(_) => PayloadMode::Multicast,
+/// A transport in `cluster.network`, which is told the members' addresses of new hosts.
+struct InNetwork {
+    link: Box<dyn Link>,
+    path: Replication,
+}
+
+impl Transport for InNetwork {
+    fn send(&mut self, host: u32, message: &[u8]) {
+        self.link.send(host, message);
+    }
+
+    fn publish(&mut self, message: &[u8]) {
+        self.link.publish(message);
+    }
+
+    fn flush(&mut self) {
+        self.link.flush();
     }
 }
 
-/// Opens the configured transport.
-pub(super) fn open(config: &Config, cluster: &config::Cluster) -> Result<Box<dyn Link>, NodeError> {
-    let host = config.node().id;
+impl Link for InNetwork {
+    fn do_work(&mut self) -> WorkResult {
+        self.link.do_work()
+    }
+
+    fn receive(&mut self, message: &mut Vec<u8>) -> bool {
+        self.link.receive(message)
+    }
+
+    fn reach(&mut self, host: u32, address: SocketAddrV4) -> Result<(), NodeError> {
+        self.link.reach(host, self.path.address_of(address))
+    }
+
+    fn moved(&self) -> LinkCounters {
+        self.link.moved()
+    }
+}
+
+/// How the configured transport distributes payloads.
+pub(super) const fn payload_mode(config: &Config, cluster: &config::Cluster) -> PayloadMode {
+    match (&cluster.transport, config.replication().group) {
+        (ClusterTransport::Udp, None) => PayloadMode::Unicast,
+        _ => PayloadMode::Multicast,
+    }
+}
+
+/// Opens the configured transport. It adds its own counters to `counters`.
+pub(super) fn open(
+    config: &Config,
+    cluster: &config::Cluster,
+    counters: Option<&mut CounterFile>,
+) -> Result<Box<dyn Link>, NodeError> {
+    let (host, path) = (config.node().id, config.replication());
     let (own, peers): (Vec<&Peer>, Vec<&Peer>) =
         cluster.peers.iter().partition(|peer| peer.host == host);
-    let own = own.first().expect("the configuration is proven");
-    let (bind, mtu) = (own.address, cluster.mtu);
-    let peers = peers.iter().map(|peer| (peer.host, peer.address)).collect();
-    match &cluster.transport {
-        ClusterTransport::Udp => {
-            Ok(Box::new(UdpTransport::new(&UdpConfig { host, bind, peers, mtu })?))
-        }
+    let bind = path.address_of(own.first().expect("the configuration is proven").address);
+    let peers = peers.iter().map(|peer| (peer.host, path.address_of(peer.address))).collect();
+    let hosts = UdpConfig { host, bind, peers, mtu: cluster.mtu };
+    let published =
+        counters.map_or(CounterBlock::none(), |it| it.block("link", BatchCounters::NAMES));
+    let link = match &cluster.transport {
+        ClusterTransport::Udp => over_udp(config, &hosts, published)?,
         #[cfg(feature = "aeron")]
-        ClusterTransport::Aeron(aeron) => {
-            let payload = match aeron.payload {
-                config::PayloadStream::Multicast { group, interface, ttl } => {
-                    let interface = interface.unwrap_or(*bind.ip());
-                    PayloadStream::Multicast { group, interface, ttl }
-                }
-                config::PayloadStream::Destinations { control_port } => {
-                    PayloadStream::Destinations { control: control_port }
-                }
-            };
-            let config = AeronConfig {
-                host,
-                directory: aeron.directory.clone(),
-                bind,
-                peers,
-                voters: cluster.hosts(true).len(),
-                votes: own.votes,
-                payload,
-                mtu,
-            };
-            Ok(Box::new(AeronTransport::new(&config)?))
-        }
+        ClusterTransport::Aeron(aeron) => over_aeron(config, (cluster, aeron), hosts)?,
         #[cfg(not(feature = "aeron"))]
         ClusterTransport::Aeron(_) => {
             unreachable!("a configuration for Aeron is not proven without it")
         }
+    };
+    Ok(if path.network.is_some() { Box::new(InNetwork { link, path: path.clone() }) } else { link })
+}
+
+fn over_udp(
+    config: &Config,
+    hosts: &UdpConfig,
+    published: CounterBlock,
+) -> Result<Box<dyn Link>, NodeError> {
+    let path = config.replication();
+    #[cfg(feature = "dpdk")]
+    if let Some(port) = port::open(config, *hosts.bind.ip())? {
+        let wire = PortWire::new(port, hosts.bind, path.group);
+        return Ok(Box::new(UdpTransport::over(wire, hosts, path.group, published)?));
     }
+    let mut sockets = Sockets::bind(hosts)?;
+    if let Some(group) = path.group {
+        sockets.join(group, path.ttl);
+    }
+    Ok(Box::new(UdpTransport::over(sockets, hosts, path.group, published)?))
+}
+
+#[cfg(feature = "aeron")]
+fn over_aeron(
+    config: &Config,
+    (cluster, aeron): (&config::Cluster, &config::Aeron),
+    UdpConfig { host, bind, peers, mtu }: UdpConfig,
+) -> Result<Box<dyn Link>, NodeError> {
+    let payload = match aeron.payload {
+        config::PayloadStream::Multicast { group, interface, ttl } => {
+            // Aeron wants an interface of the kernel even if it then uses a DPDK port.
+            let usual =
+                if config.replication().port.is_some() { Ipv4Addr::LOCALHOST } else { *bind.ip() };
+            let interface = interface.unwrap_or(usual);
+            PayloadStream::Multicast { group, interface, ttl }
+        }
+        config::PayloadStream::Destinations { control_port } => {
+            PayloadStream::Destinations { control: control_port }
+        }
+    };
+    let settings = AeronConfig {
+        host,
+        directory: aeron.directory.clone(),
+        bind,
+        peers,
+        voters: cluster.hosts(true).len(),
+        votes: cluster.votes(host),
+        payload,
+        mtu,
+    };
+    Ok(Box::new(AeronTransport::new(&settings)?))
 }

@@ -11,6 +11,8 @@ mod images;
 mod installing;
 mod link;
 mod peers;
+#[cfg(feature = "dpdk")]
+mod port;
 mod replica;
 mod requests;
 mod role;

@@ -120,6 +120,11 @@ impl Node {
         format!("/proc/{}/root{}", self.process().id(), path.display()).into()
     }
 
+    /// The operating system's number of the node's process.
+    pub fn process_id(&self) -> u32 {
+        self.process().id()
+    }
+
     /// Sends a signal to the node, by name.
     pub fn signal(&self, name: &str) {
         signal(self.process().id(), name);
