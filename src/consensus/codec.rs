@@ -3,17 +3,19 @@
 //!
 //! See `docs/reference/formats/consensus.md`.
 
+mod mac;
+mod replication;
 mod report;
 
-use std::sync::Arc;
-
-use hmac::{Hmac, KeyInit, Mac};
+use bytes::Bytes;
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 use rialto_protocol::types::{ClusterKey, FRAME_HEADER_BYTES, FrameHeader, FrameKind, Line};
-use sha2::Sha256;
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
-pub(super) use self::report::Received;
+use self::mac::Keys;
+pub(super) use self::mac::Seal;
+pub(super) use self::replication::{Carried, Receiver, heartbeat};
+use super::fitness::Report;
 use super::{IMAGE_DESCRIPTION_BYTES_MAX, IMAGE_PART_BYTES_MAX, NodeId, Offer, Sample, Stand};
 
 /// Maximum number of entries in one message.
@@ -24,7 +26,6 @@ pub(super) const ENVELOPE_BYTES: usize = 128;
 
 const MAGIC: u32 = 0x4D43_4C52; // "RLCM"
 const VERSION: u8 = 1;
-const MAC_BYTES: usize = 32;
 const REJECT: u32 = 1;
 const TRANSFER: u32 = 2;
 const OBSERVES: u32 = 4;
@@ -150,12 +151,31 @@ pub enum CodecError {
 #[derive(Clone, Debug)]
 pub struct Codec {
     cluster: u64,
-    mac: Hmac<Sha256>,
-    /// The other keys of the ring, which peers may use during a rotation.
-    accepted: Option<Arc<[Hmac<Sha256>]>>,
+    /// The keys of the ring: the one in use, then those that peers may use during a rotation.
+    keys: Vec<Keys>,
     revision: u64,
 }
 
+/// An authentic message of any kind.
+#[derive(Debug, PartialEq)]
+pub(super) struct Incoming<'a> {
+    pub(super) from: NodeId,
+    pub(super) to: Option<NodeId>,
+    pub(super) seal: Seal,
+    pub(super) contents: Contents<'a>,
+}
+
+/// The contents of a message, including the kinds that only later releases know.
+#[derive(Debug, PartialEq)]
+pub(super) enum Contents<'a> {
+    Body(Body<'a>),
+    Report(Report),
+    Carried(Carried<'a>),
+    /// A heartbeat that only announces a commit, and gets no response.
+    Notice(Message),
+}
+
+/// The envelope without its MAC, as in version 1.
 #[derive(Clone, Copy, PartialEq, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 struct Envelope {
@@ -176,26 +196,17 @@ struct Envelope {
     wanted: u64,
     flags: u32,
     payload_bytes: u32,
-    mac: [u8; MAC_BYTES],
 }
 
-const _: () = assert!(size_of::<Envelope>() == ENVELOPE_BYTES);
+const _: () = assert!(size_of::<Envelope>() + mac::MAC_BYTES == ENVELOPE_BYTES);
 
 impl Codec {
     /// The codec of the cluster with this number and key.
-    ///
-    /// # Panics
-    /// Never, because an HMAC accepts a key of any length.
     #[must_use]
     pub fn new(cluster: u64, key: &ClusterKey) -> Self {
-        // The key is derived for messages only, so that a verifier of a port can never pass as the
-        // MAC of a message.
-        let mac = |key: &ClusterKey| {
-            Hmac::new_from_slice(&key.derive(b"rialto consensus 1")).expect("a key of any length")
-        };
-        let (revision, keys) = (key.revision(), key.each());
-        let accepted = (keys.len() > 1).then(|| keys[1..].iter().map(mac).collect());
-        Self { cluster, mac: mac(&keys[0]), accepted, revision }
+        let revision = key.revision();
+        let keys = key.each().iter().map(|key| Keys::new(cluster, key)).collect();
+        Self { cluster, keys, revision }
     }
 
     /// Takes the keys of the ring again, if they have changed.
@@ -205,14 +216,18 @@ impl Codec {
         }
     }
 
-    /// Encodes `packet` into `out`, replacing its contents.
+    /// Encodes `packet` into `out`, replacing its contents, in the version that all releases read.
     ///
     /// # Panics
     /// If an entry's data is not a frame header, or if messages of this kind are never sent: both
     /// are defects of the caller.
     pub fn encode(&self, packet: &Packet<'_>, out: &mut Vec<u8>) {
-        out.clear();
-        out.extend_from_slice(self.envelope(packet).as_bytes());
+        self.encode_as(packet, Seal::Version1, out);
+    }
+
+    /// As [`Codec::encode`], in the version of `seal`.
+    pub(super) fn encode_as(&self, packet: &Packet<'_>, seal: Seal, out: &mut Vec<u8>) {
+        Self::begin(self.envelope(packet), seal, out);
         match &packet.body {
             Body::Raft(message) => {
                 for entry in message.get_entries() {
@@ -249,28 +264,40 @@ impl Codec {
         })
     }
 
-    fn sign(&self, message: &mut [u8]) {
-        let mac = self.mac_of(message);
-        message[ENVELOPE_BYTES - MAC_BYTES..ENVELOPE_BYTES].copy_from_slice(&mac);
-    }
-
-    /// Decodes a message.
+    /// Decodes a message. An append that carries its frame is decoded as that frame.
     ///
     /// # Errors
     /// [`CodecError`].
     pub fn decode<'a>(&self, bytes: &'a [u8]) -> Result<Packet<'a>, CodecError> {
-        let (envelope, rest) = self.open(bytes)?;
-        self.packet(&envelope, rest)
+        let Incoming { from, to, contents, .. } = self.receive(bytes)?;
+        let body = match contents {
+            Contents::Body(body) => body,
+            Contents::Carried(Carried { header, payload, .. }) => Body::Frame { header, payload },
+            Contents::Notice(heartbeat) => Body::Raft(heartbeat),
+            Contents::Report(_) => return Err(CodecError::Malformed),
+        };
+        Ok(Packet { from, to, body })
     }
 
-    /// The envelope of an authentic message of this cluster, and the bytes after it.
-    fn open<'a>(&self, bytes: &'a [u8]) -> Result<(Envelope, &'a [u8]), CodecError> {
-        let (envelope, rest) = Envelope::read_from_prefix(bytes).map_err(|_| CodecError::Short)?;
-        self.verify(bytes, &envelope.mac)?;
-        if (envelope.magic, envelope.version, envelope.cluster) != (MAGIC, VERSION, self.cluster) {
-            return Err(CodecError::Foreign);
-        }
-        Ok((envelope, rest))
+    /// Decodes a message of any kind.
+    pub(super) fn receive<'a>(&self, bytes: &'a [u8]) -> Result<Incoming<'a>, CodecError> {
+        let (envelope, seal, rest) = self.open(bytes)?;
+        let [from, to] =
+            [envelope.from, envelope.to].map(|[host, incarnation]| NodeId { host, incarnation });
+        let contents = match (envelope.kind, seal) {
+            (report::REPORT, _) => {
+                report::read(&envelope, rest).filter(|_| to.host != 0).map(Contents::Report)
+            }
+            (replication::CARRIED, Seal::Version2 { .. }) => {
+                self.read_carried(from, &envelope, rest).map(Contents::Carried)
+            }
+            (replication::NOTICE, Seal::Version2 { .. }) => {
+                self.read_notice((from, to), &envelope, rest).map(Contents::Notice)
+            }
+            _ => Some(Contents::Body(self.packet(&envelope, rest)?.body)),
+        };
+        let contents = contents.filter(|_| from.host != 0).ok_or(CodecError::Malformed)?;
+        Ok(Incoming { from, to: (to.raft() != 0).then_some(to), seal, contents })
     }
 
     fn packet<'a>(&self, envelope: &Envelope, rest: &'a [u8]) -> Result<Packet<'a>, CodecError> {
@@ -286,7 +313,7 @@ impl Codec {
                     packet.body,
                     Body::Frame { .. } | Body::Join | Body::Seek { .. } | Body::Survey
                 ));
-        let canonical = Envelope { mac: envelope.mac, ..self.envelope(&packet) } == *envelope;
+        let canonical = self.envelope(&packet) == *envelope;
         if from.host == 0 || !addressed || !canonical {
             return Err(CodecError::Malformed);
         }
@@ -361,39 +388,28 @@ impl Codec {
             },
         }
     }
-
-    fn verify(&self, bytes: &[u8], mac: &[u8; MAC_BYTES]) -> Result<(), CodecError> {
-        let fits = |key| Self::fed(key, bytes).verify_slice(mac).is_ok();
-        let mut accepted = self.accepted.iter().flat_map(|keys| keys.iter());
-        if fits(&self.mac) || accepted.any(fits) { Ok(()) } else { Err(CodecError::Mac) }
-    }
-
-    fn mac_of(&self, bytes: &[u8]) -> [u8; MAC_BYTES] {
-        Self::fed(&self.mac, bytes).finalize().into_bytes().into()
-    }
-
-    /// The MAC computation over the whole message except the MAC field.
-    fn fed(key: &Hmac<Sha256>, bytes: &[u8]) -> Hmac<Sha256> {
-        let mut mac = key.clone();
-        mac.update(&bytes[..ENVELOPE_BYTES - MAC_BYTES]);
-        mac.update(&bytes[ENVELOPE_BYTES..]);
-        mac
-    }
 }
 
+/// The data of entries whose header is not needed, or is taken from the log when they are sent. It
+/// has the size of a header, by which Raft limits its messages.
+pub(super) const PLACEHOLDER: &[u8] = &[0; FRAME_HEADER_BYTES];
+
 /// The Raft entry of the frame with this header.
-///
-/// # Panics
-/// If the header has an unknown kind, which the header's own check excludes.
 #[must_use]
 pub(super) fn entry_of(header: &FrameHeader) -> Entry {
+    entry_with(header, Bytes::copy_from_slice(header.as_bytes()))
+}
+
+/// The Raft entry of the frame with this header, with the given data.
+#[must_use]
+pub(super) fn entry_with(header: &FrameHeader, data: Bytes) -> Entry {
     let mut entry = Entry::default();
     if header.kind == FrameKind::ConfChange as u8 {
         entry.set_entry_type(EntryType::EntryConfChangeV2);
     }
     entry.term = header.term.into();
     entry.index = header.index;
-    entry.data = header.as_bytes().to_vec().into();
+    entry.data = data;
     entry
 }
 
@@ -406,15 +422,14 @@ pub(super) fn header_of(entry: &Entry) -> FrameHeader {
     FrameHeader::read_from_bytes(&entry.data).expect("an entry is its frame's header")
 }
 
-/// Copies a payload, which need not be aligned, into lines. `None` if it is not a whole number of
-/// lines.
+/// Copies a payload, which need not be aligned, into `lines`, replacing their contents. Returns
+/// whether it is a whole number of lines.
 #[must_use]
-pub(super) fn lines_of(payload: &[u8]) -> Option<Vec<Line>> {
-    let mut lines = vec![Line::ZERO; payload.len() / size_of::<Line>()];
-    (Line::bytes(&lines).len() == payload.len()).then(|| {
-        Line::bytes_mut(&mut lines).copy_from_slice(payload);
-        lines
-    })
+pub(super) fn copy_to_lines(payload: &[u8], lines: &mut Vec<Line>) -> bool {
+    let (whole, rest) = payload.as_chunks();
+    lines.clear();
+    lines.extend(whole.iter().copied().map(Line));
+    rest.is_empty()
 }
 
 /// Whether an encoded message is a frame or a part of an image. Transports can send these
@@ -432,12 +447,7 @@ fn read_body<'a>(envelope: &Envelope, rest: &'a [u8]) -> Option<Body<'a>> {
         return None;
     }
     match envelope.kind {
-        FRAME => {
-            let header = FrameHeader::read_from_bytes(descriptors).ok()?;
-            header.check().ok()?;
-            (header.payload_bytes == envelope.payload_bytes)
-                .then_some(Body::Frame { header, payload })
-        }
+        FRAME => Some(Body::Frame { header: read_header(descriptors, payload)?, payload }),
         FETCH => Some(Body::Fetch(Fetch { index: envelope.index, wanted: envelope.wanted })),
         JOIN => Some(Body::Join),
         SEEK => Some(Body::Seek { index: envelope.index }),
@@ -471,6 +481,12 @@ fn read_body<'a>(envelope: &Envelope, rest: &'a [u8]) -> Option<Body<'a>> {
         }
         kind => read_raft(kind, envelope, descriptors).map(Body::Raft),
     }
+}
+
+/// The header in `descriptor`, if it is valid and announces a payload of this size.
+fn read_header(descriptor: &[u8], payload: &[u8]) -> Option<FrameHeader> {
+    let header = FrameHeader::read_from_bytes(descriptor).ok()?;
+    (header.check().is_ok() && header.payload_bytes as usize == payload.len()).then_some(header)
 }
 
 fn read_raft(kind: u8, envelope: &Envelope, descriptors: &[u8]) -> Option<Message> {

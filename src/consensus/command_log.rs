@@ -97,6 +97,15 @@ impl CommandLog {
     pub fn sync_all(&mut self) -> Result<(), StoreError> {
         self.log.sync()
     }
+
+    /// The end of the frames that are committed and, if commits need the disk, durable on this
+    /// node's.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn committed_and_durable(&self) -> Position {
+        let committed = self.writer().committed();
+        self.disk.as_ref().map_or(committed, |disk| committed.min(disk.synced.1))
+    }
 }
 
 impl FrameLog for CommandLog {

@@ -181,7 +181,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let mut index = 0;
         while let Some(member) = self.member_at(index) {
             if member.host != self.settings.id.host {
-                self.send(Some(member), Body::Survey, transport);
+                self.send(member, Body::Survey, transport);
             }
             index += 1;
         }
@@ -227,7 +227,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         transport: &mut impl Transport,
     ) {
         let stand = self.stand(now);
-        self.send(Some(from), Body::Stand(stand), transport);
+        self.send(from, Body::Stand(stand), transport);
         if wants_report {
             self.report(now, from, None, transport);
         }
@@ -245,7 +245,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let history = History { refusal, ..self.history() };
         let ends = self.health.attempt.map_or(Nanos::ZERO, |(at, _)| at.after(HAND_OVER_PAUSE));
         let report = Report { pause: ends.since(now), history, ..own };
-        self.codec.encode_report((self.settings.id, to), &report, &mut self.buffer);
+        let seal = self.channels.seal_for(to.host);
+        self.codec.encode_report((self.settings.id, to), &report, seal, &mut self.buffer);
         transport.send(to.host, &self.buffer);
     }
 

@@ -9,10 +9,12 @@
 
 use std::collections::VecDeque;
 
+use bytes::BytesMut;
 use raft::eraftpb::{Message, MessageType};
 use rialto_protocol::types::FrameHeader;
+use zerocopy::IntoBytes as _;
 
-use super::codec::{MESSAGE_ENTRIES_MAX, entry_of, header_of};
+use super::codec::{MESSAGE_ENTRIES_MAX, entry_with};
 
 /// Maximum number of entries held back. The leader sends the others again.
 pub(super) const HELD_ENTRIES_MAX: usize = 64 * MESSAGE_ENTRIES_MAX;
@@ -21,6 +23,10 @@ pub(super) const HELD_ENTRIES_MAX: usize = 64 * MESSAGE_ENTRIES_MAX;
 #[derive(Debug, Default)]
 pub(super) struct HoldBack {
     run: Option<Run>,
+    /// The queue of the last run, for the next one.
+    spare: VecDeque<FrameHeader>,
+    /// The data of released entries. Its memory is used again once Raft has dropped them.
+    data: BytesMut,
 }
 
 #[derive(Debug)]
@@ -35,37 +41,43 @@ struct Run {
 }
 
 impl HoldBack {
-    /// Handles a leader's append. `has` returns whether the log has an entry with this index and
-    /// term.
+    /// Whether a leader's append continues the held entries.
+    pub(super) fn is_continued_by(&self, append: &Message) -> bool {
+        let is_of = |run: &&Run| (run.from, run.term) == (append.from, append.term);
+        self.run.as_ref().filter(is_of).is_some_and(|run| run.spans(append.index))
+    }
+
+    /// Handles a leader's append, whose entries are given apart from `message`. `has` returns
+    /// whether the log has an entry with this index and term.
     ///
-    /// An append that continues neither the log nor the held entries is returned without its
-    /// entries. Passed to Raft, it tells the leader where the log ends.
+    /// The message is returned if it continues neither the log nor the held entries. Passed to
+    /// Raft, it tells the leader where the log ends.
     pub(super) fn offer(
         &mut self,
-        mut message: Message,
+        message: Message,
+        entries: &[FrameHeader],
         has: impl Fn(u64, u64) -> bool,
     ) -> Option<Message> {
         self.run.take_if(|run| (run.from, run.term) != (message.from, message.term));
-        let entries = message.get_entries().iter().map(header_of);
         if let Some(run) = self.run.as_mut().filter(|run| run.spans(message.index)) {
             let last = run.last();
-            run.entries.extend(entries.filter(|header| header.index > last));
+            run.entries.extend(entries.iter().filter(|header| header.index > last));
             run.entries.truncate(HELD_ENTRIES_MAX);
             run.commit = run.commit.max(message.commit);
             return None;
         }
         if has(message.index, message.log_term) {
+            self.spare.extend(entries);
             self.run = Some(Run {
                 from: message.from,
                 to: message.to,
                 term: message.term,
                 previous: (message.index, message.log_term),
-                entries: entries.collect(),
+                entries: std::mem::take(&mut self.spare),
                 commit: message.commit,
             });
             return None;
         }
-        message.clear_entries();
         Some(message)
     }
 
@@ -91,11 +103,12 @@ impl HoldBack {
         while let Some(header) = run.entries.front()
             && present(header)
         {
-            message.mut_entries().push(entry_of(header));
+            self.data.extend_from_slice(header.as_bytes());
+            message.mut_entries().push(entry_with(header, self.data.split().freeze()));
             run.pass();
         }
-        if run.entries.is_empty() {
-            self.run = None;
+        if let Some(ended) = self.run.take_if(|run| run.entries.is_empty()) {
+            self.spare = ended.entries;
         }
         Some(message)
     }
@@ -154,14 +167,12 @@ mod tests {
     }
 
     /// An append of the entries after `previous`, up to `last`.
-    fn append(frames: &[FrameHeader], previous: u64, last: u64) -> Message {
+    fn append(previous: u64, last: u64) -> Message {
         let mut message = Message::default();
         message.set_msg_type(MessageType::MsgAppend);
         (message.from, message.to, message.term) = (1, 2, 1);
         (message.index, message.log_term) = (previous, u64::from(previous > 0));
         message.commit = last;
-        let entries = frames.iter().filter(|h| (previous + 1..=last).contains(&h.index));
-        message.set_entries(entries.map(entry_of).collect::<Vec<_>>().into());
         message
     }
 
@@ -173,7 +184,7 @@ mod tests {
     fn entries_before_the_first_missing_payload_are_released_at_once() {
         let frames = headers(5);
         let mut held = HoldBack::default();
-        assert_eq!(held.offer(append(&frames, 0, 5), |index, _| index == 0), None);
+        assert_eq!(held.offer(append(0, 5), &frames[0..5], |index, _| index == 0), None);
         let stepped = held.release(|index, _| index == 0, |header| header.index != 3).unwrap();
         assert_eq!(indexes(&stepped), (0, vec![1, 2]));
         assert_eq!(held.held().map(|header| header.index).collect::<Vec<_>>(), [3, 4, 5]);
@@ -188,7 +199,7 @@ mod tests {
     fn an_append_without_any_payload_is_released_without_entries() {
         let frames = headers(2);
         let mut held = HoldBack::default();
-        assert_eq!(held.offer(append(&frames, 0, 2), |index, _| index == 0), None);
+        assert_eq!(held.offer(append(0, 2), &frames[0..2], |index, _| index == 0), None);
         let stepped = held.release(|index, _| index == 0, |_| false).unwrap();
         assert_eq!((indexes(&stepped), stepped.commit), ((0, vec![]), 2));
     }
@@ -198,10 +209,10 @@ mod tests {
         let frames = headers(6);
         let mut held = HoldBack::default();
         let in_log = |index: u64, _: u64| index == 0;
-        assert_eq!(held.offer(append(&frames, 0, 2), in_log), None);
+        assert_eq!(held.offer(append(0, 2), &frames[0..2], in_log), None);
         held.release(in_log, |_| false);
-        assert_eq!(held.offer(append(&frames, 2, 4), in_log), None);
-        assert_eq!(held.offer(append(&frames, 1, 6), in_log), None);
+        assert_eq!(held.offer(append(2, 4), &frames[2..4], in_log), None);
+        assert_eq!(held.offer(append(1, 6), &frames[1..6], in_log), None);
         let stepped = held.release(in_log, |_| true).unwrap();
         assert_eq!(indexes(&stepped), (0, vec![1, 2, 3, 4, 5, 6]));
     }
@@ -210,7 +221,7 @@ mod tests {
     fn an_append_after_a_gap_loses_its_entries_so_that_raft_rejects_it() {
         let frames = headers(6);
         let mut held = HoldBack::default();
-        let rejected = held.offer(append(&frames, 4, 6), |index, _| index == 0).unwrap();
+        let rejected = held.offer(append(4, 6), &frames[4..6], |index, _| index == 0).unwrap();
         assert_eq!(indexes(&rejected), (4, vec![]));
         assert_eq!(held.held().count(), 0, "no payload is fetched for it");
     }
@@ -219,10 +230,10 @@ mod tests {
     fn another_leaders_append_replaces_the_held_entries() {
         let frames = headers(3);
         let mut held = HoldBack::default();
-        assert_eq!(held.offer(append(&frames, 0, 3), |index, _| index == 0), None);
-        let mut next = append(&frames, 0, 1);
+        assert_eq!(held.offer(append(0, 3), &frames[0..3], |index, _| index == 0), None);
+        let mut next = append(0, 1);
         (next.from, next.term) = (3, 2);
-        assert_eq!(held.offer(next, |index, _| index == 0), None);
+        assert_eq!(held.offer(next, &frames[..1], |index, _| index == 0), None);
         assert_eq!((held.held().count(), held.leader()), (1, Some(3)));
         held.enter_term(3);
         assert_eq!(held.held().count(), 0);

@@ -52,7 +52,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         (message.index, message.log_term) = (metadata.index, metadata.term);
         message.clear_snapshot();
         let to = message.to;
-        self.send(Some(NodeId::from_raft(to)), Body::Raft(message), transport);
+        self.send(NodeId::from_raft(to), Body::Raft(message), transport);
         self.raft.report_snapshot(to, SnapshotStatus::Failure);
     }
 
@@ -80,7 +80,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                         break;
                     }
                     let body = Body::Part { image, part, bytes: &bytes };
-                    self.send(Some(from), body, transport);
+                    self.send(from, body, transport);
                     self.counters.parts_served += 1;
                 }
             }
@@ -102,7 +102,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let mut description = Vec::new();
         if let Some(offer) = self.images().offer(now.monotonic, index, &mut description) {
             let body = Body::Offer { offer, description: &description };
-            self.send(Some(from), body, transport);
+            self.send(from, body, transport);
         }
     }
 
@@ -150,7 +150,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             }
             Some(Ask::Get { node, image, part, wanted }) => {
                 self.counters.parts_asked += u64::from(wanted.count_ones());
-                self.send(Some(node), Body::Get { image, part, wanted }, transport);
+                self.send(node, Body::Get { image, part, wanted }, transport);
             }
         }
     }

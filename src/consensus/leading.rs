@@ -3,9 +3,10 @@
 //! learners that have caught up.
 
 use raft::ProgressState;
-use rialto_protocol::types::{FRAME_HEADER_BYTES, Line, Nanos};
+use raft::eraftpb::Entry;
+use rialto_protocol::types::{Line, Nanos};
 
-use super::codec::Body;
+use super::codec::{Body, PLACEHOLDER};
 use super::failure::NodeFailure;
 use super::log::{Control, FrameLog};
 use super::node::Node;
@@ -46,24 +47,46 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         payload: Vec<Line>,
         transport: &mut impl Transport,
     ) -> Result<Result<(u64, u64), NotProposed>, NodeFailure> {
-        if !self.is_serving() {
+        // Messages that were taken may have ended the term, and what they caused is sent first.
+        if self.release.is_some() || self.raft.has_ready() {
+            self.drive(now, transport)?;
+        }
+        if !self.is_serving() || self.raft.raft.prs().get(self.settings.id.raft()).is_none() {
             return Ok(Err(NotProposed::NotServing));
         }
         if !self.may_propose() {
             return Ok(Err(NotProposed::Full));
         }
         let (term, index) = (self.term(), self.raft.raft.raft_log.last_index() + 1);
-        // The header is computed once Raft has appended the entry. Until then a placeholder of the
-        // same size takes its place.
-        if self.raft.propose(Vec::new(), vec![0; FRAME_HEADER_BYTES]).is_err() {
+        // What `RawNode::propose` does after the checks above, without its allocations. The header
+        // is computed once Raft has appended the entry.
+        let entry = Entry { data: PLACEHOLDER.into(), ..Entry::default() };
+        if !self.raft.raft.append_entry(&mut [entry]) {
             return Ok(Err(NotProposed::NotServing));
         }
+        self.raft.raft.bcast_append();
         let is_next = (self.term(), self.raft.raft.raft_log.last_index()) == (term, index);
         assert!(is_next, "raft did not append the proposal as {term}/{index}");
-        self.proposed.push_back((index, count, payload));
+        self.proposed = Some((index, count, payload));
         self.drive(now, transport)?;
-        assert!(self.proposed.is_empty(), "every proposed payload has its frame");
+        assert!(self.proposed.is_none(), "every proposed payload has its frame");
         Ok(Ok((index, term)))
+    }
+
+    /// As [`Node::propose`], with a copy of the payload in a buffer that is used again.
+    ///
+    /// # Errors
+    /// [`NotProposed`], or the failure after which the node must stop.
+    pub fn propose_lines(
+        &mut self,
+        now: Moment,
+        count: u16,
+        payload: &[Line],
+        transport: &mut impl Transport,
+    ) -> Result<Result<(u64, u64), NotProposed>, NodeFailure> {
+        let mut buffer = self.staging.buffer();
+        payload.clone_into(&mut buffer);
+        self.propose(now, count, buffer, transport)
     }
 
     /// The current log time. It continues after the times stamped by the last leader.
@@ -192,7 +215,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     pub(super) fn say_what_it_came_to(&mut self, transport: &mut impl Transport) {
         let (Some(sample), Some(leader)) = (self.sampled, self.leader()) else { return };
         if leader != self.settings.id && self.is_time_to_say_something() {
-            self.send(Some(leader), Body::Sample(sample), transport);
+            self.send(leader, Body::Sample(sample), transport);
         }
     }
 

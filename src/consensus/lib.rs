@@ -3,17 +3,20 @@
 //! arguments. The node provides one of the transports in this module.
 //!
 //! The Raft log is the command log. A frame is an entry; in messages an entry is the frame's
-//! header. Payloads travel separately, once to all nodes by multicast or with each message, and a
-//! follower holds an entry back until it has the payload. To Raft this looks like a slow network,
-//! so Raft's guarantees hold. What remains is to fetch lost payloads.
+//! header. A new frame travels in one message with its append. Otherwise payloads travel
+//! separately, and a follower holds an entry back until it has the payload. To Raft this looks like
+//! a slow network, so Raft's guarantees hold. What remains is to fetch lost payloads.
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 #[cfg(feature = "aeron")]
 pub mod aeron;
 mod catch_up;
+mod channel;
 mod codec;
 mod command_log;
+#[cfg(test)]
+mod commit_tests;
 mod failure;
 mod fitness;
 mod health;
@@ -27,8 +30,10 @@ mod members;
 mod node;
 mod operating;
 mod ready;
+mod receiving;
 mod repair;
 mod samples;
+mod sending;
 mod settings;
 mod staging;
 mod status;
@@ -37,6 +42,8 @@ mod strangers;
 mod transport;
 pub mod udp;
 
+#[doc(hidden)]
+pub use channel::Dropped;
 pub use codec::{Body, Codec, CodecError, Fetch, Packet};
 pub use command_log::{CommandLog, UNSYNCED_BYTES_MAX};
 pub use failure::NodeFailure;

@@ -5,13 +5,14 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddrV4;
 
-use raft::eraftpb::{Message, MessageType};
+use raft::eraftpb::Message;
 use raft::{Config, RawNode, StateRole};
-use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader, Line, Nanos};
+use rialto_protocol::types::{FRAME_HEADER_BYTES, Line, Nanos};
 use rialto_runtime::agent::LogClock;
 
 use super::catch_up::CatchUp;
-use super::codec::{Body, Codec, Fetch, MESSAGE_ENTRIES_MAX, Received, lines_of};
+use super::channel::{Channels, Dropped};
+use super::codec::{Body, Codec, Fetch, MESSAGE_ENTRIES_MAX};
 use super::failure::NodeFailure;
 use super::health::Health;
 use super::hold_back::HoldBack;
@@ -22,7 +23,7 @@ use super::samples::Samples;
 use super::staging::Staging;
 use super::storage::{LogStorage, applied};
 use super::strangers::Strangers;
-use super::{Change, Images, Members, Moment, NodeId, Place, Sample, Settings, Stand, Transport};
+use super::{Images, Members, Moment, NodeId, Place, Sample, Settings, Stand, Transport};
 
 /// Maximum number of messages that the leader has in flight to one follower.
 const INFLIGHT_MESSAGES_MAX: usize = 64;
@@ -34,8 +35,11 @@ pub struct Node<L: FrameLog, C> {
     pub(super) control: C,
     pub(super) saved: ControlState,
     pub(super) codec: Codec,
+    pub(super) channels: Channels,
     pub(super) staging: Staging,
     pub(super) held: HoldBack,
+    /// Why held entries must be passed to Raft before anything else is.
+    pub(super) release: Option<Release>,
     repair: Repair,
     pub(super) catch_up: CatchUp,
     pub(super) samples: Samples,
@@ -47,15 +51,18 @@ pub struct Node<L: FrameLog, C> {
     pub(super) divergence: Option<(Sample, u64)>,
     /// Ticks since this difference was found.
     pub(super) left_ticks: usize,
-    /// Proposed payloads that have no frame yet: index of the future frame, number of commands,
-    /// payload.
-    pub(super) proposed: VecDeque<(u64, u16, Vec<Line>)>,
+    /// The proposal that has no frame yet: index of the future frame, number of commands, payload.
+    pub(super) proposed: Option<(u64, u16, Vec<Line>)>,
     /// Raft's `Ready` values whose entries may not be durable yet.
     pub(super) unpersisted: VecDeque<Unpersisted>,
-    /// Index up to which all frames are committed and persisted on this node.
+    /// Messages that wait until the `Ready` with this number is durable.
+    pub(super) waiting: VecDeque<(u64, Message)>,
+    /// Index up to which all frames are committed, and readers of the log see them.
     pub(super) committed: u64,
+    /// When a leader announces its commit index, unless a frame does so before.
+    pub(super) notice_due: Option<Nanos>,
     /// The highest known incarnation of each host.
-    incarnations: BTreeMap<u32, u32>,
+    pub(super) incarnations: BTreeMap<u32, u32>,
     /// Nodes that asked to join, by host.
     pub(super) joining: BTreeMap<u32, NodeId>,
     /// Nodes that asked to join, and whose history is not known yet.
@@ -76,7 +83,7 @@ pub struct Node<L: FrameLog, C> {
     /// Time of the last message from a leader.
     pub(super) heard: Nanos,
     /// Highest commit index that a leader has announced.
-    told: u64,
+    pub(super) told: u64,
     /// Vote requests sent by this node: part of the seed of the election timeout.
     pub(super) elections: u64,
     pub(super) counters: NodeCounters,
@@ -90,13 +97,21 @@ pub struct Node<L: FrameLog, C> {
     pub forgets_votes: bool,
 }
 
-/// Messages that wait until the entries they acknowledge are durable.
+/// A `Ready` that was handled.
 #[derive(Debug)]
 pub(super) struct Unpersisted {
     pub(super) number: u64,
-    /// The messages can be sent once the log is durable up to this index.
+    /// It is persisted once the log is durable up to this index.
     pub(super) index: u64,
-    pub(super) messages: Vec<Message>,
+}
+
+/// What has arrived for the held entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Release {
+    /// The payload of the first.
+    Payload,
+    /// An append, which needs a response even if no entry can be passed on.
+    Append,
 }
 
 /// Counters of a node.
@@ -146,14 +161,18 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             max_inflight_msgs: INFLIGHT_MESSAGES_MAX,
             check_quorum: true,
             pre_vote: true,
+            // The next append announces a commit, or else a notice.
+            skip_bcast_commit: true,
             ..Config::default()
         };
         let storage = LogStorage::new(log, images, &saved, committed);
         let logger = slog::Logger::root(slog::Discard, slog::o!());
         let mut node = Self {
             codec: Codec::new(settings.cluster, &settings.key),
+            channels: Channels::new(now.wall),
             staging: Staging::new(settings.staging_bytes_max),
             held: HoldBack::default(),
+            release: None,
             repair: Repair::new(timing.patience),
             catch_up: CatchUp::new(timing.patience),
             samples: Samples::default(),
@@ -165,9 +184,11 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             settings,
             control,
             saved,
-            proposed: VecDeque::new(),
+            proposed: None,
             unpersisted: VecDeque::new(),
+            waiting: VecDeque::new(),
             committed,
+            notice_due: None,
             incarnations: BTreeMap::new(),
             joining: BTreeMap::new(),
             examined: BTreeMap::new(),
@@ -194,76 +215,16 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         Ok(node)
     }
 
-    /// Handles a received message.
-    ///
-    /// # Errors
-    /// [`NodeFailure`]: the node must stop.
-    pub fn receive(
-        &mut self,
-        now: Moment,
-        message: &[u8],
-        transport: &mut impl Transport,
-    ) -> Result<(), NodeFailure> {
-        #[cfg(feature = "sabotage")]
-        if self.forgets_votes {
-            self.raft.raft.vote = 0;
-        }
-        self.codec.follow(&self.settings.key);
-        let Ok((from, to, received)) = self.codec.clone().receive(message) else {
-            self.counters.unreadable += 1;
-            return Ok(());
-        };
-        let highest = self.incarnations.entry(from.host).or_default();
-        if from.host == self.settings.id.host {
-            return Ok(());
-        }
-        if from.incarnation < *highest || to.is_some_and(|to| to != self.settings.id) {
-            self.counters.stale_incarnation += 1;
-            return self.check_founding(to);
-        }
-        if *highest < from.incarnation {
-            self.heard_of.retain(|node, _| node.host != from.host);
-        }
-        *highest = from.incarnation;
-        self.heard_of.insert(from, now.monotonic);
-        let body = match received {
-            Received::Body(body) => body,
-            Received::Report(report) => {
-                self.note_report(now.monotonic, from, &report, transport);
-                return Ok(());
-            }
-        };
-        match body {
-            Body::Raft(_) | Body::Frame { .. } if self.strangers.is_proven(from) => {}
-            Body::Raft(message) => self.step(message, now)?,
-            Body::Frame { header, payload } => self.stage(header, payload),
-            Body::Fetch(fetch) => self.serve(from, fetch, transport),
-            Body::Join => self.note_join(from, transport),
-            Body::Survey => self.answer_survey(now.monotonic, (from, to.is_some()), transport),
-            Body::Stand(stand) => {
-                self.statuses.insert(from.host, (from, stand));
-                self.note_version(from, stand.supports);
-            }
-            Body::Sample(sample) => self.samples.note(from, sample),
-            body => self.exchange(now, from, &body, transport)?,
-        }
-        self.drive(now, transport)
+    /// Makes this node behave like the releases that know only version 1 of the messages, for
+    /// simulations of mixed clusters.
+    #[doc(hidden)]
+    pub fn imitate_earlier_release(&mut self) {
+        self.channels.is_earlier_release = true;
+        self.raft.skip_bcast_commit(false);
     }
 
-    /// Detects a second founding of the cluster, by a message `to` another incarnation of this
-    /// host. Two clusters with the same number and key would accept each other's entries. While a
-    /// founder is alone, no node of its own cluster can know another incarnation of its host.
-    fn check_founding(&self, to: Option<NodeId>) -> Result<(), NodeFailure> {
-        let own = self.settings.id;
-        let NodeId { host, .. } = own;
-        let Some(life) = to.filter(|to| to.host == host && *to != own) else { return Ok(()) };
-        let is_alone = self.saved.members.all().eq([own]);
-        let founded = self.log().payload(self.saved.members_index).and_then(Change::read);
-        let is_first = self.saved.members_index == 0 || founded == Some(vec![Change::Voter(own)]);
-        if is_alone && is_first { Err(NodeFailure::Founded { host, life }) } else { Ok(()) }
-    }
-
-    /// Does all due work: ticks, syncs, repair, and as a leader the management of members.
+    /// Does all due work: taken messages, ticks, syncs, repair, and as a leader the management of
+    /// members.
     ///
     /// # Errors
     /// [`NodeFailure`]: the node must stop.
@@ -272,9 +233,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         now: Moment,
         transport: &mut impl Transport,
     ) -> Result<(), NodeFailure> {
-        let tick = self.settings.timing.tick;
-        let late = now.monotonic.since(self.next_tick).0 / tick.0;
+        self.drive(now, transport)?;
         if now.monotonic >= self.next_tick {
+            let tick = self.settings.timing.tick;
+            let late = now.monotonic.since(self.next_tick).0 / tick.0;
             // After a stall a leader counts all missed ticks, so that it notices at once if no node
             // answers. Other nodes count one tick, so that waiting messages can be read before an
             // election starts.
@@ -290,9 +252,11 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             self.say_what_it_came_to(transport);
             self.say_where_it_stands(now, transport);
             self.care_for_health(now.monotonic, transport);
+            self.probe_silent_members(now.monotonic, transport);
             self.leave_if_diverged()?;
+            self.drive(now, transport)?;
         }
-        self.drive(now, transport)?;
+        self.announce_commit(now.monotonic, transport);
         self.fetch(now, transport);
         self.catch_up(now, transport);
         Ok(())
@@ -327,7 +291,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Time of the next due work, unless a message arrives or a sync finishes before.
     #[must_use]
     pub fn due(&self) -> Nanos {
-        let dues = [self.repair.due(), self.catch_up.due()].into_iter().flatten();
+        let dues = [self.repair.due(), self.catch_up.due(), self.notice_due].into_iter().flatten();
         dues.fold(self.next_tick, Nanos::min)
     }
 
@@ -373,7 +337,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.settings.id
     }
 
-    /// Index of the last frame that is committed and persisted on this node.
+    /// Index of the last frame that is committed on this node. It is also persisted here, unless
+    /// this node committed it as the leader by the disks of a quorum of others.
     #[must_use]
     pub const fn committed(&self) -> u64 {
         self.committed
@@ -425,105 +390,29 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         &self.counters
     }
 
+    /// Authentic messages that were dropped as replays.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn dropped(&self) -> Dropped {
+        self.channels.dropped
+    }
+
+    /// Number of hosts that lately sent messages of version 1.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn earlier_hosts(&self, now: Nanos) -> usize {
+        self.channels.earlier_hosts(now)
+    }
+
     /// The log and the control file, for the next start.
     #[must_use]
     pub fn into_parts(self) -> (L, C) {
         (self.raft.raft.r.raft_log.store.log, self.control)
     }
 
-    fn step(&mut self, mut message: Message, now: Moment) -> Result<(), NodeFailure> {
-        let last = self.log().chain().index;
-        let is_leaders = matches!(
-            message.get_msg_type(),
-            MessageType::MsgAppend | MessageType::MsgHeartbeat | MessageType::MsgSnapshot
-        );
-        if is_leaders && message.term >= self.term() {
-            self.heard = now.monotonic;
-            self.told = self.told.max(message.commit);
-        }
-        match message.get_msg_type() {
-            MessageType::MsgAppend if message.term >= self.term() => {
-                if self.fits(&message) {
-                    self.append(message);
-                }
-                return Ok(());
-            }
-            // Raft answers an old leader with its own, higher term.
-            MessageType::MsgAppend => message.clear_entries(),
-            MessageType::MsgSnapshot => {
-                self.is_told_where_the_log_begins(message);
-                return Ok(());
-            }
-            MessageType::MsgTimeoutNow if self.waits_for_disk() => return Ok(()),
-            // The leader commits only what this node acknowledged, so frames are missing here. Raft
-            // itself would panic.
-            MessageType::MsgHeartbeat if message.commit > last && message.term >= self.term() => {
-                return Err(NodeFailure::LostTail { commit: message.commit, last });
-            }
-            _ => {}
-        }
-        self.step_raft(message);
-        Ok(())
-    }
-
-    /// Passes a message to raft. Its errors mean that the sender or the receiver is not a member;
-    /// the message is then ignored as if it were lost.
-    pub(super) fn step_raft(&mut self, message: Message) {
-        drop(self.raft.step(message));
-    }
-
-    fn append(&mut self, message: Message) {
-        let log = &self.raft.raft.raft_log.store.log;
-        match self.held.offer(message, |index, term| has(log, index, term)) {
-            None => self.release(true),
-            Some(rejected) => self.step_raft(rejected),
-        }
-    }
-
-    /// Passes held entries whose payloads have arrived to raft. An append without entries is passed
-    /// only if `even_empty`.
-    fn release(&mut self, even_empty: bool) {
-        let log = &self.raft.raft.raft_log.store.log;
-        let present = |header: &FrameHeader| {
-            #[cfg(feature = "sabotage")]
-            if self.never_holds_back {
-                return true;
-            }
-            self.staging.holds(header)
-        };
-        let Some(message) = self.held.release(|index, term| has(log, index, term), present) else {
-            return;
-        };
-        if even_empty || !message.get_entries().is_empty() {
-            self.step_raft(message);
-        }
-    }
-
-    fn stage(&mut self, header: FrameHeader, payload: &[u8]) {
-        let chain = *self.log().chain();
-        // Of earlier terms only requested frames are useful; repaired frames can be of any term.
-        let is_of_use = u64::from(header.term) + 1 >= self.term() || self.held.wants(&header);
-        let is_known = header.index <= self.committed
-            || has(self.log(), header.index, header.term.into())
-            || self.staging.holds(&header);
-        if is_known || !is_of_use {
-            return;
-        }
-        let Some(lines) = lines_of(payload).filter(|lines| header.check_payload(lines).is_ok())
-        else {
-            self.counters.damaged_payloads += 1;
-            return;
-        };
-        self.staging.insert(header, lines, chain.end);
-        let awaited = self.held.held().next().is_some_and(|first| *first == header);
-        if awaited {
-            self.release(false);
-        }
-    }
-
     /// Sends requested frames: committed ones, and as the leader also uncommitted ones. The size of
     /// the answer is limited, whatever was requested.
-    fn serve(&mut self, from: NodeId, fetch: Fetch, transport: &mut impl Transport) {
+    pub(super) fn serve(&mut self, from: NodeId, fetch: Fetch, transport: &mut impl Transport) {
         let last = if self.is_leader() { self.log().chain().index } else { self.committed };
         let mut bytes = 0;
         for bit in (0..u64::from(u64::BITS)).filter(|bit| fetch.wanted >> bit & 1 == 1) {
@@ -535,7 +424,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             if bytes > FETCH_BYTES_MAX && bit != 0 {
                 return;
             }
-            self.send_frame(Some(from), &header, transport);
+            self.send_frame(from, &header, transport);
             self.counters.frames_served += 1;
         }
     }
@@ -554,7 +443,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             Some(other) if !others.is_empty() => others[other as usize % others.len()],
             _ => leader,
         };
-        self.send(Some(whom), Body::Fetch(request.fetch), transport);
+        self.send(whom, Body::Fetch(request.fetch), transport);
     }
 
     /// Checks that an observer is not a voter, because no vote must depend on it.

@@ -308,7 +308,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         };
         if self.is_time_to_say_something() {
             let stand = self.stand(now.monotonic);
-            self.send(Some(leader), Body::Stand(stand), transport);
+            self.send(leader, Body::Stand(stand), transport);
         }
     }
 

@@ -1,6 +1,5 @@
 //! Carries out what Raft has ready, in the required order: save the hard state, write frames to the
-//! log, send the messages that acknowledge frames only once these are persisted, and last apply
-//! commits.
+//! log, apply commits, and send. Messages that acknowledge frames wait until these are persisted.
 //!
 //! Only raft's asynchronous calls are used, so commits appear only in the next `Ready`.
 
@@ -11,11 +10,11 @@ use rialto_protocol::types::{Cause, FrameHeader, FrameKind, Line, Nanos};
 use twox_hash::XxHash3_64;
 use zerocopy::IntoBytes;
 
-use super::codec::{Body, MESSAGE_ENTRIES_MAX, Packet, entry_of, header_of, lines_of};
+use super::codec::{copy_to_lines, header_of};
 use super::failure::NodeFailure;
 use super::log::{Control, FrameLog};
 use super::node::{Node, Unpersisted};
-use super::{Change, Members, Moment, NodeId, PayloadMode, Settings, Transport};
+use super::{Change, Members, Moment, NodeId, Settings, Transport};
 
 /// Maximum number of `Ready` values handled in one duty cycle.
 const READIES_MAX: usize = 64;
@@ -28,32 +27,13 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         now: Moment,
         transport: &mut impl Transport,
     ) -> Result<(), NodeFailure> {
+        self.release();
         for _ in 0..READIES_MAX {
             self.persisted(transport);
             if !self.raft.has_ready() {
                 break;
             }
-            let mut ready = self.raft.ready();
-            if let Some(hard) = ready.hs() {
-                self.save_hard_state(hard)?;
-            }
-            let entries = ready.take_entries();
-            for entry in &entries {
-                self.store(entry, now, transport)?;
-            }
-            // Only a leader has such messages. They do not depend on its own log being durable.
-            for message in ready.take_messages() {
-                self.send_raft(message, transport);
-            }
-            let previous = self.unpersisted.back().map_or(0, |earlier| earlier.index);
-            self.unpersisted.push_back(Unpersisted {
-                number: ready.number(),
-                index: entries.last().map_or(previous, |entry| entry.index),
-                messages: ready.take_persisted_messages(),
-            });
-            let committed = ready.take_committed_entries();
-            self.raft.advance_append_async(ready);
-            self.deliver(&committed)?;
+            self.carry_out_ready(now, transport)?;
         }
         if self.settings.durability == Durability::Disk
             && self.log().synced() < self.log().chain().index
@@ -62,6 +42,45 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
         self.held.enter_term(self.term());
         self.draw_election_timeout();
+        self.plan_notice(now.monotonic);
+        Ok(())
+    }
+
+    fn carry_out_ready(
+        &mut self,
+        now: Moment,
+        transport: &mut impl Transport,
+    ) -> Result<(), NodeFailure> {
+        let mut ready = self.raft.ready();
+        if let Some(hard) = ready.hs() {
+            self.save_hard_state(hard)?;
+        }
+        let entries = ready.take_entries();
+        for entry in &entries {
+            self.store(entry, now)?;
+        }
+        let (number, committed) = (ready.number(), ready.take_committed_entries());
+        let previous = self.unpersisted.back().map_or(0, |earlier| earlier.index);
+        let index = entries.last().map_or(previous, |entry| entry.index);
+        self.unpersisted.push_back(Unpersisted { number, index });
+        // Only a leader has messages of the first kind, which do not wait for its own disk.
+        let (mut at_once, mut later) = (ready.take_messages(), ready.take_persisted_messages());
+        self.raft.advance_append_async(ready);
+        self.deliver(&committed)?;
+        self.deliver_ahead_of_disk();
+        self.waiting.extend(later.drain(..).map(|message| (number, message)));
+        for entry in &entries {
+            if self.is_own(entry) {
+                self.spread(now.monotonic, entry.index, &mut at_once, transport);
+            }
+        }
+        for message in at_once.drain(..) {
+            self.send_raft(message, transport);
+        }
+        // If Raft has given its buffer of messages away, it would allocate another.
+        if self.raft.raft.msgs.capacity() == 0 {
+            self.raft.raft.msgs = if at_once.capacity() > 0 { at_once } else { later };
+        }
         Ok(())
     }
 
@@ -81,14 +100,18 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             Durability::Memory => self.log().chain().index,
             Durability::Disk => self.log().synced(),
         };
-        while self.unpersisted.front().is_some_and(|ready| ready.index <= durable) {
-            let ready = self.unpersisted.pop_front().expect("seen above");
+        let mut persisted = 0;
+        while let Some(ready) = self.unpersisted.pop_front_if(|ready| ready.index <= durable) {
             self.raft.on_persist_ready(ready.number);
-            for message in ready.messages {
-                // Messages of an earlier term may no longer be true, and no node waits for them.
-                if message.term >= self.term() {
-                    self.send_raft(message, transport);
-                }
+            persisted = ready.number;
+        }
+        let is_due = |(number, _): &(u64, Message)| *number <= persisted;
+        while let Some((_, message)) = self.waiting.pop_front_if(|next| is_due(next)) {
+            let next = self.waiting.front().filter(|next| is_due(next));
+            let is_implied = next.is_some_and(|(_, next)| implies(next, &message));
+            // Messages of an earlier term may no longer be true, and no node waits for them.
+            if message.term >= self.term() && !is_implied {
+                self.send_raft(message, transport);
             }
         }
     }
@@ -103,12 +126,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// Writes the frame of an entry to the log. A received frame has its staged payload; this
     /// node's own entry gets its frame here.
-    fn store(
-        &mut self,
-        entry: &Entry,
-        now: Moment,
-        transport: &mut impl Transport,
-    ) -> Result<(), NodeFailure> {
+    fn store(&mut self, entry: &Entry, now: Moment) -> Result<(), NodeFailure> {
         if entry.index <= self.log().chain().index {
             let keep = entry.index - 1;
             assert!(keep >= self.committed, "frame {} is committed and would be cut", entry.index);
@@ -118,8 +136,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 ready.index = ready.index.min(keep);
             }
         }
-        let is_own = self.raft.raft.state == StateRole::Leader && entry.term == self.term();
-        let (header, payload) = if is_own {
+        let (header, payload) = if self.is_own(entry) {
             self.frame(entry, now)
         } else {
             let header = header_of(entry);
@@ -131,10 +148,12 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             (header, payload)
         };
         self.log_mut().append(&header, &payload)?;
-        if is_own && self.settings.payload == PayloadMode::Multicast && header.payload_bytes > 0 {
-            self.send_frame(None, &header, transport);
-        }
+        self.staging.recycle(payload);
         Ok(())
+    }
+
+    fn is_own(&self, entry: &Entry) -> bool {
+        self.raft.raft.state == StateRole::Leader && entry.term == self.term()
     }
 
     fn staged(&mut self, header: &FrameHeader) -> Vec<Line> {
@@ -150,10 +169,12 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Builds the frame of an entry that this node proposed, or that Raft added as the leader.
     fn frame(&mut self, entry: &Entry, now: Moment) -> (FrameHeader, Vec<Line>) {
         let mut chain = *self.log().chain();
-        let (kind, count, payload) = match self.proposed.pop_front_if(|p| p.0 == entry.index) {
+        let (kind, count, payload) = match self.proposed.take_if(|p| p.0 == entry.index) {
             Some((_, count, payload)) => (FrameKind::Normal, count, payload),
             None if entry.get_entry_type() == EntryType::EntryConfChangeV2 => {
-                let lines = lines_of(&entry.context).expect("made of lines by `propose_changes`");
+                let mut lines = Vec::new();
+                let is_whole = copy_to_lines(&entry.context, &mut lines);
+                assert!(is_whole, "made of lines by `propose_changes`");
                 (FrameKind::ConfChange, 0, lines)
             }
             None => (FrameKind::Noop, 0, Vec::new()),
@@ -175,12 +196,35 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 self.change_members(entry.index)?;
             }
         }
-        self.committed = last.index;
         self.raft.advance_apply_to(last.index);
-        let decided = self.log().header(last.index).expect("committed, and so in the log");
-        self.staging.pass(decided.start.plus(decided.frame_bytes()));
-        self.log_mut().commit(last.index);
+        self.commit(last.index);
         Ok(())
+    }
+
+    /// Raft hands out only committed entries that are durable here. A leader goes further: the
+    /// frames that Raft has committed are on a quorum of disks, whether or not its own is among
+    /// them. A change of the membership still waits, because the control file must not be ahead of
+    /// the log.
+    fn deliver_ahead_of_disk(&mut self) {
+        if !self.is_leader() || self.channels.is_earlier_release {
+            return;
+        }
+        let is_change = |header: FrameHeader| header.kind == FrameKind::ConfChange as u8;
+        let decided = self.committed + 1..=self.raft.raft.raft_log.committed;
+        let ahead = decided.take_while(|at| self.log().header(*at).is_some_and(|h| !is_change(h)));
+        if let Some(last) = ahead.last() {
+            self.commit(last);
+        }
+    }
+
+    /// Lets readers see the frames up to this index.
+    fn commit(&mut self, index: u64) {
+        if index > self.committed {
+            self.committed = index;
+            let decided = self.log().header(index).expect("committed, and so in the log");
+            self.staging.pass(decided.start.plus(decided.frame_bytes()));
+            self.log_mut().commit(index);
+        }
     }
 
     /// Applies a change of the membership and saves the result at once. Without it a restarted node
@@ -251,73 +295,15 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             Change::Voter(_) | Change::Remove(_) | Change::Learner(_) | Change::Found(_) => {}
         }
     }
+}
 
-    fn send_raft(&mut self, mut message: Message, transport: &mut impl Transport) {
-        let to = NodeId::from_raft(message.to);
-        match message.get_msg_type() {
-            MessageType::MsgRequestPreVote | MessageType::MsgRequestVote => self.elections += 1,
-            MessageType::MsgAppend => {
-                let mut entries = message.take_entries().into_vec();
-                entries.truncate(MESSAGE_ENTRIES_MAX);
-                for entry in &mut entries {
-                    // The frame exists by now, but Raft still sends the bare proposal while its
-                    // `Ready` is being handled. Replace it by the frame's header.
-                    let header = self.log().header(entry.index).expect("frames precede messages");
-                    assert_eq!(u64::from(header.term), entry.term, "entry {}", entry.index);
-                    *entry = entry_of(&header);
-                    if self.settings.payload == PayloadMode::Unicast && header.payload_bytes > 0 {
-                        self.send_frame(Some(to), &header, transport);
-                    }
-                }
-                message.set_entries(entries.into());
-            }
-            MessageType::MsgSnapshot => return self.tell_where_the_log_begins(message, transport),
-            // This node never forwards proposals or reads to another leader.
-            MessageType::MsgPropose | MessageType::MsgReadIndex => return,
-            _ => {}
-        }
-        self.send(Some(to), Body::Raft(message), transport);
-    }
-
-    pub(super) fn send_frame(
-        &mut self,
-        to: Option<NodeId>,
-        header: &FrameHeader,
-        transport: &mut impl Transport,
-    ) {
-        let Self { raft, codec, buffer, settings, .. } = self;
-        let payload = raft.store().log.payload(header.index).expect("its header is there");
-        let body = Body::Frame { header: *header, payload: Line::bytes(payload) };
-        codec.encode(&Packet { from: settings.id, to, body }, buffer);
-        match to {
-            Some(to) => transport.send(to.host, buffer),
-            None => transport.publish(buffer),
-        }
-    }
-
-    /// Sends a message to a host, in whatever incarnation it is.
-    pub(super) fn send_to_host(
-        &mut self,
-        host: u32,
-        body: Body<'_>,
-        transport: &mut impl Transport,
-    ) {
-        let packet = Packet { from: self.settings.id, to: None, body };
-        self.codec.encode(&packet, &mut self.buffer);
-        transport.send(host, &self.buffer);
-    }
-
-    pub(super) fn send(
-        &mut self,
-        to: Option<NodeId>,
-        body: Body<'_>,
-        transport: &mut impl Transport,
-    ) {
-        let packet = Packet { from: self.settings.id, to, body };
-        self.codec.encode(&packet, &mut self.buffer);
-        match to {
-            Some(to) => transport.send(to.host, &self.buffer),
-            None => transport.publish(&self.buffer),
-        }
-    }
+/// Whether `later` acknowledges all that `earlier` is the response to, so that it alone is sent.
+fn implies(later: &Message, earlier: &Message) -> bool {
+    let responds = |message: &Message| message.get_msg_type() == MessageType::MsgAppendResponse;
+    let is_same_leader = (later.to, later.term) == (earlier.to, earlier.term);
+    responds(later)
+        && responds(earlier)
+        && is_same_leader
+        && !later.reject
+        && later.index >= earlier.index
 }

@@ -2,15 +2,20 @@
 //! of the log are dropped first, then those farthest after it. No frame is here and in the log at
 //! the same time.
 
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 
 use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameHeader, Line, Position};
 
-/// Frames by position and term. These identify a frame, because two leaders never share a term, and
-/// one leader never builds two frames for one position.
+/// Maximum number of payload buffers that are used again: those of a burst of messages.
+const SPARE_MAX: usize = 64;
+
+/// Frames ordered by position and term. These identify a frame, because two leaders never share a
+/// term, and one leader never builds two frames for one position.
 #[derive(Debug)]
 pub(super) struct Staging {
-    frames: BTreeMap<(Position, u32), (FrameHeader, Vec<Line>)>,
+    /// Frames come and go near the ends, where a queue is fast and allocates nothing.
+    frames: VecDeque<(FrameHeader, Vec<Line>)>,
+    spare: Vec<Vec<Line>>,
     bytes: usize,
     bytes_max: usize,
 }
@@ -19,33 +24,47 @@ impl Staging {
     /// Creates an empty store for at most `bytes_max` bytes of frames.
     #[must_use]
     pub(super) fn new(bytes_max: usize) -> Self {
-        Self { frames: BTreeMap::new(), bytes: 0, bytes_max }
+        Self { frames: VecDeque::new(), spare: Vec::new(), bytes: 0, bytes_max }
+    }
+
+    /// A buffer for a payload, with any contents.
+    pub(super) fn buffer(&mut self) -> Vec<Line> {
+        // Frames that stay for long must not keep the large buffers of others.
+        let passes_soon = self.frames.len() < SPARE_MAX;
+        self.spare.pop_if(|_| passes_soon).unwrap_or_default()
+    }
+
+    /// Takes a buffer back.
+    pub(super) fn recycle(&mut self, buffer: Vec<Line>) {
+        if self.spare.len() < SPARE_MAX && buffer.capacity() > 0 {
+            self.spare.push(buffer);
+        }
     }
 
     /// Stores a frame with verified checksums. `log_end` is the current end of the log.
     pub(super) fn insert(&mut self, header: FrameHeader, payload: Vec<Line>, log_end: Position) {
         let size = bytes_of(&header);
-        if self.frames.contains_key(&key(&header)) || size > self.bytes_max {
+        if self.find(&header).is_ok() || size > self.bytes_max {
             return;
         }
         while self.bytes + size > self.bytes_max {
-            let passed = self.frames.first_key_value().filter(|((start, _), _)| *start < log_end);
-            let victim = passed.or(self.frames.last_key_value()).map(|(key, _)| *key);
-            let Some(victim) = victim else { return };
-            if victim.0 >= log_end && key(&header) > victim {
+            if self.frames.front().is_some_and(|(first, _)| first.start < log_end) {
+                self.remove(0);
+            } else if self.frames.back().is_some_and(|(last, _)| key(last) > key(&header)) {
+                self.remove(self.frames.len() - 1);
+            } else {
                 return; // The new frame is the farthest one.
             }
-            self.remove(victim);
         }
         self.bytes += size;
-        self.frames.insert(key(&header), (header, payload));
+        let (Ok(at) | Err(at)) = self.find(&header);
+        self.frames.insert(at, (header, payload));
     }
 
     /// Whether the frame with exactly this header is here, or needs no payload.
     #[must_use]
     pub(super) fn holds(&self, header: &FrameHeader) -> bool {
-        header.payload_bytes == 0
-            || self.frames.get(&key(header)).is_some_and(|(held, _)| held == header)
+        header.payload_bytes == 0 || self.place_of(header).is_some()
     }
 
     /// Removes and returns the payload of the frame with this header.
@@ -53,20 +72,13 @@ impl Staging {
         if header.payload_bytes == 0 {
             return Some(Vec::new());
         }
-        if !self.holds(header) {
-            return None;
-        }
-        self.remove(key(header)).map(|(_, payload)| payload)
+        self.remove(self.place_of(header)?)
     }
 
     /// Drops all frames before `position`, up to which the log is committed.
     pub(super) fn pass(&mut self, position: Position) {
-        while let Some(((start, term), _)) = self.frames.first_key_value() {
-            let first = (*start, *term);
-            if first.0 >= position {
-                break;
-            }
-            self.remove(first);
+        while self.frames.front().is_some_and(|(first, _)| first.start < position) {
+            self.remove(0);
         }
     }
 
@@ -82,10 +94,18 @@ impl Staging {
         self.bytes_max
     }
 
-    fn remove(&mut self, key: (Position, u32)) -> Option<(FrameHeader, Vec<Line>)> {
-        let removed = self.frames.remove(&key)?;
-        self.bytes -= bytes_of(&removed.0);
-        Some(removed)
+    fn find(&self, header: &FrameHeader) -> Result<usize, usize> {
+        self.frames.binary_search_by_key(&key(header), |(held, _)| key(held))
+    }
+
+    fn place_of(&self, header: &FrameHeader) -> Option<usize> {
+        self.find(header).ok().filter(|at| self.frames[*at].0 == *header)
+    }
+
+    fn remove(&mut self, at: usize) -> Option<Vec<Line>> {
+        let (header, payload) = self.frames.remove(at)?;
+        self.bytes -= bytes_of(&header);
+        Some(payload)
     }
 }
 

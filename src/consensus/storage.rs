@@ -5,7 +5,7 @@ use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 use rialto_protocol::types::FRAME_HEADER_BYTES;
 
-use super::codec::entry_of;
+use super::codec::{PLACEHOLDER, entry_with};
 use super::{ControlState, FrameLog, Images};
 
 /// Approximate size of an entry in a message, as raft measures it when it limits messages.
@@ -83,7 +83,8 @@ impl<L: FrameLog> Storage for LogStorage<L> {
         let size = max_size.into().unwrap_or(u64::MAX);
         let count = (size / ENTRY_BYTES).max(1);
         let high = high.min(low.saturating_add(count));
-        let entries = (low..high).map(|index| self.log.header(index).map(|h| entry_of(&h)));
+        let entry = |index| Some(entry_with(&self.log.header(index)?, PLACEHOLDER.into()));
+        let entries = (low..high).map(entry);
         entries.collect::<Option<_>>().ok_or_else(|| self.lacks(low).into())
     }
 

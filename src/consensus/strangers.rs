@@ -10,12 +10,12 @@ use std::collections::BTreeMap;
 
 use raft::eraftpb::Message;
 use rialto_event_store::Identity;
-use rialto_protocol::types::Nanos;
+use rialto_protocol::types::{FrameHeader, Nanos};
 use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
 use zerocopy::IntoBytes as _;
 
-use super::codec::{Body, header_of};
+use super::codec::Body;
 use super::log::{Control, FrameLog};
 use super::node::{Node, has};
 use super::{NodeId, Transport};
@@ -127,7 +127,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             self.joining.insert(from.host, from);
         } else if self.is_serving() {
             self.examined.insert(from.host, from);
-            self.send(Some(from), Body::Survey, transport);
+            self.send(from, Body::Survey, transport);
         }
     }
 
@@ -190,23 +190,23 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
     }
 
-    /// Checks that an append of the current leader fits this node's log. If it does not, the sender
-    /// is a stranger.
-    pub(super) fn fits(&mut self, append: &Message) -> bool {
+    /// Checks that an append of the current leader, with these entries, fits this node's log. If it
+    /// does not, the sender is a stranger.
+    pub(super) fn fits(&mut self, append: &Message, entries: &[FrameHeader]) -> bool {
         if !self.strangers.are_checked {
             return true;
         }
-        let (log, entries) = (self.log(), append.get_entries());
+        let log = self.log();
         let follows = if has(log, append.index, append.log_term) {
             let next = log.header(append.index + 1);
             let hash = next.map_or(log.chain().hash, |next| next.previous_hash);
-            entries.first().is_none_or(|first| header_of(first).previous_hash == hash)
+            entries.first().is_none_or(|first| first.previous_hash == hash)
         } else {
             append.index > self.committed || append.index < log.base().0
         };
         let mut committed = entries.iter().take_while(|entry| entry.index <= self.committed);
-        let fits = follows
-            && committed.all(|entry| log.header(entry.index).is_none_or(|h| h == header_of(entry)));
+        let fits =
+            follows && committed.all(|entry| log.header(entry.index).is_none_or(|h| h == *entry));
         if !fits {
             let from = NodeId::from_raft(append.from);
             self.strangers.proven.insert(from.host, from);

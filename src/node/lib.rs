@@ -355,7 +355,9 @@ impl Node {
                 node.follow_behind(config, &known, synced)?;
             }
             if let config::Retention::Needed(kept) = config.retention() {
-                let control = (node.control.clone(), node.background.is_some());
+                // A leader commits by the disks of the others too.
+                let is_behind = behind || (node.role.is_some() && !volatile);
+                let control = (node.control.clone(), is_behind);
                 let retention = Retention::start(config, kept.clone(), held, control, reporter)?;
                 node.retention = Some(retention);
             }

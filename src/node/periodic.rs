@@ -122,10 +122,10 @@ impl Node {
         Ok(self.control.update(|state| Control { durable, durable_sequence, ..state })?)
     }
 
-    /// The end of the command log, which the sequencer has made durable: its position, and the
+    /// The end of the committed commands that are on this node's disk: its position, and the
     /// sequence of the next command. A log in memory is never durable.
     pub(super) fn durable_end(&mut self) -> Result<(Position, u64), NodeError> {
-        let end = self.commands.committed();
+        let end = self.role.as_ref().map_or_else(|| self.commands.committed(), Role::durable);
         if self.volatile || end == Position::FIRST {
             return Ok((Position::FIRST, 1));
         }

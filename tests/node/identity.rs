@@ -120,7 +120,7 @@ fn a_wiped_host_without_the_key_founds_nothing_while_a_survivor_runs() {
 }
 
 /// Clusters in which some nodes run the program of the last release.
-mod long {
+pub(crate) mod long {
     use std::path::PathBuf;
     use std::process::Command;
 
@@ -129,13 +129,13 @@ mod long {
 
     use super::*;
 
-    fn release() -> PathBuf {
+    pub(crate) fn release() -> PathBuf {
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/program.sh");
         prints(&mut Command::new(script)).trim().into()
     }
 
     /// Starts three voters; those of `released` run the program of the release.
-    fn start(released: &[u32]) -> Cluster {
+    pub(crate) fn start(released: &[u32]) -> Cluster {
         let mut cluster = Cluster::unstarted("");
         let site = |host| {
             let setup = Setup { host, logs: Logs::BehindOnDisk, ..Setup::default() };

@@ -82,4 +82,5 @@ mod trading;
 mod traffic;
 mod tshark;
 mod ufo;
+mod upgrade;
 mod views;

@@ -66,7 +66,7 @@ fn a_node_killed_under_load_loses_and_repeats_nothing() {
 }
 
 /// Checks that every order acknowledged to a trader is in the log exactly once.
-fn told_once(trader: &Trader, events: &FrameList) -> Result<(), String> {
+pub(crate) fn told_once(trader: &Trader, events: &FrameList) -> Result<(), String> {
     let mut accepted = BTreeMap::new();
     for message in port_stream(events, trader.port) {
         if let Ok(Outbound::Accepted(message, _)) = Outbound::parse(&message) {

@@ -34,12 +34,18 @@ pub(crate) struct Traffic {
 impl Traffic {
     /// Starts the traders, each with its own random numbers derived from `seed`.
     pub(crate) fn start(node: &Node, seed: u64) -> Self {
+        Self::start_at(std::slice::from_ref(node), seed)
+    }
+
+    /// As [`Traffic::start`], at whichever of `nodes` serves. The first has founded their cluster.
+    pub(crate) fn start_at(nodes: &[Node], seed: u64) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let (tell, heard) = channel();
         let trade = |(port, number): (&'static str, u64)| {
             let random = Random(seed.wrapping_mul(1_000).wrapping_add(number));
-            let credentials = node.site.credentials(port);
-            let trader = Trader::new(port, node.site.order_entry, credentials, random);
+            let credentials = nodes[0].site.credentials(port);
+            let addresses = nodes.iter().map(|node| node.site.order_entry).collect();
+            let trader = Trader::new(port, addresses, credentials, random);
             let (stop, tell) = (Arc::clone(&stop), tell.clone());
             thread::spawn(move || trader.trade(&stop, &tell))
         };
@@ -54,6 +60,12 @@ impl Traffic {
         }
     }
 
+    /// As [`Traffic::wait`], without the messages received so far.
+    pub(crate) fn wait_for_new(&self, count: usize) {
+        self.heard.try_iter().for_each(drop);
+        self.wait(count);
+    }
+
     /// Stops the traders when all their orders are answered, and returns them.
     pub(crate) fn finish(self) -> Vec<Trader> {
         self.stop.store(true, Ordering::Relaxed);
@@ -66,7 +78,7 @@ impl Traffic {
 /// A trader.
 pub(crate) struct Trader {
     pub(crate) port: &'static str,
-    address: SocketAddr,
+    addresses: Vec<SocketAddr>,
     credentials: Credentials,
     session: Option<SessionClient>,
     /// The session id of the day, blank before the first login.
@@ -84,13 +96,13 @@ pub(crate) struct Trader {
 impl Trader {
     fn new(
         port: &'static str,
-        address: SocketAddr,
+        addresses: Vec<SocketAddr>,
         credentials: Credentials,
         random: Random,
     ) -> Self {
         Self {
             port,
-            address,
+            addresses,
             credentials,
             session: None,
             day: SessionId::BLANK,
@@ -152,8 +164,9 @@ impl Trader {
     /// are in the stream.
     fn come_back(&mut self) -> Result<(), ClientError> {
         let next = 1 + self.random.below(self.stream.len() + 1) as u64;
+        let mut addresses = self.addresses.iter().cycle();
         let mut session = wait_for("the trader logs in", || {
-            match SessionClient::login(self.address, self.credentials, self.day, next, SOON) {
+            match SessionClient::login(*addresses.next()?, self.credentials, self.day, next, SOON) {
                 Err(ClientError::Refused(reason)) => panic!("{}: {reason:?}", self.port),
                 result => result.ok(),
             }

@@ -5,12 +5,12 @@ use rialto_event_store::{ExchangeId, Identity};
 use rialto_protocol::types::Nanos;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
-use super::{Body, Codec, CodecError, Envelope, Packet};
+use super::{Body, Codec, Envelope, Packet, Seal};
 use crate::fitness::Report;
 use crate::strangers::{History, Stranger};
 use crate::{Fitness, NodeId, SettingHashes, Troubles};
 
-const REPORT: u8 = 42;
+pub(super) const REPORT: u8 = 42;
 
 /// The payload of a report.
 #[derive(FromBytes, IntoBytes, Immutable)]
@@ -26,19 +26,13 @@ struct Payload {
     refusal: u64,
 }
 
-/// The contents of a received message.
-#[derive(Debug, PartialEq)]
-pub(crate) enum Received<'a> {
-    Body(Body<'a>),
-    Report(Report),
-}
-
 impl Codec {
     /// Encodes a report into `out`, replacing its contents.
     pub(crate) fn encode_report(
         &self,
         (from, to): (NodeId, NodeId),
         report: &Report,
+        seal: Seal,
         out: &mut Vec<u8>,
     ) {
         let envelope = Envelope {
@@ -49,8 +43,7 @@ impl Codec {
             payload_bytes: u32::try_from(size_of::<Payload>()).expect("small"),
             ..self.envelope(&Packet { from, to: Some(to), body: Body::Survey })
         };
-        out.clear();
-        out.extend_from_slice(envelope.as_bytes());
+        Self::begin(envelope, seal, out);
         let History { identity, committed, mark, refusal } = report.history;
         let payload = Payload {
             settings: report.settings,
@@ -63,26 +56,10 @@ impl Codec {
         out.extend_from_slice(payload.as_bytes());
         self.sign(out);
     }
-
-    /// Decodes a message of any kind. Returns its sender, its receiver and its contents.
-    pub(crate) fn receive<'a>(
-        &self,
-        bytes: &'a [u8],
-    ) -> Result<(NodeId, Option<NodeId>, Received<'a>), CodecError> {
-        let (envelope, rest) = self.open(bytes)?;
-        if envelope.kind != REPORT {
-            let Packet { from, to, body } = self.packet(&envelope, rest)?;
-            return Ok((from, to, Received::Body(body)));
-        }
-        let [from, to] =
-            [envelope.from, envelope.to].map(|[host, incarnation]| NodeId { host, incarnation });
-        let report = read(&envelope, rest).filter(|_| from.host != 0 && to.host != 0);
-        Ok((from, Some(to), Received::Report(report.ok_or(CodecError::Malformed)?)))
-    }
 }
 
 /// Ignores other fields and further bytes, so that a later release can report more.
-fn read(envelope: &Envelope, payload: &[u8]) -> Option<Report> {
+pub(super) fn read(envelope: &Envelope, payload: &[u8]) -> Option<Report> {
     let troubles = Troubles(envelope.wanted.try_into().ok()?);
     let Payload { settings, exchange, generation, committed, mark, refusal } =
         Payload::read_from_prefix(payload).ok()?.0;
@@ -103,7 +80,7 @@ mod tests {
     use proptest::prelude::*;
     use rialto_protocol::types::ClusterKey;
 
-    use super::super::ENVELOPE_BYTES;
+    use super::super::{CodecError, Contents, ENVELOPE_BYTES, Incoming};
     use super::*;
 
     proptest! {
@@ -121,8 +98,9 @@ mod tests {
             let history = History { identity, committed, mark, refusal };
             let report = Report { fitness, pause: Nanos(pause), settings, history };
             let (from, to, mut bytes) = (NodeId::first(1), NodeId::first(2), Vec::new());
-            codec.encode_report((from, to), &report, &mut bytes);
-            let sent = Ok((from, Some(to), Received::Report(report)));
+            codec.encode_report((from, to), &report, Seal::Version1, &mut bytes);
+            let contents = Contents::Report(report);
+            let sent = Ok(Incoming { from, to: Some(to), seal: Seal::Version1, contents });
             prop_assert_eq!(&codec.receive(&bytes), &sent);
 
             let mut longer = [&bytes[..], &[9; 8]].concat();

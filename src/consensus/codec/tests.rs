@@ -107,8 +107,9 @@ proptest! {
         if let Some(cut) = cut {
             bytes.truncate(ENVELOPE_BYTES.max(cut % (bytes.len() + 1)));
         }
-        let mac = codec().mac_of(&bytes);
-        bytes[ENVELOPE_BYTES - MAC_BYTES..ENVELOPE_BYTES].copy_from_slice(&mac);
+        // Version 2 has a test of its own.
+        prop_assume!(bytes[4] != 2);
+        codec().sign(&mut bytes);
         if let Ok(read) = codec().decode(&bytes) {
             prop_assert_eq!(encoded(&read), bytes);
         }
@@ -203,8 +204,6 @@ fn entries_that_do_not_follow_each_other_are_malformed() {
 
 #[test]
 fn the_encoding_of_a_heartbeat_and_a_request_is_fixed() {
-    let hex =
-        |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
     let envelope = [
         "524c434d01030000efcdab896745230101000000020000000300000004000000",
         "0500000000000000000000000000000000000000000000002a00000000000000",
@@ -222,3 +221,99 @@ fn the_encoding_of_a_heartbeat_and_a_request_is_fixed() {
 
 /// Computed by another implementation of HMAC, Python's.
 const HEARTBEAT_MAC: &str = "eaa5f7f615d2180609df759265243cfcc5c1e0f529c199ad73808f36e6e5a814";
+
+const SEAL: Seal = Seal::Version2 { serial: 77 };
+
+fn carried(lines: usize, receivers: &[Receiver]) -> Vec<u8> {
+    let (header, payload) = frame(6, 3, FrameKind::Normal, lines);
+    let payload = Line::bytes(&payload);
+    let (carried, mut bytes) =
+        (Carried { header, payload, log_term: 2, commit: 5, receivers }, vec![]);
+    codec().encode_carried(FROM, &carried, SEAL, &mut bytes);
+    assert_eq!(codec().receive(&bytes).unwrap().contents, Contents::Carried(carried));
+    bytes
+}
+
+fn notice() -> Vec<u8> {
+    let mut bytes = Vec::new();
+    codec().encode_notice(super::heartbeat((FROM, TO), 5, 42), SEAL, &mut bytes);
+    bytes
+}
+
+fn any_of_version_2() -> impl Strategy<Value = Vec<u8>> {
+    let raft = any_raft().prop_map(|packet| {
+        let mut bytes = Vec::new();
+        codec().encode_as(&packet, SEAL, &mut bytes);
+        assert_eq!(codec().decode(&bytes), Ok(packet));
+        bytes
+    });
+    let receivers = prop::collection::vec(any::<Receiver>(), 0..4);
+    let carried = (0..3_usize, receivers).prop_map(|(lines, receivers)| carried(lines, &receivers));
+    prop_oneof![raft, carried, Just(notice())]
+}
+
+proptest! {
+    #[test]
+    fn any_changed_bit_breaks_the_mac_of_version_2(
+        mut bytes in any_of_version_2(),
+        at in any::<usize>(),
+    ) {
+        let key = ClusterKey::new([9; ClusterKey::BYTES]);
+        prop_assert_eq!(Codec::new(1, &key).decode(&bytes), Err(CodecError::Mac));
+        let bit = at % (bytes.len() * 8);
+        bytes[bit / 8] ^= 1 << (bit % 8);
+        prop_assert_eq!(codec().decode(&bytes), Err(CodecError::Mac));
+    }
+
+    #[test]
+    fn authentic_bytes_of_version_2_are_refused_or_decoded_unambiguously(
+        mut bytes in any_of_version_2(),
+        changes in prop::collection::vec((5..200_usize, 0..13_u8), 0..3),
+        cut in prop::option::of(0..200_usize),
+    ) {
+        bytes.truncate(bytes.len() - mac::MAC_BYTES);
+        bytes.truncate(size_of::<Envelope>().saturating_add(cut.unwrap_or(usize::MAX)));
+        for (at, value) in changes {
+            if let Some(byte) = bytes.get_mut(at) {
+                *byte = value;
+            }
+        }
+        let (codec, mut again) = (codec(), Vec::new());
+        codec.sign(&mut bytes);
+        let Ok(Incoming { from, to, seal, contents }) = codec.receive(&bytes) else {
+            return Ok(());
+        };
+        match contents {
+            Contents::Body(body) => codec.encode_as(&Packet { from, to, body }, seal, &mut again),
+            Contents::Carried(carried) => codec.encode_carried(from, &carried, seal, &mut again),
+            Contents::Notice(notice) => codec.encode_notice(notice, seal, &mut again),
+            Contents::Report(_) => unreachable!("no change writes its kind"),
+        }
+        prop_assert_eq!(again, bytes);
+    }
+}
+
+#[test]
+fn a_carried_frame_is_an_append_only_for_its_receivers() {
+    let bytes = carried(1, &[TO.raft().to_le_bytes()]);
+    let Contents::Carried(read) = codec().receive(&bytes).unwrap().contents else { panic!() };
+    let append = read.append(FROM, TO).unwrap();
+    assert_eq!((append.term, append.index, append.log_term, append.commit), (3, 6, 2, 5));
+    assert_eq!(read.append(FROM, TO.next()), None);
+}
+
+/// The MAC was computed with Python's `hmac` and `blake3`, from the description of the format.
+#[test]
+fn the_encoding_of_a_commit_notice_is_fixed() {
+    let expected = [
+        "524c434d020c00004d0000000000000001000000020000000300000004000000",
+        "0500000000000000000000000000000000000000000000002a00000000000000",
+        "0000000000000000000000000000000000000000000000000000000000000000",
+        "ec8a9d0e735c1fac06702cd8685a2d503187ab8dff074f2cf32fed29b2f5cdbc",
+    ];
+    assert_eq!(hex(&notice()), expected.concat());
+}
+
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat()
+}

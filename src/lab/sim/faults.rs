@@ -1,5 +1,7 @@
 //! Injects faults and ends them.
 
+use std::ops::RangeInclusive;
+
 use rialto_consensus::{Change, Troubles};
 use rialto_event_store::Durability;
 use rialto_protocol::types::Nanos;
@@ -77,7 +79,7 @@ impl World {
         let any = u32::try_from(self.rng.between(1, hosts.into())).expect("few");
         let leader = self.leader();
         let host = if self.rng.permille(400) { leader.unwrap_or(any) } else { any };
-        match self.rng.below(15) {
+        match self.rng.below(16) {
             0 | 1 => self.crash(host),
             2 => self.lose_power(host),
             3 => self.flip_bit(host),
@@ -113,6 +115,15 @@ impl World {
                 // Often longer than a leader bears it.
                 let span = self.rng.millis(1000, 15_000);
                 self.schedule(span, Event::Heal(Fault::Unfit(host)));
+            }
+            14 => {
+                let span = self.rng.millis(100, 3000);
+                self.host_mut(host).stalled_until = self.now.after(span);
+                // Commits that the stalled disk lacks must survive.
+                if self.plan.durability == Durability::Disk && self.rng.permille(500) {
+                    let meanwhile = Nanos(self.rng.below(span.0));
+                    self.schedule(meanwhile, Event::PowerLoss { host });
+                }
             }
             _ => self.set_clock(host),
         }
@@ -229,11 +240,17 @@ impl World {
 
     /// Simulates a power loss of one machine. If every commit is on disk, it sometimes hits all
     /// machines.
-    fn lose_power(&mut self, host: u32) {
+    pub(super) fn lose_power(&mut self, host: u32) {
         let is_durable = self.plan.durability == Durability::Disk;
         let all = is_durable && self.rng.permille(300);
         let hosts = u32::try_from(self.hosts.len()).expect("few");
-        for host in if all { 1..=hosts } else { host..=host } {
+        self.cut_power(if all { 1..=hosts } else { host..=host });
+    }
+
+    /// Simulates a power loss of these machines.
+    pub(super) fn cut_power(&mut self, hosts: RangeInclusive<u32>) {
+        let is_durable = self.plan.durability == Durability::Disk;
+        for host in hosts {
             if self.host(host).node.is_none() || !(is_durable || self.may_lose(host)) {
                 continue;
             }

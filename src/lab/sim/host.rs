@@ -25,6 +25,8 @@ pub(super) struct Host {
     pub(super) next_image: u64,
     /// The host is paused until this time.
     pub(super) paused_until: Nanos,
+    /// No sync of the host's disk ends before this time.
+    pub(super) stalled_until: Nanos,
     /// How far the host's wall clock is ahead of the simulated time.
     pub(super) ahead: Nanos,
     /// Whether the host lost frames that it may have acknowledged.
@@ -57,6 +59,7 @@ impl Host {
             stale: None,
             next_image: 0,
             paused_until: Nanos::ZERO,
+            stalled_until: Nanos::ZERO,
             ahead: Nanos::ZERO,
             has_lost: false,
             proposed: VecDeque::new(),

@@ -8,6 +8,8 @@
 
 mod brokers;
 mod checks;
+#[cfg(test)]
+mod commit_tests;
 mod disk;
 mod faults;
 #[cfg(test)]
@@ -56,6 +58,9 @@ pub struct Plan {
     pub blackout: bool,
     /// Whether an operator replaces a host by another one.
     pub replaces: bool,
+    /// Whether each start of a node may be one of a release that knows only version 1 of the
+    /// messages, so that hosts are upgraded and taken back.
+    pub(crate) mixes_releases: bool,
     /// A protection that is disabled, to test that the checks notice it.
     pub(crate) sabotage: Option<Sabotage>,
 }
@@ -161,6 +166,7 @@ impl Plan {
             only: None,
             blackout: false,
             replaces: false,
+            mixes_releases: false,
             sabotage: None,
         }
         .with_operators(&mut rng)
@@ -170,13 +176,13 @@ impl Plan {
     fn with_operators(self, rng: &mut Rng) -> Self {
         let blackout = self.durability == Durability::Memory && rng.permille(250);
         let replaces = !self.removes_voters && rng.permille(300);
-        Self { blackout, replaces, ..self }
+        Self { blackout, replaces, mixes_releases: rng.permille(400), ..self }
     }
 
     /// A plan in which the leader is killed repeatedly, without other faults.
     #[must_use]
     pub fn kills(seed: u64, seconds: u64) -> Self {
-        let plan = Self::new(seed, seconds);
+        let plan = Self { mixes_releases: false, ..Self::new(seed, seconds) };
         Self { only: Some(Trouble::Kills), blackout: false, replaces: false, ..plan }
     }
 

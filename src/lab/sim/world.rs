@@ -38,7 +38,9 @@ pub(super) type SimNode = Node<SimLog, SimControl>;
 pub(super) enum Event {
     Deliver { host: u32, message: Rc<[u8]> },
     Wake { host: u32 },
+    EndOfBurst { host: u32 },
     Synced { host: u32, life: u32 },
+    PowerLoss { host: u32 },
     Orders,
     Strike,
     Heal(Fault),
@@ -196,9 +198,19 @@ impl World {
             Event::Deliver { host, message } => {
                 self.trace = XxHash3_64::oneshot_with_seed(self.trace, &message);
                 if self.is_awake(host, || Event::Deliver { host, message: Rc::clone(&message) }) {
-                    self.act(host, |node, now, out| node.receive(now, &message, out));
+                    self.deliver(host, &message);
                 }
             }
+            Event::EndOfBurst { host } => {
+                if self.is_awake(host, || Event::EndOfBurst { host }) {
+                    self.act(host, SimNode::do_work);
+                }
+            }
+            Event::Synced { host, .. } if self.host(host).stalled_until > self.now => {
+                self.schedule(self.host(host).stalled_until.since(self.now), event);
+            }
+            Event::PowerLoss { .. } if self.calm => {}
+            Event::PowerLoss { host } => self.lose_power(host),
             Event::Wake { host } => {
                 if self.host(host).wake == self.now && self.is_awake(host, || Event::Wake { host })
                 {
@@ -219,6 +231,16 @@ impl World {
             Event::Start { host } => self.start(host),
             Event::Operate => self.operate(),
         }
+    }
+
+    /// Gives a node a message: alone, or in a burst with those that follow soon.
+    fn deliver(&mut self, host: u32, message: &[u8]) {
+        if self.rng.permille(500) {
+            return self.act(host, |node, now, out| node.receive(now, message, out));
+        }
+        self.act(host, |node, now, out| node.take(now, message, out));
+        let span = Nanos::from_micros(self.rng.below(200));
+        self.schedule(span, Event::EndOfBurst { host });
     }
 
     /// Whether the host is not paused. Otherwise schedules the event for the end of the pause.
@@ -412,6 +434,7 @@ impl World {
         let voters = self.operator.voters.clone();
         let ahead = self.host(host).ahead;
         let now = Moment { monotonic: self.now, wall: START.after(self.now).after(ahead) };
+        let is_earlier_release = plan.mixes_releases && self.rng.permille(500);
         let target = self.host_mut(host);
         if target.has_halted || target.is_away {
             return;
@@ -459,8 +482,10 @@ impl World {
         let gives = plan.sabotage != Some(Sabotage::NoImages);
         let images = if gives { target.images.clone() } else { SimImages::default() };
         let node = Node::new(settings, log, Box::new(images), control, now);
-        #[cfg_attr(not(test), expect(unused_mut, reason = "only sabotage changes it"))]
         let mut node = node.expect("settings that raft takes");
+        if is_earlier_release {
+            node.imitate_earlier_release();
+        }
         #[cfg(test)]
         {
             node.never_holds_back = plan.sabotage == Some(Sabotage::NeverHoldBack);

@@ -139,6 +139,12 @@ counter_set! {
         unreadable,
         /// Messages from or to an earlier incarnation of a host.
         stale_incarnation,
+        /// Authentic messages that had been received before.
+        repeated,
+        /// Authentic messages too old to tell whether they had been received before.
+        outdated,
+        /// Hosts that send messages of version 1, as earlier releases do.
+        earlier_hosts,
         /// Requests for lost frames.
         fetches,
         /// Frames sent on request.
@@ -166,6 +172,7 @@ impl Replica {
         (samples, alarm): (Consumer, Alarm),
         (published, moved): (CounterBlock, CounterBlock),
     ) -> Self {
+        parts.role.set_durable(parts.node.log().committed_and_durable());
         Self {
             parts,
             intake: Intake::new(inputs),
@@ -190,7 +197,7 @@ impl Replica {
         Self { tracer, ..self }
     }
 
-    /// Handles messages from other nodes.
+    /// Takes a burst of messages from other nodes. The node responds in its `do_work`.
     fn listen(&mut self, now: Moment) -> WorkResult {
         let Self { parts: ReplicaParts { node, link, .. }, message, .. } = self;
         for taken in 0..MESSAGES_PER_CYCLE_MAX {
@@ -198,7 +205,7 @@ impl Replica {
                 return Ok(taken);
             }
             self.counters.messages += 1;
-            node.receive(now, message, link)?;
+            node.take(now, message, link)?;
         }
         Ok(MESSAGES_PER_CYCLE_MAX)
     }
@@ -461,9 +468,9 @@ impl Replica {
     fn propose_batch(&mut self, count: usize, now: Moment) -> Result<(), AgentError> {
         let ReplicaParts { node, link, .. } = &mut self.parts;
         let count = u16::try_from(count).expect("at most FRAME_COMMANDS_MAX");
-        let batch = self.intake.batch().to_vec();
+        let proposed = node.propose_lines(now, count, self.intake.batch(), link)?;
         // `may_propose` was true before the batch was gathered, and nothing has changed since.
-        let (index, _) = node.propose(now, count, batch, link)?.expect("may_propose was checked");
+        let (index, _) = proposed.expect("may_propose was checked");
         self.tracer.sequenced(index);
         self.counters.proposed += 1;
         Ok(())
@@ -472,6 +479,7 @@ impl Replica {
     fn publish(&mut self, now: Nanos) {
         self.parts.peers.look(&mut self.parts.node, now);
         let node = &self.parts.node;
+        self.parts.role.set_durable(node.log().committed_and_durable());
         let (members, counted) = (node.members(), node.counters());
         self.counters = ReplicaCounters {
             host: node.id().host.into(),
@@ -488,6 +496,9 @@ impl Replica {
             durable_index: node.log().synced(),
             unreadable: counted.unreadable,
             stale_incarnation: counted.stale_incarnation,
+            repeated: node.dropped().repeated,
+            outdated: node.dropped().outdated,
+            earlier_hosts: node.earlier_hosts(now) as u64,
             fetches: counted.fetches,
             frames_served: counted.frames_served,
             cuts: counted.cuts,

@@ -1,9 +1,9 @@
 //! Tells the stages whether this node leads. A stage that follows sends nothing.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
-use rialto_protocol::types::Nanos;
+use rialto_protocol::types::{Nanos, Position};
 use rialto_runtime::agent::{Agent, AgentError, Leads, WorkResult};
 use rialto_runtime::log::warn;
 
@@ -18,6 +18,7 @@ struct Terms {
     given_up: AtomicU32,
     /// Whether the node has been part of a quorum since its start.
     joined: AtomicBool,
+    durable: AtomicU64,
 }
 
 impl Role {
@@ -39,6 +40,17 @@ impl Role {
     /// Records that the node leads or follows a leader.
     pub(super) fn join(&self) {
         self.0.joined.store(true, Ordering::Release);
+    }
+
+    /// The end of the committed frames that are on this node's disk, if commits need disks. A
+    /// leader commits further frames by the disks of the others.
+    pub(crate) fn durable(&self) -> Position {
+        Position(self.0.durable.load(Ordering::Acquire))
+    }
+
+    /// Sets what [`Role::durable`] returns.
+    pub(super) fn set_durable(&self, end: Position) {
+        self.0.durable.store(end.0, Ordering::Release);
     }
 
     /// Records that a stage no longer serves in `term`, so that the node resigns.

@@ -63,7 +63,7 @@ pub(super) struct Retention {
 
 impl Retention {
     /// Starts retention for the logs of `config`; `kept` says what to keep. `is_behind` says
-    /// whether the command log is made durable in the background; then `control` has the durable
+    /// whether commands can be committed before they are durable; then `control` has the durable
     /// position.
     pub(super) fn start(
         config: &Config,

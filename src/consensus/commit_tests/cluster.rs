@@ -1,0 +1,262 @@
+//! Three nodes with real logs, joined by a network in memory that records every message.
+
+use std::collections::VecDeque;
+
+use rialto_event_store::{Durability, LogKind, Options};
+use rialto_protocol::types::{ClusterKey, Line, Nanos};
+use rialto_runtime::sys::alloc_count::{counted, uncounted};
+use tempfile::TempDir;
+
+use crate::{
+    CommandLog, Control, ControlState, Images, Members, Moment, Node, NodeId, Offer, PayloadMode,
+    STAGING_BYTES_MAX, Settings, StoreFailure, Timing, Transport,
+};
+
+pub(super) const HOSTS: [u32; 3] = [1, 2, 3];
+pub(super) const KEY: [u8; ClusterKey::BYTES] = [7; ClusterKey::BYTES];
+
+/// A message that was sent; `to` is `None` for a multicast.
+#[derive(Clone, Debug)]
+pub(super) struct Sent {
+    pub(super) from: u32,
+    pub(super) to: Option<u32>,
+    pub(super) bytes: Vec<u8>,
+}
+
+impl Sent {
+    pub(super) fn version(&self) -> u8 {
+        self.bytes[4]
+    }
+
+    pub(super) fn kind(&self) -> u8 {
+        self.bytes[5]
+    }
+}
+
+/// What one node sends in one call.
+#[derive(Debug, Default)]
+pub(super) struct Outbox(Vec<(Option<u32>, Vec<u8>)>);
+
+impl Transport for Outbox {
+    fn send(&mut self, host: u32, message: &[u8]) {
+        uncounted(|| self.0.push((Some(host), message.to_vec())));
+    }
+
+    fn publish(&mut self, message: &[u8]) {
+        uncounted(|| self.0.push((None, message.to_vec())));
+    }
+}
+
+pub(super) type Member = Node<CommandLog, Kept>;
+
+/// A cluster whose host 1 leads.
+pub(super) struct Cluster {
+    /// `None` while a host is down.
+    nodes: [Option<Member>; 3],
+    inboxes: [VecDeque<Vec<u8>>; 3],
+    pub(super) keys: [ClusterKey; 3],
+    payload: PayloadMode,
+    pub(super) now: Moment,
+    pub(super) sent: Vec<Sent>,
+    pub(super) allocations: [u64; 3],
+    /// A host that the multicast does not reach.
+    pub(super) deaf: Option<u32>,
+    _logs: TempDir,
+}
+
+impl Cluster {
+    /// Starts a cluster; the hosts in `earlier` imitate the earlier release.
+    pub(super) fn new(payload: PayloadMode, earlier: &[u32]) -> Self {
+        let logs = tempfile::tempdir().unwrap();
+        let disks = HOSTS.map(|host| {
+            let (path, options) =
+                (logs.path().join(host.to_string()), Options::new(LogKind::Commands, 4 << 20));
+            let log = CommandLog::open(&path, options, Durability::Memory, &mut |_, _| ());
+            let members = Members::first(&HOSTS, &[]);
+            (log.unwrap().0, Kept(ControlState { term: 0, vote: 0, members, members_index: 0 }))
+        });
+        let mut cluster = Self {
+            nodes: Default::default(),
+            inboxes: Default::default(),
+            keys: HOSTS.map(|_| ClusterKey::ring(KEY, &[])),
+            payload,
+            now: Moment { monotonic: Nanos::SECOND, wall: Nanos::from_secs(1_772_461_800) },
+            sent: Vec::new(),
+            allocations: [0; 3],
+            deaf: None,
+            _logs: logs,
+        };
+        for (host, disk) in HOSTS.into_iter().zip(disks) {
+            cluster.start(host, disk, earlier.contains(&host));
+        }
+        cluster.act(1, |node, now, out| node.campaign(now, out).unwrap().unwrap());
+        cluster.pass(Nanos::from_millis(50));
+        assert!(cluster.node(1).is_serving());
+        cluster
+    }
+
+    pub(super) fn start(&mut self, host: u32, (log, kept): (CommandLog, Kept), is_earlier: bool) {
+        let settings = Settings {
+            cluster: 1,
+            key: self.keys[place(host)].clone(),
+            id: NodeId::first(host),
+            voters: HOSTS.into(),
+            learners: Vec::new(),
+            payload: self.payload,
+            durability: Durability::Memory,
+            campaigns: false,
+            observes: false,
+            timing: Timing::DEFAULT,
+            staging_bytes_max: STAGING_BYTES_MAX,
+            supports: 1,
+            seed: 1,
+        };
+        let mut node = Node::new(settings, log, Box::new(NoImages), kept, self.now).unwrap();
+        if is_earlier {
+            node.imitate_earlier_release();
+        }
+        self.nodes[place(host)] = Some(node);
+    }
+
+    pub(super) fn stop(&mut self, host: u32) -> (CommandLog, Kept) {
+        self.nodes[place(host)].take().unwrap().into_parts()
+    }
+
+    pub(super) fn node(&self, host: u32) -> &Member {
+        self.nodes[place(host)].as_ref().unwrap()
+    }
+
+    /// The index of each node's last committed frame.
+    pub(super) fn committed(&self) -> [u64; 3] {
+        HOSTS.map(|host| self.node(host).committed())
+    }
+
+    /// Lets a node act if it runs, and puts its messages into the inboxes.
+    pub(super) fn act(&mut self, host: u32, what: impl FnOnce(&mut Member, Moment, &mut Outbox)) {
+        let Some(node) = &mut self.nodes[place(host)] else { return };
+        let mut out = Outbox::default();
+        self.allocations[place(host)] += counted(|| what(node, self.now, &mut out)).1;
+        for (to, bytes) in out.0 {
+            for other in HOSTS.into_iter().filter(|other| *other != host) {
+                if to.map_or(self.deaf != Some(other), |to| to == other) {
+                    self.post(other, &bytes);
+                }
+            }
+            self.sent.push(Sent { from: host, to, bytes });
+        }
+    }
+
+    pub(super) fn post(&mut self, host: u32, message: &[u8]) {
+        self.inboxes[place(host)].push_back(message.to_vec());
+    }
+
+    /// One duty cycle of a node, as the replica runs it.
+    pub(super) fn cycle(&mut self, host: u32) {
+        let burst = std::mem::take(&mut self.inboxes[place(host)]);
+        self.act(host, |node, now, out| {
+            for message in &burst {
+                node.take(now, message, out).unwrap();
+            }
+            node.do_work(now, out).unwrap();
+        });
+    }
+
+    /// Runs the nodes until no message is under way. No time passes.
+    pub(super) fn settle(&mut self) {
+        loop {
+            for host in [2, 3, 1] {
+                self.cycle(host);
+            }
+            if self.inboxes.iter().all(VecDeque::is_empty) {
+                return;
+            }
+        }
+    }
+
+    pub(super) fn pass(&mut self, time: Nanos) {
+        let step = Nanos::from_micros(100);
+        for _ in 0..time.0 / step.0 {
+            let Moment { monotonic, wall } = self.now;
+            self.now = Moment { monotonic: monotonic.after(step), wall: wall.after(step) };
+            self.settle();
+        }
+    }
+
+    /// Has the leader propose a frame of this many lines.
+    pub(super) fn propose(&mut self, lines: usize) {
+        let mut record = Line::ZERO;
+        (record.0[0], record.0[1]) = (1, 1);
+        let (payload, count) = (vec![record; lines], u16::try_from(lines).unwrap());
+        self.act(1, |node, now, out| {
+            node.propose_lines(now, count, &payload, out).unwrap().unwrap();
+        });
+    }
+
+    /// The messages that `what` causes.
+    pub(super) fn record(&mut self, what: impl FnOnce(&mut Self)) -> Vec<Sent> {
+        self.sent.clear();
+        what(self);
+        std::mem::take(&mut self.sent)
+    }
+
+    /// Commits a frame on the leader, and returns the messages that it took.
+    pub(super) fn commit(&mut self, lines: usize) -> Vec<Sent> {
+        let before = self.node(1).committed();
+        let sent = self.record(|cluster| {
+            cluster.propose(lines);
+            cluster.settle();
+        });
+        assert_eq!(self.node(1).committed(), before + 1);
+        sent
+    }
+}
+
+const fn place(host: u32) -> usize {
+    host as usize - 1
+}
+
+/// A control file in memory.
+#[derive(Debug)]
+pub(super) struct Kept(ControlState);
+
+impl Control for Kept {
+    fn state(&self) -> &ControlState {
+        &self.0
+    }
+
+    fn save(&mut self, state: &ControlState) -> Result<(), StoreFailure> {
+        self.0 = state.clone();
+        Ok(())
+    }
+
+    fn refound(&mut self, state: &ControlState, _: NodeId) -> Result<(), StoreFailure> {
+        self.save(state)
+    }
+}
+
+#[derive(Debug)]
+struct NoImages;
+
+impl Images for NoImages {
+    fn offer(&mut self, _: Nanos, _: u64, _: &mut Vec<u8>) -> Option<Offer> {
+        None
+    }
+
+    fn read(&mut self, _: Nanos, _: u64, _: u64, _: &mut Vec<u8>) -> bool {
+        false
+    }
+
+    fn rest(&mut self, _: Nanos) {}
+
+    fn begin(&mut self, _: &Offer, _: &[u8]) -> Result<bool, StoreFailure> {
+        Ok(false)
+    }
+
+    fn take(&mut self, _: u64, _: &[u8]) -> Result<(), StoreFailure> {
+        Ok(())
+    }
+
+    fn finish(&mut self) -> Result<bool, StoreFailure> {
+        Ok(false)
+    }
+}

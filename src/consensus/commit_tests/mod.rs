@@ -1,0 +1,236 @@
+//! What a commit costs in messages and allocations, how releases mix, and what happens to replays.
+
+mod cluster;
+
+use rialto_protocol::types::{ClusterKey, FRAME_PAYLOAD_BYTES_MAX, LINE_BYTES, Nanos};
+use rialto_runtime::sys::alloc_count::CountingAllocator;
+
+use self::cluster::{Cluster, HOSTS, KEY, Sent};
+use super::PayloadMode::{Multicast, Unicast};
+use super::{Dropped, FrameLog as _};
+
+#[global_allocator]
+static ALLOCATOR: CountingAllocator = CountingAllocator;
+
+const MOMENT: Nanos = Nanos::from_millis(50);
+
+/// Each message as "kind from>to".
+fn told(sent: &[Sent]) -> Vec<String> {
+    let tell = |message: &Sent| {
+        let kind = match message.kind() {
+            1 => "append",
+            2 => "response",
+            11 => "frame+append",
+            12 => "notice",
+            32 => "frame",
+            _ => "other",
+        };
+        let to = message.to.map_or("all".to_owned(), |to| to.to_string());
+        format!("{kind} {}>{to}", message.from)
+    };
+    sent.iter().map(tell).collect()
+}
+
+const FOUR: [&str; 4] = ["frame+append 1>2", "frame+append 1>3", "response 2>1", "response 3>1"];
+const THREE: [&str; 3] = ["frame+append 1>all", "response 2>1", "response 3>1"];
+
+fn assert_nothing_dropped(cluster: &Cluster) {
+    for node in HOSTS.map(|host| cluster.node(host)) {
+        assert_eq!((node.counters().unreadable, node.dropped()), (0, Dropped::default()));
+    }
+}
+
+#[test]
+fn a_frame_takes_four_messages_three_by_multicast_and_ten_in_the_earlier_release() {
+    let [mut unicast, mut multicast] = [Unicast, Multicast].map(|mode| Cluster::new(mode, &[]));
+    let mut earlier = Cluster::new(Unicast, &HOSTS);
+    for lines in 1..=100 {
+        let sent = unicast.commit(lines);
+        assert_eq!(told(&sent), FOUR);
+        assert_eq!(sent[0].bytes, sent[1].bytes, "one encoding and one MAC for both");
+        assert_eq!(told(&multicast.commit(lines)), THREE);
+        assert_eq!(earlier.commit(lines).len(), 10);
+    }
+    assert_nothing_dropped(&unicast);
+    assert_nothing_dropped(&multicast);
+}
+
+#[test]
+fn the_quorum_causes_no_message_and_followers_learn_the_commit_by_a_frame_or_a_notice() {
+    let mut cluster = Cluster::new(Unicast, &[]);
+    let [first, ..] = cluster.committed();
+    cluster.propose(1);
+    cluster.cycle(2);
+    assert_eq!(cluster.committed(), [first; 3], "a frame in two logs is not visible yet");
+    assert_eq!(told(&cluster.record(|cluster| cluster.cycle(1))), [""; 0]);
+    assert_eq!(cluster.node(1).log().committed(), first + 1);
+
+    cluster.settle();
+    assert_eq!(told(&cluster.commit(1)), FOUR);
+    assert_eq!(cluster.committed(), [first + 2, first + 1, first + 1]);
+    assert_eq!(cluster.node(1).due().since(cluster.now.monotonic), Nanos::from_micros(200));
+    let sent = cluster.record(|cluster| cluster.pass(Nanos::from_millis(1)));
+    let mut notices = told(&sent);
+    notices.sort();
+    assert_eq!(notices, ["notice 1>2", "notice 1>3"]);
+    assert_eq!(cluster.committed(), [first + 2; 3]);
+}
+
+#[test]
+fn a_burst_of_frames_gets_one_response() {
+    let mut cluster = Cluster::new(Unicast, &[]);
+    let [first, ..] = cluster.committed();
+    (0..20).for_each(|_| cluster.propose(3));
+    assert_eq!(told(&cluster.record(Cluster::settle)), FOUR[2..]);
+    assert_eq!(cluster.node(1).committed(), first + 20);
+}
+
+#[test]
+fn the_largest_frame_travels_apart_from_its_append() {
+    let mut cluster = Cluster::new(Unicast, &[]);
+    let lines = FRAME_PAYLOAD_BYTES_MAX / LINE_BYTES;
+    assert_eq!(told(&cluster.commit(lines - 1)), FOUR);
+    let sent = cluster.commit(lines);
+    assert_eq!(sent.len(), 6);
+    assert!(sent.iter().all(|message| message.bytes.len() <= super::MESSAGE_BYTES_MAX));
+}
+
+/// What remains are vectors of entries that raft's interface takes or returns by value. A leader
+/// has one for each follower's append, a follower one for the append that it passes to raft, and
+/// both have one for the new and one for the committed entries of a `Ready`.
+#[test]
+fn only_rafts_vectors_of_entries_are_allocated_for_a_frame() {
+    for mode in [Unicast, Multicast] {
+        let mut cluster = Cluster::new(mode, &[]);
+        (0..100).for_each(|_| drop(cluster.commit(64)));
+        cluster.allocations = [0; 3];
+        (0..1_000).for_each(|round| drop(cluster.commit(1 + round % 8)));
+        // The index of the log doubles now and then.
+        let expected = cluster.allocations.map(|count| (count / 1_000, count % 1_000 <= 10));
+        assert_eq!(expected, [(4, true), (3, true), (3, true)], "{:?}", cluster.allocations);
+    }
+}
+
+#[test]
+fn a_follower_without_the_multicast_gets_its_own_appends_and_fetches() {
+    let mut cluster = Cluster::new(Multicast, &[]);
+    cluster.deaf = Some(3);
+    cluster.commit(1);
+    cluster.pass(MOMENT);
+    assert!(told(&cluster.commit(1)).contains(&"append 1>3".to_owned()));
+    cluster.pass(Nanos::from_millis(1));
+    assert_eq!(cluster.node(3).committed(), cluster.node(1).committed());
+    cluster.deaf = None;
+    cluster.pass(Nanos::SECOND);
+    assert_eq!(told(&cluster.commit(1)), THREE);
+}
+
+#[test]
+fn an_earlier_release_gets_only_messages_that_it_reads() {
+    for mode in [Unicast, Multicast] {
+        for earlier in [&[1][..], &[2], &[1, 2], &[2, 3]] {
+            let mut cluster = Cluster::new(mode, earlier);
+            for _ in 0..10 {
+                cluster.commit(2);
+                cluster.pass(MOMENT);
+            }
+            assert_eq!(cluster.committed(), [cluster.node(1).log().chain().index; 3]);
+            assert_nothing_dropped(&cluster);
+        }
+    }
+}
+
+#[test]
+fn a_host_is_upgraded_taken_back_and_upgraded_again() {
+    for (mode, expected) in [(Unicast, &FOUR[..]), (Multicast, &THREE)] {
+        let mut cluster = Cluster::new(mode, &[3]);
+        for is_earlier in [false, true, false] {
+            let disk = cluster.stop(3);
+            cluster.commit(1);
+            cluster.start(3, disk, is_earlier);
+            cluster.pass(Nanos::from_millis(300));
+            assert_eq!(cluster.node(3).log().chain(), cluster.node(1).log().chain());
+            // It has fetched a frame, so the leader does not rely on the multicast for a second.
+            cluster.pass(Nanos::SECOND);
+            let sent = cluster.commit(1);
+            assert_eq!(told(&sent) == expected, !is_earlier, "{:?}", told(&sent));
+            let earlier_hosts = cluster.node(1).earlier_hosts(cluster.now.monotonic);
+            assert_eq!(earlier_hosts, usize::from(is_earlier));
+        }
+    }
+}
+
+#[test]
+fn forged_repeated_and_old_messages_are_dropped_and_counted() {
+    let mut cluster = Cluster::new(Unicast, &[]);
+    let is_for_two = |message: &&Sent| message.to == Some(2);
+    let vote = cluster.sent.iter().find(is_for_two).unwrap().clone();
+    assert_eq!(vote.version(), 1);
+    let frame = cluster.commit(1).remove(0).bytes;
+    let counts_after = |cluster: &mut Cluster, message: &[u8]| {
+        cluster.post(2, message);
+        let sent = cluster.record(|cluster| cluster.cycle(2));
+        assert!(sent.iter().all(|hello| hello.kind() == 33), "{:?}", told(&sent));
+        let node = cluster.node(2);
+        (node.counters().unreadable, node.dropped().repeated, node.dropped().outdated)
+    };
+    let mut forged = frame.clone();
+    forged[8] ^= 0x80;
+    assert_eq!(counts_after(&mut cluster, &forged), (1, 0, 0));
+    assert_eq!(counts_after(&mut cluster, &frame), (1, 1, 0));
+    assert_eq!(counts_after(&mut cluster, &vote.bytes), (1, 1, 1));
+
+    // A restart moves the leader's serial numbers far ahead.
+    let disk = cluster.stop(1);
+    cluster.start(1, disk, false);
+    cluster.pass(Nanos::from_millis(300));
+    cluster.act(1, |node, now, out| node.campaign(now, out).unwrap().unwrap());
+    cluster.pass(MOMENT);
+    assert_eq!(counts_after(&mut cluster, &frame), (1, 1, 2));
+}
+
+#[test]
+fn replayed_heartbeats_do_not_keep_a_dead_leader_alive() {
+    let mut cluster = Cluster::new(Unicast, &[]);
+    let recorded = cluster.record(|cluster| cluster.pass(MOMENT));
+    cluster.stop(1);
+    for _ in 0..10 {
+        for message in recorded.iter().filter(|message| message.from == 1) {
+            cluster.post(message.to.unwrap(), &message.bytes);
+        }
+        cluster.pass(MOMENT);
+    }
+    cluster.act(2, |node, now, out| node.campaign(now, out).unwrap().unwrap());
+    cluster.settle();
+    assert!(cluster.node(2).is_serving());
+    assert!(cluster.node(3).dropped().repeated >= 20);
+}
+
+#[test]
+fn a_host_that_restarts_with_its_clock_set_back_is_heard_again() {
+    let mut cluster = Cluster::new(Unicast, &[]);
+    let disk = cluster.stop(3);
+    cluster.now.wall = cluster.now.wall.since(Nanos::from_secs(3_600));
+    cluster.start(3, disk, false);
+    cluster.pass(Nanos::from_millis(200));
+    assert!(cluster.node(1).dropped().outdated > 0);
+    cluster.stop(2);
+    cluster.commit(1);
+}
+
+#[test]
+fn the_key_is_rotated_host_by_host_and_the_old_one_is_then_refused() {
+    let (mut cluster, next) = (Cluster::new(Unicast, &[]), [8; ClusterKey::BYTES]);
+    let old = cluster.commit(1).remove(0).bytes;
+    for (in_use, others) in [(KEY, &[next][..]), (next, &[KEY]), (next, &[])] {
+        for at in 0..3 {
+            cluster.keys[at].adopt(&ClusterKey::ring(in_use, others));
+            cluster.pass(MOMENT);
+            assert_eq!(told(&cluster.commit(1)), FOUR);
+        }
+    }
+    assert_nothing_dropped(&cluster);
+    cluster.post(2, &old);
+    cluster.cycle(2);
+    assert_eq!(cluster.node(2).counters().unreadable, 1);
+}

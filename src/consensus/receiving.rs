@@ -1,0 +1,264 @@
+//! Handles received messages. Appends and their responses come in bursts, and Raft's `Ready` is
+//! carried out once for a whole burst: consecutive appends become one in the hold-back queue, and
+//! responses change no log. Before any other message the node catches up with Raft, so that the
+//! checks here see the log that Raft sees.
+
+use raft::eraftpb::{Message, MessageType};
+use rialto_protocol::types::FrameHeader;
+
+use super::channel::Admission;
+use super::codec::{Body, Contents, Fetch, Incoming, Seal, copy_to_lines, header_of};
+use super::failure::NodeFailure;
+use super::log::{Control, FrameLog};
+use super::node::{Node, Release, has};
+use super::{Change, Moment, NodeId, Transport};
+
+impl<L: FrameLog, C: Control> Node<L, C> {
+    /// Handles a received message, and responds to it.
+    ///
+    /// # Errors
+    /// [`NodeFailure`]: the node must stop.
+    pub fn receive(
+        &mut self,
+        now: Moment,
+        message: &[u8],
+        transport: &mut impl Transport,
+    ) -> Result<(), NodeFailure> {
+        self.take(now, message, transport)?;
+        self.drive(now, transport)
+    }
+
+    /// Handles one message of a burst. Its effects may wait for [`Node::do_work`], which
+    /// acknowledges all frames of the burst with one response.
+    ///
+    /// # Errors
+    /// [`NodeFailure`]: the node must stop.
+    pub fn take(
+        &mut self,
+        now: Moment,
+        message: &[u8],
+        transport: &mut impl Transport,
+    ) -> Result<(), NodeFailure> {
+        #[cfg(feature = "sabotage")]
+        if self.forgets_votes {
+            self.raft.raft.vote = 0;
+        }
+        self.codec.follow(&self.settings.key);
+        let is_known = |seal| seal == Seal::Version1 || !self.channels.is_earlier_release;
+        let Some(incoming) = self.codec.receive(message).ok().filter(|read| is_known(read.seal))
+        else {
+            self.counters.unreadable += 1;
+            return Ok(());
+        };
+        if !self.admit(now, &incoming, transport)? {
+            return Ok(());
+        }
+        let Incoming { from, to, contents, .. } = incoming;
+        match contents {
+            Contents::Body(Body::Raft(_) | Body::Frame { .. })
+            | Contents::Carried(_)
+            | Contents::Notice(_)
+                if self.strangers.is_proven(from) => {}
+            Contents::Body(Body::Frame { header, payload }) => self.stage(header, payload),
+            Contents::Carried(carried) => {
+                self.stage(carried.header, carried.payload);
+                if let Some(append) = carried.append(from, self.settings.id) {
+                    self.append(now, append, &[carried.header], transport)?;
+                }
+            }
+            Contents::Body(Body::Raft(mut append)) if append.msg_type == MessageType::MsgAppend => {
+                let entries: Vec<_> = append.take_entries().iter().map(header_of).collect();
+                self.append(now, append, &entries, transport)?;
+            }
+            Contents::Body(Body::Raft(response))
+                if response.msg_type == MessageType::MsgAppendResponse =>
+            {
+                self.step_raft(response);
+            }
+            contents => {
+                self.drive(now, transport)?;
+                self.handle(now, (from, to), contents, transport)?;
+                self.drive(now, transport)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether an authentic message is for this node, of the sender's latest incarnation, and no
+    /// replay.
+    fn admit(
+        &mut self,
+        now: Moment,
+        &Incoming { from, to, seal, ref contents }: &Incoming<'_>,
+        transport: &mut impl Transport,
+    ) -> Result<bool, NodeFailure> {
+        if from.host == self.settings.id.host {
+            return Ok(false);
+        }
+        let highest = *self.incarnations.entry(from.host).or_default();
+        if from.incarnation < highest || to.is_some_and(|to| to != self.settings.id) {
+            self.counters.stale_incarnation += 1;
+            return self.check_founding(to).map(|()| false);
+        }
+        let Admission { is_fresh, hello } =
+            self.channels.admit(now.monotonic, from.host, seal, contents);
+        if let Some((seal, hello)) = hello {
+            self.send_sealed(from.host, Some(from), Body::Fetch(hello), seal, transport);
+        }
+        if is_fresh {
+            if highest < from.incarnation {
+                self.heard_of.retain(|node, _| node.host != from.host);
+                self.incarnations.insert(from.host, from.incarnation);
+            }
+            self.heard_of.insert(from, now.monotonic);
+        }
+        Ok(is_fresh)
+    }
+
+    /// Detects a second founding of the cluster, by a message `to` another incarnation of this
+    /// host. Two clusters with the same number and key would accept each other's entries. While a
+    /// founder is alone, no node of its own cluster can know another incarnation of its host.
+    fn check_founding(&self, to: Option<NodeId>) -> Result<(), NodeFailure> {
+        let own = self.settings.id;
+        let NodeId { host, .. } = own;
+        let Some(life) = to.filter(|to| to.host == host && *to != own) else { return Ok(()) };
+        let is_alone = self.saved.members.all().eq([own]);
+        let founded = self.log().payload(self.saved.members_index).and_then(Change::read);
+        let is_first = self.saved.members_index == 0 || founded == Some(vec![Change::Voter(own)]);
+        if is_alone && is_first { Err(NodeFailure::Founded { host, life }) } else { Ok(()) }
+    }
+
+    /// Handles the messages that replicate no frame.
+    fn handle(
+        &mut self,
+        now: Moment,
+        (from, to): (NodeId, Option<NodeId>),
+        contents: Contents<'_>,
+        transport: &mut impl Transport,
+    ) -> Result<(), NodeFailure> {
+        match contents {
+            Contents::Report(report) => self.note_report(now.monotonic, from, &report, transport),
+            Contents::Notice(heartbeat) => {
+                self.step(heartbeat, now)?;
+                self.raft.raft.msgs.pop_if(|m| m.msg_type == MessageType::MsgHeartbeatResponse);
+            }
+            Contents::Body(Body::Raft(message)) => self.step(message, now)?,
+            // A hello, and a frame, have had their effect.
+            Contents::Body(Body::Fetch(Fetch { wanted: 0, .. })) | Contents::Carried(_) => {}
+            Contents::Body(Body::Fetch(fetch)) => {
+                self.channels.note_fetch(now.monotonic, from.host);
+                self.serve(from, fetch, transport);
+            }
+            Contents::Body(Body::Join) => self.note_join(from, transport),
+            Contents::Body(Body::Survey) => {
+                self.answer_survey(now.monotonic, (from, to.is_some()), transport);
+            }
+            Contents::Body(Body::Stand(stand)) => {
+                self.statuses.insert(from.host, (from, stand));
+                self.note_version(from, stand.supports);
+            }
+            Contents::Body(Body::Sample(sample)) => self.samples.note(from, sample),
+            Contents::Body(body) => self.exchange(now, from, &body, transport)?,
+        }
+        Ok(())
+    }
+
+    fn step(&mut self, message: Message, now: Moment) -> Result<(), NodeFailure> {
+        let last = self.log().chain().index;
+        match message.get_msg_type() {
+            MessageType::MsgSnapshot => {
+                self.hear_leader(now, &message);
+                self.is_told_where_the_log_begins(message);
+                return Ok(());
+            }
+            MessageType::MsgTimeoutNow if self.waits_for_disk() => return Ok(()),
+            // The leader commits only what this node acknowledged, so frames are missing here. Raft
+            // itself would panic.
+            MessageType::MsgHeartbeat if message.commit > last && message.term >= self.term() => {
+                return Err(NodeFailure::LostTail { commit: message.commit, last });
+            }
+            MessageType::MsgHeartbeat => self.hear_leader(now, &message),
+            _ => {}
+        }
+        self.step_raft(message);
+        Ok(())
+    }
+
+    fn hear_leader(&mut self, now: Moment, message: &Message) {
+        if message.term >= self.term() {
+            self.heard = now.monotonic;
+            self.told = self.told.max(message.commit);
+        }
+    }
+
+    /// Passes a message to raft. Its errors mean that the sender or the receiver is not a member;
+    /// the message is then ignored as if it were lost.
+    pub(super) fn step_raft(&mut self, message: Message) {
+        drop(self.raft.step(message));
+    }
+
+    /// Handles an append, whose entries are given apart from `message`.
+    fn append(
+        &mut self,
+        now: Moment,
+        message: Message,
+        entries: &[FrameHeader],
+        transport: &mut impl Transport,
+    ) -> Result<(), NodeFailure> {
+        if self.release.is_some() && !self.held.is_continued_by(&message) {
+            self.drive(now, transport)?;
+        }
+        self.hear_leader(now, &message);
+        if message.term < self.term() {
+            // Raft answers an old leader with its own, higher term.
+            self.step_raft(message);
+        } else if self.fits(&message, entries) {
+            let log = &self.raft.raft.raft_log.store.log;
+            match self.held.offer(message, entries, |index, term| has(log, index, term)) {
+                None => self.release = Some(Release::Append),
+                Some(rejected) => self.step_raft(rejected),
+            }
+        }
+        Ok(())
+    }
+
+    /// Passes held entries whose payloads have arrived to raft.
+    pub(super) fn release(&mut self) {
+        let Some(why) = self.release.take() else { return };
+        let log = &self.raft.raft.raft_log.store.log;
+        let present = |header: &FrameHeader| {
+            #[cfg(feature = "sabotage")]
+            if self.never_holds_back {
+                return true;
+            }
+            self.staging.holds(header)
+        };
+        let Some(message) = self.held.release(|index, term| has(log, index, term), present) else {
+            return;
+        };
+        if why == Release::Append || !message.get_entries().is_empty() {
+            self.step_raft(message);
+        }
+    }
+
+    fn stage(&mut self, header: FrameHeader, payload: &[u8]) {
+        // Of earlier terms only requested frames are useful; repaired frames can be of any term.
+        let is_of_use = u64::from(header.term) + 1 >= self.term() || self.held.wants(&header);
+        let is_known = header.index <= self.committed
+            || has(self.log(), header.index, header.term.into())
+            || self.staging.holds(&header);
+        if is_known || !is_of_use {
+            return;
+        }
+        let mut lines = self.staging.buffer();
+        if !copy_to_lines(payload, &mut lines) || header.check_payload(&lines).is_err() {
+            self.counters.damaged_payloads += 1;
+            return;
+        }
+        let log_end = self.log().chain().end;
+        self.staging.insert(header, lines, log_end);
+        if self.held.held().next() == Some(&header) {
+            self.release.get_or_insert(Release::Payload);
+        }
+    }
+}

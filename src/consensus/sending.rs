@@ -1,0 +1,193 @@
+//! Sends messages, each in the version that its receiver reads.
+//!
+//! A new frame costs one message to each follower and one response. The message has the frame and
+//! its append, and is encoded once for all. It also announces the commit of the frames before; only
+//! if no frame follows soon does a commit get a notice of its own.
+
+use raft::eraftpb::{Message, MessageType};
+use rialto_protocol::types::{FrameHeader, Line, Nanos};
+
+use super::codec::{
+    Body, Carried, MESSAGE_ENTRIES_MAX, Packet, Receiver, Seal, entry_of, heartbeat,
+};
+use super::log::{Control, FrameLog};
+use super::node::Node;
+use super::udp::PEERS_MAX;
+use super::{NodeId, PayloadMode, Transport};
+
+/// How long a commit waits for the next frame to announce it. Followers and observers apply the
+/// last frame of a burst this much later than the leader.
+const NOTICE_DELAY: Nanos = Nanos::from_micros(200);
+
+impl<L: FrameLog, C: Control> Node<L, C> {
+    /// Sends this leader's new frame together with those of its appends in `messages` that can
+    /// travel with it, and removes them. The others remain for [`Node::send_raft`].
+    pub(super) fn spread(
+        &mut self,
+        now: Nanos,
+        index: u64,
+        messages: &mut Vec<Message>,
+        transport: &mut impl Transport,
+    ) {
+        let Self { raft, codec, channels, buffer, settings, saved, .. } = self;
+        let log = &raft.store().log;
+        let header = log.header(index).expect("just stored");
+        let payload = Line::bytes(log.payload(index).expect("just stored"));
+        let is_multicast = settings.payload == PayloadMode::Multicast;
+        let is_version_2 = !is_multicast || channels.may_publish_version_2(now);
+        let room = if is_version_2 { Carried::room(&header).min(PEERS_MAX) } else { 0 };
+        let joins = |append: &mut Message| {
+            let host = NodeId::from_raft(append.to).host;
+            // A host without the multicast needs an append of its own to notice a missing frame.
+            let is_reached = !is_multicast || !channels.is_deaf(now, host);
+            append.msg_type == MessageType::MsgAppend
+                && matches!(append.get_entries(), [only] if only.index == index)
+                && channels.is_upgraded(host)
+                && is_reached
+        };
+        let (mut receivers, mut count) = ([Receiver::default(); PEERS_MAX], 0);
+        let (mut log_term, mut commit) = (0, 0);
+        for append in messages.extract_if(.., joins).take(room) {
+            receivers[count] = append.to.to_le_bytes();
+            (count, log_term, commit) = (count + 1, append.log_term, append.commit.max(commit));
+        }
+        if count == 0 {
+            if is_multicast && !payload.is_empty() {
+                let body = Body::Frame { header, payload };
+                let packet = Packet { from: settings.id, to: None, body };
+                codec.encode_as(&packet, channels.seal(is_version_2), buffer);
+                transport.publish(buffer);
+            }
+            return;
+        }
+        let node_of = |receiver: &Receiver| NodeId::from_raft(u64::from_le_bytes(*receiver));
+        let receivers = &mut receivers[..count];
+        // Voters first, because the commit waits for them.
+        receivers.sort_unstable_by_key(|to| (!saved.members.voters.contains(&node_of(to)), *to));
+        let carried = Carried { header, payload, log_term, commit, receivers };
+        codec.encode_carried(settings.id, &carried, channels.seal(true), buffer);
+        if is_multicast {
+            transport.publish(buffer);
+        }
+        for NodeId { host, .. } in receivers.iter().map(node_of) {
+            channels.note_told(host, commit);
+            if !is_multicast {
+                transport.send(host, buffer);
+            }
+        }
+    }
+
+    pub(super) fn send_raft(&mut self, mut message: Message, transport: &mut impl Transport) {
+        let to = NodeId::from_raft(message.to);
+        match message.get_msg_type() {
+            MessageType::MsgRequestPreVote | MessageType::MsgRequestVote => self.elections += 1,
+            MessageType::MsgAppend => {
+                let mut entries = message.take_entries().into_vec();
+                entries.truncate(MESSAGE_ENTRIES_MAX);
+                for entry in &mut entries {
+                    // Raft's own entries have a placeholder instead of the frame's header.
+                    let header = self.log().header(entry.index).expect("frames precede messages");
+                    assert_eq!(u64::from(header.term), entry.term, "entry {}", entry.index);
+                    *entry = entry_of(&header);
+                    if self.settings.payload == PayloadMode::Unicast && header.payload_bytes > 0 {
+                        self.send_frame(to, &header, transport);
+                    }
+                }
+                let last = message.index + entries.len() as u64;
+                self.channels.note_told(to.host, message.commit.min(last));
+                message.set_entries(entries.into());
+            }
+            MessageType::MsgHeartbeat => self.channels.note_told(to.host, message.commit),
+            MessageType::MsgSnapshot => return self.tell_where_the_log_begins(message, transport),
+            // This node never forwards proposals or reads to another leader.
+            MessageType::MsgPropose | MessageType::MsgReadIndex => return,
+            _ => {}
+        }
+        self.send(to, Body::Raft(message), transport);
+    }
+
+    /// A follower that has acknowledged committed frames and was not told of their commit, with the
+    /// index to tell it.
+    fn untold(&self) -> Option<(NodeId, u64)> {
+        let raft = &self.raft.raft;
+        let followers = raft.prs().iter().filter(|(id, _)| self.is_leader() && **id != raft.id);
+        followers
+            .map(|(id, other)| (NodeId::from_raft(*id), other.matched.min(raft.raft_log.committed)))
+            .find(|(follower, commit)| *commit > self.channels.told(follower.host))
+    }
+
+    /// Starts the delay of a commit notice, or ends it if an append has announced the commit.
+    pub(super) fn plan_notice(&mut self, now: Nanos) {
+        let due = self.notice_due.unwrap_or(now.after(NOTICE_DELAY));
+        self.notice_due = self.untold().map(|_| due);
+    }
+
+    /// Sends the commit notices that are due. An earlier release gets a heartbeat instead.
+    pub(super) fn announce_commit(&mut self, now: Nanos, transport: &mut impl Transport) {
+        if self.notice_due.take_if(|due| now >= *due).is_none() {
+            return;
+        }
+        while let Some((to, commit)) = self.untold() {
+            let notice = heartbeat((self.settings.id, to), self.term(), commit);
+            if self.channels.is_upgraded(to.host) {
+                self.channels.note_told(to.host, commit);
+                self.codec.encode_notice(notice, self.channels.seal(true), &mut self.buffer);
+                transport.send(to.host, &self.buffer);
+            } else {
+                self.send_raft(notice, transport);
+            }
+        }
+    }
+
+    /// Asks silent members for their status in version 1, if this node leads. They may have gone
+    /// back to a release that cannot read its heartbeats.
+    pub(super) fn probe_silent_members(&mut self, now: Nanos, transport: &mut impl Transport) {
+        while self.is_leader() {
+            let is_due = |member: &NodeId| self.channels.is_probe_due(now, member.host);
+            let Some(member) = self.saved.members.all().find(is_due) else { return };
+            self.send_sealed(member.host, Some(member), Body::Survey, Seal::Version1, transport);
+        }
+    }
+
+    pub(super) fn send_frame(
+        &mut self,
+        to: NodeId,
+        header: &FrameHeader,
+        transport: &mut impl Transport,
+    ) {
+        let Self { raft, codec, channels, buffer, settings, .. } = self;
+        let payload = raft.store().log.payload(header.index).expect("its header is there");
+        let body = Body::Frame { header: *header, payload: Line::bytes(payload) };
+        let packet = Packet { from: settings.id, to: Some(to), body };
+        codec.encode_as(&packet, channels.seal_for(to.host), buffer);
+        transport.send(to.host, buffer);
+    }
+
+    /// Sends a message to a host, in whatever incarnation it is.
+    pub(super) fn send_to_host(
+        &mut self,
+        host: u32,
+        body: Body<'_>,
+        transport: &mut impl Transport,
+    ) {
+        let seal = self.channels.seal_for(host);
+        self.send_sealed(host, None, body, seal, transport);
+    }
+
+    pub(super) fn send(&mut self, to: NodeId, body: Body<'_>, transport: &mut impl Transport) {
+        let seal = self.channels.seal_for(to.host);
+        self.send_sealed(to.host, Some(to), body, seal, transport);
+    }
+
+    pub(super) fn send_sealed(
+        &mut self,
+        host: u32,
+        to: Option<NodeId>,
+        body: Body<'_>,
+        seal: Seal,
+        transport: &mut impl Transport,
+    ) {
+        self.codec.encode_as(&Packet { from: self.settings.id, to, body }, seal, &mut self.buffer);
+        transport.send(host, &self.buffer);
+    }
+}

@@ -1,0 +1,70 @@
+//! Commits with stalled disks, and in clusters of two releases.
+
+use rialto_consensus::{FrameLog as _, PayloadMode};
+use rialto_event_store::Durability;
+use rialto_protocol::types::Nanos;
+
+use super::world::World;
+use super::{Plan, run};
+
+/// Three voters that commit on disks and trade without faults. Returns them and their leader.
+fn on_disks() -> (World, u32) {
+    let durability = Durability::Disk;
+    let mut world = World::new(Plan { voters: 3, learners: 0, durability, ..Plan::lags(1, 0) });
+    world.calm = true;
+    acknowledged_in(&mut world, 2);
+    let leader = world.leader().unwrap();
+    (world, leader)
+}
+
+/// Lets time pass, and returns the number of orders acknowledged in it.
+fn acknowledged_in(world: &mut World, seconds: u64) -> u64 {
+    let before = world.checks.acknowledged();
+    world.run_until(world.now.after(Nanos::from_secs(seconds)));
+    world.checks.orders_are_in_the_log_once();
+    assert_eq!(world.checks.violations, [""; 0]);
+    world.checks.acknowledged() - before
+}
+
+fn stall(world: &mut World, host: u32, seconds: u64) {
+    world.host_mut(host).stalled_until = world.now.after(Nanos::from_secs(seconds));
+}
+
+#[test]
+fn a_leader_with_a_stalled_disk_trades_on_and_a_power_loss_of_all_loses_nothing() {
+    let (mut world, leader) = on_disks();
+    stall(&mut world, leader, 3);
+    assert!(acknowledged_in(&mut world, 2) > 100);
+    let node = world.host(leader).node.as_ref().unwrap();
+    let committed = node.committed();
+    assert!(node.is_serving() && committed > node.log().synced() + 50);
+
+    world.cut_power(1..=3);
+    let (log, _) = world.host(leader).disk.as_ref().unwrap();
+    assert!(log.chain().index < committed, "the leader's own disk lacks commits");
+    assert!(acknowledged_in(&mut world, 5) > 100);
+    for host in 1..=3 {
+        assert!(world.host(host).machine.applied > committed);
+    }
+}
+
+#[test]
+fn nothing_commits_while_most_disks_are_stalled() {
+    let (mut world, leader) = on_disks();
+    stall(&mut world, leader, 3);
+    stall(&mut world, leader % 3 + 1, 3);
+    // Frames that were on the disks before may still commit.
+    acknowledged_in(&mut world, 1);
+    assert_eq!(acknowledged_in(&mut world, 1), 0);
+    assert!(acknowledged_in(&mut world, 3) > 50);
+}
+
+#[test]
+fn clusters_of_two_releases_survive_all_faults() {
+    for (seed, payload) in (1..=6).zip([PayloadMode::Unicast, PayloadMode::Multicast].repeat(3)) {
+        let outcome = run(&Plan { payload, mixes_releases: true, ..Plan::new(seed, 8) });
+        assert!(outcome.violations.is_empty(), "seed {seed}: {:?}", outcome.violations);
+        assert!(outcome.converged, "seed {seed}: {:#?}", outcome.nodes);
+        assert!(outcome.acknowledged > 0, "seed {seed} did nothing");
+    }
+}
