@@ -286,6 +286,15 @@ int rialto_port_describe(uint16_t port, struct rialto_port_info *described)
 	return 0;
 }
 
+void rialto_port_poll_link(uint16_t port)
+{
+	struct rte_eth_dev_info info;
+
+	/* `dev_flags` points to the port's own flags, which are not constant. */
+	if (rte_eth_dev_info_get(port, &info) == 0)
+		*(uint32_t *)(uintptr_t)info.dev_flags &= ~RTE_ETH_DEV_INTR_LSC;
+}
+
 int rialto_port_gather(uint16_t port)
 {
 	/* The driver reads its arguments when it is first configured. */

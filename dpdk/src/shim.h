@@ -154,6 +154,9 @@ struct rialto_port_info {
 /** Stores what a port can do in `info`. */
 int rialto_port_describe(uint16_t port, struct rialto_port_info *info);
 
+/** Makes a bond that takes this port later poll its link, instead of waiting for its events. */
+void rialto_port_poll_link(uint16_t port);
+
 /** Makes a bonding port take the members that its arguments name. Before that it can do nothing. */
 int rialto_port_gather(uint16_t port);
 

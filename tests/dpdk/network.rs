@@ -75,6 +75,15 @@ fn a_session_goes_on_over_the_standby_link_and_back() {
 }
 
 #[test]
+fn a_standby_that_could_never_take_over_is_refused() {
+    as_brokers(BEYOND_THE_WIRE, || {
+        let files = Files::new("dpdk.standby = 'net_af_packet1,iface=rialto1'");
+        let said = files.rialto(&["port-test", "--peer", "10.9.0.2", "--config", "node.toml"]);
+        assert!(said.contains("net_af_packet0: its driver reports a link at all times"), "{said}");
+    });
+}
+
+#[test]
 fn orders_and_feed_cross_a_trunk_in_their_vlans_and_tshark_reads_the_capture() {
     require_taps();
     as_brokers(BEYOND_THE_WIRE, || {
@@ -114,12 +123,9 @@ fn orders_and_feed_cross_a_trunk_in_their_vlans_and_tshark_reads_the_capture() {
 #[test]
 fn the_feed_leaves_through_a_port_of_its_own_whose_link_counts() {
     as_brokers(BEYOND_THE_WIRE, || {
-        run("ip link add lab1 type veth peer name feed0 netns 1");
-        run("nsenter --target 1 --net ip link set feed0 up");
         run("ip addr add 10.9.5.2/24 dev lab1");
-        run("ip link set lab1 up");
         let files = Files::new(
-            "dpdk.feed = { device = 'net_af_packet1,iface=feed0', address = '10.9.5.1' }",
+            "dpdk.feed = { device = 'net_af_packet1,iface=rialto1', address = '10.9.5.1' }",
         );
         let _node = files.start();
         trade_and_hear_the_feed(&files);

@@ -12,6 +12,7 @@ use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::CounterBlock;
 
 use super::clock::{DeviceClock, Reading};
+use super::link_watch::DOWN;
 use super::port_counters::PortCounters;
 use super::settings::PortSettings;
 use super::steering::{ADDRESS_KEY, PLACES, SPREAD_KEY, Spread};
@@ -264,8 +265,8 @@ impl Device for DpdkDevice {
         self.port.hear(&groups);
     }
 
-    fn link_epoch(&self) -> u32 {
-        self.link_epoch.load(Ordering::Relaxed)
+    fn link_epoch(&self) -> Option<u32> {
+        Some(self.link_epoch.load(Ordering::Relaxed)).filter(|epoch| epoch & DOWN == 0)
     }
 
     fn mac(&self) -> MacAddress {

@@ -23,6 +23,9 @@ counter_set! {
     }
 }
 
+/// The bit of the epoch that is set while no device has a link.
+pub(super) const DOWN: u32 = 1 << 31;
+
 /// The links of a port's device and of its standby.
 #[derive(Debug)]
 pub(super) struct LinkWatch {
@@ -58,8 +61,15 @@ impl LinkWatch {
             }
             *known = link;
         }
-        let Some(active) = self.active().filter(|&active| before != Some(active)) else { return };
-        self.epoch.fetch_add(1, Ordering::Relaxed);
+        let Some(active) = self.active() else {
+            self.epoch.fetch_or(DOWN, Ordering::Relaxed);
+            return;
+        };
+        if before == Some(active) {
+            return;
+        }
+        let next = self.epoch.load(Ordering::Relaxed).wrapping_add(1);
+        self.epoch.store(next & !DOWN, Ordering::Relaxed);
         match (&self.links[active].0, active) {
             (device, 0) if before.is_some() => info!(device, "the primary link is in use again"),
             (_, 0) => {}
@@ -93,13 +103,13 @@ mod tests {
         let (fast, slow) = (Some(25_000), Some(10_000));
         let mut watch = LinkWatch::new(vec![("a".to_owned(), None), ("b".to_owned(), None)]);
         for (links, epoch, expected) in [
-            ([None, None], 0, [0, 0, 0, 2, 0]),
+            ([None, None], DOWN, [0, 0, 0, 2, 0]),
             ([fast, slow], 1, [1, 25_000, 2, 0, 0]),
             ([fast, None], 1, [1, 25_000, 3, 1, 0]),
             ([fast, slow], 1, [1, 25_000, 4, 0, 0]),
             ([None, slow], 2, [1, 10_000, 5, 1, 1]),
             ([fast, slow], 3, [1, 25_000, 6, 0, 0]),
-            ([None, None], 3, [0, 0, 8, 2, 0]),
+            ([None, None], DOWN + 3, [0, 0, 8, 2, 0]),
             ([fast, None], 4, [1, 25_000, 9, 1, 0]),
         ] {
             watch.see(links.into_iter());

@@ -142,7 +142,7 @@ impl<D: Device> Device for Marked<D> {
         self.inner.hear_groups(groups);
     }
 
-    fn link_epoch(&self) -> u32 {
+    fn link_epoch(&self) -> Option<u32> {
         self.inner.link_epoch()
     }
 

@@ -70,9 +70,10 @@ pub trait Device: Send {
     fn hear_groups(&mut self, _groups: &[MacAddress]) {}
 
     /// A number that changes whenever the link comes up or another cable takes over, so that
-    /// switches must learn where the device is. It never changes for most devices.
-    fn link_epoch(&self) -> u32 {
-        0
+    /// switches must learn where the device is. It never changes for most devices. `None` while the
+    /// link is known to be down.
+    fn link_epoch(&self) -> Option<u32> {
+        Some(0)
     }
 
     /// The device's Ethernet address.

@@ -56,7 +56,7 @@ impl Ports {
         let mut cards = devices.iter().map(find).collect::<Result<Vec<_>, _>>()?;
         let port = match settings.standby {
             None => cards.remove(0),
-            Some(_) => Card::bond(eal, &bond_name(settings)).map_err(without_bonding)?,
+            Some(_) => Card::bond(eal, &bond_name(settings), &cards).map_err(without_bonding)?,
         };
         DpdkDevice::start(eal, (port, cards), settings, CounterBlock::none())
             .map_err(|error| diagnosis::explain(error, &devices))

@@ -38,8 +38,21 @@ impl Card {
         Self::described(eal, unsafe { c::rialto_port_named(text.as_ptr()) }, name)
     }
 
-    /// The bond with this name, with the members that its arguments name.
-    pub(crate) fn bond(eal: &Eal, name: &str) -> Result<Self, DpdkError> {
+    /// The bond with this name, with the `members` that its arguments name.
+    pub(crate) fn bond(eal: &Eal, name: &str, members: &[Self]) -> Result<Self, DpdkError> {
+        for member in members {
+            if drivers::ignores_carrier(&member.driver) {
+                let why = "its driver reports a link at all times, so no standby would take over: \
+                           use a bond of the kernel as its interface, and remove the standby";
+                let device = member.name.clone();
+                return Err(DpdkError::NotMade { device, why: why.to_owned() });
+            }
+            if drivers::lacks_link_events(&member.driver) {
+                // SAFETY: EAL is running, since `eal` exists; the port is not started, so no other
+                // thread reads its flags.
+                unsafe { c::rialto_port_poll_link(member.number) };
+            }
+        }
         let number = Self::named(eal, name)?.number;
         // SAFETY: EAL is running, and has this port.
         check(number, "bond the device and its standby", unsafe { c::rialto_port_gather(number) })?;

@@ -45,6 +45,12 @@ pub(super) fn ignores_carrier(driver: &str) -> bool {
     matches!(driver, "net_af_packet" | "net_af_xdp")
 }
 
+/// Whether the driver promises an event for each change of its link and raises none, so that a bond
+/// would never leave it (`tap_nl_msg_handler` in `rte_eth_tap.c`).
+pub(super) fn lacks_link_events(driver: &str) -> bool {
+    driver == "net_tap"
+}
+
 /// The argument that names a member of a bond. DPDK 23.11 renamed it.
 pub(crate) fn member_argument(version: &str) -> &'static str {
     let mut numbers = version.split([' ', '.']).filter_map(|part| part.parse::<u32>().ok());

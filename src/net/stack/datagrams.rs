@@ -7,7 +7,7 @@ use std::net::SocketAddrV4;
 
 use super::{Stack, Unsent};
 use crate::device::Device;
-use crate::ethernet::{ETHER_TYPE_IPV4, EthernetHeader};
+use crate::ethernet::{ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
 use crate::ipv4::{Ipv4Header, PROTOCOL_UDP};
 use crate::udp::UdpHeader;
 
@@ -49,8 +49,6 @@ impl<D: Device> Stack<D> {
         to: SocketAddrV4,
         payload: &[u8],
     ) -> Result<(), Unsent> {
-        let length = UdpHeader::LEN + payload.len();
-        assert!(Ipv4Header::LEN + length <= self.device.mtu(), "datagrams are never fragmented");
         if !self.has_room(1) {
             return Err(Unsent::Full);
         }
@@ -59,30 +57,45 @@ impl<D: Device> Stack<D> {
             return Err(Unsent::Unreachable);
         };
         let ttl = if to.ip().is_multicast() { self.config.multicast_ttl } else { UNICAST_TTL };
-        let ip = Ipv4Header {
-            source: self.config.address,
-            destination: *to.ip(),
-            protocol: PROTOCOL_UDP,
-            ttl,
-            payload_len: u16::try_from(length).expect("below the MTU"),
-        };
-        let udp = UdpHeader { source_port, destination_port: to.port() };
-        let fills = self.device.offloads().fills;
-        let header = EthernetHeader { destination, source: self.mac, ether_type: ETHER_TYPE_IPV4 };
-        let sent = self.device.transmit(EthernetHeader::LEN + Ipv4Header::LEN + length, |frame| {
-            let (head, packet) = frame.split_at_mut(EthernetHeader::LEN);
-            head.copy_from_slice(&header.emit());
-            let (head, packet) = packet.split_at_mut(Ipv4Header::LEN);
-            head.copy_from_slice(&ip.emit());
-            let (head, body) = packet.split_at_mut(UdpHeader::LEN);
-            let udp = if fills { udp.emit_unfilled(&ip) } else { udp.emit(&ip, payload) };
-            head.copy_from_slice(&udp);
-            body.copy_from_slice(payload);
-        });
-        if fills && sent.is_some() {
-            self.device.fill_checksum(PROTOCOL_UDP);
-        }
-        self.counters.datagrams += u64::from(sent.is_some());
-        sent.ok_or(Unsent::Full)
+        let ends = (SocketAddrV4::new(self.config.address, source_port), to);
+        let sent = transmit_datagram(&mut self.device, destination, ends, ttl, payload);
+        self.counters.datagrams += u64::from(sent);
+        if sent { Ok(()) } else { Err(Unsent::Full) }
     }
+}
+
+/// Queues a datagram for the neighbour `destination`; `false` if the device has no room.
+pub(super) fn transmit_datagram<D: Device>(
+    device: &mut D,
+    destination: MacAddress,
+    (from, to): (SocketAddrV4, SocketAddrV4),
+    ttl: u8,
+    payload: &[u8],
+) -> bool {
+    let length = UdpHeader::LEN + payload.len();
+    assert!(Ipv4Header::LEN + length <= device.mtu(), "datagrams are never fragmented");
+    let ip = Ipv4Header {
+        source: *from.ip(),
+        destination: *to.ip(),
+        protocol: PROTOCOL_UDP,
+        ttl,
+        payload_len: u16::try_from(length).expect("below the MTU"),
+    };
+    let udp = UdpHeader { source_port: from.port(), destination_port: to.port() };
+    let fills = device.offloads().fills;
+    let header = EthernetHeader { destination, source: device.mac(), ether_type: ETHER_TYPE_IPV4 };
+    let sent = device.transmit(EthernetHeader::LEN + Ipv4Header::LEN + length, |frame| {
+        let (head, packet) = frame.split_at_mut(EthernetHeader::LEN);
+        head.copy_from_slice(&header.emit());
+        let (head, packet) = packet.split_at_mut(Ipv4Header::LEN);
+        head.copy_from_slice(&ip.emit());
+        let (head, body) = packet.split_at_mut(UdpHeader::LEN);
+        let udp = if fills { udp.emit_unfilled(&ip) } else { udp.emit(&ip, payload) };
+        head.copy_from_slice(&udp);
+        body.copy_from_slice(payload);
+    });
+    if fills && sent.is_some() {
+        device.fill_checksum(PROTOCOL_UDP);
+    }
+    sent.is_some()
 }

@@ -6,15 +6,14 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use super::config::check_mtu;
+use super::datagrams::transmit_datagram;
 use super::{ARP_REPLIES_PER_SECOND_MAX, ARP_REPLY_BURST_MAX, Stack, StackError, send_arp};
 use crate::RateLimit;
 use crate::arp::{ArpOperation, ArpPacket};
 use crate::capture::Tap;
 use crate::device::marked::{Marked, Marking};
 use crate::device::{Device, FrameBurst as _};
-use crate::ethernet::{ETHER_TYPE_ARP, ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
-use crate::ipv4::{Ipv4Header, PROTOCOL_UDP};
-use crate::udp::UdpHeader;
+use crate::ethernet::{ETHER_TYPE_ARP, EthernetHeader, MacAddress};
 
 /// The way of multicast datagrams.
 pub(super) struct Feed<D> {
@@ -131,40 +130,4 @@ impl<D: Device> Stack<D> {
         self.counters.rx_frames += frames as u64;
         frames
     }
-}
-
-/// Queues a datagram for the neighbour `destination`; `false` if the device has no room.
-pub(super) fn transmit_datagram<D: Device>(
-    device: &mut D,
-    destination: MacAddress,
-    (from, to): (SocketAddrV4, SocketAddrV4),
-    ttl: u8,
-    payload: &[u8],
-) -> bool {
-    let length = UdpHeader::LEN + payload.len();
-    assert!(Ipv4Header::LEN + length <= device.mtu(), "datagrams are never fragmented");
-    let ip = Ipv4Header {
-        source: *from.ip(),
-        destination: *to.ip(),
-        protocol: PROTOCOL_UDP,
-        ttl,
-        payload_len: u16::try_from(length).expect("below the MTU"),
-    };
-    let udp = UdpHeader { source_port: from.port(), destination_port: to.port() };
-    let fills = device.offloads().fills;
-    let header = EthernetHeader { destination, source: device.mac(), ether_type: ETHER_TYPE_IPV4 };
-    let sent = device.transmit(EthernetHeader::LEN + Ipv4Header::LEN + length, |frame| {
-        let (head, packet) = frame.split_at_mut(EthernetHeader::LEN);
-        head.copy_from_slice(&header.emit());
-        let (head, packet) = packet.split_at_mut(Ipv4Header::LEN);
-        head.copy_from_slice(&ip.emit());
-        let (head, body) = packet.split_at_mut(UdpHeader::LEN);
-        let udp = if fills { udp.emit_unfilled(&ip) } else { udp.emit(&ip, payload) };
-        head.copy_from_slice(&udp);
-        body.copy_from_slice(payload);
-    });
-    if fills && sent.is_some() {
-        device.fill_checksum(PROTOCOL_UDP);
-    }
-    sent.is_some()
 }

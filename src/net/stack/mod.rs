@@ -101,8 +101,8 @@ pub struct Stack<D> {
     device: Marked<D>,
     /// The address, VLAN or port of multicast datagrams, if they have their own.
     feed: Option<Box<Feed<D>>>,
-    /// The epoch of the links at the last poll; see [`Device::link_epoch`].
-    link_epoch: u32,
+    /// The [`Device::link_epoch`] at the last poll: of the device, and of the feed's port.
+    link_epochs: [Option<u32>; 2],
     /// The longest TCP packet.
     tcp_mtu: usize,
     mac: MacAddress,
@@ -213,7 +213,7 @@ impl<D: Device> Stack<D> {
             published,
             config,
             feed: None,
-            link_epoch: device.link_epoch(),
+            link_epochs: [device.link_epoch(), Some(0)],
             tcp_mtu,
             device: Marked::new(device),
         })

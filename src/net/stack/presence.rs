@@ -53,10 +53,10 @@ impl<D: Device> Stack<D> {
     /// them, or knows them at another cable.
     pub(super) fn follow_link(&mut self) {
         let of_feed = self.feed.as_ref().and_then(|feed| feed.port.as_ref());
-        let epoch = self.device.link_epoch().wrapping_add(of_feed.map_or(0, Device::link_epoch));
-        if std::mem::replace(&mut self.link_epoch, epoch) != epoch {
+        let epochs = [self.device.link_epoch(), of_feed.map_or(Some(0), Device::link_epoch)];
+        if std::mem::replace(&mut self.link_epochs, epochs) != epochs {
             self.announce_at_once();
-            let seed = self.secret.hash_one(epoch);
+            let seed = self.secret.hash_one(epochs);
             self.membership = Membership::new(&self.config.groups, seed, self.clock.now());
         }
     }
@@ -132,13 +132,17 @@ impl<D: Device> Stack<D> {
     pub(super) fn announce(&mut self) {
         let now = self.clock.now();
         let Announcing { left, next_at, interval } = self.announcing;
-        if left == 0 || now < next_at || !self.has_room(1) {
+        // A card keeps frames until its link is up, when the address may belong to another host.
+        let [has_link, feed_has_link] = self.link_epochs.map(|epoch| epoch.is_some());
+        if left == 0 || now < next_at || !has_link || !self.has_room(1) {
             return;
         }
         let packet = self.neighbours.announcement();
         if send_arp(&mut self.device, MacAddress::BROADCAST, &packet) {
             self.announcing = Announcing { left: left - 1, next_at: now.after(interval), interval };
-            self.announce_feed();
+            if feed_has_link {
+                self.announce_feed();
+            }
         }
     }
 }
