@@ -18,7 +18,7 @@ use rialto_runtime::ring;
 use super::admission::Admission;
 use super::connection::{ClientConnection, LoginState, Turn};
 use super::inbound::Market;
-use super::intake::shard_and_slot;
+use super::intake::{Streak, shard_and_slot};
 use super::leadership::Leadership;
 use super::lines::Lines;
 use super::link::Link;
@@ -60,6 +60,7 @@ pub(super) struct Core {
     pub(super) peers: Peers,
     /// Connections with unread input, each at most once. Tokens of closed connections are skipped.
     pub(super) waiting: VecDeque<types::Connection>,
+    pub(super) streak: Streak,
     /// Sessions that read the log to catch up, or that end once they have caught up. Each at most
     /// once; tokens of closed connections are skipped.
     pub(super) lagging: VecDeque<types::Connection>,
@@ -108,6 +109,7 @@ impl Core {
             connections: std::iter::repeat_with(|| None).take(slots).collect(),
             peers,
             waiting: VecDeque::new(),
+            streak: Streak::default(),
             lagging: VecDeque::new(),
             departures: VecDeque::new(),
             awaits_day: false,

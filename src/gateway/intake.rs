@@ -8,8 +8,8 @@ use std::net::SocketAddrV4;
 use rialto_net::{ConnectionId, NetEvent, Transport};
 use rialto_protocol::types::command::{CommandHeader, PortUp};
 use rialto_protocol::types::{
-    self as types, DownReason, Epoch, Nanos, OwnPort, PortId, PortKind, PortName, PortSecret,
-    RECORD_LINES_MAX, Record, SessionId,
+    self as types, DownReason, Epoch, FRAME_COMMANDS_MAX, Nanos, OwnPort, PortId, PortKind,
+    PortName, PortSecret, RECORD_LINES_MAX, Record, SessionId,
 };
 use rialto_protocol::wire::inquiry::Question;
 use rialto_protocol::wire::soup;
@@ -34,11 +34,34 @@ pub(super) const MESSAGES_PER_TURN_MAX: usize = 16;
 /// Bytes taken from one session in one turn: more than [`MESSAGES_PER_TURN_MAX`] orders, and more
 /// than the longest packet.
 pub(super) const BYTES_PER_TURN_MAX: usize = 4_096;
+/// Turns of a session in one duty cycle if no other session waits: enough to fill a frame, whose
+/// fixed costs in the logs and in replication are then shared by more commands.
+const TURNS_ALONE_MAX: usize = FRAME_COMMANDS_MAX / MESSAGES_PER_TURN_MAX;
+/// A session counts as alone after so many commands without one of another session. Thus a burst
+/// gets no further turns while others trade, even if none of them waits at the moment.
+const STREAK_COMMANDS_MIN: u64 = 256;
 /// Size of the longest packet, with its length field.
 const PACKET_BYTES_MAX: usize = size_of::<u16>() + PACKET_LENGTH_MAX;
 /// Shortest time between two takeovers of a port by other logins, so that two clients that compete
 /// for a port do not fill the log.
 const TAKEOVER_INTERVAL: Nanos = Nanos::from_millis(250);
+
+/// The latest commands that all came from one session.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Streak {
+    of: types::Connection,
+    commands: u64,
+}
+
+impl Streak {
+    fn note(&mut self, of: types::Connection, commands: u64) {
+        if of == self.of {
+            self.commands += commands;
+        } else if commands > 0 {
+            *self = Self { of, commands };
+        }
+    }
+}
 
 impl Core {
     pub(super) fn take_net_events<T: Transport>(&mut self, transport: &mut T, now: Nanos) -> usize {
@@ -88,9 +111,16 @@ impl Core {
         }
     }
 
+    /// Gives each waiting session a turn, round-robin. A session that has been the only one to send
+    /// commands for a while gets further turns, as long as it fills them with commands.
     pub(super) fn serve_waiting<T: Transport>(&mut self, transport: &mut T, now: Nanos) -> usize {
+        let is_alone = self.waiting.len() == 1
+            && self.waiting[0] == self.streak.of
+            && self.streak.commands >= STREAK_COMMANDS_MIN;
+        let turns = if is_alone { TURNS_ALONE_MAX } else { self.waiting.len() };
         let mut work = 0;
-        for _ in 0..self.waiting.len().min(TURNS_PER_CYCLE_MAX) {
+        for _ in 0..turns.min(TURNS_PER_CYCLE_MAX) {
+            let commands_before = self.counters.messages_in;
             let Some(token) = self.waiting.pop_front() else { break };
             let Some(slot) = self.slot_of_token(token) else { continue };
             let Some(connection) = &mut self.connections[slot as usize] else { continue };
@@ -99,6 +129,11 @@ impl Core {
                 Link::Tcp(id) => self.serve(slot, id, transport, now),
                 Link::Udp(..) => self.serve_peer(slot, transport, now),
             };
+            let commands = self.counters.messages_in - commands_before;
+            self.streak.note(token, commands);
+            if is_alone && commands < MESSAGES_PER_TURN_MAX as u64 {
+                break;
+            }
         }
         work
     }

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use rialto::agent::Agent;
 use rialto::net::{ConnectionId, NetEvent, Transport};
-use rialto::types::{Nanos, Side, TimeInForce};
+use rialto::types::{FRAME_COMMANDS_MAX, Nanos, Side, TimeInForce};
 use rialto::wire::soup::{self, Packet};
 
 use crate::agents::{Pipeline, port_name, ports};
@@ -320,6 +320,42 @@ fn reused_slot_does_not_inherit_turns_of_a_waiting_replay() {
         });
     }
     assert!(together > 5, "the replay was too short: {together} duty cycles");
+}
+
+#[test]
+fn session_fills_a_frame_while_it_trades_alone_and_has_one_turn_beside_another() {
+    const MESSAGES_PER_TURN: usize = 16;
+    /// Orders in a row after which a session counts as alone.
+    const STREAK: usize = 256;
+    let mut world = World::with_ports(2);
+    for slot in 0..2 {
+        world.connects(slot, &port_name(slot), 0);
+    }
+    world.until(|lines| lines[..2].iter().all(|line| line.is_accepted));
+    // The orders that each session has had read, after each of the two duty cycles of a cycle.
+    let read_in_a_cycle = |world: &mut World| {
+        let read = |lines: &[Line]| [0, 1].map(|slot| lines[slot].read);
+        let (mut before, mut orders) = (read(&lock(&world.wire).lines), Vec::new());
+        world.cycle(&mut |lines| {
+            orders.push([0, 1].map(|slot| (read(lines)[slot] - before[slot]) / order(1).len()));
+            before = read(lines);
+        });
+        orders
+    };
+    let one_turn = [[MESSAGES_PER_TURN, 0]; 2];
+    let becomes_alone = |world: &mut World| {
+        for _ in 0..STREAK / (2 * MESSAGES_PER_TURN) {
+            assert_eq!(read_in_a_cycle(world), one_turn);
+        }
+        assert_eq!(read_in_a_cycle(world), [[FRAME_COMMANDS_MAX, 0]; 2]);
+    };
+    world.sends(0, &(1..=1_000).flat_map(order).collect::<Vec<_>>());
+    becomes_alone(&mut world);
+
+    world.sends(1, &(1..=MESSAGES_PER_TURN + 1).flat_map(order).collect::<Vec<_>>());
+    assert_eq!(read_in_a_cycle(&mut world), [[MESSAGES_PER_TURN; 2], [MESSAGES_PER_TURN, 1]]);
+    becomes_alone(&mut world);
+    world.until(|lines| lines[0].heard == 1_000 && lines[1].heard == MESSAGES_PER_TURN + 1);
 }
 
 #[test]
