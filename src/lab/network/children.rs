@@ -139,7 +139,7 @@ impl Children {
     }
 
     /// Writes a line to the standard input of a process.
-    pub(crate) fn tell(&mut self, id: ProcessId, line: &str) -> Result<(), LabError> {
+    pub fn tell(&mut self, id: ProcessId, line: &str) -> Result<(), LabError> {
         let process = &mut self.processes[id.0];
         let written = match &mut process.input {
             Some(input) => writeln!(input, "{line}"),

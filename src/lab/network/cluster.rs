@@ -7,18 +7,28 @@ use std::{fs, io, thread};
 use rialto_admin::CliError;
 use rialto_config::secrets::load_or_create_cluster_key;
 
-use super::nodes::rialto_on;
+use super::nodes::program_on;
 use super::site::{self, Setup, Site};
-use super::{Children, ProcessId};
+use super::{Children, ProcessId, rialto_program};
 
 /// Time limit for every event that a command waits for.
 pub(crate) const SOON: Duration = Duration::from_secs(30);
 const LOOK: Duration = Duration::from_millis(5);
 
+/// The program `rialto` that the nodes run.
+#[derive(Clone, Debug)]
+pub struct Program {
+    /// Its file.
+    pub path: PathBuf,
+    /// Further options of `rialto run`.
+    pub options: Vec<String>,
+}
+
 /// The nodes of the lab, with their processes.
 #[derive(Debug)]
 pub struct Cluster {
     dir: PathBuf,
+    program: Program,
     pub(crate) children: Children,
     /// The directories of each node.
     pub sites: Vec<Site>,
@@ -40,6 +50,18 @@ impl Cluster {
         logs: &Path,
         adapt: impl Fn(String) -> String,
     ) -> Result<Self, CliError> {
+        let program = Program { path: rialto_program()?, options: Vec::new() };
+        Self::begin_running(program, setup, dir, logs, adapt)
+    }
+
+    /// The same with nodes that run `program`.
+    pub fn begin_running(
+        program: Program,
+        setup: &Setup,
+        dir: &Path,
+        logs: &Path,
+        adapt: impl Fn(String) -> String,
+    ) -> Result<Self, CliError> {
         load_or_create_cluster_key(&site::cluster_key(dir))?;
         let sites: Vec<_> = (1..=setup.nodes).map(|host| Site::new(dir, logs, host)).collect();
         for site in &sites {
@@ -47,7 +69,8 @@ impl Cluster {
         }
         fs::write(site::market(dir), site::market_text(setup.brokers))?;
         let children = Children::new(dir);
-        let mut cluster = Self { dir: dir.to_owned(), children, running: Vec::new(), sites };
+        let mut cluster =
+            Self { dir: dir.to_owned(), program, children, running: Vec::new(), sites };
         for at in 0..cluster.sites.len() {
             let process = cluster.launch(at, 1)?;
             cluster.running.push((process, 1));
@@ -73,8 +96,8 @@ impl Cluster {
 
     fn launch(&mut self, at: usize, time: u32) -> Result<ProcessId, CliError> {
         let site = &self.sites[at];
-        let mut command = rialto_on(site.host)?;
-        command.arg("run").arg("--config").arg(site.config());
+        let mut command = program_on(site.host, &self.program.path);
+        command.arg("run").arg("--config").arg(site.config()).args(&self.program.options);
         if at == 0 && time == 1 {
             command.arg("--market").arg(site::market(&self.dir));
             command.arg("--secrets").arg(site::secrets(&self.dir));
@@ -83,9 +106,14 @@ impl Cluster {
     }
 
     /// The leader, according to the counters of the nodes: the one that leads in the highest term.
-    pub(crate) fn leader(&self) -> Option<usize> {
+    pub fn leader(&self) -> Option<usize> {
         let leads = |at: &usize| self.sites[*at].counter("leads");
         (0..self.sites.len()).filter(|at| leads(at) > 0).max_by_key(leads)
+    }
+
+    /// The operating system's number of the process of node `at`.
+    pub fn pid(&self, at: usize) -> u32 {
+        self.children.pid(self.running[at].0)
     }
 
     /// Waits until `is_so` holds; `what` names it in the error.

@@ -12,7 +12,7 @@
 mod children;
 pub mod cluster;
 pub mod files;
-pub(super) mod nodes;
+pub mod nodes;
 pub mod site;
 
 use std::ffi::OsString;
@@ -187,7 +187,7 @@ fn ip(arguments: &[&str]) -> Result<(), LabError> {
 }
 
 /// The program `rialto`: this one, or the one beside `rialto-bench`.
-fn rialto_program() -> Result<PathBuf, LabError> {
+pub fn rialto_program() -> Result<PathBuf, LabError> {
     let this = exe()?;
     let is_bench = this.file_name().is_some_and(|name| name == BENCH);
     Ok(if is_bench { this.with_file_name("rialto") } else { this })

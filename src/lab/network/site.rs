@@ -105,7 +105,7 @@ impl Site {
     }
 
     /// The directory of the node's logs.
-    pub(crate) fn logs(&self) -> &Path {
+    pub fn logs(&self) -> &Path {
         &self.logs
     }
 
@@ -115,15 +115,15 @@ impl Site {
     }
 
     /// The value of any counter of the node; 0 if it has none.
-    pub(crate) fn value(&self, name: &str) -> u64 {
+    pub fn value(&self, name: &str) -> u64 {
         let Ok(reader) = CounterReader::open(&self.logs) else { return 0 };
         reader.counters().find(|(counter, _)| *counter == name).map_or(0, |(_, value)| value)
     }
 
     /// The address at which the node accepts brokers while it leads.
     pub fn order_entry(&self, setup: &Setup) -> SocketAddrV4 {
-        // A single node has no address that moves.
-        if setup.nodes > 1 {
+        // A single node has no address that moves, but a DPDK port needs one that the kernel lacks.
+        if setup.nodes > 1 || setup.backend == BackendArg::Dpdk {
             ORDER_ENTRY
         } else {
             SocketAddrV4::new(front_address(self.host), ORDER_ENTRY.port())
@@ -197,7 +197,7 @@ pub fn with_cluster_port(text: &str) -> String {
 }
 
 /// The name of a broker's port; brokers are numbered from 1.
-pub(crate) fn port(broker: u32) -> String {
+pub fn port(broker: u32) -> String {
     format!("BRK{broker:02}")
 }
 
