@@ -53,6 +53,7 @@ missing_other_packages() {
     [ "$purpose" != bench ] || missing_commands "$BENCH_COMMANDS"
     case $purpose in run | bench) return 0 ;; esac
     missing_commands "$TEST_COMMANDS"
+    [ "$purpose" != long ] || missing_commands perf:linux-perf
     python3 -c 'import ensurepip, venv' 2>/dev/null || printf 'python3-venv '
     # The header files with which QuickFIX is compiled.
     python3 -c 'import os, sysconfig; os.stat(sysconfig.get_path("include") + "/Python.h")' \

@@ -136,6 +136,9 @@ pub(crate) enum BenchError {
         /// What it said.
         said: String,
     },
+    /// The two hosts of a bench, or their addresses, are not as it needs them.
+    #[error("{0}")]
+    Hosts(String),
     /// Some benches failed, and have already printed the reasons.
     #[error("these benches failed: {0}")]
     Failed(String),

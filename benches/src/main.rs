@@ -55,6 +55,9 @@ enum Bench {
     /// Run the nodes of the commit bench.
     #[command(hide = true)]
     CommitNodes(commit::NodesArgs),
+    /// Run a host of the commit bench's echo.
+    #[command(hide = true)]
+    CommitEcho(commit::EchoArgs),
     /// Run the reader of the store bench.
     #[command(hide = true)]
     StoreReader(store::ReaderArgs),
@@ -95,6 +98,12 @@ enum Bench {
     /// Run the broker of the wire bench.
     #[command(hide = true)]
     WireClient(wire::ClientArgs),
+    /// Run a program on this host for the bench of another host.
+    #[command(hide = true)]
+    Remote,
+    /// Describe this host and its card for a bench between two hosts.
+    #[command(hide = true)]
+    Describe(wire::DescribeArgs),
     /// Make a day's logs and run the engine, for `make dist`.
     #[command(hide = true)]
     Training(training::Args),
@@ -134,6 +143,9 @@ fn run(bench: &Bench) -> Result<(), BenchError> {
         Bench::All(args) => all::run(args),
         Bench::Page(args) => page::run(args),
         Bench::CommitNodes(args) => commit::run_nodes(args),
+        Bench::CommitEcho(args) => commit::run_echo(args),
+        Bench::Remote => wire::run_remote(),
+        Bench::Describe(args) => wire::describe(args),
         Bench::StoreReader(args) => store::run_reader(args),
         Bench::WireClient(args) => wire::run_client(args),
         Bench::Training(args) => training::run(args),
@@ -169,7 +181,12 @@ mod tests {
         for line in pages.iter().flat_map(|page| page.lines()) {
             let Some(words) = line.strip_prefix("rialto bench ") else { continue };
             let words = words.split('#').next().unwrap_or_default();
-            let words = words.split('>').next().unwrap_or_default().split_whitespace();
+            let words = words.split('>').next().unwrap_or_default().split('\'').enumerate();
+            // Every second part is quoted.
+            let words = words.flat_map(|(place, part)| match place % 2 {
+                0 => part.split_whitespace().collect(),
+                _ => vec![part],
+            });
             let words = words.map(|word| match word {
                 "before.json" | "all.json" | "longer.json" => before.to_str().unwrap(),
                 _ => word,

@@ -85,7 +85,8 @@ impl Other {
         }
         let asks = arguments.iter().any(|argument| argument == "--help" || argument == "-h");
         let is_for_people = self.has_table && !options.json;
-        if asks || is_for_people && options.compare.is_none() && options.outcome.is_none() {
+        let files = [&options.compare, &options.outcome, &options.report];
+        if asks || is_for_people && files.iter().all(|file| file.is_none()) {
             command.args(arguments);
             return Err(BenchError::file(self.program)(command.exec()));
         }

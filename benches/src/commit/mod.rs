@@ -1,23 +1,35 @@
-//! `rialto bench commit`: measures what replication costs, with three consensus nodes over logs in
-//! memory and without the rest of the exchange. One measurement runs in one thread with queues as
-//! transport, which shows the leader's cost. Another uses UDP on loopback, with and without loss,
-//! next to a node alone. A third runs the whole exchange in network namespaces.
+//! `rialto bench commit`: measures what replication costs.
+//!
+//! First three consensus nodes run over logs in memory, without the rest of the exchange: in one
+//! thread with queues as transport, which shows the leader's cost, and over UDP on loopback, with
+//! and without loss, next to a node alone. Then the whole exchange runs in network namespaces
+//! (`exchange`).
 //!
 //! The queue carries a payload once for all followers, as Aeron does; UDP carries it once for each
 //! follower.
 
+mod broker;
+mod cost;
+mod echo;
+mod exchange;
+mod exchange_report;
 mod in_process;
 mod member;
 mod over_udp;
 mod over_wires;
 mod report;
+mod setup;
+mod sustained;
 
 use std::path::{Path, PathBuf};
 
 use rialto::types::{Line, Nanos};
 use rialto_lab::network::{self, Lab};
+use serde_json::json;
 
-use self::report::Report;
+use self::exchange::Plan;
+use self::over_wires::Directories;
+use self::report::{Parts, Report};
 use crate::error::BenchError;
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
@@ -25,15 +37,20 @@ use crate::harness::scratch;
 use crate::harness::{Common, floors};
 use crate::store::pool;
 
+pub(crate) use echo::{EchoArgs, run_echo};
 pub(crate) use over_wires::{NodesArgs, run_nodes};
 
 /// Arguments of `rialto bench commit`.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     rialto bench commit\n  \
-    rialto bench commit --json --rounds 9\n\n\
-    Logs go to /dev/shm, which needs 2 GiB of space. The UDP measurement uses three threads; with \
-    fewer free cores, they disturb each other. Build with --release.")]
+    rialto bench commit --json --rounds 9\n  \
+    rialto bench commit --only-exchange --backends kernel --transports udp --before old/rialto\n  \
+    rialto bench commit --only-exchange --backends kernel --transports udp --seconds 60\n\n\
+    Logs go to /dev/shm, which needs 4 GiB of space. Three nodes and the brokers run at once; with \
+    fewer than four free cores, they disturb each other, and CPU time and system calls say more \
+    than latencies. System calls are counted if perf is installed and may count them, as for root. \
+    A setup that a program does not have is skipped. Build with --release.")]
 pub(crate) struct Args {
     #[command(flatten)]
     pub(crate) options: Common,
@@ -46,6 +63,8 @@ pub(crate) struct Args {
     /// A directory on a disk, for the nodes' control files.
     #[arg(long, default_value_os_t = std::env::temp_dir())]
     disk: PathBuf,
+    #[command(flatten)]
+    plan: Plan,
 }
 
 /// Number of commands in a batch.
@@ -79,12 +98,27 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let memory = scratch("/dev/shm", "commit")?;
     let disk = scratch(&args.disk, "commit")?;
     network::check(Lab::Nodes(3))?;
-    let mut report = Report::new(Host::look(&[0])?, rounds);
+    let host = Host::look(&[0])?;
+    let mut parts = if args.plan.only_exchange {
+        Parts::default()
+    } else {
+        consensus_alone(memory.path(), rounds, shorten)?
+    };
+    let at = Directories { memory: memory.path(), disk: disk.path() };
+    args.plan.measure(&args.options, (rounds, shorten), &at)?.add_to(&mut parts);
+    let Parts { mut json, text, figures, distributions } = parts;
+    (json["rounds"], json["host"]) = (json!(rounds), json!(host));
+    Ok(Outcome::new(&host, json, text, &figures).with(distributions))
+}
+
+/// Measures consensus without the rest of the exchange, with its logs below `memory`.
+fn consensus_alone(memory: &Path, rounds: u32, shorten: u32) -> Result<Parts, BenchError> {
+    let mut report = Report::new(rounds);
     let pool = pool(BATCH.into());
     let payloads = pool.into_iter().map(|(_, payload)| payload).collect();
     let batches = Batches { commands: BATCH, payloads };
     let [one_by_one, many, pings] = [BATCHES, RATE_BATCHES, PINGS].map(|count| count / shorten);
-    let logs = memory.path().join("logs");
+    let logs = memory.join("logs");
     for round in 0..rounds {
         eprintln!("bench: round {} of {}", round + 1, rounds);
         for (of, in_flight) in report.in_process.iter_mut().zip([1, 16]) {
@@ -97,15 +131,8 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
         for (setting, rates) in &mut report.rates {
             rates.push(over_udp::rate(&logs, *setting, &batches, many)?);
         }
-        // Starting the nodes takes longer than all else, so a quick run does it once.
-        if round > 0 && args.options.quick {
-            continue;
-        }
-        for (nodes, served) in &mut report.over_wires {
-            served.push(over_wires::measure(memory.path(), disk.path(), *nodes, shorten)?);
-        }
     }
-    Ok(report.outcome())
+    Ok(report.parts())
 }
 
 /// Runs `work`, and then removes the directory of its logs.

@@ -1,169 +1,186 @@
-//! Measures the whole exchange with one and with three nodes: the time until an order is accepted,
-//! and the throughput. Nodes and broker run in separate network namespaces.
+//! A turn of the whole exchange: its nodes and the brokers run in the network namespaces of a lab.
 //!
-//! It runs in a lab, and passes its results in a file.
+//! The outer process passes the task as JSON, and gets the results in a file.
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use rialto::cli::CliError;
-use rialto::client::{Incoming, SessionClient};
-use rialto::config::secrets::PortSecrets;
-use rialto::types::{Price, Quantity, SessionId, Side, Symbol, TimeInForce, UserRefNum};
-use rialto::wire::ouch::{Enter, Options, Outbound};
-use rialto_lab::network::cluster::Cluster;
-use rialto_lab::network::site::{self, BackendArg, Setup, TransportArg};
 use rialto_lab::network::{self, Lab};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
+use super::broker::Broker;
+use super::cost::{Calls, cpu_ns};
+use super::setup::{BATCH, Exchange, SESSIONS, Setup};
+use super::{echo, sustained};
 use crate::error::BenchError;
-use crate::harness::nanos_since;
+use crate::harness::programs::result;
 use crate::harness::scratch;
+use crate::wire::brokers::{Load, Traded};
 
-/// Orders that are sent one at a time, and orders that are sent concurrently, up to [`WINDOW`] at a
-/// time.
+/// Orders and echoes that are sent one at a time, and orders of the single session's throughput.
 const ORDERS: u32 = 4_000;
 const RATE_ORDERS: u32 = 200_000;
-const WINDOW: u32 = 1_024;
-/// Number of orders that are sent together.
-const BURST: u32 = 16;
-const PATIENCE: Duration = Duration::from_secs(10);
-const PORT: &str = "BRK01";
+/// Orders in flight of each session at full load.
+pub(super) const IN_FLIGHT: u32 = 256;
+/// Duration of the open loop and of the full load.
+const TIME: Duration = Duration::from_secs(1);
+const RESULTS: &str = "results";
+
+/// What a turn measures.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) enum Task {
+    /// The times of echoes through three hosts.
+    Echo { shorten: u32 },
+    /// A [`Round`], or else the reason why the program refuses the setup.
+    Round { rialto: PathBuf, setup: Setup, effort: Effort },
+    /// A step at a fixed rate with a subscriber of the feed, or else that reason.
+    Sustain { rialto: PathBuf, setup: Setup, rate: u64, seconds: u64 },
+}
+
+/// How much a round measures.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct Effort {
+    pub(super) shorten: u32,
+    /// Orders a second of the open loop.
+    pub(super) rate: u64,
+    pub(super) counts_calls: bool,
+}
+
+/// The results of one round. Lists of nodes begin with the leader.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Round {
+    /// Times of echoes by the leader and of orders, one at a time, in nanoseconds.
+    pub(super) echoes: Vec<u64>,
+    pub(super) latencies: Vec<u64>,
+    /// Orders accepted per second over a single session.
+    pub(super) per_second: u64,
+    pub(super) open_loop: Traded,
+    pub(super) full_load: Traded,
+    /// CPU time of each node during the full load.
+    pub(super) cpu_ns: Vec<u64>,
+    /// System calls at full load, and with one order in flight.
+    pub(super) calls: Option<[Counted; 2]>,
+}
+
+/// The system calls of each node during some orders.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Counted {
+    pub(super) calls: Vec<u64>,
+    pub(super) orders: u64,
+}
+
+/// Where turns keep their files.
+pub(super) struct Directories<'a> {
+    /// For logs.
+    pub(super) memory: &'a Path,
+    /// For the other files, which must be on a disk.
+    pub(super) disk: &'a Path,
+}
 
 /// Arguments of the inner process.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct NodesArgs {
-    /// Number of nodes.
-    nodes: u32,
-    /// Directories for files and for logs, and the file for the results.
+    /// The task, as JSON.
+    task: String,
+    /// Directories for files and for logs.
     dir: PathBuf,
     logs: PathBuf,
-    figures: PathBuf,
-    #[arg(long)]
-    shorten: u32,
 }
 
-/// The results of one round.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Served {
-    /// Time of each order from sending it until it is accepted, in nanoseconds.
-    pub(super) latencies: Vec<u64>,
-    /// Orders accepted per second.
-    pub(super) per_second: u64,
-}
-
-/// Measures a cluster of `nodes` nodes in a lab. Its logs are below `memory`, and its other files,
-/// which must be on a disk, below `disk`.
-pub(super) fn measure(
-    memory: &Path,
-    disk: &Path,
-    nodes: u32,
-    shorten: u32,
-) -> Result<Served, BenchError> {
-    let logs = scratch(memory, "wires")?;
-    let files = scratch(disk, "wires")?;
-    let figures = files.path().join("figures");
-    let [dir, logs] = [files.path(), logs.path()];
-    let paths = [dir, logs, &figures].map(|path| path.display().to_string());
-    let words = ["commit-nodes".to_owned()];
-    let shorten = ["--shorten".to_owned(), shorten.to_string()];
-    let arguments = words.into_iter().chain([nodes.to_string()]).chain(paths).chain(shorten);
-    if !network::run(Lab::Nodes(nodes), arguments)?.success() {
-        return Err(BenchError::Inside);
+impl Task {
+    /// Runs the task in a lab of its own.
+    pub(super) fn run<T: DeserializeOwned>(&self, at: &Directories<'_>) -> Result<T, BenchError> {
+        let nodes = match self {
+            Self::Echo { .. } => 3,
+            Self::Round { setup, .. } | Self::Sustain { setup, .. } => setup.nodes(),
+        };
+        let (files, logs) = (scratch(at.disk, "wires")?, scratch(at.memory, "wires")?);
+        let task = serde_json::to_string(self).expect("the program's path is text");
+        let words = [Path::new("commit-nodes"), Path::new(&task), files.path(), logs.path()];
+        if !network::run(Lab::Nodes(nodes), words)?.success() {
+            return Err(BenchError::Inside);
+        }
+        let path = files.path().join(RESULTS);
+        result(fs::read_to_string(&path).map_err(BenchError::file(&path))?)
     }
-    let line = fs::read_to_string(&figures).map_err(BenchError::file(&figures))?;
-    serde_json::from_str(&line).map_err(|source| BenchError::Speech { line, source })
 }
 
 /// The inner process.
 pub(crate) fn run_nodes(args: &NodesArgs) -> Result<(), BenchError> {
-    let NodesArgs { nodes, dir, logs, figures, shorten } = args;
-    let (backend, transport) = (BackendArg::Kernel, TransportArg::Udp);
-    let setup = Setup { nodes: *nodes, backend, transport, election_ms: 2_000, brokers: 1 };
-    let mut cluster = Cluster::begin(&setup, dir, logs).map_err(Box::new)?;
-    let secrets = PortSecrets::read(&site::secrets(dir))?;
-    let credentials =
-        network::credentials(&secrets, PORT).ok_or_else(|| Box::new(CliError::Credentials))?;
-    let address = cluster.sites[0].order_entry(&setup).into();
-    let client = SessionClient::login(address, credentials, SessionId::BLANK, 1, PATIENCE)?;
-    let mut broker = Broker { client, sent: 0, accepted: 0 };
-    let latencies = broker.one_at_a_time(ORDERS / shorten)?;
+    let NodesArgs { task, dir, logs } = args;
+    let results = match result(task.clone())? {
+        Task::Echo { shorten } => json!(echo::through_three_hosts(dir, ORDERS / shorten)?),
+        Task::Round { rialto, setup, effort } => {
+            json!(using(setup.start(&rialto, dir, logs)?, |nodes| round(nodes, effort, dir))?)
+        }
+        Task::Sustain { rialto, setup, rate, seconds } => {
+            let step = |nodes: &Exchange| sustained::step(nodes, rate, seconds, dir);
+            json!(using(setup.start(&rialto, dir, logs)?, step)?)
+        }
+    };
+    let path = dir.join(RESULTS);
+    fs::write(&path, results.to_string()).map_err(BenchError::file(&path))
+}
+
+/// Measures an exchange that has started, and stops it.
+fn using<T>(
+    started: Result<Exchange, String>,
+    measure: impl FnOnce(&Exchange) -> Result<T, BenchError>,
+) -> Result<Result<T, String>, BenchError> {
+    let mut exchange = match started {
+        Ok(exchange) => exchange,
+        Err(refusal) => return Ok(Err(refusal)),
+    };
+    // By default a sleep ends up to 50 us late, and so would the orders of an open loop. Nodes
+    // would inherit the setting, so it comes after their start. Not every kernel allows it.
+    let _default_stays = fs::write("/proc/self/timerslack_ns", "1");
+    let measured = measure(&exchange)?;
+    exchange.cluster.stop().map_err(Box::new)?;
+    Ok(Ok(measured))
+}
+
+fn round(exchange: &Exchange, effort: Effort, dir: &Path) -> Result<Round, BenchError> {
+    let Effort { shorten, rate, counts_calls } = effort;
+    let (singles, time) = (ORDERS / shorten, TIME / shorten);
+    let processes = exchange.processes();
+    let mut brokers = exchange.brokers()?;
+    let mut trade = |load| brokers.trade(load).and_then(all_accepted);
+    let full = |time| Load::Closed { in_flight: IN_FLIGHT, time, batch: BATCH };
+    let cpu = || processes.iter().map(|&process| cpu_ns(process)).collect::<Result<Vec<_>, _>>();
+
+    // The warm-up does not count.
+    trade(full(time / 5))?;
+    let before = cpu()?;
+    let full_load = trade(full(time))?;
+    let cpu_ns = cpu()?.into_iter().zip(before).map(|(now, was)| now.saturating_sub(was)).collect();
+    let orders = rate * TIME.as_secs() / u64::from(shorten);
+    let open_loop = trade(Load::Open { rate, orders, batch: BATCH, behind_max: None })?;
+    let echoes = echo::round_trips(exchange.address, singles)?;
+    let mut broker = Broker::log_in(exchange.address, exchange.login(SESSIONS + 1)?)?;
+    let latencies = broker.one_at_a_time(singles)?;
     let per_second = broker.many(RATE_ORDERS / shorten)?;
-    broker.client.logout()?;
-    cluster.stop().map_err(Box::new)?;
-    let served = serde_json::to_string(&Served { latencies, per_second });
-    let served = served.expect("figures are JSON");
-    fs::write(figures, served).map_err(BenchError::file(figures))
+    let count = |orders: &mut dyn FnMut() -> Result<u64, BenchError>| {
+        let calls = Calls::count(&processes, dir)?;
+        let orders = orders()?;
+        Ok::<_, BenchError>(Counted { calls: calls.finish()?, orders })
+    };
+    let calls = if counts_calls {
+        let single = count(&mut || Ok(broker.one_at_a_time(singles)?.len() as u64))?;
+        Some([count(&mut || Ok(trade(full(time / 2))?.accepted))?, single])
+    } else {
+        None
+    };
+    Ok(Round { echoes, latencies, per_second, open_loop, full_load, cpu_ns, calls })
 }
 
-/// A broker whose orders do not trade and end at once.
-struct Broker {
-    client: SessionClient,
-    sent: u32,
-    accepted: u32,
-}
-
-impl Broker {
-    fn one_at_a_time(&mut self, orders: u32) -> Result<Vec<u64>, BenchError> {
-        let mut latencies = Vec::new();
-        for _ in 0..orders {
-            let begin = Instant::now();
-            self.enter()?;
-            self.client.flush()?;
-            while self.accepted < self.sent {
-                self.hear()?;
-            }
-            latencies.push(nanos_since(begin));
-        }
-        Ok(latencies)
+/// Figures of orders that were refused or never answered would mean nothing.
+fn all_accepted(traded: Traded) -> Result<Traded, BenchError> {
+    let Traded { entered, accepted, refused, .. } = traded;
+    if accepted == entered {
+        return Ok(traded);
     }
-
-    fn many(&mut self, orders: u32) -> Result<u64, BenchError> {
-        let begin = Instant::now();
-        let last = self.sent + orders;
-        while self.accepted < last {
-            if self.sent < last && self.sent + BURST <= self.accepted + WINDOW {
-                for _ in 0..BURST.min(last - self.sent) {
-                    self.enter()?;
-                }
-                self.client.flush()?;
-            } else {
-                self.hear()?;
-            }
-        }
-        let nanos = begin.elapsed().as_nanos().max(1);
-        Ok(u64::try_from(u128::from(orders) * 1_000_000_000 / nanos).unwrap_or(u64::MAX))
-    }
-
-    fn enter(&mut self) -> Result<(), BenchError> {
-        self.sent += 1;
-        let order = Enter::new(
-            UserRefNum(self.sent),
-            Side::Buy,
-            Quantity(100),
-            Symbol::new("ACME").expect("four letters"),
-            Price(250_000),
-            TimeInForce::ImmediateOrCancel,
-        );
-        Ok(self.client.enter(&order, &Options::default())?)
-    }
-
-    fn hear(&mut self) -> Result<(), BenchError> {
-        let silence = BenchError::Silence { what: "answer", seconds: PATIENCE.as_secs() };
-        match self.client.receive(PATIENCE)? {
-            None | Some(Incoming::EndOfSession) => Err(silence),
-            Some(Incoming::Message { message, .. }) => match Outbound::parse(message) {
-                Ok(Outbound::Accepted(..)) => {
-                    self.accepted += 1;
-                    Ok(())
-                }
-                Ok(Outbound::Rejected(rejected, _)) => {
-                    Err(BenchError::Answer(format!("{rejected:?}")))
-                }
-                // The cancel of the immediate order, and messages of the exchange.
-                _ => Ok(()),
-            },
-        }
-    }
+    Err(BenchError::Answer(format!("of {entered} orders, {accepted} accepted, {refused} refused")))
 }

@@ -1,21 +1,26 @@
-//! The results of the commit bench, as JSON or as text.
+//! The results of consensus alone, as JSON or as text.
 
 use rialto_runtime::quantile::{median, quantiles};
 use serde_json::{Value, json};
 
 use super::in_process::Round;
 use super::over_udp::Setting;
-use super::over_wires::Served;
 use super::{BATCH, REPAIR_DELAY};
-use crate::harness::distribution::Distribution;
+use crate::harness::distribution::{Distribution, Distributions};
 use crate::harness::figures::{Figure, Figures, each, float};
-use crate::harness::host::Host;
 use crate::harness::nanos;
-use crate::harness::outcome::Outcome;
 
-/// All results.
+/// The result of the bench, to which each kind of measurement adds.
+#[derive(Debug, Default)]
+pub(super) struct Parts {
+    pub(super) json: Value,
+    pub(super) text: String,
+    pub(super) figures: Figures,
+    pub(super) distributions: Distributions,
+}
+
+/// All results of consensus alone.
 pub(super) struct Report {
-    host: Host,
     rounds: u32,
     /// With one batch at a time, and with several concurrent ones.
     pub(super) in_process: [Vec<Round>; 2],
@@ -25,25 +30,21 @@ pub(super) struct Report {
     pub(super) over_udp: [(Setting, Vec<u64>); 3],
     /// Throughput in commands per second, of each round.
     pub(super) rates: [(Setting, Vec<u64>); 2],
-    /// By number of nodes.
-    pub(super) over_wires: [(u32, Vec<Served>); 2],
 }
 
 impl Report {
-    pub(super) fn new(host: Host, rounds: u32) -> Self {
+    pub(super) fn new(rounds: u32) -> Self {
         let nothing = Vec::new;
         Self {
-            host,
             rounds,
             in_process: [nothing(), Vec::new()],
             round_trips: Vec::new(),
             over_udp: [Setting::Alone, Setting::Three, Setting::Lossy].map(|of| (of, Vec::new())),
             rates: [Setting::Alone, Setting::Three].map(|of| (of, Vec::new())),
-            over_wires: [1, 3].map(|nodes| (nodes, Vec::new())),
         }
     }
 
-    pub(super) fn outcome(self) -> Outcome {
+    pub(super) fn parts(self) -> Parts {
         let mut figures = Figures::new();
         let mut distributions = Vec::new();
         let leader = self.in_process[0].iter().map(|round| float(nanos(round.leader)));
@@ -57,23 +58,13 @@ impl Report {
             let name = format!("udp.{}_per_s", key(*setting));
             figures.insert(name, Figure::higher(each(rates, 1)));
         }
-        for (nodes, served) in &self.over_wires {
-            let name = format!("exchange.{nodes}_nodes");
-            let medians = served.iter().map(|served| float(median(&served.latencies)));
-            let rates = served.iter().map(|served| float(served.per_second));
-            figures.insert(format!("{name}_order_ns"), Figure::lower(medians));
-            figures.insert(format!("{name}_orders_per_s"), Figure::higher(rates));
-            let times: Vec<_> = served.iter().flat_map(|of| of.latencies.clone()).collect();
-            distributions.push((name, Distribution::back_to_back(&times)));
-        }
-        Outcome::new(&self.host, self.json(), self.table(), &figures).with(distributions)
+        Parts { json: self.json(), text: self.table(), figures, distributions }
     }
 
     fn json(&self) -> Value {
         let [one, several] = self.in_process.each_ref().map(|rounds| Costs::of(rounds));
         let [alone, three, lossy] = self.over_udp.each_ref().map(|(_, times)| json_of(times));
         let [alone_rate, three_rate] = self.rates.each_ref().map(|(_, rates)| median(rates));
-        let wires = self.over_wires.each_ref().map(|(_, served)| Wires::of(served));
         json!({
             "batch_commands": BATCH,
             "leader_ns_per_batch": one.leader_ns,
@@ -85,10 +76,6 @@ impl Report {
             "repair_delay_ns": REPAIR_DELAY.0,
             "loss_p99_goal_ns": self.loss_goal(),
             "udp_per_s": { "single_node": alone_rate, "three_nodes": three_rate },
-            "order_ns": { "single_node": wires[0].json(), "three_nodes": wires[1].json() },
-            "orders_per_s": { "single_node": wires[0].per_second, "three_nodes": wires[1].per_second },
-            "rounds": self.rounds,
-            "host": self.host,
         })
     }
 
@@ -118,13 +105,6 @@ impl Report {
             lines.push(format!("{name:28} {:>9} commands/s", median(rates)));
         }
         lines.push(String::new());
-        for (nodes, served) in &self.over_wires {
-            let Wires { p50, p99, per_second } = Wires::of(served);
-            lines.push(format!(
-                "the exchange, {nodes} node(s): order to Accepted p50 {p50} ns, p99 {p99} ns; \
-                 {per_second} orders/s"
-            ));
-        }
         lines.join("\n") + "\n"
     }
 
@@ -156,26 +136,6 @@ impl Costs {
         };
         let rates: Vec<_> = rounds.iter().map(per_second).collect();
         Self { leader_ns: median(&leader), per_second: median(&rates) }
-    }
-}
-
-/// Percentiles over all rounds together, and the median rate.
-struct Wires {
-    p50: u64,
-    p99: u64,
-    per_second: u64,
-}
-
-impl Wires {
-    fn of(rounds: &[Served]) -> Self {
-        let latencies: Vec<_> = rounds.iter().flat_map(|served| served.latencies.clone()).collect();
-        let rates: Vec<_> = rounds.iter().map(|served| served.per_second).collect();
-        let [p50, p99] = quantiles(&latencies, [500, 990]);
-        Self { p50, p99, per_second: median(&rates) }
-    }
-
-    fn json(&self) -> Value {
-        json!({ "p50": self.p50, "p99": self.p99 })
     }
 }
 

@@ -55,6 +55,11 @@ impl Distribution {
         self.0.saturating_record(nanos);
     }
 
+    /// Adds all times of another distribution.
+    pub(crate) fn add(&mut self, other: &Self) {
+        self.0.add(&other.0).expect("all distributions have the same bounds");
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

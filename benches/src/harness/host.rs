@@ -23,6 +23,8 @@ pub(crate) struct Host {
     cores: usize,
     /// Whether this is a virtual machine. Its host can interrupt it, which distorts the results.
     hypervisor: bool,
+    /// The cores that the scheduler leaves alone, as a list such as `2-5`.
+    isolated_cores: String,
     memory_mib: u64,
     kernel: String,
     dpdk: Option<String>,
@@ -72,6 +74,7 @@ impl Host {
             cpu: field(&cpus, "model name"),
             cores: thread::available_parallelism().map_or(1, usize::from),
             hypervisor: field(&cpus, "flags").split(' ').any(|flag| flag == "hypervisor"),
+            isolated_cores: text("/sys/devices/system/cpu/isolated").trim().to_owned(),
             memory_mib: memory_kib.unwrap_or(0) >> 10,
             kernel: text("/proc/sys/kernel/osrelease").trim().to_owned(),
             dpdk: dpdk_version(),

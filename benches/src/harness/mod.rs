@@ -36,6 +36,10 @@ pub(crate) struct Common {
     /// (.hlog) and as a plot (.svg).
     #[arg(long, value_name = "DIR")]
     pub(crate) histograms: Option<PathBuf>,
+    /// Also write the JSON object to this file: a report with the description of the hosts, but
+    /// without their names and addresses.
+    #[arg(long, value_name = "FILE", value_parser = report_file)]
+    pub(crate) report: Option<PathBuf>,
     /// Set by `all`: write the result for another process to this file, and print nothing.
     #[arg(long, hide = true, value_name = "FILE")]
     pub(crate) outcome: Option<PathBuf>,
@@ -54,6 +58,15 @@ impl Common {
     pub(crate) fn at_least<T: Ord>(&self, value: T, quick: T) -> T {
         if self.quick { value.max(quick) } else { value }
     }
+}
+
+/// Refuses a file that cannot be made before the measurement, not after it.
+fn report_file(text: &str) -> Result<PathBuf, String> {
+    let path = std::path::absolute(text).map_err(|error| error.to_string())?;
+    if path.is_dir() || !path.parent().is_some_and(Path::is_dir) {
+        return Err("name a file in a directory that exists".to_owned());
+    }
+    Ok(path)
 }
 
 /// Makes a directory in `parent` for the bench `name`. It is removed when the bench ends, also by

@@ -24,7 +24,7 @@ pub(crate) struct Outcome {
     /// The machine, in a line.
     host: String,
     /// More about the machine, as lines.
-    about: String,
+    pub(crate) about: String,
     /// A warning if other work disturbed the bench.
     pub(crate) warning: Option<String>,
     pub(crate) distributions: Distributions,
@@ -93,6 +93,7 @@ impl Outcome {
         } else {
             print!("{}\n{}", self.about, self.text);
         }
-        Ok(())
+        let Some(path) = &options.report else { return Ok(()) };
+        fs::write(path, format!("{:#}\n", self.json)).map_err(BenchError::file(path))
     }
 }

@@ -16,14 +16,15 @@ use std::process::Command;
 use std::time::Duration;
 
 use rialto::counters::CounterReader;
-use rialto_lab::network::NODE_INTERFACE;
+use rialto_lab::network::{NODE_ADDRESS, NODE_INTERFACE};
 use rialto_runtime::quantile::median;
 use serde_json::{Map, Value, json};
 
 use super::client::Percentiles;
 use super::flood_generator::FLOODING;
 use super::flood_ring::Cost;
-use super::inside::{END_MAX, LISTEN, Run};
+use super::inside::{END_MAX, Run};
+use super::place::ORDER_ENTRY_PORT;
 use super::{Cores, Link, Place, cores, in_lab};
 use crate::error::BenchError;
 use crate::harness::Common;
@@ -104,7 +105,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     };
     let Args { rounds, cores, .. } = *args;
     let host = Host::look(&[cores.node, cores.client])?;
-    let place = Place { device: args.device.clone(), hugepages: false, cores };
+    let place = Place::in_lab(&args.device, cores);
     let mut run = Run::new(&place, Link::Dpdk, 2 * rounds, scratch, "flood")?;
     eprintln!("bench: frames through a ring");
     let costs = through_ring(args, &mut run)?;
@@ -162,7 +163,7 @@ fn through_ring(args: &Args, run: &mut Run<'_>) -> Result<Vec<Cost>, BenchError>
 
 /// The arguments for a generator.
 fn generator(args: &Args, device: &str, mac: &str, rate: u64) -> Vec<String> {
-    let (address, port) = LISTEN.split_once(':').expect("an address and a port");
+    let (address, port) = (NODE_ADDRESS, &ORDER_ENTRY_PORT.to_string());
     let (rate, core) = (rate.to_string(), args.cores.client.to_string());
     let words = [
         ["--device", device],

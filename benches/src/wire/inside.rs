@@ -1,25 +1,26 @@
-//! The part of the wire bench inside the lab. For each backend, it runs a node and a client twice:
-//! once with echoes and orders, for the results, and once with orders alone, for the breakdown. The
-//! client takes the measurements.
+//! The processes of the wire bench. For each backend, it runs a node and a client twice: once with
+//! echoes and orders, for the results, and once with orders alone, for the breakdown. The client
+//! takes the measurements.
 
 use std::fs;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use rialto::config::Config;
 use rialto_lab::network::files::{MarketFile, NodeFile};
 use rialto_lab::network::site::BackendArg;
-use rialto_lab::network::{self, BROKERS_ADDRESS, Children, NODE_ADDRESS, ProcessId, Said};
+use rialto_lab::network::{self, Children, ProcessId};
+use serde::de::DeserializeOwned;
 
 use super::breakdown;
 use super::client::{Measured, port_name};
+use super::remote::Job;
+use super::step::{Feed, SETTLE};
 use super::{Link, Place, logs};
 use crate::error::BenchError;
-use crate::harness::programs::{this, this_beyond_the_wire};
+use crate::harness::programs::{last_line, result, this, this_beyond_the_wire, tied};
 
-pub(super) const LISTEN: &str = "10.9.0.1:9001";
 /// The node echoes what comes from these ports of the client. The kernel never chooses them by
 /// itself.
 const ECHO_PORTS: &str = "20000-20999";
@@ -113,13 +114,14 @@ impl<'a> Run<'a> {
         Ok(steps)
     }
 
-    /// Starts this program with `arguments` on the other side of the wire.
+    /// Starts this program with `arguments` on the other side of the lab's wire.
+    #[cfg(feature = "dpdk")]
     pub(super) fn start_beyond(
         &mut self,
         name: &str,
         arguments: &[String],
     ) -> Result<ProcessId, BenchError> {
-        let mut command = self.client_command()?;
+        let mut command = this_beyond_the_wire()?;
         command.args(arguments);
         Ok(self.children.start(name, command)?)
     }
@@ -130,32 +132,70 @@ impl<'a> Run<'a> {
         id: ProcessId,
         limit: Duration,
     ) -> Result<String, BenchError> {
-        let mut last = String::new();
-        loop {
-            match self.children.next_said(limit) {
-                None => return Err(self.children.slow(id, "end", limit).into()),
-                Some((said, Said::Line(line))) if said == id => last = line,
-                Some((said, Said::End)) if said == id => break,
-                Some((other, Said::End)) => return Err(self.children.ended(other).into()),
-                Some(_) => {}
-            }
-        }
-        self.children.join(id, END_MAX)?;
-        Ok(last)
+        last_line(&mut self.children, id, limit)
     }
 
-    /// The line of JSON with which a client reports its results. A client over shared memory stays
-    /// until the node has ended.
-    pub(super) fn result_of(
+    /// Runs the client `subcommand` of this program on the brokers' side, and returns its results.
+    /// A client with a DPDK port stays until the node has ended.
+    pub(super) fn client<T: DeserializeOwned>(
         &mut self,
-        client: ProcessId,
+        subcommand: &str,
+        options: Vec<String>,
         limit: Duration,
-    ) -> Result<String, BenchError> {
-        if client_device(self.backend).is_none() {
-            return self.last_line(client, limit);
+    ) -> Result<T, BenchError> {
+        let place = self.place;
+        let (listen, core) = (place.listen().to_string(), place.cores.client.to_string());
+        let words = [subcommand, "--connect", &listen, "--core", &core];
+        let mut arguments: Vec<_> = words.map(str::to_owned).into_iter().chain(options).collect();
+        let device = place.client_device(self.backend);
+        if let Some(device) = &device {
+            let words = ["--device", device, "--address", &place.brokers.to_string()];
+            arguments.extend(words.map(str::to_owned));
+        }
+        let secrets = self.dir.join("secrets");
+        let client = if let Some(remote) = &place.remote {
+            let secrets = fs::read_to_string(&secrets).map_err(BenchError::file(&secrets))?;
+            remote.start(&mut self.children, "client", &Job::Client { arguments, secrets })?
+        } else {
+            // Shared memory is a memif client's only connection, so it runs next to the node.
+            let mut command = if device.is_some() { this()? } else { this_beyond_the_wire()? };
+            command.args(arguments).arg("--secrets").arg(secrets);
+            self.children.start("client", command)?
+        };
+        if device.is_none() {
+            return result(self.last_line(client, limit)?);
         }
         self.staying = Some(client);
-        Ok(self.children.await_line(client, "{", limit)?)
+        result(self.children.await_line(client, "{", limit)?)
+    }
+
+    /// Starts a subscriber of the feed, unless the brokers' side has no kernel to receive it.
+    pub(super) fn subscribe(&mut self) -> Result<Option<ProcessId>, BenchError> {
+        if self.place.client_device(self.backend).is_some() {
+            return Ok(None);
+        }
+        let arguments = Feed::subscriber(self.place.brokers);
+        let feed = if let Some(remote) = &self.place.remote {
+            remote.start(&mut self.children, "feed", &Job::Rialto { arguments })?
+        } else {
+            let mut command = network::rialto_beyond_the_wire()?;
+            command.args(arguments);
+            self.children.start("feed", command)?
+        };
+        self.children.await_line(feed, Feed::JOINED, START_MAX)?;
+        Ok(Some(feed))
+    }
+
+    /// Ends the subscriber, and returns what it received.
+    pub(super) fn heard(&mut self, feed: ProcessId) -> Result<Feed, BenchError> {
+        std::thread::sleep(SETTLE);
+        // A signal would end ssh, not the program that it runs.
+        if self.place.remote.is_some() {
+            self.children.close_input(feed);
+        } else {
+            self.children.terminate(feed)?;
+        }
+        Feed::heard(self.last_line(feed, END_MAX)?)
     }
 
     /// The directory of the node's logs.
@@ -164,13 +204,8 @@ impl<'a> Run<'a> {
         &self.logs
     }
 
-    /// The file with the secrets of the node's ports.
-    pub(super) fn secrets(&self) -> PathBuf {
-        self.dir.join("secrets")
-    }
-
     pub(super) fn start_node(&mut self) -> Result<ProcessId, BenchError> {
-        let mut node = network::rialto()?;
+        let mut node = tied(&network::rialto_program()?);
         node.arg("run").arg("--config").arg(self.dir.join("node.toml"));
         node.arg("--market").arg(self.dir.join("market.toml"));
         node.arg("--secrets").arg(self.dir.join("secrets")).args(["--bench-echo", ECHO_PORTS]);
@@ -208,43 +243,16 @@ impl<'a> Run<'a> {
         (rounds, samples): (u32, u32),
         options: &[&str],
     ) -> Result<Measured, BenchError> {
-        let mut client = self.client_command()?;
-        client.args(["wire-client", "--connect", LISTEN]).args(options);
-        client.arg("--secrets").arg(self.dir.join("secrets"));
         let numbers = [
             ("--first", ports.start().to_string()),
             ("--sessions", ports.count().to_string()),
             ("--rounds", rounds.to_string()),
             ("--samples", samples.to_string()),
-            ("--core", self.place.cores.client.to_string()),
         ];
-        client.args(numbers.iter().flat_map(|(name, value)| [*name, value.as_str()]));
-        if let Some(device) = client_device(self.backend) {
-            client.args(["--device", &device, "--address", BROKERS_ADDRESS]);
-        }
-        let client = self.children.start("client", client)?;
-        let limit = START_MAX + 3 * rounds * samples * SAMPLE_MAX;
-        let line = self.result_of(client, limit)?;
-        serde_json::from_str(&line).map_err(|source| BenchError::Speech { line, source })
+        let numbers = numbers.iter().flat_map(|(name, value)| [*name, value.as_str()]);
+        let options = options.iter().copied().chain(numbers).map(str::to_owned).collect();
+        self.client("wire-client", options, START_MAX + 3 * rounds * samples * SAMPLE_MAX)
     }
-
-    /// A memif client runs next to the node, because shared memory is their only connection.
-    fn client_command(&self) -> Result<Command, BenchError> {
-        Ok(match client_device(self.backend) {
-            Some(_) => this()?,
-            None => this_beyond_the_wire()?,
-        })
-    }
-}
-
-/// The device of the client's end of the shared memory, if the backend uses it.
-pub(super) fn client_device(backend: Link) -> Option<String> {
-    memif(backend, "client")
-}
-
-/// The device of one end of the shared memory.
-fn memif(backend: Link, role: &str) -> Option<String> {
-    (backend.name() == "memif").then(|| format!("net_memif0,role={role},socket=rialto-bench"))
 }
 
 /// Arguments for EAL that replace the default ones if huge pages are used.
@@ -252,9 +260,10 @@ const HUGE_PAGES: &str =
     "eal_args = [\"--no-pci\", \"--no-telemetry\", \"--in-memory\", \"-m\", \"128\"]\n";
 
 fn node_toml(place: &Place, backend: Link, sessions: u32, dir: &Path, logs: &Path) -> String {
-    let device = memif(backend, "server").unwrap_or_else(|| place.device.clone());
-    let device = toml::Value::from(device);
+    let device = toml::Value::from(place.node_device(backend));
     let memory = if place.hugepages { HUGE_PAGES } else { "" };
+    let dpdk = format!("[dpdk]\ndevice = {device}\n{memory}");
+    let dpdk = if backend == Link::Kernel { "" } else { &dpdk };
     let core = place.cores.node;
     let ports = sessions + GREEDY;
     let connections = ports + u32::from(ECHOES_MAX);
@@ -266,18 +275,18 @@ fn node_toml(place: &Place, backend: Link, sessions: u32, dir: &Path, logs: &Pat
         control: &dir.join("control"),
         more_control: "",
         backend: if backend == Link::Kernel { BackendArg::Kernel } else { BackendArg::Dpdk },
-        listen: LISTEN,
-        allow: "10.9.0.0/24",
+        listen: &place.listen().to_string(),
+        allow: &place.allowed(),
         more_order_entry: &format!(
             "connections_max = {connections}\nconnections_per_source_max = {connections}\n\
              messages_per_second_max = {MESSAGES_PER_SECOND}\n"
         ),
-        feed_source: NODE_ADDRESS,
+        feed_source: &place.node.to_string(),
     };
     file.with(&format!(
         "[snapshots]\nevery_commands = 0\n\
          [capacity]\nports = {}\n\
-         [dpdk]\ndevice = {device}\n{memory}\
+         {dpdk}\
          [placement]\nidle = \"spin\"\n\
          threads = [{{ core = {core}, agents = \
          [\"order_entry\", \"sequencer\", \"engine\", \"market_data\", \"admin\"] }}]\n",
@@ -312,12 +321,12 @@ mod tests {
     #[test]
     fn the_files_of_the_bench_are_valid_for_every_backend() {
         let cores = Cores { node: 3, client: 2 };
-        let place = Place { device: "net_null0".to_owned(), hugepages: true, cores };
+        let place = Place { hugepages: true, ..Place::in_lab("net_null0", cores) };
         for (backend, sessions) in Link::ALL.into_iter().zip([1, 1_000, 10_000]) {
             let [dir, logs] = ["/var/x", "/dev/shm/x"].map(Path::new);
             let text = node_toml(&place, backend, sessions, dir, logs);
             let config = Config::parse(Path::new("node.toml"), &text).unwrap();
-            assert_eq!(config.service().unwrap().order_entry.listen.to_string(), LISTEN);
+            assert_eq!(config.service().unwrap().order_entry.listen.to_string(), "10.9.0.1:9001");
             assert_eq!(config.placement().threads[0].core, Some(3));
             let market = Market::parse(Path::new("market.toml"), &market_toml(sessions)).unwrap();
             market.fits(&config).unwrap();

@@ -4,10 +4,11 @@
 //!
 //! Orders and echoes use the same stack, port and client, at nearly the same time. Their ratio
 //! therefore shows what the exchange itself adds. The command runs twice: outside, where it makes
-//! the lab, and inside the lab (`inside`). `sessions` makes the same measurements with many
-//! sessions.
+//! the lab, and inside the lab (`inside`). Between two hosts (`hosts`) there is no lab. `sessions`
+//! makes the same measurements with many sessions.
 
 mod breakdown;
+pub(crate) mod brokers;
 mod client;
 #[cfg(feature = "dpdk")]
 mod flood;
@@ -18,23 +19,29 @@ mod flood_generator;
 #[cfg(feature = "dpdk")]
 mod flood_ring;
 mod greedy;
+mod hosts;
 mod inside;
+mod place;
 mod rate;
 mod rate_client;
+mod remote;
 mod report;
 mod sessions;
-mod ways;
+pub(crate) mod step;
+pub(crate) mod ways;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use rialto_lab::network::{self, Lab};
+use rialto_lab::scratch::Scratch;
 
+use self::hosts::Hosts;
 use self::inside::Run;
+use self::place::Place;
 use self::report::{Backend, Report};
 use crate::error::BenchError;
 use crate::harness::Common;
-use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
 use crate::harness::scratch;
 
@@ -45,8 +52,10 @@ pub(crate) use flood::{Args as FloodArgs, run as run_flood};
 pub(crate) use flood_generator::{Args as FloodGeneratorArgs, run as run_flood_generator};
 #[cfg(feature = "dpdk")]
 pub(crate) use flood_ring::{Args as FloodRingArgs, run as run_flood_ring};
+pub(crate) use hosts::{DescribeArgs, describe};
 pub(crate) use rate::{Args as RateArgs, run as run_rate};
 pub(crate) use rate_client::{Args as RateClientArgs, run as run_rate_client};
+pub(crate) use remote::serve as run_remote;
 pub(crate) use sessions::{Args as SessionsArgs, run as run_sessions};
 
 /// Arguments of `rialto bench wire`.
@@ -54,7 +63,9 @@ pub(crate) use sessions::{Args as SessionsArgs, run as run_sessions};
 #[command(after_help = "Examples:\n  \
     rialto bench wire\n  \
     rialto bench wire --json --backends dpdk,kernel\n  \
-    rialto bench wire --device net_af_xdp0,iface=rialto0     as root\n\n\
+    rialto bench wire --device net_af_xdp0,iface=rialto0     as root\n  \
+    rialto bench wire --remote 'ssh broker rialto' --address 10.9.0.1 --remote-address 10.9.0.2 \
+    --card 0000:03:00.0 --report wire.json\n\n\
     The node runs as a single thread that spins on its own core; the client spins on another core. \
     The client sends echoes and orders in turns, one at a time, with a pause in between. Each \
     figure is the median of the rounds, and each ratio is the median of the rounds' ratios. On a \
@@ -71,26 +82,19 @@ pub(crate) struct Args {
     samples: u32,
     /// The connections to measure: a DPDK port on a veth pair, the kernel's sockets on the same
     /// pair, or shared memory between two DPDK ports (memif).
-    #[arg(long, value_enum, value_delimiter = ',', default_values_t = Link::ALL)]
+    #[arg(long, value_enum, value_delimiter = ',', default_values_t = Link::ALL, conflicts_with = "remote")]
     backends: Vec<Link>,
     /// The device of the DPDK port.
-    #[arg(long, default_value = "net_af_packet0,iface=rialto0")]
+    #[arg(long, default_value = "net_af_packet0,iface=rialto0", conflicts_with = "remote")]
     device: String,
     /// Keep the node's packet buffers in huge pages. 64 pages of 2 MiB must be free.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "remote")]
     hugepages: bool,
     /// The cores of the node and of the client.
     #[arg(long, value_name = "NODE,CLIENT", value_parser = cores, default_value = "0,1")]
     cores: Cores,
-}
-
-/// Where a node and its clients run.
-#[derive(Clone, Debug)]
-struct Place {
-    /// The device of the DPDK port.
-    device: String,
-    hugepages: bool,
-    cores: Cores,
+    #[command(flatten)]
+    hosts: Hosts,
 }
 
 /// The cores of the node and of the client.
@@ -140,41 +144,48 @@ impl Link {
 
 /// Runs the bench.
 pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
-    let Some(scratch) = &args.options.inside else { return in_lab() };
-    let Args { options, rounds, samples, backends, device, hugepages, cores } = args;
-    let (rounds, samples) = (options.at_most(*rounds, 5), options.at_most(*samples, 500));
-    let host = Host::look(&[cores.node, cores.client])?;
-    let place = Place { device: device.clone(), hugepages: *hugepages, cores: *cores };
-    let mut report = Report::new(host, (rounds, samples), *cores);
-    for &backend in backends {
-        eprintln!("bench: {}", backend.name());
-        let kernel = backend == Link::Kernel;
-        if kernel {
-            network::give_address()?;
+    let Args { options, rounds, samples, backends, device, hugepages, cores, hosts } = args;
+    let each = (options.at_most(*rounds, 5), options.at_most(*samples, 500));
+    let in_lab = Place { hugepages: *hugepages, ..Place::in_lab(device, *cores) };
+    hosts.run(options, (in_lab, backends), |place, backends, scratch| {
+        let mut report = Report::new(place.host()?, each, place.cores);
+        for &backend in backends {
+            eprintln!("bench: {}", backend.name());
+            let measured = place.with_address(backend, || measure(place, backend, each, scratch));
+            report.backends.push(measured?);
         }
-        let mut run = Run::new(&place, backend, 1, scratch, "figures")?;
-        let measured = run.measure((rounds, samples), &[])?;
-        let mut once = Run::new(&place, backend, 1, scratch, "breakdown")?;
-        let steps = once.breakdown()?;
-        if kernel {
-            network::take_address()?;
-        }
-        let service = once.config.service().filter(|_| !kernel);
-        let pmd = service.map(|service| service.dpdk.driver().to_owned());
-        report.backends.push(Backend::new(backend.name(), pmd, &measured, steps));
-    }
-    Ok(report.outcome())
+        Ok(report.outcome())
+    })
+}
+
+/// Measures `each` rounds and samples over one backend.
+fn measure(
+    place: &Place,
+    backend: Link,
+    each: (u32, u32),
+    scratch: &Path,
+) -> Result<Backend, BenchError> {
+    let measured = Run::new(place, backend, 1, scratch, "figures")?.measure(each, &[])?;
+    let mut once = Run::new(place, backend, 1, scratch, "breakdown")?;
+    let steps = once.breakdown()?;
+    let service = once.config.service().filter(|_| backend != Link::Kernel);
+    let pmd = service.map(|service| service.dpdk.driver().to_owned());
+    Ok(Backend::new(backend.name(), pmd, &measured, steps))
 }
 
 /// Runs this program again inside a lab, with the same arguments, and returns its result.
 fn in_lab() -> Result<Outcome, BenchError> {
     network::check(Lab::Wire)?;
-    // The logs are in memory; other files of the node must be on a disk.
-    let made = [scratch("/dev/shm", "wire")?, scratch(std::env::temp_dir(), "wire")?];
+    let made = directories()?;
     let scratch = made[1].path();
     let inside = [OsString::from("--inside"), scratch.into()];
     let status = network::run(Lab::Wire, std::env::args_os().skip(1).chain(inside))?;
     if status.success() { Outcome::left_in(scratch) } else { Err(BenchError::Inside) }
+}
+
+/// Makes the directories for the logs, in memory, and for other files, which must be on a disk.
+fn directories() -> Result<[Scratch; 2], BenchError> {
+    Ok([scratch("/dev/shm", "wire")?, scratch(std::env::temp_dir(), "wire")?])
 }
 
 /// The directory for the logs of a bench with this scratch directory.

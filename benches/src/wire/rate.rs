@@ -2,23 +2,24 @@
 //! while a subscriber receives the feed. It measures which rates the node sustains, and the time
 //! until acceptance at each rate.
 //!
-//! A rate is sustained if every order is accepted, the last acceptance is not late, and the feed
-//! has no gap. The highest sustained rate is then repeated for a longer time.
+//! The highest sustained rate is then repeated for a longer time.
 #![expect(clippy::float_arithmetic, reason = "times in the result")]
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rialto_lab::network::{self, BROKERS_ADDRESS, ProcessId};
 use serde_json::{Value, json};
 
-use super::inside::{LISTEN, Run, client_device};
-use super::rate_client::Traded;
-use super::{Cores, Link, Place, cores, in_lab};
+use super::hosts::Hosts;
+use super::inside::Run;
+use super::place::Place;
+use super::report::Backend;
+use super::step::Step;
+use super::{Cores, Link, cores};
 use crate::error::BenchError;
 use crate::harness::Common;
-use crate::harness::figures::{Figure, Figures, float, micros};
+use crate::harness::figures::{Figure, Figures, float};
 use crate::harness::host::Host;
 use crate::harness::outcome::Outcome;
 use crate::harness::plot::{self, Point};
@@ -29,7 +30,9 @@ use crate::harness::plot::{self, Point};
     rialto bench rate\n  \
     rialto bench rate --json --seconds 60 --plot rate.svg\n  \
     rialto bench rate --backend kernel --rates 50000,100000\n  \
-    rialto bench rate --backend memif --rates 200000,400000,600000,800000\n\n\
+    rialto bench rate --backend memif --rates 200000,400000,600000,800000\n  \
+    rialto bench rate --remote 'ssh broker rialto' --address 10.9.0.1 --remote-address 10.9.0.2 \
+    --card 0000:03:00.0 --report rate.json\n\n\
     The time of an order begins when it is due, not when it is sent. The brokers and the feed's \
     subscriber share one core, also for their kernel's work; with only two cores, they are often \
     the limit. client_cpu_percent is the share of its core that the brokers' process gets. \
@@ -56,10 +59,14 @@ pub(crate) struct Args {
     batch: u32,
     /// How the brokers are connected: over a veth pair (dpdk or kernel), or over shared memory
     /// between two DPDK ports (memif). With memif, there is no subscriber of the feed.
-    #[arg(long, value_enum, default_value = Link::ALL[0].name())]
+    #[arg(long, value_enum, default_value = Link::ALL[0].name(), conflicts_with = "remote")]
     backend: Link,
     /// The device of the DPDK port.
-    #[arg(long, default_value = "net_af_packet0,iface=rialto0,framecnt=4096")]
+    #[arg(
+        long,
+        default_value = "net_af_packet0,iface=rialto0,framecnt=4096",
+        conflicts_with = "remote"
+    )]
     device: String,
     /// The cores of the node and of the brokers.
     #[arg(long, value_name = "NODE,BROKERS", value_parser = cores, default_value = "0,1")]
@@ -67,107 +74,46 @@ pub(crate) struct Args {
     /// Plot the sweep into this SVG file.
     #[arg(long, value_name = "FILE")]
     plot: Option<PathBuf>,
+    #[command(flatten)]
+    hosts: Hosts,
 }
 
 const RATES: [u64; 8] = [10_000, 25_000, 50_000, 100_000, 150_000, 200_000, 250_000, 300_000];
-/// The achieved rate may be lower by a hundredth, because the last answers arrive after the
-/// schedule ends.
-const LATE_DIVISOR: u64 = 100;
-/// Time for the feed's last datagrams to arrive.
-const SETTLE: Duration = Duration::from_millis(200);
+/// Rounds of the echo, and samples in each.
+const ECHOES: (u32, u32) = (3, 200);
 const PATIENCE: Duration = Duration::from_mins(1);
-const GROUP: &str = "239.9.9.9:9100";
+
+/// The way from the brokers to the node, with its floor: an echo, and single orders beside it.
+struct Route<'a> {
+    backend: &'static str,
+    device: &'a str,
+    echo: Backend,
+}
 
 fn even(text: &str) -> Result<u32, String> {
     let number = text.parse().ok().filter(|number: &u32| (2..=256).contains(number));
     number.filter(|number| number % 2 == 0).ok_or_else(|| "an even number from 2 to 256".to_owned())
 }
 
-/// The results for one rate.
-#[derive(Clone, Debug)]
-struct Step {
-    rate: u64,
-    seconds: u64,
-    outcome: Traded,
-    /// None if there is no subscriber.
-    feed: Option<Feed>,
-}
-
-/// What the subscriber received of the feed.
-#[derive(Clone, Copy, Debug)]
-struct Feed {
-    gaps: u64,
-    messages: u64,
-}
-
-impl Step {
-    fn lost(&self) -> u64 {
-        self.outcome.entered - self.outcome.accepted - self.outcome.refused
-    }
-
-    fn achieved_per_s(&self) -> u64 {
-        let elapsed = u128::from(self.outcome.elapsed_ns.max(1));
-        let per_s = u128::from(self.outcome.accepted) * 1_000_000_000 / elapsed;
-        u64::try_from(per_s).unwrap_or(u64::MAX)
-    }
-
-    fn is_sustained(&self) -> bool {
-        let asked = self.rate - self.rate / LATE_DIVISOR;
-        let refused = self.outcome.refused;
-        self.lost() == 0 && refused == 0 && self.feed_gaps() == 0 && self.achieved_per_s() >= asked
-    }
-
-    fn feed_gaps(&self) -> u64 {
-        self.feed.map_or(0, |feed| feed.gaps)
-    }
-
-    /// If this is near 100, the client limits the rate; otherwise the node does.
-    fn client_busy_percent(&self) -> u64 {
-        self.outcome.busy_ns * 100 / self.outcome.elapsed_ns.max(1)
-    }
-
-    fn client_cpu_percent(&self) -> u64 {
-        self.outcome.cpu_ns * 100 / self.outcome.elapsed_ns.max(1)
-    }
-
-    fn json(&self) -> Value {
-        let Traded { entered, accepted, refused, .. } = self.outcome;
-        let us = |nanos: u64| json!(micros(nanos));
-        json!({
-            "rate": self.rate,
-            "seconds": self.seconds,
-            "sustained": self.is_sustained(),
-            "achieved_per_s": self.achieved_per_s(),
-            "entered": entered,
-            "accepted": accepted,
-            "refused": refused,
-            "lost": self.lost(),
-            "feed_messages": self.feed.map(|feed| feed.messages),
-            "feed_gaps": self.feed.map(|feed| feed.gaps),
-            "p50_us": us(self.outcome.times.at(0.5)),
-            "p90_us": us(self.outcome.times.at(0.9)),
-            "p99_us": us(self.outcome.times.at(0.99)),
-            "p999_us": us(self.outcome.times.at(0.999)),
-            "max_us": us(self.outcome.times.max()),
-            "client_cpu_percent": self.client_cpu_percent(),
-            "client_busy_percent": self.client_busy_percent(),
-        })
-    }
-}
-
 /// Runs the bench.
 pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
-    let Some(scratch) = &args.options.inside else { return in_lab() };
-    let Args { ref options, backend, cores, sessions, step_seconds, seconds, .. } = *args;
-    let host = Host::look(&[cores.node, cores.client])?;
-    let place = Place { device: args.device.clone(), hugepages: false, cores };
-    let kernel = backend == Link::Kernel;
-    if kernel {
-        network::give_address()?;
-    }
+    let Args { options, hosts, backend, device, cores, .. } = args;
+    let in_lab = Place::in_lab(device, *cores);
+    hosts.run(options, (in_lab, &[*backend]), |place, backends, scratch| {
+        place.with_address(backends[0], || sweep(args, place, backends[0], scratch))
+    })
+}
+
+/// Measures the echo, and then all rates.
+fn sweep(args: &Args, place: &Place, backend: Link, scratch: &Path) -> Result<Outcome, BenchError> {
+    let Args { ref options, sessions, step_seconds, seconds, .. } = *args;
+    let host = place.host()?;
+    let measured = Run::new(place, backend, 1, scratch, "echo")?.measure(ECHOES, &[])?;
+    let echo = Backend::new(backend.name(), None, &measured, None);
+    let route = Route { backend: backend.name(), device: place.device_name(backend), echo };
     let step = |rate, seconds, name: &str| {
         eprintln!("bench: {rate} orders per second for {seconds} s");
-        let mut run = Run::new(&place, backend, sessions, scratch, name)?;
+        let mut run = Run::new(place, backend, sessions, scratch, name)?;
         measure(args, &mut run, rate, seconds)
     };
     let mut sweep = Vec::new();
@@ -177,17 +123,14 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
         sweep.push(step(rate, options.at_most(step_seconds, 1), &rate.to_string())?);
     }
     let longer = longest(&sweep, options.at_most(seconds, 3), step)?;
-    if kernel {
-        network::take_address()?;
-    }
     if let Some(path) = &args.plot {
         let points: Vec<_> = sweep.iter().map(point).collect();
-        let title = format!("order to Accepted over {}, {}", backend.name(), device(args));
+        let title = format!("order to Accepted over {}, {}", route.backend, route.device);
         let text = plot::rates(&points, &title, &host.line());
         fs::write(path, text).map_err(BenchError::file(path))?;
     }
-    let json = json_of(&host, args, &sweep, &longer);
-    let text = table_of(args, &sweep, &longer);
+    let json = json_of(&host, args, &route, &sweep, &longer);
+    let text = table_of(args, &route, &sweep, &longer);
     let outcome = Outcome::new(&host, json, text, &figures(&sweep, &longer));
     let distribution = |step: Step| (format!("{}_per_s", step.rate), step.outcome.times);
     // The longer steps repeat rates of the sweep.
@@ -225,20 +168,9 @@ fn figures(sweep: &[Step], longer: &[Step]) -> Figures {
         };
         [time("p50", 0.5), time("p99", 0.99)]
     });
-    let best = sustained(sweep, longer).map(|step| float(step.achieved_per_s()));
+    let best = sustained(sweep, longer).map(|step| float(step.outcome.per_second()));
     let best = best.map(|rate| ("sustained_per_s".to_owned(), Figure::higher([rate])));
     times.chain(best).collect()
-}
-
-/// The device of the node's port.
-fn device(args: &Args) -> &str {
-    if client_device(args.backend).is_some() {
-        "net_memif"
-    } else if args.backend == Link::Kernel {
-        "rialto0"
-    } else {
-        &args.device
-    }
 }
 
 fn point(step: &Step) -> Point {
@@ -249,54 +181,19 @@ fn point(step: &Step) -> Point {
 /// Runs a node, the brokers and a subscriber of the feed, for one rate.
 fn measure(args: &Args, run: &mut Run<'_>, rate: u64, seconds: u64) -> Result<Step, BenchError> {
     let node = run.start_node()?;
-    // Without a kernel between them, nobody can subscribe to the feed.
-    let is_over_memory = client_device(args.backend).is_some();
-    let feed = if is_over_memory { None } else { Some(subscribe(run)?) };
-    let secrets = run.secrets().display().to_string();
+    let feed = run.subscribe()?;
     let numbers = [
-        ("--sessions", args.sessions.to_string()),
-        ("--rate", rate.to_string()),
-        ("--seconds", seconds.to_string()),
-        ("--batch", args.batch.to_string()),
-        ("--core", args.cores.client.to_string()),
+        ("--sessions", args.sessions.into()),
+        ("--rate", rate),
+        ("--seconds", seconds),
+        ("--batch", args.batch.into()),
     ];
-    let mut trade = words(&["rate-client", "--connect", LISTEN, "--secrets", &secrets]);
-    if let Some(device) = client_device(args.backend) {
-        trade.extend(words(&["--device", &device, "--address", BROKERS_ADDRESS]));
-    }
-    trade.extend(numbers.into_iter().flat_map(|(name, value)| [name.to_owned(), value]));
-    let brokers = run.start_beyond("brokers", &trade)?;
+    let options = numbers.iter().flat_map(|(name, value)| [(*name).to_owned(), value.to_string()]);
     let limit = PATIENCE + Duration::from_secs(3 * seconds);
-    let line = run.result_of(brokers, limit)?;
-    let outcome = serde_json::from_str(&line)
-        .map_err(|source| BenchError::Speech { line: line.clone(), source })?;
-    let feed = feed.map(|feed| heard(run, feed)).transpose()?;
+    let outcome = run.client("rate-client", options.collect(), limit)?;
+    let feed = feed.map(|feed| run.heard(feed)).transpose()?;
     run.stop(node)?;
     Ok(Step { rate, seconds, outcome, feed })
-}
-
-fn words(line: &[&str]) -> Vec<String> {
-    line.iter().map(|&word| word.to_owned()).collect()
-}
-
-fn subscribe(run: &mut Run<'_>) -> Result<ProcessId, BenchError> {
-    let subscribe = ["feed", "--group", GROUP, "--interface", BROKERS_ADDRESS, "--quiet", "--json"];
-    let mut command = network::rialto_beyond_the_wire()?;
-    command.args(subscribe);
-    let feed = run.children.start("feed", command)?;
-    run.children.await_line(feed, "joined", PATIENCE)?;
-    Ok(feed)
-}
-
-/// Ends the subscriber, and returns what it received.
-fn heard(run: &mut Run<'_>, feed: ProcessId) -> Result<Feed, BenchError> {
-    std::thread::sleep(SETTLE);
-    run.children.terminate(feed)?;
-    let line = run.last_line(feed, PATIENCE)?;
-    let seen: Value = serde_json::from_str(&line)
-        .map_err(|source| BenchError::Speech { line: line.clone(), source })?;
-    let count = |key: &str| seen[key].as_u64().unwrap_or(u64::MAX);
-    Ok(Feed { gaps: count("feed_gaps"), messages: count("feed_messages") })
 }
 
 /// The step with the highest sustained rate. Longer steps are preferred to those of the sweep.
@@ -306,56 +203,40 @@ fn sustained<'a>(sweep: &'a [Step], longer: &'a [Step]) -> Option<&'a Step> {
     longer.max_by_key(|step| step.rate).or_else(|| sweep.max_by_key(|step| step.rate))
 }
 
-fn json_of(host: &Host, args: &Args, sweep: &[Step], longer: &[Step]) -> Value {
+fn json_of(host: &Host, args: &Args, route: &Route<'_>, sweep: &[Step], longer: &[Step]) -> Value {
     let best = sustained(sweep, longer);
     let table: Vec<_> = sweep.iter().chain(longer).map(Step::json).collect();
     let mut host = json!(host);
     host["durability"] = json!("memory");
-    host["backend"] = json!(args.backend.name());
-    host["device"] = json!(device(args));
+    host["backend"] = json!(route.backend);
+    host["device"] = json!(route.device);
     json!({
         "host": host,
         "sessions": args.sessions,
         "orders_per_segment": args.batch,
-        "sustained_per_s": best.map(Step::achieved_per_s),
+        "sustained_per_s": best.map(|step| step.outcome.per_second()),
         "sustained_seconds": best.map(|step| step.seconds),
         "lost": best.map(Step::lost),
         "feed_gaps": best.and_then(|step| step.feed).map(|feed| feed.gaps),
         "client_cpu_percent": best.map(Step::client_cpu_percent),
         "client_busy_percent": best.map(Step::client_busy_percent),
         "latency": table,
+        "one_at_a_time": route.echo,
     })
 }
 
-fn table_of(args: &Args, sweep: &[Step], longer: &[Step]) -> String {
+fn table_of(args: &Args, route: &Route<'_>, sweep: &[Step], longer: &[Step]) -> String {
+    let [echo, order, _] = route.echo.columns();
     let mut lines = vec![format!(
-        "{} over {}; durability memory; {} sessions, {} orders per segment\n",
-        args.backend.name(),
-        device(args),
-        args.sessions,
-        args.batch
+        "{} over {}; durability memory; {} sessions, {} orders per segment\n\
+         one at a time, p50 / p99 us: echo {echo}, order {order}\n",
+        route.backend, route.device, args.sessions, args.batch
     )];
-    lines.push(format!(
-        "{:>8} {:>4} {:>9} {:>8} {:>5} {:>9} {:>9} {:>9} {:>9} {:>7}",
-        "rate", "s", "achieved", "lost", "gaps", "p50 us", "p99 us", "p99.9 us", "max us", "busy"
-    ));
-    for step in sweep.iter().chain(longer) {
-        let [p50, p99, p999, max] =
-            [0.5, 0.99, 0.999, 1.0].map(|quantile| micros(step.outcome.times.at(quantile)));
-        lines.push(format!(
-            "{:>8} {:>4} {:>9} {:>8} {:>5} {p50:>9.1} {p99:>9.1} {p999:>9.1} {max:>9.1} {:>6}%",
-            step.rate,
-            step.seconds,
-            step.achieved_per_s(),
-            step.lost() + step.outcome.refused,
-            step.feed_gaps(),
-            step.client_busy_percent()
-        ));
-    }
+    lines.extend(Step::table(sweep.iter().chain(longer)));
     lines.push(match sustained(sweep, longer) {
         Some(step) => format!(
             "\nsustained: {} orders per second for {} s, all accepted, {}",
-            step.achieved_per_s(),
+            step.outcome.per_second(),
             step.seconds,
             if step.feed.is_some() { "no feed gap" } else { "no subscriber of the feed" }
         ),
@@ -366,6 +247,8 @@ fn table_of(args: &Args, sweep: &[Step], longer: &[Step]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use super::super::brokers::Traded;
+    use super::super::step::Feed;
     use super::*;
 
     fn step(rate: u64, accepted: u64, elapsed_ns: u64, feed_gaps: u64) -> Step {

@@ -73,7 +73,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let each = (options.at_most(rounds, 3), options.at_most(samples, 300));
     let most = options.at_most(u32::MAX, 1_000);
     let host = Host::look(&[cores.node, cores.client])?;
-    let place = Place { device, hugepages: false, cores };
+    let place = Place::in_lab(&device, cores);
     let kernel = backend == Link::Kernel;
     if kernel {
         network::give_address()?;

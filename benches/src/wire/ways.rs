@@ -1,22 +1,28 @@
 //! The connections from a bench's client to the node: the kernel's sockets, or the client's own
-//! DPDK port if there is no kernel between them. None of them blocks.
+//! DPDK port if there is no kernel between them. None of them blocks when it sends or receives.
 
-use std::io::{ErrorKind, Read as _, Write as _};
+use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddrV4, TcpStream, UdpSocket};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rialto::client::ClientError;
+use rialto::sys::wait::readable;
 use socket2::{Domain, Socket, Type};
 
 use super::client::ANSWER_MAX;
 use crate::error::BenchError;
 
 /// A connection, or a pair of UDP ports.
-pub(super) trait Wire {
+pub(crate) trait Wire {
     /// Sends what fits into the buffer, and returns the number of bytes.
     fn send_some(&mut self, bytes: &[u8]) -> Result<usize, BenchError>;
     /// Reads what has arrived, and returns the number of bytes; 0 if there are none.
     fn receive(&mut self, into: &mut [u8]) -> Result<usize, BenchError>;
+
+    /// Waits for something to read, at most `limit`. A client with a core of its own spins instead.
+    fn wait(&self, _limit: Duration) -> Result<(), BenchError> {
+        Ok(())
+    }
 
     /// Sends all of `bytes`. Fails if they do not fit into the buffer.
     fn send(&mut self, bytes: &[u8]) -> Result<(), BenchError> {
@@ -43,7 +49,46 @@ impl KernelWire {
             socket.set_nonblocking(true)?;
             Ok(Self(socket.into()))
         };
-        connect().map_err(BenchError::Connection)
+        // The link of a physical card is down for seconds after its driver has started.
+        let start = Instant::now();
+        loop {
+            match connect() {
+                Err(error) if is_unreachable(&error) && start.elapsed() < ANSWER_MAX => {
+                    std::thread::sleep(LINK_PAUSE);
+                }
+                wire => return wire.map_err(BenchError::Connection),
+            }
+        }
+    }
+}
+
+/// Time between two attempts to connect while the link is down.
+const LINK_PAUSE: Duration = Duration::from_millis(100);
+
+fn is_unreachable(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable)
+}
+
+/// A TCP socket of a client that shares its core with nodes, and sleeps while it waits.
+pub(crate) struct SleepingWire(KernelWire);
+
+impl SleepingWire {
+    pub(crate) fn connect(to: SocketAddrV4, from: Option<u16>) -> Result<Self, BenchError> {
+        KernelWire::connect(to, from).map(Self)
+    }
+}
+
+impl Wire for SleepingWire {
+    fn send_some(&mut self, bytes: &[u8]) -> Result<usize, BenchError> {
+        self.0.send_some(bytes)
+    }
+
+    fn receive(&mut self, into: &mut [u8]) -> Result<usize, BenchError> {
+        self.0.receive(into)
+    }
+
+    fn wait(&self, limit: Duration) -> Result<(), BenchError> {
+        readable(&self.0.0, limit).map_err(BenchError::Connection)
     }
 }
 
@@ -112,7 +157,9 @@ mod dpdk {
     use rialto::net::ipv4::Ipv4Network;
     use rialto::net::{ClientConnection, ClientHost, DpdkConfig, DpdkDevice};
 
-    const EAL: &str = "--no-pci --no-telemetry --no-huge -m 128 --no-shconf";
+    /// Arguments of EAL, which end with the option for a virtual device or for a PCI device.
+    const VIRTUAL: &str = "--no-pci --no-telemetry --no-huge -m 128 --no-shconf --vdev";
+    const PCI: &str = "--no-telemetry --in-memory -m 128 --allow";
 
     type Host = Rc<RefCell<ClientHost<DpdkDevice>>>;
 
@@ -122,7 +169,8 @@ mod dpdk {
         address: Ipv4Addr,
         node: SocketAddrV4,
     ) -> Result<Host, BenchError> {
-        let arguments = format!("{EAL} --vdev={device}");
+        let arguments =
+            format!("{}={device}", if device.starts_with("net_") { VIRTUAL } else { PCI });
         let arguments = arguments.split(' ').map(str::to_owned).collect();
         let device = DpdkDevice::open(&DpdkConfig::new(arguments), CounterBlock::none())?;
         let network = Ipv4Network::new(address, 24).expect("a prefix of 24 bits");

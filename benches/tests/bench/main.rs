@@ -2,8 +2,12 @@
 //! not the measured values.
 #![allow(clippy::unwrap_used, reason = "this is a test, its helpers too")]
 
+#[cfg(feature = "dpdk")]
+mod commit;
 mod feed;
 mod store;
+#[cfg(feature = "dpdk")]
+mod two_hosts;
 #[cfg(feature = "dpdk")]
 mod wire;
 
@@ -27,6 +31,14 @@ fn figures(bench: &str, arguments: &[&str]) -> (Value, u32) {
     let [stdout, stderr] = [stdout, stderr].map(|text| String::from_utf8(text).unwrap());
     assert!(status.success(), "{status}\n{stdout}\n{stderr}");
     (serde_json::from_str(&stdout).unwrap(), process)
+}
+
+/// Lets one benchmark run at a time across all test processes, because each keeps two cores busy.
+#[cfg(feature = "dpdk")]
+fn alone() -> std::fs::File {
+    let lock = std::fs::File::create(concat!(env!("CARGO_TARGET_TMPDIR"), "/wire.lock")).unwrap();
+    lock.lock().unwrap();
+    lock
 }
 
 fn positive(value: &Value) -> bool {

@@ -2,12 +2,12 @@
 //! also tests the whole path of an order over each kind of device, between a real node and a
 //! client.
 
-use std::fs::{self, File};
+use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 
 use serde_json::Value;
 
-use crate::{figures, positive};
+use crate::{alone, figures, positive};
 
 /// Few samples are enough, because the figures need not be precise.
 fn bench(arguments: &[&str]) -> Value {
@@ -16,15 +16,13 @@ fn bench(arguments: &[&str]) -> Value {
 
 const FEW: [&str; 4] = ["--rounds", "3", "--samples", "100"];
 
-/// Runs one benchmark at a time across all test processes, because each spins on two cores.
 fn run(bench: &str, arguments: &[&str]) -> Value {
-    let alone = File::create(concat!(env!("CARGO_TARGET_TMPDIR"), "/wire.lock")).unwrap();
-    alone.lock().unwrap();
+    let _alone = alone();
     figures(bench, arguments).0
 }
 
 /// Checks the percentiles of echoes and orders, and their ratios.
-fn assert_latencies(figures: &Value) {
+pub(crate) fn assert_latencies(figures: &Value) {
     for kind in ["echo", "order"] {
         assert!(positive(&figures[kind]["p50_us"]), "{kind} in {figures}");
         assert!(positive(&figures[kind]["p99_us"]), "{kind} in {figures}");
@@ -33,7 +31,7 @@ fn assert_latencies(figures: &Value) {
 }
 
 /// Checks that all figures of a backend are there.
-fn assert_measured(result: &Value, backend: &str, pmd: Option<&str>) {
+pub(crate) fn assert_measured(result: &Value, backend: &str, pmd: Option<&str>) {
     let figures = &result[backend];
     assert_eq!(figures["pmd"].as_str(), pmd, "{figures}");
     assert_latencies(figures);

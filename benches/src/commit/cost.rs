@@ -1,0 +1,89 @@
+//! What orders cost the processes of nodes: CPU time and system calls. On a host with too few
+//! cores these figures are disturbed least.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use rialto_lab::network::{Children, ProcessId};
+
+use crate::error::BenchError;
+use crate::harness::programs::said;
+
+/// The CPU time of all threads of a process so far, in nanoseconds. The kernel's work for what a
+/// process sends over a veth pair is part of it.
+pub(super) fn cpu_ns(process: u32) -> Result<u64, BenchError> {
+    let tasks = format!("/proc/{process}/task");
+    let tasks = fs::read_dir(&tasks).map_err(BenchError::file(&tasks))?;
+    // A thread may have ended since it was listed.
+    let of = |task: fs::DirEntry| -> Option<u64> {
+        fs::read_to_string(task.path().join("schedstat")).ok()?.split(' ').next()?.parse().ok()
+    };
+    Ok(tasks.flatten().filter_map(of).sum())
+}
+
+/// The kernel's tracepoint at the start of every system call.
+const EVENT: &str = "raw_syscalls:sys_enter";
+const PATIENCE: Duration = Duration::from_mins(1);
+
+/// Why system calls cannot be counted on this host; none if they can.
+pub(super) fn lacks_counting() -> Option<String> {
+    let tried = said(Command::new("perf").args(["stat", "--event", EVENT, "--", "true"]));
+    tried.err().map(|_| "counting them needs root, and perf (Debian: linux-perf)".to_owned())
+}
+
+/// Counts the system calls of processes with `perf stat`. That slows every call down, so nothing is
+/// timed meanwhile.
+pub(super) struct Calls {
+    children: Children,
+    counters: Vec<(ProcessId, PathBuf)>,
+}
+
+impl Calls {
+    /// Begins to count for all threads of each process. Files go to `dir`.
+    pub(super) fn count(processes: &[u32], dir: &Path) -> Result<Self, BenchError> {
+        let (mut children, mut counters) = (Children::new(dir), Vec::new());
+        for process in processes {
+            let file = dir.join(format!("calls-{process}"));
+            let mut perf = Command::new("perf");
+            perf.args(["stat", "--field-separator", ",", "--event", EVENT, "--output"]).arg(&file);
+            // It counts while its command runs.
+            perf.args(["--pid", &process.to_string(), "--", "sh", "-c", "echo counting; exec cat"]);
+            let id = children.start(&format!("perf-{process}"), perf)?;
+            children.await_line(id, "counting", PATIENCE)?;
+            counters.push((id, file));
+        }
+        Ok(Self { children, counters })
+    }
+
+    /// The calls of each process since then.
+    pub(super) fn finish(mut self) -> Result<Vec<u64>, BenchError> {
+        for (id, _) in &self.counters {
+            self.children.close_input(*id);
+        }
+        let counted = self.counters.iter().map(|(id, file)| {
+            self.children.join(*id, PATIENCE)?;
+            let text = fs::read_to_string(file).map_err(BenchError::file(file))?;
+            count_in(&text).ok_or(BenchError::Program { program: "perf".to_owned(), said: text })
+        });
+        counted.collect()
+    }
+}
+
+/// The count in the output of `perf stat`.
+fn count_in(text: &str) -> Option<u64> {
+    text.lines().find(|line| line.contains(EVENT))?.split(',').next()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_event_that_was_not_counted_is_no_zero() {
+        let output = |count| format!("# started on Monday\n\n{count},,{EVENT},2551,100.00,,\n");
+        assert_eq!(count_in(&output("4711")), Some(4_711));
+        assert_eq!(count_in(&output("<not counted>")), None);
+    }
+}

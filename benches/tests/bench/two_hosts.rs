@@ -1,0 +1,87 @@
+//! `rialto bench wire` and `rate` with `--remote`. The hosts are two network namespaces: the node's
+//! has `rialto0` for a DPDK port and 10.9.1.1 for the kernel, the brokers' 10.9.0.2 and 10.9.1.2.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Output};
+
+use serde_json::Value;
+
+use crate::wire::{assert_latencies, assert_measured};
+use crate::{alone, positive};
+
+const BENCH: &str = env!("CARGO_BIN_EXE_rialto-bench");
+const KERNEL: &str = "--address 10.9.1.1 --remote-address 10.9.1.2";
+const CARD: &str = "--address 10.9.0.1 --card net_af_packet0,iface=rialto0";
+
+/// Runs a benchmark on the node's host.
+fn between_hosts(arguments: &str) -> Output {
+    let rialto = Path::new(BENCH).with_file_name("rialto");
+    let mut lab = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../hwconfig/lab.sh"));
+    // The benchmark names its directories after its process, which is number 1 in every lab.
+    let files = tempfile::tempdir().unwrap();
+    lab.env("TMPDIR", files.path());
+    lab.args(["sh", "-c", "mount -t tmpfs none /dev/shm && exec \"$0\" \"$@\""]);
+    lab.arg(BENCH).args(arguments.split(' '));
+    lab.arg("--remote").arg(format!("ip netns exec brokers {}", rialto.display()));
+    lab.output().unwrap()
+}
+
+/// The report and the text of a benchmark that must succeed.
+fn report(arguments: &str) -> (Value, String) {
+    let (_alone, file) = (alone(), tempfile::NamedTempFile::new().unwrap());
+    let output = between_hosts(&format!("{arguments} --report {}", file.path().display()));
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let report = fs::read_to_string(file.path()).unwrap();
+    assert!(!report.contains("10.9."), "an address in {report}");
+    (serde_json::from_str(&report).unwrap(), String::from_utf8(output.stdout).unwrap())
+}
+
+#[test]
+fn orders_cross_the_card_and_the_report_describes_both_hosts() {
+    let (report, text) =
+        report(&format!("wire --rounds 1 --samples 100 {CARD} --remote-address 10.9.0.2"));
+    assert_measured(&report, "dpdk", Some("net_af_packet"));
+    for (host, backend) in [("host", "dpdk"), ("remote_host", "kernel")] {
+        let host = &report[host];
+        assert!(host["cpu"].is_string() && host["rialto"].is_string(), "{host}");
+        assert_eq!(host["card"]["backend"], backend, "{host}");
+    }
+    assert_eq!(report["remote_host"]["card"]["mtu"], "1500");
+    assert!(text.contains("brokers: ") && text.contains("card: kernel over lab0"), "{text}");
+}
+
+#[test]
+fn a_rate_is_measured_next_to_the_echo_with_a_subscriber_on_the_other_host() {
+    let (report, _) = report(&format!("rate --rates 1600 --step-seconds 1 --seconds 0 {KERNEL}"));
+    assert_latencies(&report["one_at_a_time"]);
+    let step = &report["latency"][0];
+    assert!(step["accepted"] == 1_600 && positive(&step["feed_messages"]), "{step}");
+    assert_eq!(report["host"]["device"], "rialto1");
+}
+
+#[test]
+fn wrong_addresses_are_explained() {
+    for (addresses, cause) in [
+        ("--address 10.9.1.1 --remote-address 10.9.0.2", "only in their last number"),
+        ("--address 10.9.1.7 --remote-address 10.9.1.2", "has the address 10.9.1.7: give it"),
+        ("--address 10.9.1.1 --remote-address 10.9.1.7", "has the address 10.9.1.7: give it"),
+        (&format!("{KERNEL} --card net_null0"), "which the DPDK port is to own"),
+    ] {
+        let output = between_hosts(&format!("wire {addresses}"));
+        let said = String::from_utf8(output.stderr).unwrap();
+        assert!(!output.status.success() && said.contains(cause), "{addresses}: {said}");
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn the_brokers_have_a_dpdk_port_too() {
+        let brokers = "--remote-address 10.9.0.3 --remote-card net_af_packet0,iface=lab0";
+        let (report, _) = report(&format!("wire --rounds 1 --samples 100 {CARD} {brokers}"));
+        assert_latencies(&report["dpdk"]);
+        assert_eq!(report["remote_host"]["card"]["backend"], "dpdk");
+    }
+}
