@@ -67,27 +67,16 @@ impl Setup {
         };
         let transport = match self.transport {
             Some(Transport::Aeron) => TransportArg::Aeron,
-            _ => TransportArg::Udp,
+            Some(Transport::Multicast) => TransportArg::UdpMulticast,
+            Some(Transport::Udp) | None => TransportArg::Udp,
         };
         let (nodes, brokers) = (self.nodes(), SESSIONS + 1);
         site::Setup { nodes, backend, transport, election_ms: ELECTION_MS, brokers }
     }
 
-    /// Adds the multicast group and the second DPDK port to a node's file.
-    fn adapt(self, text: &str) -> String {
-        let is_bypassed = self.backend == Backend::Dpdk && self.transport.is_some();
-        let is_multicast = self.transport == Some(Transport::Multicast);
-        let group = if is_multicast { "group = \"239.9.8.1:9300\"\n" } else { "" };
-        // A network of its own, because the kernel keeps the members' addresses.
-        let (network, port) = if is_bypassed {
-            (
-                "network = \"10.9.2.0/24\"\n",
-                "[cluster.dpdk]\ndevice = \"net_af_packet1,iface=back\"\n",
-            )
-        } else {
-            ("", "")
-        };
-        text.replace("[cluster]\n", &format!("[cluster]\n{group}{network}")) + port
+    /// With DPDK, cluster traffic has a port of its own.
+    fn adapt(self, text: String) -> String {
+        if self.backend == Backend::Dpdk { site::with_cluster_port(&text) } else { text }
     }
 
     /// Starts the nodes with the program `rialto`, their files in `dir` and their logs in `logs`.
@@ -100,7 +89,7 @@ impl Setup {
     ) -> Result<Result<Exchange, String>, BenchError> {
         let options = vec!["--bench-echo".to_owned(), format!("{ECHO_PORT}-{ECHO_PORT}")];
         let program = Program { path: rialto.to_owned(), options };
-        match Cluster::begin_running(program, &self.of_lab(), dir, logs, |text| self.adapt(&text)) {
+        match Cluster::begin_running(program, &self.of_lab(), dir, logs, |text| self.adapt(text)) {
             Ok(cluster) => {
                 let leader = cluster.leader().unwrap_or(0);
                 let address = cluster.sites[leader].order_entry(&self.of_lab());
