@@ -17,6 +17,8 @@ use super::codec::{Body, Contents, Fetch, Seal};
 const PAUSE: Nanos = Nanos::from_millis(100);
 /// A host of an earlier release counts as gone after this silence; a running one is never so quiet.
 const EARLIER_SILENCE: Nanos = Nanos::from_secs(3);
+/// Silence after which a host is probed: longer than the interval of the health surveys.
+const PROBE_DELAY: Nanos = Nanos::from_millis(400);
 /// For this long after a request for frames, a host is not expected to receive the multicast.
 const DEAF_TIME: Nanos = Nanos::SECOND;
 /// Size of the replay window, in words of 64 serial numbers. It is wide because Aeron's streams
@@ -40,6 +42,8 @@ pub(super) struct Channels {
     hosts: BTreeMap<u32, Channel>,
     /// The last serial number that this node has used.
     serial: u64,
+    /// Time of the last message or tick.
+    now: Nanos,
     pub(super) dropped: Dropped,
     /// Whether this node imitates a release that knows only version 1.
     pub(super) is_earlier_release: bool,
@@ -57,7 +61,8 @@ struct Channel {
     earlier_until: Nanos,
     deaf_until: Nanos,
     next_hello: Nanos,
-    next_probe: Nanos,
+    /// When the host was first sent version 2 after its last message.
+    unanswered: Option<Nanos>,
     /// The highest commit index that was sent to the host.
     told: u64,
     window: Window,
@@ -74,7 +79,7 @@ pub(super) struct Admission {
 impl Channels {
     pub(super) fn new(wall: Nanos) -> Self {
         let (hosts, dropped) = Default::default();
-        Self { hosts, serial: wall.0, dropped, is_earlier_release: false }
+        Self { hosts, serial: wall.0, now: Nanos::ZERO, dropped, is_earlier_release: false }
     }
 
     /// Judges a message of `host`, and learns its version.
@@ -97,10 +102,11 @@ impl Channels {
         } else {
             false
         };
+        self.now = now;
         let channel = self.hosts.entry(host).or_default();
         let (verdict, answer) = match seal {
             Seal::Version2 { serial } => channel.admit_version_2(now, serial, is_hello),
-            // Programs that are no node ask in version 1, and so does a leader's probe.
+            // Programs that are no node ask in version 1, and so does a probe.
             Seal::Version1 if matches!(contents, Contents::Body(Body::Survey)) => {
                 (Ok(()), channel.note_version_1(now))
             }
@@ -125,7 +131,10 @@ impl Channels {
 
     /// The seal of the next message to `host`.
     pub(super) fn seal_for(&mut self, host: u32) -> Seal {
-        self.seal(self.is_upgraded(host))
+        let upgraded = self.hosts.get_mut(&host).filter(|channel| channel.is_upgraded);
+        let Some(channel) = upgraded else { return Seal::Version1 };
+        channel.unanswered.get_or_insert(self.now);
+        self.seal(true)
     }
 
     /// The seal of the next message.
@@ -148,12 +157,13 @@ impl Channels {
         self.hosts.values().filter(is_earlier).count()
     }
 
-    /// Whether to ask a silent host for its status in version 1 now. An earlier release that has
-    /// replaced its node would otherwise say nothing until its election timeout.
-    pub(super) fn is_probe_due(&mut self, now: Nanos, host: u32) -> bool {
-        let Some(channel) = self.hosts.get_mut(&host) else { return false };
-        let is_silent = channel.is_upgraded && now >= channel.upgraded_until.after(PAUSE);
-        is_silent && is_due(&mut channel.next_probe, now)
+    /// A host to ask for its status in version 1 now, because it has not answered version 2. An
+    /// earlier release that has replaced its node cannot read it, and may have nothing to say.
+    pub(super) fn next_probe(&mut self, now: Nanos) -> Option<u32> {
+        self.now = now;
+        self.hosts.iter_mut().find_map(|(host, channel)| {
+            channel.unanswered.take_if(|since| now.since(*since) >= PROBE_DELAY).map(|_| *host)
+        })
     }
 
     /// Records that `host` has requested frames.
@@ -201,7 +211,7 @@ impl Channel {
         if let Err(replay) = self.window.admit(serial) {
             return (Err(replay), is_due(&mut self.next_hello, now).then_some(Version::Two));
         }
-        self.upgraded_until = now.after(PAUSE);
+        (self.upgraded_until, self.unanswered) = (now.after(PAUSE), None);
         if !is_hello {
             self.strict_until = self.upgraded_until;
         }
@@ -213,7 +223,8 @@ impl Channel {
         if now < self.upgraded_until {
             return None;
         }
-        (self.is_upgraded, self.earlier_until) = (false, now.after(EARLIER_SILENCE));
+        (self.is_upgraded, self.unanswered) = (false, None);
+        self.earlier_until = now.after(EARLIER_SILENCE);
         is_due(&mut self.next_hello, now).then_some(Version::One)
     }
 }

@@ -252,7 +252,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             self.say_what_it_came_to(transport);
             self.say_where_it_stands(now, transport);
             self.care_for_health(now.monotonic, transport);
-            self.probe_silent_members(now.monotonic, transport);
+            self.probe_silent_hosts(now.monotonic, transport);
             self.leave_if_diverged()?;
             self.drive(now, transport)?;
         }

@@ -139,13 +139,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
     }
 
-    /// Asks silent members for their status in version 1, if this node leads. They may have gone
-    /// back to a release that cannot read its heartbeats.
-    pub(super) fn probe_silent_members(&mut self, now: Nanos, transport: &mut impl Transport) {
-        while self.is_leader() {
-            let is_due = |member: &NodeId| self.channels.is_probe_due(now, member.host);
-            let Some(member) = self.saved.members.all().find(is_due) else { return };
-            self.send_sealed(member.host, Some(member), Body::Survey, Seal::Version1, transport);
+    /// Asks hosts that do not answer version 2 for their status in version 1.
+    pub(super) fn probe_silent_hosts(&mut self, now: Nanos, transport: &mut impl Transport) {
+        while let Some(host) = self.channels.next_probe(now) {
+            self.send_sealed(host, None, Body::Survey, Seal::Version1, transport);
         }
     }
 

@@ -148,7 +148,7 @@ fn a_host_is_upgraded_taken_back_and_upgraded_again() {
             let disk = cluster.stop(3);
             cluster.commit(1);
             cluster.start(3, disk, is_earlier);
-            cluster.pass(Nanos::from_millis(300));
+            cluster.pass(Nanos::from_millis(500));
             assert_eq!(cluster.node(3).log().chain(), cluster.node(1).log().chain());
             // It has fetched a frame, so the leader does not rely on the multicast for a second.
             cluster.pass(Nanos::SECOND);
@@ -158,6 +158,24 @@ fn a_host_is_upgraded_taken_back_and_upgraded_again() {
             assert_eq!(earlier_hosts, usize::from(is_earlier));
         }
     }
+}
+
+#[test]
+fn a_follower_finds_out_that_another_follower_was_taken_back() {
+    let mut cluster = Cluster::new(Unicast, &[]);
+    let survey = |cluster: &mut Cluster| {
+        cluster.act(2, |node, _, out| node.survey(out));
+        cluster.pass(Nanos::from_millis(500));
+        cluster.node(2).earlier_hosts(cluster.now.monotonic)
+    };
+    assert_eq!(survey(&mut cluster), 0);
+    let disk = cluster.stop(3);
+    cluster.start(3, disk, true);
+    cluster.pass(Nanos::SECOND);
+    assert_eq!(survey(&mut cluster), 1);
+    let unreadable = cluster.node(3).counters().unreadable;
+    survey(&mut cluster);
+    assert_eq!(cluster.node(3).counters().unreadable, unreadable);
 }
 
 #[test]
