@@ -14,7 +14,7 @@ use rialto_protocol::types::{
 };
 
 use super::administration::Asker;
-use super::definitions::{balance_of, instrument_defined, port_defined};
+use super::definitions::{balance_of, port_defined};
 use super::events::{Outlet, Route};
 use super::risk::limit_set;
 use super::{Engine, header_of};
@@ -40,8 +40,7 @@ impl Engine {
         let id = self.manager.update_instrument(update, self.day.is_some())?;
         let row = self.manager.instruments.get(id.0.into()).expect("just changed");
         let (tick_size, short_allowed) = (row.tick_size, row.short_allowed);
-        let event = instrument_defined(&self.manager, row, asker.request);
-        self.emit(Route::port(asker.port), &event, out);
+        self.say_instrument(id, Route::port(asker.port), asker.request, out);
         if self.day.is_none() {
             self.books.set_tick(id, tick_size);
             return Ok(());
@@ -100,7 +99,7 @@ impl Engine {
         self.emit(route, &event, out);
         let row = self.manager.instruments.get(id.0.into()).expect("just changed");
         self.books.set_tick(id, row.tick_size);
-        self.emit(Route::NONE, &instrument_defined(&self.manager, row, 0), out);
+        self.say_instrument(id, Route::NONE, 0, out);
         for limit in changed.limits {
             self.emit(Route::NONE, &limit_set(&self.manager, limit, 0), out);
         }

@@ -92,7 +92,7 @@ impl Engine {
         let row = self.manager.instruments.get(id.0.into()).expect("it exists");
         let auction = &mut self.phases.auction;
         self.books.collect_auction(id, section, with_continuous, auction);
-        auction.clear(row.trading.last_price, row.tick_size)
+        auction.clear_on(row.trading.last_price, row.ticks())
     }
 
     /// Executes the next fill, between the first buyer and the first seller, of at most `most`

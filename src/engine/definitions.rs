@@ -12,14 +12,15 @@ use rialto_protocol::types::event::{
     PortDefined, ShortSalesSet, SystemMessage, TradingAction, VenueLimitsSet,
 };
 use rialto_protocol::types::{
-    AccountStatus, AssetKind, CancelReason, CurrencyId, FirmCode, InstrumentId, Line, OwnPort,
-    Phase, PortKind, Record, Refusal, Rules, Side, SystemCode, TradingState,
+    AccountStatus, AssetKind, CancelReason, CurrencyId, FirmCode, InstrumentId, Line, Nanos,
+    OwnPort, Phase, PortKind, Record, Refusal, Rules, Side, SystemCode, TradingState,
 };
 
 use super::administration::{Asker, refused};
 use super::calendar::Schedule;
 use super::changes::time_zone_set;
 use super::events::{EventWriter, Outlet, Route};
+use super::listing::{instrument_named, tick_table_defined};
 use super::phases::{calendar_set, price_band_set};
 use super::risk::{tell_fees, tell_limits};
 use super::version::version_activated;
@@ -154,10 +155,8 @@ impl Engine {
     ) -> Result<(), Refusal> {
         let id = self.manager.define_instrument(define)?;
         self.books.open(define.tick_size);
-        let instrument = self.manager.instruments.get(id.0.into()).expect("just defined");
-        let event = instrument_defined(&self.manager, instrument, asker.request);
         let in_feed = self.day.is_some();
-        self.emit(Route::port(asker.port).and_feed(in_feed), &event, out);
+        self.say_instrument(id, Route::port(asker.port).and_feed(in_feed), asker.request, out);
         if in_feed {
             self.start_instrument(id);
             let instrument = self.manager.instruments.get(id.0.into()).expect("just defined");
@@ -196,9 +195,9 @@ impl Engine {
     /// Emits every definition and every balance again, so that a day's event log is complete by
     /// itself.
     pub(super) fn say_everything(&mut self, out: &mut dyn Outlet) {
-        let Self { manager, limits, phases, time_zone, events, .. } = self;
+        let Self { manager, limits, phases, time_zone, events, now, .. } = self;
         let told = (&*manager, &*limits, phases.calendar.schedules());
-        tell_everything(told, time_zone, &mut Streams { events, out });
+        tell_everything(told, (time_zone, *now), &mut Streams { events, out });
         for number in 1..=self.manager.instruments.len() {
             let id = InstrumentId(u16::try_from(number).expect("ids are u16"));
             self.say_collecting(id, out);
@@ -234,7 +233,7 @@ impl Engine {
     #[doc(hidden)]
     pub fn show_definitions(&self, see: &mut dyn FnMut(&[Line])) {
         let told = (&self.manager, &self.limits, self.phases.calendar.schedules());
-        tell_everything(told, &self.time_zone, &mut Shown(see));
+        tell_everything(told, (&self.time_zone, self.now), &mut Shown(see));
     }
 }
 
@@ -267,7 +266,7 @@ impl Listener for Shown<'_> {
 
 fn tell_everything(
     (manager, limits, schedules): (&OrderManager, &VenueLimits, &[Schedule]),
-    time_zone: &[u8; TimeZone::NAME_BYTES],
+    (time_zone, now): (&[u8; TimeZone::NAME_BYTES], Nanos),
     listener: &mut impl Listener,
 ) {
     listener.hear(Route::NONE, &limits_set(limits));
@@ -286,8 +285,14 @@ fn tell_everything(
     for port in manager.ports.rows() {
         listener.hear(Route::NONE, &port_defined(port, 0));
     }
+    for table in (1..=u8::MAX).zip(&manager.listings.tables) {
+        listener.hear(Route::NONE, &tick_table_defined(table, 0, now));
+    }
     for instrument in manager.instruments.rows() {
         listener.hear(listed(instrument), &instrument_defined(manager, instrument, 0));
+        if let Some(named) = instrument_named(manager, instrument.id, now) {
+            listener.hear(Route::NONE, &named);
+        }
     }
     for instrument in manager.instruments.rows().iter().filter(|row| row.trading.has_rules()) {
         listener.hear(Route::NONE, &price_band_set(instrument.id, &instrument.trading, 0));
@@ -440,6 +445,7 @@ pub(super) fn instrument_defined(
         short_allowed: u8::from(instrument.short_allowed),
         reserved: InstrumentDefined::reserve(instrument.retired, instrument.last_split),
     }
+    .with_rules(instrument.rules, instrument.day)
 }
 
 /// The trading state that the feed reports for a phase. ITCH has states for halts and pauses only;

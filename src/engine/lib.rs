@@ -27,6 +27,7 @@ mod error;
 mod events;
 mod executing;
 mod fast_path;
+mod listing;
 mod look_ahead;
 mod memory;
 mod modifying;
@@ -51,7 +52,9 @@ pub use agent::{EngineAgent, EngineGauges, OnClose, RecoveryError, Replayed};
 pub use day::DAY_LENGTH_MAX;
 pub use error::{ApplyError, CommandError};
 pub use memory::{CommandFrames, FrameList, MEMORY_SEGMENT_BYTES};
-use rialto_protocol::types::command::{Command, CommandKind, Identity, Put, TimeZone, VenueLimits};
+use rialto_protocol::types::command::{
+    AnyCommand, AnyCommandKind, Command, Identity, TimeZone, VenueLimits,
+};
 use rialto_protocol::types::event::{EventHeader, TimePassed};
 use rialto_protocol::types::{
     Cause, FrameChain, FrameHeader, FrameKind, FrameSink, InstrumentId, Line, Nanos, OrderHandle,
@@ -462,9 +465,15 @@ impl Engine {
         match command {
             Command::StateHash(theirs) => self.compare_state(theirs, out)?,
             Command::ActivateVersion(c) => self.activate_version(c, out)?,
-            Command::Tick(c) if c.header.kind == Put::KIND => {
-                self.put(Put::view(lines).expect("`read` has checked its size"), out);
-            }
+            // Kinds that are newer than `Command` are read as ticks.
+            Command::Tick(_) => match AnyCommand::parse(lines) {
+                Ok(AnyCommand::Put(c)) => self.put(c, out),
+                Ok(AnyCommand::TickTableDefine(c)) => {
+                    self.administer(c, Self::define_tick_table, out)
+                }
+                Ok(AnyCommand::InstrumentName(c)) => self.administer(c, Self::name_instrument, out),
+                _ => {}
+            },
             command => self.apply_command(command, identity, out),
         }
         Ok(after)
@@ -483,9 +492,9 @@ impl Engine {
         let command = Command::parse(record).map_err(unreadable)?;
         let (kind, size) = (record[0].0[0], record[0].0[1]);
         let mut identity = None;
-        if CommandKind::from_number(kind).is_none_or(|kind| kind.lines() != size) {
+        if AnyCommandKind::from_number(kind).is_none_or(|kind| kind.lines() != size) {
             identity = Identity::view(record).filter(|_| self.manager.rules.orders_have_ids());
-            if identity.is_none() && (kind, size) != (Put::KIND, Put::LINES) {
+            if identity.is_none() {
                 return Err(unreadable(RecordError::Lines { kind, lines: size }));
             }
         }

@@ -223,7 +223,7 @@ impl Engine {
         let scheduled = self.scheduled(id).unwrap_or(Phase::Continuous);
         let row = self.manager.instruments.get_mut(id.0.into()).expect("numbers are dense");
         let phase = if row.retired { Phase::Closed } else { scheduled };
-        row.trading.start_day(phase, row.tick_size);
+        row.start_day(phase);
         if row.trading.phase.cross().is_some() {
             self.phases.timers.arm(indication(id), self.now.after(INDICATION_INTERVAL));
         }
@@ -429,7 +429,7 @@ impl Engine {
     /// Records the price of a trade.
     pub(super) fn trade_at(&mut self, id: InstrumentId, price: Price) {
         let row = self.manager.instruments.get_mut(id.0.into()).expect("it exists");
-        row.trading.trade_at(price, row.tick_size);
+        row.trade_at(price);
     }
 
     pub(super) fn trading_of(&self, id: InstrumentId) -> &Trading {

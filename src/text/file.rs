@@ -39,7 +39,11 @@ pub(crate) fn invalid(cause: impl Into<Box<dyn Error + Send + Sync>>) -> io::Err
     io::Error::new(io::ErrorKind::InvalidData, cause)
 }
 
-fn decode(bytes: Vec<u8>) -> Result<String, String> {
+/// Decodes the bytes of a file.
+///
+/// # Errors
+/// The line and the cause, for bytes that are not text.
+pub fn decode(bytes: Vec<u8>) -> Result<String, String> {
     if let Some(text) = bytes.strip_prefix(UTF16_LITTLE_MARK) {
         return from_utf16(text, u16::from_le_bytes);
     }

@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use rialto_engine::Engine;
 use rialto_protocol::types::command::TimeZone;
 use rialto_protocol::types::event::{
-    AccountDefined, BalanceChanged, CalendarSet, CurrencyDefined, Event, FirmDefined,
+    AccountDefined, AnyEvent, BalanceChanged, CalendarSet, CurrencyDefined, Event, FirmDefined,
     InstrumentDefined, PortDefined, PriceBandSet,
 };
 use rialto_protocol::types::{
     AccountId, CurrencyCode, CurrencyId, FirmCode, InstrumentId, Nanos, PortName, Rules, Symbol,
+    TickTable,
 };
 
 use super::OPENING_BIT;
@@ -31,6 +32,12 @@ pub struct Defined {
     pub(super) currencies: BTreeMap<CurrencyCode, CurrencyDefined>,
     pub(super) firms: BTreeMap<FirmCode, FirmDefined>,
     pub(super) instruments: BTreeMap<Symbol, InstrumentDefined>,
+    /// The symbol of each instrument.
+    symbols: BTreeMap<InstrumentId, Symbol>,
+    /// The names that replace the `display_symbol` of definitions.
+    pub(super) long_names: BTreeMap<InstrumentId, String>,
+    /// The tick tables by their numbers.
+    pub(super) tick_tables: BTreeMap<u8, TickTable>,
     pub(super) bands: BTreeMap<InstrumentId, PriceBandSet>,
     /// Schedules by group of instruments.
     pub(super) schedules: BTreeMap<u8, CalendarSet>,
@@ -60,6 +67,9 @@ impl Default for Defined {
             currencies: BTreeMap::new(),
             firms: BTreeMap::new(),
             instruments: BTreeMap::new(),
+            symbols: BTreeMap::new(),
+            long_names: BTreeMap::new(),
+            tick_tables: BTreeMap::new(),
             bands: BTreeMap::new(),
             schedules: BTreeMap::new(),
             accounts: BTreeMap::new(),
@@ -85,7 +95,7 @@ impl Defined {
     pub fn of(engine: &Engine) -> Self {
         let mut defined = Self::default();
         engine.show_definitions(&mut |record| {
-            defined.learn(&Event::parse(record).expect("the engine's own record"));
+            defined.learn_any(&AnyEvent::parse(record).expect("the engine's own record"));
         });
         defined.used = defined.accounts.keys().copied().collect();
         (defined.day_is_open, defined.is_late) = (engine.day().is_some(), true);
@@ -180,10 +190,9 @@ impl Defined {
     /// Records an instrument. If it was renamed, its limits and fees continue under the new symbol.
     fn learn_instrument(&mut self, defined: &InstrumentDefined) {
         let id = defined.header.instrument;
-        let former = self.instruments.values().find(|other| other.header.instrument == id);
-        if let Some(former) =
-            former.map(|former| former.symbol).filter(|name| *name != defined.symbol)
-        {
+        self.long_names.remove(&id);
+        let former = self.symbols.insert(id, defined.symbol);
+        if let Some(former) = former.filter(|name| *name != defined.symbol) {
             self.instruments.remove(&former);
             self.rename_rules(former, defined.symbol);
         }
@@ -206,6 +215,20 @@ impl Defined {
     #[must_use]
     pub fn verifier(&self, port: PortName) -> Option<&[u8; 32]> {
         self.ports.get(&port.upper()).map(|port| &port.verifier)
+    }
+
+    /// Like [`Defined::learn`], with the kinds of later versions: tick tables and long names.
+    pub fn learn_any(&mut self, event: &AnyEvent<'_>) {
+        match event {
+            AnyEvent::Released(event) => self.learn(event),
+            AnyEvent::TickTableDefined(defined) => {
+                self.tick_tables.insert(defined.table, defined.steps);
+            }
+            AnyEvent::InstrumentNamed(named) => {
+                self.long_names.insert(named.header.instrument, named.text().to_owned());
+            }
+            _ => {}
+        }
     }
 
     /// Records the next event of the log. A later definition of the same thing replaces the earlier

@@ -73,7 +73,7 @@ impl Market {
                 RiskScope::Firm
             }
             (None, Some(text)) => {
-                let known = self.instruments.iter().find(|other| other.symbol.text() == *text);
+                let known = Symbol::new(text).and_then(|symbol| self.find(symbol));
                 let rule = "no such instrument";
                 fee.symbol = known.ok_or_else(|| keys.broken("symbol", quoted(text), rule))?.symbol;
                 RiskScope::Symbol

@@ -4,11 +4,13 @@ use std::fmt;
 
 use rialto_engine::order_manager::RATIO_MAX;
 use rialto_protocol::types::command::{CommandHeader, InstrumentDefine};
-use rialto_protocol::types::{Date, Nanos, Price, Quantity, Symbol};
+use rialto_protocol::types::{Date, Nanos, Price, Quantity, Symbol, Ticks};
 use zerocopy::FromZeros as _;
 
+use super::listing::{self, Listing};
 use super::table::InstrumentTable;
 use super::{Keys, Market, quoted};
+use crate::decimal;
 use crate::error::ConfigError;
 
 impl Market {
@@ -16,18 +18,12 @@ impl Market {
         &self,
         keys: &Keys,
         table: &InstrumentTable,
-    ) -> Result<InstrumentDefine, ConfigError> {
+    ) -> Result<(InstrumentDefine, Listing), ConfigError> {
         let symbol = symbol(keys, "symbol", &table.symbol)?;
-        let unique = self.instruments.iter().all(|other| other.symbol != symbol);
+        let unique = !self.places.contains_key(&symbol);
         keys.rule(unique, "symbol", quoted(&table.symbol), "is defined twice")?;
 
-        let display = table.display_symbol.as_deref().unwrap_or(&table.symbol);
-        let mut display_symbol = [b' '; 16];
-        let fits = display.len() <= display_symbol.len()
-            && display.bytes().all(|byte| (b' '..=b'~').contains(&byte));
-        let rule = "must be at most 16 characters of ASCII";
-        keys.rule(fits, "display_symbol", quoted(display), rule)?;
-        display_symbol[..display.len()].copy_from_slice(display.as_bytes());
+        let (display_symbol, long_name) = listing::names(keys, table)?;
 
         let currency = self.known_currency(keys, "currency", &table.currency)?;
         let decimals = table.price_decimals;
@@ -36,15 +32,22 @@ impl Market {
             currency.cash_decimals, table.currency
         );
         keys.rule(decimals <= currency.cash_decimals, "price_decimals", decimals, rule)?;
-        let tick_size = keys.price("tick_size", &table.tick_size, decimals)?;
+        let (tick_size, ticks) = self.ticks(keys, table)?;
         let reference_price = keys.price("reference_price", &table.reference_price, decimals)?;
-        let rule = format_args!("must be a multiple of tick_size = {:?}", table.tick_size);
-        let on_tick = reference_price.is_multiple_of(tick_size);
+        let tick = Ticks::new(tick_size, &ticks.unwrap_or_default()).at(Price(reference_price));
+        let rule = match &table.tick_size {
+            Some(size) => format!("must be a multiple of tick_size = {size:?}"),
+            None => format!(
+                "must be a multiple of {}, the tick at this price",
+                decimal::trimmed(tick.into(), decimals, 0)
+            ),
+        };
+        let on_tick = reference_price.is_multiple_of(tick);
         keys.rule(on_tick, "reference_price", quoted(&table.reference_price), rule)?;
         let lots = 1..=Quantity::MAX.0;
         let rule = format_args!("must be in {lots:?}");
         keys.rule(lots.contains(&table.lot_size), "lot_size", table.lot_size, rule)?;
-        Ok(InstrumentDefine {
+        let define = InstrumentDefine {
             header: CommandHeader::internal::<InstrumentDefine>(Nanos::ZERO),
             symbol,
             display_symbol,
@@ -57,7 +60,18 @@ impl Market {
             product: keys.letter("product", table.product)?,
             short_allowed: u8::from(table.short_allowed),
             ..InstrumentDefine::new_zeroed()
-        })
+        };
+        Ok((define.with_rules(listing::rules(keys, table)?), Listing { ticks, long_name }))
+    }
+
+    /// The instrument with this symbol.
+    pub(super) fn find(&self, symbol: Symbol) -> Option<&InstrumentDefine> {
+        self.places.get(&symbol).map(|&place| &self.instruments[place])
+    }
+
+    pub(super) fn add_instrument(&mut self, instrument: InstrumentDefine) {
+        self.places.insert(instrument.symbol, self.instruments.len());
+        self.instruments.push(instrument);
     }
 }
 
@@ -135,6 +149,15 @@ const SYMBOL_MARKS: &[u8] = b".-+^=#$*!~%/&@";
 
 /// Parses the symbol at `key`.
 fn symbol(keys: &Keys, key: &str, text: &str) -> Result<Symbol, ConfigError> {
+    parse_symbol(text).map_err(|rule| keys.broken(key, quoted(text), rule))
+}
+
+/// Parses a symbol that a market file may have.
+///
+/// # Errors
+/// The rule for symbols, in words that follow the value.
+#[doc(hidden)]
+pub fn parse_symbol(text: &str) -> Result<Symbol, String> {
     let is_plain = |byte: u8| byte.is_ascii_uppercase() || byte.is_ascii_digit();
     let words = text.split(' ').all(|word| !word.is_empty());
     let begins = text.bytes().next().is_some_and(is_plain);
@@ -143,10 +166,9 @@ fn symbol(keys: &Keys, key: &str, text: &str) -> Result<Symbol, ConfigError> {
     let symbol = Symbol::new(text).filter(|_| sound);
     symbol.ok_or_else(|| {
         let marks = str::from_utf8(SYMBOL_MARKS).expect("ASCII");
-        let rule = format!(
+        format!(
             "must be 1 to 8 capital letters, digits, single spaces or {marks}, with a letter or \
              digit first"
-        );
-        keys.broken(key, quoted(text), rule)
+        )
     })
 }

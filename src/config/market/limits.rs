@@ -75,7 +75,7 @@ impl LimitKey {
         let has_firm = market.firms.iter().any(|other| other.code == self.firm);
         let has_account = market.accounts.iter().any(|other| other.account == self.account);
         let has_port = market.ports.iter().any(|other| other.name == self.port);
-        let has_symbol = market.instruments.iter().any(|other| other.symbol == self.symbol);
+        let has_symbol = market.find(self.symbol).is_some();
         (has_firm || self.firm == FirmCode::BLANK)
             && (has_account || self.account.is_none())
             && (has_port || self.port == PortName::BLANK)
@@ -203,7 +203,7 @@ impl Market {
         }
         let mut decimals = None;
         if let Some(text) = &table.symbol {
-            let known = self.instruments.iter().find(|other| other.symbol.text() == *text);
+            let known = Symbol::new(text).and_then(|symbol| self.find(symbol));
             let known =
                 known.ok_or_else(|| keys.broken("symbol", quoted(text), "no such instrument"))?;
             limit.symbol = known.symbol;
@@ -257,11 +257,14 @@ impl Market {
         }));
         let firms = defined.firms.keys();
         market.firms.extend(firms.map(|&code| FirmDefine { code, ..FirmDefine::new_zeroed() }));
-        market.instruments.extend(defined.instruments.values().map(|there| InstrumentDefine {
-            symbol: there.symbol,
-            currency: there.currency,
-            ..InstrumentDefine::new_zeroed()
-        }));
+        for there in defined.instruments.values() {
+            let (symbol, currency) = (there.symbol, there.currency);
+            market.add_instrument(InstrumentDefine {
+                symbol,
+                currency,
+                ..InstrumentDefine::new_zeroed()
+            });
+        }
         let accounts = defined.accounts.keys();
         market
             .accounts
@@ -343,7 +346,7 @@ pub(super) fn shown(market: &Market, limit: &RiskLimit, value: u64) -> String {
         Some(RiskKey::NoMarketOrders) => (value == 0).to_string(),
         _ if value == 0 => "none".to_owned(),
         Some(key) if is_amount(key) => {
-            let traded = market.instruments.iter().find(|other| other.symbol == limit.symbol);
+            let traded = market.find(limit.symbol);
             let code = traded.map_or(limit.currency, |instrument| instrument.currency);
             let currency = market.currencies.iter().find(|other| other.code == code);
             let decimals = currency.map_or(0, |currency| currency.cash_decimals);

@@ -8,15 +8,19 @@ mod fees;
 mod instrument;
 mod keys;
 mod limits;
+mod listing;
 mod plan;
 mod schedule;
 mod table;
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 #[doc(hidden)]
 pub use calendar::{TradingCalendar, TradingDay};
 pub use defined::Defined;
+#[doc(hidden)]
+pub use instrument::parse_symbol;
 pub use plan::{Change, Plan};
 use rialto_engine::order_manager;
 use rialto_protocol::types::command::{
@@ -27,12 +31,13 @@ use rialto_protocol::types::{
     AccountId, AccountStatus, AssetKind, ClusterKey, CurrencyCode, DisconnectPolicy, FirmCode,
     Line, Nanos, OuchVersion, PortKind, PortName, Price, SelfMatchKey, Symbol,
 };
-use rialto_protocol::wire::itch::Listing;
+use rialto_protocol::wire::itch;
 use twox_hash::XxHash3_64;
 use zerocopy::FromZeros as _;
 
 use self::instrument::Life;
 use self::keys::{Keys, is_capital};
+use self::listing::{Listing, NamedTicks};
 use self::table::{
     AccountTable, CurrencyTable, DisconnectWord, File, FirmTable, KindWord, PortTable,
     ProtocolWord, SelfMatchWord, StatusWord,
@@ -49,7 +54,12 @@ pub struct Market {
     zone: Zone,
     currencies: Vec<CurrencyDefine>,
     firms: Vec<FirmDefine>,
+    tick_tables: Vec<NamedTicks>,
     instruments: Vec<InstrumentDefine>,
+    /// The place of each instrument in the lists.
+    places: BTreeMap<Symbol, usize>,
+    /// One entry for each instrument.
+    listings: Vec<Listing>,
     /// One entry for each instrument.
     lives: Vec<Life>,
     /// One entry for each instrument.
@@ -85,7 +95,10 @@ impl Market {
             zone: zone(&source, file.time_zone.as_deref())?,
             currencies: Vec::new(),
             firms: Vec::new(),
+            tick_tables: Vec::new(),
             instruments: Vec::new(),
+            places: BTreeMap::new(),
+            listings: Vec::new(),
             lives: Vec::new(),
             bands: Vec::new(),
             schedules: Vec::new(),
@@ -104,11 +117,16 @@ impl Market {
             let firm = market.firm(&Keys::new(&source, "firm", index), &table)?;
             market.firms.push(firm);
         }
+        for (index, table) in file.tick_table.into_iter().enumerate() {
+            let ticks = market.tick_table(&Keys::new(&source, "tick_table", index), table)?;
+            market.tick_tables.push(ticks);
+        }
         for (index, table) in file.instrument.into_iter().enumerate() {
             let keys = Keys::new(&source, "instrument", index);
-            let instrument = market.instrument(&keys, &table)?;
+            let (instrument, listing) = market.instrument(&keys, &table)?;
             let life = market.life(&keys, &table)?;
-            market.instruments.push(instrument.split_last(life.last_split()));
+            market.add_instrument(instrument.split_last(life.last_split()));
+            market.listings.push(listing);
             market.lives.push(life);
             market.bands.push(Self::band(&keys, instrument.symbol, &table)?);
         }
@@ -163,7 +181,8 @@ impl Market {
         for &InstrumentDefine { symbol, price_decimals, tick_size, reference_price, .. } in
             &self.instruments
         {
-            let listing = Listing { symbol, price_decimals, feed_decimals, ..Listing::NONE };
+            let listing =
+                itch::Listing { symbol, price_decimals, feed_decimals, ..itch::Listing::NONE };
             for (key, price) in
                 [("tick_size", Price(tick_size)), ("reference_price", reference_price)]
             {
@@ -194,7 +213,7 @@ impl Market {
     fn has_headroom(&self, feed_decimals: u8) -> Result<(), ConfigError> {
         let is_high = |instrument: &InstrumentDefine, feed_decimals| {
             let &InstrumentDefine { price_decimals, reference_price, .. } = instrument;
-            let listing = Listing { price_decimals, feed_decimals, ..Listing::NONE };
+            let listing = itch::Listing { price_decimals, feed_decimals, ..itch::Listing::NONE };
             listing.feed_price(reference_price) > u32::MAX / 2
         };
         let first_high = |decimals| self.instruments.iter().find(|row| is_high(row, decimals));
@@ -412,8 +431,7 @@ impl Market {
         }
         for (symbol, &shares) in &table.shares {
             let key = format!("shares.{symbol}");
-            let known = Symbol::new(symbol)
-                .filter(|symbol| self.instruments.iter().any(|other| other.symbol == *symbol));
+            let known = Symbol::new(symbol).filter(|symbol| self.places.contains_key(symbol));
             let asset = known.ok_or_else(|| keys.broken(&key, shares, "no such instrument"))?;
             self.deposit(keys, &key, table.number, AssetKind::Shares, asset, shares)?;
         }

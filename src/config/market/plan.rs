@@ -11,6 +11,7 @@
 mod instruments;
 mod lifted;
 
+use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 
 use rialto_engine::order_manager::Capacity;
@@ -21,6 +22,7 @@ use rialto_protocol::types::event::AccountDefined;
 use rialto_protocol::types::{
     AccountStatus, AssetKind, ClusterKey, CurrencyCode, CurrencyId, DisconnectPolicy, InstrumentId,
     Line, Nanos, OuchVersion, PortKind, PortName, Record, SelfMatchKey, SuspensionCauses, Symbol,
+    TickTable,
 };
 use zerocopy::FromZeros as _;
 
@@ -83,6 +85,7 @@ impl Plan {
             differences: Vec::new(),
             passed_over: Vec::new(),
             waiting: Vec::new(),
+            tick_tables: defined.tick_tables.clone(),
         };
         // Limits and fees move with a renamed instrument.
         let renamed = instruments::renamed(market, defined);
@@ -169,6 +172,8 @@ struct Planner<'a> {
     passed_over: Vec<String>,
     /// New symbols of instruments that are renamed only after the current day.
     waiting: Vec<Symbol>,
+    /// The tick tables of the log, and those that the plan adds.
+    tick_tables: BTreeMap<u8, TickTable>,
 }
 
 impl Planner<'_> {

@@ -7,6 +7,7 @@ use serde::Deserialize;
 use super::calendar::CalendarTable;
 use super::fees::FeeTable;
 use super::limits::LimitTable;
+use super::listing::TicksTable;
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -16,6 +17,8 @@ pub(super) struct File {
     pub(super) currency: Vec<CurrencyTable>,
     #[serde(default)]
     pub(super) firm: Vec<FirmTable>,
+    #[serde(default)]
+    pub(super) tick_table: Vec<TicksTable>,
     #[serde(default)]
     pub(super) instrument: Vec<InstrumentTable>,
     #[serde(default)]
@@ -68,8 +71,15 @@ pub(super) struct InstrumentTable {
     pub(super) lot_size: u32,
     #[serde(default = "InstrumentTable::price_decimals")]
     pub(super) price_decimals: u8,
-    pub(super) tick_size: String,
+    pub(super) round_lot: Option<u32>,
+    pub(super) tick_size: Option<String>,
+    pub(super) tick_table: Option<String>,
     pub(super) reference_price: String,
+    pub(super) reference: Option<ReferenceWord>,
+    #[serde(default)]
+    pub(super) daily_limit_bps: u16,
+    #[serde(default)]
+    pub(super) test: bool,
     #[serde(default = "InstrumentTable::market_category")]
     pub(super) market_category: char,
     #[serde(default = "InstrumentTable::product")]
@@ -85,6 +95,13 @@ pub(super) struct InstrumentTable {
     pub(super) retired: bool,
     #[serde(default)]
     pub(super) splits: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum ReferenceWord {
+    Fixed,
+    PreviousClose,
 }
 
 impl InstrumentTable {

@@ -216,9 +216,9 @@ fn each_rule_of_currencies_firms_and_instruments_has_its_error() {
         ),
         (
             "\"Acme Corp\"",
-            "\"The Acme Corporation\"",
-            "instrument[0].display_symbol = \"The Acme Corporation\": must be at most 16 \
-             characters of ASCII",
+            "\"Acme\\nCorp\"",
+            "instrument[0].display_symbol = \"Acme\\nCorp\": must be at most 144 bytes of UTF-8, \
+             without control characters",
         ),
         (
             "currency = \"USD\"",

@@ -14,7 +14,7 @@
 //! that cross, and those that market orders reach. If no bid has a limit, the range begins at the
 //! reference price or lower; if no offer has one, it ends there or higher.
 
-use rialto_protocol::types::Price;
+use rialto_protocol::types::{Price, TickTable, Ticks};
 use rialto_runtime::sys::prefault::prefaulted_part;
 
 /// Memory for one limit per this many orders is prefaulted at the start, as for the books' price
@@ -79,9 +79,15 @@ impl Auction {
     /// `reference` of zero means that there is no reference price.
     #[must_use]
     pub fn clear(&self, reference: Price, tick: u64) -> Option<Clearing> {
+        self.clear_on(reference, Ticks::new(tick, &TickTable::NONE))
+    }
+
+    /// Like [`Auction::clear`], with ticks that may depend on the price.
+    #[must_use]
+    pub fn clear_on(&self, reference: Price, ticks: Ticks<'_>) -> Option<Clearing> {
         let (bids, asks) = (&self.bids, &self.asks);
-        let mut choice = Choice { reference: reference.0, tick, best: None };
-        let edge = reference.0 - reference.0 % tick;
+        let mut choice = Choice { reference: reference.0, ticks, best: None };
+        let edge = ticks.floor(reference).0;
         let mut demand = bids.market + bids.limits.iter().map(|&(_, shares)| shares).sum::<u64>();
         let mut supply = asks.market;
         let mut rising = bids.limits.iter().rev().peekable();
@@ -97,12 +103,12 @@ impl Auction {
             if let Some(low) = next
                 && low < price.0
             {
-                choice.consider(low, price.0 - tick, demand, supply);
+                choice.consider(low, ticks.floor(Price(price.0 - 1)).0, demand, supply);
             }
             supply += falling.next_if(|level| level.0 == price).map_or(0, |level| level.1);
             choice.consider(price.0, price.0, demand, supply);
             demand -= rising.next_if(|level| level.0 == price).map_or(0, |level| level.1);
-            next = Some(price.0 + tick);
+            next = Some(price.0 + ticks.at(price));
         }
         if let Some(low) = next
             && asks.limits.is_empty()
@@ -138,9 +144,9 @@ impl Side {
 }
 
 /// The choice among prices, which are considered in ascending order.
-struct Choice {
+struct Choice<'a> {
     reference: u64,
-    tick: u64,
+    ticks: Ticks<'a>,
     best: Option<Best>,
 }
 
@@ -160,7 +166,7 @@ struct Best {
     imbalance: i64,
 }
 
-impl Choice {
+impl Choice<'_> {
     /// Considers the ticks from `low` to `high`, at all of which demand and supply are the same.
     fn consider(&mut self, low: u64, high: u64, demand: u64, supply: u64) {
         let volume = demand.min(supply);
@@ -200,16 +206,14 @@ impl Choice {
 
     /// The tick from `low` to `high` that is nearest to the reference price; of two equally near,
     /// the higher.
-    const fn nearest(&self, low: u64, high: u64) -> u64 {
+    fn nearest(&self, low: u64, high: u64) -> u64 {
         if self.reference <= low {
             return low;
         }
         if self.reference >= high {
             return high;
         }
-        let above = self.reference % self.tick;
-        let below = self.reference - above;
-        if above < self.tick - above { below } else { below + self.tick }
+        self.ticks.nearest(Price(self.reference)).0
     }
 }
 

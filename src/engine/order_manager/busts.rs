@@ -126,7 +126,6 @@ pub(crate) struct StandingTrade {
     match_number: MatchNumber,
     /// The number of cash units in a price unit.
     scale: i64,
-    tick_size: u64,
     price: Price,
     quantity: Quantity,
     pub(crate) value: TradeValue,
@@ -214,13 +213,12 @@ impl OrderManager {
         };
         require(is_counted(&buyer, false) && is_counted(&seller, true), Refusal::TradeTerms)?;
         require(self.busts.has_room(match_number.0), Refusal::Capacity)?;
-        let &super::Instrument { currency, scale, tick_size, .. } = row;
+        let &super::Instrument { currency, scale, .. } = row;
         Ok(StandingTrade {
             instrument,
             currency,
             match_number,
             scale,
-            tick_size,
             price,
             quantity,
             value,
@@ -255,7 +253,8 @@ impl OrderManager {
         trade: &StandingTrade,
         (price, print_number): (Price, MatchNumber),
     ) -> Result<TradeValue, Refusal> {
-        require(is_price(price, trade.tick_size) && price != trade.price, Refusal::Invalid)?;
+        let row = self.instruments.get(trade.instrument.0.into()).expect("it has trades");
+        require(row.check_limit(price).is_ok() && price != trade.price, Refusal::Invalid)?;
         let value = notional(price, trade.quantity, trade.scale).ok_or(Refusal::Invalid)?;
         let value = trade.value.at(value);
         self.settle_again(trade, value, 0)?;

@@ -7,6 +7,7 @@ use rialto_protocol::types::command::{
 };
 use rialto_protocol::types::{
     Date, InstrumentId, OwnPort, PortId, PortName, Price, Quantity, Refusal, RiskKey, RiskScope,
+    Ticks,
 };
 
 use super::table::{is_name, name_key};
@@ -76,7 +77,8 @@ impl OrderManager {
         let fixed = (new_symbol, lot_size, tick_size, reference_price, update.market_category);
         let was =
             (row.symbol, row.lot_size, row.tick_size, row.reference_price, row.market_category);
-        if day_is_open && (fixed, retired) != (was, row.retired) {
+        let (rules, tick_table) = self.check_rules(update.rules(), tick_size)?;
+        if day_is_open && (fixed, retired, rules) != (was, row.retired, row.rules) {
             return Err(Refusal::Day);
         }
         if new_symbol != symbol {
@@ -96,8 +98,13 @@ impl OrderManager {
             product: update.product,
             short_allowed: update.short_allowed == 1,
             retired,
+            rules,
+            tick_table,
             ..*row
         };
+        if !day_is_open {
+            row.prepare_day();
+        }
         Ok(id)
     }
 
@@ -123,6 +130,12 @@ impl OrderManager {
         let tick_size = given(split.tick_size, row.tick_size);
         let lot_size = if split.lot_size == 0 { row.lot_size } else { split.lot_size };
         let last_price = ratio.price(row.trading.last_price, tick_size.max(1));
+        require(row.tick_table.suits(tick_size))?;
+        let ticks = Ticks::new(tick_size, &row.tick_table);
+        let last_price = match last_price {
+            Price(0) => last_price,
+            price => ticks.nearest(price).max(ticks.first()),
+        };
         let last_price = Price(given(split.reference_price.0, last_price.0));
         require(are_terms(lot_size, tick_size, last_price))?;
         let balances = self.wallet.split(Asset::Shares(id), |total| ratio.shares(total))?;
@@ -133,6 +146,7 @@ impl OrderManager {
         let row = self.instruments.get_mut(id.0.into()).expect("found");
         (row.tick_size, row.lot_size, row.last_split) = (tick_size, lot_size, date);
         (row.reference_price, row.trading.last_price) = (last_price, last_price);
+        row.prepare_day();
         Ok((id, Split { balances, limits }))
     }
 

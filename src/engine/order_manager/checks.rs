@@ -9,7 +9,7 @@
 //!    the time in force for it (0F), and a self-match strategy although the firm has no rule for it
 //!    (40)
 //! 4. the price: a market order must be immediate or for an auction, and its instrument must have a
-//!    price (2C); a limit must be in range and on a tick (1D)
+//!    price (2C); a limit must be in range and on a tick (1D), and within the daily limits (26)
 //! 5. the quantity: in range and in whole lots (13)
 //! 6. the account: it exists, belongs to the port's firm and is approved, and order entry is
 //!    disabled neither for the port nor for the firm (0C); for a short sale, the account may sell
@@ -455,7 +455,7 @@ fn check_terms(order: &NewOrder, instrument: &Instrument) -> Result<(Side, bool)
     Ok((side, immediate && cross_of(order).is_none()))
 }
 
-pub(super) fn check_price(
+fn check_price(
     order: &NewOrder,
     immediate: bool,
     instrument: &Instrument,
@@ -468,8 +468,7 @@ pub(super) fn check_price(
         };
         return require(may, RejectReason::MarketOrderNotAllowed);
     }
-    require((Price(1)..=Price::MAX).contains(&price), RejectReason::InvalidPrice)?;
-    require(price.0.is_multiple_of(instrument.tick_size), RejectReason::InvalidPrice)
+    instrument.check_limit(price)
 }
 
 pub(super) fn check_quantity(

@@ -9,9 +9,10 @@ use rialto_protocol::types::command::{
     AccountOpen, AccountUpdate, CurrencyDefine, FirmDefine, InstrumentDefine, PortDefine, Transfer,
 };
 use rialto_protocol::types::{
-    AccountId, AccountStatus, AssetKind, CurrencyCode, CurrencyId, Date, DisconnectPolicy, Epoch,
-    FirmCode, FirmId, InstrumentId, LINE_BYTES, OrderHandle, OuchVersion, PortId, PortKind, Price,
-    Quantity, Refusal, Rules, SelfMatchKey, SuspensionCauses, Symbol,
+    AccountId, AccountStatus, AssetKind, CurrencyCode, CurrencyId, Date, DayPrices,
+    DisconnectPolicy, Epoch, FirmCode, FirmId, InstrumentId, LINE_BYTES, ListingRules, OrderHandle,
+    OuchVersion, Phase, PortId, PortKind, Price, Quantity, Refusal, Rules, SelfMatchKey,
+    SuspensionCauses, Symbol, TickTable,
 };
 use serde::{Deserialize, Serialize};
 
@@ -21,8 +22,8 @@ use super::table::{is_name, name_key};
 use super::wallet::Activity;
 use super::{
     Asset, BUSTS_MAX, BalanceId, Busts, Capacity, ClientOrderIds, Fees, Guess, IdMap, IndexSeed,
-    Limits, OpenOrders, Port, Rates, RecentMarks, RecentOrders, Stream, SymbolMessages, Table,
-    Trading, UserRefNums, Wallet,
+    Limits, Listings, OpenOrders, Port, Rates, RecentMarks, RecentOrders, Stream, SymbolMessages,
+    Table, Trading, UserRefNums, Wallet,
 };
 
 /// The most decimals of cash amounts: twice what any currency uses. An order whose value does not
@@ -42,6 +43,8 @@ pub struct OrderManager {
     pub accounts: Table<Account>,
     /// By [`InstrumentId`].
     pub instruments: Table<Instrument>,
+    /// Tick tables and long names.
+    pub(crate) listings: Listings,
     /// All balances.
     pub wallet: Wallet,
     /// All open orders.
@@ -190,8 +193,6 @@ pub struct Instrument {
     pub symbol: Symbol,
     /// 10^(cash decimals - price decimals): converts a price times a quantity to cash units.
     pub scale: i64,
-    /// The smallest price step.
-    pub tick_size: u64,
     /// The instrument's fees for firms without their own, if they were set.
     pub rates: Option<Rates>,
     /// Shares per lot.
@@ -206,6 +207,14 @@ pub struct Instrument {
     /// The trading phase and prices.
     pub trading: Trading,
 
+    /// The smallest price step. Every tick of a tick table is a multiple of it.
+    pub tick_size: u64,
+    /// The day's reference price and limits; all zero unless the listing rules have them.
+    pub day: DayPrices,
+    /// The listing rules.
+    pub rules: ListingRules,
+    /// The tick table that the listing rules name.
+    pub(super) tick_table: TickTable,
     /// The instrument's number.
     pub id: InstrumentId,
     /// The name to display.
@@ -251,6 +260,7 @@ impl OrderManager {
             ports: Table::new(capacity.all_ports() as usize, seed),
             accounts: Table::new(capacity.accounts as usize, seed),
             instruments: Table::new(usize::from(capacity.instruments), seed),
+            listings: Listings::default(),
             wallet: Wallet::new(capacity, seed),
             orders: OpenOrders::new(capacity.orders, capacity.ports, seed),
             recent: RecentOrders::new(capacity.accounts),
@@ -451,8 +461,9 @@ impl OrderManager {
         let finer = cash_decimals.checked_sub(define.price_decimals).ok_or(Refusal::Invalid)?;
         let last_split = if self.rules.definitions_change() { define.last_split() } else { 0 };
         require(last_split == 0 || Date::from_number(last_split).is_some())?;
+        let (rules, tick_table) = self.check_rules(define.rules(), tick_size)?;
         let id = InstrumentId(next(&self.instruments));
-        let row = Instrument {
+        let mut row = Instrument {
             id,
             symbol,
             display_symbol: define.display_symbol,
@@ -465,12 +476,16 @@ impl OrderManager {
             market_category: define.market_category,
             product: define.product,
             short_allowed: define.short_allowed == 1,
-            trading: Trading::new(reference_price, tick_size),
+            trading: Trading::new(reference_price),
+            day: DayPrices::default(),
+            rules,
+            tick_table,
             rates: None,
             symbol_messages_max: u32::MAX,
             retired: false,
             last_split,
         };
+        row.start_day(Phase::Continuous);
         self.instruments.add(name_key(&symbol.0), row)?;
         self.make_room_for_firms();
         Ok(id)

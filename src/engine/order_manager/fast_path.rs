@@ -16,7 +16,7 @@ use rialto_protocol::types::{
     Quantity, RiskKey, Side, TimeInForce, notional,
 };
 
-use super::checks::{check_price, check_quantity, fee_hold};
+use super::checks::{check_quantity, fee_hold};
 use super::numbers::Key;
 use super::risk::{Counted, Measured};
 use super::{
@@ -99,7 +99,7 @@ impl OrderManager {
         if !(trades && may_enter(order, now, port, (owner, firm))) {
             return None;
         }
-        check_price(order, false, instrument).ok()?;
+        instrument.check_limit(order.price).ok()?;
         check_quantity(order.quantity, instrument).ok()?;
         let rows = self.wallet.pair_mut(cash, shares);
         let limits = self.limits.resolved(&rows, id)?;

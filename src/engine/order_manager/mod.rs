@@ -16,6 +16,7 @@ mod firm_activity;
 mod guess;
 mod id_map;
 mod limits;
+mod listing;
 mod numbers;
 mod orders;
 mod phase;
@@ -53,6 +54,7 @@ pub use limits::limit_max;
 #[doc(hidden)]
 pub use limits::scope_takes;
 pub use limits::{Limits, Subject};
+use listing::{Listings, PriceRange};
 pub(crate) use orders::ATTRIBUTED;
 pub use orders::{OpenOrder, OpenOrders};
 pub use phase::{AUCTION_MS_DEFAULT, Trading};

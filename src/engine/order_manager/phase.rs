@@ -27,7 +27,7 @@ use rialto_protocol::types::command::NewOrder;
 use rialto_protocol::types::{Cross, Phase, Price, RejectReason, TimeInForce};
 use serde::{Deserialize, Serialize};
 
-use super::OpenOrder;
+use super::{Instrument, OpenOrder, PriceRange};
 
 /// The trading phase and prices of an instrument.
 #[derive(Clone, Copy, Debug)]
@@ -35,6 +35,8 @@ use super::OpenOrder;
 pub struct Trading {
     /// The price of the last trade, or before the first trade that of the definition; 0 = none.
     pub last_price: Price,
+    /// The prices around it that need no further check.
+    pub(super) usual: PriceRange,
     /// The phase.
     pub phase: Phase,
     /// Distance from the price band's middle to either end, in basis points, 0 = no band.
@@ -42,8 +44,8 @@ pub struct Trading {
     /// How long an auction after a pause or a halt lasts, in milliseconds.
     pub auction_ms: u32,
     /// The highest price at which an order without a limit is counted: twice the last price at the
-    /// start of the day, or twice the day's first price. 0 = there is no price yet, so orders
-    /// without a limit are rejected.
+    /// start of the day, or twice the day's first price; at most the upper daily limit. 0 = there
+    /// is no price yet, so orders without a limit are rejected.
     pub collar: Price,
     /// The middle of the price band, if it is not the last price.
     pub(crate) band_middle: BandMiddle,
@@ -69,20 +71,19 @@ pub const AUCTION_MS_DEFAULT: u32 = 60_000;
 
 impl Trading {
     /// The first bytes, which every order needs.
-    pub(super) const NEEDED_BYTES: usize = offset_of!(Self, collar);
+    pub(super) const NEEDED_BYTES: usize = offset_of!(Self, auction_ms);
 
     /// The state before the first day, with the reference price of the definition.
-    pub(crate) fn new(reference: Price, tick_size: u64) -> Self {
-        let mut trading = Self {
+    pub(crate) fn new(reference: Price) -> Self {
+        Self {
             phase: Phase::Continuous,
             last_price: reference,
+            usual: PriceRange::EMPTY,
             collar: Price(0),
             band_bps: 0,
             auction_ms: AUCTION_MS_DEFAULT,
             band_middle: BandMiddle::default(),
-        };
-        trading.start_day(Phase::Continuous, tick_size);
-        trading
+        }
     }
 
     /// Whether the values are in range. Snapshots are checked with it.
@@ -90,29 +91,6 @@ impl Trading {
         let BandMiddle { price, bid, ask } = self.band_middle;
         let prices = [Some(self.last_price), Some(self.collar), Some(price), bid, ask];
         prices.into_iter().flatten().all(|price| price <= Price::MAX)
-    }
-
-    /// Starts a day in `phase`. A halt continues into the next day: only an operator ends it.
-    pub(crate) fn start_day(&mut self, phase: Phase, tick_size: u64) {
-        if self.phase != Phase::Halted {
-            self.phase = phase;
-        }
-        self.set_collar(tick_size);
-    }
-
-    /// Records the price of a trade.
-    pub(crate) fn trade_at(&mut self, price: Price, tick_size: u64) {
-        self.last_price = price;
-        if self.collar == Price(0) {
-            self.set_collar(tick_size);
-        }
-    }
-
-    /// Orders hold cash at the collar, so it changes only while no order without a limit can be
-    /// open.
-    fn set_collar(&mut self, tick_size: u64) {
-        let most = (self.last_price.0 * COLLAR).min(Price::MAX.0);
-        self.collar = Price(most - most % tick_size);
     }
 
     /// Whether an operator set a price band or an auction length.
@@ -142,15 +120,26 @@ impl Trading {
         let width = middle * u64::from(self.band_bps) / 10_000;
         Some((Price(middle.saturating_sub(width)), Price(middle + width)))
     }
+}
+
+impl Instrument {
+    /// Orders hold cash at the collar, so it changes only while no order without a limit can be
+    /// open.
+    pub(super) fn set_collar(&mut self) {
+        let most = Price(self.trading.last_price.0 * COLLAR).min(Price::MAX);
+        self.trading.collar = self.within_limits(self.ticks().floor(most));
+    }
 
     /// The limit with which an order enters the book: its own, or the last tick within the price
     /// band if its own is beyond.
-    pub(super) fn limit_in_band(&self, limit: Price, buys: bool, tick_size: u64) -> Price {
-        let Some((Price(lowest), Price(highest))) = self.band() else { return limit };
+    #[inline]
+    pub(super) fn limit_in_band(&self, limit: Price, buys: bool) -> Price {
+        let Some((lowest, highest)) = self.trading.band() else { return limit };
+        let ticks = self.ticks();
         if buys {
-            limit.min(Price((highest - highest % tick_size).max(tick_size)))
+            limit.min(ticks.floor(highest).max(ticks.first()))
         } else {
-            limit.max(Price(lowest.next_multiple_of(tick_size)))
+            limit.max(ticks.ceil(lowest))
         }
     }
 }

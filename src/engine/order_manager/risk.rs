@@ -48,7 +48,8 @@
 
 use rialto_protocol::types::command::NewOrder;
 use rialto_protocol::types::{
-    InstrumentId, Nanos, Phase, PortId, Price, Quantity, RejectReason, RiskKey, Rules, Side, Symbol,
+    InstrumentId, Nanos, Phase, PortId, Price, Quantity, RejectReason, RiskKey, Rules, Side,
+    Symbol, Ticks,
 };
 
 use super::limits::{Exposure, ExposureMax, Position};
@@ -64,18 +65,17 @@ const MARKET_COLLAR: u32 = 10_000;
 /// The worst price at which an order of this side may trade: `collar` basis points from the
 /// reference price, rounded towards it to a tick.
 #[must_use]
-fn collar_price(reference: Price, collar: u32, tick_size: u64, buys: bool) -> Price {
+fn collar_price(reference: Price, collar: u32, ticks: Ticks<'_>, buys: bool) -> Price {
     // Both are at most the highest price, so the product fits 64 bits.
     let reference = reference.min(Price::MAX).0;
-    let (tick_size, collar) = (tick_size.clamp(1, Price::MAX.0), u64::from(collar));
+    let collar = u64::from(collar);
     let bound = if buys {
-        let bound = reference * (BASIS_POINTS + collar) / BASIS_POINTS;
-        bound - bound % tick_size
+        ticks.floor(Price(reference * (BASIS_POINTS + collar) / BASIS_POINTS))
     } else {
         let bound = (reference * BASIS_POINTS.saturating_sub(collar)).div_ceil(BASIS_POINTS);
-        bound.next_multiple_of(tick_size).max(tick_size)
+        ticks.ceil(Price(bound)).max(ticks.first())
     };
-    Price(bound).min(Price::MAX)
+    bound.min(Price::MAX)
 }
 
 impl OrderManager {
@@ -139,7 +139,7 @@ pub(super) fn limit_of(
         if !trades || !rules.band_is_a_limit() {
             return limit;
         }
-        instrument.trading.limit_in_band(limit, side.is_buy(), instrument.tick_size)
+        instrument.limit_in_band(limit, side.is_buy())
     };
     if order.price != Price::MARKET || cross_of(order).is_some() {
         let limit = in_band(order.price);
@@ -150,7 +150,14 @@ pub(super) fn limit_of(
         return (limit, at_limit.max(market));
     }
     let collar = limits.collar.min(MARKET_COLLAR);
-    let bound = |buys| collar_price(instrument.reference(), collar, instrument.tick_size, buys);
+    let bound = |buys| {
+        instrument.within_limits(collar_price(
+            instrument.reference(),
+            collar,
+            instrument.ticks(),
+            buys,
+        ))
+    };
     (in_band(bound(side.is_buy())), bound(true))
 }
 
@@ -327,11 +334,17 @@ fn require(rule: bool, otherwise: RejectReason) -> Result<(), RejectReason> {
 
 #[cfg(test)]
 mod tests {
+    use rialto_protocol::types::TickTable;
+
     use proptest::array::{uniform5, uniform7, uniform10};
     use proptest::prelude::*;
     use zerocopy::FromZeros as _;
 
     use super::*;
+
+    fn collar_price(reference: Price, collar: u32, tick: u64, buys: bool) -> Price {
+        super::collar_price(reference, collar, Ticks::new(tick, &TickTable::NONE), buys)
+    }
 
     #[test]
     fn a_collar_is_rounded_to_a_tick_within_it() {

@@ -7,9 +7,9 @@
 //! commands could not lead to.
 
 use rialto_protocol::types::{
-    CurrencyId, Date, Epoch, FirmCode, FirmId, InstrumentId, OrderHandle, Phase, PortKind, Price,
-    Quantity, SelfMatchKey, SnapshotError, SnapshotReader, SnapshotWriter, Symbol, UserRefNum,
-    consistent, notional,
+    CurrencyId, Date, DayPrices, Epoch, FirmCode, FirmId, InstrumentId, ListingRules, OrderHandle,
+    Phase, PortKind, Price, Quantity, SelfMatchKey, SnapshotError, SnapshotReader, SnapshotWriter,
+    Symbol, TickTable, UserRefNum, consistent, notional,
 };
 use rialto_runtime::sys::memory::prefetch_in;
 
@@ -18,7 +18,7 @@ use super::table::{is_name, name_key};
 use super::wallet::Activity;
 use super::{
     Account, Asset, BalanceId, BandMiddle, Currency, Fees, Firm, Instrument, OpenOrder,
-    OrderManager, Port, Rates, Stream, Table, Trading,
+    OrderManager, Port, PriceRange, Rates, Stream, Table, Trading,
 };
 
 /// Writes these fields of a row in snapshots, in this order, which is part of the format. The row
@@ -88,6 +88,9 @@ stored_as! {
         symbol_messages_max: 0,
         retired: false,
         last_split: 0,
+        day: DayPrices::default(),
+        rules: ListingRules::default(),
+        tick_table: TickTable::NONE,
     }
 }
 
@@ -100,6 +103,7 @@ stored_as! {
         auction_ms: u32,
     }
     and {
+        usual: PriceRange::EMPTY,
         band_middle: BandMiddle::default(),
     }
 }
@@ -113,6 +117,8 @@ impl OrderManager {
             ports,
             accounts,
             instruments,
+            // Written together with the rules in the rows of instruments.
+            listings: _,
             wallet,
             orders: _,
             recent,
@@ -157,6 +163,7 @@ impl OrderManager {
         }
         if out.format() >= 9 {
             self.write_suspensions(out);
+            self.write_listings(out);
         }
     }
 
@@ -214,7 +221,10 @@ impl OrderManager {
         if input.format() >= 8 {
             self.read_second_part(input)?;
         }
-        if input.format() >= 9 { self.read_suspensions(input) } else { Ok(()) }
+        if input.format() >= 9 {
+            self.read_suspensions(input)?;
+        }
+        self.read_listings(input)
     }
 
     /// Reads the values that snapshot format 8 added.

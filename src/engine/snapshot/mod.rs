@@ -23,6 +23,8 @@
 //! - Busts: the prints of the day that were busted or replaced by a correction.
 //! - Suspensions, since format 9: the defined status of each account, and whether compliance has
 //!   suspended it.
+//! - Listings, since format 9: the tick tables; the listing rules, reference price of the day and
+//!   long name of each instrument.
 //! - Events: the end of the event log; number and position of the last event of each port's and
 //!   firm's stream; the number of the feed's last message.
 //! - Timers: calendar, phases, grace periods of ports.

@@ -10,6 +10,7 @@ use rialto_protocol::types::{
 };
 use zerocopy::FromZeros;
 
+use super::listing;
 use super::render::Words;
 use super::script::{option, parse_decimal};
 use crate::order_manager::OrderManager;
@@ -49,7 +50,8 @@ pub(super) fn command(
                 short_allowed: option(options, "short").unwrap_or(u8::from(short)),
                 retired: option(options, "retired").unwrap_or(u8::from(retired)),
                 ..blank()
-            };
+            }
+            .with_rules(listing::rules(options, row.map(|row| row.rules).unwrap_or_default()));
             update.lines().to_vec()
         }
         ["split", symbol, ratio, date, ref options @ ..] => {
@@ -108,11 +110,11 @@ pub(super) fn command(
             };
             remove.lines().to_vec()
         }
-        _ => return None,
+        _ => return listing::command(header, request, words),
     })
 }
 
-fn of<C: Record>(header: CommandHeader) -> CommandHeader {
+pub(super) fn of<C: Record>(header: CommandHeader) -> CommandHeader {
     CommandHeader { kind: C::KIND, lines: C::LINES, ..header }
 }
 

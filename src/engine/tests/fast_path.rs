@@ -52,8 +52,9 @@ proptest! {
         steps in steps(150),
         rule in 0_u8..4,
         has_fees: bool,
+        has_listing_rules: bool,
     ) {
-        let mut world = World::ruled(rule);
+        let mut world = World::ruled(rule).with_listing_rules(has_listing_rules);
         if has_fees {
             script::run(&mut world, "fee venue account=2 maker=1.23 taker=4.56");
         }

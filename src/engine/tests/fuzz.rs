@@ -3,8 +3,8 @@
 
 use proptest::prelude::*;
 use rialto_protocol::types::command::{
-    BustTrade, Cancel, Command, CommandHeader, CommandKind, EnableEntry, MassCancel, Modify,
-    NewOrder, Put, Replace, TradeCorrection,
+    AnyCommandKind, BustTrade, Cancel, Command, CommandHeader, CommandKind, EnableEntry,
+    MassCancel, Modify, NewOrder, Replace, TradeCorrection,
 };
 use rialto_protocol::types::{Line, Record, TradeTerms, UserRefNum};
 use zerocopy::FromBytes;
@@ -57,7 +57,8 @@ proptest! {
 /// client order id of an order that has one.
 fn is_whole(lines: &[Line]) -> bool {
     let Some(kind) = CommandKind::from_number(lines[0].0[0]) else {
-        return lines[0].0[..2] == [Put::KIND, Put::LINES] && lines.len() == 3;
+        let size = AnyCommandKind::from_number(lines[0].0[0]).map(AnyCommandKind::lines);
+        return size == Some(lines[0].0[1]) && usize::from(lines[0].0[1]) == lines.len();
     };
     let size = kind.lines() + u8::from(kind.has_identity() && lines[0].0[1] > kind.lines());
     size == lines[0].0[1] && usize::from(size) == lines.len()

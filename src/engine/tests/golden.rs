@@ -182,6 +182,11 @@ fn own_ports_write_rows_of_the_registry() {
 }
 
 #[test]
+fn listing_rules_give_ticks_by_price_daily_limits_and_names() {
+    tell("listing_rules");
+}
+
+#[test]
 fn version_1_still_gives_the_same_events() {
     assert_eq!(tell_all_of(1), 28);
 }

@@ -44,6 +44,9 @@ pub(super) fn hold(world: &World) {
                     Some(order.handle)
                 );
                 assert!(order.open.0.is_multiple_of(instrument.lot_size) && order.open.0 > 0);
+                let is_allowed =
+                    instrument.ticks().allows(order.price) && instrument.day.allows(order.price);
+                assert!(is_allowed || order.price == side.no_limit(), "{order:?}");
                 assert_eq!(order.shown.is_zero(), order.shown_as.is_none());
                 assert_eq!(order.shown, order.shown.min(order.open).min(order.display));
                 // Hidden orders trade after shown ones, each group by age.

@@ -26,6 +26,7 @@ mod golden;
 #[cfg(test)]
 mod hostile;
 mod invariants;
+mod listing;
 #[cfg(test)]
 mod log;
 mod naive;

@@ -9,6 +9,7 @@ mod auctions;
 mod busts;
 mod fills;
 mod limits;
+mod listing;
 mod market;
 mod phases;
 mod refusals;
@@ -22,6 +23,7 @@ use rialto_protocol::types::Nanos;
 pub(super) use self::accounts::Cause;
 use self::fills::Filled;
 pub(super) use self::limits::Limit;
+pub(super) use self::listing::RULES;
 pub(super) use self::market::{FEES, LISTINGS, LOGINS, Rates, TRADED};
 use self::market::{Login, due, worth};
 pub(super) use self::ticket::{Change, MARKET, Shift, Ticket, Wishes};
@@ -76,6 +78,7 @@ pub(super) struct Naive {
     references: BTreeSet<u64>,
     now: Nanos,
     rates: Rates,
+    has_listing_rules: bool,
 }
 
 /// Kinds of timers. At equal times, variants fire in this order, then by number.

@@ -23,9 +23,10 @@ proptest! {
         steps in steps(150),
         rates in rates(),
         rule in 0_u8..4,
+        has_listing_rules in prop::bool::weighted(0.4),
         calendar in prop::option::weighted(0.2, calendar()),
     ) {
-        let mut world = World::ruled(rule);
+        let mut world = World::ruled(rule).with_listing_rules(has_listing_rules);
         if let Some(Rates { maker, taker }) = rates {
             let (maker, taker) = (decimal(maker, 2), decimal(taker, 2));
             let fee = format!("fee venue account={FEES} maker={maker} taker={taker}");
@@ -37,6 +38,9 @@ proptest! {
             Some(calendar) => begin_day(&mut world, rates, rule, calendar),
             None => Naive::new(world.now, rates, rule),
         };
+        if has_listing_rules {
+            naive.apply_listing_rules();
+        }
         for (number, step) in (1..).zip(steps) {
             let line = line(&step, number);
             let said = script::run(&mut world, &line);

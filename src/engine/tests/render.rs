@@ -12,7 +12,7 @@ use rialto_protocol::types::{
 
 use super::render_orders::order_event;
 use super::world::World;
-use super::{busts, changes, phases, registry};
+use super::{busts, changes, listing, phases, registry};
 use crate::matching::{BookSide, Section};
 use crate::order_manager::OrderManager;
 
@@ -31,7 +31,9 @@ pub(super) fn render(
         Event::DayStarted(e) => format!("day {} started, session {}", e.date, e.session),
         Event::DayEnded(_) => "day ended".to_owned(),
         Event::TimePassed(e) => {
-            RowPut::of(record).map_or_else(|| format!("second {}", e.second), registry::render)
+            let later =
+                RowPut::of(record).map(registry::render).or_else(|| listing::render(record));
+            later.unwrap_or_else(|| format!("second {}", e.second))
         }
         Event::StateConfirmed(e) => format!("state behind {} confirmed", e.at_sequence),
         Event::VersionActivated(e) => format!("version {} active", e.version),
@@ -195,7 +197,12 @@ impl Words<'_> {
                 )
             }
             Event::InstrumentDefined(e) => {
-                format!("instrument {} is {}", e.symbol, e.header.instrument)
+                format!(
+                    "instrument {} is {}{}",
+                    e.symbol,
+                    e.header.instrument,
+                    listing::render_rules(e)
+                )
             }
             Event::FeeSet(e) => {
                 let name = format!("{}{}", e.firm.text(), e.symbol.text());

@@ -58,9 +58,10 @@ proptest! {
     fn snapshot_at_any_frame_of_a_trading_day_changes_nothing(
         steps in steps(120),
         rule in 0_u8..4,
+        has_listing_rules: bool,
         cuts in prop::collection::vec(any::<prop::sample::Index>(), 3),
     ) {
-        let mut world = World::ruled(rule);
+        let mut world = World::ruled(rule).with_listing_rules(has_listing_rules);
         world.pace = Nanos::from_micros(1);
         script::run(&mut world, "fee venue account=2 maker=-1.23 taker=4.56");
         for (number, step) in (1..).zip(&steps) {

@@ -8,7 +8,8 @@ use rialto_protocol::types::{AccountId, Epoch, Line, Nanos, OrderRef, PortId, Po
 use zerocopy::FromZeros as _;
 
 use super::super::{Capacity, CommandFrames, Engine, FrameList, IndexSeed, VERSION_MAX};
-use super::render::render;
+use super::naive::{LISTINGS, RULES};
+use super::render::{decimal, render};
 use super::script;
 
 /// 2026-03-02 14:30 UTC.
@@ -82,6 +83,34 @@ impl World {
     /// Like [`World::open`], under the rules of a version.
     pub(super) fn open_of(version: u32) -> Self {
         Self::of(version, Capacity::SMALL).define(0)
+    }
+
+    /// If `is_wanted`, trades at the closes of the oracle's [`RULES`], and begins another day with
+    /// these rules and the same balances.
+    pub(super) fn with_listing_rules(mut self, is_wanted: bool) -> Self {
+        let (mut trades, mut changes) = (Vec::new(), Vec::new());
+        for (number, (rules, listing)) in (1..).zip(RULES.iter().zip(LISTINGS)) {
+            let (symbol, tick, lot) = (listing.symbol, listing.tick, listing.lot);
+            let close = decimal(rules.close.cast_signed(), listing.decimals);
+            let sides = ["A1 sell", "B1 buy", "B1 sell", "A1 buy"].into_iter().zip(4 * number..);
+            let orders =
+                sides.map(|(side, number)| format!("{side} {number} {lot} {symbol} @{close}"));
+            trades.extend(orders.filter(|_| rules.close > 0));
+            changes.push(format!("ticks {number} 0:{tick} {}:{}", rules.doubles_from, 2 * tick));
+            changes
+                .push(format!("change {symbol} ticks={number} limit={} close=1", rules.limit_bps));
+            changes.push(format!("name {symbol} The long name of {symbol}"));
+        }
+        let start =
+            ["day start 20260302 generation=2", "up A1", "up A2", "up B1"].map(String::from);
+        let lines = [trades, vec!["day end".to_owned()], changes, start.to_vec()].concat();
+        for line in lines.iter().filter(|_| is_wanted) {
+            let events = script::run(&mut self, line);
+            let is_refused =
+                |event: &String| event.starts_with("refused") || event.starts_with("rejected");
+            assert!(!events.iter().any(is_refused), "{line}: {events:?}");
+        }
+        self
     }
 
     fn define(mut self, self_match_key: u8) -> Self {

@@ -57,7 +57,7 @@ pub trait Layout {
     const FIELDS: &'static [Member] = &[];
 }
 
-impl<const N: usize> Layout for [u8; N] {}
+impl<T, const N: usize> Layout for [T; N] {}
 
 macro_rules! form {
     ($form:ident: $($name:ty),*) => {

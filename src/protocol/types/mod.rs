@@ -13,6 +13,7 @@ mod frame;
 mod ids;
 #[doc(hidden)]
 pub mod layout;
+mod listing_rules;
 mod money;
 mod own_ports;
 mod record;
@@ -23,6 +24,7 @@ mod snapshot;
 mod standing;
 mod suspension;
 mod text;
+mod ticks;
 mod time;
 mod trade;
 
@@ -32,6 +34,7 @@ pub use date::*;
 pub use enums::*;
 pub use frame::*;
 pub use ids::*;
+pub use listing_rules::*;
 pub use money::*;
 #[doc(hidden)]
 pub use own_ports::*;
@@ -44,5 +47,6 @@ pub use snapshot::*;
 pub use standing::*;
 pub use suspension::*;
 pub use text::*;
+pub use ticks::*;
 pub use time::*;
 pub use trade::*;

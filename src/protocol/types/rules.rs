@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::command::Command;
+use super::ListingRules;
+use super::command::{AnyCommand, Command};
 
 /// The rules of a version.
 ///
@@ -147,6 +148,14 @@ impl Rules {
         self.version >= 3
     }
 
+    /// Instruments may have listing rules and long names, and there are tick tables. Before version
+    /// 3 an instrument had one tick size, no daily limit, and a name of 16 ASCII characters.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn has_listing_rules(self) -> bool {
+        self.version >= 3
+    }
+
     /// The number of decimals that an instrument's prices have on a feed configured for `feed`
     /// decimals. Before version 2 the feed had the decimals of each instrument, `own`.
     #[doc(hidden)]
@@ -160,8 +169,11 @@ impl Rules {
     /// before the activation.
     #[doc(hidden)]
     #[must_use]
-    pub const fn have_command(self, command: &Command<'_>) -> bool {
+    pub fn have_command(self, command: &Command<'_>) -> bool {
+        let no_rules = Some(ListingRules::default());
         match command {
+            Command::InstrumentDefine(c) if c.rules() != no_rules => self.has_listing_rules(),
+            Command::InstrumentUpdate(c) if c.rules() != no_rules => self.has_listing_rules(),
             Command::InstrumentUpdate(_)
             | Command::InstrumentSplit(_)
             | Command::SecretReplace(_)
@@ -169,6 +181,19 @@ impl Rules {
             | Command::FeeRemove(_) => self.definitions_change(),
             Command::AccountUpdate(c) if c.names_cause() => self.suspensions_have_causes(),
             _ => true,
+        }
+    }
+
+    /// Like [`Rules::have_command`], with the kinds of later versions.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn have_any_command(self, command: &AnyCommand<'_>) -> bool {
+        match command {
+            AnyCommand::Released(command) => self.have_command(command),
+            AnyCommand::Put(_) => self.has_registry(),
+            AnyCommand::TickTableDefine(_) | AnyCommand::InstrumentName(_) => {
+                self.has_listing_rules()
+            }
         }
     }
 

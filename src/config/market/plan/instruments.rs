@@ -1,15 +1,17 @@
-//! Plans the changes of instruments: terms, symbols, splits and retirements.
+//! Plans the changes of instruments: terms, listing rules, names, symbols, splits and retirements.
 
 use rialto_protocol::types::command::{
-    CommandHeader, InstrumentDefine, InstrumentSplit, InstrumentUpdate,
+    CommandHeader, InstrumentDefine, InstrumentName, InstrumentSplit, InstrumentUpdate,
+    TickTableDefine,
 };
 use rialto_protocol::types::event::InstrumentDefined;
-use rialto_protocol::types::{Nanos, Price, Symbol};
+use rialto_protocol::types::{ListingRules, Nanos, Price, Symbol, pad_name};
 use zerocopy::FromZeros as _;
 
 use super::{Planner, name};
 use crate::decimal;
 use crate::market::instrument::{Life, SplitOf};
+use crate::market::listing::{Listing, describe_ticks};
 use crate::market::{Defined, Market, quoted};
 
 /// The definition of the instrument that the file calls `symbol`: under this symbol, or under its
@@ -19,7 +21,7 @@ pub(super) fn of<'a>(
     symbol: Symbol,
     defined: &'a Defined,
 ) -> Option<&'a InstrumentDefined> {
-    let place = market.instruments.iter().position(|other| other.symbol == symbol)?;
+    let place = *market.places.get(&symbol)?;
     let former = || market.lives[place].renamed_from;
     defined.instruments.get(&symbol).or_else(|| defined.instruments.get(&former()?))
 }
@@ -42,11 +44,15 @@ pub(super) fn renamed(market: &Market, defined: &Defined) -> Option<Defined> {
 impl Planner<'_> {
     pub(super) fn instruments(&mut self, market: &Market, defined: &Defined) {
         for (index, (wanted, life)) in market.instruments.iter().zip(&market.lives).enumerate() {
+            let listing = &market.listings[index];
+            let wanted = &self.with_tick_table(index, wanted, listing);
             let Some(there) = of(market, wanted.symbol, defined) else {
-                let tick_size = decimal::show(wanted.tick_size, wanted.price_decimals);
+                let ticks =
+                    Self::ticks(wanted.rules().unwrap_or_default(), wanted.tick_size, wanted);
                 let (symbol, currency) = (wanted.symbol, wanted.currency);
-                let text = format!("+ instrument {symbol} in {currency}, ticks of {tick_size}");
+                let text = format!("+ instrument {symbol} in {currency}, ticks of {ticks}");
                 self.add(text, wanted);
+                self.long_name(symbol, None, listing);
                 if life.retired {
                     let update = update(symbol, wanted, life);
                     self.add_waiting(
@@ -69,8 +75,58 @@ impl Planner<'_> {
             {
                 continue;
             }
+            let was = defined.long_names.get(&there.header.instrument);
+            self.long_name(there.symbol, was, listing);
             self.update_instrument((wanted, life), there, defined);
         }
+    }
+
+    /// The definition with the number of its tick table. The log knows tables only by their steps,
+    /// so a table that it lacks is added, and a changed table is a new one.
+    fn with_tick_table(
+        &mut self,
+        index: usize,
+        wanted: &InstrumentDefine,
+        listing: &Listing,
+    ) -> InstrumentDefine {
+        let Some(steps) = listing.ticks else { return *wanted };
+        let known = self.tick_tables.iter().find(|(_, other)| **other == steps);
+        let tick_table = if let Some((&table, _)) = known {
+            table
+        } else if let Ok(table) = u8::try_from(self.tick_tables.len() + 1) {
+            self.tick_tables.insert(table, steps);
+            let header = CommandHeader::internal::<TickTableDefine>(Nanos::ZERO);
+            let command = TickTableDefine { header, steps, table, ..TickTableDefine::new_zeroed() };
+            let text = describe_ticks(&steps, wanted.price_decimals);
+            self.add(format!("+ tick table {table}: {text}"), &command);
+            table
+        } else {
+            let key = format!("instrument[{index}].tick_table");
+            let rule = "an exchange has room for 255 different tick tables";
+            self.differences.push(self.source.broken(key, "(a new one)", rule));
+            0
+        };
+        wanted.with_rules(ListingRules { tick_table, ..wanted.rules().unwrap_or_default() })
+    }
+
+    /// Ticks in words, with the decimals of `wanted`.
+    fn ticks(rules: ListingRules, tick_size: u64, wanted: &InstrumentDefine) -> String {
+        match rules.tick_table {
+            0 => decimal::show(tick_size, wanted.price_decimals),
+            table => format!("table {table}"),
+        }
+    }
+
+    fn long_name(&mut self, symbol: Symbol, was: Option<&String>, listing: &Listing) {
+        if was == listing.long_name.as_ref() {
+            return;
+        }
+        let will_be = listing.long_name.as_deref().unwrap_or_default();
+        let header = CommandHeader::internal::<InstrumentName>(Nanos::ZERO);
+        let name = pad_name(will_be).expect("the market file was checked");
+        let command = InstrumentName { header, symbol, name, ..InstrumentName::new_zeroed() };
+        let was = quoted(was.map_or("", String::as_str));
+        self.add(format!("~ long name of {symbol}: {was} -> {}", quoted(will_be)), &command);
     }
 
     /// Plans the splits that the log lacks. Returns `false` after an error: the file may have been
@@ -110,7 +166,8 @@ impl Planner<'_> {
             let command = InstrumentSplit {
                 header: CommandHeader::internal::<InstrumentSplit>(Nanos::ZERO),
                 symbol: there.symbol,
-                tick_size: terms.tick_size,
+                // Must suit the table that the instrument has until the update after the split.
+                tick_size: if there.rules().tick_table == 0 { terms.tick_size } else { 0 },
                 reference_price: terms.reference_price,
                 new_shares: split.new,
                 old_shares: split.old,
@@ -148,11 +205,22 @@ impl Planner<'_> {
             ("market_category", letter(there.market_category), letter(wanted.market_category)),
             ("retired", there.is_retired().to_string(), life.retired.to_string()),
         ];
+        let (was, will_be) = (there.rules(), wanted.rules().unwrap_or_default());
+        fixed.extend(
+            words(was)
+                .into_iter()
+                .zip(words(will_be))
+                .map(|((key, was), (_, will_be))| (key, was, will_be)),
+        );
+        if !is_split || was.tick_table != 0 || will_be.tick_table != 0 {
+            let ticks = [(was, there.tick_size), (will_be, wanted.tick_size)];
+            let [was, will_be] = ticks.map(|(rules, size)| Self::ticks(rules, size, wanted));
+            fixed.push(("tick_size", was, will_be));
+        }
         if !is_split {
             let prices = (there.reference_price.0, wanted.reference_price.0);
             fixed.extend([
                 ("lot_size", there.lot_size.to_string(), wanted.lot_size.to_string()),
-                ("tick_size", price(there.tick_size), price(wanted.tick_size)),
                 ("reference_price", price(prices.0), price(prices.1)),
             ]);
         }
@@ -168,7 +236,8 @@ impl Planner<'_> {
                 market_category: there.market_category,
                 retired: u8::from(there.is_retired()),
                 ..update(symbol, wanted, life)
-            };
+            }
+            .with_rules(was);
             self.add(format!("~ instrument {symbol}: {}", at_once.join(", ")), &now);
             at_once.clear();
         }
@@ -182,6 +251,19 @@ impl Planner<'_> {
         let text = format!("~ instrument {symbol}: {}", fixed.join(", "));
         self.add_waiting(text, &update(symbol, wanted, life), defined.day_is_open);
     }
+}
+
+/// The listing rules besides the tick table, as keys and values of the file.
+fn words(rules: ListingRules) -> [(&'static str, String); 4] {
+    let reference = if rules.follows_close { "previous_close" } else { "fixed" };
+    let round_lot =
+        if rules.round_lot == 0 { "lot_size".to_owned() } else { rules.round_lot.to_string() };
+    [
+        ("daily_limit_bps", rules.daily_limit_bps.to_string()),
+        ("reference", quoted(reference)),
+        ("round_lot", round_lot),
+        ("test", rules.is_test.to_string()),
+    ]
 }
 
 /// The command that gives the instrument `symbol` the terms of the file.
@@ -200,4 +282,5 @@ fn update(symbol: Symbol, wanted: &InstrumentDefine, life: &Life) -> InstrumentU
         retired: u8::from(life.retired),
         ..InstrumentUpdate::new_zeroed()
     }
+    .with_rules(wanted.rules().unwrap_or_default())
 }

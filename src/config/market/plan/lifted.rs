@@ -86,7 +86,7 @@ impl Planner<'_> {
 fn is_mentioned((scope, firm, symbol): FeeKey, market: &Market) -> bool {
     match RiskScope::from_byte(scope) {
         Some(RiskScope::Firm) => market.firms.iter().any(|other| other.code == firm),
-        Some(RiskScope::Symbol) => market.instruments.iter().any(|other| other.symbol == symbol),
+        Some(RiskScope::Symbol) => market.find(symbol).is_some(),
         _ => false,
     }
 }

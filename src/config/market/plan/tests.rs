@@ -7,10 +7,12 @@ use rialto_engine::{
     Capacity, CommandFrames, Engine, FrameList, IndexSeed, MEMORY_SEGMENT_BYTES, VERSION_MAX,
 };
 use rialto_protocol::types::command::{ActivateVersion, Command, DayEnd, DayStart};
-use rialto_protocol::types::event::Event;
+use rialto_protocol::types::event::{AnyEvent, Event};
 use rialto_protocol::types::{AccountId, SessionId, Suspension, Symbol};
 
 use super::*;
+
+mod listing;
 
 const EXAMPLE: &str = include_str!("../../../../hwconfig/market-small.toml");
 const KEY: ClusterKey = ClusterKey::new([1; 32]);
@@ -65,9 +67,9 @@ impl World {
             let mut events = FrameList::default();
             self.engine.apply(&header, &payload, &mut events).unwrap();
             for (_, record) in events.records() {
-                let event = Event::parse(record).unwrap();
-                assert!(!matches!(event, Event::Refused(_)), "{event:?}");
-                self.defined.learn(&event);
+                let event = AnyEvent::parse(record).unwrap();
+                assert!(!matches!(event, AnyEvent::Released(Event::Refused(_))), "{event:?}");
+                self.defined.learn_any(&event);
             }
         }
     }

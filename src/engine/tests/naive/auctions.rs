@@ -120,6 +120,7 @@ impl Naive {
         let tick = usize::try_from(LISTINGS[listing].tick).unwrap();
         let ticks: Vec<Clearing> = (lowest?..=highest?)
             .step_by(tick)
+            .filter(|&price| self.is_on_tick(listing, price))
             .map(|price| {
                 let (bought, sold) = (bought(price), sold(price));
                 let shares = bought.min(sold).unsigned_abs();

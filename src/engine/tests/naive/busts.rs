@@ -51,7 +51,9 @@ impl Naive {
         }
         let tick = i64::try_from(LISTINGS[was.listing].tick).unwrap();
         let price = was.price.saturating_add_signed(ticks * tick);
-        if price == was.price || price == 0 {
+        let is_allowed =
+            self.is_on_tick(was.listing, price) && self.daily_limits(was.listing).contains(&price);
+        if price == was.price || price == 0 || !is_allowed {
             return vec!["refused TradeCorrection, Invalid".to_owned()];
         }
         let printed = was.on_feed && !was.in_auction;

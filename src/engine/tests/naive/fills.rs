@@ -100,10 +100,8 @@ impl Naive {
         self.pay(&trade, 1);
         self.deliver(&trade, 1);
         self.last_price[trade.listing] = trade.price;
-        let collar = &mut self.trading[trade.listing].collar;
-        if *collar == 0 {
-            let tick = LISTINGS[trade.listing].tick;
-            *collar = 2 * trade.price / tick * tick;
+        if self.trading[trade.listing].collar == 0 {
+            self.trading[trade.listing].collar = self.cap(trade.listing, trade.price);
         }
         self.trades.push(trade);
     }

@@ -103,11 +103,15 @@ impl Naive {
     /// The price that is `collar` basis points from the last one, rounded to a tick towards the
     /// last price.
     fn collar(&self, ticket: &Ticket, collar: u64, buys: bool) -> u64 {
-        let (last, tick) = (self.last_price[ticket.listing], LISTINGS[ticket.listing].tick);
+        let (listing, last) = (ticket.listing, self.last_price[ticket.listing]);
+        let limits = self.daily_limits(listing);
         if buys {
-            return last * (10_000 + collar) / 10_000 / tick * tick;
+            return self
+                .tick_at_most(listing, last * (10_000 + collar) / 10_000)
+                .min(*limits.end());
         }
-        (last * (10_000 - collar)).div_ceil(10_000).div_ceil(tick).max(1) * tick
+        let lowest = (last * (10_000 - collar)).div_ceil(10_000);
+        self.tick_at_least(listing, lowest).max(*limits.start())
     }
 
     /// The ticket with the worst price at which it may trade. An auction has collars of its own and

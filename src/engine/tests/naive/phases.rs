@@ -137,10 +137,10 @@ impl Naive {
     pub(super) fn band(&self, listing: usize) -> Option<RangeInclusive<u64>> {
         let Trading { phase, band: bps, middle, .. } = self.trading[listing];
         let middle = if middle == 0 { self.last_price[listing] } else { middle };
-        let (width, tick) = (middle * bps / 10_000, LISTINGS[listing].tick);
+        let width = middle * bps / 10_000;
         let (lowest, highest) = (middle - width, middle + width);
         let is_set = phase == "continuous" && middle > 0 && bps > 0;
-        is_set.then(|| lowest.div_ceil(tick) * tick..=highest / tick * tick)
+        is_set.then(|| self.tick_at_least(listing, lowest)..=self.tick_at_most(listing, highest))
     }
 
     fn start_band(&mut self, listing: usize) {

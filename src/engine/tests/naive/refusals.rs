@@ -41,9 +41,12 @@ impl Naive {
         if ticket.price == MARKET && !self.may_go_without_a_price(ticket) {
             return Some("MarketOrderNotAllowed");
         }
-        let is_on_tick = ticket.price.is_multiple_of(listing.tick);
+        let is_on_tick = self.is_on_tick(ticket.listing, ticket.price);
         if ticket.price != MARKET && !(is_on_tick && (1..=HIGHEST).contains(&ticket.price)) {
             return Some("InvalidPrice");
+        }
+        if ticket.price != MARKET && !self.daily_limits(ticket.listing).contains(&ticket.price) {
+            return Some("FatFinger");
         }
         if ticket.quantity == 0 || !ticket.quantity.is_multiple_of(listing.lot) {
             return Some("InvalidQuantity");

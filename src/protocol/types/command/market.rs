@@ -1,13 +1,14 @@
 //! The commands that change existing definitions: instruments, splits, port secrets, the time zone,
-//! and removed fees.
+//! and removed fees; and those that add tick tables and names.
 
 use super::CommandHeader;
 use crate::types::layout::record;
-use crate::types::{FirmCode, PortName, Price, Symbol};
+use crate::types::{FirmCode, NAME_BYTES_MAX, PortName, Price, Symbol, TickTable};
 
 record! {
     /// Changes the definition of an instrument; every field is set. Symbol, lot size, tick size,
-    /// reference price, market category and retirement change only while no day is open.
+    /// reference price, market category, retirement and [listing rules](InstrumentUpdate::rules)
+    /// change only while no day is open.
     pub struct InstrumentUpdate {
         /// Common fields.
         pub header: CommandHeader,
@@ -122,5 +123,36 @@ record! {
         pub scope: u8 as Text,
         /// Zero.
         pub reserved: [u8; 19],
+    }
+}
+
+record! {
+    /// Defines a tick table, which instruments then name in their listing rules. A table never
+    /// changes: instruments move to another one.
+    pub struct TickTableDefine {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The administrative port's request number.
+        pub request: u64,
+        /// The steps, in price units of the instruments.
+        pub steps: TickTable,
+        /// The table's number: 1 for the first, then the next.
+        pub table: u8,
+        /// Zero.
+        pub reserved: [u8; 39],
+    }
+
+    /// Gives an instrument a name that is too long for `display_symbol`, or is not ASCII.
+    pub struct InstrumentName {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The administrative port's request number.
+        pub request: u64,
+        /// The instrument.
+        pub symbol: Symbol,
+        /// See [`pad_name`](crate::types::pad_name); blank = `display_symbol` is the name.
+        pub name: [u8; NAME_BYTES_MAX] as Text,
+        /// Zero.
+        pub reserved: [u8; 8],
     }
 }

@@ -23,7 +23,10 @@ use std::mem::offset_of;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 pub use self::identity::Identity;
-pub use self::market::{FeeRemove, InstrumentSplit, InstrumentUpdate, SecretReplace, TimeZone};
+pub use self::market::{
+    FeeRemove, InstrumentName, InstrumentSplit, InstrumentUpdate, SecretReplace, TickTableDefine,
+    TimeZone,
+};
 pub use self::order::NewOrder;
 pub use self::phase::{Calendar, Halt, PriceBand, Resume, SetPhase};
 pub use self::registry::Put;
@@ -85,6 +88,8 @@ records! {
     54 TradeCorrection [3]
     ; later AnyCommandKind AnyCommand or Tick
     60 Put [3]
+    61 TickTableDefine [3]
+    62 InstrumentName [3]
 }
 
 layout! {
@@ -184,6 +189,8 @@ const _: () = {
     assert!(offset_of!(TimeZone, request) == request);
     assert!(offset_of!(FeeRemove, request) == request);
     assert!(offset_of!(Put, request) == request);
+    assert!(offset_of!(TickTableDefine, request) == request);
+    assert!(offset_of!(InstrumentName, request) == request);
     assert!(offset_of!(Halt, request) == request);
     assert!(offset_of!(Resume, request) == request);
     assert!(offset_of!(SetPhase, request) == request);
@@ -454,7 +461,7 @@ record! {
         pub reserved: [u8; 3],
     }
 
-    /// Defines an instrument.
+    /// Defines an instrument, with its [listing rules](InstrumentDefine::rules).
     pub struct InstrumentDefine {
         /// Common fields.
         pub header: CommandHeader,

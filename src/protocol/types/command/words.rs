@@ -1,7 +1,7 @@
 //! Texts for operators' commands and their refusals, for the node's log and for errors about market
 //! files.
 
-use super::Command;
+use super::{AnyCommand, Command};
 use crate::types::{Date, Phase, Refusal, Suspension, Symbol};
 
 impl Command<'_> {
@@ -57,6 +57,20 @@ impl Command<'_> {
             Command::BustTrade(c) => format!("trade {}", c.terms.match_number),
             Command::TradeCorrection(c) => format!("trade {}", c.terms.match_number),
             _ => String::new(),
+        }
+    }
+}
+
+impl AnyCommand<'_> {
+    /// Like [`Command::subject`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn subject(&self) -> String {
+        match self {
+            Self::Released(command) => command.subject(),
+            Self::Put(_) => String::new(),
+            Self::TickTableDefine(c) => format!("tick table {}", c.table),
+            Self::InstrumentName(c) => format!("name of instrument {}", c.symbol),
         }
     }
 }

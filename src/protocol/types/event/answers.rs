@@ -1,6 +1,6 @@
 //! Which events confirm an operator's request.
 
-use super::Event;
+use super::{AnyEvent, Event};
 
 impl Event<'_> {
     /// The number of the request that this event confirms: 0 if no operator asked for the change,
@@ -34,6 +34,19 @@ impl Event<'_> {
                 SelfMatchCanceled MassCanceled CrossTraded Indication CancelRejected FillBusted
                 FillCorrected Reprinted OrderIdentified
             } => None,
+        }
+    }
+}
+
+impl AnyEvent<'_> {
+    /// Like [`Event::answers`].
+    #[must_use]
+    pub const fn answers(&self) -> Option<u64> {
+        match self {
+            Self::Released(event) => event.answers(),
+            Self::RowPut(event) => Some(event.request),
+            Self::TickTableDefined(event) => Some(event.request),
+            Self::InstrumentNamed(_) => None,
         }
     }
 }

@@ -1,9 +1,11 @@
-//! Events about changes to an existing market: splits, short-sale bans, the time zone, and removed
-//! fees.
+//! Events about changes to an existing market: splits, short-sale bans, the time zone, removed
+//! fees, tick tables and names.
 
-use super::EventHeader;
+use std::mem::offset_of;
+
+use super::{EventHeader, TimePassed};
 use crate::types::layout::record;
-use crate::types::{FirmCode, Symbol};
+use crate::types::{FirmCode, NAME_BYTES_MAX, Symbol, TickTable, name_in};
 
 record! {
     /// The shares of the header's instrument were split. Events follow with its new definition, and
@@ -63,5 +65,45 @@ record! {
         pub scope: u8 as Text,
         /// Zero.
         pub reserved: [u8; 3],
+    }
+}
+
+record! {
+    /// A tick table was defined. The start of a day repeats the tables before the instruments.
+    pub struct TickTableDefined {
+        /// Common fields.
+        pub header: EventHeader,
+        /// The current second of log time, as in [`TimePassed`].
+        pub second: u64,
+        /// The operator's request that caused the event, 0 = none.
+        pub request: u64,
+        /// The steps, in price units of the instruments.
+        pub steps: TickTable,
+        /// The table's number.
+        pub table: u8,
+        /// Zero.
+        pub reserved: [u8; 15],
+    }
+
+    /// The name of the header's instrument, which replaces its `display_symbol`. It directly
+    /// follows every [`InstrumentDefined`](super::InstrumentDefined) of an instrument that has one.
+    pub struct InstrumentNamed {
+        /// Common fields.
+        pub header: EventHeader,
+        /// The current second of log time, as in [`TimePassed`].
+        pub second: u64,
+        /// UTF-8, padded with spaces.
+        pub name: [u8; NAME_BYTES_MAX] as Text,
+    }
+}
+
+const _: () = assert!(offset_of!(TickTableDefined, second) == offset_of!(TimePassed, second));
+const _: () = assert!(offset_of!(InstrumentNamed, second) == offset_of!(TimePassed, second));
+
+impl InstrumentNamed {
+    /// The name without its padding.
+    #[must_use]
+    pub fn text(&self) -> &str {
+        name_in(&self.name).unwrap_or_default()
     }
 }

@@ -19,7 +19,9 @@ mod trade_search;
 
 use zerocopy::FromBytes as _;
 
-pub use self::market::{FeeRemoved, SharesSplit, ShortSalesSet, TimeZoneSet};
+pub use self::market::{
+    FeeRemoved, InstrumentNamed, SharesSplit, ShortSalesSet, TickTableDefined, TimeZoneSet,
+};
 #[doc(hidden)]
 pub use self::order::RejectedWithId;
 pub use self::order::{
@@ -99,6 +101,8 @@ records! {
     59 OrderIdentified [2]
     ; later AnyEventKind AnyEvent or TimePassed
     60 RowPut [3]
+    61 TickTableDefined [3]
+    62 InstrumentNamed [3]
 }
 
 layout! {

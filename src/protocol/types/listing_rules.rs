@@ -1,0 +1,194 @@
+//! The listing rules of an instrument, the prices that follow from them for a day, and its name.
+//!
+//! Rules and prices are in reserved bytes of the records that define an instrument. Zeroes mean
+//! that no rule applies, and versions 1 and 2 ignore these bytes.
+
+use super::command::{InstrumentDefine, InstrumentUpdate};
+use super::event::InstrumentDefined;
+use super::{Price, Ticks};
+
+/// The rules of an instrument beyond one tick size and one lot size. By default none applies.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ListingRules {
+    /// The number of its tick table, 0 = one tick size for all prices.
+    pub tick_table: u8,
+    /// How far prices may be from the day's reference price, in basis points; 0 = no limit.
+    pub daily_limit_bps: u16,
+    /// Shares of a round lot, 0 = the lot size. It is only published: odd lots trade like others.
+    pub round_lot: u32,
+    /// Whether the previous close is the day's reference price. Otherwise the definition's is.
+    pub follows_close: bool,
+    /// Whether the instrument exists only for tests.
+    pub is_test: bool,
+}
+
+impl ListingRules {
+    /// Size in a record.
+    pub const BYTES: usize = 8;
+    /// The widest daily limit: from the lowest price to twice the reference price.
+    pub const DAILY_LIMIT_BPS_MAX: u16 = 10_000;
+
+    /// The bytes in a record.
+    #[must_use]
+    pub fn to_bytes(self) -> [u8; Self::BYTES] {
+        let flags = u8::from(self.follows_close) | u8::from(self.is_test) << 1;
+        let [low, high] = self.daily_limit_bps.to_le_bytes();
+        let [a, b, c, d] = self.round_lot.to_le_bytes();
+        [self.tick_table, flags, low, high, a, b, c, d]
+    }
+
+    /// The rules in the first bytes; `None` if they are too few, or have an unknown flag.
+    #[must_use]
+    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        let &[tick_table, flags, low, high, ref round_lot @ ..] =
+            bytes.first_chunk::<{ Self::BYTES }>()?;
+        (flags < 4).then_some(Self {
+            tick_table,
+            daily_limit_bps: u16::from_le_bytes([low, high]),
+            round_lot: u32::from_le_bytes(*round_lot),
+            follows_close: flags & 1 != 0,
+            is_test: flags & 2 != 0,
+        })
+    }
+
+    /// The prices of a day with this reference price. Limits are rounded inward to a tick.
+    #[must_use]
+    pub fn day_prices(self, reference: Price, ticks: Ticks<'_>) -> DayPrices {
+        let reference = reference.min(Price::MAX);
+        let width = reference.0 * u64::from(self.daily_limit_bps) / 10_000;
+        let (lowest, highest) = (Price(reference.0.saturating_sub(width)), reference.0 + width);
+        // A reference price between two ticks would leave a narrow limit without any price.
+        let lowest = ticks.ceil(lowest).min(ticks.floor(reference)).max(ticks.first());
+        let highest = ticks.floor(Price(highest)).max(ticks.ceil(reference));
+        let has_limits = self.daily_limit_bps != 0 && reference.0 != 0;
+        let limits = has_limits.then(|| (lowest, highest.min(ticks.floor(Price::MAX))));
+        DayPrices { reference, limits }
+    }
+
+    /// Whether an instrument with these rules has [`DayPrices`].
+    #[must_use]
+    pub const fn has_day_prices(self) -> bool {
+        self.follows_close || self.daily_limit_bps != 0
+    }
+}
+
+/// The prices that stand for a whole trading day.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DayPrices {
+    /// The day's reference price, 0 = none.
+    pub reference: Price,
+    /// The lowest and the highest price of the day, if the instrument has a daily limit.
+    pub limits: Option<(Price, Price)>,
+}
+
+impl DayPrices {
+    /// Whether the price is within the limits, or there are none.
+    #[must_use]
+    #[inline]
+    pub fn allows(&self, price: Price) -> bool {
+        self.limits.is_none_or(|(lowest, highest)| (lowest..=highest).contains(&price))
+    }
+}
+
+/// Where the rules begin in the reserved bytes: after the date of the last split, and in the event
+/// also after the retirement.
+const IN_DEFINE: usize = 4;
+const IN_DEFINED: usize = 5;
+/// The reference price and both limits follow in the event, with four bytes each.
+const PRICES: usize = IN_DEFINED + ListingRules::BYTES;
+
+impl InstrumentDefine {
+    /// The listing rules; `None` if the reserved bytes are of a later version.
+    #[must_use]
+    pub fn rules(&self) -> Option<ListingRules> {
+        rules_alone(&self.reserved[IN_DEFINE..])
+    }
+
+    /// The command with these listing rules.
+    #[must_use]
+    pub fn with_rules(mut self, rules: ListingRules) -> Self {
+        self.reserved[IN_DEFINE..][..ListingRules::BYTES].copy_from_slice(&rules.to_bytes());
+        self
+    }
+}
+
+impl InstrumentUpdate {
+    /// The listing rules from now on; `None` if the reserved bytes are of a later version.
+    #[must_use]
+    pub fn rules(&self) -> Option<ListingRules> {
+        rules_alone(&self.reserved)
+    }
+
+    /// The command with these listing rules.
+    #[must_use]
+    pub fn with_rules(mut self, rules: ListingRules) -> Self {
+        self.reserved[..ListingRules::BYTES].copy_from_slice(&rules.to_bytes());
+        self
+    }
+}
+
+fn rules_alone(bytes: &[u8]) -> Option<ListingRules> {
+    let is_alone = bytes[ListingRules::BYTES..].iter().all(|&byte| byte == 0);
+    ListingRules::from_bytes(bytes).filter(|_| is_alone)
+}
+
+impl InstrumentDefined {
+    /// The listing rules.
+    #[must_use]
+    pub fn rules(&self) -> ListingRules {
+        ListingRules::from_bytes(&self.reserved[IN_DEFINED..]).unwrap_or_default()
+    }
+
+    /// The prices of the open day, or between two days those of the next. Without a rule about
+    /// them the reference price is that of the definition.
+    #[must_use]
+    pub fn day_prices(&self) -> DayPrices {
+        if !self.rules().has_day_prices() {
+            return DayPrices { reference: self.reference_price, limits: None };
+        }
+        let (words, _) = self.reserved[PRICES..].as_chunks();
+        let price = |index: usize| Price(u32::from_le_bytes(words[index]).into());
+        DayPrices { reference: price(0), limits: (price(2).0 != 0).then(|| (price(1), price(2))) }
+    }
+
+    /// Shares of a round lot.
+    #[must_use]
+    pub fn round_lot(&self) -> u32 {
+        self.rules().round_lot.max(self.lot_size)
+    }
+
+    /// The event with these listing rules and, if the rules have them, these prices.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_rules(mut self, rules: ListingRules, day: DayPrices) -> Self {
+        self.reserved[IN_DEFINED..PRICES].copy_from_slice(&rules.to_bytes());
+        if rules.has_day_prices() {
+            let (lowest, highest) = day.limits.unwrap_or_default();
+            let (words, _) = self.reserved[PRICES..].as_chunks_mut();
+            for (word, price) in words.iter_mut().zip([day.reference, lowest, highest]) {
+                *word = u32::try_from(price.0).unwrap_or(u32::MAX).to_le_bytes();
+            }
+        }
+        self
+    }
+}
+
+/// The longest name of an instrument, in bytes of UTF-8.
+pub const NAME_BYTES_MAX: usize = 144;
+
+/// A name as records store it, padded with spaces. `None` if it is too long, or has a control
+/// character or a line break.
+#[must_use]
+pub fn pad_name(name: &str) -> Option<[u8; NAME_BYTES_MAX]> {
+    let mut padded = [b' '; NAME_BYTES_MAX];
+    padded.get_mut(..name.len())?.copy_from_slice(name.as_bytes());
+    name_in(&padded).map(|_| padded)
+}
+
+/// The name in a record, without its padding. `None` if [`pad_name`] makes no such bytes.
+#[must_use]
+pub fn name_in(padded: &[u8]) -> Option<&str> {
+    let name = str::from_utf8(padded).ok()?.trim_end_matches(' ');
+    let breaks = |letter: char| letter.is_control() || matches!(letter, '\u{2028}' | '\u{2029}');
+    (!name.contains(breaks)).then_some(name)
+}
