@@ -53,6 +53,7 @@ fn every_configuration_is_valid() {
             // A build refuses configurations for features that it lacks.
             let is_left_out = (!cfg!(feature = "tls") && block.text.contains(".tls]"))
                 || (!cfg!(feature = "aeron") && block.text.contains("\"aeron\""))
+                || (!cfg!(feature = "aeron") && block.text.contains(".aeron]"))
                 || (!cfg!(feature = "dpdk") && block.text.contains("\"dpdk\""));
             let error = match block.text.lines().next() {
                 _ if is_left_out => None,

@@ -17,7 +17,9 @@ use landlock::{
 };
 use rialto_admin::CliError;
 use rialto_runtime::logging::pass_on;
-use rialto_runtime::sys::process::{die_with, give_way, ignore_hang_ups, no_new_privileges};
+use rialto_runtime::sys::process::{
+    die_with, give_way, ignore_hang_ups, leave_no_files, no_new_privileges,
+};
 
 /// The rights on files that are denied unless a rule grants them.
 const HANDLED: ABI = ABI::V5;
@@ -73,6 +75,8 @@ pub fn run(args: &Args) -> Result<Infallible, CliError> {
     if has_landlock() {
         restrict(args).map_err(io::Error::other)?;
     }
+    // Aeron's driver opens its sockets without close-on-exec.
+    let _needs_linux_5_11 = leave_no_files();
     let error = pass_on(&mut Command::new(&args.program)).args(&args.arguments).exec();
     let program = args.program.display();
     let why = format!("{program}: {error}; install it beside `rialto`, or see venue.without");

@@ -1,5 +1,8 @@
 //! `rialto feed`: subscribes to the market data feed and prints it.
 
+#[cfg(feature = "aeron")]
+mod aeron;
+mod line;
 mod recovery;
 
 use std::fs;
@@ -10,12 +13,13 @@ use std::time::{Duration, Instant};
 
 use rialto_admin::units::{show_price, show_time};
 use rialto_admin::{CliError, quiet_end, units};
-use rialto_client::{BookBuilder, FeedItem, FeedOrder, FeedSocket};
+use rialto_client::{BookBuilder, FeedItem, FeedOrder};
 use rialto_protocol::types::BookDumpHeader;
 use rialto_protocol::wire::itch::{AddOrder, Message};
 use rialto_runtime::agent::StopFlag;
 use serde_json::json;
 
+use self::line::Line;
 use self::recovery::Order;
 
 /// How long to wait for a datagram before looking at the clock and at the signals.
@@ -34,6 +38,7 @@ const SECOND: Duration = Duration::from_secs(1);
     books.txt\n  \
     rialto feed --group 239.9.9.9:9100 --interface 10.9.0.2 --quiet --drop 100 --json    what a \
     gap does\n  \
+    rialto feed --aeron 239.9.9.11:9100 --interface 10.9.0.2 --recover 10.9.0.3:9101\n  \
     rialto feed --group 239.9.9.9:9100 --interface 10.9.0.2 --recover 10.9.0.3:9101 --snapshot \
     10.9.0.3:9102\n\n\
     The last example has complete books whenever it is started: it begins with a snapshot and \
@@ -42,8 +47,18 @@ const SECOND: Duration = Duration::from_secs(1);
     The books are written at the end of the session, at --until, or at SIGINT or SIGTERM.")]
 pub struct Args {
     /// The feed's multicast group.
-    #[arg(long, value_name = "GROUP:PORT")]
-    group: SocketAddrV4,
+    #[arg(long, value_name = "GROUP:PORT", required_unless_present = "aeron")]
+    group: Option<SocketAddrV4>,
+    /// Subscribe over Aeron instead: to GROUP:PORT by multicast, to the control port NODE:PORT of a
+    /// node, or to a channel's URI. Repeat it for several nodes.
+    #[arg(long, value_name = "CHANNEL", conflicts_with = "group", value_parser = channel)]
+    aeron: Vec<String>,
+    /// Aeron's stream id.
+    #[arg(long, value_name = "ID", default_value_t = 1001, conflicts_with = "group")]
+    stream: i32,
+    /// Where Aeron's media driver keeps its buffers.
+    #[arg(long, value_name = "DIRECTORY", default_value = "/dev/shm", conflicts_with = "group")]
+    shared_memory: PathBuf,
     /// The address of the interface on which to join the group.
     #[arg(long, value_name = "ADDRESS", default_value_t = Ipv4Addr::LOCALHOST)]
     interface: Ipv4Addr,
@@ -65,9 +80,9 @@ pub struct Args {
     /// Discard every N-th datagram.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(2..))]
     drop_every: Option<u64>,
-    /// Request lost messages from this re-request server.
+    /// Request lost messages from this re-request server. Repeat it for servers to try in turn.
     #[arg(long, value_name = "ADDRESS:PORT")]
-    recover: Option<SocketAddrV4>,
+    recover: Vec<SocketAddrV4>,
     /// Begin with a snapshot from this server instead of the first message received.
     #[arg(long, value_name = "ADDRESS:PORT", conflicts_with = "from_start")]
     snapshot: Option<SocketAddrV4>,
@@ -79,6 +94,11 @@ pub struct Args {
     json: bool,
 }
 
+fn channel(text: &str) -> Result<String, &'static str> {
+    let is_one = text.starts_with("aeron:") || text.parse::<SocketAddrV4>().is_ok();
+    is_one.then(|| text.to_owned()).ok_or("must be an IPv4 address and a port, or aeron:udp?...")
+}
+
 /// Runs the subscriber until the session ends or it is told to stop.
 ///
 /// # Errors
@@ -88,7 +108,7 @@ pub fn run(args: &Args) -> Result<(), CliError> {
     for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
         signal_hook::flag::register(signal, stop.shared())?;
     }
-    let socket = FeedSocket::join(args.group, args.interface)?;
+    let mut line = line::join(args)?;
     let out = BufWriter::new(io::stdout().lock());
     let subscriber = Subscriber {
         args,
@@ -99,13 +119,13 @@ pub fn run(args: &Args) -> Result<(), CliError> {
         over: false,
         out,
     };
-    quiet_end(subscriber.run(socket, &stop))
+    quiet_end(subscriber.run(&mut *line, &stop))
 }
 
 /// Makes the source of messages that the arguments ask for.
 fn order(args: &Args) -> io::Result<Order> {
-    if args.recover.is_some() || args.snapshot.is_some() {
-        return Order::whole(args.recover, args.snapshot);
+    if !args.recover.is_empty() || args.snapshot.is_some() {
+        return Order::whole(&args.recover, args.snapshot);
     }
     Ok(Order::Plain(FeedOrder::new(args.from_start)))
 }
@@ -124,16 +144,14 @@ struct Subscriber<'a, W> {
 }
 
 impl<W: Write> Subscriber<'_, W> {
-    fn run(mut self, mut socket: FeedSocket, stop: &StopFlag) -> Result<(), CliError> {
-        let buffer = socket.receive_buffer_bytes();
+    fn run(mut self, line: &mut dyn Line, stop: &StopFlag) -> Result<(), CliError> {
         // A closed pipe ends the subscription; the books are still written.
-        quiet_end(self.listen(&mut socket, stop))?;
-        self.finish(buffer)
+        quiet_end(self.listen(line, stop))?;
+        self.finish(line)
     }
 
-    fn listen(&mut self, socket: &mut FeedSocket, stop: &StopFlag) -> Result<(), CliError> {
-        let (group, buffer) = (self.args.group, socket.receive_buffer_bytes());
-        writeln!(self.out, "joined {group}, receive buffer {buffer} bytes")?;
+    fn listen(&mut self, line: &mut dyn Line, stop: &StopFlag) -> Result<(), CliError> {
+        writeln!(self.out, "joined {}", line.describe())?;
         self.out.flush()?;
         let mut line_at = Instant::now() + SECOND;
         let mut messages_before = 0;
@@ -148,7 +166,8 @@ impl<W: Write> Subscriber<'_, W> {
                 break;
             }
             let turn = if self.order.is_recovering() { RECOVERY_TURN } else { TURN };
-            match socket.receive(turn)? {
+            line.report(&mut self.out)?;
+            match line.receive(turn)? {
                 Some(datagram) => self.take(datagram)?,
                 None if stop.is_set() => break,
                 None => self.out.flush()?,
@@ -245,7 +264,7 @@ impl<W: Write> Subscriber<'_, W> {
         Ok(seen.messages)
     }
 
-    fn finish(mut self, receive_buffer: usize) -> Result<(), CliError> {
+    fn finish(mut self, line: &dyn Line) -> Result<(), CliError> {
         let seen = self.order.counters();
         let complete = self.order.is_complete() && self.books.anomalies() == 0;
         if let Some(path) = &self.args.books_out {
@@ -257,7 +276,7 @@ impl<W: Write> Subscriber<'_, W> {
             })?;
         }
         if self.args.json {
-            let summary = json!({
+            let mut summary = json!({
                 "session": self.order.session().map(|session| session.text()),
                 "sequence": self.applied,
                 "feed_messages": seen.messages,
@@ -266,12 +285,12 @@ impl<W: Write> Subscriber<'_, W> {
                 "feed_duplicates": seen.duplicates,
                 "feed_recovered": self.order.recovered(),
                 "datagrams": self.datagrams,
-                "rcvbuf": receive_buffer,
                 "instruments": self.books.instruments(),
                 "orders": self.books.orders(),
                 "anomalies": self.books.anomalies(),
                 "complete": complete,
             });
+            line.summarise(&mut summary);
             writeln!(self.out, "{summary}")?;
         }
         Ok(self.out.flush()?)
@@ -358,7 +377,10 @@ mod tests {
 
     fn args() -> Args {
         Args {
-            group: SocketAddrV4::new(Ipv4Addr::new(239, 9, 9, 9), 9_100),
+            group: Some(SocketAddrV4::new(Ipv4Addr::new(239, 9, 9, 9), 9_100)),
+            aeron: Vec::new(),
+            stream: 1001,
+            shared_memory: PathBuf::new(),
             interface: Ipv4Addr::LOCALHOST,
             quiet: false,
             from_start: true,
@@ -366,7 +388,7 @@ mod tests {
             until: None,
             drop: None,
             drop_every: None,
-            recover: None,
+            recover: Vec::new(),
             snapshot: None,
             decimals: 4,
             json: false,
@@ -434,7 +456,7 @@ mod tests {
             assert!(parsed.is_ok(), "{example}: {parsed:?}");
             tried += 1;
         }
-        assert_eq!(tried, 4);
+        assert_eq!(tried, 5);
     }
 
     #[test]

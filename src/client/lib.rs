@@ -5,6 +5,8 @@
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
+#[cfg(feature = "aeron")]
+mod aeron;
 mod book_builder;
 mod error;
 mod feed;
@@ -14,6 +16,8 @@ mod snapshot;
 mod soup_client;
 mod ufo_client;
 
+#[cfg(feature = "aeron")]
+pub use aeron::{AeronFeed, AeronNotice};
 pub use book_builder::BookBuilder;
 pub use error::ClientError;
 pub use feed::{FeedCounters, FeedItem, FeedOrder, FeedSocket};

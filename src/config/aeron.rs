@@ -10,6 +10,10 @@ use super::Node;
 use super::error::{ConfigError, Source};
 use super::table::{parsed, quoted};
 
+/// The rule that a setting for Aeron breaks in a build without it.
+pub const NO_AERON: &str = "this rialto was built without Aeron: install the package, or run \
+    `hwconfig/setup.sh aeron` and build with `--workspace --features aeron`";
+
 /// Transport of messages between nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClusterTransport {
@@ -69,34 +73,43 @@ impl AeronTable {
         let Self { directory, group, interface, ttl, control_port } = self;
         let directory =
             directory.unwrap_or_else(|| format!("/dev/shm/rialto-aeron-{}", node.name).into());
-        let payload = match (group, control_port) {
-            (Some(text), None) => {
-                let key = "cluster.aeron.group";
-                let rule = "must be a multicast address whose last number is odd, and a port, such \
-                            as 239.9.8.1:9300: Aeron also uses the next address";
-                let group: SocketAddrV4 = parsed(source, key, &text, rule)?;
-                let is_one = group.ip().is_multicast()
-                    && group.ip().octets()[3] % 2 == 1
-                    && group.port() != 0;
-                source.rule(is_one, key, group, rule)?;
-                source.rule(ttl > 0, "cluster.aeron.ttl", ttl, "must be at least 1")?;
-                PayloadStream::Multicast { group, interface, ttl }
-            }
-            (None, Some(control_port)) => {
-                let rule = "must be a UDP port in 1..=65535";
-                let key = "cluster.aeron.control_port";
-                source.rule(control_port != 0, key, control_port, rule)?;
-                PayloadStream::Destinations { control_port }
-            }
-            (group, _) => {
-                let said = if group.is_some() { "both are set" } else { "neither is set" };
-                let rule = "set exactly one: group sends payloads by multicast, control_port sends \
-                            them to each node from a port of the leader";
-                let keys = "cluster.aeron.group or control_port";
-                return Err(source.broken(keys, format_args!("({said})"), rule));
-            }
-        };
+        let payload = stream(source, "cluster.aeron", (group, control_port), interface, ttl)?;
         Ok(Aeron { directory, payload })
+    }
+}
+
+/// The stream that the keys `group` and `control_port` of `table` describe.
+pub(super) fn stream(
+    source: &Source,
+    table: &str,
+    keys: (Option<String>, Option<u16>),
+    interface: Option<Ipv4Addr>,
+    ttl: u8,
+) -> Result<PayloadStream, ConfigError> {
+    match keys {
+        (Some(text), None) => {
+            let key = format!("{table}.group");
+            let rule = "must be a multicast address whose last number is odd, and a port, such as \
+                        239.9.8.1:9300: Aeron also uses the next address";
+            let group: SocketAddrV4 = parsed(source, &key, &text, rule)?;
+            let is_one =
+                group.ip().is_multicast() && group.ip().octets()[3] % 2 == 1 && group.port() != 0;
+            source.rule(is_one, key, group, rule)?;
+            source.rule(ttl > 0, format!("{table}.ttl"), ttl, "must be at least 1")?;
+            Ok(PayloadStream::Multicast { group, interface, ttl })
+        }
+        (None, Some(control_port)) => {
+            let rule = "must be a UDP port in 1..=65535";
+            source.rule(control_port != 0, format!("{table}.control_port"), control_port, rule)?;
+            Ok(PayloadStream::Destinations { control_port })
+        }
+        (group, _) => {
+            let said = if group.is_some() { "both are set" } else { "neither is set" };
+            let rule = "set exactly one: group sends by multicast, control_port sends to each \
+                        receiver that subscribes at this port";
+            let keys = format!("{table}.group or control_port");
+            Err(source.broken(keys, format_args!("({said})"), rule))
+        }
     }
 }
 
@@ -115,9 +128,7 @@ pub(super) fn transport(
             Err(source.broken(key, quoted(name), rule))
         }
         ("aeron", _) if !cfg!(feature = "aeron") => {
-            let rule = "this rialto was built without Aeron: use \"udp\", or build with `cargo \
-                        build --release --features aeron`, which needs CMake (`hwconfig/setup.sh \
-                        test` installs it)";
+            let rule = format_args!("{NO_AERON}; or use \"udp\"");
             Err(source.broken(key, quoted(name), rule))
         }
         ("aeron", None) => {

@@ -8,6 +8,7 @@
 
 mod access;
 mod aeron;
+mod aeron_line;
 mod cluster;
 mod companions;
 mod dpdk;
@@ -30,7 +31,10 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 
 pub use access::Access;
+#[doc(hidden)]
+pub use aeron::NO_AERON;
 pub use aeron::{Aeron, ClusterTransport, PayloadStream};
+pub use aeron_line::AeronLine;
 pub use cluster::{Cluster, Failover, Peer};
 pub use companions::{Companions, Reporter};
 pub use dpdk::Dpdk;

@@ -1,5 +1,5 @@
-//! The `[recovery]` section: retransmission of lost messages, snapshots, and a second line of the
-//! feed.
+//! The `[recovery]` section: retransmission of lost messages, snapshots, and further lines of
+//! the feed.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
@@ -9,6 +9,7 @@ use serde::Deserialize;
 
 use super::Feed;
 use super::access::networks;
+use super::aeron_line::{AeronLine, AeronLineTable};
 use super::decimal::DECIMALS_MAX;
 use super::error::{ConfigError, Source};
 use super::table::{in_range, parsed, quoted};
@@ -24,9 +25,11 @@ pub struct Recovery {
     pub snapshots: Option<SocketAddrV4>,
     /// Multicast group of a second line of the feed.
     pub second_line: Option<SocketAddrV4>,
-    /// Address of the interface that sends the second line.
+    /// A line of the feed over Aeron.
+    pub aeron: Option<AeronLine>,
+    /// Address of the interface that sends these lines.
     pub source: Ipv4Addr,
-    /// Time to live of the second line's datagrams: the number of routers they may cross, plus one.
+    /// Time to live of their datagrams: the number of routers they may cross, plus one.
     pub ttl: u8,
     /// Networks whose requests are answered.
     pub allow: Vec<Ipv4Network>,
@@ -46,6 +49,7 @@ pub(super) struct RecoveryTable {
     requests: Option<String>,
     snapshots: Option<String>,
     second_line: Option<String>,
+    aeron: Option<AeronLineTable>,
     source: Option<Ipv4Addr>,
     ttl: Option<u8>,
     allow: Vec<String>,
@@ -61,6 +65,7 @@ impl Default for RecoveryTable {
             requests: None,
             snapshots: None,
             second_line: None,
+            aeron: None,
             source: None,
             ttl: None,
             allow: vec!["127.0.0.0/8".to_owned()],
@@ -118,13 +123,16 @@ impl RecoveryTable {
         let is_same = feed.is_none_or(|feed| feed.price_decimals == price_decimals);
         let is_sound = price_decimals <= DECIMALS_MAX && is_same;
         source.rule(is_sound, "recovery.price_decimals", price_decimals, rule)?;
-        let is_any = requests.is_some() || snapshots.is_some() || second_line.is_some();
-        let rule = "must have at least one of requests, snapshots and second_line";
+        let groups = [feed.map(|feed| feed.group), second_line];
+        let aeron = self.aeron.map(|table| table.prove(source, groups)).transpose()?;
+        let is_any = requests.or(snapshots).or(second_line).is_some() || aeron.is_some();
+        let rule = "must have at least one of requests, snapshots, second_line and aeron";
         source.rule(is_any, "recovery", quoted(""), rule)?;
         Ok(Recovery {
             requests,
             snapshots,
             second_line,
+            aeron,
             source: self.source.unwrap_or(known.0),
             ttl,
             allow,

@@ -6,6 +6,8 @@
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
+#[cfg(feature = "aeron")]
+pub mod aeron;
 #[cfg(test)]
 mod behaviour;
 mod buffer;

@@ -242,6 +242,10 @@ pub enum NodeError {
         /// The operating system's reason.
         source: io::Error,
     },
+    /// The feed's line over Aeron cannot start.
+    #[cfg(feature = "aeron")]
+    #[error("recovery.aeron: {0}")]
+    AeronLine(#[source] AeronError),
     /// The identity of the exchange cannot be made or recorded.
     #[error("identity of the exchange: {0}")]
     Identity(#[source] io::Error),

@@ -4,6 +4,8 @@
 use rialto_consensus::udp::BatchCounters;
 use rialto_engine::{EngineCounters, EngineGauges};
 use rialto_gateway::GatewayCounters;
+#[cfg(feature = "aeron")]
+use rialto_market_data::recovery::AeronLineCounters;
 use rialto_market_data::recovery::{RequestsCounters, SnapshotsCounters};
 use rialto_market_data::{CapCounters, FeedCounters};
 use rialto_net::KernelCounters;
@@ -58,6 +60,8 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         sets.push((gateway[0], GatewayCounters::NAMES.to_vec()));
         sets.push((gateway[1], KernelCounters::NAMES.to_vec()));
     }
+    #[cfg(feature = "aeron")]
+    sets.push(("recovery.aeron", [FeedCounters::NAMES, AeronLineCounters::NAMES].concat()));
     #[cfg(feature = "tls")]
     sets.push(("order_entry_tls.tls", TlsCounters::NAMES.to_vec()));
     #[cfg(feature = "dpdk")]
@@ -87,7 +91,7 @@ fn every_counter_is_explained_and_every_explanation_has_a_counter() {
     let meanings = Meanings::new();
     let unexplained: Vec<_> = names.iter().filter(|name| meanings.of(name).is_none()).collect();
     assert!(unexplained.is_empty(), "docs/reference/counters.md lacks {unexplained:?}");
-    if cfg!(all(feature = "tls", feature = "dpdk")) {
+    if cfg!(all(feature = "aeron", feature = "tls", feature = "dpdk")) {
         let explained: Vec<_> = names.iter().filter_map(|name| meanings.of(name)).collect();
         let is_used = |name: &str| explained.iter().any(|known| known.meaning.name == name);
         let unused = meanings.all().iter().map(|meaning| meaning.name);

@@ -286,9 +286,9 @@ impl Node {
             let published = booted.counters.block("shadow", CompanionCounters::NAMES);
             (start, published)
         });
-        let services = config.recovery().map(|recovery| {
+        let services = config.recovery().map(|_| {
             let published = ServiceCounters::new(&mut booted.counters);
-            (recovery, booted.events.clone(), published)
+            (booted.events.clone(), published)
         });
         let follows_reporter =
             matches!(config.retention(), config::Retention::Needed(kept) if kept.reporter);
@@ -361,8 +361,8 @@ impl Node {
                 let retention = Retention::start(config, kept.clone(), held, control, reporter)?;
                 node.retention = Some(retention);
             }
-            if let Some((recovery, events, published)) = services {
-                node.services = Services::start(recovery, &events, published)?;
+            if let Some((events, published)) = services {
+                node.services = Services::start(config, &events, published)?;
             }
             if let Some((start, published)) = shadow {
                 let shadow = Companion::start("shadow engine", start, published);

@@ -3,11 +3,14 @@
 //! Trading never waits for these services and continues if one fails. The failure is logged, and
 //! subscribers can use another node.
 
+#[cfg(feature = "aeron")]
+mod aeron;
+
 use std::io;
 use std::net::SocketAddrV4;
 use std::thread::{self, JoinHandle};
 
-use rialto_config::Recovery;
+use rialto_config::Config;
 use rialto_event_store::Reader;
 use rialto_market_data::FeedCounters;
 use rialto_market_data::recovery::{
@@ -33,6 +36,8 @@ pub(super) struct ServiceCounters {
     requests: CounterBlock,
     snapshots: CounterBlock,
     second_line: CounterBlock,
+    #[cfg(feature = "aeron")]
+    aeron: aeron::Counters,
 }
 
 impl ServiceCounters {
@@ -41,6 +46,8 @@ impl ServiceCounters {
             requests: counters.block("recovery.requests", RequestsCounters::NAMES),
             snapshots: counters.block("recovery.snapshots", SnapshotsCounters::NAMES),
             second_line: counters.block("recovery.second_line", FeedCounters::NAMES),
+            #[cfg(feature = "aeron")]
+            aeron: aeron::Counters::new(counters),
         }
     }
 }
@@ -52,12 +59,12 @@ impl Services {
     /// # Errors
     /// An address cannot be used.
     pub(super) fn start(
-        recovery: &Recovery,
+        config: &Config,
         events: &Reader,
         counters: ServiceCounters,
     ) -> Result<Self, NodeError> {
         let mut services = Self::default();
-        let started = services.start_all(recovery, events, counters);
+        let started = services.start_all(config, events, counters);
         if started.is_err() {
             services.stop();
             return started.map(|()| Self::default());
@@ -67,10 +74,13 @@ impl Services {
 
     fn start_all(
         &mut self,
-        recovery: &Recovery,
+        config: &Config,
         events: &Reader,
         counters: ServiceCounters,
     ) -> Result<(), NodeError> {
+        let Some(recovery) = config.recovery() else { return Ok(()) };
+        #[cfg(feature = "aeron")]
+        self.start_aeron(config, recovery, events, counters.aeron)?;
         let (allow, price_decimals) = (recovery.allow.clone(), recovery.price_decimals);
         if let Some(listen) = recovery.requests {
             let socket =

@@ -17,6 +17,8 @@
 //!   `companions::a_node_starts_its_companions_again_and_trades_without_them`
 //! - A subscriber loses datagrams: it knows which messages it missed.
 //!   `feed::a_subscriber_detects_a_lost_datagram`
+//! - A subscriber over Aeron stops: trading continues, and it recovers what it missed.
+//!   `aeron_feed::a_stopped_subscriber_delays_no_order_and_catches_up`
 //! - The disk is 90 % full: new orders are rejected, cancels are accepted.
 //!   `full_disk::a_node_with_a_nearly_full_disk_rejects_orders_but_not_cancels`
 //! - The disk is 95 % full: the leader hands over.
@@ -28,6 +30,8 @@
 #![allow(clippy::print_stdout, reason = "a failed run prints its seed")]
 
 mod admission;
+#[cfg(feature = "aeron")]
+mod aeron_feed;
 mod auction;
 mod bad_input;
 mod busts;

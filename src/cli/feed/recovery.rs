@@ -1,16 +1,16 @@
 //! The subscriber's sources of messages: multicast alone, or multicast with the servers that repeat
 //! lost messages.
 
-use std::io;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
+use std::{io, mem};
 
 use rialto_client::{
     ClientError, FeedCounters, FeedItem, FeedOrder, FeedRecovery, SnapshotEnd, read_snapshot,
 };
 use rialto_protocol::types::{Nanos, SessionId};
-use rialto_protocol::wire::mold::PACKET_BYTES_MAX;
+use rialto_protocol::wire::mold::{PACKET_BYTES_MAX, Request};
 use rialto_runtime::sys::wait;
 
 /// How long to wait for an answer before reading the multicast again.
@@ -29,8 +29,10 @@ pub(super) enum Order {
 /// A feed that recovers lost messages.
 pub(super) struct Whole {
     feed: FeedRecovery,
-    /// Socket connected to the re-request server.
-    requests: Option<UdpSocket>,
+    /// A socket connected to each re-request server. The first one is asked.
+    servers: Vec<UdpSocket>,
+    /// The sequence of the first message that was last requested.
+    asked: Option<u64>,
     snapshot: Option<JoinHandle<Result<Snapshot, ClientError>>>,
     started: Instant,
 }
@@ -44,13 +46,13 @@ pub(super) struct Snapshot {
 }
 
 impl Order {
-    /// Recovers lost messages with the server `requests`, and starts from a snapshot of the server
-    /// `snapshots`, if given.
+    /// Recovers lost messages with the servers `requests`, and starts from a snapshot of the
+    /// server `snapshots`, if given.
     pub(super) fn whole(
-        requests: Option<SocketAddrV4>,
+        requests: &[SocketAddrV4],
         snapshots: Option<SocketAddrV4>,
     ) -> io::Result<Self> {
-        let requests = requests.map(|server| {
+        let servers = requests.iter().map(|server| {
             let socket = UdpSocket::bind(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0))?;
             socket.connect(server)?;
             socket.set_nonblocking(true)?;
@@ -61,8 +63,8 @@ impl Order {
             None => FeedRecovery::from_start(),
         };
         let snapshot = snapshots.map(|server| thread::spawn(move || Snapshot::read(server.into())));
-        let requests = requests.transpose()?;
-        Ok(Self::Whole(Box::new(Whole { feed, requests, snapshot, started: Instant::now() })))
+        let (servers, started) = (servers.collect::<Result<_, _>>()?, Instant::now());
+        Ok(Self::Whole(Box::new(Whole { feed, servers, asked: None, snapshot, started })))
     }
 
     /// Takes a datagram of the multicast, and passes on the items that are now in order.
@@ -93,19 +95,26 @@ impl Order {
     /// Requests missing messages, and takes the answers.
     pub(super) fn recover(&mut self, each: &mut dyn FnMut(FeedItem<'_>)) -> io::Result<()> {
         let Self::Whole(whole) = self else { return Ok(()) };
-        let Whole { feed, requests, started, .. } = &mut **whole;
+        let Whole { feed, servers, asked, started, .. } = &mut **whole;
         let mut datagram = [0; PACKET_BYTES_MAX];
         for _ in 0..REQUESTS_AT_ONCE_MAX {
-            while let Some(Ok(size)) = requests.as_ref().map(|socket| socket.recv(&mut datagram)) {
-                feed.take(&datagram[..size], &mut *each);
+            for socket in &*servers {
+                while let Ok(size) = socket.recv(&mut datagram) {
+                    feed.take(&datagram[..size], &mut *each);
+                }
             }
             let now = Nanos(u64::try_from(started.elapsed().as_nanos()).unwrap_or(u64::MAX));
             let Some(request) = feed.request(now) else { break };
             feed.give_up(&mut *each);
-            if let Some(socket) = requests {
+            // A repeated request goes to the next server.
+            let first = Request::parse(&request).ok().map(|request| request.sequence);
+            if mem::replace(asked, first) == first && !servers.is_empty() {
+                servers.rotate_left(1);
+            }
+            if let Some(socket) = servers.first() {
                 // An unreachable server is treated like one that does not answer.
                 let _ = socket.send(&request);
-                wait::readable(&*socket, ANSWER_TURN)?;
+                wait::readable(socket, ANSWER_TURN)?;
             }
         }
         Ok(())

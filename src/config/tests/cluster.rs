@@ -106,9 +106,9 @@ fn an_unknown_transport_is_refused() {
 fn aeron_in_a_build_without_it_is_refused() {
     assert_eq!(
         error_with(&with_transport("transport = \"aeron\"")),
-        "node.toml: cluster.transport = \"aeron\": this rialto was built without Aeron: use \
-         \"udp\", or build with `cargo build --release --features aeron`, which needs CMake \
-         (`hwconfig/setup.sh test` installs it)"
+        "node.toml: cluster.transport = \"aeron\": this rialto was built without Aeron: install \
+         the package, or run `hwconfig/setup.sh aeron` and build with `--workspace --features \
+         aeron`; or use \"udp\""
     );
 }
 

@@ -87,6 +87,11 @@ impl Host {
             keys.extend(self.interface.clone().map(|name| (table, "interface", name.into())));
             keys.extend(self.prefix.map(|prefix| (table, "prefix", prefix.into())));
         }
+        // An observer has no feed whose address the recovery services could take.
+        if written.contains_key("recovery") {
+            let source = self.source.unwrap_or(own).to_string();
+            keys.push(("recovery", "source", key("feed", "source").unwrap_or(&source).into()));
+        }
         if key("retention", "keep") == Some("needed") {
             let archive = key("archive", "directory").map_or_else(|| path("archive"), Into::into);
             keys.push(("retention", "archive", archive.into()));

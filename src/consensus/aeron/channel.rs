@@ -1,7 +1,6 @@
 //! Builds the Aeron channel URI of each stream. It uses neither sockets nor the driver.
 
-use super::driver::Silence;
-use super::{AeronConfig, PayloadStream};
+use super::{AeronConfig, PayloadStream, Silence};
 
 /// Group tag of the voters, whose speed decides the flow control of a payload stream.
 const VOTERS_TAG: i64 = 1;

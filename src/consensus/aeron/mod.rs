@@ -8,16 +8,16 @@
 //! later requests what it missed.
 
 mod channel;
-mod driver;
 mod inlet;
 
-use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
+use std::time::Duration;
 
 use channel::Stream;
-use driver::{Driver, Sending, Silence};
 use inlet::Inlet;
+pub use rialto_net::aeron::AeronError;
+use rialto_net::aeron::{Driver, Sending};
 use rialto_runtime::log::warn;
 use rusteron_media_driver::{AeronExclusivePublication, AeronOfferError, AeronSubscription};
 
@@ -34,10 +34,25 @@ pub const MTU_MIN: usize = 1_280;
 const IP_AND_UDP_BYTES: usize = 20 + 8;
 /// Maximum number of parts that one call reads in search of a complete message.
 const PARTS_AT_ONCE_MAX: usize = 64;
-/// Maximum number of different driver errors that a node logs.
-const ERRORS_SAID_MAX: usize = 64;
 /// Attempts to offer a message while the driver switches to its next term.
 const OFFERS_MAX: usize = 3;
+
+/// Times of silence after which hosts count as gone.
+#[derive(Clone, Copy, Debug)]
+struct Silence {
+    /// A stream that is silent for this time has ended, and begins again with the next message.
+    /// Less than `voter`, so that a voter that the leader no longer waits for has already given up
+    /// the messages that it would miss.
+    stream: Duration,
+    /// A voter that is silent for this time no longer counts for the flow control of payloads.
+    voter: Duration,
+}
+
+impl Silence {
+    /// The values used in a cluster.
+    const USUAL: Self =
+        Self { stream: Duration::from_millis(250), voter: Duration::from_millis(300) };
+}
 
 /// Addresses of a node and its peers, and how payloads reach all hosts.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,73 +97,6 @@ pub enum PayloadStream {
     },
 }
 
-/// Why the transport cannot start, or has stopped.
-#[derive(Debug, thiserror::Error)]
-pub enum AeronError {
-    /// The configuration is invalid.
-    #[error("{what}: {rule}")]
-    Config {
-        /// The invalid setting.
-        what: String,
-        /// The rule that it breaks.
-        rule: &'static str,
-    },
-    /// The name of the directory is not valid UTF-8, which Aeron needs.
-    #[error("directory {}: its name must be valid UTF-8", .0.display())]
-    Path(PathBuf),
-    /// The file system of the directory cannot be examined.
-    #[error("directory {}: {source}", .directory.display())]
-    Directory {
-        /// Path of the directory.
-        directory: PathBuf,
-        /// Error of the operating system.
-        source: io::Error,
-    },
-    /// The file system has too little room.
-    #[error(
-        "{}: {free} bytes are free, but the streams need {needed}: enlarge this file system, or \
-         free space in it", .directory.display()
-    )]
-    Room {
-        /// Path of the directory.
-        directory: PathBuf,
-        /// Free bytes.
-        free: u64,
-        /// Needed bytes.
-        needed: u64,
-    },
-    /// A UDP socket cannot be set up.
-    #[error("UDP socket: {source}")]
-    Socket {
-        /// Error of the operating system.
-        source: io::Error,
-    },
-    /// The media driver does not start.
-    #[error("Aeron's media driver in {}: {said}", .directory.display())]
-    Driver {
-        /// Path of the directory.
-        directory: PathBuf,
-        /// Message of the driver.
-        said: String,
-    },
-    /// A stream cannot be added.
-    #[error(
-        "Aeron channel {channel}: {said}; does the address belong to this host, and is it free?"
-    )]
-    Add {
-        /// URI of the channel.
-        channel: String,
-        /// Message of the driver.
-        said: String,
-    },
-    /// The media driver stopped.
-    #[error("Aeron's media driver stopped: {said}")]
-    Stopped {
-        /// Message of the driver.
-        said: String,
-    },
-}
-
 /// Counters of messages sent, not sent and received.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AeronCounters {
@@ -177,9 +125,6 @@ pub struct AeronTransport {
     held_back: i64,
     peers: Vec<Peer>,
     sources: Vec<Source>,
-    /// Number of driver errors that were already logged.
-    errors: i64,
-    errors_said: Vec<String>,
     /// Index of the source to read next, in round-robin order.
     turn: usize,
     counters: AeronCounters,
@@ -214,7 +159,7 @@ impl AeronTransport {
 
     fn with(config: &AeronConfig, silence: Silence) -> Result<Self, AeronError> {
         config.check()?;
-        let driver = Driver::start(&config.directory, config.stream_bytes(), silence)?;
+        let driver = Driver::start(&config.directory, config.stream_bytes(), silence.stream)?;
         let channel = config.payload_out(silence);
         let payload = driver.publication(&channel, Stream::Payload.number(config.host))?;
         let sending = driver.sending(&channel, &payload)?;
@@ -224,8 +169,6 @@ impl AeronTransport {
             held_back: 0,
             peers: Vec::new(),
             sources: Vec::new(),
-            errors: 0,
-            errors_said: Vec::new(),
             turn: 0,
             counters: AeronCounters::default(),
             config: config.clone(),
@@ -289,22 +232,10 @@ impl AeronTransport {
     /// [`AeronError::Stopped`]: the transport cannot be used any more.
     pub fn do_work(&mut self) -> Result<usize, AeronError> {
         let work = self.driver.step()?;
-        let errors = self.driver.errors();
-        if errors != self.errors {
-            self.errors = errors;
-            self.say_errors();
+        for error in self.driver.new_errors() {
+            warn!(error, "Aeron's media driver reports an error");
         }
         Ok(work)
-    }
-
-    /// Logs each new error of the driver once.
-    fn say_errors(&mut self) {
-        for error in Driver::error_log(&self.config.directory) {
-            if self.errors_said.len() < ERRORS_SAID_MAX && !self.errors_said.contains(&error) {
-                warn!(error, "Aeron's media driver reports an error");
-                self.errors_said.push(error);
-            }
-        }
     }
 
     /// The next complete message, and the host whose stream it came from. `None` if there is none

@@ -6,7 +6,8 @@
 
 use std::time::{Duration, Instant};
 
-use super::driver::{Silence, WINDOW_BYTES};
+use rialto_net::aeron::WINDOW_BYTES;
+
 use super::*;
 use crate::MESSAGE_BYTES_MAX;
 

@@ -39,14 +39,10 @@ impl SecondLine {
         socket: UdpSocket,
         group: SocketAddrV4,
         price_decimals: u8,
-        mut events: Reader,
+        events: Reader,
         published: CounterBlock,
     ) -> Result<Self, StoreError> {
-        seek_last_day(&mut events)?;
-        let (out, datagrams) = ring(RING_LINES, DATAGRAM_LINES_MAX);
-        let config = MarketDataConfig { group, term: 0, ready: ReadyFlag::default() };
-        let feed = MarketData::new(config, events, out, published);
-        let feed = feed.with_price_decimals(price_decimals).whoever_leads();
+        let (feed, datagrams) = line(group, price_decimals, events, published)?;
         Ok(Self { socket, feed, datagrams })
     }
 
@@ -74,6 +70,21 @@ impl SecondLine {
         }
         self.feed.on_close()
     }
+}
+
+/// A publisher of the current day of `events` that runs whoever leads, and the ring of its
+/// datagrams.
+pub(super) fn line(
+    group: SocketAddrV4,
+    price_decimals: u8,
+    mut events: Reader,
+    published: CounterBlock,
+) -> Result<(MarketData, Consumer), StoreError> {
+    seek_last_day(&mut events)?;
+    let (out, datagrams) = ring(RING_LINES, DATAGRAM_LINES_MAX);
+    let config = MarketDataConfig { group, term: 0, ready: ReadyFlag::default() };
+    let feed = MarketData::new(config, events, out, published);
+    Ok((feed.with_price_decimals(price_decimals).whoever_leads(), datagrams))
 }
 
 /// Opens the socket of a second line, which sends through the network interface with the address

@@ -28,6 +28,8 @@ pub use duty::{Duties, Duty};
 #[doc(hidden)]
 pub use log_clock::LogClock;
 use rialto_protocol::types::Nanos;
+#[doc(hidden)]
+pub use runner::run;
 pub use runner::{AgentThread, Composite, Idle, ReadyFlag, StopFlag, pin};
 pub use tracer::{STAGES, Step, Tracer};
 pub use watch::{Publisher, Watch};

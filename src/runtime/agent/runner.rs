@@ -261,7 +261,11 @@ pub fn pin(core: usize) -> bool {
     cores().contains(&core) && core_affinity::set_for_current(core_affinity::CoreId { id: core })
 }
 
-fn run(agents: &mut Composite, idle: Idle, stop: &StopFlag) -> Result<(), AgentError> {
+/// Runs duty cycles on the calling thread until `stop` is set and the agents have no more work.
+///
+/// # Errors
+/// The error with which an agent stopped.
+pub fn run(agents: &mut Composite, idle: Idle, stop: &StopFlag) -> Result<(), AgentError> {
     let duty = agents.duty();
     let (mut idle_cycles, mut worked_at) = (0_u32, steady_time());
     // When the last cycle began, and whether it did work; none after a pause.

@@ -2,11 +2,11 @@
 //! no working thread and never block. Their files are in a directory of shared memory.
 
 use std::ffi::CString;
-use std::path::Path;
+use std::fs::File;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-use rialto_runtime::sys::file;
 use rusteron_media_driver::bindings::aeron_threading_mode_enum;
 use rusteron_media_driver::{
     Aeron, AeronAsyncAddExclusivePublication, AeronCError, AeronCnc, AeronContext,
@@ -15,35 +15,18 @@ use rusteron_media_driver::{
 };
 use socket2::{Domain, Socket, Type};
 
-use super::AeronError;
+use super::{AeronError, directory};
 
 /// Socket buffer to request from the kernel, and maximum number of bytes that a sender has in
 /// flight: a quarter of a second of payloads at 8 MB/s. The window must fit into the socket's
 /// buffer.
-pub(super) const WINDOW_BYTES: usize = 2 << 20;
+pub const WINDOW_BYTES: usize = 2 << 20;
 /// Size of the driver's counters: room for 8,192 of them.
 const COUNTERS_BYTES: usize = 1 << 20;
 /// Shared memory that the driver itself needs, besides the streams.
 const DRIVER_BYTES: u64 = 16 << 20;
 /// Interval of the driver's timers, which find new peers and peers that are gone.
 const TIMER: Duration = Duration::from_millis(20);
-/// Times of silence after which hosts count as gone.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Silence {
-    /// A stream that is silent for this time has ended, and begins again with the next message.
-    /// Less than `voter`, so that a voter that the leader no longer waits for has already given up
-    /// the messages that it would miss.
-    pub(super) stream: Duration,
-    /// A voter that is silent for this time no longer counts for the flow control of payloads.
-    pub(super) voter: Duration,
-}
-
-impl Silence {
-    /// The values used in a cluster.
-    pub(super) const USUAL: Self =
-        Self { stream: Duration::from_millis(250), voter: Duration::from_millis(300) };
-}
-
 /// Longest interval between two status messages of a receiver.
 const STATUS_INTERVAL: Duration = Duration::from_millis(20);
 /// Longest delay before a receiver requests a missing part. Receivers use random delays, so that
@@ -56,23 +39,36 @@ const NEVER: Duration = Duration::from_hours(24);
 /// to which it may send: `snd-pos` and `snd-lmt`.
 const SENDER_POSITION: i32 = 2;
 const SENDER_LIMIT: i32 = 9;
-/// Id of the counter of the driver's errors.
+/// Ids of the driver's own counters.
+const NAKS_SENT: i32 = 5;
+const NAKS_RECEIVED: i32 = 6;
+const RETRANSMITS: i32 = 11;
 const ERRORS: i32 = 15;
+/// Maximum number of different errors that a driver reports.
+const ERRORS_REPORTED_MAX: usize = 64;
+/// Maximum number of publishers of one stream that get buffers here.
+const PUBLISHERS_MAX: i32 = 32;
 /// Timeout of adding a stream, which needs no answer of a peer.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The media driver and its client.
 #[derive(Debug)]
-pub(super) struct Driver {
+pub struct Driver {
     // Fields are dropped in this order.
     counters: AeronCountersReader,
     client: Aeron,
     media: AeronDriver,
+    /// Shows other processes that the directory is in use.
+    _lock: File,
+    directory: PathBuf,
+    /// Number of errors when the error log was last read, and the messages found there.
+    errors_seen: u64,
+    errors_reported: Vec<String>,
 }
 
 /// The positions of a publication, as its sender knows them.
 #[derive(Debug)]
-pub(super) struct Sending {
+pub struct Sending {
     counters: AeronCountersReader,
     position: i32,
     limit: i32,
@@ -80,12 +76,14 @@ pub(super) struct Sending {
 
 impl Sending {
     /// Position up to which everything is sent.
-    pub(super) fn position(&self) -> i64 {
+    #[must_use]
+    pub fn position(&self) -> i64 {
         self.value(self.position)
     }
 
     /// Position up to which the flow control of the receivers allows to send.
-    pub(super) fn limit(&self) -> i64 {
+    #[must_use]
+    pub fn limit(&self) -> i64 {
         self.value(self.limit)
     }
 
@@ -95,14 +93,13 @@ impl Sending {
 }
 
 impl Driver {
-    /// Starts the driver in `directory`. An existing directory is deleted first, because no driver
-    /// would answer in it. `bytes` is the shared memory that the streams need.
-    pub(super) fn start(
-        directory: &Path,
-        bytes: u64,
-        silence: Silence,
-    ) -> Result<Self, AeronError> {
-        check_room(directory, bytes)?;
+    /// Starts the driver in `directory`, and deletes the files that an earlier one left there.
+    /// `bytes` is the shared memory that the streams need. A stream has ended when its other end is
+    /// silent for `silence`.
+    #[doc(hidden)]
+    pub fn start(directory: &Path, bytes: u64, silence: Duration) -> Result<Self, AeronError> {
+        directory::clear(directory)?;
+        directory::check_room(directory, bytes + DRIVER_BYTES)?;
         let window = window_bytes().map_err(|source| AeronError::Socket { source })?;
         let path = directory.to_str().and_then(|path| CString::new(path).ok());
         let path = path.ok_or_else(|| AeronError::Path(directory.into()))?;
@@ -123,9 +120,10 @@ impl Driver {
             context.set_socket_so_rcvbuf(window)?;
             context.set_socket_so_sndbuf(window)?;
             context.set_rcv_initial_window_length(window)?;
+            context.set_stream_session_limit(PUBLISHERS_MAX)?;
             context.set_timer_interval_ns(nanos(TIMER))?;
-            context.set_image_liveness_timeout_ns(nanos(silence.stream))?;
-            context.set_publication_connection_timeout_ns(nanos(silence.stream))?;
+            context.set_image_liveness_timeout_ns(nanos(silence))?;
+            context.set_publication_connection_timeout_ns(nanos(silence))?;
             context.set_rcv_status_message_timeout_ns(nanos(STATUS_INTERVAL))?;
             context.set_nak_multicast_max_backoff_ns(nanos(NAK_BACKOFF))?;
             context.set_client_liveness_timeout_ns(nanos(NEVER))?;
@@ -139,37 +137,83 @@ impl Driver {
             context.set_driver_timeout_ms(nanos(NEVER) / 1_000_000)?;
             let client = Aeron::new(&context)?;
             client.start()?;
-            Ok(Self { counters: client.counters_reader(), client, media: driver })
+            Ok((driver, client))
         };
-        start().map_err(failed)
+        let (media, client) = start().map_err(failed)?;
+        Ok(Self {
+            counters: client.counters_reader(),
+            client,
+            media,
+            _lock: directory::lock(directory)?,
+            directory: directory.into(),
+            errors_seen: 0,
+            errors_reported: Vec::new(),
+        })
+    }
+
+    /// The directory through which clients reach the driver.
+    #[must_use]
+    pub fn directory(&self) -> &Path {
+        &self.directory
     }
 
     /// Sends, receives and runs due timers. Returns the amount of work done.
-    pub(super) fn step(&self) -> Result<usize, AeronError> {
+    ///
+    /// # Errors
+    /// [`AeronError::Stopped`].
+    pub fn step(&self) -> Result<usize, AeronError> {
         let stopped = |source| AeronError::Stopped { said: said(&source) };
         let work = self.media.main_do_work().map_err(stopped)?;
         let more = self.client.main_do_work().map_err(stopped)?;
         Ok(usize::try_from(work).unwrap_or(0) + usize::try_from(more).unwrap_or(0))
     }
 
-    /// Number of errors after which the driver continued, for example when there was no memory for
-    /// the stream of a peer.
-    pub(super) fn errors(&self) -> i64 {
-        self.counters.get_counter_value(ERRORS).unwrap_or(0)
+    /// Number of NAKs sent: requests to a publisher for lost packets.
+    #[must_use]
+    pub fn naks_sent(&self) -> u64 {
+        self.count(NAKS_SENT)
     }
 
-    /// The messages of these errors, each once.
-    pub(super) fn error_log(directory: &Path) -> Vec<String> {
-        let mut found = Vec::new();
-        let path = directory.to_str().and_then(|path| CString::new(path).ok());
-        if let Some(Ok(files)) = path.map(|path| AeronCnc::open(&path)) {
-            files.error_log_read_fn(|_, _, _, text| found.push(in_a_line(text)), 0);
+    /// Number of NAKs received from subscribers.
+    #[must_use]
+    pub fn naks_received(&self) -> u64 {
+        self.count(NAKS_RECEIVED)
+    }
+
+    /// Number of retransmissions that answered them.
+    #[must_use]
+    pub fn retransmits(&self) -> u64 {
+        self.count(RETRANSMITS)
+    }
+
+    fn count(&self, counter: i32) -> u64 {
+        self.counters.get_counter_value(counter).map_or(0, i64::cast_unsigned)
+    }
+
+    /// Messages of the errors after which the driver continued, such as a lack of memory for the
+    /// stream of a peer. Each is returned once.
+    pub fn new_errors(&mut self) -> &[String] {
+        let (errors, known) = (self.count(ERRORS), self.errors_reported.len());
+        if errors != self.errors_seen {
+            self.errors_seen = errors;
+            let reported = &mut self.errors_reported;
+            let path = self.directory.to_str().and_then(|path| CString::new(path).ok());
+            if let Some(Ok(files)) = path.map(|path| AeronCnc::open(&path)) {
+                let note = |_, _, _, text: &str| {
+                    let text = in_a_line(text);
+                    if reported.len() < ERRORS_REPORTED_MAX && !reported.contains(&text) {
+                        reported.push(text);
+                    }
+                };
+                files.error_log_read_fn(note, 0);
+            }
         }
-        found
+        &self.errors_reported[known..]
     }
 
     /// Adds a publication that only this thread writes to.
-    pub(super) fn publication(
+    #[doc(hidden)]
+    pub fn publication(
         &self,
         channel: &str,
         stream: i32,
@@ -181,7 +225,8 @@ impl Driver {
     }
 
     /// Adds a subscription.
-    pub(super) fn subscription(
+    #[doc(hidden)]
+    pub fn subscription(
         &self,
         channel: &str,
         stream: i32,
@@ -194,7 +239,8 @@ impl Driver {
     }
 
     /// The positions of a publication.
-    pub(super) fn sending(
+    #[doc(hidden)]
+    pub fn sending(
         &self,
         channel: &str,
         publication: &AeronExclusivePublication,
@@ -240,18 +286,6 @@ fn said(error: &AeronCError) -> String {
 
 fn in_a_line(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
-}
-
-/// Returns an error if the file system has too little room for the streams.
-fn check_room(directory: &Path, bytes: u64) -> Result<(), AeronError> {
-    let parent = directory.parent().unwrap_or(directory);
-    let failed = |source| AeronError::Directory { directory: parent.into(), source };
-    let free = file::free_bytes(parent).map_err(failed)?;
-    let needed = bytes + DRIVER_BYTES;
-    if free < needed {
-        return Err(AeronError::Room { directory: parent.into(), free, needed });
-    }
-    Ok(())
 }
 
 fn nanos(duration: Duration) -> u64 {

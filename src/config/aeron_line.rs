@@ -1,0 +1,112 @@
+//! The `[recovery.aeron]` section: a line of the feed over Aeron.
+
+use std::net::SocketAddrV4;
+use std::path::PathBuf;
+
+use serde::Deserialize;
+
+use super::aeron::{NO_AERON, PayloadStream, stream};
+use super::error::{ConfigError, Source};
+
+/// A line of the feed over Aeron. It leaves from [`Recovery::source`](super::Recovery::source).
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AeronLine {
+    /// The multicast group; `None` = each subscriber gets a copy of its own.
+    pub group: Option<SocketAddrV4>,
+    /// The UDP port of the group, or that at which subscribers ask for their copy.
+    pub port: u16,
+    /// Aeron's stream id.
+    pub stream: i32,
+    /// The file system in which the media driver makes its directory.
+    pub shared_memory: PathBuf,
+    /// The core that the line's thread is pinned to; `None` = not pinned.
+    pub core: Option<usize>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(super) struct AeronLineTable {
+    group: Option<String>,
+    control_port: Option<u16>,
+    stream: i32,
+    shared_memory: PathBuf,
+    core: Option<usize>,
+}
+
+impl Default for AeronLineTable {
+    fn default() -> Self {
+        let shared_memory = "/dev/shm".into();
+        Self { group: None, control_port: None, stream: 1001, shared_memory, core: None }
+    }
+}
+
+impl AeronLineTable {
+    /// `others` are the groups of the feed's other lines.
+    pub(super) fn prove(
+        self,
+        source: &Source,
+        others: [Option<SocketAddrV4>; 2],
+    ) -> Result<AeronLine, ConfigError> {
+        const TABLE: &str = "recovery.aeron";
+        source.rule(cfg!(feature = "aeron"), TABLE, "(a section)", NO_AERON)?;
+        let (group, port) = match stream(source, TABLE, (self.group, self.control_port), None, 1)? {
+            PayloadStream::Multicast { group, .. } => (Some(group), group.port()),
+            PayloadStream::Destinations { control_port } => (None, control_port),
+        };
+        if let Some(group) = group {
+            let is_taken = others.into_iter().flatten().any(|other| {
+                let distance = other.ip().to_bits().wrapping_sub(group.ip().to_bits());
+                other.port() == port && distance <= 1
+            });
+            let rule = "this address or the next one, which Aeron also uses, is the group of \
+                        another line of the feed";
+            source.rule(!is_taken, "recovery.aeron.group", group, rule)?;
+        }
+        let Self { stream, shared_memory, core, .. } = self;
+        Ok(AeronLine { group, port, stream, shared_memory, core })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::Config;
+    use crate::tests::MINIMAL;
+
+    fn parse(keys: &str) -> Result<AeronLine, String> {
+        let text = format!(
+            "{MINIMAL}[recovery]\nsecond_line = '239.9.9.14:9100'\n[recovery.aeron]\n{keys}"
+        );
+        let config = Config::parse(Path::new("node.toml"), &text).map_err(|e| e.to_string())?;
+        Ok(config.recovery().unwrap().aeron.clone().unwrap())
+    }
+
+    #[cfg(feature = "aeron")]
+    #[test]
+    fn a_line_has_a_free_pair_of_groups_or_a_control_port() {
+        let line = parse("group = '239.9.9.11:9100'").unwrap();
+        assert_eq!(line.group, Some("239.9.9.11:9100".parse().unwrap()));
+        assert_eq!(line.stream, rialto_net::aeron::FEED_STREAM);
+        let line = parse("control_port = 9103\nstream = 7").unwrap();
+        assert_eq!((line.group, line.port, line.stream), (None, 9_103, 7));
+        for (keys, said) in [
+            ("", "recovery.aeron.group or control_port = (neither is set)"),
+            ("group = '239.9.9.11:9100'\ncontrol_port = 1", "(both are set)"),
+            ("group = '239.9.9.12:9100'", "whose last number is odd"),
+            ("group = '239.9.9.9:9100'", "the group of another line"),
+            ("group = '239.9.9.13:9100'", "the group of another line"),
+        ] {
+            let error = parse(keys).unwrap_err();
+            assert!(error.contains(said), "{keys}: {error}");
+        }
+    }
+
+    #[cfg(not(feature = "aeron"))]
+    #[test]
+    fn a_build_without_aeron_refuses_the_line() {
+        assert!(parse("control_port = 9103").unwrap_err().contains("built without Aeron"));
+    }
+}

@@ -1,0 +1,44 @@
+//! The feed over Aeron in a venue, whose hosts all have the same file.
+
+use std::fs;
+
+use rialto_config::venue::Program;
+use rialto_site::{Port, Running, Scratch, Venue, VenuePlan, eventually, rialto};
+
+#[test]
+fn every_host_publishes_at_its_own_address_and_no_companion_gets_the_socket() {
+    let (claim, memory) = (Port::claim(), Scratch::in_memory());
+    let port = claim.address.port();
+    let keys = format!("control_port = {port}\nshared_memory = '{}'", memory.display());
+    let plan = VenuePlan::new(3).only(&[]).settings(&format!("[recovery.aeron]\n{keys}"));
+    let venue = Venue::start(&plan);
+    let mut command = rialto();
+    command.args(["feed", "--shared-memory"]).arg(&*memory);
+    for host in 1..=3 {
+        command.arg("--aeron").arg(format!("{}:{port}", venue.ip(host)));
+    }
+    let mut feed = Running::spawn(&mut command, &venue.folder.join("feed.log")).unwrap();
+    let mut publishers: Vec<_> = (1..=3).map(|_| feed.await_line("publisher ")).collect();
+    publishers.sort();
+    for (line, host) in publishers.iter().zip(1..) {
+        assert_eq!(*line, format!("publisher {}:{port} joined", venue.ip(host)));
+    }
+    eventually("the leader has a subscriber", || {
+        venue.counter(1, "recovery.aeron.connected") == Some(1)
+    });
+    venue.broker("ALFA01").buys(300, "ACME", "24.00");
+    feed.await_line("buy 300 ACME at 24.0000");
+    feed.stop();
+
+    let link = venue.companion(1, Program::Link);
+    let udp = fs::read_to_string("/proc/net/udp").unwrap();
+    let sockets = udp.lines().filter(|line| line.contains(&format!(":{port:04X} ")));
+    let inodes =
+        sockets.map(|line| format!("socket:[{}]", line.split_whitespace().nth(9).unwrap()));
+    let inodes: Vec<_> = inodes.collect();
+    assert!(inodes.len() >= 3, "{udp}");
+    for file in fs::read_dir(format!("/proc/{link}/fd")).unwrap().flatten() {
+        let file = fs::read_link(file.path()).unwrap_or_default().display().to_string();
+        assert!(!inodes.contains(&file), "the link has {file}");
+    }
+}
