@@ -54,6 +54,25 @@ fn with_replication_over_dpdk_a_failed_leader_is_replaced_without_losing_an_orde
 mod long {
     use super::*;
 
+    /// The options of `make cluster`.
+    #[cfg(feature = "dpdk")]
+    #[test]
+    fn over_dpdk_and_aeron_the_subscribers_books_equal_those_of_every_node() {
+        let options = "--backend dpdk --transport aeron --aeron-feed --election-ms auto";
+        let makefile = include_str!("../../Makefile").replace("$(BACKEND)", "dpdk");
+        assert!(makefile.contains(options));
+        let report = drill("whole", [2, 1, 1, 1], &options.split(' ').collect::<Vec<_>>());
+        assert_eq!(report["books_equal"], true, "{report}");
+        let feed = |key: &str| report["aeron_feed"][key].as_u64().unwrap();
+        assert!(feed("orders") > 10 && feed("aeron_publishers_joined") >= 3, "{report}");
+    }
+
+    #[cfg(feature = "dpdk")]
+    #[test]
+    fn over_dpdk_and_aeron_unicast_a_failed_leader_is_replaced_without_losing_an_order() {
+        drill("dpdk-unicast", [1, 1, 1, 1], &["--backend", "dpdk", "--transport", "aeron-unicast"]);
+    }
+
     #[test]
     fn over_udp_multicast_a_failed_leader_is_replaced_without_losing_an_order() {
         drill("udp-multicast", [1, 1, 1, 1], &["--transport", "udp-multicast"]);

@@ -29,6 +29,15 @@ const REPLAYED: Duration = Duration::from_secs(1);
 /// Time limit for the remaining acknowledgements when the drill ends.
 const END_MAX: Duration = Duration::from_secs(30);
 
+/// A quoting broker places every so many-th order away from the market, up to this order number
+/// and at one of so many prices.
+const QUOTE_EVERY: u32 = 25;
+const QUOTES_UNTIL: u32 = 25_000;
+const QUOTE_LEVELS: u32 = 20;
+/// The price at which brokers trade, and the tick size.
+const PRICE: u64 = 250_000;
+const TICK: u64 = 100;
+
 /// A broker: its credentials and its orders.
 #[derive(Clone)]
 pub(crate) struct Broker {
@@ -38,6 +47,8 @@ pub(crate) struct Broker {
     side: Side,
     /// Whether its orders rest in the book until another broker trades with them.
     rests: bool,
+    /// Whether it also places orders that never trade.
+    quotes: bool,
 }
 
 /// The answers that a broker has received.
@@ -71,7 +82,13 @@ impl Broker {
         let credentials = credentials(secrets, &port(number + 1)).ok_or(CliError::Credentials)?;
         let side = if number.is_multiple_of(2) { Side::Buy } else { Side::Sell };
         let rests = number | 1 < brokers;
-        Ok(Self { credentials, rate, side, rests })
+        Ok(Self { credentials, rate, side, rests, quotes: false })
+    }
+
+    /// Makes it leave some orders in the book, so that books that are compared are not empty.
+    pub(crate) const fn quoting(mut self) -> Self {
+        self.quotes = true;
+        self
     }
 
     /// Trades until `stop` is set and all orders are acknowledged. Sends to `back` the time when
@@ -157,13 +174,16 @@ impl Broker {
     }
 
     fn order(&self, number: u32) -> Enter {
+        let is_quote = self.quotes && number <= QUOTES_UNTIL && number.is_multiple_of(QUOTE_EVERY);
+        let away =
+            if is_quote { TICK * u64::from(1 + number / QUOTE_EVERY % QUOTE_LEVELS) } else { 0 };
         Enter::new(
             UserRefNum(number),
             self.side,
             Quantity(100),
             Symbol::new("ACME").expect("four letters"),
-            Price(250_000),
-            if self.rests { TimeInForce::Day } else { TimeInForce::ImmediateOrCancel },
+            Price(if self.side == Side::Buy { PRICE - away } else { PRICE + away }),
+            if self.rests || is_quote { TimeInForce::Day } else { TimeInForce::ImmediateOrCancel },
         )
     }
 }

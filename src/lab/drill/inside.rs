@@ -14,6 +14,7 @@ use rialto_config::secrets::PortSecrets;
 use rialto_event_store::Reader;
 
 use super::Args;
+use super::aeron_feed::{self, AeronSubscriber};
 use super::broker::{Broker, Traded, heard_of};
 use super::fault::Fault;
 use super::outcome::Outcome;
@@ -30,12 +31,15 @@ const LOOK: Duration = Duration::from_millis(5);
 
 pub(super) fn run(args: &Args, logs: &Path) -> Result<(), CliError> {
     let ended = network::stop_flag()?;
-    let cluster =
-        Cluster::begin_with(&args.setup(), &args.dir, logs, |text| match args.cluster_backend {
-            site::BackendArg::Kernel => text,
-            site::BackendArg::Dpdk => site::with_cluster_port(&text),
-        })?;
-    Drill { cluster }.go(args, &ended)?.tell(args.json, &args.dir)
+    let setup = args.setup()?;
+    let tables = if args.aeron_feed { aeron_feed::tables(logs) } else { String::new() };
+    let cluster = Cluster::begin_with(&setup, &args.dir, logs, |text| match args.cluster_backend {
+        site::BackendArg::Kernel => text + &tables,
+        site::BackendArg::Dpdk => site::with_cluster_port(&text) + &tables,
+    })?;
+    let subscriber = args.aeron_feed.then(|| AeronSubscriber::start(&cluster, &args.dir, logs));
+    let outcome = Drill { cluster }.go(args, setup.election_ms, subscriber.transpose()?, &ended)?;
+    outcome.tell(args.json, &args.dir)
 }
 
 /// A cluster whose leader is disturbed.
@@ -44,14 +48,22 @@ pub(crate) struct Drill {
 }
 
 impl Drill {
-    fn go(&mut self, args: &Args, ended: &AtomicBool) -> Result<Outcome, CliError> {
+    fn go(
+        &mut self,
+        args: &Args,
+        election_ms: u32,
+        subscriber: Option<AeronSubscriber>,
+        ended: &AtomicBool,
+    ) -> Result<Outcome, CliError> {
         let secrets = PortSecrets::read(&site::secrets(&args.dir))?;
         let stop = Arc::new(AtomicBool::new(false));
         let (back, backs) = channel();
         let heard_all = Arc::new(AtomicBool::new(false));
         let feed = follow_feed(Arc::clone(&heard_all))?;
         let brokers: Vec<Broker> = (0..args.brokers)
-            .map(|number| Broker::new(number, args.brokers, args.rate, &secrets))
+            .map(|number| {
+                Broker::new(number, args.brokers, args.rate, &secrets).map(Broker::quoting)
+            })
             .collect::<Result<_, _>>()?;
         let trading: Vec<JoinHandle<Traded>> = brokers
             .iter()
@@ -91,8 +103,13 @@ impl Drill {
         }
         heard_all.store(true, Ordering::Relaxed);
         let feed = feed.join().expect("the subscriber does not panic");
-        self.cluster.stop()?;
+        let aeron = match subscriber {
+            Some(subscriber) => Some(subscriber.finish(&mut self.cluster)?),
+            None => self.cluster.stop().map(|()| None)?,
+        };
         Ok(Outcome {
+            election_ms,
+            aeron,
             gaps,
             acknowledged: traded.iter().map(|traded| traded.acknowledged.len()).sum(),
             rejected: traded.iter().map(|traded| traded.rejected).sum(),

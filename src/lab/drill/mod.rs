@@ -4,7 +4,9 @@
 //! The command runs twice: the outer process makes a private network and starts the inner process
 //! in it, which runs the drill.
 
+mod aeron_feed;
 pub(super) mod broker;
+mod election;
 pub(super) mod fault;
 pub(super) mod inside;
 mod outcome;
@@ -16,6 +18,7 @@ use std::{fs, io};
 use clap::ValueEnum as _;
 use rialto_admin::CliError;
 
+use self::election::Election;
 use self::fault::Fault;
 use crate::network;
 use crate::network::Lab;
@@ -26,10 +29,12 @@ use crate::scratch::Scratch;
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     rialto cluster drill\n  \
-    rialto cluster drill --kills 30 --pauses 0 --partitions 0 --unplugs 0 --json\n\n\
+    rialto cluster drill --kills 30 --pauses 0 --partitions 0 --unplugs 0 --json\n  \
+    rialto cluster drill --backend dpdk --transport aeron --aeron-feed --election-ms auto\n\n\
     Three nodes run in separate network namespaces; brokers know one address, which moves with the \
     leader. The nodes' logs are in /dev/shm. The drill fails if an acknowledged order is lost or \
-    carried out twice, if a message of the feed is missing, or if the logs of two nodes differ.")]
+    carried out twice, if a message of the feed is missing, if the logs of two nodes differ, or if \
+    the books of the Aeron subscriber differ from theirs.")]
 pub struct Args {
     /// Number of times that the leader is killed (SIGKILL).
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(0..=10_000))]
@@ -58,9 +63,13 @@ pub struct Args {
     /// Transport of the messages between nodes.
     #[arg(long, value_enum, default_value_t = TransportArg::Udp)]
     transport: TransportArg,
-    /// Shortest silence of the leader before an election, in milliseconds.
-    #[arg(long, default_value_t = 250, value_parser = clap::value_parser!(u32).range(60..=10_000))]
-    election_ms: u32,
+    /// Every node also publishes the feed over Aeron, and `rialto feed --aeron` builds books.
+    #[arg(long)]
+    aeron_feed: bool,
+    /// Shortest silence of the leader before an election, in milliseconds; auto is the node's
+    /// default, or more if this host stalls too long for it.
+    #[arg(long, default_value = "250", value_parser = Election::parse)]
+    election_ms: Election,
     /// New directory for the nodes' configuration, control files and output; must be on a disk.
     #[arg(long, default_value = "rialto-drill")]
     dir: PathBuf,
@@ -87,19 +96,21 @@ impl Args {
     fn options(&self) -> String {
         let Self { kills, pauses, partitions, unplugs, brokers, rate, election_ms, .. } = self;
         let transport = self.transport.to_possible_value().expect("no value is hidden");
+        let feed = if self.aeron_feed { " --aeron-feed" } else { "" };
         format!(
             "--kills {kills} --pauses {pauses} --partitions {partitions} --unplugs {unplugs} \
              --brokers {brokers} --rate {rate} --election-ms {election_ms} --backend {} \
-             --cluster-backend {} --transport {}",
+             --cluster-backend {} --transport {}{feed}",
             self.backend.name(),
             self.cluster_backend.name(),
             transport.get_name()
         )
     }
 
-    const fn setup(&self) -> Setup {
-        let Self { backend, transport, election_ms, brokers, .. } = *self;
-        Setup { nodes: inside::NODES, backend, transport, election_ms, brokers }
+    fn setup(&self) -> io::Result<Setup> {
+        let Self { backend, transport, brokers, .. } = *self;
+        let election_ms = self.election_ms.ms(&self.dir)?;
+        Ok(Setup { nodes: inside::NODES, backend, transport, election_ms, brokers })
     }
 }
 

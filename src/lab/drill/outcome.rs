@@ -5,6 +5,7 @@ use std::time::Duration;
 use rialto_admin::CliError;
 use serde_json::{Map, Value, json};
 
+use super::aeron_feed::Subscribed;
 use super::fault::Fault;
 
 /// The results of a drill.
@@ -20,6 +21,9 @@ pub(super) struct Outcome {
     pub(super) feed_missing: u64,
     pub(super) feed_messages: u64,
     pub(super) are_equal: bool,
+    pub(super) election_ms: u32,
+    /// The results of the subscriber over Aeron, if there was one.
+    pub(super) aeron: Option<Subscribed>,
 }
 
 const FAULTS: [Fault; 4] = [Fault::Kill, Fault::Pause, Fault::Partition, Fault::Unplug];
@@ -28,7 +32,8 @@ impl Outcome {
     /// Prints the results on standard output.
     ///
     /// # Errors
-    /// If orders were lost, repeated or rejected, if feed messages are missing, or if logs differ.
+    /// If orders were lost, repeated or rejected, if feed messages are missing, or if logs or books
+    /// differ.
     pub(super) fn tell(&self, as_json: bool, dir: &std::path::Path) -> Result<(), CliError> {
         if as_json {
             println!("{}", self.report());
@@ -36,7 +41,8 @@ impl Outcome {
             self.say();
         }
         let Self { lost, doubled, rejected, feed_missing, are_equal, .. } = *self;
-        if lost + doubled > 0 || rejected + feed_missing > 0 || !are_equal {
+        let do_books_differ = self.aeron.as_ref().is_some_and(|feed| !feed.are_books_equal);
+        if lost + doubled > 0 || rejected + feed_missing > 0 || !are_equal || do_books_differ {
             return Err(CliError::Drill { dir: dir.to_owned() });
         }
         Ok(())
@@ -56,8 +62,13 @@ impl Outcome {
             "feed_messages": self.feed_messages,
             "feed_continuous": self.feed_missing == 0,
             "hashes_equal": self.are_equal,
+            "election_ms": self.election_ms,
         });
         report.extend(more.as_object().cloned().unwrap_or_default());
+        if let Some(Subscribed { summary, are_books_equal }) = &self.aeron {
+            report.insert("aeron_feed".to_owned(), summary.clone());
+            report.insert("books_equal".to_owned(), json!(are_books_equal));
+        }
         for fault in FAULTS {
             let name = match fault {
                 Fault::Kill => "gap_ms".to_owned(),
@@ -84,6 +95,16 @@ impl Outcome {
         println!("brokers reconnected {} times", self.reconnections);
         println!("feed: {} messages, {} missing", self.feed_messages, self.feed_missing);
         println!("logs equal: {}", self.are_equal);
+        if let Some(Subscribed { summary, are_books_equal }) = &self.aeron {
+            println!(
+                "Aeron subscriber: {} messages, {} missing, {} requested again; {} orders rest",
+                summary["feed_messages"],
+                summary["feed_missing"],
+                summary["feed_recovered"],
+                summary["orders"]
+            );
+            println!("its books equal those of every node: {are_books_equal}");
+        }
     }
 
     fn gaps_of(&self, fault: Fault) -> Vec<Duration> {

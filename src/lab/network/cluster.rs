@@ -98,6 +98,7 @@ impl Cluster {
         let site = &self.sites[at];
         let mut command = program_on(site.host, &self.program.path);
         command.arg("run").arg("--config").arg(site.config()).args(&self.program.options);
+        command.arg("--books-out").arg(site.books());
         if at == 0 && time == 1 {
             command.arg("--market").arg(site::market(&self.dir));
             command.arg("--secrets").arg(site::secrets(&self.dir));

@@ -42,7 +42,7 @@ impl NodeFile<'_> {
 }
 
 /// A path as a TOML string.
-pub(super) fn quoted(path: &Path) -> toml::Value {
+pub(crate) fn quoted(path: &Path) -> toml::Value {
     path.to_string_lossy().as_ref().into()
 }
 

@@ -100,6 +100,11 @@ impl Site {
         self.dir.join(format!("node{}.toml", self.host))
     }
 
+    /// The file to which the node writes its books when it stops.
+    pub(crate) fn books(&self) -> PathBuf {
+        self.dir.join(format!("node{}.books", self.host))
+    }
+
     pub(crate) fn events(&self) -> PathBuf {
         self.logs.join("events")
     }
