@@ -24,6 +24,8 @@ export PATH := $(HOME)/.cargo/bin:$(CURDIR)/.cmake/bin:$(CURDIR)/target/tools/bi
 # Aeron's C driver is built for machines of the last fifteen years, not for this very one.
 ifeq ($(shell uname -m),x86_64)
 export RUSTERON_C_MARCH ?= x86-64-v2
+else ifeq ($(shell uname -m),aarch64)
+export RUSTERON_C_MARCH ?= armv8-a
 endif
 MAKEFLAGS += --no-print-directory
 # With --workspace every dependency has the same features whichever programs are built, so none is
@@ -31,7 +33,7 @@ MAKEFLAGS += --no-print-directory
 BUILD := cargo build --release --locked --workspace
 RIALTO := $${CARGO_TARGET_DIR:-target}/release/rialto
 .DEFAULT_GOAL := help
-.PHONY: help run cluster soak bench check test test-long dist deb setup setup-bench setup-test
+.PHONY: help run cluster soak bench check test test-long dist deb setup setup-aeron setup-bench setup-test
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-9s %s\n", $$1, $$2 }' Makefile
@@ -41,10 +43,11 @@ run: setup ## build, then the demo with its web page; DURATION=60 RATE=20000 BAC
 	@$(RIALTO) demo $(if $(DURATION),--duration $(DURATION)) \
 		$(if $(RATE),--rate $(RATE)) --backend $(BACKEND) --dir $(DIR)
 
-cluster: setup ## build, then three nodes whose leader is killed, stopped and cut off; KILLS=3
+cluster: setup-aeron ## build, then three nodes over DPDK and Aeron whose leader fails in four ways; KILLS=3
 	@rm -rf target/cluster
-	@$(BUILD) --bin rialto
-	@$(RIALTO) cluster drill --kills $(KILLS) --dir target/cluster
+	@$(BUILD) --features aeron --bin rialto
+	@$(RIALTO) cluster drill --backend $(BACKEND) --transport aeron --aeron-feed --election-ms auto \
+		--kills $(KILLS) --dir target/cluster
 
 soak: setup-test ## build, then a whole venue under all faults, checked against its log; MINUTES=30 SEED=7
 	@rm -rf target/soak
@@ -67,14 +70,18 @@ test: ## everything that a change must pass
 test-long: ## slow tests, new seeds, fuzzing, released programs, the package; PARTS="fuzz seeds"
 	@.ci/test-long.sh $(PARTS)
 
-dist: setup ## the programs rialto and rialto-bench, optimised for what they do most often
+dist: setup-aeron ## the programs rialto and rialto-bench, optimised for what they do most often
 	@hwconfig/dist.sh
 
-deb: setup ## a Debian package with all programs, in target/debian, tried in a tree of its own
+deb: setup-aeron ## a Debian package with all programs, in target/debian, tried in a tree of its own
 	@hwconfig/deb.sh
 
 setup: ## system packages and tool chain, where missing
 	@hwconfig/setup.sh
+
+# And CMake, which builds Aeron's media driver.
+setup-aeron:
+	@hwconfig/setup.sh aeron
 
 # And wrk, with which `rialto bench api` asks the web server for books.
 setup-bench:

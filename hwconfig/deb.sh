@@ -11,13 +11,13 @@ built=target/$PROFILE
 
 say() { echo "deb: $*" >&2; }
 
-PATH=$PWD/target/tools/bin:$PATH
+PATH=$PWD/.cmake/bin:$PWD/target/tools/bin:$PATH
 export PATH
 if ! command -v cargo-deb >/dev/null; then
     say "installing cargo-deb $CARGO_DEB in target/tools"
     cargo install --locked --version "$CARGO_DEB" --no-default-features --root target/tools cargo-deb
 fi
-cargo build --locked --workspace --bins --profile "$PROFILE"
+cargo build --locked --workspace --features aeron --bins --profile "$PROFILE"
 rm -rf target/share
 "$built/rialto" manual target/share
 package=$(cargo deb --no-build --locked --profile "$PROFILE")

@@ -7,7 +7,7 @@
 set -eu
 cd "$(dirname "$0")/.."
 
-PROGRAMS="--package rialto --package rialto-bench"
+PROGRAMS="--package rialto --package rialto-bench --features aeron"
 PROFILE=${PROFILE:-dist}
 target=${CARGO_TARGET_DIR:-target}
 # The programs that count, their logs and their counts. Removed at the end.

@@ -1,8 +1,8 @@
 #!/bin/sh
 # Makes this machine able to build and run Rialto: system packages and the Rust tool chain; with the
-# argument `bench`, able to run every benchmark; with `check`, able to lint it and run unit tests; with
-# `test`, able to test it too: programs of others that speak the same protocols; with `long`, able to
-# run `make test-long`.
+# argument `aeron`, able to build it with Aeron; with `bench`, able to run every benchmark; with `check`,
+# able to lint it and run unit tests; with `test`, able to test it too: programs of others that speak the
+# same protocols; with `long`, able to run `make test-long`.
 # Changes nothing that is there already; says what it does on stderr. Called by the Makefile.
 set -eu
 
@@ -52,9 +52,11 @@ missing_commands() {
 missing_other_packages() {
     [ "$purpose" != bench ] || missing_commands "$BENCH_COMMANDS"
     case $purpose in run | bench) return 0 ;; esac
+    [ "$purpose" != aeron ] || ! has_cmake || return 0
+    python3 -c 'import ensurepip, venv' 2>/dev/null || printf 'python3-venv '
+    [ "$purpose" != aeron ] || return 0
     missing_commands "$TEST_COMMANDS"
     [ "$purpose" != long ] || missing_commands perf:linux-perf
-    python3 -c 'import ensurepip, venv' 2>/dev/null || printf 'python3-venv '
     # The header files with which QuickFIX is compiled.
     python3 -c 'import os, sysconfig; os.stat(sysconfig.get_path("include") + "/Python.h")' \
         2>/dev/null || printf 'python3-dev '
@@ -118,7 +120,7 @@ check_other_system() {
         stop_for "what corresponds to Debian's $(echo $PACKAGES)"
     fi
     missing=$(missing_other_packages)
-    [ -z "$missing" ] || { say "\`make $purpose\` needs these programs, under Debian's names:"; stop_for "$missing"; }
+    [ -z "$missing" ] || { say "these programs are missing, under Debian's names:"; stop_for "$missing"; }
 }
 
 # Only when the lock file is not the one of the last time: needs the network, and removes first.
@@ -187,8 +189,8 @@ check_rust() {
 
 purpose=${1:-run}
 case $purpose in
-    run | bench | check | test | long) ;;
-    *) stop "usage: setup.sh [run|bench|check|test|long]" ;;
+    run | aeron | bench | check | test | long) ;;
+    *) stop "usage: setup.sh [run|aeron|bench|check|test|long]" ;;
 esac
 
 if command -v dpkg-query >/dev/null && command -v apt-get >/dev/null; then
@@ -199,6 +201,7 @@ fi
 check_rust
 case $purpose in run | bench) exit 0 ;; esac
 install_cmake
+[ "$purpose" != aeron ] || exit 0
 install_ruff
 install_cargo_command cargo-nextest 0.9.143
 [ "$purpose" != check ] || exit 0

@@ -10,7 +10,8 @@ trade() {
     cd "$1"
     rialto=$1/usr/bin/rialto
     examples=$1/usr/share/doc/rialto/examples
-    "$rialto" init --market "$examples/market-small.toml" --directory venue
+    printf '[recovery]\nrequests = "127.0.0.1:9101"\naeron.group = "239.9.9.11:9100"\n' >settings.toml
+    "$rialto" init --market "$examples/market-small.toml" --settings settings.toml --directory venue
     "$rialto" run --config venue/node.toml >ready 2>log &
     node=$!
     trap 'kill "$node" 2>/dev/null || true; wait "$node" || true' EXIT
@@ -23,6 +24,11 @@ trade() {
     client ALFA01 buy 100 ACME 25.00 >bought
     cat bought
     grep -q executed bought
+    "$rialto" feed --aeron 239.9.9.11:9100 --recover 127.0.0.1:9101 >feed &
+    feed=$!
+    until grep executed feed; do kill -0 "$feed"; sleep 0.1; done
+    kill "$feed"
+    wait "$feed"
     # The node runs the programs that check the host, store its trades and serve its page.
     until grep -q 'host checked' log; do sleep 0.1; done
     database=venue/reporter/report.db

@@ -33,10 +33,11 @@ pub(super) fn run(args: &Args, logs: &Path) -> Result<(), CliError> {
     let ended = network::stop_flag()?;
     let setup = args.setup()?;
     let tables = if args.aeron_feed { aeron_feed::tables(logs) } else { String::new() };
-    let cluster = Cluster::begin_with(&setup, &args.dir, logs, |text| match args.cluster_backend {
-        site::BackendArg::Kernel => text + &tables,
-        site::BackendArg::Dpdk => site::with_cluster_port(&text) + &tables,
-    })?;
+    let cluster =
+        Cluster::begin_with(&setup, &args.dir, logs, |text| match args.cluster_backend {
+            site::BackendArg::Kernel => text + &tables,
+            site::BackendArg::Dpdk => site::with_cluster_port(&text) + &tables,
+        })?;
     let subscriber = args.aeron_feed.then(|| AeronSubscriber::start(&cluster, &args.dir, logs));
     let outcome = Drill { cluster }.go(args, setup.election_ms, subscriber.transpose()?, &ended)?;
     outcome.tell(args.json, &args.dir)
