@@ -16,8 +16,8 @@ use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::process::give_way;
 use serde::Deserialize;
 
-/// How long the checks may take. They usually take a tenth of a second.
-const TIME_MAX: Duration = Duration::from_secs(10);
+/// How long the checks may take. They usually take a tenth of a second, but longer during a boot.
+const TIME_MAX: Duration = Duration::from_secs(60);
 /// How long to wait for a process that was killed. One that hangs in the kernel stays.
 const END_MAX: Duration = Duration::from_secs(1);
 
@@ -97,7 +97,7 @@ impl HostChecks {
     /// Waits for the results.
     ///
     /// # Errors
-    /// There are none: the process failed, or took longer than 10 s.
+    /// There are none: the process failed, or took longer than 60 s.
     pub fn wait(self) -> io::Result<Self> {
         Ok(Self(State::Done(self.results()?)))
     }

@@ -14,6 +14,8 @@ pub(crate) enum Outcome {
     /// The kernel accepted the write, but the setting reads as this other value.
     Taken(String),
     Refused(Unread),
+    /// The setting was not restored, because this process or program needs it.
+    InUse(String),
 }
 
 /// Formats what follows the description of the change: nothing, or the failure.
@@ -23,6 +25,7 @@ impl Display for Outcome {
             Self::Done => Ok(()),
             Self::Taken(value) => write!(to, "; FAILED: the value is {value}"),
             Self::Refused(why) => write!(to, "; FAILED: {why}"),
+            Self::InUse(user) => write!(to, "; in use by {user}"),
         }
     }
 }
@@ -57,28 +60,44 @@ pub(crate) fn drifted(host: &Host, state: &State) -> Vec<(Changed, String)> {
     drifted.collect()
 }
 
-/// Restores the value that each setting had before its first change, in reverse order. Clears the
-/// journal if all settings were restored; otherwise the next `revert` tries again.
+/// Restores the value that each setting had before its first change, in reverse order, except cards
+/// and huge pages that are in use. Settings that were not restored stay in the journal, for the
+/// next `revert`.
 pub(crate) fn revert(
     host: &Host,
     journal: &mut Journal,
     mut report: impl FnMut(&Changed, &Outcome),
 ) -> Result<bool, JournalError> {
-    let mut all_done = true;
+    let mut restored = Vec::new();
     for changed in journal.state.changed.iter().rev() {
-        let outcome = match changed.place.value(host) {
-            Ok(now) if now == changed.original => Outcome::Done,
+        let Changed { place, original, .. } = changed;
+        let outcome = match place.value(host) {
+            Ok(now) if now == *original => Outcome::Done,
             // The interface was removed, and its settings with it.
-            _ if !changed.place.is_there(host) => Outcome::Done,
-            _ => change(host, &changed.place, &changed.original).0,
+            _ if !place.is_there(host) => Outcome::Done,
+            _ => match place.user(host, original) {
+                Some(user) => Outcome::InUse(user),
+                None => match change(host, place, original).0 {
+                    // A card that had no driver gets the one that the kernel chooses.
+                    Outcome::Taken(now) if original.is_empty() && now != changed.after() => {
+                        Outcome::Done
+                    }
+                    outcome => outcome,
+                },
+            },
         };
-        all_done &= matches!(outcome, Outcome::Done);
+        restored.extend(matches!(outcome, Outcome::Done).then(|| changed.clone()));
         report(changed, &outcome);
     }
-    if all_done {
+    if restored.len() == journal.state.changed.len() {
         journal.forget()?;
+        return Ok(true);
     }
-    Ok(all_done)
+    for changed in restored {
+        journal.begin(&changed.place, changed.after(), &changed.original)?;
+        journal.end(changed.original)?;
+    }
+    Ok(false)
 }
 
 /// Writes a setting and reads it again. Returns the value read, if there is one.

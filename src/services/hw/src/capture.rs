@@ -42,8 +42,8 @@ pub(crate) fn run(host: Host, args: &TargetArgs) -> Result<u8, HwError> {
     // serves commands with other arguments.
     let chosen = std::mem::replace(&mut target.nics, Nic::all(&host)?);
     target.nics.extend(chosen.into_iter().filter(|card| card.pci.is_none()));
-    let cards: Vec<_> = target.nics.iter().map(|card| card.pci.clone()).collect();
-    for dpdk in [target.dpdk.clone(), None].into_iter().chain(cards) {
+    let cards: Vec<_> = target.nics.iter().map(|card| Vec::from_iter(card.pci.clone())).collect();
+    for dpdk in [target.dpdk.clone(), Vec::new()].into_iter().chain(cards) {
         target.dpdk = dpdk;
         checks::all().for_each(|check| drop(check.judge(&host, &target)));
     }

@@ -10,19 +10,26 @@ use clap::Subcommand;
 
 use crate::apply::{self, Outcome};
 use crate::change::{Change, Place};
-use crate::checks::{self, Status};
+use crate::checks::{self, Judged, Status};
 use crate::commands::{DONE, FAILS, HwError, JournalArgs};
 use crate::guard::Guards;
 use crate::host::Host;
 use crate::nic::{Nic, PCI};
 use crate::plan::Step;
-use crate::report;
-use crate::say;
 use crate::target::{NodeFile, TargetArgs};
+use crate::{report, say, users};
 
 /// The checks of what DPDK needs for a card, in the order in which problems are fixed.
-const NEEDS: &[&str] =
-    &["host-network", "iommu", "vfio", "card-driver", "hugepages", "hugetlbfs", "locked-memory"];
+const NEEDS: &[&str] = &[
+    "host-network",
+    "iommu",
+    "vfio",
+    "card-driver",
+    "dpdk-driver",
+    "hugepages",
+    "hugetlbfs",
+    "locked-memory",
+];
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum NicCommand {
@@ -48,7 +55,7 @@ pub(crate) enum NicCommand {
         #[arg(long, value_name = "ADDRESS")]
         peer: Option<Ipv4Addr>,
     },
-    /// Bind a card to the driver that DPDK needs
+    /// Bind a card to the driver that DPDK needs, until the next boot
     Bind(BindArgs),
     /// Bind a card to the kernel's driver again
     Unbind(BindArgs),
@@ -62,39 +69,56 @@ pub(crate) struct BindArgs {
     journal: JournalArgs,
 }
 
-/// Why a card was not bound.
+/// Why a card cannot be bound.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Obstacle {
+    #[error("it carries {0}")]
+    Vital(String),
+    #[error(
+        "the kernel uses it for {carries}. Remove its addresses first: ip address flush dev \
+         {interface}"
+    )]
+    Used { carries: String, interface: String },
+    #[error(
+        "its driver is {0}, but its interface is in the network of a container or of the host. \
+         Run this command there"
+    )]
+    Elsewhere(String),
+    #[error("it is not a PCI device")]
+    NoDevice,
+    #[error("DPDK needs no other driver for {0}")]
+    Beside(String),
+    #[error("its IOMMU group also contains {0}, which the kernel uses")]
+    Group(String),
+    #[error("it has no IOMMU group, which {driver} needs: see rialto hw nic probe {address}")]
+    NoGroup { address: String, driver: String },
+}
+
+/// Error of a command for a card.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BindError {
-    #[error("{card} was not bound: it carries {carries}")]
-    Vital { card: String, carries: String },
-    #[error(
-        "{card} was not bound: the kernel uses it for {carries}. Remove its addresses first: \
-         ip address flush dev {interface}"
-    )]
-    Used { card: String, carries: String, interface: String },
-    #[error(
-        "{card} was not bound: its driver is {driver}, but its interface is in the network of a \
-         container or of the host. Run this command there"
-    )]
-    Elsewhere { card: String, driver: String },
+    #[error("{card} was not bound: {why}")]
+    Refused { card: String, why: Obstacle },
+    #[error("{card} was not unbound: it is in use by {user}. Stop the node first")]
+    Busy { card: String, user: String },
     #[error("{0} is not a PCI device and cannot be bound")]
     NoDevice(String),
-    #[error("{card} was not bound: DPDK needs no other driver for {title}")]
-    Beside { card: String, title: String },
-    #[error("the driver {driver} is not loaded: modprobe {driver}")]
-    NotLoaded { driver: String },
-    #[error("{card} was not bound: its IOMMU group also contains {others}, which the kernel uses")]
-    Group { card: String, others: String },
     #[error("{}: {error}; rialto must be in the same directory as this program", program.display())]
     NoProgram { program: PathBuf, error: io::Error },
-    #[error("{card} has no IOMMU group, which {driver} needs: see rialto hw nic probe {card}")]
-    NoGroup { card: String, driver: String },
+}
+
+impl Obstacle {
+    fn of(self, card: &Nic) -> HwError {
+        BindError::Refused { card: card.to_string(), why: self }.into()
+    }
 }
 
 pub(crate) fn run(host: &Host, command: &NicCommand) -> Result<u8, HwError> {
     match command {
         NicCommand::List => list(host),
-        NicCommand::Probe { card, config } => probe(host, card, config.as_deref()),
+        NicCommand::Probe { card, config } => {
+            Ok(if probe(host, card, config.as_deref())? == Verdict::Usable { DONE } else { FAILS })
+        }
         NicCommand::Selftest { config, peer } => selftest(host, config, *peer),
         NicCommand::Bind(args) => bind(host, args),
         NicCommand::Unbind(args) => unbind(host, args),
@@ -111,27 +135,55 @@ fn list(host: &Host) -> Result<u8, HwError> {
         let node = card.node.map(|node| format!(", NUMA node {node}")).unwrap_or_default();
         let carries =
             card.guard.as_ref().map(|what| format!(", carries {what}")).unwrap_or_default();
-        say(format_args!("{card}: {driver}{node}{carries}; {}", card.profile.title));
+        let user = card.pci.as_deref().and_then(|address| users::of_card(host, address));
+        let user = user.map(|user| format!(", in use by {user}")).unwrap_or_default();
+        say(format_args!("{card}: {driver}{node}{carries}{user}; {}", card.profile.title));
         card.profile.notes.iter().for_each(|note| say(format_args!("    {note}")));
     }
     Ok(DONE)
 }
 
-fn probe(host: &Host, name: &str, config: Option<&Path>) -> Result<u8, HwError> {
+/// Whether DPDK can use a card now.
+#[derive(PartialEq, Eq)]
+enum Verdict {
+    Usable,
+    Unknown,
+    Unusable,
+}
+
+fn probe(host: &Host, name: &str, config: Option<&Path>) -> Result<Verdict, HwError> {
     let mut target = TargetArgs::for_card(name, config).target(host)?;
-    target.dpdk = target.nics.first().and_then(|card| card.pci.clone());
-    if target.dpdk.is_none() {
+    let Some(address) = target.nics[0].pci.clone() else {
         return Err(BindError::NoDevice(name.to_owned()).into());
-    }
+    };
+    target.dpdk = vec![address.clone()];
+    let (card, ports) = (&target.nics[0], target.node.ports());
     let needs = NEEDS.iter().filter_map(|id| checks::all().find(|check| check.id == *id));
     let judged: Vec<_> = needs.map(|check| check.judge(host, &target)).collect();
     say(report::table(&target, &judged));
-    let Some(missing) = judged.iter().find(|judged| judged.status > Status::Info) else {
-        say("DPDK can use this card");
-        return Ok(DONE);
+    if let Some(missing) = judged.iter().find(|judged| judged.status > Status::Info) {
+        say(format_args!("fix first: {}", missing.check.id));
+        return Ok(Verdict::Unusable);
+    }
+    // A check that was skipped proves nothing, unless the card does not need it.
+    let is_needed = |id: &str| match id {
+        "iommu" | "vfio" => card.needs_vfio(),
+        "dpdk-driver" => !card.id.as_ref().is_some_and(|id| card.profile.ids.contains(id)),
+        "hugepages" => ports.has_huge_pages(),
+        "hugetlbfs" => !ports.has_pages_without_files(),
+        _ => true,
     };
-    say(format_args!("fix first: {}", missing.check.id));
-    Ok(FAILS)
+    let is_open = |judged: &&Judged| judged.status == Status::Skip && is_needed(judged.check.id);
+    if let Some(user) = users::of_card(host, &address) {
+        say(format_args!("the card is in use by {user}"));
+        return Ok(Verdict::Unusable);
+    }
+    if let Some(Judged { check, .. }) = judged.iter().find(is_open) {
+        say(format_args!("{} was skipped; try the card: rialto hw nic selftest", check.id));
+        return Ok(Verdict::Unknown);
+    }
+    say("DPDK can use this card");
+    Ok(Verdict::Usable)
 }
 
 /// Checks what DPDK needs, then runs `rialto`, which is linked with DPDK, to send and receive.
@@ -139,10 +191,11 @@ fn selftest(host: &Host, config: &Path, peer: Option<Ipv4Addr>) -> Result<u8, Hw
     if !host.is_machine() {
         return Err(HwError::OnlyHere);
     }
-    if let Some(card) = NodeFile::read(config)?.dpdk_card()
-        && probe(host, card, Some(config))? != DONE
-    {
-        return Ok(FAILS);
+    for card in NodeFile::read(config)?.ports().cards() {
+        // A card that may work is tried.
+        if probe(host, &card, Some(config))? == Verdict::Unusable {
+            return Ok(FAILS);
+        }
     }
     let failed =
         |program: &Path, error| BindError::NoProgram { program: program.to_owned(), error };
@@ -157,49 +210,53 @@ fn selftest(host: &Host, config: &Path, peer: Option<Ipv4Addr>) -> Result<u8, Hw
     Ok(if status.success() { DONE } else { FAILS })
 }
 
-/// The card with that name, to change its driver.
-fn card(host: &Host, name: &str) -> Result<Nic, HwError> {
-    let mut cards = Nic::choose(host, &[name.to_owned()], None)?;
-    let card = cards.remove(0);
-    match card.used_elsewhere() {
-        None => Ok(card),
-        Some(driver) => {
-            let (card, driver) = (card.to_string(), driver.to_owned());
-            Err(BindError::Elsewhere { card, driver }.into())
-        }
+/// The PCI address of a card and the driver to bind it to, unless something forbids that. `fellows`
+/// are cards that are bound together with this one.
+pub(crate) fn obstacle(
+    host: &Host,
+    card: &Nic,
+    fellows: &[String],
+) -> Result<(String, String), Obstacle> {
+    let address = card.pci.clone().ok_or(Obstacle::NoDevice)?;
+    if let Some(driver) = card.used_elsewhere() {
+        return Err(Obstacle::Elsewhere(driver.to_owned()));
     }
+    if let Some(carries) = &card.guard {
+        return Err(Obstacle::Vital(carries.clone()));
+    }
+    let others = card.group_members_in_use(host, fellows);
+    if !others.is_empty() {
+        return Err(Obstacle::Group(others.join(", ")));
+    }
+    if let Some(interface) = card.interface.clone()
+        && let Some(carries) = Guards::read(host).used(host, &interface)
+    {
+        return Err(Obstacle::Used { carries, interface });
+    }
+    let beside = || Obstacle::Beside(card.profile.title.clone());
+    let driver = card.profile.dpdk_driver.clone().ok_or_else(beside)?;
+    let has_group = host.link(&format!("{PCI}/{address}/iommu_group")).is_some();
+    if !has_group && !checks::works_without_iommu(host) {
+        return Err(Obstacle::NoGroup { address, driver });
+    }
+    Ok((address, driver))
 }
 
 fn bind(host: &Host, args: &BindArgs) -> Result<u8, HwError> {
-    let card = card(host, &args.card)?;
-    let (name, others) = (card.to_string(), card.group_members_in_use(host));
-    let Some(address) = &card.pci else { return Err(BindError::NoDevice(name).into()) };
-    if let Some(carries) = card.guard {
-        return Err(BindError::Vital { card: name, carries }.into());
+    let card = Nic::choose(host, std::slice::from_ref(&args.card), None)?.remove(0);
+    let (address, driver) = obstacle(host, &card, &[]).map_err(|why| why.of(&card))?;
+    if card.driver.as_ref() == Some(&driver) {
+        say(format_args!("{address} is bound to {driver}"));
+        return Ok(DONE);
     }
-    if !others.is_empty() {
-        return Err(BindError::Group { card: name, others: others.join(", ") }.into());
-    }
-    if let Some(interface) = card.interface {
-        let used = Guards::read(host).used(host, &interface);
-        if let Some(carries) = used {
-            return Err(BindError::Used { card: name, carries, interface }.into());
-        }
-    }
-    let Some(driver) = card.profile.dpdk_driver else {
-        return Err(BindError::Beside { card: name, title: card.profile.title }.into());
-    };
-    if !host.has(&format!("/sys/bus/pci/drivers/{driver}")) {
-        return Err(BindError::NotLoaded { driver }.into());
-    }
-    if host.link(&format!("{PCI}/{address}/iommu_group")).is_none() {
-        return Err(BindError::NoGroup { card: address.clone(), driver }.into());
-    }
-    change(host, args, address, &driver)
+    change(host, args, &address, &driver)
 }
 
 fn unbind(host: &Host, args: &BindArgs) -> Result<u8, HwError> {
-    let card = card(host, &args.card)?;
+    let card = Nic::choose(host, std::slice::from_ref(&args.card), None)?.remove(0);
+    if let Some(driver) = card.used_elsewhere() {
+        return Err(Obstacle::Elsewhere(driver.to_owned()).of(&card));
+    }
     match (&card.pci, &card.interface) {
         (None, _) => Err(BindError::NoDevice(card.to_string()).into()),
         (_, Some(interface)) => {
@@ -208,7 +265,10 @@ fn unbind(host: &Host, args: &BindArgs) -> Result<u8, HwError> {
             ));
             Ok(DONE)
         }
-        (Some(address), None) => change(host, args, address, ""),
+        (Some(address), None) => match users::of_card(host, address) {
+            Some(user) => Err(BindError::Busy { card: address.clone(), user }.into()),
+            None => change(host, args, address, ""),
+        },
     }
 }
 
@@ -234,8 +294,8 @@ fn change(host: &Host, args: &BindArgs, address: &str, driver: &str) -> Result<u
             ));
             status = FAILS;
         }
-        Outcome::Refused(why) => {
-            say(format_args!("FAILED: {why}"));
+        Outcome::Refused(_) | Outcome::InUse(_) => {
+            say(format_args!("{address}{outcome}"));
             status = FAILS;
         }
     })?;

@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::ethtool::{Setting, Value};
 use crate::host::{Host, Unread};
-use crate::nic::{NET, PCI};
+use crate::nic::{NET, PCI, USER_DRIVERS};
+use crate::users;
 
 /// A setting that can be changed and restored while the host runs.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -52,6 +53,25 @@ impl Place {
         }
     }
 
+    /// What uses the setting, so that it must not go back to `original`: a card that a process has
+    /// opened, or huge pages beyond the original number.
+    pub(crate) fn user(&self, host: &Host, original: &str) -> Option<String> {
+        match self {
+            Self::Driver(address) => users::of_card(host, address),
+            Self::File(path) => {
+                let directory = path.strip_suffix("/nr_hugepages")?;
+                let free = host.number(&format!("{directory}/free_hugepages")).ok()?;
+                let used = host.number(path).ok()?.saturating_sub(free);
+                if users::rialto_has_huge_pages(host) {
+                    Some("a running node".to_owned())
+                } else {
+                    (used > original.parse().ok()?).then(|| "another process".to_owned())
+                }
+            }
+            Self::Ethtool { .. } => None,
+        }
+    }
+
     /// Writes a value. The kernel may adjust it; [`Place::value`] returns the result.
     pub(crate) fn set(&self, host: &Host, value: &str) -> Result<(), Unread> {
         match self {
@@ -60,6 +80,10 @@ impl Place {
                 host.change(&known(setting)?.command(interface, value))
             }
             Self::Driver(address) => {
+                // Before the card loses the driver that it has.
+                if USER_DRIVERS.contains(&value) {
+                    load(host, value)?;
+                }
                 let device = format!("{PCI}/{address}");
                 let wanted = format!("{device}/driver_override");
                 host.write(&wanted, value)?;
@@ -72,6 +96,16 @@ impl Place {
             }
         }
     }
+}
+
+/// Loads the module of a PCI driver, unless the kernel has the driver.
+fn load(host: &Host, driver: &str) -> Result<(), Unread> {
+    if host.has(&format!("/sys/bus/pci/drivers/{driver}")) {
+        return Ok(());
+    }
+    let what = || format!("the driver {driver} is not loaded");
+    host.change(&format!("modprobe {driver}"))
+        .map_err(|why| Unread::Failed(what(), why.to_string()))
 }
 
 /// The setting with a name that was read from a file.
@@ -120,7 +154,10 @@ impl Change {
                 || format!("# {setting} is not known"),
                 |setting| setting.command(&quoted(interface), &quoted(&self.value)),
             ),
-            Place::Driver(address) => format!("rialto hw nic bind {address}"),
+            Place::Driver(address) if USER_DRIVERS.contains(&self.value.as_str()) => {
+                format!("rialto hw nic bind {address}")
+            }
+            Place::Driver(address) => format!("rialto hw nic unbind {address}"),
         }
     }
 }

@@ -7,11 +7,12 @@ use clap::ValueEnum;
 
 use crate::apply::{self, Outcome};
 use crate::cards::BindError;
+use crate::change::Place;
 use crate::checks::{self, Check, Judged, Status};
 use crate::host::{self, Host, Unread};
 use crate::journal::{Changed, Journal, JournalError, State};
 use crate::nic::NicError;
-use crate::plan::Plan;
+use crate::plan::{Plan, Step};
 use crate::target::{Target, TargetArgs, TargetError};
 use crate::topology::NoCore;
 use crate::{report, say};
@@ -238,15 +239,28 @@ pub(crate) fn apply(host: &Host, args: &ApplyArgs) -> Result<u8, HwError> {
     }
     // Locks before it reads the settings, so that no other apply changes them in between.
     let mut journal = args.journal.open(host)?;
-    let plan = args.chosen.plan(host)?;
-    let mut failed = 0;
-    apply::apply(host, &mut journal, &plan.changes, |step, outcome| {
-        let change = &step.change;
-        failed += usize::from(!matches!(outcome, Outcome::Done));
-        say(format_args!("{}: {} -> {}{outcome}", change.place, step.before, change.value));
-    })?;
+    let (mut tried, mut failed) = (0, 0);
+    let mut make = |steps: &[Step]| {
+        tried += steps.len();
+        apply::apply(host, &mut journal, steps, |step, outcome| {
+            let change = &step.change;
+            failed += usize::from(!matches!(outcome, Outcome::Done));
+            say(format_args!("{}: {} -> {}{outcome}", change.place, step.before, change.value));
+        })
+    };
+    // Cards first, then a new plan: the interrupts of their old drivers are gone.
+    let binds = |step: &Step| matches!(step.change.place, Place::Driver(_));
+    let mut plan = args.chosen.plan(host)?;
+    if plan.changes.iter().any(binds) {
+        plan.changes.retain(binds);
+        make(&plan.changes)?;
+        plan = args.chosen.plan(host)?;
+        plan.changes.retain(|step| !binds(step));
+    }
+    make(&plan.changes)?;
     journal.expect_at_boot(&plan.boot)?;
-    say(format_args!("{} of {} settings changed", plan.changes.len() - failed, plan.changes.len()));
+    say(format_args!("{} of {tried} settings changed", tried - failed));
+    plan.by_hand("card-driver").for_each(|why| say(format_args!("card not bound: {why}")));
     if !plan.boot.is_empty() {
         say(format_args!("add to the kernel's command line, then reboot: {}", plan.boot.join(" ")));
     }
@@ -263,13 +277,20 @@ pub(crate) fn revert(host: &Host, args: &RevertArgs) -> Result<u8, HwError> {
         return Err(HwError::Drifted(lines.collect::<Vec<_>>().join("\n")));
     }
     let count = journal.state.changed.len();
+    let mut is_in_use = false;
     let all_done = apply::revert(host, &mut journal, |changed, outcome| {
-        say(format_args!("{}: restored to {}{outcome}", changed.place, changed.original));
+        if let Outcome::InUse(_) = outcome {
+            is_in_use = true;
+            say(format_args!("{}: left at {}{outcome}", changed.place, changed.after()));
+        } else {
+            say(format_args!("{}: restored to {}{outcome}", changed.place, changed.original));
+        }
     })?;
     say(match (count, all_done) {
         (0, _) => "nothing to revert: no setting was changed since the last boot".to_owned(),
         (_, true) => format!("{count} of {count} settings restored"),
-        (_, false) => "some settings were not restored; repeat revert to try again".to_owned(),
+        _ if is_in_use => "some settings are in use; stop the node and repeat revert".to_owned(),
+        _ => "some settings were not restored; repeat revert to try again".to_owned(),
     });
     Ok(if all_done { DONE } else { FAILS })
 }
@@ -278,17 +299,14 @@ pub(crate) fn status(host: &Host, args: &JournalArgs) -> Result<u8, HwError> {
     let (directory, boot) = args.locate(host)?;
     let state = State::read(&directory, &boot)?;
     let drifted = apply::drifted(host, &state);
-    // Leaves out refused changes.
-    let is_done = |changed: &&Changed| changed.taken.as_ref() != Some(&changed.original);
-    let done: Vec<_> = state.changed.iter().filter(is_done).collect();
-    for changed in &done {
-        let now = drifted.iter().find(|(other, _)| other == *changed).map(|(_, now)| now);
+    for changed in &state.changed {
+        let now = drifted.iter().find(|(other, _)| other == changed).map(|(_, now)| now);
         let says =
             now.map_or_else(String::new, |now| format!("; changed by something else to {now}"));
         let Changed { place, original, .. } = changed;
         say(format_args!("{place}: {original} -> {}{says}", changed.after()));
     }
-    say(match (done.len(), state.is_of_earlier_boot) {
+    say(match (state.changed.len(), state.is_of_earlier_boot) {
         (0, true) => "a reboot has reset the changes of the last apply".to_owned(),
         (0, false) => "no setting is changed".to_owned(),
         (count, _) => {

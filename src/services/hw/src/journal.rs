@@ -53,7 +53,7 @@ pub(crate) struct Journal {
     _lock: File,
 }
 
-/// A setting with a recorded change. The kernel may have refused it.
+/// A setting that differs from its original value, or whose change was interrupted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Changed {
     pub(crate) place: Place,
@@ -143,8 +143,9 @@ impl State {
                 self.changed.push(Changed { place, original, wanted: after, taken: None });
             }
             Record::Taken(value) => {
-                if let Some(last) = self.changed.last_mut() {
-                    last.taken = Some(value);
+                // A setting that has its original value needs no revert.
+                if let Some(last) = self.changed.pop().filter(|last| last.original != value) {
+                    self.changed.push(Changed { taken: Some(value), ..last });
                 }
             }
         }

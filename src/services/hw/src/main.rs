@@ -15,12 +15,14 @@ mod jitter;
 mod journal;
 mod nic;
 mod plan;
+mod ports;
 mod profile;
 mod report;
 mod snapshot;
 mod target;
 mod topo;
 mod topology;
+mod users;
 
 use std::fmt::Display;
 use std::io::{self, ErrorKind, Write as _};
@@ -70,9 +72,9 @@ enum Command {
     },
     /// Print the settings that apply would change, kernel parameters to add, and manual steps
     Plan(commands::PlanArgs),
-    /// Change settings whose checks warn or fail, until the next boot
+    /// Change settings whose checks warn or fail and bind the node's cards, until the next boot
     Apply(commands::ApplyArgs),
-    /// Restore all settings that apply changed
+    /// Restore all settings that apply changed, except cards and huge pages that are in use
     Revert(commands::RevertArgs),
     /// List changed settings, later changes by others, and missing kernel parameters
     Status(commands::JournalArgs),

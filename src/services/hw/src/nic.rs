@@ -4,6 +4,7 @@ use std::fmt::{self, Display, Formatter};
 
 use crate::guard::Guards;
 use crate::host::Host;
+use crate::ports::pci_address;
 use crate::profile::{Profile, ProfileError};
 
 /// Where the kernel lists PCI devices by their address.
@@ -12,7 +13,7 @@ pub(crate) const NET: &str = "/sys/class/net";
 /// Prefix of the PCI class of Ethernet controllers.
 const ETHERNET_CLASS: &str = "0x0200";
 /// Drivers with which a card has no interface.
-const USER_DRIVERS: &[&str] = &["vfio-pci", "uio_pci_generic", "igb_uio"];
+pub(crate) const USER_DRIVERS: &[&str] = &["vfio-pci", "uio_pci_generic", "igb_uio"];
 
 /// A network card, or a virtual interface.
 #[derive(Debug)]
@@ -21,6 +22,8 @@ pub(crate) struct Nic {
     pub(crate) interface: Option<String>,
     /// The PCI address; `None` for virtual interfaces.
     pub(crate) pci: Option<String>,
+    /// PCI vendor and device, such as `8086:1592`.
+    pub(crate) id: Option<String>,
     pub(crate) driver: Option<String>,
     /// The NUMA node, if known.
     pub(crate) node: Option<u32>,
@@ -67,8 +70,11 @@ impl Nic {
         if names.is_empty() {
             cards.retain(|card| card.guard.is_none());
         } else {
-            let mut chosen = Vec::new();
+            let mut chosen: Vec<Self> = Vec::new();
             for name in names {
+                if chosen.iter().any(|card| card.is_called(name)) {
+                    continue;
+                }
                 let place = cards.iter().position(|card| card.is_called(name));
                 chosen.push(match place {
                     Some(place) => cards.remove(place),
@@ -108,23 +114,28 @@ impl Nic {
         driver.filter(|_| self.interface.is_none())
     }
 
+    /// Whether DPDK uses the card through VFIO.
+    pub(crate) fn needs_vfio(&self) -> bool {
+        self.profile.dpdk_driver.as_deref() == Some("vfio-pci")
+    }
+
     fn is_called(&self, name: &str) -> bool {
-        let is = |own: &Option<String>| own.as_deref() == Some(name);
-        is(&self.interface) || is(&self.pci)
+        self.interface.as_deref() == Some(name)
+            || self.pci.is_some() && self.pci == pci_address(name)
     }
 
     /// Other devices of the IOMMU group that are bound to drivers of the kernel. VFIO accepts
-    /// bridges.
-    pub(crate) fn group_members_in_use(&self, host: &Host) -> Vec<String> {
+    /// bridges. `fellows` are cards that are bound together with this one.
+    pub(crate) fn group_members_in_use(&self, host: &Host, fellows: &[String]) -> Vec<String> {
         let Some(address) = &self.pci else { return Vec::new() };
         let Some(group) = host.link(&format!("{PCI}/{address}/iommu_group")) else {
             return Vec::new();
         };
         let members = host.names(&format!("/sys/kernel/iommu_groups/{group}/devices")).into_iter();
-        let others = members.filter(|member| member != address);
+        let others = members.filter(|member| member != address && !fellows.contains(member));
         let in_use = others.filter_map(|member| {
             let driver = host.link(&format!("{PCI}/{member}/driver"))?;
-            let is_harmless = driver == "vfio-pci" || driver == "pcieport";
+            let is_harmless = ["vfio-pci", "pcieport", "pci-stub"].contains(&driver.as_str());
             (!is_harmless).then(|| format!("{member} ({driver})"))
         });
         in_use.collect()
@@ -148,13 +159,13 @@ impl Nic {
         };
         let id =
             id("vendor").zip(id("device")).map(|(vendor, device)| format!("{vendor}:{device}"));
-        let node = host.number(&format!("{path}/numa_node")).ok();
         Ok(Self {
             profile: Profile::fitting(driver.as_deref(), id.as_deref())?,
             guard: interface.as_deref().and_then(|interface| guards.vital(host, interface)),
-            node: node.and_then(|node| u32::try_from(node).ok()),
+            node: numa_node(host, &address),
             pci: Some(address),
             is_named: false,
+            id,
             interface,
             driver,
         })
@@ -177,11 +188,17 @@ impl Nic {
             guard: Guards::read(host).vital(host, name),
             node: None,
             pci: None,
+            id: None,
             interface: Some(name.to_owned()),
             driver: told.map(str::to_owned),
             is_named: false,
         })
     }
+}
+
+/// The NUMA node of a PCI device, if it is known.
+pub(crate) fn numa_node(host: &Host, address: &str) -> Option<u32> {
+    host.number(&format!("{PCI}/{address}/numa_node")).ok()?.try_into().ok()
 }
 
 /// Whether a text can be the name of an interface. Names become parts of paths.

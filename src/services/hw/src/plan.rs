@@ -61,6 +61,11 @@ impl Plan {
         plan
     }
 
+    /// The manual steps of a check.
+    pub(crate) fn by_hand(&self, check: &str) -> impl Iterator<Item = &str> {
+        self.by_hand.iter().filter(move |step| step.check == check).map(|step| step.what.as_str())
+    }
+
     /// Formats the plan as text.
     pub(crate) fn text(&self) -> String {
         let mut text = String::new();

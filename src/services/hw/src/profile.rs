@@ -20,12 +20,17 @@ profiles![
     "intel-82599",
     "intel-x710",
     "intel-e810",
+    "intel-igb",
+    "intel-e1000e",
+    "intel-iavf",
+    "broadcom-netxtreme",
     "mellanox-connectx",
     "solarflare",
     "aws-ena",
     "af-xdp",
     "loopback",
     "virtio",
+    "vmxnet3",
     "veth",
     "other",
 ];
@@ -47,8 +52,10 @@ pub(crate) struct Profile {
     /// PCI vendor and device, such as `8086:1592`, that the profile matches if no driver does.
     #[serde(default)]
     pub(crate) ids: Vec<String>,
-    /// The driver that DPDK needs. Absent if DPDK works with the kernel's driver or not at all.
+    /// The driver that DPDK needs. Absent if DPDK works with the kernel's driver.
     pub(crate) dpdk_driver: Option<String>,
+    /// A file below `/lib/firmware` without which DPDK's driver refuses the card.
+    pub(crate) firmware: Option<String>,
     /// Recommended settings for use with the kernel's driver, by the names in
     /// [`ethtool::SETTINGS`].
     #[serde(default)]
@@ -94,7 +101,9 @@ impl Profile {
     /// The built-in profile that matches a card by driver, else by PCI identifier.
     pub(crate) fn fitting(driver: Option<&str>, id: Option<&str>) -> Result<Self, ProfileError> {
         let mut other = Self::named(OTHER)?;
-        for (name, text) in PROFILES {
+        // Parses only the profiles that mention the card.
+        let mentions = |text: &str| driver.into_iter().chain(id).any(|word| text.contains(word));
+        for (name, text) in PROFILES.iter().filter(|(_, text)| mentions(text)) {
             let profile = Self::parse(name, text)?;
             let has = |list: &[String], wanted: Option<&str>| {
                 wanted.is_some_and(|wanted| list.iter().any(|one| one == wanted))
@@ -157,7 +166,22 @@ mod tests {
         assert_eq!(fitting(Some("ice"), None), "intel-e810");
         assert_eq!(fitting(Some("vfio-pci"), Some("8086:1592")), "intel-e810");
         assert_eq!(fitting(Some("virtio_net"), Some("8086:1592")), "virtio");
-        assert_eq!(fitting(Some("e1000e"), Some("8086:10d3")), "other");
+        for (driver, id, name) in [
+            ("igb", "8086:1521", "intel-igb"),
+            ("e1000e", "8086:10d3", "intel-e1000e"),
+            ("iavf", "8086:1889", "intel-iavf"),
+            ("bnxt_en", "14e4:16d7", "broadcom-netxtreme"),
+            ("vmxnet3", "15ad:07b0", "vmxnet3"),
+            ("qede", "1077:8070", "other"),
+        ] {
+            for driver in [driver, "vfio-pci"] {
+                let profile = Profile::fitting(Some(driver), Some(id)).unwrap();
+                assert_eq!(
+                    (&*profile.name, profile.dpdk_driver.as_deref()),
+                    (name, Some("vfio-pci"))
+                );
+            }
+        }
     }
 
     #[test]

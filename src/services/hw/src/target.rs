@@ -12,7 +12,8 @@ use crate::checks::Skip;
 use crate::cpus::Cpus;
 use crate::guard::Guards;
 use crate::host::{Host, Unread};
-use crate::nic::{NET, Nic, NicError};
+use crate::nic::{NET, Nic, NicError, USER_DRIVERS};
+use crate::ports::{Port, Ports};
 use crate::profile::ProfileError;
 use crate::topology::{NoCore, Topology};
 
@@ -33,7 +34,7 @@ pub(crate) struct TargetArgs {
     /// The role of the host [default: from --config, else gateway]
     #[arg(long, value_enum)]
     role: Option<Role>,
-    /// The node's file; sets cores, network card and memory
+    /// The node's file; sets cores, network cards and memory
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Processors for the node's threads, such as 2-5 [default: from --config, else isolated ones,
@@ -63,8 +64,8 @@ pub(crate) struct Target {
     pub(crate) nics: Vec<Nic>,
     pub(crate) node: NodeFile,
     pub(crate) topology: Topology,
-    /// The PCI address of the card that DPDK uses or will use.
-    pub(crate) dpdk: Option<String>,
+    /// The PCI addresses of the cards that DPDK uses or will use, that of order entry first.
+    pub(crate) dpdk: Vec<String>,
 }
 
 /// Error of the target's arguments.
@@ -91,10 +92,23 @@ pub(crate) struct NodeFile {
     logs: Option<Logs>,
     /// Absent for observers.
     order_entry: Option<OrderEntry>,
-    pub(crate) dpdk: Dpdk,
+    dpdk: Port,
     placement: Placement,
-    pub(crate) cluster: Option<toml::Table>,
+    pub(crate) cluster: Option<Cluster>,
     venue: Option<Venue>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Cluster {
+    learners: Vec<Learner>,
+    mtu: Option<i64>,
+    dpdk: Option<Port>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Learner {
+    host: Option<i64>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -108,6 +122,7 @@ struct HostFile {
     id: i64,
     directory: PathBuf,
     interface: Option<String>,
+    cluster_device: Option<String>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -141,13 +156,6 @@ struct Tls {
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Dpdk {
-    device: Option<String>,
-    eal_args: Option<Vec<String>>,
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
 struct Placement {
     threads: Vec<Thread>,
 }
@@ -167,7 +175,10 @@ impl NodeFile {
     pub(crate) fn read(path: &Path) -> Result<Self, TargetError> {
         let (mut node, host): (Self, _) = (read_toml(path)?, path.with_file_name("host.toml"));
         let Some(venue) = node.venue.as_ref().filter(|_| host.exists()) else { return Ok(node) };
-        let HostFile { id, directory, interface } = read_toml(&host)?;
+        let HostFile { id, directory, interface, cluster_device } = read_toml(&host)?;
+        if let Some(port) = node.cluster.as_mut().and_then(|cluster| cluster.dpdk.as_mut()) {
+            port.device = cluster_device.or(port.device.take());
+        }
         if node.node.id == 0 {
             node.node.id = id;
         }
@@ -219,12 +230,8 @@ impl NodeFile {
 
     /// The role of the node's host: learners of a cluster and observers never lead.
     fn role(&self) -> Role {
-        let learners =
-            self.cluster.as_ref().and_then(|cluster| cluster.get("learners")?.as_array());
-        let is_own = |host: &toml::Value| {
-            host.get("host").and_then(toml::Value::as_integer) == Some(self.node.id)
-        };
-        let learns = learners.is_some_and(|learners| learners.iter().any(is_own));
+        let mut learners = self.cluster.iter().flat_map(|cluster| &cluster.learners);
+        let learns = learners.any(|learner| learner.host == Some(self.node.id));
         if learns || self.is_observer() { Role::Backup } else { Role::Gateway }
     }
 
@@ -250,15 +257,17 @@ impl NodeFile {
 
     /// `cluster.mtu`
     pub(crate) fn cluster_mtu(&self) -> i64 {
-        let mtu = self.cluster.as_ref().and_then(|cluster| cluster.get("mtu")?.as_integer());
-        mtu.unwrap_or(1500)
+        self.cluster.as_ref().and_then(|cluster| cluster.mtu).unwrap_or(1500)
     }
 
-    /// The PCI address in `dpdk.device`.
-    pub(crate) fn dpdk_card(&self) -> Option<&str> {
-        let backend = &self.order_entry.as_ref()?.backend;
-        let device = self.dpdk.device.as_deref().filter(|_| backend == "dpdk");
-        device?.split(',').next().filter(|device| device.contains(':'))
+    /// The DPDK ports of order entry, of the feed and of the cluster, as far as the node has them.
+    pub(crate) fn ports(&self) -> Ports<'_> {
+        let is_used = self.order_entry.as_ref().is_some_and(|entry| entry.backend == "dpdk");
+        let entry = is_used.then_some(&self.dpdk);
+        let feed = entry.and_then(|port| port.feed.as_deref()).filter(|feed| feed.device.is_some());
+        let cluster = self.cluster.as_ref().and_then(|cluster| cluster.dpdk.as_ref());
+        let others = feed.into_iter().chain(cluster).map(|port| (port, 1));
+        Ports(entry.map(|port| (port, self.shards() as u64)).into_iter().chain(others).collect())
     }
 
     /// Whether DPDK uses a card that keeps its kernel driver, through `AF_XDP`.
@@ -274,36 +283,15 @@ impl NodeFile {
         host.has(&format!("{NET}/{name}/mtu")).then_some(name)
     }
 
-    /// The network card that the file names: for DPDK by PCI address or interface, for kernel
-    /// sockets by interface or by the address of order entry.
-    fn nic(&self, host: &Host) -> Option<String> {
+    /// The interface of order entry, unless DPDK has a PCI card for it: for DPDK that of a virtual
+    /// device, for kernel sockets the one that is named or has the address.
+    fn interface(&self, host: &Host) -> Option<String> {
         let order_entry = self.order_entry.as_ref()?;
-        let is_kernel = order_entry.backend == "kernel";
-        let named = if is_kernel {
-            order_entry.interface.as_deref()
-        } else {
-            self.dpdk_card().or_else(|| self.dpdk_interface(host))
-        };
-        let named = named.map(str::to_owned);
-        let listen = order_entry.listen.filter(|_| is_kernel);
-        named.or_else(|| Guards::read(host).interface_of(listen?.ip()))
-    }
-}
-
-impl Dpdk {
-    /// Memory that DPDK allocates at its start.
-    pub(crate) fn memory_mib(&self) -> u32 {
-        const DEFAULT: u32 = 128;
-        let arguments = self.eal_args.as_deref().unwrap_or_default();
-        let after = arguments.windows(2).find(|pair| pair[0] == "-m").map(|pair| &pair[1]);
-        after.and_then(|value| value.parse().ok()).unwrap_or(DEFAULT)
-    }
-
-    /// Whether DPDK needs no hugetlbfs.
-    pub(crate) fn has_pages_without_files(&self) -> bool {
-        self.eal_args.as_ref().is_none_or(|arguments| {
-            arguments.iter().any(|argument| argument == "--in-memory" || argument == "--no-huge")
-        })
+        if order_entry.backend != "kernel" {
+            return self.dpdk_interface(host).map(str::to_owned);
+        }
+        let by_address = || Guards::read(host).interface_of(order_entry.listen?.ip());
+        order_entry.interface.clone().or_else(by_address)
     }
 }
 
@@ -325,15 +313,21 @@ impl TargetArgs {
         let node = self.config.as_deref().map(NodeFile::read).transpose()?.unwrap_or_default();
         let topology = Topology::read(host)?;
         let named: Vec<String> = if self.nic.is_empty() {
-            node.nic(host).into_iter().collect()
+            node.interface(host).into_iter().chain(node.ports().cards()).collect()
         } else {
             self.nic.clone()
         };
-        let nics = if self.as_configured && named.is_empty() {
+        let mut nics = if self.as_configured && named.is_empty() {
             Vec::new()
         } else {
             Nic::choose(host, &named, self.profile.as_deref())?
         };
+        // A card that its operator has bound to UIO stays there.
+        for card in nics.iter_mut().filter(|card| card.profile.dpdk_driver.is_some()) {
+            if card.driver.as_deref().is_some_and(|driver| USER_DRIVERS.contains(&driver)) {
+                card.profile.dpdk_driver.clone_from(&card.driver);
+            }
+        }
         let placed: Cpus = node.placement.threads.iter().filter_map(|thread| thread.core).collect();
         let (cores, cores_from) = match &self.cores {
             Some(cores) => (cores.clone(), "--cores"),
@@ -349,13 +343,13 @@ impl TargetArgs {
             }
         };
         let cores = topology.known(Some(&cores))?;
-        // Without a node's file, DPDK uses the card that is bound to its driver.
+        // Without a node's file, DPDK uses the cards that are bound to its driver.
         let is_taken =
             |card: &&Nic| card.driver.is_some() && card.driver == card.profile.dpdk_driver;
         let dpdk = if node.is_known() {
-            node.dpdk_card().map(str::to_owned)
+            node.ports().cards()
         } else {
-            nics.iter().find(is_taken).and_then(|card| card.pci.clone())
+            nics.iter().filter(is_taken).filter_map(|card| card.pci.clone()).collect()
         };
         let role = self.role.unwrap_or_else(|| node.role());
         Ok(Target { role, cores, cores_from, nics, node, topology, dpdk })
@@ -363,18 +357,22 @@ impl TargetArgs {
 }
 
 impl Target {
-    /// The card that DPDK uses or will use.
-    pub(crate) fn dpdk_card(&self) -> Result<&Nic, Skip> {
-        let is_it = |card: &&Nic| card.pci.is_some() && card.pci == self.dpdk;
+    /// Whether DPDK uses or will use a card.
+    pub(crate) fn is_for_dpdk(&self, card: &Nic) -> bool {
+        card.pci.as_ref().is_some_and(|address| self.dpdk.contains(address))
+    }
+
+    /// The cards that DPDK uses or will use: at least one.
+    pub(crate) fn dpdk_cards(&self) -> Result<Vec<&Nic>, Skip> {
+        let card = |address| self.nics.iter().find(|card| card.pci.as_ref() == Some(address));
+        let cards: Vec<_> = self.dpdk.iter().filter_map(card).collect();
         let none = || Skip("DPDK uses no network card".to_owned());
-        self.nics.iter().find(is_it).ok_or_else(none)
+        (!cards.is_empty()).then_some(cards).ok_or_else(none)
     }
 
     /// The interface of a card, unless DPDK takes the card from the kernel.
     pub(crate) fn interface<'a>(&self, card: &'a Nic) -> Result<&'a str, Skip> {
-        let goes = self.dpdk_card().is_ok_and(|taken| taken.pci == card.pci)
-            && card.profile.dpdk_driver.is_some();
-        if goes {
+        if self.is_for_dpdk(card) && card.profile.dpdk_driver.is_some() {
             return Err(Skip("the kernel does not use the card: it is for DPDK".to_owned()));
         }
         // Containers have a network of their own.

@@ -1,6 +1,6 @@
-//! Checks of network cards: drivers, bus links and settings that delay packets.
+//! Checks of network cards: bus links and settings that delay packets.
 
-use super::{Check, Finding, Skip, Weight, parameter};
+use super::{Check, Finding, Skip, Weight};
 use crate::change::{Change, Place};
 use crate::ethtool::{Setting, Value};
 use crate::host::{Host, Unread};
@@ -8,7 +8,6 @@ use crate::nic::{NET, Nic, PCI};
 use crate::target::Target;
 
 const QUEUES: &str = "queues";
-const GROUPS: &str = "/sys/kernel/iommu_groups";
 
 pub(super) const CHECKS: &[Check] = &[
     Check {
@@ -19,37 +18,7 @@ pub(super) const CHECKS: &[Check] = &[
         why: "The host's own traffic would share queues with orders, and the host would become \
               unreachable when DPDK takes the card.",
         cost: "Needs a separate network card for the host.",
-        judge: |_, target| each_card(target, host_network),
-    },
-    Check {
-        id: "iommu",
-        weight: Weight::Fail,
-        reads: "/sys/kernel/iommu_groups /sys/firmware/acpi/tables/{DMAR,IVRS} /proc/cmdline",
-        wants: "on, if DPDK takes a card from the kernel",
-        why: "vfio-pci requires an IOMMU. Without it DPDK reports \"No probed ethernet \
-              devices\".",
-        cost: "With iommu=pt there is no cost for devices that the kernel uses.",
-        judge: iommu,
-    },
-    Check {
-        id: "vfio",
-        weight: Weight::Fail,
-        reads: "/sys/bus/pci/drivers/vfio-pci /sys/kernel/iommu_groups/*/devices",
-        wants: "vfio-pci loaded, and no driver of the kernel in the card's IOMMU group",
-        why: "VFIO assigns whole IOMMU groups. If the kernel uses another device of the group, \
-              DPDK reports \"group is not viable\".",
-        cost: "The kernel cannot use any device of the group.",
-        judge: vfio,
-    },
-    Check {
-        id: "card-driver",
-        weight: Weight::Fail,
-        reads: "/sys/bus/pci/devices/*/driver",
-        wants: "the driver that DPDK needs, if the node's file assigns the card to DPDK",
-        why: "DPDK finds only cards with this driver. Otherwise it reports \"No probed ethernet \
-              devices\".",
-        cost: "The kernel loses the interface with its addresses and routes.",
-        judge: card_driver,
+        judge: |_, target| each(&target.nics, host_network),
     },
     Check {
         id: "pcie-link",
@@ -59,7 +28,7 @@ pub(super) const CHECKS: &[Check] = &[
         why: "A card in a slot with fewer lanes, or not fully inserted, works but drops packets \
               in bursts.",
         cost: "None.",
-        judge: |host, target| each_card(target, |card| pcie_link(host, card)),
+        judge: |host, target| each(&target.nics, |card| pcie_link(host, card)),
     },
     Check {
         id: "rings",
@@ -117,7 +86,7 @@ pub(super) const CHECKS: &[Check] = &[
         wants: "at least cluster.mtu",
         why: "Longer messages of the cluster are fragmented or lost.",
         cost: "All hosts and switches of the network must support the MTU.",
-        judge: |host, target| each_card(target, |card| mtu(host, target, card)),
+        judge: |host, target| each(&target.nics, |card| mtu(host, target, card)),
     },
     Check {
         id: "timestamps",
@@ -127,18 +96,18 @@ pub(super) const CHECKS: &[Check] = &[
         why: "With a clock in the card, PTP synchronises the host to less than 1 us, and packets \
               can be timestamped on the wire.",
         cost: "Needs another network card.",
-        judge: |host, target| each_card(target, |card| timestamps(host, target, card)),
+        judge: |host, target| each(&target.nics, |card| timestamps(host, target, card)),
     },
 ];
 
 /// Combines the findings of all cards. Skips the check only if it is skipped for every card.
-fn each_card(
-    target: &Target,
+pub(super) fn each<'a>(
+    cards: impl IntoIterator<Item = &'a Nic>,
     judge: impl Fn(&Nic) -> Result<Finding, Skip>,
 ) -> Result<Finding, Skip> {
     let mut found: Option<Finding> = None;
     let mut skipped = Skip("no network card for orders; choose one with --nic".to_owned());
-    for card in &target.nics {
+    for card in cards {
         match judge(card) {
             Ok(finding) => {
                 found = Some(match found {
@@ -163,62 +132,6 @@ fn host_network(card: &Nic) -> Result<Finding, Skip> {
     })
 }
 
-fn iommu(host: &Host, target: &Target) -> Result<Finding, Skip> {
-    if target.dpdk_card()?.profile.dpdk_driver.is_none() {
-        return Err(Skip("DPDK uses this card through the kernel's driver".to_owned()));
-    }
-    if !host.names(GROUPS).is_empty() {
-        return Ok(Finding::good("on"));
-    }
-    let has_table = ["DMAR", "IVRS"].map(|table| format!("/sys/firmware/acpi/tables/{table}"));
-    if !has_table.iter().any(|table| host.has(table)) {
-        return Ok(Finding::wrong("disabled in the firmware")
-            .by_hand("enable VT-d (Intel) or IOMMU (AMD) in the firmware setup"));
-    }
-    let found = Finding::wrong("enabled in the firmware, disabled in the kernel").boot("iommu=pt");
-    let is_intel = host.has(&has_table[0]);
-    let is_asked = parameter(host, "intel_iommu")?.is_some_and(|value| value.starts_with("on"));
-    Ok(if is_intel && !is_asked { found.boot("intel_iommu=on") } else { found })
-}
-
-fn vfio(host: &Host, target: &Target) -> Result<Finding, Skip> {
-    let card = target.dpdk_card()?;
-    let Some(driver) = &card.profile.dpdk_driver else {
-        return Err(Skip("DPDK uses this card through the kernel's driver".to_owned()));
-    };
-    if !host.has(&format!("/sys/bus/pci/drivers/{driver}")) {
-        return Ok(Finding::wrong(format!("{driver} is not loaded")).by_hand(format!(
-            "modprobe {driver}; echo {driver} > /etc/modules-load.d/{driver}.conf"
-        )));
-    }
-    let others = card.group_members_in_use(host);
-    let now = if others.is_empty() {
-        format!("{driver} loaded, group of {card} free")
-    } else {
-        format!("the group of {card} also contains {}", others.join(", "))
-    };
-    Ok(Finding::judged(others.is_empty(), now).by_hand(
-        "use another slot for the card, or unbind these devices if the host does not need them",
-    ))
-}
-
-fn card_driver(_: &Host, target: &Target) -> Result<Finding, Skip> {
-    let Ok(card) = target.dpdk_card() else {
-        return each_card(target, |card| {
-            let driver = card.driver.as_deref().unwrap_or("no driver");
-            Ok(Finding::good(format!("{card}: {driver}")))
-        });
-    };
-    let now = card.driver.as_deref().unwrap_or("no driver");
-    let Some(wanted) = card.profile.dpdk_driver.as_deref() else {
-        return Ok(Finding::good(format!("{card}: {now}, which DPDK uses too")));
-    };
-    let address = card.pci.as_deref().unwrap_or_default();
-    Ok(Finding::judged(now == wanted, format!("{card}: {now}"))
-        .wanted(wanted)
-        .by_hand(format!("rialto hw nic bind {address}")))
-}
-
 fn pcie_link(host: &Host, card: &Nic) -> Result<Finding, Skip> {
     let address = card.pci.as_ref().ok_or_else(|| Skip(format!("{card} is not a PCI device")))?;
     let read = |file: &str| host.read(&format!("{PCI}/{address}/{file}"));
@@ -236,7 +149,7 @@ fn pcie_link(host: &Host, card: &Nic) -> Result<Finding, Skip> {
 
 /// Compares settings of the interfaces with those of the profiles.
 fn settings(host: &Host, target: &Target, names: &[&str]) -> Result<Finding, Skip> {
-    each_card(target, |card| {
+    each(&target.nics, |card| {
         let interface = target.interface(card)?;
         let (mut now, mut good, mut changes) = (Vec::new(), Vec::new(), Vec::new());
         for name in names {
@@ -279,7 +192,7 @@ fn queues(host: &Host, target: &Target) -> Result<Finding, Skip> {
         return Err(Skip("the node does not use AF_XDP".to_owned()));
     }
     let wanted = target.node.shards().to_string();
-    each_card(target, |card| {
+    each(&target.nics, |card| {
         let interface = target.interface(card)?;
         let setting = Setting::named(QUEUES).map(|setting| setting.read(host, interface));
         let Some(Value::Is(now)) = setting.transpose()? else {

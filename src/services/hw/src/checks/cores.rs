@@ -129,7 +129,7 @@ fn isolated_cores(host: &Host, target: &Target) -> Result<Finding, Skip> {
 }
 
 /// The kernel parameter that isolates the node's cores with their hyperthread siblings.
-fn isolating(target: &Target) -> String {
+pub(super) fn isolating(target: &Target) -> String {
     format!("isolcpus=managed_irq,domain,{}", target.spared())
 }
 

@@ -1,6 +1,6 @@
 //! Checks of the work that the kernel runs on the node's cores: interrupts and workqueues.
 
-use super::cores::trading;
+use super::cores::{isolating, trading};
 use super::{Check, Finding, Skip, Weight};
 use crate::change::Change;
 use crate::cpus::Cpus;
@@ -20,9 +20,19 @@ pub(super) const CHECKS: &[Check] = &[
         wants: "none on the node's cores",
         why: "An interrupt occupies a core for 2 to 20 us. Network and disk traffic can cause \
               thousands a second.",
-        cost: "Other cores handle the interrupts. Some are managed by the kernel and can only be \
-              moved with isolcpus=managed_irq.",
+        cost: "Other cores handle the interrupts.",
         judge: interrupts,
+    },
+    Check {
+        id: "disk-queues",
+        weight: Weight::Warn,
+        reads: "/proc/irq/*/{effective,smp}_affinity_list",
+        wants: "no interrupt on the node's cores for the disk requests of other cores",
+        why: "NVMe, virtio and SAS disks have a queue for each core or group of cores, with a \
+              managed interrupt that cannot be moved. It fires only for requests of these cores, \
+              so it is harmless if they are all the node's.",
+        cost: "Needs a reboot with isolcpus=managed_irq.",
+        judge: disk_queues,
     },
     Check {
         id: "irqbalance",
@@ -46,38 +56,92 @@ pub(super) const CHECKS: &[Check] = &[
     },
 ];
 
+/// An interrupt that a driver uses.
+struct Interrupt {
+    number: u32,
+    /// The name that the driver gave it.
+    name: String,
+    /// The processors in its mask, and those of them that get it.
+    allowed: Cpus,
+    used: Cpus,
+}
+
+impl Interrupt {
+    fn all(host: &Host) -> Result<Vec<Self>, Skip> {
+        let mut numbers: Vec<u32> =
+            host.names(IRQ).iter().filter_map(|name| name.parse().ok()).collect();
+        numbers.sort_unstable();
+        let mut all = Vec::new();
+        for number in numbers {
+            let directory = format!("{IRQ}/{number}");
+            // Only interrupts in use have a directory with their name.
+            let mut names = host.names(&directory).into_iter();
+            let Some(name) = names.find(|name| !KNOWN_FILES.contains(&name.as_str())) else {
+                continue;
+            };
+            // An interrupt usually goes to one of the processors in its mask. Old kernels do not
+            // tell which.
+            let allowed = host.read(&format!("{directory}/smp_affinity_list"))?;
+            let allowed: Cpus = allowed.parse().unwrap_or_default();
+            let used = host.read(&format!("{directory}/effective_affinity_list"));
+            let used =
+                used.ok().and_then(|list| list.parse().ok()).filter(|cpus: &Cpus| !cpus.is_empty());
+            // After a change of the mask, the old processor is listed until the next interrupt.
+            let used = used.map_or_else(|| allowed.clone(), |used| used.common(&allowed));
+            all.push(Self { number, name, allowed, used });
+        }
+        let none = || Skip(format!("{IRQ} lists no interrupt in use"));
+        (!all.is_empty()).then_some(all).ok_or_else(none)
+    }
+
+    /// Whether it is the managed interrupt of a disk's queue. The kernel tells that only by refusing
+    /// a write, so the name decides.
+    fn is_disk_queue(&self, target: &Target) -> bool {
+        let kind: String = self.name.chars().filter(|c| !c.is_ascii_digit()).collect();
+        match kind.as_str() {
+            // Queue 0 is for administration.
+            "nvmeq" => !self.name.ends_with("q0"),
+            "virtio-req." | "virtio-request" | "virtio-requests." => true,
+            // The first vectors of these controllers are ordinary ones, for a whole NUMA node.
+            "megasas-msix" | "mptsas-msix" | "mpimr-msix" => {
+                !target.topology.nodes.values().any(|node| self.allowed.contains_all(node))
+            }
+            _ => false,
+        }
+    }
+
+    fn is_on(&self, cpus: &Cpus) -> bool {
+        !self.used.common(cpus).is_empty()
+    }
+
+    fn finding(&self) -> Finding {
+        Finding::wrong(format!("{} ({}) on {}", self.number, self.name, self.used))
+    }
+}
+
+fn disk_queues(host: &Host, target: &Target) -> Result<Finding, Skip> {
+    trading(target)?;
+    let spared = target.spared();
+    let mut queues = Interrupt::all(host)?;
+    queues.retain(|interrupt| interrupt.is_disk_queue(target));
+    let harmful =
+        queues.iter().filter(|queue| queue.is_on(&spared) && !spared.contains_all(&queue.allowed));
+    Ok(match harmful.map(Interrupt::finding).reduce(Finding::and) {
+        Some(found) => found.boot(isolating(target)),
+        None => Finding::good(format!("none of {}", queues.len())),
+    })
+}
+
 fn interrupts(host: &Host, target: &Target) -> Result<Finding, Skip> {
     trading(target)?;
     let spared = target.spared();
-    let mut numbers: Vec<u32> =
-        host.names(IRQ).iter().filter_map(|name| name.parse().ok()).collect();
-    numbers.sort_unstable();
-    let (mut count, mut found) = (0, Finding::default());
-    for number in numbers {
-        let directory = format!("{IRQ}/{number}");
-        // Only interrupts in use have a directory, which has the name that the driver gave the
-        // interrupt.
-        let names = host.names(&directory).into_iter();
-        let mut names = names.filter(|name| !KNOWN_FILES.contains(&name.as_str()));
-        let Some(name) = names.next() else { continue };
-        count += 1;
-        // An interrupt usually goes to one of the processors in its mask. Old kernels do not tell
-        // which.
-        let path = format!("{directory}/smp_affinity_list");
-        let allowed: Cpus = host.read(&path)?.parse().unwrap_or_default();
-        let used = host.read(&format!("{directory}/effective_affinity_list"));
-        let used =
-            used.ok().and_then(|list| list.parse().ok()).filter(|cpus: &Cpus| !cpus.is_empty());
-        // After a change of the mask, the old processor is listed until the next interrupt.
-        let used = used.map_or_else(|| allowed.clone(), |used| used.common(&allowed));
-        if !used.common(&spared).is_empty() {
-            let change = Change::file(path, elsewhere(target, &allowed).to_string());
-            found =
-                found.and(Finding::wrong(format!("{number} ({name}) on {used}")).change(change));
-        }
-    }
-    if count == 0 {
-        return Err(Skip(format!("{IRQ} lists no interrupt in use")));
+    let mut movable = Interrupt::all(host)?;
+    movable.retain(|interrupt| !interrupt.is_disk_queue(target));
+    let (count, mut found) = (movable.len(), Finding::default());
+    for interrupt in movable.iter().filter(|interrupt| interrupt.is_on(&spared)) {
+        let path = format!("{IRQ}/{}/smp_affinity_list", interrupt.number);
+        let change = Change::file(path, elsewhere(target, &interrupt.allowed).to_string());
+        found = found.and(interrupt.finding().change(change));
     }
     let path = format!("{IRQ}/default_smp_affinity");
     let mask = host.read(&path)?;

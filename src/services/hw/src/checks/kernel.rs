@@ -204,6 +204,10 @@ fn mitigations(host: &Host, _: &Target) -> Result<Finding, Skip> {
     Ok(Finding::good(format!("{open} of {} vulnerabilities are unmitigated", names.len())))
 }
 
+pub(super) fn is_virtual_machine(host: &Host) -> bool {
+    flags(host).is_ok_and(|flags| flags.contains(" hypervisor "))
+}
+
 fn virtual_machine(host: &Host, _: &Target) -> Result<Finding, Skip> {
     if !flags(host)?.contains(" hypervisor ") {
         return Ok(Finding::good("no"));

@@ -1,9 +1,14 @@
 //! Checks of memory: huge pages, swap space, limits, and kernel features that move or merge pages.
 
+use std::collections::BTreeSet;
+
 use super::{Check, Finding, Skip, Weight, parameter};
 use crate::change::{Change, chosen};
 use crate::host::Host;
+use crate::nic::numa_node;
+use crate::ports::pci_address;
 use crate::target::Target;
+use crate::users;
 
 const THP: &str = "/sys/kernel/mm/transparent_hugepage";
 const MIB: u64 = 1 << 20;
@@ -14,9 +19,9 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         id: "hugepages",
         weight: Weight::Fail,
-        reads: "/sys/devices/system/node/node*/hugepages/hugepages-2048kB/{nr,free}_hugepages",
-        wants: "enough huge pages of 2 MiB for dpdk.eal_args, on the NUMA node of the network \
-              card",
+        reads: "/sys/devices/system/node/node*/hugepages/hugepages-2048kB/*_hugepages",
+        wants: "enough huge pages of 2 MiB for dpdk.eal_args and the packet buffers of all \
+              ports, on the NUMA nodes of the cards",
         why: "DPDK keeps its packet buffers in huge pages and does not start without them. Its \
               error is \"No free 2048 kB hugepages reported\".",
         cost: "Reserved pages are not available to other programs. If memory is fragmented, the \
@@ -128,8 +133,25 @@ pub(super) const CHECKS: &[Check] = &[
 ];
 
 fn hugepages(host: &Host, target: &Target) -> Result<Finding, Skip> {
-    let card = target.dpdk_card()?;
-    let (place, directory) = match card.node {
+    let (cards, ports) = (target.dpdk_cards()?, target.node.ports());
+    if !ports.has_huge_pages() {
+        return Err(Skip("DPDK needs no huge pages with --no-huge".to_owned()));
+    }
+    // EAL takes its memory at the node's first card. Drivers allocate at their own card.
+    let node_of = |device: &str| numa_node(host, &pci_address(device)?);
+    let in_file = ports.cards();
+    let is_in_file = target.dpdk.iter().all(|card| in_file.contains(card));
+    let first = in_file.first().filter(|_| is_in_file).map_or(cards[0].node, |card| node_of(card));
+    let nodes: BTreeSet<_> = cards.iter().map(|card| card.node).collect();
+    nodes.into_iter().try_fold(Finding::default(), |found, node| {
+        let is_here = |device: &str| node_of(device) == node;
+        let mib = if node == first { ports.memory_mib() } else { ports.pools_mib(is_here) };
+        Ok(found.and(hugepages_on(host, node, mib)?))
+    })
+}
+
+fn hugepages_on(host: &Host, node: Option<u32>, mib: u64) -> Result<Finding, Skip> {
+    let (place, directory) = match node {
         Some(node) => {
             (format!(" on NUMA node {node}"), format!("/sys/devices/system/node/node{node}"))
         }
@@ -138,11 +160,16 @@ fn hugepages(host: &Host, target: &Target) -> Result<Finding, Skip> {
     let path = |file| format!("{directory}/hugepages/hugepages-2048kB/{file}");
     let all = host.number(&path("nr_hugepages"))?;
     let free = host.number(&path("free_hugepages"))?;
-    let mib = target.node.dpdk.memory_mib();
-    let needed = i64::from(mib.div_ceil(2));
-    // Does not require free pages: a running node uses them.
-    Ok(Finding::judged(all >= needed, format!("{all}, {free} free{place}"))
-        .wanted(format!("at least {needed} ({mib} MiB){place}"))
+    // Surplus pages go back to the kernel when their process ends.
+    let surplus = host.number(&path("surplus_hugepages")).unwrap_or(0);
+    let own = i64::try_from(mib.div_ceil(2)).unwrap_or(i64::MAX);
+    // Pages in use are not available to the node, unless it is the node that uses them.
+    let may_run = host.is_snapshot() || users::rialto_has_huge_pages(host);
+    let taken = if may_run { 0 } else { all.saturating_sub(free).max(0) };
+    let needed = own.saturating_add(taken);
+    let others = if taken > 0 { format!(", and {taken} of other programs") } else { String::new() };
+    Ok(Finding::judged(all.saturating_sub(surplus) >= needed, format!("{all}, {free} free{place}"))
+        .wanted(format!("at least {own} ({mib} MiB){place}{others}"))
         .change(Change::file(path("nr_hugepages"), needed.to_string())))
 }
 
@@ -156,8 +183,8 @@ fn hugepages_1g(host: &Host, _: &Target) -> Result<Finding, Skip> {
 }
 
 fn hugetlbfs(host: &Host, target: &Target) -> Result<Finding, Skip> {
-    target.dpdk_card()?;
-    if target.node.dpdk.has_pages_without_files() {
+    target.dpdk_cards()?;
+    if target.node.ports().has_pages_without_files() {
         return Err(Skip("DPDK needs no hugetlbfs with --in-memory".to_owned()));
     }
     let mounts = host.read("/proc/mounts")?;
@@ -191,7 +218,7 @@ fn swap(host: &Host, _: &Target) -> Result<Finding, Skip> {
 }
 
 fn locked_memory(host: &Host, target: &Target) -> Result<Finding, Skip> {
-    target.dpdk_card()?;
+    target.dpdk_cards()?;
     let limit = super::limit(host, "Max locked memory")?;
     let status = host.read("/proc/self/status")?;
     let rights = status.lines().find_map(|line| line.strip_prefix("CapEff:"));

@@ -7,10 +7,12 @@ mod interrupts;
 mod kernel;
 mod memory;
 mod network;
+mod vfio;
 
 use std::fmt::Display;
 
 pub(crate) use interrupts::is_in_every_interrupt;
+pub(crate) use vfio::works_without_iommu;
 
 use crate::change::{Change, chosen};
 use crate::host::{Host, Unread};
@@ -97,6 +99,7 @@ pub(crate) fn all() -> impl Iterator<Item = &'static Check> {
         cores::CHECKS,
         interrupts::CHECKS,
         kernel::CHECKS,
+        vfio::CHECKS,
         cards::CHECKS,
         network::CHECKS,
     ];
@@ -178,11 +181,17 @@ impl Finding {
     /// Combines two findings of the same check.
     pub(crate) fn and(mut self, other: Self) -> Self {
         self.now.extend(other.now);
-        self.wanted = self.wanted.or(other.wanted);
+        // The recommendation for a problem comes first.
+        let is_news = other.is_wrong && !self.is_wrong;
+        self.wanted = if is_news { other.wanted } else { self.wanted.or(other.wanted) };
         self.is_wrong |= other.is_wrong;
         self.changes.extend(other.changes);
         self.boot.extend(other.boot);
-        self.by_hand.extend(other.by_hand);
+        for step in other.by_hand {
+            if !self.by_hand.contains(&step) {
+                self.by_hand.push(step);
+            }
+        }
         self
     }
 }

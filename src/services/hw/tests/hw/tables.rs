@@ -52,6 +52,8 @@ const CASES: &[(&str, &str, &str, i32)] = &[
     ("observer.txt", "x710-hybrid", "topo --format toml --config observer.toml", 0),
     ("kernel-sockets.txt", "x710-hybrid", "check --config kernel.toml --only coalescing", 0),
     ("cards.txt", "ena-cloud", "nic list", 0),
+    ("no-firmware.txt", "e810-fresh", "check --config dpdk.toml --only dpdk-driver", 2),
+    ("probe-cloud.txt", "ena-cloud", "nic probe ens5", 2),
     ("probe.txt", "82599-rhel", "nic probe enp3s0f0", 2),
     ("probe-good.txt", "e810-tuned", "nic probe 0000:ca:00.0", 0),
 ];
@@ -221,7 +223,7 @@ fn errors_name_the_cause_and_have_their_exit_status() {
         ("status", 3, "a snapshot cannot be changed and has no journal of changes"),
         ("nic selftest --config dpdk.toml", 3, "--root cannot be combined with a measurement"),
         ("nic bind eno1", 3, "eno1 (0000:04:00.0) was not bound: it carries the default route"),
-        ("nic bind ens3f0", 3, "the driver vfio-pci is not loaded: modprobe vfio-pci"),
+        ("nic bind ens3f0", 3, "it has no IOMMU group, which vfio-pci needs"),
     ] {
         let (said, code) = hw("e810-fresh", arguments);
         assert!(said.contains(reason), "{arguments}: {said}");
@@ -230,7 +232,7 @@ fn errors_name_the_cause_and_have_their_exit_status() {
     let (said, _) = hw("ena-cloud", "nic bind ens5");
     assert!(said.contains("ens5 (0000:00:05.0) was not bound: it carries an SSH session"));
     let (said, _) = hw("connectx-epyc", "nic bind ens2f0np0");
-    assert!(said.contains("DPDK needs no other driver for Mellanox ConnectX-5"), "{said}");
+    assert!(said.contains("DPDK needs no other driver for Mellanox ConnectX"), "{said}");
     let (said, _) = hw("x710-hybrid", "nic bind enp65s0f1");
     assert!(said.contains("its IOMMU group also contains 0000:41:00.0 (i40e)"), "{said}");
     assert_eq!(hw("no-such-host", "check").1, 3);

@@ -3,6 +3,7 @@
 
 mod change;
 mod driver;
+mod in_use;
 mod read_only;
 mod snapshot;
 
@@ -24,10 +25,15 @@ impl Copy {
 
     /// Like `new`, with changes to the text of the snapshot.
     fn changed(name: &str, change: impl Fn(&str) -> String) -> Self {
+        Self::of("e810-fresh", name, change)
+    }
+
+    /// Like `changed`, for another host.
+    fn of(host: &str, name: &str, change: impl Fn(&str) -> String) -> Self {
         let root = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
         let _ = fs::remove_dir_all(&root);
         let copy = Self { root };
-        let fixture = crate::fixtures().join("hosts/e810-fresh.txt");
+        let fixture = crate::fixtures().join(format!("hosts/{host}.txt"));
         let text = change(&fs::read_to_string(fixture).unwrap());
         for entry in text.split("\n=== ").skip(1) {
             let (header, content) = entry.split_once('\n').unwrap_or((entry, ""));
