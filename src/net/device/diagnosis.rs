@@ -4,17 +4,19 @@ use std::path::Path;
 
 use rialto_runtime::sys::interface::{exists, may_use_interfaces};
 
+use super::obstacles;
 use super::settings::device_name;
 use crate::dpdk::{DpdkError, Eal, drivers};
 
-/// Checks what can be known about the configured `devices` before EAL starts.
-pub(super) fn check(devices: &[&str]) -> Result<(), DpdkError> {
-    for name in devices.iter().map(|device| device_name(device)) {
-        if is_pci(name) && !Path::new(PCI_DEVICES).join(name).exists() {
-            return Err(DpdkError::NoDevice { device: name.to_owned() });
-        }
+/// Checks what can be known about the configured `devices` before EAL starts with `eal_args`.
+/// Their pools have `buffers` in all.
+pub(super) fn check(devices: &[&str], eal_args: &[String], buffers: u64) -> Result<(), DpdkError> {
+    let names = devices.iter().map(|device| device_name(device));
+    let cards: Vec<_> = names.filter(|name| is_pci(name)).collect();
+    if let Some(card) = cards.iter().find(|card| !Path::new(PCI_DEVICES).join(card).exists()) {
+        return Err(DpdkError::NoDevice { device: (*card).to_owned() });
     }
-    Ok(())
+    obstacles::check(Path::new("/"), &cards, eal_args, buffers)
 }
 
 /// Replaces an error of EAL, a pool or a port by one that names its cause, if that can be found.

@@ -125,7 +125,7 @@ impl DpdkDevice {
             return Err(DpdkError::PoolSize { count: mbufs, least });
         }
         let devices = Vec::from_iter(config.device());
-        diagnosis::check(&devices)?;
+        diagnosis::check(&devices, &config.eal_arguments, mbufs.into())?;
         let open = || {
             let eal = Eal::start(&config.eal_arguments)?;
             Self::start(&eal, (Card::first(&eal)?, Vec::new()), &settings, published)

@@ -14,6 +14,8 @@ mod link_watch;
 pub(super) mod marked;
 pub(super) mod memory;
 #[cfg(feature = "dpdk")]
+mod obstacles;
+#[cfg(feature = "dpdk")]
 pub(super) mod port_counters;
 #[cfg(feature = "dpdk")]
 pub(super) mod ports;

@@ -34,7 +34,7 @@ impl Ports {
             let why = "two ports name this device: give each a device of its own".to_owned();
             return Err(DpdkError::NotMade { device: names[at].to_owned(), why });
         }
-        diagnosis::check(&devices)?;
+        diagnosis::check(&devices, eal_args, ports.iter().map(|port| u64::from(port.mbufs)).sum())?;
         let arguments = [eal_args, &arguments(ports, &dpdk::version())].concat();
         let eal = Eal::start(&arguments).map_err(|error| diagnosis::explain(error, &devices))?;
         *running = Arc::downgrade(&eal);

@@ -77,9 +77,8 @@ pub enum DpdkError {
     },
     /// The device exists, but DPDK finds no port in it.
     #[error(
-        "DPDK finds no port in {device}: bind it to vfio-pci (`dpdk-devbind.py --bind=vfio-pci \
-         {device}`; NVIDIA devices keep their kernel driver), and check the log for the driver \
-         that was tried"
+        "DPDK finds no port in {device}: `rialto hw nic probe {device}` says what the card lacks, \
+         and the log names the driver that was tried"
     )]
     NotBound {
         /// The device's PCI address.
