@@ -4,7 +4,7 @@
 # shellcheck source=.ci/steps.sh
 source "$(dirname "$0")/steps.sh"
 
-PARTS=(features rustdoc tests seeds fuzz released package dependencies advisories)
+PARTS=(features rustdoc tests seeds fuzz released package guests dependencies advisories)
 
 export RIALTO_SEED=${RIALTO_SEED:-$((RANDOM << 15 | RANDOM))}
 export PROPTEST_RNG_SEED=$RIALTO_SEED
@@ -35,6 +35,11 @@ part() {
         fuzz) tests/fuzz/guided.sh ;;
         released) tests/released/programs.py ;;
         package) PROFILE=dev hwconfig/deb.sh ;;
+        guests)
+            rm -f target/debian/rialto_*.deb
+            PROFILE=dev TRY=no hwconfig/deb.sh
+            hwconfig/lab.sh python3 -B tests/guests/stories.py target/debian/rialto_*.deb
+            ;;
         dependencies) cargo deny --workspace --all-features --locked check bans licenses sources ;;
         advisories) cargo deny --workspace --all-features --locked check advisories ;;
         *) echo "there is no part $1; the parts are: ${PARTS[*]}" >&2 && return 2 ;;

@@ -14,6 +14,7 @@ DNF_PACKAGES="git make gcc pkgconf-pkg-config clang-devel dpdk-devel iproute eth
 BENCH_COMMANDS="wrk:wrk"
 TEST_COMMANDS="tshark:tshark node:nodejs npm:npm python3:python3 chromium:chromium
 systemd-analyze:systemd valgrind:valgrind shellcheck:shellcheck openssl:openssl curl:curl strace:strace"
+GUEST_COMMANDS="modprobe:kmod mkfs.ext4:e2fsprogs udevadm:udev"
 # Where linters and commands of cargo are put that the system lacks.
 TOOLS=$(dirname "$0")/../target/tools
 # The least version of CMake that builds Aeron, and where one is put if the system's is older.
@@ -62,6 +63,16 @@ missing_other_packages() {
         2>/dev/null || printf 'python3-dev '
     # Its server is on no path. The tests start one of their own.
     ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || printf 'postgresql '
+    [ "$purpose" != long ] || missing_for_guests
+}
+
+missing_for_guests() {
+    PATH=$PATH:/usr/sbin missing_commands "$GUEST_COMMANDS"
+    for package in $(apt-cache depends --important qemu-system-x86 qemu-system-common 2>/dev/null |
+        sed -n 's/^ *Depends: \(lib.*\)/\1/p' | sort -u); do
+        dpkg-query --show --showformat='${db:Status-Status}' "$package" 2>/dev/null | grep -qx installed ||
+            printf '%s ' "$package"
+    done
 }
 
 # Ours, or the system's if it is new enough.
@@ -173,6 +184,25 @@ install_prometheus() {
     ) >&2 || stop "no prometheus: run apt-get update, or put the program on the PATH"
 }
 
+# For tests/guests. Unpacked, not installed: the host would boot that kernel, and these packages
+# conflict with other builds of QEMU and busybox. The `cloud` kernel lacks 9p.
+install_guest() {
+    [ ! -e "$TOOLS/guest/unpacked" ] || return 0
+    say "unpacking Debian's QEMU, kernel and busybox in $TOOLS/guest"
+    kernel=$(apt-cache depends linux-image-amd64 | sed -n 's/^ *Depends: \(linux-image-[0-9].*\)/\1/p')
+    from=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
+    rm -rf "$TOOLS/guest" && mkdir -p "$TOOLS/guest/usr/lib" "$TOOLS/guest/usr/bin"
+    (
+        cd "$TOOLS/guest" && ln -s usr/lib usr/bin . &&
+            apt-get -qq -o APT::Sandbox::User="$(id -un)" download "$kernel" busybox-static "seabios/$from" \
+                "qemu-system-x86/$from" "qemu-system-common/$from" "qemu-system-data/$from" &&
+            for deb in *.deb; do
+                dpkg-deb --fsys-tarfile "$deb" | tar -x --keep-directory-symlink && rm "$deb" || exit
+            done &&
+            PATH=$PATH:/usr/sbin depmod --basedir . "$(ls lib/modules)" && touch unpacked
+    ) >&2 || stop "no QEMU or kernel for the guests: run apt-get update"
+}
+
 # Its name and version.
 install_cargo_command() {
     command -v "$1" >/dev/null || [ -x "$TOOLS/bin/$1" ] && return 0
@@ -209,3 +239,4 @@ install_npm_packages
 install_python_packages
 install_prometheus
 [ "$purpose" != long ] || install_cargo_command cargo-deny 0.19.0
+[ "$purpose" != long ] || install_guest
