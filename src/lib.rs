@@ -31,6 +31,8 @@ pub mod cli {
     pub use rialto_admin::{CliError, market, written};
     pub use rialto_cli::{programs as archive, *};
     pub use rialto_lab::demo;
+    #[doc(hidden)]
+    pub use rialto_replay as replay;
     pub use rialto_runtime::logging;
 
     /// What `rialto-bench` uses besides the public interface. Only the names in `engine` stay.

@@ -62,6 +62,8 @@ enum Command {
     Log(cli::log::Args),
     /// Run a demo: a node, brokers that trade on it, and a subscriber that checks its feed.
     Demo(cli::demo::Args),
+    /// Play a recorded day (LOBSTER, Databento, ITCH) through a node, and trade against it.
+    Replay(cli::replay::Args),
     /// Measure these programs on this machine.
     Bench(cli::programs::Args),
     /// Run one broker of the demo.
@@ -137,6 +139,7 @@ fn run(command: Command) -> Result<ExitCode, CliError> {
         Command::Stat(args) => cli::stat::run(&args),
         Command::Log(args) => return cli::log::run(&args),
         Command::Demo(args) => Ok(cli::demo::run(&args)?),
+        Command::Replay(args) => return cli::replay::run(&args),
         Command::Bench(args) => run_package(BENCH, &args).map(|never| match never {}),
         Command::DemoBroker(args) => Ok(cli::demo::run_broker(&args)?),
         Command::BooksDiff(args) => cli::demo::run_diff(&args),

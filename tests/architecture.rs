@@ -19,7 +19,7 @@ const LAYERS: &[&[&str]] = &[
     &["node"],
     &["admin"],
     &["lab"],
-    &["cli"],
+    &["cli", "replay"],
 ];
 
 /// Layers inside crates: a folder, and the only names of its crate that it may import besides

@@ -33,14 +33,14 @@ pub(crate) struct Args {
 
 /// All benches, in the order in which they run.
 #[cfg(feature = "dpdk")]
-pub(crate) const BENCHES: [&str; 12] = [
+pub(crate) const BENCHES: [&str; 13] = [
     "engine", "store", "feed", "commit", "wire", "sessions", "rate", "flood", "cluster", "api",
-    "fix", "report",
+    "fix", "report", "replay",
 ];
 #[cfg(not(feature = "dpdk"))]
-pub(crate) const BENCHES: [&str; 11] = [
+pub(crate) const BENCHES: [&str; 12] = [
     "engine", "store", "feed", "commit", "wire", "sessions", "rate", "cluster", "api", "fix",
-    "report",
+    "report", "replay",
 ];
 
 /// Runs the benches, and prints their results.

@@ -19,6 +19,7 @@ mod fix;
 mod harness;
 mod others;
 mod page;
+mod replay;
 mod store;
 mod training;
 mod wire;
@@ -87,6 +88,8 @@ enum Bench {
     Api(api::Args),
     /// Measure orders over FIX next to the same orders over OUCH.
     Fix(fix::Args),
+    /// Measure how fast a recorded day is played through a node, next to the reading of its file.
+    Replay(replay::Args),
     /// Measure how fast the reporter stores events in a database, and answers questions.
     Report(others::Args),
     /// Measure how long brokers cannot trade after the leader of a cluster fails.
@@ -138,6 +141,7 @@ fn run(bench: &Bench) -> Result<(), BenchError> {
         Bench::Flood(args) => wire::run_flood(args)?.finish("flood", &args.options),
         Bench::Api(args) => api::run(args),
         Bench::Fix(args) => fix::run(args),
+        Bench::Replay(args) => replay::run(args)?.finish("replay", &args.options),
         Bench::Report(args) => others::REPORT.run(args)?.finish("report", &args.options()),
         Bench::Cluster(args) => others::CLUSTER.run(args)?.finish("cluster", &args.options()),
         Bench::All(args) => all::run(args),

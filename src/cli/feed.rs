@@ -21,6 +21,7 @@ use serde_json::json;
 
 use self::line::Line;
 use self::recovery::Order;
+use crate::feed_file::Recorder;
 
 /// How long to wait for a datagram before looking at the clock and at the signals.
 const TURN: Duration = Duration::from_millis(50);
@@ -71,6 +72,10 @@ pub struct Args {
     /// Write all order books to this file at the end.
     #[arg(long, value_name = "FILE")]
     books_out: Option<PathBuf>,
+    /// Write the messages to this new file: a capture if its name ends with .pcap, else Nasdaq's
+    /// binary ITCH file. A further .gz compresses it.
+    #[arg(long, value_name = "FILE", conflicts_with = "snapshot")]
+    write: Option<PathBuf>,
     /// Stop after the message with this sequence.
     #[arg(long, value_name = "SEQUENCE")]
     until: Option<u64>,
@@ -114,6 +119,7 @@ pub fn run(args: &Args) -> Result<(), CliError> {
         args,
         order: order(args)?,
         books: BookBuilder::new(),
+        recorder: Recorder::create(args.write.as_deref(), args.group)?,
         datagrams: 0,
         applied: 0,
         over: false,
@@ -135,6 +141,7 @@ struct Subscriber<'a, W> {
     args: &'a Args,
     order: Order,
     books: BookBuilder,
+    recorder: Recorder,
     datagrams: u64,
     /// Sequence of the last message in the books.
     applied: u64,
@@ -209,9 +216,12 @@ impl<W: Write> Subscriber<'_, W> {
         &mut self,
         give: impl FnOnce(&mut Order, &mut dyn FnMut(FeedItem<'_>)),
     ) -> io::Result<()> {
-        let Self { args, order, books, applied, over, out, .. } = self;
+        let Self { args, order, books, recorder, applied, over, out, .. } = self;
         let mut written = Ok(());
         give(order, &mut |item| {
+            if !*over && written.is_ok() {
+                written = recorder.take(&item);
+            }
             let last = args.until.unwrap_or(u64::MAX);
             let line = match item {
                 _ if *over => return,
@@ -265,6 +275,7 @@ impl<W: Write> Subscriber<'_, W> {
     }
 
     fn finish(mut self, line: &dyn Line) -> Result<(), CliError> {
+        self.recorder.finish()?;
         let seen = self.order.counters();
         let complete = self.order.is_complete() && self.books.anomalies() == 0;
         if let Some(path) = &self.args.books_out {
@@ -385,6 +396,7 @@ mod tests {
             quiet: false,
             from_start: true,
             books_out: None,
+            write: None,
             until: None,
             drop: None,
             drop_every: None,
@@ -400,6 +412,7 @@ mod tests {
             args,
             order: order(args).unwrap(),
             books: BookBuilder::new(),
+            recorder: Recorder::default(),
             datagrams: 0,
             applied: 0,
             over: false,

@@ -15,6 +15,7 @@ pub mod config;
 pub mod confined;
 pub mod doctor;
 pub mod feed;
+mod feed_file;
 mod host;
 pub mod log;
 pub mod manual;

@@ -15,7 +15,7 @@ use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::{StopFlag, real_time};
 use rialto_runtime::logging::pass_on;
 use rialto_runtime::sys::memory;
-use rialto_runtime::sys::process::{ignore_hang_ups, leave_no_files};
+use rialto_runtime::sys::process::{die_with, ignore_hang_ups, leave_no_files};
 
 use super::beginning::Beginning;
 use super::companions::Companions;
@@ -57,6 +57,9 @@ pub struct Args {
     /// Source ports whose connections and datagrams order entry echoes: set by `rialto bench`.
     #[arg(long, hide = true, value_name = "FROM-TO", value_parser = ports)]
     bench_echo: Option<RangeInclusive<u16>>,
+    /// End with this process, which has started this one: set by `rialto replay`.
+    #[arg(long, hide = true, value_name = "PID")]
+    child_of: Option<u32>,
 }
 
 fn ports(text: &str) -> Result<RangeInclusive<u16>, String> {
@@ -70,6 +73,11 @@ fn ports(text: &str) -> Result<RangeInclusive<u16>, String> {
 /// # Errors
 /// Why the node did not start, or why it stopped.
 pub fn run(args: Args) -> Result<(), CliError> {
+    if let Some(parent) = args.child_of
+        && !die_with(parent)?
+    {
+        return Err(io::Error::other("the program that started this node has ended").into());
+    }
     ignore_hang_ups();
     let path = locate(args.config.as_deref())?;
     let config = Config::load_serving(&path)?;

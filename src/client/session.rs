@@ -212,7 +212,12 @@ impl SessionClient {
         self.flush()
     }
 
-    fn queue(&mut self, message: &[u8]) -> Result<(), ClientError> {
+    /// Queues an unsequenced message; it leaves with the next [`SessionClient::flush`] or
+    /// [`SessionClient::receive`].
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub fn queue(&mut self, message: &[u8]) -> Result<(), ClientError> {
         match &mut self.way {
             Way::Soup { connection, .. } => connection.queue(message),
             Way::Ufo(ufo) => ufo.queue(message),

@@ -6,6 +6,7 @@
 
 mod agent;
 mod capped;
+mod file;
 mod firms;
 mod messages;
 pub mod recovery;
@@ -13,6 +14,8 @@ pub mod views;
 
 pub use agent::{FeedCounters, HEARTBEAT_INTERVAL, MarketData, MarketDataConfig, REPEAT_MAX};
 pub use capped::CapCounters;
+#[doc(hidden)]
+pub use file::{DayExport, FeedFile};
 
 #[cfg(test)]
 mod tests;

@@ -13,6 +13,7 @@ mod log;
 mod market;
 mod ouch;
 mod ouch42;
+mod record;
 mod snapshot;
 mod soup;
 mod ufo;
@@ -28,6 +29,7 @@ static TARGET: LazyLock<fn(&[u8])> =
         "market" => market::target,
         "ouch" => ouch::target,
         "ouch42" => ouch42::target,
+        "record" => record::target,
         "snapshot" => snapshot::target,
         "soup" => soup::target,
         "ufo" => ufo::target,

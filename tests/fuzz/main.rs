@@ -13,6 +13,7 @@ mod log;
 mod market;
 mod ouch;
 mod ouch42;
+mod record;
 mod snapshot;
 mod soup;
 mod ufo;
@@ -67,4 +68,9 @@ fn snapshots_of_the_engine() {
 #[test]
 fn market_files() {
     replay("market", market::target, 3_000);
+}
+
+#[test]
+fn recorded_markets() {
+    replay("record", record::target, 6_000);
 }

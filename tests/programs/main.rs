@@ -4,7 +4,9 @@
 mod archive;
 mod checkout;
 mod demo;
+mod feed_files;
 mod order_terms;
 mod readme;
+mod replay;
 mod simulation;
 mod tutorial;

@@ -5,6 +5,7 @@
 #[cfg(feature = "dpdk")]
 mod commit;
 mod feed;
+mod replay;
 mod store;
 #[cfg(feature = "dpdk")]
 mod two_hosts;

@@ -4,6 +4,7 @@ mod check;
 mod diff;
 mod dump;
 mod export;
+mod feed;
 mod filter;
 mod repair;
 mod replay;
@@ -38,6 +39,8 @@ enum Command {
     Diff(diff::Args),
     /// Write committed records for programs, as JSON lines or CSV with all fields.
     Export(export::Args),
+    /// Write the feed of a trading day as an ITCH file or a pcap capture.
+    Feed(feed::Args),
     /// Apply a command log to a new engine, and compare the events with the event log.
     Replay(replay::Args),
 }
@@ -55,6 +58,7 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
         Command::Verify(args) => check::verify(args),
         Command::Diff(args) => return Ok(diff::run(args)),
         Command::Export(args) => export::run(args),
+        Command::Feed(args) => feed::run(args),
         Command::Replay(args) => replay::run(args),
     };
     quiet_end(done).map(|()| ExitCode::SUCCESS)

@@ -154,7 +154,7 @@ impl Children {
     }
 
     /// The operating system's number of a process.
-    pub(crate) fn pid(&self, id: ProcessId) -> u32 {
+    pub fn pid(&self, id: ProcessId) -> u32 {
         self.processes[id.0].child.id()
     }
 

@@ -1,6 +1,8 @@
 //! The `rialto-archive` program, which `rialto archive` runs: parses the arguments and prints the
 //! results.
 
+mod feed;
+
 use std::fmt::Display;
 use std::io::{self, ErrorKind, Write as _};
 use std::path::PathBuf;
@@ -46,6 +48,20 @@ enum Command {
         /// An archive, or the directory of the archives.
         dir: PathBuf,
     },
+    /// Write the feed of an archived day as an ITCH file or a pcap capture.
+    #[command(after_help = "Example:\n  \
+        rialto archive feed /srv/archive/2611230001 day.itch.gz\n\n\
+        A name that ends with .pcap gives a capture of MoldUDP64 datagrams, any other Nasdaq's \
+        binary ITCH file; a further .gz compresses it. The archive is verified first.")]
+    Feed {
+        /// The day's archive.
+        day: PathBuf,
+        /// The file to create.
+        file: PathBuf,
+        /// Decimals of prices, as `feed.price_decimals` of the node.
+        #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u8).range(..=8))]
+        decimals: u8,
+    },
 }
 
 fn main() -> ExitCode {
@@ -85,6 +101,11 @@ fn run(command: &Command) -> Result<(), ArchiveError> {
                 say(format_args!("nothing new; verified again: {}", describe(day)));
             }
         }),
+        Command::Feed { day, file, decimals } => {
+            let messages = feed::export(day, file, *decimals)?;
+            say(format_args!("{}: {messages} messages", file.display()));
+            Ok(())
+        }
         Command::Verify { dir } => {
             for path in archives(dir)? {
                 say(format_args!("verified: {}", describe(&verify(&path)?)));

@@ -1,7 +1,10 @@
 //! Tests that this program verifies archives of released programs.
 
+use std::fs;
 use std::path::Path;
+use std::process::Command;
 
+use rialto::client::BookBuilder;
 use rialto_archive::{archives, verify};
 
 #[test]
@@ -16,4 +19,31 @@ fn archives_of_both_releases_are_valid() {
         let rows = |table| manifest.files_of(table).map(|file| file.rows).sum::<u64>();
         assert!(rows("executions") > 100 && rows("orders") > 100, "{manifest:?}");
     }
+}
+
+#[test]
+fn the_feed_of_a_released_archive_is_exported_if_it_has_the_log() {
+    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/released");
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("day.itch");
+    let export = |day: &str| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-archive"));
+        command.arg("feed").arg(released.join(day)).arg(&file).output().unwrap()
+    };
+    let refused = export("format-1/archive/2612180001");
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("without a copy"), "{refused:?}");
+    assert!(!file.exists());
+
+    assert!(export("format-2/archive/2612260003").status.success());
+    let (bytes, mut books) = (fs::read(&file).unwrap(), BookBuilder::new());
+    let (mut rest, mut messages) = (&bytes[..], Vec::new());
+    while let Some((length, after)) = rest.split_first_chunk() {
+        let message;
+        (message, rest) = after.split_at(u16::from_be_bytes(*length).into());
+        books.apply(message);
+        messages.push((message[0], message[11]));
+    }
+    assert_eq!([messages[0], messages[messages.len() - 1]], [(b'S', b'O'), (b'S', b'C')]);
+    assert!(messages.iter().filter(|(kind, _)| *kind == b'E').count() > 10);
+    assert_eq!((books.anomalies(), books.orders()), (0, 0));
 }

@@ -1,0 +1,266 @@
+//! The command `rialto replay`: its arguments, and the order of its steps.
+
+use std::io::{self, IsTerminal as _};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::process::{self, ExitCode};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+use std::{env, fs};
+
+use rialto_admin::CliError;
+use rialto_client::Credentials;
+use serde_json::json;
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+
+use crate::error::{Error, Result};
+use crate::local::{Local, SiteArgs};
+use crate::market::{Market, REPLAY, USER, WEB};
+use crate::player::{Player, Speed};
+use crate::record::{Record, Symbols};
+use crate::session::Session;
+use crate::summary::Summary;
+use crate::survey::Survey;
+use crate::units::{clock, grouped, parse_clock};
+use crate::verify::Verifier;
+
+/// Bytes in both logs for a message of the record, generously.
+const LOG_BYTES_PER_MESSAGE: u64 = 512;
+/// Interval at which an idle command looks at its stop flag.
+pub(crate) const TURN: Duration = Duration::from_millis(100);
+
+/// Arguments of `rialto replay`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Examples:\n  \
+    rialto replay AAPL_2012-06-21_34200000_37800000_message_50.csv.gz --speed 10\n  \
+    rialto replay 01302020.NASDAQ_ITCH50.gz --symbols AAPL,MSFT --from 09:30 --to 10:00\n  \
+    rialto replay mbo.csv mbp10.csv --speed max --verify\n  \
+    rialto replay day.pcap --connect 10.9.0.1:9001 --user ALFA01 --secrets secrets.txt\n\n\
+    Without --connect it starts a node with the record's symbols, and prints how to trade on it. \
+    An order that is ahead of a recorded one in the queue gets its fill. \
+    docs/connecting/replay.md says what a replay cannot show.")]
+pub struct Args {
+    /// LOBSTER messages, Databento MBO as CSV, or ITCH 5.0 as binary file or pcap; plain or gzip.
+    /// Several files of one day are merged by time.
+    #[arg(value_name = "FILE", required = true)]
+    files: Vec<PathBuf>,
+    #[command(flatten)]
+    selection: Selection,
+    /// Wait for a line on standard input before playing, with the book of --from in place.
+    #[arg(long)]
+    wait: bool,
+    /// Compare the node's executions and books with the record, and with the vendor's books if
+    /// those are among the files. Exit status 1 if they differ.
+    #[arg(long)]
+    verify: bool,
+    /// Print the summary as a JSON object in the last line.
+    #[arg(long)]
+    json: bool,
+    /// Drive the node with this order-entry address, instead of starting one.
+    #[arg(long, value_name = "ADDRESS:PORT", requires = "user")]
+    #[arg(conflicts_with_all = ["listen", "port_base", "feed", "dir", "no_page", "stay"])]
+    connect: Option<SocketAddr>,
+    /// The port to log in as. Its secret is in --secrets, or else in the variable `RIALTO_SECRET`.
+    #[arg(long, value_name = "NAME", requires = "connect")]
+    user: Option<String>,
+    /// The file with the port's secret, as `rialto run --secrets` wrote it.
+    #[arg(long, value_name = "FILE", requires = "connect")]
+    secrets: Option<PathBuf>,
+    #[command(flatten)]
+    site: SiteArgs,
+    /// After the record, keep the exchange until Ctrl-C [default: on a terminal, without --verify].
+    #[arg(long)]
+    stay: bool,
+}
+
+/// Which part of a record is played, and how fast.
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct Selection {
+    /// A multiple of the record's speed, or max.
+    #[arg(long, value_name = "FACTOR", default_value = "1")]
+    pub(crate) speed: Speed,
+    /// Start at this time of the record, with the orders that rest then.
+    #[arg(long, value_name = "HH:MM[:SS]", value_parser = time)]
+    pub(crate) from: Option<u64>,
+    /// End before this time of the record.
+    #[arg(long, value_name = "HH:MM[:SS]", value_parser = time)]
+    to: Option<u64>,
+    /// Play only these symbols.
+    #[arg(long, value_name = "SYMBOL,...", value_delimiter = ',')]
+    symbols: Vec<String>,
+}
+
+fn time(text: &str) -> Result<u64, &'static str> {
+    parse_clock(text).ok_or("a time of day such as 09:30 or 09:30:15.5")
+}
+
+impl Selection {
+    /// Checks the whole record, and opens it again for playing.
+    pub(crate) fn survey(&self, files: &[PathBuf]) -> Result<(Survey, Record)> {
+        let from = self.from.unwrap_or(0);
+        if self.to.is_some_and(|to| to <= from) {
+            return Err("--to must be later than --from".to_owned().into());
+        }
+        let open = |symbols| Record::open(files, symbols, self.to);
+        let survey = Survey::of(&mut open(Symbols::only(&self.symbols))?, from)?;
+        let listed: Vec<_> = survey.listings().map(|(_, listing)| listing.symbol.text()).collect();
+        let before = self.to.map(|to| format!(" before {}", clock(to))).unwrap_or_default();
+        if let Some(missing) =
+            self.symbols.iter().find(|name| !listed.contains(&name.to_uppercase()))
+        {
+            return Err(format!("the record has no order of {missing}{before}").into());
+        }
+        let Some(first) = survey.first.filter(|_| !listed.is_empty()) else {
+            return Err(format!("the record has no order{before}").into());
+        };
+        if from > survey.last {
+            return Err(format!("the record ends at {}, before --from", clock(survey.last)).into());
+        }
+        let record = open(survey.symbols.clone())?;
+        let symbols = match &listed[..] {
+            [symbol] => symbol.clone(),
+            all => format!("{} symbols", grouped(all.len() as u64)),
+        };
+        let (messages, format) = (grouped(survey.messages), record.format.name());
+        println!(
+            "{symbols}: {messages} messages of {format}, {} to {}",
+            clock(first),
+            clock(survey.last)
+        );
+        Ok((survey, record))
+    }
+}
+
+/// The bytes that a node's logs need for a record.
+pub(crate) const fn log_bytes(survey: &Survey) -> u64 {
+    (survey.actions + survey.resting_max as u64) * LOG_BYTES_PER_MESSAGE
+}
+
+/// A flag that the signals which end a command set.
+pub(crate) fn stop_flag() -> io::Result<Arc<AtomicBool>> {
+    let stop = Arc::default();
+    for signal in [SIGHUP, SIGINT, SIGTERM] {
+        signal_hook::flag::register(signal, Arc::clone(&stop))?;
+    }
+    Ok(stop)
+}
+
+/// Plays the record, and prints the summary.
+///
+/// # Errors
+/// A fault in a file, or the node's failure to start or to answer.
+pub fn run(args: &Args) -> Result<ExitCode, CliError> {
+    let started = Instant::now();
+    let remote =
+        args.connect.map(|address| args.login().map(|login| (address, login))).transpose()?;
+    if args.site.listen.is_unspecified() {
+        return Err(Error::from("--listen must be one address of this host".to_owned()).into());
+    }
+    let (survey, mut record) = args.selection.survey(&args.files)?;
+    let verifier = args.verifier(&survey, &mut record)?;
+    let (surveyed, stop) = (started.elapsed(), stop_flag()?);
+    let (mut local, (address, login)) = match remote {
+        Some(remote) => (None, remote),
+        None => start(&args.site, &survey).map(|(local, login)| (Some(local), login))?,
+    };
+    let mut session = Session::open(address, login, &survey)?;
+    session.verifier = verifier;
+    let mut player = Player::new(record, &survey, session, &stop);
+    let opened = started.elapsed();
+    let outcome = args.play(&mut player);
+    // If the node has failed, its log says more than the lost connection.
+    if let Some(local) = local.as_mut().filter(|_| outcome.is_err()) {
+        local.watch(TURN)?;
+    }
+    let playing = outcome?;
+    let mut summary = Summary::of(&player);
+    player.session.close()?;
+    if args.json {
+        summary.json["milliseconds"] = json!({
+            "survey": surveyed.as_millis(),
+            "start": opened.saturating_sub(surveyed).as_millis(),
+            "play": playing.as_millis(),
+        });
+        summary.json["memory_kib"] = json!({
+            "replay": memory_kib(process::id(), "VmHWM:"),
+            "node": local.as_ref().and_then(|local| memory_kib(local.node(), "RssAnon:")),
+        });
+        println!("{}", summary.json);
+    } else {
+        print!("{}", summary.text);
+    }
+    if let Some(mut local) = local {
+        let stays = args.stay || io::stdout().is_terminal() && !args.verify;
+        if stays && !stop.load(Ordering::Relaxed) {
+            eprintln!("the record has ended; the exchange stays open until Ctrl-C");
+            while !stop.load(Ordering::Relaxed) {
+                local.watch(TURN)?;
+            }
+        }
+        local.stop()?;
+    }
+    Ok(if summary.has_failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+}
+
+impl Args {
+    fn login(&self) -> Result<Credentials, CliError> {
+        let port = self.user.as_deref().unwrap_or_default();
+        let missing =
+            |_| Error::from("give the port's secret by --secrets or RIALTO_SECRET".to_owned());
+        let secret = match &self.secrets {
+            Some(file) => rialto_admin::secret_in(file, port)?,
+            None => env::var("RIALTO_SECRET").map_err(missing)?,
+        };
+        Ok(crate::credentials(port, &secret)?)
+    }
+
+    fn verifier(&self, survey: &Survey, record: &mut Record) -> Result<Option<Verifier>> {
+        match record.depth_files.first() {
+            Some(file) if self.verify && self.selection.from.is_some() => Err(Error::in_file(
+                &file.path,
+                "is compared from its first row on; leave out --from",
+            )),
+            _ if self.verify => {
+                Verifier::new(survey, std::mem::take(&mut record.depth_files)).map(Some)
+            }
+            Some(file) => {
+                eprintln!("{}: has books, which only --verify reads", file.path.display());
+                Ok(None)
+            }
+            None => Ok(None),
+        }
+    }
+
+    /// Returns how long the playing itself took.
+    fn play(&self, player: &mut Player<'_>) -> Result<Duration> {
+        if let Some(from) = self.selection.from {
+            player.skip_to(from)?;
+        }
+        println!("ready{}", if self.wait { "; Enter starts the record" } else { "" });
+        if self.wait {
+            player.await_enter()?;
+        }
+        let start = Instant::now();
+        player.play(self.selection.speed)?;
+        Ok(start.elapsed())
+    }
+}
+
+/// Starts an exchange for the record. Also returns where and as whom the replay logs in.
+fn start(site: &SiteArgs, survey: &Survey) -> Result<(Local, (SocketAddr, Credentials))> {
+    let (at, market) = (site.addresses(), Market::of_record(survey, &[USER, WEB]));
+    let mut local = Local::start(site, &at, &market, log_bytes(survey))?;
+    if !site.no_page {
+        local.serve_page(at.api, at.order_entry)?;
+    }
+    local.introduce(&at, &market)?;
+    let login = local.login(REPLAY.port)?;
+    Ok((local, (at.order_entry.into(), login)))
+}
+
+/// A figure of a process's status.
+fn memory_kib(process: u32, name: &str) -> Option<u64> {
+    let status = fs::read_to_string(format!("/proc/{process}/status")).ok()?;
+    status.split_once(name)?.1.split_whitespace().next()?.parse().ok()
+}

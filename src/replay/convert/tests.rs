@@ -1,0 +1,126 @@
+//! Stories of short records, and the requests that they become.
+
+use super::*;
+use crate::record::tests::{MBO_HEADER, itch, itch_add, open};
+
+/// The requests for a file from the time `from` on, and the keys of what was mended.
+fn convert(file: &[u8], from: u64) -> (Vec<String>, Vec<&'static str>) {
+    let record = || open(&[("ACME.csv", file)], &[], None).unwrap();
+    let (survey, mut record) = (Survey::of(&mut record(), from).unwrap(), record());
+    let (mut converter, mut has_started) = (Converter::new(record.format, &survey), false);
+    while let Some(event) = record.next().unwrap() {
+        if event.time >= from && !std::mem::replace(&mut has_started, true) {
+            converter.start_here();
+        }
+        converter.take(&event);
+    }
+    let show = |request: &Request| match *request {
+        Request::Enter { number, terms: Terms { side, price, shares }, kind, .. } => {
+            let kind = if kind == Kind::Displayed { String::new() } else { format!(" {kind:?}") };
+            format!("{number}: {side:?} {shares} at {price}{kind}")
+        }
+        Request::Cancel { number, total } => format!("{number} to {total}"),
+    };
+    let Output { requests, mendings, .. } = &converter.out;
+    (requests.iter().map(show).collect(), mendings.0.keys().map(|mend| mend.names().0).collect())
+}
+
+/// Rows without their times, which are the seconds from 1 on.
+fn lobster(rows: &[&str]) -> Vec<u8> {
+    (1..).zip(rows).flat_map(|(second, row)| format!("{second},{row}\n").into_bytes()).collect()
+}
+
+#[test]
+fn an_execution_is_an_immediate_order_and_a_cancel_counts_executed_shares() {
+    let rows = ["1,7,100,500,1", "4,7,30,500,1", "2,7,20,500,1", "4,7,50,500,1"];
+    let (requests, mended) = convert(&lobster(&rows), 0);
+    let expected = [
+        "1: Buy 100 at 500",
+        "2: Sell 30 at 500 Immediate",
+        "1 to 80",
+        "3: Sell 50 at 500 Immediate",
+        "1 to 0",
+    ];
+    assert_eq!((requests, mended), (expected.map(String::from).to_vec(), vec![]));
+}
+
+#[test]
+fn an_order_that_is_never_added_enters_by_its_id_with_all_its_shares() {
+    let rows = ["1,5,1,400,1", "1,9,100,500,1", "4,7,30,500,1", "3,7,20,500,1"];
+    let (requests, mended) = convert(&lobster(&rows), 0);
+    assert_eq!(requests[..3], ["1: Buy 1 at 400", "2: Buy 50 at 500", "3: Buy 100 at 500"]);
+    assert_eq!(mended, ["earlier_orders"]);
+}
+
+#[test]
+fn an_execution_out_of_turn_sends_the_others_of_its_level_to_the_back() {
+    let rows = ["1,7,10,500,1", "1,8,20,500,1", "1,9,30,500,1", "4,8,5,500,1"];
+    let (requests, mended) = convert(&lobster(&rows), 0);
+    let expected =
+        ["1 to 0", "4: Buy 10 at 500", "3 to 0", "5: Buy 30 at 500", "6: Sell 5 at 500 Immediate"];
+    assert_eq!(requests[3..], expected);
+    assert_eq!(mended, ["executions_requeued"]);
+}
+
+#[test]
+fn lobster_lacks_deep_cancels_so_an_order_in_the_way_is_canceled() {
+    let rows = ["1,7,10,500,1", "1,8,10,400,1", "1,9,10,300,1", "1,10,10,500,-1", "4,9,1,300,1"];
+    let (requests, mended) = convert(&lobster(&rows), 0);
+    assert_eq!(
+        requests[3..],
+        ["1 to 0", "4: Sell 10 at 500", "2 to 0", "5: Sell 1 at 300 Immediate"]
+    );
+    assert_eq!(mended, ["stale_orders"]);
+}
+
+#[test]
+fn a_hidden_execution_is_made_inside_the_spread_alone() {
+    let rows = ["1,7,10,500,1", "5,0,3,550,-1", "5,0,3,500,1"];
+    let (requests, mended) = convert(&lobster(&rows), 0);
+    assert_eq!(requests[1..], ["2: Sell 3 at 550 Hidden", "3: Buy 3 at 550 Immediate", "2 to 0"]);
+    assert_eq!(mended, ["hidden_left_out"]);
+}
+
+#[test]
+fn orders_that_cross_before_an_auction_wait_until_it_is_over() {
+    let in_auction = |id: u64| {
+        itch(
+            b'C',
+            1,
+            10,
+            &[&id.to_be_bytes(), &10_u32.to_be_bytes(), &[0; 8], b"N", &500_u32.to_be_bytes()],
+        )
+    };
+    let orders = [
+        itch_add(1, 1, b'S', 10, 500),
+        itch_add(1, 2, b'B', 30, 600),
+        itch_add(1, 3, b'B', 5, 600),
+    ];
+    let (requests, mended) = convert(&[orders.concat(), in_auction(2), in_auction(1)].concat(), 0);
+    assert_eq!(requests, ["1: Sell 10 at 500", "1 to 0", "2: Buy 20 at 600", "3: Buy 5 at 600"]);
+    assert_eq!(mended, ["crossing_orders", "executions_with_price"]);
+}
+
+#[test]
+fn a_modified_order_keeps_its_place_only_if_it_shrinks() {
+    let rows = ["A,B,1.0,10", "M,B,1.0,6", "M,B,1.0,8", "M,B,1.1,8", "R,N,,0"];
+    let rows = rows.map(|row| format!("2025-07-17T10:00:00Z,2,{row},7,ARL\n")).concat();
+    let (requests, _) = convert(format!("{MBO_HEADER}{rows}").as_bytes(), 0);
+    let expected = [
+        "1: Buy 10 at 10000",
+        "1 to 6",
+        "1 to 0",
+        "2: Buy 8 at 10000",
+        "2 to 0",
+        "3: Buy 8 at 11000",
+        "3 to 0",
+    ];
+    assert_eq!(requests, expected);
+}
+
+#[test]
+fn a_later_start_enters_what_rests_then_in_its_priority() {
+    let rows = ["1,7,100,400,1", "1,8,100,500,1", "1,9,5,500,1", "4,8,30,500,1", "2,8,20,500,1"];
+    let (requests, _) = convert(&lobster(&rows), 5 * crate::units::SECOND);
+    assert_eq!(requests, ["1: Buy 70 at 500", "2: Buy 5 at 500", "3: Buy 100 at 400", "1 to 50"]);
+}

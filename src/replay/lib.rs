@@ -1,0 +1,84 @@
+//! `rialto replay`: plays a recorded market through a node, as one of its clients.
+//!
+//! `record` reads the files, twice. The first pass, `survey`, checks them and describes their
+//! `market`, which `local` starts a node with. In the second, `player` hands each message to
+//! `convert` at its time, and `session` sends the orders that result. `verify` compares.
+//!
+//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
+
+// For `println!` and its like, which do not panic on a closed pipe.
+#[macro_use]
+extern crate rialto_admin;
+
+mod book;
+mod command;
+mod convert;
+mod error;
+mod local;
+mod market;
+mod mending;
+mod player;
+mod progress;
+mod record;
+mod session;
+mod summary;
+mod survey;
+mod units;
+mod verify;
+
+use std::io::Cursor;
+use std::path::{Path, PathBuf};
+
+use rialto_admin::CliError;
+use rialto_client::Credentials;
+
+pub use self::command::{Args, run};
+use self::convert::Converter;
+use self::error::Result;
+use self::record::{Input, Record, Side, Symbols};
+use self::survey::Survey;
+
+fn credentials(port: &str, secret: &str) -> Result<Credentials> {
+    let why = || "a port's name has up to 6 characters, and its secret up to 10".to_owned();
+    Ok(Credentials::new(port, secret).ok_or_else(why)?)
+}
+
+/// Only reads a record, and counts its messages: the baseline of `rialto bench replay`.
+///
+/// # Errors
+/// A file cannot be read or has a fault.
+pub fn count_messages(files: &[PathBuf]) -> Result<u64, CliError> {
+    let (mut record, mut count) = (Record::open(files, Symbols::default(), None)?, 0);
+    while record.next()?.is_some() {
+        count += 1;
+    }
+    Ok(count)
+}
+
+/// Converts the bytes of a file into orders, and sends none: for fuzzing.
+///
+/// # Errors
+/// The file has a fault.
+///
+/// # Panics
+/// The orders would leave a book crossed.
+pub fn dry_run(name: &Path, bytes: &[u8]) -> Result<(), CliError> {
+    let open = || Input::of(name, bytes.len() as u64, Cursor::new(bytes.to_vec()));
+    if let (_, record::Content::Depth(mut file)) = open()? {
+        while file.next_change()?.is_some() {}
+        return Ok(());
+    }
+    let record = || Record::of(vec![open()?], Symbols::default(), None);
+    let survey = Survey::of(&mut record()?, 0)?;
+    let mut record = record()?;
+    let mut converter = Converter::new(record.format, &survey);
+    while let Some(event) = record.next()? {
+        converter.take(&event);
+        converter.out.requests.clear();
+        for book in &converter.books {
+            let [bid, _] = book.entered.top();
+            assert!(bid.is_none_or(|(bid, _)| !book.entered.is_crossed_by(Side::Buy, bid)));
+        }
+    }
+    Ok(())
+}

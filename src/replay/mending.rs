@@ -1,0 +1,79 @@
+//! What a replay changed or left out, because a matching engine cannot reproduce it.
+
+use std::collections::BTreeMap;
+
+use crate::record::Place;
+
+/// A kind of difference between the record and the orders that are sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Mend {
+    Earlier,
+    Requeued,
+    OutOfTurn,
+    Stale,
+    Held,
+    HiddenLeftOut,
+    OtherPrice,
+    UnknownOrder,
+    Duplicate,
+    Excess,
+    OutOfRange,
+    Backwards,
+    UnknownType,
+    Lost,
+    Cross,
+    Halt,
+    Bust,
+}
+
+impl Mend {
+    /// Its key in JSON, and its words after a count.
+    pub(crate) const fn names(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Earlier => {
+                ("earlier_orders", "orders from before the record or beyond its levels: entered")
+            }
+            Self::Requeued => (
+                "executions_requeued",
+                "executions out of turn at the best price: the other orders there re-entered",
+            ),
+            Self::OutOfTurn => {
+                ("executions_canceled", "executions that no order can reach: sent as cancels")
+            }
+            Self::Stale => ("stale_orders", "orders whose cancel the record lacks: canceled"),
+            Self::Held => {
+                ("crossing_orders", "orders that cross the book: held until it uncrosses")
+            }
+            Self::HiddenLeftOut => {
+                ("hidden_left_out", "hidden executions not inside the spread: left out")
+            }
+            Self::OtherPrice => {
+                ("executions_with_price", "executions at another price (ITCH C): sent as cancels")
+            }
+            Self::UnknownOrder => ("unknown_orders", "messages about unknown orders: left out"),
+            Self::Duplicate => {
+                ("duplicate_orders", "order numbers in use: the older order canceled")
+            }
+            Self::Excess => ("excess_shares", "messages that take more shares than rest: capped"),
+            Self::OutOfRange => {
+                ("out_of_range", "prices or sizes beyond the range of OUCH: left out")
+            }
+            Self::Backwards => ("times_backwards", "times that go backwards: played in file order"),
+            Self::UnknownType => ("unknown_types", "messages of unknown types: skipped"),
+            Self::Lost => ("gaps", "gaps in the capture: played without their messages"),
+            Self::Cross => ("crosses", "auction trades: left out"),
+            Self::Halt => ("halts", "halts and pauses: left out"),
+            Self::Bust => ("busts", "broken trades: left standing"),
+        }
+    }
+}
+
+/// How often each kind occurred, and where first.
+#[derive(Debug, Default)]
+pub(crate) struct Mendings(pub(crate) BTreeMap<Mend, (u64, Place)>);
+
+impl Mendings {
+    pub(crate) fn note(&mut self, mend: Mend, place: Place) {
+        self.0.entry(mend).or_insert((0, place)).0 += 1;
+    }
+}

@@ -1,0 +1,142 @@
+//! The result of a replay, for people and as JSON.
+
+use std::fmt::Write as _;
+
+use serde_json::{Map, Value, json};
+
+use crate::player::Player;
+use crate::session::SELF_MATCH;
+use crate::units::{clock, grouped};
+use crate::verify::{Tally, Verifier};
+
+/// Both forms, made together.
+#[derive(Debug)]
+pub(crate) struct Summary {
+    pub(crate) text: String,
+    pub(crate) json: Value,
+    /// Whether `--verify` found the node to differ from the record.
+    pub(crate) has_failed: bool,
+}
+
+impl Summary {
+    pub(crate) fn of(player: &Player<'_>) -> Self {
+        let (out, answers) = (&player.converter.out, &player.session.answers);
+        let ((from, to), (trades, shares)) = (player.span, answers.with_others);
+        let json = json!({
+            "format": player.record.format.name(),
+            "complete": player.is_complete(),
+            "messages": player.played,
+            "from": clock(from),
+            "to": clock(to),
+            "visible_executions": out.executions[0],
+            "hidden_executions": out.executions[1],
+            "trades": answers.trades,
+            "trades_with_others": trades,
+            "shares_with_others": shares,
+            "mended": {},
+            "rejected": {},
+        });
+        let end = if player.is_complete() { "" } else { ", then stopped" };
+        let (messages, from, to) = (grouped(player.played), clock(from), clock(to));
+        let text = format!("played {messages} messages, {from} to {to}{end}\n");
+        let mut summary = Self { text, json, has_failed: false };
+        summary.line(answers.trades, "trades between recorded orders");
+        summary
+            .line(trades, &format!("trades with other participants, {} shares", grouped(shares)));
+        for (&code, &count) in &answers.rejected {
+            let (key, words) = match code {
+                SELF_MATCH => {
+                    ("self_match".to_owned(), "canceled by self-match prevention".to_owned())
+                }
+                _ => (format!("0x{code:02X}"), format!("rejected with 0x{code:02X}")),
+            };
+            summary.line(count, &format!("orders {words}: {}", remedy(code)));
+            summary.json["rejected"][key] = count.into();
+        }
+        summary.text += if out.mendings.0.is_empty() { "mended nothing\n" } else { "mended\n" };
+        for (mend, &(count, first)) in &out.mendings.0 {
+            let (key, words) = mend.names();
+            let unit = player.record.format.unit();
+            summary.line(count, &format!("{words} (first: {unit} {})", first.number));
+            summary.json["mended"][key] =
+                json!({"count": count, "first": player.record.describe(first)});
+        }
+        if let Some(verifier) = &player.session.verifier {
+            summary.verified(player, verifier);
+        }
+        summary
+    }
+
+    fn line(&mut self, count: u64, words: &str) {
+        let _infallible = writeln!(self.text, "{:>11}  {words}", grouped(count));
+    }
+
+    fn tally(&mut self, Tally { equal, all }: Tally, words: &str) -> Value {
+        let share = (equal * 10_000).checked_div(all);
+        let share = share.map(|share| format!(" ({}.{:02} %)", share / 100, share % 100));
+        self.line(equal, &format!("of {} {words}{}", grouped(all), share.unwrap_or_default()));
+        json!({"equal": equal, "all": all})
+    }
+
+    fn verified(&mut self, player: &Player<'_>, verifier: &Verifier) {
+        self.text += "verified\n";
+        // Out of all recorded executions, those that could not be sent included.
+        let [visible, hidden] = [0, 1].map(|at| Tally {
+            all: player.converter.out.executions[at],
+            ..verifier.executions[at]
+        });
+        let mut json = Map::new();
+        for (key, tally, words) in [
+            (
+                "visible_executions",
+                visible,
+                "visible executions hit the recorded order, price and size",
+            ),
+            ("hidden_executions", hidden, "hidden executions have the recorded price and size"),
+            ("quotes", verifier.quotes, "changes of the best bid and offer equal the messages'"),
+            ("resting_orders", verifier.resting, "orders that rest at the end have their place"),
+        ] {
+            json.insert(key.to_owned(), self.tally(tally, words));
+        }
+        let mut books = Vec::new();
+        for comparison in &verifier.comparisons {
+            let (file, levels) =
+                (comparison.file.path.display().to_string(), comparison.file.levels());
+            let mut tally = self.tally(
+                comparison.changes,
+                &format!("changes of {levels}-level books equal {file}"),
+            );
+            if comparison.extra > 0 {
+                self.line(comparison.extra, "changes at the node are not in that file");
+            }
+            (tally["file"], tally["levels"]) = (file.into(), levels.into());
+            tally["extra"] = comparison.extra.into();
+            books.push(tally);
+        }
+        let first = verifier.first_difference.map(|place| player.record.describe(place));
+        if let Some(first) = &first {
+            let _infallible = writeln!(self.text, "the node first differs at {first}");
+        }
+        self.has_failed = !verifier.has_passed();
+        json.extend([
+            ("books".to_owned(), books.into()),
+            ("first_difference".to_owned(), first.into()),
+            ("passed".to_owned(), (!self.has_failed).into()),
+        ]);
+        self.json["verified"] = json.into();
+    }
+}
+
+/// What a market must have for a replay, by the reject code that shows its lack.
+const fn remedy(code: u16) -> &'static str {
+    match code {
+        SELF_MATCH => "the replay's firm needs self_match = \"none\"",
+        0x07 | 0x2D | 0x2E => "the instrument was not trading",
+        0x0F => "the firm needs a higher open_orders_max",
+        0x13 => "the instrument needs lot_size = 1",
+        0x1D => "the instrument needs a finer tick",
+        0x20 => "the account needs more cash or shares",
+        0x28 | 0x29 => "the port needs a higher message rate, or the replay a lower --speed",
+        _ => "see the codes in docs/connecting/order-entry.md",
+    }
+}

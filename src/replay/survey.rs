@@ -1,0 +1,172 @@
+//! The first pass over a record. It finds every fault before an order is sent, the symbols and
+//! prices of the market, and the orders that the record names but never adds.
+
+use std::collections::{BTreeMap, HashMap};
+
+use rialto_protocol::types::Symbol;
+
+use crate::error::{Error, Result};
+use crate::progress::Progress;
+use crate::record::{Action, Event, Message, Record, Removal, Symbols, Terms, is_in_range};
+
+/// A cent. A tick is its largest divisor that all prices of a symbol share.
+const TICK_MAX: u32 = 100;
+
+#[derive(Debug, Default)]
+pub(crate) struct Survey {
+    pub(crate) symbols: Symbols,
+    /// By the index of the symbol.
+    pub(crate) books: Vec<BookSurvey>,
+    pub(crate) messages: u64,
+    /// The times of the first order and of the last message.
+    pub(crate) first: Option<u64>,
+    pub(crate) last: u64,
+    /// Messages that change a book, from the start of the replay on.
+    pub(crate) actions: u64,
+    /// The most orders that rest at one time.
+    pub(crate) resting_max: usize,
+    resting: usize,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct BookSurvey {
+    /// Orders that are never added, by id, with all the shares that the record takes from them.
+    pub(crate) earlier: BTreeMap<u64, Terms>,
+    /// The greatest common divisor of all prices.
+    divisor: u32,
+    first_order: Option<u32>,
+    /// The last trade before the replay starts, or else the first.
+    trade: Option<u32>,
+    /// Price and open shares by id.
+    open: HashMap<u64, (u32, u32)>,
+    /// The files that had its messages, in turn.
+    files: Vec<usize>,
+}
+
+/// An instrument of a market. Prices have four decimals.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Listing {
+    pub(crate) symbol: Symbol,
+    pub(crate) tick: u32,
+    pub(crate) reference: u32,
+}
+
+impl Survey {
+    /// Reads the record to its end. The replay is to start at `from`.
+    pub(crate) fn of(record: &mut Record, from: u64) -> Result<Self> {
+        let (mut survey, mut progress) = (Self::default(), Progress::new());
+        while let Some(event) = record.next()? {
+            survey.messages += 1;
+            survey.last = event.time;
+            if let Message::Book(book, action) = event.message {
+                survey.take(record, &event, (book, action), from)?;
+            }
+            progress.show(|| (record.bytes(), "checking the record".to_owned()));
+        }
+        survey.symbols = record.symbols.clone();
+        survey.books.resize_with(survey.symbols.names.len(), BookSurvey::default);
+        for book in &mut survey.books {
+            book.open = HashMap::new();
+            survey.resting_max += book.earlier.len();
+        }
+        Ok(survey)
+    }
+
+    fn take(
+        &mut self,
+        record: &Record,
+        event: &Event,
+        (book, action): (usize, Action),
+        from: u64,
+    ) -> Result<()> {
+        if self.books.len() <= book {
+            self.books.resize_with(book + 1, BookSurvey::default);
+        }
+        let (survey, file) = (&mut self.books[book], event.place.file);
+        if let Some(&other) = survey.files.last().filter(|last| **last != file)
+            && survey.files.contains(&file)
+        {
+            let (symbol, other) = (record.symbols.names[book], record.path(other).display());
+            let why = format!("has {symbol} at the same time as {other}; name one of them");
+            return Err(Error::in_file(record.path(file), why));
+        }
+        survey.files.extend((survey.files.last() != Some(&file)).then_some(file));
+        self.resting -= survey.open.len();
+        survey.take(action, event.time < from);
+        self.resting += survey.open.len();
+        self.resting_max = self.resting_max.max(self.resting);
+        self.actions += u64::from(event.time >= from);
+        self.first = self.first.or((action != Action::Clear).then_some(event.time));
+        Ok(())
+    }
+
+    /// The symbols that have orders or trades, with the indexes of their books.
+    pub(crate) fn listings(&self) -> impl Iterator<Item = (usize, Listing)> {
+        self.books.iter().zip(&self.symbols.names).enumerate().filter_map(
+            |(at, (book, &symbol))| {
+                let (tick, reference) =
+                    (gcd(book.divisor, TICK_MAX), book.trade.or(book.first_order)?);
+                Some((at, Listing { symbol, tick, reference }))
+            },
+        )
+    }
+}
+
+impl BookSurvey {
+    fn take(&mut self, action: Action, is_before_start: bool) {
+        let mut traded = None;
+        match action {
+            Action::Add { id, terms } | Action::Modify { id, terms } => {
+                self.add(id, terms.price, terms.shares);
+            }
+            Action::Replace { id, new_id, price, shares } => {
+                if self.open.remove(&id).is_some() {
+                    self.add(new_id, price, shares);
+                }
+            }
+            Action::Remove { id, how, shares, was } => {
+                let price = if let Some((price, open)) = self.open.get_mut(&id) {
+                    *open = if how == Removal::Delete { 0 } else { open.saturating_sub(shares) };
+                    let price = *price;
+                    if *open == 0 {
+                        self.open.remove(&id);
+                    }
+                    price
+                } else {
+                    let Some((side, price)) = was else { return };
+                    let terms = self.earlier.entry(id).or_insert(Terms { side, price, shares: 0 });
+                    terms.shares = terms.shares.saturating_add(shares);
+                    self.note(price);
+                    price
+                };
+                traded = (how == Removal::Execute).then_some(price);
+            }
+            Action::Hidden { price, .. } => {
+                self.note(price);
+                traded = Some(price);
+            }
+            Action::Clear => self.open = HashMap::new(),
+        }
+        if let Some(price) = traded.filter(|price| is_in_range(*price, 1))
+            && (is_before_start || self.trade.is_none())
+        {
+            self.trade = Some(price);
+        }
+    }
+
+    fn add(&mut self, id: u64, price: u32, shares: u32) {
+        self.open.insert(id, (price, shares));
+        self.note(price);
+    }
+
+    fn note(&mut self, price: u32) {
+        if is_in_range(price, 1) {
+            self.divisor = gcd(price, self.divisor);
+            self.first_order.get_or_insert(price);
+        }
+    }
+}
+
+const fn gcd(one: u32, other: u32) -> u32 {
+    if other == 0 { one } else { gcd(other, one % other) }
+}
