@@ -11,11 +11,12 @@ use rialto::config::secrets::load_or_create_cluster_key;
 use rialto::net::ethernet::{ETHER_TYPE_IPV4, EthernetHeader, MacAddress};
 use rialto::net::ipv4::{Ipv4Header, PROTOCOL_UDP};
 use rialto::net::udp::UdpHeader;
+use rialto::node::Request;
 use rialto::types::{SessionId, Side};
 use rialto::wire::ouch::{Enter, Options};
 use rialto_site::{
-    Broker, Node, QUICK_MS, Running, STEADY_MS, Scratch, Setup, Site, eventually, installed,
-    must_say, order, signal, wait_for,
+    Broker, Node, QUICK_MS, Running, STEADY_MS, Scratch, Setup, Site, counter, eventually,
+    installed, must_say, order, signal, wait_for,
 };
 
 use crate::LAB;
@@ -103,7 +104,7 @@ fn setup(host: u32) -> Setup {
 mod long {
     use super::*;
 
-    /// Many threads poll two cores here, so a node may stand still for long.
+    /// The election timeout of a cluster with automatic failover. The host may be busy.
     const ELECTION_MS: u64 = 4_000;
     const ORDERS: u32 = 100_000;
     const IN_FLIGHT: u32 = 1_000;
@@ -148,7 +149,8 @@ mod long {
 
     impl Cluster {
         /// `changes` is TOML for all nodes, in which SHARED stands for a directory and HOST for the
-        /// node's number.
+        /// node's number. Host 1 leads, however long its polling threads wait for a core, unless
+        /// `changes` sets the failover and the election timeout.
         fn start(changes: &str) -> Self {
             run("ip link add switch type veth peer name broker");
             run("ip addr add 10.9.0.2/24 dev broker");
@@ -164,14 +166,20 @@ mod long {
             let launch = |host| {
                 let site = Site::new(&setup(host));
                 let (key, back) = (shared.file("key"), memif(1, "client", &format!("back{host}")));
+                // A new node waits four election timeouts before it joins.
+                let election_ms = if host == 1 { STEADY_MS } else { QUICK_MS };
                 site.configure(&format!(
                     "control.cluster_key_file = '{key}'
-                     [cluster]\n{MEMBERS}\nelection_ms = {ELECTION_MS}\ndpdk.device = '{back}'"
+                     [cluster]\n{MEMBERS}
+                     failover = 'manual'
+                     election_ms = {election_ms}
+                     dpdk.device = '{back}'"
                 ));
                 if host != OBSERVER {
                     let front = memif(0, "client", &format!("front{host}"));
                     site.configure(&format!(
                         "dpdk.device = '{front},mac=02:00:00:00:00:01'
+                         feed.group = '239.9.9.9:9100'
                          [order_entry]
                          backend = 'dpdk'
                          listen = '{OURS}:9001'
@@ -185,6 +193,14 @@ mod long {
             };
             let nodes = (1..=4).map(launch).collect();
             let cluster = Self { nodes, switches, _shared: shared };
+            let founder = &cluster.nodes[0].site;
+            let is_set = |name| counter(&founder.logs, name).is_some_and(|value| value > 0);
+            // A request that precedes the start would be lost.
+            eventually("the founder runs", || is_set("replica.host"));
+            eventually("the founder is elected", || {
+                let _refused = Request::Promote.ask(&founder.disk.join("control"));
+                is_set("replica.elected")
+            });
             cluster.nodes.iter().for_each(Node::awaits_ready);
             eventually("all hosts have joined", || {
                 cluster.all("replica.voters") == [3; 4] && cluster.all("replica.learners") == [1; 4]
@@ -194,7 +210,7 @@ mod long {
 
         /// A counter of each node.
         fn all(&self, name: &str) -> Vec<u64> {
-            self.nodes.iter().map(|node| node.stat(name)).collect()
+            self.nodes.iter().map(|node| counter(&node.site.logs, name).unwrap()).collect()
         }
 
         fn leader(&self) -> &Node {
@@ -312,7 +328,9 @@ mod long {
     #[test]
     fn a_flood_at_the_brokers_port_causes_no_election() {
         apart(&[LAB], || {
-            let cluster = Cluster::start("");
+            let cluster = Cluster::start(&format!(
+                "cluster = {{ failover = 'automatic', election_ms = {ELECTION_MS} }}"
+            ));
             let mut brokers = ["ALFA01", "BETA01"].map(|port| cluster.log_in(port));
             trade(&mut brokers, IN_FLIGHT);
             drop(brokers);
