@@ -115,6 +115,10 @@ mod long {
     const ELECTION_MS: u64 = 4_000;
     const ORDERS: u32 = 100_000;
     const IN_FLIGHT: u32 = 1_000;
+    /// A writer wakes the thread that prepares segments whenever it begins one. These orders fill
+    /// none of the default size.
+    const SPINNING: &str = "placement.idle = 'spin'
+                            logs = { command_segment_mib = 64, event_segment_mib = 64 }";
     const GROUP: &str = "cluster.group = '239.9.8.1:9300'";
 
     /// Three voters with two memif ports each and an observer with one, behind switches. Brokers
@@ -318,13 +322,13 @@ mod long {
 
     #[test]
     fn replicated_orders_make_no_system_call_on_any_host() {
-        apart(&[LAB], || Cluster::start("placement.idle = 'spin'").trade_without_system_calls());
+        apart(&[LAB], || Cluster::start(SPINNING).trade_without_system_calls());
     }
 
     #[test]
     fn orders_replicated_by_multicast_make_no_system_call_on_any_host() {
         apart(&[LAB], || {
-            let cluster = Cluster::start(&format!("placement.idle = 'spin'\n{GROUP}"));
+            let cluster = Cluster::start(&format!("{SPINNING}\n{GROUP}"));
             eventually("all hear the group", || cluster.leader().stat("link.group_hosts") == 3);
             let before = cluster.leader().stat("link.multicasts");
             cluster.trade_without_system_calls();
@@ -336,11 +340,11 @@ mod long {
     #[test]
     fn orders_replicated_over_aeron_make_no_system_call_on_any_host() {
         apart(&[LAB], || {
-            let cluster = Cluster::start(
-                "placement.idle = 'spin'
+            let cluster = Cluster::start(&format!(
+                "{SPINNING}
                  cluster.transport = 'aeron'
-                 cluster.aeron = { group = '239.9.8.1:9300', directory = 'SHARED/aeron-HOST' }",
-            );
+                 cluster.aeron = {{ group = '239.9.8.1:9300', directory = 'SHARED/aeron-HOST' }}"
+            ));
             cluster.trade_without_system_calls();
         });
     }

@@ -19,6 +19,7 @@ use rialto_runtime::counters::{CounterFile, CounterSet as _};
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::file::boot_id;
 
+use super::heap::HeapReserve;
 use super::identity::{Evidence, Life, life};
 use super::images::NodeImages;
 use super::installing::{install, remove_taken};
@@ -162,6 +163,7 @@ pub(crate) fn boot(
         order: Order::Replicated(Box::new(ReplicaParts {
             node,
             link,
+            heap: HeapReserve::new(config.prefaults()),
             role: Role::default(),
             requests: Requests::default(),
             peers: Peers::new(config, cluster, &mut counters),

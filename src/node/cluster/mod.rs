@@ -6,6 +6,7 @@
 
 mod boot;
 mod founding;
+mod heap;
 mod identity;
 mod images;
 mod installing;

@@ -17,6 +17,7 @@ use rialto_runtime::log::{info, warn};
 use rialto_runtime::ring::Consumer;
 use zerocopy::FromZeros as _;
 
+use super::heap::HeapReserve;
 use super::peers::Peers;
 use super::requests::{Answer, Task};
 use super::{ConsensusNode, Link, Request, Requests, Role};
@@ -46,6 +47,8 @@ pub(crate) struct ReplicaParts {
     pub(crate) node: ConsensusNode,
     /// The transport to the other nodes.
     pub(crate) link: Box<dyn Link>,
+    /// Memory for the buffers of consensus.
+    pub(crate) heap: HeapReserve,
     /// Tells the stages whether the node leads.
     pub(crate) role: Role,
     /// Operators' requests.
@@ -521,6 +524,7 @@ impl Agent for Replica {
 
     fn do_work(&mut self, now: Nanos) -> WorkResult {
         let moment = Moment { monotonic: now, wall: self.system.at(now) };
+        self.parts.heap.make();
         let mut work = self.parts.link.do_work()?;
         work += self.listen(moment)?;
         let ReplicaParts { node, link, .. } = &mut self.parts;
