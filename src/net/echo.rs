@@ -5,10 +5,10 @@
 //! transport's user does not see them.
 
 use std::collections::VecDeque;
-use std::io;
 use std::net::SocketAddrV4;
 use std::ops::RangeInclusive;
 use std::time::Instant;
+use std::{fmt, io};
 
 use rialto_protocol::types::Nanos;
 
@@ -16,7 +16,6 @@ use super::inbox::Inbox;
 use super::{ConnectionId, DATAGRAM_BYTES_MAX, NetEvent, Transport};
 
 /// Wraps a transport and echoes what comes from `ports`.
-#[derive(Debug)]
 pub struct WithEcho<T> {
     transport: T,
     ports: RangeInclusive<u16>,
@@ -27,6 +26,13 @@ pub struct WithEcho<T> {
     datagrams: Inbox,
     /// Buffer for bytes being echoed.
     chunk: Vec<u8>,
+}
+
+/// For the node's log: the transport, without the buffers.
+impl<T: fmt::Debug> fmt::Debug for WithEcho<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("WithEcho").field("transport", &self.transport).finish_non_exhaustive()
+    }
 }
 
 /// Events handled in one poll.
