@@ -114,10 +114,15 @@ pub(crate) fn run_nodes(args: &NodesArgs) -> Result<(), BenchError> {
     let results = match result(task.clone())? {
         Task::Echo { shorten } => json!(echo::through_three_hosts(dir, ORDERS / shorten)?),
         Task::Round { rialto, setup, effort } => {
-            json!(using(setup.start(&rialto, dir, logs)?, |nodes| round(nodes, effort, dir))?)
+            json!(using(setup.start(&rialto, dir, logs)?, |mut exchange| {
+                let measured = round(&exchange, effort, dir)?;
+                exchange.cluster.stop().map_err(Box::new)?;
+                Ok(measured)
+            })?)
         }
         Task::Sustain { rialto, setup, rate, seconds } => {
-            let step = |nodes: &Exchange| sustained::step(nodes, rate, seconds, dir);
+            // These nodes are killed: an orderly stop would sync segments that the step removes.
+            let step = |exchange: Exchange| sustained::step(&exchange, rate, seconds, dir);
             json!(using(setup.start(&rialto, dir, logs)?, step)?)
         }
     };
@@ -125,21 +130,19 @@ pub(crate) fn run_nodes(args: &NodesArgs) -> Result<(), BenchError> {
     fs::write(&path, results.to_string()).map_err(BenchError::file(&path))
 }
 
-/// Measures an exchange that has started, and stops it.
+/// Measures an exchange, if it has started.
 fn using<T>(
     started: Result<Exchange, String>,
-    measure: impl FnOnce(&Exchange) -> Result<T, BenchError>,
+    measure: impl FnOnce(Exchange) -> Result<T, BenchError>,
 ) -> Result<Result<T, String>, BenchError> {
-    let mut exchange = match started {
+    let exchange = match started {
         Ok(exchange) => exchange,
         Err(refusal) => return Ok(Err(refusal)),
     };
     // By default a sleep ends up to 50 us late, and so would the orders of an open loop. Nodes
     // would inherit the setting, so it comes after their start. Not every kernel allows it.
     let _default_stays = fs::write("/proc/self/timerslack_ns", "1");
-    let measured = measure(&exchange)?;
-    exchange.cluster.stop().map_err(Box::new)?;
-    Ok(Ok(measured))
+    measure(exchange).map(Ok)
 }
 
 fn round(exchange: &Exchange, effort: Effort, dir: &Path) -> Result<Round, BenchError> {

@@ -99,16 +99,20 @@ impl Setup {
                 let mut check = Command::new(rialto);
                 match said(check.current_dir(dir).args(["config", "check", "node1.toml"])) {
                     Err(BenchError::Program { said, .. }) if said.contains("node1.toml") => {
-                        // The lines before it quote the file, and the rest lists all other keys.
-                        let reason =
-                            said.lines().last().and_then(|line| line.split(", expected").next());
-                        Ok(Err(format!("the program refuses it: {}", reason.unwrap_or_default())))
+                        Ok(Err(format!("the program refuses it: {}", reason(&said))))
                     }
                     _ => Err(Box::new(error).into()),
                 }
             }
         }
     }
+}
+
+/// The reason in a message of `rialto config check`, without the quoted file and the list of keys.
+fn reason(said: &str) -> &str {
+    let line = said.lines().last().unwrap_or_default();
+    let line = line.split_once("node1.toml: ").map_or(line, |(_, rest)| rest);
+    line.split_once(", expected").map_or(line, |(reason, _)| reason)
 }
 
 /// Its name in results, such as `kernel.udp`.
