@@ -189,15 +189,17 @@ fn administration(
         && split_record(&lines[..count]).is_ok_and(|(_, rest)| rest.is_empty());
     let command = AnyCommand::parse(&lines[..count]).map_err(|_| Violation::Message)?;
     let kind = AnyCommandKind::from_number(lines[0].0[0]).ok_or(Violation::Message)?;
-    let (sound, exists) = match command {
-        AnyCommand::Released(command) => (is_sound(&command), rules.have_command(&command)),
-        AnyCommand::Put(put) => (put.is_sound(), rules.has_registry()),
-        _ => (false, false),
+    let sound = match command {
+        AnyCommand::Released(command) => is_sound(&command),
+        AnyCommand::Put(put) => put.is_sound(),
+        AnyCommand::TickTableDefine(c) => c.reserved == [0; 39],
+        AnyCommand::InstrumentName(c) => c.reserved == [0; 8],
+        _ => false,
     };
     if !whole || !sound || usize::from(kind.lines()) != count {
         return Err(Violation::Message);
     }
-    if !exists {
+    if !rules.have_any_command(&command) {
         return Err(Violation::Version);
     }
     let header = CommandHeader::view_mut(lines).expect("at least a line");
@@ -220,13 +222,12 @@ fn is_sound(command: &Command<'_>) -> bool {
         Command::AccountOpen(c) => zero(&c.reserved),
         Command::AccountUpdate(c) => zero(&c.reserved) || c.suspension().is_some(),
         Command::Transfer(c) => zero(&c.reserved),
-        // The first reserved bytes hold the day of the last split.
-        Command::InstrumentDefine(c) => zero(&c.reserved[size_of::<u32>()..]),
+        Command::InstrumentDefine(c) => c.rules().is_some(),
         Command::Fee(c) => zero(&c.reserved),
         Command::RiskLimit(c) => zero(&c.reserved),
         Command::Calendar(c) => zero(&c.reserved),
         Command::PriceBand(c) => zero(&c.reserved),
-        Command::InstrumentUpdate(c) => zero(&c.reserved),
+        Command::InstrumentUpdate(c) => c.rules().is_some(),
         Command::InstrumentSplit(c) => zero(&c.reserved),
         Command::SecretReplace(c) => zero(&c.reserved),
         Command::TimeZone(c) => zero(&c.reserved),
@@ -261,16 +262,18 @@ fn is_sound_trade(terms: &TradeTerms) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use rialto_protocol::types::command::{AccountUpdate, DayEnd, FirmDefine, Tick, Transfer};
+    use rialto_protocol::types::command::{
+        AccountUpdate, DayEnd, FirmDefine, InstrumentDefine, InstrumentName, Tick, Transfer,
+    };
     use rialto_protocol::types::{
-        AccountId, Price, Quantity, Side, Suspension, TimeInForce, UserRefNum,
+        AccountId, ListingRules, Price, Quantity, Side, Suspension, TimeInForce, UserRefNum,
     };
     use rialto_protocol::wire::ouch;
     use rialto_protocol::wire::ouch::{
         ENTER_BYTES_MAX, Enter, Options, PRICE_DECIMALS_BYTES, REPLACE_BYTES_MAX, emit_enter_of,
     };
     use rialto_protocol::wire::ouch42::Token;
-    use zerocopy::{FromZeros as _, IntoBytes as _};
+    use zerocopy::{FromZeros, IntoBytes as _};
 
     use super::*;
     use crate::tokens::TOKENS_MAX;
@@ -428,6 +431,21 @@ mod tests {
         assert_eq!([given(&update, 2), given(&update, 3)], [Err(Violation::Version), Ok(1)]);
         update.reserved[0] = b'?';
         assert_eq!(given(&update, 3), Err(Violation::Message));
+    }
+
+    /// A node that knows only version 2 would ignore the rules, and stop at the new kinds.
+    #[test]
+    fn listing_rules_reach_the_log_only_from_version_3_on() {
+        let rules = ListingRules { is_test: true, ..ListingRules::default() };
+        let define =
+            InstrumentDefine { header: header::<InstrumentDefine>(), ..FromZeros::new_zeroed() };
+        let name = InstrumentName { header: header::<InstrumentName>(), ..FromZeros::new_zeroed() };
+        assert_eq!(given(define.as_bytes()), Ok(2));
+        for command in [define.with_rules(rules).as_bytes(), name.as_bytes()] {
+            assert_eq!(given(command), Err(Violation::Version));
+            let (mut lines, at) = ([Line::ZERO; RECORD_LINES_MAX], (Epoch(7), Nanos(9)));
+            assert!(administration(command, PortId(3), at, Rules::of(3), &mut lines).is_ok());
+        }
     }
 
     #[test]

@@ -2,8 +2,8 @@
 
 use std::collections::VecDeque;
 
-use rialto_protocol::types::command::{AdminHeader, Command, CommandKind};
-use rialto_protocol::types::event::Event;
+use rialto_protocol::types::command::{AdminHeader, AnyCommand, AnyCommandKind};
+use rialto_protocol::types::event::{AnyEvent, Event};
 use rialto_protocol::types::{Line, PortId, PortName, Refusal};
 use rialto_runtime::log::{info, warn};
 
@@ -19,16 +19,18 @@ pub(super) struct Asked(VecDeque<Question>);
 struct Question {
     port: PortId,
     request: u64,
-    kind: CommandKind,
+    kind: AnyCommandKind,
     subject: String,
 }
 
 impl Asked {
     /// Remembers a command from `port`.
     pub(super) fn note(&mut self, port: PortId, lines: &[Line]) {
-        let kind = CommandKind::from_number(lines[0].0[0]);
+        // Programs write the registry all the time, and record it themselves.
+        let kind =
+            AnyCommandKind::from_number(lines[0].0[0]).filter(|&kind| kind != AnyCommandKind::Put);
         if let (Some(kind), Ok(command), Some(header)) =
-            (kind, Command::parse(lines), AdminHeader::view(lines))
+            (kind, AnyCommand::parse(lines), AdminHeader::view(lines))
         {
             if self.0.len() == WAITING_MAX {
                 self.0.pop_front();
@@ -38,10 +40,11 @@ impl Asked {
         }
     }
 
-    /// Logs the result of a command, if `event` is that result.
-    pub(super) fn hear(&mut self, port: PortId, name: PortName, event: &Event<'_>) {
+    /// Logs the result of a command, if the event in `lines` is that result.
+    pub(super) fn hear(&mut self, port: PortId, name: PortName, lines: &[Line]) {
+        let Ok(event) = AnyEvent::parse(lines) else { return };
         let refused = match event {
-            Event::Refused(refused) => Some((refused.request, refused.reason)),
+            AnyEvent::Released(Event::Refused(refused)) => Some((refused.request, refused.reason)),
             _ => None,
         };
         let Some(request) = refused.map(|refused| refused.0).or_else(|| event.answers()) else {

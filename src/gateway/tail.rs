@@ -57,7 +57,7 @@ impl Core {
                 if self.config.serves == PortKind::Admin
                     && let Some(port) = self.ports.get(of)
                 {
-                    self.asked.hear(of, port.name, &event);
+                    self.asked.hear(of, port.name, record.lines);
                 }
                 self.send_live(of, of, &record, &event, transport, now);
             }

@@ -6,7 +6,7 @@
 use std::fmt::Write as _;
 
 use rialto_engine::{ApplyError, CommandFrames, Engine, FrameList, IndexSeed};
-use rialto_protocol::types::command::{Command, VenueLimits};
+use rialto_protocol::types::command::{AnyCommand, VenueLimits};
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{FRAME_COMMANDS_MAX, Line, Nanos, Refusal, split_record};
 
@@ -70,7 +70,7 @@ pub(super) fn rehearse(
 
 /// The definition that a command makes, as the market file names it.
 fn name(command: &[Line]) -> String {
-    Command::parse(command).map_or_else(|error| error.to_string(), |command| command.subject())
+    AnyCommand::parse(command).map_or_else(|error| error.to_string(), |command| command.subject())
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@
 mod feed;
 mod fragments;
 mod frames;
+mod listing;
 mod log;
 mod market;
 mod ouch;
@@ -26,6 +27,7 @@ static TARGET: LazyLock<fn(&[u8])> =
         "fragments" => fragments::target,
         "frames" => frames::target,
         "log" => log::target,
+        "listing" => listing::target,
         "market" => market::target,
         "ouch" => ouch::target,
         "ouch42" => ouch42::target,

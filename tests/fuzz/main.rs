@@ -9,6 +9,7 @@ mod corpus;
 mod feed;
 mod fragments;
 mod frames;
+mod listing;
 mod log;
 mod market;
 mod ouch;
@@ -73,4 +74,9 @@ fn market_files() {
 #[test]
 fn recorded_markets() {
     replay("record", record::target, 6_000);
+}
+
+#[test]
+fn listings_to_import() {
+    replay("listing", listing::target, 2_000);
 }

@@ -82,6 +82,9 @@ pub enum CliError {
     /// The value of `--price` is not a valid price.
     #[error("--price {0}")]
     Price(String),
+    /// Listings cannot be imported, for all these reasons.
+    #[error("nothing was imported:\n{}", .0.join("\n"))]
+    Import(Vec<String>),
     /// A deposit or withdrawal was not made.
     #[error("no transfer was made: {0}")]
     Transfer(String),

@@ -6,6 +6,7 @@ mod apply;
 #[doc(hidden)]
 pub mod calendar;
 mod day;
+mod import;
 mod operator;
 mod phase;
 mod secret;
@@ -15,6 +16,8 @@ mod trade;
 mod transfer;
 
 pub use administration::{Administration, Outcome, Prepared};
+#[doc(hidden)]
+pub use import::import_listing;
 use operator::Operator;
 use phase::{Instruments, PhaseWord};
 use rialto_protocol::types::Date;
@@ -137,6 +140,13 @@ enum Command {
         Reads the logs of the node on this machine, whether it runs or not, and does not connect \
         to it. In JSON, prices and amounts are integers in units of 10^-`decimals`.")]
     Show(show::Args),
+    /// Make a market file from Nasdaq's symbol directory, or from CSV with named columns.
+    #[command(after_help = "Examples:\n  \
+        rialto market import nasdaqlisted.txt --price 10.00 --output us.toml\n  \
+        rialto market import krx.csv --rules kr --output kr.toml --new-config node.toml\n\n\
+        Needs no node. Besides the instruments, the market has two firms with funded accounts and \
+        an operator. If a listing has problems, all are named and nothing is written.")]
+    Import(import::Args),
     /// Compare a market file with the node's definitions, and list what it would change.
     #[command(after_help = "Example:\n  \
         rialto market plan --market market.toml\n\n\
@@ -175,6 +185,7 @@ pub fn run(args: &Args) -> Result<(), CliError> {
         Command::Secret(args) => secret::replace(args),
         Command::Split(args) => split::split(args),
         Command::Show(args) => show::show(args),
+        Command::Import(args) => import::import(args),
         Command::Plan(files) => apply::plan(files),
         Command::Apply(args) => apply::apply(args),
     }

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use rialto_client::{ClientError, Credentials, Heard, Incoming, SessionClient};
 use rialto_config::{Config, default_path};
-use rialto_protocol::types::command::{AdminHeader, Command};
-use rialto_protocol::types::event::Event;
+use rialto_protocol::types::command::{AdminHeader, AnyCommand};
+use rialto_protocol::types::event::{AnyEvent, Event};
 use rialto_protocol::types::{
     LINE_BYTES, Line, PortName, RECORD_LINES_MAX, Refusal, Rules, SessionId,
 };
@@ -235,8 +235,8 @@ fn now() -> u64 {
 /// Refuses a command that does not exist under the active version of the rules. Without the
 /// question the node would end the session. Nodes that do not answer know only the first version.
 fn check_version(session: &mut SessionClient, command: &[Line]) -> Result<(), CliError> {
-    let Ok(command) = Command::parse(command) else { return Ok(()) };
-    if Rules::FIRST.have_command(&command) {
+    let Ok(command) = AnyCommand::parse(command) else { return Ok(()) };
+    if Rules::FIRST.have_any_command(&command) {
         return Ok(());
     }
     session.ask(Question::Version)?;
@@ -245,7 +245,7 @@ fn check_version(session: &mut SessionClient, command: &[Line]) -> Result<(), Cl
         if let Some(Heard::Answer(inquiry::Answer::Version(version))) =
             session.hear(Duration::from_millis(100))?
         {
-            if Rules::of(version).have_command(&command) {
+            if Rules::of(version).have_any_command(&command) {
                 return Ok(());
             }
             break;
@@ -275,13 +275,15 @@ pub(super) fn answer_seeing(
                 let count = message.len().div_ceil(LINE_BYTES).min(RECORD_LINES_MAX);
                 let size = message.len().min(count * LINE_BYTES);
                 Line::bytes_mut(&mut lines)[..size].copy_from_slice(&message[..size]);
-                match Event::parse(&lines[..count]) {
-                    Ok(Event::Refused(refused)) if refused.request == request => {
+                match AnyEvent::parse(&lines[..count]) {
+                    Ok(AnyEvent::Released(Event::Refused(refused)))
+                        if refused.request == request =>
+                    {
                         return Err(CliError::Refused(Refusal::from_byte(refused.reason)));
                     }
                     Ok(event) if event.answers() == Some(request) => return Ok(Answer::Done),
-                    Ok(event) => see(&event),
-                    Err(_) => {}
+                    Ok(AnyEvent::Released(event)) => see(&event),
+                    _ => {}
                 }
             }
         }

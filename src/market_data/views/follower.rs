@@ -214,6 +214,9 @@ fn take(
         }
         for Taken { event, header, record, change } in batch.iter().flatten() {
             view.change(event, header, (record.sequence, time), *change)?;
+            if let Event::TimePassed(_) = event {
+                view.apply_later_kinds(record.lines);
+            }
             if let Some((trades, past)) = &mut trades {
                 trades.apply((event, header, record.sequence), frame, past)?;
             }

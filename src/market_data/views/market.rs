@@ -1,14 +1,17 @@
 //! The state of a day's market after an event: visible orders, instruments and their trading
 //! states.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 
 use rialto_engine::matching::BookSide;
 use rialto_protocol::types::event::{
-    DayStarted, Event, EventHeader, Indication, InstrumentDefined, Rested, ShortSalesSet,
+    AnyEvent, DayStarted, Event, EventHeader, Indication, InstrumentDefined, Rested, ShortSalesSet,
     SystemMessage, TradingAction,
 };
-use rialto_protocol::types::{FirmCode, FirmId, InstrumentId, Nanos, Rules, SessionId, Symbol};
+use rialto_protocol::types::{
+    FirmCode, FirmId, InstrumentId, Line, Nanos, Rules, SessionId, Symbol, TickTable, Ticks,
+};
 use rialto_protocol::wire::itch::Listing;
 
 use super::books::{Books, VisibleOrder};
@@ -28,6 +31,10 @@ pub struct MarketView {
     /// By the instrument's number, which begins with 1.
     instruments: Vec<Instrument>,
     by_symbol: HashMap<Symbol, InstrumentId>,
+    /// The tick tables, in the order of their numbers.
+    tick_tables: Vec<TickTable>,
+    /// The names that replace the `display_symbol` of definitions.
+    names: HashMap<InstrumentId, Box<str>>,
     firms: Firms,
     rules: Rules,
     sequence: u64,
@@ -111,6 +118,8 @@ impl MarketView {
             books: Books::new(),
             instruments: Vec::new(),
             by_symbol: HashMap::new(),
+            tick_tables: Vec::new(),
+            names: HashMap::new(),
             firms: Firms::new(),
             rules: Rules::FIRST,
             sequence: 0,
@@ -145,6 +154,19 @@ impl MarketView {
         time: Nanos,
     ) -> Result<(), Contradiction> {
         self.change(event, header, (sequence, time), change(event, sequence))
+    }
+
+    /// Takes tick tables and names from the record of the event that was applied last. [`Event`]
+    /// does not have their kinds.
+    pub fn apply_later_kinds(&mut self, record: &[Line]) {
+        match AnyEvent::parse(record) {
+            _ if self.day.is_none() => {}
+            Ok(AnyEvent::TickTableDefined(e)) => self.tick_tables.push(e.steps),
+            Ok(AnyEvent::InstrumentNamed(e)) => {
+                self.names.insert(e.header.instrument, e.text().into());
+            }
+            _ => {}
+        }
     }
 
     /// Applies an event whose [`change`] to the visible orders is known.
@@ -224,6 +246,25 @@ impl MarketView {
         self.instrument(*self.by_symbol.get(&symbol)?)
     }
 
+    /// The name of an instrument for people; empty if it has none.
+    #[must_use]
+    pub fn name<'a>(&'a self, instrument: &'a Instrument) -> Cow<'a, str> {
+        let short = instrument.defined.event.display_symbol.as_slice();
+        let is_text = |byte: &u8| !matches!(byte, b' ' | 0);
+        let end = short.iter().rposition(is_text).map_or(0, |last| last + 1);
+        let long = self.names.get(&instrument.id()).map(|name| Cow::from(&**name));
+        long.unwrap_or_else(|| String::from_utf8_lossy(short[..end].trim_ascii_start()))
+    }
+
+    /// The prices that are on the ticks of an instrument.
+    #[must_use]
+    pub fn ticks(&self, instrument: &Instrument) -> Ticks<'_> {
+        let defined = &instrument.defined.event;
+        let place = usize::from(defined.rules().tick_table).checked_sub(1);
+        let table = place.and_then(|place| self.tick_tables.get(place));
+        Ticks::new(defined.tick_size, table.unwrap_or(&TickTable::NONE))
+    }
+
     /// The code of a firm that is published with an order; blank for none.
     #[must_use]
     pub fn firm(&self, firm: FirmId) -> FirmCode {
@@ -252,6 +293,8 @@ impl MarketView {
         self.books.clear();
         self.instruments.clear();
         self.by_symbol.clear();
+        self.tick_tables.clear();
+        self.names.clear();
     }
 
     /// Applies an event that changes no visible order.
@@ -298,6 +341,7 @@ impl MarketView {
         match self.instruments.get_mut(place) {
             Some(known) => {
                 self.by_symbol.remove(&known.defined.event.symbol);
+                self.names.remove(&id);
                 let Told { sequence, time, event: before } = known.defined;
                 known.defined = defined;
                 if defined.event.header.feed_sequence == 0 {

@@ -66,3 +66,26 @@ test('arrows move by ticks and lots to the next multiple, never to 0', () => {
   assert.equal(stepQuantity(GLAS, 100, 1), 110);
   assert.equal(stepQuantity(GLAS, 10, -10), 10);
 });
+
+test('ticks follow the price, and prices stay within the daily limits', () => {
+  const korean = /** @type {import('../../../src/services/api/page/messages').Instrument} */ (
+    /** @type {unknown} */ ({
+      lot: 1,
+      roundLot: 10,
+      decimals: 0,
+      tick: 1,
+      ticks: [
+        [0, 100],
+        [200_000, 500],
+      ],
+      limits: [139_600, 259_000],
+    })
+  );
+  assert.equal(stepPrice(korean, 199_900, 2), 200_500);
+  assert.equal(stepPrice(korean, 200_500, -2), 199_900);
+  assert.equal(stepPrice(korean, 258_500, 10), 259_000);
+  assert.equal(stepQuantity(korean, 10, 1), 20);
+  assert.equal(validateOrder(korean, '3', '199,900'), null);
+  assert.equal(validateOrder(korean, '3', '200,100')?.text, 'The tick size is 500.');
+  assert.equal(validateOrder(korean, '3', '259500')?.text, "Today's limits are 139600 and 259000.");
+});

@@ -98,9 +98,16 @@ export type Instrument = {
   currency: string;
   /** Decimal places of prices, which are those of the tick size. */
   decimals: number;
-  /** The tick size. */
+  /** The tick size. All ticks of a table are multiples of it. */
   tick: number;
+  /** The first price and the tick size of each step of the tick table, if there is one. */
+  ticks?: [number, number][];
+  /** The lowest and the highest price of the day, if there is a daily limit. */
+  limits?: [number, number] | null;
   lot: number;
+  /** Shares of a round lot; odd lots are allowed if it is above `lot`. */
+  roundLot?: number;
+  isTest?: boolean;
   phase: Phase | null;
   /** When the phase ends, if that is known. */
   ends: number | null;
@@ -247,6 +254,11 @@ export type Product = {
   settlementCurrency: string;
   lotSize: number;
   tickSize: string;
+  roundLot?: number;
+  tickTable?: { from: string; tickSize: string }[];
+  lowLimit?: string | null;
+  highLimit?: string | null;
+  isTest?: boolean;
 };
 
 /** The response of `GET /v1/marketdata/ticker?symbol=`. */

@@ -262,7 +262,7 @@ pub(crate) fn replace(
         return rejected(reject::QUANTITY, text);
     }
     let price = price(message, instrument)?;
-    if price == Price::MARKET || !price.0.is_multiple_of(defined.tick_size.max(1)) {
+    if price == Price::MARKET || !state.view().ticks(instrument).allows(price) {
         let text = "a replace needs a Price(44) that is a multiple of the tick size";
         return rejected(reject::OTHER, text);
     }

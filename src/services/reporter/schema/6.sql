@@ -1,4 +1,5 @@
--- The symbol of each day, a candle for each session, the firms of amendments, and accesses to personal data.
+-- The symbol of each day, a candle for each session, the firms of amendments, accesses to personal data, and
+-- listing rules.
 -- Each INSERT and UPDATE gives existing rows the values that a new database would have.
 
 -- Every day that has begun has a row for each instrument. A change between two days belongs to the later one.
@@ -94,3 +95,25 @@ CREATE TABLE applicant_accesses (
     action TEXT NOT NULL,
     accessed_by TEXT NOT NULL
 ) STRICT;
+
+-- Listing rules. No instrument had any before.
+ALTER TABLE instruments ADD COLUMN round_lot INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE instruments ADD COLUMN tick_table INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE instruments ADD COLUMN is_test INTEGER NOT NULL DEFAULT 0;
+UPDATE instruments SET round_lot = lot_size;
+
+CREATE TABLE tick_steps (
+    tick_table INTEGER NOT NULL,
+    price INTEGER NOT NULL,
+    tick_size INTEGER NOT NULL,
+    PRIMARY KEY (tick_table, price)
+) STRICT, WITHOUT ROWID;
+
+CREATE TABLE day_prices (
+    instrument INTEGER NOT NULL,
+    day INTEGER NOT NULL,
+    reference_price INTEGER NOT NULL,
+    low_limit INTEGER NOT NULL,
+    high_limit INTEGER NOT NULL,
+    PRIMARY KEY (instrument, day)
+) STRICT, WITHOUT ROWID;

@@ -12,9 +12,9 @@ use rialto_protocol::types::{
 
 use crate::cell::Row;
 use crate::rows::{
-    AccountRow, AmendedRow, AmendmentRow, AuditRow, BalanceRow, CandleRow, CurrencyRow, DayRow,
-    ExecutionRow, FirmRow, IdentifierRow, InstrumentRow, OptionsRow, OrderEventRow, OrderRow,
-    PortRow, RejectRow, SymbolRow, TradeRow, TransferRow,
+    AccountRow, AmendedRow, AmendmentRow, AuditRow, BalanceRow, CandleRow, CurrencyRow,
+    DayPricesRow, DayRow, ExecutionRow, FirmRow, IdentifierRow, InstrumentRow, OptionsRow,
+    OrderEventRow, OrderRow, PortRow, RejectRow, SymbolRow, TickStepRow, TradeRow, TransferRow,
 };
 
 /// The values of the columns `currency` and `instrument` for an asset.
@@ -34,6 +34,8 @@ pub(crate) struct Batch {
     pub(crate) ports: BTreeMap<PortId, PortRow>,
     pub(crate) accounts: BTreeMap<AccountId, AccountRow>,
     pub(crate) instruments: BTreeMap<InstrumentId, InstrumentRow>,
+    pub(crate) tick_steps: BTreeMap<(u8, Price), TickStepRow>,
+    pub(crate) day_prices: BTreeMap<(InstrumentId, u64), DayPricesRow>,
     pub(crate) symbols: BTreeMap<(InstrumentId, u64), SymbolRow>,
     pub(crate) orders: Vec<OrderRow>,
     pub(crate) options: Vec<OptionsRow>,
@@ -71,6 +73,8 @@ impl Batch {
         tables.rows(self.ports.values())?;
         tables.rows(self.accounts.values())?;
         tables.rows(self.instruments.values())?;
+        tables.rows(self.tick_steps.values())?;
+        tables.rows(self.day_prices.values())?;
         tables.rows(self.symbols.values())?;
         self.write_events(tables)?;
         tables.rows(self.amended.values())?;
@@ -109,6 +113,8 @@ impl Batch {
         self.ports.clear();
         self.accounts.clear();
         self.instruments.clear();
+        self.tick_steps.clear();
+        self.day_prices.clear();
         self.symbols.clear();
         self.amended.clear();
         self.balances.clear();

@@ -52,6 +52,17 @@ impl Word {
         }
         Self(word)
     }
+
+    /// The text of its cell.
+    pub(crate) fn text(self) -> String {
+        let mut text = String::new();
+        escaped(self.used(), |escaped| text.push_str(escaped));
+        text
+    }
+
+    fn used(&self) -> &[u8] {
+        &self.0[..self.0.iter().rposition(|&byte| byte != 0).map_or(0, |last| last + 1)]
+    }
 }
 
 /// Passes `bytes` to `see` as a text that has all their information: printable ASCII as it is, a
@@ -82,8 +93,7 @@ impl Cell for Letter {
 
 impl Cell for Word {
     fn put(&self, cells: &mut impl Cells) {
-        let length = self.0.iter().rposition(|&byte| byte != 0).map_or(0, |last| last + 1);
-        escaped(&self.0[..length], |text| cells.text(text));
+        escaped(self.used(), |text| cells.text(text));
     }
 }
 

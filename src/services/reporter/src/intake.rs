@@ -61,12 +61,10 @@ impl Intake {
         let Self { source, extractor, logs, archive, database, .. } = self;
         let places = Places { logs, archive: archive.as_deref(), database };
         let mut is_at_end = false;
-        while !is_at_end
-            && (source.taken.0 - before < EVENTS_MAX || !extractor.trades.are_complete())
-        {
+        while !is_at_end && (source.taken.0 - before < EVENTS_MAX || !extractor.is_complete()) {
             is_at_end = !source.take(extractor, places)?;
         }
-        if source.taken.0 == before || !extractor.trades.are_complete() {
+        if source.taken.0 == before || !extractor.is_complete() {
             return Ok(None);
         }
         let Some(to) = source.place(extractor.day, extractor.trades.fee_account) else {

@@ -62,15 +62,36 @@ rows! {
     InstrumentRow in "instruments"
     merge "ON CONFLICT (instrument) DO UPDATE SET symbol = excluded.symbol, \
            display_symbol = excluded.display_symbol, lot_size = excluded.lot_size, \
-           tick_size = excluded.tick_size, is_retired = excluded.is_retired" {
+           tick_size = excluded.tick_size, is_retired = excluded.is_retired, \
+           round_lot = excluded.round_lot, tick_table = excluded.tick_table, \
+           is_test = excluded.is_test" {
         instrument: InstrumentId,
         symbol: Word,
-        display_symbol: Word,
+        display_symbol: String,
         currency: CurrencyId,
         price_decimals: u8,
         lot_size: u32,
         tick_size: u64,
         is_retired: bool,
+        round_lot: u32,
+        tick_table: u8,
+        is_test: bool,
+    }
+
+    /// A step of a tick table.
+    TickStepRow in "tick_steps" merge "ON CONFLICT (tick_table, price) DO NOTHING" {
+        tick_table: u8,
+        price: Price,
+        tick_size: u64,
+    }
+
+    /// The reference price and the limits of an instrument on a day.
+    DayPricesRow in "day_prices" merge "ON CONFLICT (instrument, day) DO NOTHING" {
+        instrument: InstrumentId,
+        day: u64,
+        reference_price: Price,
+        low_limit: Price,
+        high_limit: Price,
     }
 
     /// The symbol of an instrument on a day.

@@ -80,7 +80,7 @@ export class Exchange {
   }
 
   /**
-   * An instrument's reference data: name, currency, lot size and tick size. Null for an unknown
+   * An instrument's reference data: name, currency, lots, ticks and limits. Null for an unknown
    * symbol.
    *
    * @param {string} symbol
@@ -94,8 +94,13 @@ export class Exchange {
     if (!found) return null;
     const { displaySymbol: name, settlementCurrency: currency, lotSize: lot, tickSize } = found;
     const decimals = tickSize.split('.')[1]?.length ?? 0;
-    const row = { symbol, name, currency, lot, decimals, tick: Number(tickSize) };
-    this.#products.set(symbol, row);
+    const { tickTable = [], lowLimit, highLimit, roundLot, isTest } = found;
+    /** @type {InstrumentRow} */
+    const row = { symbol, name, currency, lot, decimals, tick: Number(tickSize), roundLot, isTest };
+    row.ticks = tickTable.map((step) => [Number(step.from), Number(step.tickSize)]);
+    row.limits = lowLimit && highLimit ? [Number(lowLimit), Number(highLimit)] : null;
+    // Limits change with the day.
+    if (!row.limits) this.#products.set(symbol, row);
     return row;
   }
 

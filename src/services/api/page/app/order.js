@@ -19,25 +19,43 @@ export function parseDecimal(text) {
 export const numberIn = (text) => Number(parseDecimal(text) ?? NaN);
 
 /**
- * Steps a price by ticks, to a positive multiple of the tick size.
+ * The tick size at a price.
+ *
+ * @param {Instrument} instrument
+ * @param {number} price
+ */
+function tickAt({ tick, ticks = [] }, price) {
+  // Half a tick absorbs the error of floating point.
+  return ticks.filter(([from]) => from < price + tick / 2).at(-1)?.[1] ?? tick;
+}
+
+/**
+ * Steps a price by ticks, to a positive price on a tick and within the daily limits.
  *
  * @param {Instrument} instrument
  * @param {number} price
  * @param {number} ticks
  */
-export function stepPrice({ tick }, price, ticks) {
-  return Math.max(Math.round((price || 0) / tick) + ticks, 1) * tick;
+export function stepPrice(instrument, price, ticks) {
+  let stepped = price || 0;
+  for (let left = Math.abs(ticks); left > 0; left -= 1) {
+    // Below the first price of a step, the tick is that of the step before.
+    const tick = tickAt(instrument, ticks > 0 ? stepped : stepped - instrument.tick);
+    stepped = Math.max(Math.round(stepped / tick) + Math.sign(ticks), 1) * tick;
+  }
+  const [lowest, highest] = instrument.limits ?? [0, Infinity];
+  return Math.min(Math.max(stepped, lowest), highest);
 }
 
 /**
- * Steps a quantity by lots, to a positive multiple of the lot size.
+ * Steps a quantity by round lots, to a positive multiple of them.
  *
  * @param {Instrument} instrument
  * @param {number} quantity
  * @param {number} lots
  */
-export function stepQuantity({ lot }, quantity, lots) {
-  return Math.max(Math.round((quantity || 0) / lot) + lots, 1) * lot;
+export function stepQuantity({ lot, roundLot = lot }, quantity, lots) {
+  return Math.max(Math.round((quantity || 0) / roundLot) + lots, 1) * roundLot;
 }
 
 /**
@@ -49,7 +67,7 @@ export function stepQuantity({ lot }, quantity, lots) {
  * @returns {ValidationError | null}
  */
 export function validateOrder(instrument, quantity, price) {
-  const { lot, decimals, tick } = instrument;
+  const { lot, decimals, limits } = instrument;
   const [shares, limit] = [numberIn(quantity), numberIn(price)];
   if (!Number.isInteger(shares) || shares <= 0) {
     return { field: 'quantity', text: 'Quantity must be a positive integer.' };
@@ -61,11 +79,16 @@ export function validateOrder(instrument, quantity, price) {
   if (!(limit > 0)) {
     return { field: 'price', text: `Write a price like ${(85.5).toFixed(decimals)}.` };
   }
-  if (!isOnTick(instrument, limit)) {
+  const tick = tickAt(instrument, limit);
+  if (!isOnTick({ ...instrument, tick }, limit)) {
     return {
       field: 'price',
       text: `The tick size is ${tick.toFixed(decimals)}.`,
     };
+  }
+  if (limits && (limit < limits[0] || limit > limits[1])) {
+    const [lowest, highest] = limits.map((edge) => edge.toFixed(decimals));
+    return { field: 'price', text: `Today's limits are ${lowest} and ${highest}.` };
   }
   return null;
 }

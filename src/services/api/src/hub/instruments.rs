@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use rialto_market_data::views::{Candle, Instrument, Resolution};
-use rialto_protocol::types::{Nanos, Price, Symbol};
+use rialto_protocol::types::{Nanos, Price, Symbol, TickStep};
 use serde_json::{Map, Value, json};
 
 use crate::market::State;
@@ -80,14 +80,19 @@ fn row(state: &State, instrument: &Instrument) -> Map<String, Value> {
             scale.shown,
         ))
     };
+    let step = |step: TickStep| [price(step.from), price(Price(step.tick))];
     let phase = phase(state, instrument);
     let row = json!({
         "symbol": instrument.symbol().text(),
-        "name": name(instrument),
+        "name": name(state, instrument),
         "currency": defined.currency.text(),
         "decimals": scale.shown,
         "tick": price(Price(defined.tick_size)),
+        "ticks": state.view().ticks(instrument).table().steps().map(step).collect::<Vec<_>>(),
+        "limits": defined.day_prices().limits.map(|(low, high)| [price(low), price(high)]),
         "lot": defined.lot_size,
+        "roundLot": defined.round_lot(),
+        "isTest": defined.rules().is_test,
         "phase": phase.map(phase_name),
         "ends": null,
         "indicative": indicative(instrument, scale),

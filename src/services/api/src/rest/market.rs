@@ -7,6 +7,7 @@ use axum::extract::State;
 use axum::http::{Extensions, StatusCode};
 use rialto_engine::matching::BookSide;
 use rialto_market_data::views::Instrument;
+use rialto_protocol::types::TickStep;
 use rialto_runtime::agent::real_time;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -133,14 +134,38 @@ pub(crate) struct Product {
     settlement_currency: String,
     /// Order quantities must be multiples of this.
     lot_size: u32,
-    /// Prices must be multiples of this.
+    /// Shares of a round lot. Smaller orders are allowed if `lotSize` is smaller.
+    round_lot: u32,
+    /// Prices must be multiples of this, and of their step's tick size if there is a `tickTable`.
     #[schema(example = "0.01")]
     tick_size: String,
+    /// Tick sizes by price, from the lowest prices on; empty if `tickSize` holds for all prices.
+    tick_table: Vec<TickTableStep>,
+    /// The day's reference price, around which the daily limits are.
+    #[schema(example = "25.00")]
+    reference_price: String,
+    /// The lowest price of the day; null without a daily limit.
+    low_limit: Option<String>,
+    /// The highest price of the day; null without a daily limit.
+    high_limit: Option<String>,
+    /// Whether the instrument exists only for tests.
+    is_test: bool,
     /// The trading phase: `PRE_OPEN`, `OPENING_AUCTION`, `CONTINUOUS`, `VOLATILITY_AUCTION`,
     /// `HALTED`, `REOPENING_AUCTION`, `CLOSING_AUCTION` or `CLOSED`.
     phase: Option<&'static str>,
     /// Start of the phase, in Unix milliseconds; null if only the day's end has closed it.
     phase_since: Option<u64>,
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct TickTableStep {
+    /// The step's first price. It ends below that of the next step.
+    #[schema(example = "1.00")]
+    from: String,
+    /// Prices of the step must be multiples of this.
+    #[schema(example = "0.01")]
+    tick_size: String,
 }
 
 /// Lists the instruments, sorted by symbol.
@@ -159,7 +184,8 @@ pub(crate) async fn products(
         let symbol = instrument.symbol().text();
         !instrument.defined.event.is_retired()
             && symbol > after
-            && (symbol.contains(&needle) || name(instrument).to_uppercase().contains(&needle))
+            && (symbol.contains(&needle)
+                || name(&state, instrument).to_uppercase().contains(&needle))
     };
     let mut found: Vec<_> = state.view().instruments().iter().filter(matches).collect();
     found.sort_by_key(|instrument| instrument.symbol());
@@ -170,14 +196,24 @@ pub(crate) async fn products(
 
 fn product(state: &MarketState, instrument: &Instrument) -> Product {
     let defined = &instrument.defined.event;
+    let (day, scale) = (defined.day_prices(), Scale::of(instrument));
+    let short = |units: u64| decimal(units.into(), instrument.price_decimals(), 0);
+    let step =
+        |step: TickStep| TickTableStep { from: short(step.from.0), tick_size: short(step.tick) };
     Product {
         symbol: instrument.symbol().text(),
         instrument_id: instrument.id().0.to_string(),
-        display_symbol: name(instrument),
+        display_symbol: name(state, instrument),
         r#type: "EQUITY",
         settlement_currency: defined.currency.text(),
         lot_size: defined.lot_size,
-        tick_size: decimal(defined.tick_size.into(), instrument.price_decimals(), 0),
+        round_lot: defined.round_lot(),
+        tick_size: short(defined.tick_size),
+        tick_table: state.view().ticks(instrument).table().steps().map(step).collect(),
+        reference_price: scale.price(day.reference),
+        low_limit: day.limits.map(|(low, _)| scale.price(low)),
+        high_limit: day.limits.map(|(_, high)| scale.price(high)),
+        is_test: defined.rules().is_test,
         phase: phase(state, instrument).map(phase_name),
         phase_since: phase_since(state, instrument),
     }

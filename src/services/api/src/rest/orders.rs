@@ -303,7 +303,11 @@ pub(crate) async fn replace(
         check_port(&state, original.0)?;
         let instrument = state.view().instrument(original.0.instrument);
         let instrument = instrument.ok_or_else(status_unknown)?;
-        let replace = amendment.message(original, instrument, real_time())?;
+        let replace = amendment.message(
+            original,
+            (instrument, state.view().ticks(instrument)),
+            real_time(),
+        )?;
         let has_client_id = !amendment.client_order_id.is_none();
         let symbol = instrument.symbol();
         app.claim(&state, Claim { account, symbol, open: None, has_client_id })?;

@@ -3,7 +3,7 @@
 use rialto_broker::ledger::{Details, Order};
 use rialto_market_data::views::Instrument;
 use rialto_protocol::types::{
-    AccountId, ClientOrderId, Cross, Nanos, Price, Quantity, Side as WireSide,
+    AccountId, ClientOrderId, Cross, Nanos, Price, Quantity, RejectReason, Side as WireSide, Ticks,
     TimeInForce as WireTime, UserRefNum,
 };
 use rialto_protocol::wire::ouch::{Enter, Options, Replace};
@@ -12,6 +12,7 @@ use utoipa::ToSchema;
 
 use crate::error::ApiError;
 use crate::number::{Scale, parse};
+use crate::rejects::rejected;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, ToSchema)]
 #[serde(rename_all = "UPPERCASE")]
@@ -221,7 +222,7 @@ impl Amendment {
     pub(super) fn message(
         &self,
         (order, details): (&Order, &Details),
-        instrument: &Instrument,
+        (instrument, ticks): (&Instrument, Ticks<'_>),
         now: Nanos,
     ) -> Result<(Replace, Options), ApiError> {
         let defined = &instrument.defined.event;
@@ -238,10 +239,13 @@ impl Amendment {
             let message = "quantity and the order's busted shares must not exceed 999999 together";
             return Err(ApiError::invalid("INVALID_QUANTITY", message));
         }
-        if self.price != Price::MARKET && !self.price.0.is_multiple_of(defined.tick_size.max(1)) {
-            let message =
-                format!("price must be a multiple of the tick size {}", decimal_tick(instrument));
+        if self.price != Price::MARKET && !ticks.allows(self.price) {
+            let tick = Scale::of(instrument).price(Price(ticks.at(self.price)));
+            let message = format!("price must be a multiple of the tick size {tick}");
             return Err(ApiError::invalid("INVALID_PRICE", message));
+        }
+        if self.price != Price::MARKET && !defined.day_prices().allows(self.price) {
+            return Err(rejected(RejectReason::FatFinger.code()));
         }
         let age_s = now.0.saturating_sub(order.time.0) / Nanos::SECOND.0;
         let left_s = details.expire_time_s.saturating_sub(age_s.try_into().unwrap_or(u32::MAX));

@@ -62,13 +62,13 @@ pub(crate) fn positions(state: &State, number: AccountId) -> Vec<Position> {
 }
 
 /// The price at which a market buy for an auction holds cash: twice the previous close, or without
-/// one twice the day's first price.
+/// one twice the day's first price; at most the upper daily limit.
 fn cap(state: &State, id: InstrumentId) -> Price {
     let Some(instrument) = state.view().instrument(id) else { return Price(0) };
     let price = match previous(state, instrument) {
         Price(0) => state.trades().day(id).map_or(0, |day| day.open.0),
         Price(previous) => previous,
     };
-    let cap = price.saturating_mul(2).min(Price::MAX.0);
-    Price(cap - cap % instrument.defined.event.tick_size.max(1))
+    let cap = state.view().ticks(instrument).floor(Price(price.saturating_mul(2)).min(Price::MAX));
+    instrument.defined.event.day_prices().limits.map_or(cap, |(_, highest)| cap.min(highest))
 }

@@ -58,14 +58,18 @@ pub(crate) fn ticker_of(state: &State, instrument: &Instrument) -> Ticker {
 
 /// The price from which the day's changes are measured.
 pub(crate) fn previous(state: &State, instrument: &Instrument) -> Price {
-    state.trades().previous(instrument.id()).unwrap_or(instrument.defined.event.reference_price)
+    let defined = &instrument.defined.event;
+    // After the day, a changed definition has the prices of the next one.
+    if defined.rules().has_day_prices() && !state.is_day_over() {
+        return defined.day_prices().reference;
+    }
+    state.trades().previous(instrument.id()).unwrap_or(defined.reference_price)
 }
 
 /// An instrument's display name.
-pub(crate) fn name(instrument: &Instrument) -> String {
-    let name = String::from_utf8_lossy(&instrument.defined.event.display_symbol);
-    let name = name.trim_matches([' ', '\0']);
-    if name.is_empty() { instrument.symbol().text() } else { name.to_owned() }
+pub(crate) fn name(state: &State, instrument: &Instrument) -> String {
+    let name = state.view().name(instrument);
+    if name.is_empty() { instrument.symbol().text() } else { name.into_owned() }
 }
 
 /// The end of the day closes all instruments, without an action for each.

@@ -8,6 +8,7 @@ mod contract;
 mod documents;
 mod history;
 mod limits;
+mod listing_rules;
 mod market;
 mod onboarding;
 mod once;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use ironfix_core::message::{MsgType, RawMessage};
 use rialto_broker::number::Scale;
-use rialto_market_data::views::Instrument;
+use rialto_market_data::views::{Instrument, MarketView};
 use rialto_protocol::types::{Nanos, Phase, Price, Symbol};
 
 use super::ticks;
@@ -37,32 +37,84 @@ pub(super) fn security_list(session: &Session, message: &RawMessage<'_>) -> Vec<
     let chunks = found.chunks(INSTRUMENTS_MAX).enumerate();
     let replies = chunks.map(|(index, instruments)| {
         let mut list = OutboundMessage::new(MsgType::SecurityList);
+        if instruments.iter().any(|instrument| !state.view().name(instrument).is_ascii()) {
+            // A tag of the header, which ends here.
+            list.push_str(347, "UTF-8");
+        }
         list.push_str(320, id).push_str(322, id).push_char(560, '0');
         list.push_uint(393, found.len() as u64).push_bool(893, index == end);
         list.push_uint(146, instruments.len() as u64);
-        push_instruments(&mut list, instruments, session.settings.version);
+        for &instrument in instruments {
+            push_instrument(&mut list, (state.view(), instrument), session.settings.version);
+        }
         list
     });
     replies.collect()
 }
 
-fn push_instruments(list: &mut OutboundMessage, part: &[&Instrument], version: Version) {
-    for instrument in part {
-        let defined = &instrument.defined.event;
-        let name = String::from_utf8_lossy(&defined.display_symbol);
-        let name = name.trim_matches([' ', '\0']);
-        list.push_str(55, &instrument.symbol().text());
-        if !name.is_empty() {
-            list.push_str(107, name);
-        }
-        if version == Version::Fix50Sp2 {
-            list.push_str(969, &Scale::of(instrument).price(Price(defined.tick_size)));
-        }
-        list.push_str(15, &defined.currency.text());
-        if version == Version::Fix44 {
-            list.push_uint(561, defined.lot_size.into());
-        }
+/// Appends an entry, with its tags in the order of the version's dictionary.
+fn push_instrument(
+    list: &mut OutboundMessage,
+    (view, instrument): (&MarketView, &Instrument),
+    version: Version,
+) {
+    let (defined, scale) = (&instrument.defined.event, Scale::of(instrument));
+    let (symbol, name) = (instrument.symbol().text(), view.name(instrument));
+    list.push_str(55, &symbol);
+    if version == Version::Fix50Sp2 {
+        list.push_str(969, &scale.price(Price(defined.tick_size)));
     }
+    if name.is_ascii() {
+        list.push_str(107, &name);
+    } else {
+        list.push_str(107, &symbol).push_uint(350, name.len() as u64).push_str(351, &name);
+    }
+    let (rules, day) = (defined.rules(), defined.day_prices());
+    let steps = view.ticks(instrument).table().steps();
+    let steps: Vec<_> =
+        steps.map(|step| [step.from, Price(step.tick)].map(|at| scale.price(at))).collect();
+    let prices = [
+        (1148, "LowLimitPrice", day.limits.map(|(low, _)| low)),
+        (1149, "HighLimitPrice", day.limits.map(|(_, high)| high)),
+        (1150, "TradingReferencePrice", rules.has_day_prices().then_some(day.reference)),
+    ];
+    let prices =
+        prices.into_iter().filter_map(|(tag, name, at)| Some((tag, name, scale.price(at?))));
+    let has_odd_lots = defined.round_lot() != defined.lot_size;
+    if version == Version::Fix44 {
+        // FIX 4.4 has no tags for these, so they are attributes of the type "text".
+        let mut texts: Vec<_> =
+            rules.is_test.then(|| "TestInstrument".to_owned()).into_iter().collect();
+        texts.extend(steps.iter().map(|[from, tick]| format!("TickIncrement={tick} from {from}")));
+        texts.extend(prices.map(|(_, name, price)| format!("{name}={price}")));
+        if !texts.is_empty() {
+            list.push_uint(870, texts.len() as u64);
+        }
+        for text in texts {
+            list.push_uint(871, 99).push_str(872, &text);
+        }
+        list.push_str(15, &defined.currency.text()).push_uint(561, defined.round_lot().into());
+        if has_odd_lots {
+            list.push_uint(562, defined.lot_size.into());
+        }
+        return;
+    }
+    if rules.is_test {
+        list.push_uint(870, 1).push_uint(871, 34);
+    }
+    if !steps.is_empty() {
+        list.push_uint(1205, steps.len() as u64);
+    }
+    for [from, tick] in &steps {
+        list.push_str(1206, from).push_str(1208, tick);
+    }
+    for (tag, _, price) in prices {
+        list.push_str(tag, &price);
+    }
+    if has_odd_lots {
+        list.push_uint(562, defined.lot_size.into()).push_uint(561, defined.round_lot().into());
+    }
+    list.push_str(15, &defined.currency.text());
 }
 
 /// Answers a `TradingSessionStatusRequest`. The phase of the market is that of most instruments.

@@ -10,6 +10,7 @@ mod days;
 mod dictionary;
 mod documents;
 mod failover;
+mod listing_rules;
 mod log;
 mod market;
 mod once;

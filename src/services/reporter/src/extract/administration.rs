@@ -4,15 +4,18 @@
 //! but they are no actions, so the audit trail does not have them.
 
 use rialto_event_store::fields::event_details;
+use rialto_protocol::types::DayPrices;
 use rialto_protocol::types::command::Command;
 use rialto_protocol::types::event::{
-    AccountDefined, CurrencyDefined, DayStarted, Event, FirmDefined, InstrumentDefined, PortDefined,
+    AccountDefined, AnyEvent, CurrencyDefined, DayStarted, Event, EventHeader, FirmDefined,
+    InstrumentDefined, PortDefined,
 };
 
 use super::{Extractor, Origin};
 use crate::cell::{Letter, Word};
 use crate::rows::{
-    AccountRow, AuditRow, CurrencyRow, DayRow, FirmRow, InstrumentRow, PortRow, SymbolRow,
+    AccountRow, AuditRow, CurrencyRow, DayPricesRow, DayRow, FirmRow, InstrumentRow, PortRow,
+    SymbolRow, TickStepRow,
 };
 
 impl Extractor {
@@ -74,20 +77,51 @@ impl Extractor {
     }
 
     pub(super) fn instrument_defined(&mut self, defined: &InstrumentDefined) {
-        let instrument = defined.header.instrument;
+        let (instrument, rules) = (defined.header.instrument, defined.rules());
+        self.awaits_name = defined.header.flags & EventHeader::LAST == 0;
+        // Only an open day has the instrument in its feed. Between two days prices are a preview.
+        if rules.has_day_prices() && defined.header.feed_sequence != 0 {
+            let DayPrices { reference: reference_price, limits } = defined.day_prices();
+            let ((low_limit, high_limit), day) = (limits.unwrap_or_default(), self.day);
+            let row = DayPricesRow { instrument, day, reference_price, low_limit, high_limit };
+            self.batch.day_prices.insert((instrument, day), row);
+        }
         let (day, symbol) = (self.day, Word::new(&defined.symbol.0));
         self.batch.symbols.insert((instrument, day), SymbolRow { instrument, day, symbol });
         let row = InstrumentRow {
             instrument,
             symbol,
-            display_symbol: Word::new(&defined.display_symbol),
+            display_symbol: Word::new(&defined.display_symbol).text(),
             currency: defined.currency_id,
             price_decimals: defined.price_decimals,
             lot_size: defined.lot_size,
             tick_size: defined.tick_size,
             is_retired: defined.is_retired(),
+            round_lot: defined.round_lot(),
+            tick_table: rules.tick_table,
+            is_test: rules.is_test,
         };
         self.batch.instruments.insert(instrument, row);
+    }
+
+    /// Takes the kinds that `event` stands in for: tick tables and long names.
+    pub(super) fn later_kind(&mut self, event: &Event<'_>, origin: Origin<'_>) {
+        match AnyEvent::parse(origin.lines) {
+            Ok(AnyEvent::TickTableDefined(defined)) => {
+                for step in defined.steps.steps() {
+                    let (tick_table, price) = (defined.table, step.from);
+                    let row = TickStepRow { tick_table, price, tick_size: step.tick };
+                    self.batch.tick_steps.insert((tick_table, price), row);
+                }
+            }
+            Ok(AnyEvent::InstrumentNamed(named)) => {
+                if let Some(row) = self.batch.instruments.get_mut(&named.header.instrument) {
+                    named.text().clone_into(&mut row.display_symbol);
+                }
+            }
+            _ => return,
+        }
+        self.action(event, origin);
     }
 
     /// Adds an event to the audit trail, unless the start of a day only states it again.
@@ -103,7 +137,7 @@ impl Extractor {
         let request = if let Event::Refused(refused) = event {
             refused.request
         } else {
-            event.answers().unwrap_or_default()
+            AnyEvent::parse(origin.lines).ok().and_then(|event| event.answers()).unwrap_or_default()
         };
         self.batch.audit.push(AuditRow {
             sequence: origin.sequence,

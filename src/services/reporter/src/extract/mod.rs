@@ -18,14 +18,20 @@ pub(crate) struct Extractor {
     pub(crate) batch: Batch,
     /// The number of the trading day, from 1. Events after the end of a day belong to the next day.
     pub(crate) day: u64,
-    /// Rows may be written only while these are complete.
     pub(crate) trades: Trades,
+    /// Whether the next event may have the long name for the last row of an instrument.
+    awaits_name: bool,
 }
 
 impl Extractor {
     /// An extractor whose next event belongs to `day`.
     pub(crate) fn new(day: u64, fee_account: AccountId) -> Self {
-        Self { batch: Batch::default(), day, trades: Trades::new(fee_account) }
+        Self { batch: Batch::default(), day, trades: Trades::new(fee_account), awaits_name: false }
+    }
+
+    /// Whether the rows may be written: the next event completes none of them.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.trades.are_complete() && !self.awaits_name
     }
 
     /// Builds the rows of an event.
@@ -34,6 +40,7 @@ impl Extractor {
     /// If the event contradicts those before it.
     pub(crate) fn take(&mut self, event: &Event<'_>, origin: Origin<'_>) -> Result<(), String> {
         self.trades.take(event, origin)?;
+        self.awaits_name = false;
         match event {
             Event::Accepted(event) => self.accepted(event, origin),
             Event::Replaced(event) => self.replaced(event, origin),
@@ -92,9 +99,10 @@ impl Extractor {
                 self.instrument_defined(defined);
                 self.action(event, origin);
             }
-            // These only state the time or the market.
+            Event::TimePassed(_) => self.later_kind(event, origin),
+            // These only state the market.
             events! {
-                TimePassed StateConfirmed SystemMessage AccountAnswered Indication CrossTraded
+                StateConfirmed SystemMessage AccountAnswered Indication CrossTraded
                 Reprinted
             } => {}
             events! {

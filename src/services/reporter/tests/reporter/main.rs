@@ -17,6 +17,7 @@ mod audit;
 mod connections;
 mod following;
 mod history;
+mod listing_rules;
 mod past;
 mod people;
 mod process;

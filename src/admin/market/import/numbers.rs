@@ -1,0 +1,60 @@
+//! Numbers as spreadsheets write them: with a currency, thousands separators or a decimal comma.
+
+use rialto_text::decimal::{self, DECIMALS_MAX};
+
+/// Parses the option that names a decimal mark.
+pub(super) fn parse_mark(text: &str) -> Result<char, String> {
+    match text {
+        "." => Ok('.'),
+        "," => Ok(','),
+        _ => Err("must be . or ,".to_owned()),
+    }
+}
+
+/// The digits and marks of a number: without its currency, and without separators that are never
+/// decimal marks. A sign stays, so that the number is refused.
+fn bare(text: &str) -> String {
+    let is_currency = |letter: char| {
+        letter.is_ascii_uppercase()
+            || matches!(letter, ' ' | '$' | '\u{a3}' | '\u{a5}' | '\u{20a0}'..='\u{20bf}')
+            || matches!(letter, '\u{c6d0}' | '\u{ffe6}')
+    };
+    // One capital after a number is a magnitude, as in 1.5M.
+    let capitals = text.bytes().rev().take_while(u8::is_ascii_uppercase).count();
+    let text = if capitals == 1 { text } else { text.trim_matches(is_currency) };
+    text.replace([' ', '\'', '\u{2019}'], "")
+}
+
+const fn other(mark: char) -> char {
+    if mark == '.' { ',' } else { '.' }
+}
+
+/// The decimal mark, if the number can be read with only one of them. 1,234 can be read with both.
+pub(super) fn mark_of(text: &str) -> Option<char> {
+    match ['.', ','].map(|mark| parse(text, mark).is_ok()) {
+        [true, false] => Some('.'),
+        [false, true] => Some(','),
+        _ => None,
+    }
+}
+
+/// Parses a number into units of 10^-[`DECIMALS_MAX`]. Further decimals, as floating point leaves
+/// them, are rounded.
+pub(super) fn parse(text: &str, mark: char) -> Result<u64, String> {
+    let number = bare(text);
+    let (whole, fraction) = number.split_once(mark).unwrap_or((&number, ""));
+    let mut groups = whole.split(other(mark));
+    let first = groups.next().unwrap_or_default();
+    let is_grouped = first.len() == whole.len()
+        || (1..=3).contains(&first.len())
+            && !first.starts_with('0')
+            && groups.all(|group| group.len() == 3);
+    let whole = whole.replace(other(mark), "");
+    let digits = [whole.as_str(), fraction].concat();
+    if !is_grouped || digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+        return Err(format!("is no number such as 1234{mark}50"));
+    }
+    let (kept, dropped) = fraction.split_at(fraction.len().min(DECIMALS_MAX.into()));
+    let units = decimal::parse(&format!("0{whole}.{kept}0"), DECIMALS_MAX)?;
+    Ok(units.saturating_add(u64::from(dropped >= "5")))
+}

@@ -1,0 +1,30 @@
+//! A market with a tick table, daily limits and names in Hangul.
+
+use serde_json::{Value, json};
+
+use crate::site::Site;
+
+const KOREA: &str = include_str!("../../../../../hwconfig/market-kr.toml");
+
+fn order(side: &str, price: &str) -> Value {
+    json!({ "symbol": "990010", "side": side, "quantity": "1", "price": price })
+}
+
+#[test]
+fn products_have_the_rules_that_orders_are_held_to_and_limits_follow_the_close() {
+    let site = Site::of_market(KOREA, &[]);
+    // The first syllable of the name.
+    let product = || site.anybody().get("/v1/products?query=%EA%B0%80").json["products"][0].clone();
+    let prices = || ["lowLimit", "referencePrice", "highLimit"].map(|key| product()[key].clone());
+    assert_eq!(product()["displaySymbol"], "\u{ac00}\u{b098}\u{b2e4}\u{c804}\u{c790}");
+    assert_eq!(product()["tickTable"][5], json!({ "from": "200000", "tickSize": "500" }));
+    assert_eq!(prices(), ["139600", "199400", "259000"]);
+    let resting = site.enter(&order("SELL", "200500"));
+    for (price, code) in [("200100", "INVALID_PRICE"), ("259500", "PRICE_TOO_FAR")] {
+        assert_eq!(site.trader.post("/v1/order", &order("BUY", price)).problem(), (422, code));
+        assert_eq!(site.trader.put(&resting, &json!({ "price": price })).problem().1, code);
+    }
+    site.enter(&order("BUY", "200500"));
+    site.next_day(|_| ());
+    rialto_site::eventually("the limits move", || prices() == ["140400", "200500", "260500"]);
+}
