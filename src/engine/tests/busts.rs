@@ -76,7 +76,8 @@ pub(super) fn trades(world: &World) -> Vec<(MatchNumber, [OrderRef; 2])> {
 
 /// The trade with this index, counted in a circle; `None` if there is no trade.
 fn nth(world: &World, number: usize) -> Option<MatchNumber> {
-    let trades = trades(world);
+    let mut trades = trades(world);
+    trades.retain(|(number, _)| number.0 >= world.first_event);
     Some(trades.get(number % trades.len().max(1))?.0)
 }
 

@@ -34,6 +34,8 @@ pub(super) struct World {
     pub(super) busted: BTreeSet<AccountId>,
     /// Log time between two commands.
     pub(super) pace: Nanos,
+    /// Trades before this event only set the market up, and have no index.
+    pub(super) first_event: u64,
 }
 
 impl World {
@@ -60,6 +62,7 @@ impl World {
             reference: 1_000,
             busted: BTreeSet::new(),
             pace: Nanos::from_micros(1),
+            first_event: 0,
         };
         world.apply(&limits);
         if version > 1 {
@@ -110,6 +113,7 @@ impl World {
                 |event: &String| event.starts_with("refused") || event.starts_with("rejected");
             assert!(!events.iter().any(is_refused), "{line}: {events:?}");
         }
+        self.first_event = self.engine.events.next_sequence();
         self
     }
 
