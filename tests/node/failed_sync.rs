@@ -6,12 +6,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use rialto::event_store::Control;
-use rialto_site::{Broker, Logs, Node, Setup, Site, eventually, installed, must_say};
+use rialto_site::{Broker, Logs, Node, STEADY_MS, Setup, Site, eventually, installed, must_say};
 
+use crate::cluster::Cluster;
 use crate::recovery::{control_of, durable_now};
 use crate::replay::{Replay, damage_at, read_log};
 
-/// A library that makes syncs of the command log fail while the file named in `DISK_FAILS` exists.
+/// A library that makes syncs of the command log fail while the file named in `DISK_FAILS` exists,
+/// and wait while that in `DISK_STALLS` does.
 const DISK: &str = r#"
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -22,6 +24,7 @@ const DISK: &str = r#"
 #include <unistd.h>
 
 static int fails(void) {
+    while (access(getenv("DISK_STALLS"), F_OK) == 0) usleep(1000);
     if (access(getenv("DISK_FAILS"), F_OK) != 0) return 0;
     errno = EIO;
     return 1;
@@ -58,13 +61,24 @@ int fsync(int fd) {
 /// A node whose disk fails while the returned file exists.
 fn site(logs: Logs) -> (Site, PathBuf) {
     let mut site = Site::new(&Setup { logs, ..Setup::default() });
-    let [source, library, fails] = ["disk.c", "disk.so", "fails"].map(|name| site.disk.join(name));
+    let [fails, _] = give_bad_disk(&mut site);
+    (site, fails)
+}
+
+/// Returns the files that make the disk fail and stall while they exist.
+fn give_bad_disk(site: &mut Site) -> [PathBuf; 2] {
+    let [source, library, fails, stalls] =
+        ["disk.c", "disk.so", "fails", "stalls"].map(|name| site.disk.join(name));
     fs::write(&source, DISK).unwrap();
     let mut compiler = installed("cc", "gcc");
     compiler.args(["-shared", "-fPIC", "-o"]).arg(&library).arg(&source).arg("-ldl");
     assert!(compiler.status().unwrap().success());
-    site.environment = vec![("LD_PRELOAD", library), ("DISK_FAILS", fails.clone())];
-    (site, fails)
+    site.environment = vec![
+        ("LD_PRELOAD", library),
+        ("DISK_FAILS", fails.clone()),
+        ("DISK_STALLS", stalls.clone()),
+    ];
+    [fails, stalls]
 }
 
 /// Returns a stopped node whose disk failed to store an acknowledged order.
@@ -150,4 +164,36 @@ fn a_new_mount_is_treated_like_a_reboot_that_may_have_lost_commits() {
     node.start_again();
     node.stop_in_order();
     assert_eq!(control_of(&node).session, before, "a node that stopped in order lost nothing");
+}
+
+#[test]
+fn a_leader_with_a_stalled_disk_trades_on_and_does_not_call_those_orders_durable() {
+    let mut cluster = Cluster::unstarted("");
+    let mut sites = [1, 2, 3].map(|host| {
+        let setup = Setup { host, logs: Logs::OnDisk, ..Setup::default() };
+        cluster.site(&setup, STEADY_MS, [&[1, 2, 3], &[]])
+    });
+    let [_, stalls] = give_bad_disk(&mut sites[0]);
+    cluster.nodes = Node::start_cluster(sites.into());
+    let (leader, mut alfa) = cluster.traded();
+    assert_eq!(leader, 0);
+    let counter = |name: &str| cluster.counter(leader, name);
+
+    fs::write(&stalls, "").unwrap();
+    eventually("orders are committed that the leader's disk lacks", || {
+        alfa.bids(1, "ACME", "20.00");
+        counter("replica.committed_index") > counter("replica.durable_index") + 20
+    });
+    let node = &cluster.nodes[leader];
+    eventually("the control file has the end of what the disk has", || {
+        let (frames, durable) =
+            (read_log(&node.site.commands()).0, counter("replica.durable_index"));
+        let last = frames.iter().find(|frame| frame.0.index == durable);
+        last.is_some_and(|(last, _)| durable_now(node) == last.start.plus(last.frame_bytes()))
+    });
+
+    let committed = counter("replica.committed_index");
+    fs::remove_file(&stalls).unwrap();
+    eventually("the disk catches up", || counter("replica.durable_index") >= committed);
+    cluster.stop();
 }
