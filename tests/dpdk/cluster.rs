@@ -362,11 +362,10 @@ mod long {
             cluster.switches.controls.floods.store(true, Ordering::Relaxed);
             // Longer than the longest election timeout.
             thread::sleep(std::time::Duration::from_millis(3 * ELECTION_MS));
-            eventually("every voter has got the flood", || {
-                let frames = |node: &Node| node.stat("order_entry.stack.rx_frames");
-                cluster.nodes[..3].iter().all(|node| frames(node) > 100_000)
+            // Followers do not read that port, so their rings are just full.
+            eventually("the leader has got the flood", || {
+                leader.stat("order_entry.stack.datagrams_unwanted") > 100_000
             });
-            assert!(leader.stat("order_entry.stack.datagrams_unwanted") > 0);
             cluster.switches.controls.floods.store(false, Ordering::Relaxed);
             cluster.log_in("ALFA02").bids(1, "ACME", "20.00");
             assert_eq!(cluster.all("replica.term"), terms);
