@@ -76,7 +76,7 @@ def start(guest: Guest, number: int) -> None:
 
 def await_ready(guest: Guest, number: int) -> None:
     runs = f"[ -e /proc/$(cat {number}.pid)/exe ]"
-    guest.must(f"until grep -qx ready {number}.log; do {runs}; sleep 1; done")
+    guest.must(f"until grep -qx ready {number}.log; do {runs}; sleep 3; done")
 
 
 def stop(guest: Guest, number: int, signal: str = "TERM") -> None:
@@ -106,13 +106,14 @@ def fill_transmit_ring(guest: Guest, brokers: Brokers) -> None:
     assert brokers.feed.executions() == [1] * sent + [5000 - sent], brokers.feed.executions()
 
 
+# Where the page does not say otherwise, the stories run `rialto-hw`: `rialto` first loads DPDK.
 def one_card(lab: Lab) -> None:
     """A bare node on one card: each obstacle to its start, TCP, UDP, and a full transmit ring."""
     with Guest(lab.package, lab.home, [Cable(lab.switch)]) as guest:
         card = guest.cards[0]
         guest.put("1.toml", node_file(1, card, "dpdk.tx_descriptors = 64\ndpdk.mbufs = 65535"))
         guest.put("2.toml", node_file(2, card))
-        apply = "rialto hw apply --config 1.toml --only "
+        apply = "rialto-hw apply --config 1.toml --only "
         say("the card is not bound")
         expect(guest.run(command(1)), 1, "is bound to virtio-pci", "rialto hw apply")
         guest.must(apply + "card-driver")
@@ -122,7 +123,7 @@ def one_card(lab: Lab) -> None:
         say("too little locked memory")
         limited = f"prlimit --memlock=8388608 setpriv --bounding-set=-ipc_lock {command(1)}"
         expect(guest.run(limited), 1, "locked memory", "rialto hw nic probe")
-        expect(guest.run(f"rialto hw nic probe {card} --config 1.toml"), 0, "DPDK can use")
+        expect(guest.run(f"rialto-hw nic probe {card} --config 1.toml"), 0, "DPDK can use")
 
         say("a trade over TCP, and one over UDP")
         start(guest, 1)
@@ -137,10 +138,10 @@ def one_card(lab: Lab) -> None:
         second = f"{command(2)} --market {MARKET} --secrets 2.txt"
         expect(guest.run(second), 1, "in use", "rialto hw nic list")
         user = f"in use by rialto (process {guest.must('cat 1.pid').strip()})"
-        expect(guest.run("rialto hw nic list"), 0, user)
-        expect(guest.run(f"rialto hw nic unbind {card}"), 3, user)
+        expect(guest.run("rialto-hw nic list"), 0, user)
+        expect(guest.run(f"rialto-hw nic unbind {card}"), 3, user)
         stop(guest, 1)
-        guest.must(f"rialto hw nic unbind {card}")
+        guest.must(f"rialto-hw nic unbind {card}")
         assert guest.driver(0) == "virtio-pci"
 
 
@@ -170,7 +171,7 @@ def follow_the_page(lab: Lab, guest: Guest) -> Brokers:
                     refused = guest.run("rialto run")
                     expect(refused, 1, "IOMMU", "rialto hw nic probe")
                     guest.reboot(line)
-                    await_service(guest)
+                    await_service(guest, "ready")
                 elif line.startswith("rialto hw check"):
                     # The emulated processor has no invariant TSC.
                     failed = re.findall(r"(?m)^FAIL  (\S+)", guest.run(line)[1])
@@ -181,15 +182,11 @@ def follow_the_page(lab: Lab, guest: Guest) -> Brokers:
     return brokers
 
 
-def await_service(guest: Guest, restarts: int = 0) -> None:
-    """Waits until the node is ready, after exactly so many restarts since the boot."""
-
-    def is_ready() -> bool:
-        now = int(guest.must("systemctl show --value --property NRestarts rialto"))
-        assert now <= restarts, "the node failed"
-        return guest.must("journalctl -b -u rialto -o cat").splitlines().count("ready") > restarts
-
-    eventually("the node is ready", is_ready)
+def await_service(guest: Guest, *expected: str) -> None:
+    """Waits until the node has become ready and has exited in this order, since the boot."""
+    follow = "journalctl -b -u rialto -o cat --follow --no-tail"
+    events = guest.must(f"{follow} | grep -Eo -m {len(expected)} '^ready$|Main process exited'")
+    assert events.replace("Main process ", "").split() == list(expected), events
 
 
 def new_server(lab: Lab) -> None:
@@ -207,7 +204,7 @@ def new_server(lab: Lab) -> None:
         guest.must("systemctl restart rialto-hw")
         expect(guest.run("journalctl -b -u rialto-hw -o cat"), 0, "left at vfio-pci; in use by")
         guest.must("systemctl kill --kill-whom main --signal KILL rialto")
-        await_service(guest, restarts=1)
+        await_service(guest, "ready", "exited", "ready")
         brokers.take(201)
 
         say("a pulled cable")
@@ -218,7 +215,7 @@ def new_server(lab: Lab) -> None:
             seller.expect("accepted", " sell 202 ")
         brokers.take(202)
         assert cables[1].received > before
-        assert guest.counters("/var/lib/rialto/logs")["order_entry.link.members_up"] == 1
+        assert guest.counters("/var/lib/rialto/logs")["order_entry.link.on_standby"] == 1
         guest.plug(0, True)
         guest.plug(1, False)
         brokers.trade(203)
@@ -247,7 +244,7 @@ cluster.heartbeat_ms = 500
 cluster.dpdk.device = "{second}"
 """
             guest.put(f"{number}.toml", node_file(number, entry, more))
-            guest.must(f"rialto hw apply --config {number}.toml --only card-driver")
+            guest.must(f"rialto-hw apply --config {number}.toml --only card-driver")
         # `rialto hw` expects one node on a host.
         guest.must("echo 192 >/proc/sys/vm/nr_hugepages")
         say("three nodes start")
@@ -256,23 +253,18 @@ cluster.dpdk.device = "{second}"
         for number in numbers:
             await_ready(guest, number)
 
-        def counter(number: int, name: str) -> int:
-            return guest.counters(f"/var/lib/{number}").get(name, 0)
+        def leader_of_three() -> int | None:
+            all_counters = [guest.counters(f"/var/lib/{number}") for number in numbers]
+            if any(counters["replica.voters"] < 3 for counters in all_counters):
+                return None
+            return all_counters[0]["replica.leader"]
 
-        def leader() -> int | None:
-            return next((number for number in numbers if counter(number, "replica.leads")), None)
-
-        eventually(
-            "three voters", lambda: all(counter(at, "replica.voters") == 3 for at in numbers)
-        )
         brokers = lab.brokers(guest, "secrets.txt")
         brokers.trade(301)
         brokers.offer(302)
-        first = eventually("a leader", leader)
-        say(f"node {first} is killed")
-        stop(guest, first, "KILL")
-        numbers.remove(first)
-        say(f"node {eventually('another leader', leader)} leads")
+        leader = eventually("three voters", leader_of_three)
+        say(f"node {leader} leads, and is killed")
+        stop(guest, leader, "KILL")
         brokers.take(302)
         assert all(cable.received for cable in cables[1::2])
 

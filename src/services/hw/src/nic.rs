@@ -151,6 +151,12 @@ impl Nic {
         });
         let driver = match &interface {
             Some(interface) => host.link(&format!("{NET}/{interface}/device/driver")).or(driver),
+            // Until virtio_net is loaded, nothing uses a virtio card.
+            None if driver.as_deref() == Some("virtio-pci") => {
+                let inner = host.names(&path).into_iter().find(|name| name.starts_with("virtio"));
+                driver
+                    .filter(|_| inner.is_none_or(|name| host.has(&format!("{path}/{name}/driver"))))
+            }
             None => driver,
         };
         let id = |file: &str| {

@@ -54,6 +54,8 @@ pub(crate) struct Profile {
     pub(crate) ids: Vec<String>,
     /// The driver that DPDK needs. Absent if DPDK works with the kernel's driver.
     pub(crate) dpdk_driver: Option<String>,
+    /// The library of DPDK that has the poll-mode driver for `ids`, such as `net_ice`.
+    pub(crate) pmd: Option<String>,
     /// A file below `/lib/firmware` without which DPDK's driver refuses the card.
     pub(crate) firmware: Option<String>,
     /// Recommended settings for use with the kernel's driver, by the names in

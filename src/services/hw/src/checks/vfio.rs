@@ -155,9 +155,9 @@ fn card_driver(host: &Host, target: &Target, card: &Nic) -> Finding {
     }
 }
 
-/// Searches DPDK's drivers for the card, like `dpdk-pmdinfo.py`: each library lists its cards as
-/// JSON, `[vendor, device, ..]`.
-fn dpdk_driver(host: &Host, target: &Target, card: &Nic) -> Result<Finding, Skip> {
+/// The library that has DPDK's driver for a card. Unless the profile names it, it is searched like
+/// `dpdk-pmdinfo.py` does: each library lists its cards as JSON, `[vendor, device, ..]`.
+fn library(host: &Host, card: &Nic) -> Result<Option<String>, Skip> {
     let unknown = || Skip(format!("the PCI identifier of {card} is unknown"));
     let id = card.id.as_deref().ok_or_else(unknown)?;
     let numbers: Vec<_> = id.split(':').flat_map(|hex| u16::from_str_radix(hex, 16)).collect();
@@ -166,11 +166,26 @@ fn dpdk_driver(host: &Host, target: &Target, card: &Nic) -> Result<Finding, Skip
     if directories.is_empty() {
         return Err(Skip("the directory of DPDK's drivers was not found".to_owned()));
     }
+    let has_library = |directory: &str, pmd: &str| {
+        let version = directory.rsplit_once("/pmds-").map(|(_, version)| version);
+        version.is_some_and(|version| host.has(&format!("{directory}/librte_{pmd}.so.{version}")))
+    };
+    if let Some(pmd) = &card.profile.pmd
+        && card.profile.ids.iter().any(|known| known == id)
+        && directories.iter().any(|directory| has_library(directory, pmd))
+    {
+        return Ok(Some(pmd.clone()));
+    }
     let (pattern, directories) = (format!(r"\[{vendor},.{device},"), directories.join(" "));
     let found =
         host.output(&format!("grep -rls --include=librte_net_* {pattern} {directories}"))?;
     let library = found.lines().min().and_then(|path| path.rsplit_once("/librte_"));
-    let Some(driver) = library.and_then(|(_, name)| name.split('.').next()) else {
+    Ok(library.and_then(|(_, name)| name.split('.').next()).map(str::to_owned))
+}
+
+fn dpdk_driver(host: &Host, target: &Target, card: &Nic) -> Result<Finding, Skip> {
+    let Some(driver) = library(host, card)? else {
+        let id = card.id.as_deref().unwrap_or_default();
         return Ok(Finding::wrong(format!("none for {card}, which is {id}"))
             .by_hand("install DPDK's driver for the card, if there is one")
             .by_hand(AF_XDP));

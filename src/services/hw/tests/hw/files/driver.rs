@@ -154,7 +154,7 @@ fn probe_calls_a_card_usable_only_if_that_is_known() {
     verdict(0, "DPDK can use this card");
     fs::remove_dir_all(host.path(pages)).unwrap();
     verdict(2, "hugepages was skipped; try the card: rialto hw nic selftest");
-    fs::remove_file(host.path(PMDS)).unwrap();
+    fs::remove_dir_all(host.path(PMDS)).unwrap();
     verdict(2, "dpdk-driver was skipped; try the card: rialto hw nic selftest");
     fs::remove_file(host.path(&format!("{CARD}/driver"))).unwrap();
     verdict(2, "fix first: card-driver");
@@ -179,4 +179,19 @@ fn a_card_at_another_socket_gets_huge_pages_for_its_own_port() {
         let path = format!("/sys/devices/system/node/node{node}/hugepages/hugepages-2048kB");
         assert_eq!(host.read(&format!("{path}/nr_hugepages")), pages, "{said}");
     }
+}
+
+#[test]
+fn a_virtio_card_is_bound_before_the_kernel_has_loaded_its_driver() {
+    let host = host("virtio");
+    fs::remove_dir_all(host.path(&format!("{CARD}/net"))).unwrap();
+    fs::remove_file(host.path(&format!("{CARD}/driver"))).unwrap();
+    symlink("../../drivers/virtio-pci", host.path(&format!("{CARD}/driver"))).unwrap();
+    symlink("../../../kernel/iommu_groups/87", host.path(&format!("{CARD}/iommu_group"))).unwrap();
+    host.write(&format!("{CARD}/virtio3/vendor"), "0x1af4");
+    let (_, said) = with_file(&host, "plan --only card-driver", "");
+    assert!(said.contains("driver of 0000:ca:00.0: virtio-pci -> vfio-pci"), "{said}");
+    host.write(&format!("{CARD}/virtio3/driver"), "");
+    let (_, said) = with_file(&host, "plan --only card-driver", "");
+    assert!(said.contains("its interface is in the network of a container"), "{said}");
 }
