@@ -122,7 +122,10 @@ fn a_stopped_subscriber_delays_no_order_and_catches_up() {
     let mut node = Node::start_at(line.site());
     // The smallest window, which is soon full.
     let small = format!("{}|rcv-wnd=4096", line.uri());
-    let mut subscriber = Subscriber::aeron_rs_at(&small, &line, &node.site, &[]).joined();
+    // The first re-request server does not answer.
+    let dead = Port::claim();
+    let server = ["--recover", &dead.address.to_string()];
+    let mut subscriber = Subscriber::aeron_rs_at(&small, &line, &node.site, &server).joined();
     subscriber.process.suspend();
     let traffic = Traffic::start(&node, 32);
     let lost = || node.stat("recovery.aeron.dropped") + node.stat("recovery.aeron.unheard");

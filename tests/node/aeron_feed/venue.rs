@@ -18,10 +18,11 @@ fn every_host_publishes_at_its_own_address_and_no_companion_gets_the_socket() {
         command.arg("--aeron").arg(format!("{}:{port}", venue.ip(host)));
     }
     let mut feed = Running::spawn(&mut command, &venue.folder.join("feed.log")).unwrap();
-    let mut publishers: Vec<_> = (1..=3).map(|_| feed.await_line("publisher ")).collect();
-    publishers.sort();
-    for (line, host) in publishers.iter().zip(1..) {
-        assert_eq!(*line, format!("publisher {}:{port} joined", venue.ip(host)));
+    let joined = |host| format!("publisher {}:{port} joined", venue.ip(host));
+    let mut missing: Vec<_> = (1..=3).map(joined).collect();
+    while !missing.is_empty() {
+        let line = feed.await_line("publisher ");
+        missing.retain(|awaited| *awaited != line);
     }
     eventually("the leader has a subscriber", || {
         venue.counter(1, "recovery.aeron.connected") == Some(1)
