@@ -348,8 +348,15 @@
    <group name='NoRelatedSym' required='N'>
     <field name='Symbol' required='N' />
     <field name='SecurityDesc' required='N' />
+    <field name='EncodedSecurityDescLen' required='N' />
+    <field name='EncodedSecurityDesc' required='N' />
+    <group name='NoInstrAttrib' required='N'>
+     <field name='InstrAttribType' required='N' />
+     <field name='InstrAttribValue' required='N' />
+    </group>
     <field name='Currency' required='N' />
     <field name='RoundLot' required='N' />
+    <field name='MinTradeVol' required='N' />
    </group>
   </message>
   <message name='TradingSessionStatus' msgtype='h' msgcat='app'>
@@ -918,6 +925,8 @@
    <value enum='Shift_JIS' description='ShiftJIS' />
    <value enum='UTF-8' description='UTF8' />
   </field>
+  <field number='350' name='EncodedSecurityDescLen' type='LENGTH' />
+  <field number='351' name='EncodedSecurityDesc' type='DATA' />
   <field number='354' name='EncodedTextLen' type='LENGTH' />
   <field number='355' name='EncodedText' type='DATA' />
   <field number='369' name='LastMsgSeqNumProcessed' type='SEQNUM' />
@@ -1198,6 +1207,7 @@
    <value enum='5' description='RequestForInstrumentDataNotSupported' />
   </field>
   <field number='561' name='RoundLot' type='QTY' />
+  <field number='562' name='MinTradeVol' type='QTY' />
   <field number='584' name='MassStatusReqID' type='STRING' />
   <field number='585' name='MassStatusReqType' type='INT'>
    <value enum='1' description='StatusForOrdersForASecurity' />
@@ -1250,6 +1260,33 @@
    <value enum='2' description='RemovedLiquidity' />
    <value enum='3' description='LiquidityRoutedOut' />
   </field>
+  <field number='870' name='NoInstrAttrib' type='NUMINGROUP' />
+  <field number='871' name='InstrAttribType' type='INT'>
+   <value enum='1' description='Flat' />
+   <value enum='10' description='OriginalIssueDiscount' />
+   <value enum='11' description='Callable' />
+   <value enum='12' description='EscrowedToMaturity' />
+   <value enum='13' description='EscrowedToRedemptionDate' />
+   <value enum='14' description='PreRefunded' />
+   <value enum='15' description='InDefault' />
+   <value enum='16' description='Unrated' />
+   <value enum='17' description='Taxable' />
+   <value enum='18' description='Indexed' />
+   <value enum='19' description='SubjectToAlternativeMinimumTax' />
+   <value enum='2' description='ZeroCoupon' />
+   <value enum='20' description='OriginalIssueDiscountPrice' />
+   <value enum='21' description='CallableBelowMaturityValue' />
+   <value enum='22' description='CallableWithoutNotice' />
+   <value enum='3' description='InterestBearing' />
+   <value enum='4' description='NoPeriodicPayments' />
+   <value enum='5' description='VariableRate' />
+   <value enum='6' description='LessFeeForPut' />
+   <value enum='7' description='SteppedCoupon' />
+   <value enum='8' description='CouponPeriod' />
+   <value enum='9' description='When' />
+   <value enum='99' description='Text' />
+  </field>
+  <field number='872' name='InstrAttribValue' type='STRING' />
   <field number='893' name='LastFragment' type='BOOLEAN'>
    <value enum='N' description='NotLastMessage' />
    <value enum='Y' description='LastMessage' />

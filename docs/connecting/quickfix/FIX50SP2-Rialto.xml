@@ -275,6 +275,20 @@
     <field name='Symbol' required='N' />
     <field name='MinPriceIncrement' required='N' />
     <field name='SecurityDesc' required='N' />
+    <field name='EncodedSecurityDescLen' required='N' />
+    <field name='EncodedSecurityDesc' required='N' />
+    <group name='NoInstrAttrib' required='N'>
+     <field name='InstrAttribType' required='N' />
+    </group>
+    <group name='NoTickRules' required='N'>
+     <field name='StartTickPriceRange' required='N' />
+     <field name='TickIncrement' required='N' />
+    </group>
+    <field name='LowLimitPrice' required='N' />
+    <field name='HighLimitPrice' required='N' />
+    <field name='TradingReferencePrice' required='N' />
+    <field name='MinTradeVol' required='N' />
+    <field name='RoundLot' required='N' />
     <field name='Currency' required='N' />
    </group>
   </message>
@@ -823,6 +837,8 @@
    <value enum='6' description='RequestRejected' />
   </field>
   <field number='341' name='TradSesStartTime' type='UTCTIMESTAMP' />
+  <field number='350' name='EncodedSecurityDescLen' type='LENGTH' />
+  <field number='351' name='EncodedSecurityDesc' type='DATA' />
   <field number='372' name='RefMsgType' type='STRING'>
    <value enum='0' description='Heartbeat' />
    <value enum='1' description='TestRequest' />
@@ -1265,6 +1281,8 @@
    <value enum='4' description='InstrumentDataTemporarilyUnavailable' />
    <value enum='5' description='RequestForInstrumentDataNotSupported' />
   </field>
+  <field number='561' name='RoundLot' type='QTY' />
+  <field number='562' name='MinTradeVol' type='QTY' />
   <field number='584' name='MassStatusReqID' type='STRING' />
   <field number='585' name='MassStatusReqType' type='INT'>
    <value enum='1' description='StatusForOrdersForASecurity' />
@@ -1383,6 +1401,51 @@
    <value enum='8' description='RemovedLiquidityAfterFirmOrderCommitment' />
    <value enum='9' description='AuctionExecutionAfterFirmOrderCommitment' />
   </field>
+  <field number='870' name='NoInstrAttrib' type='NUMINGROUP' />
+  <field number='871' name='InstrAttribType' type='INT'>
+   <value enum='1' description='Flat' />
+   <value enum='10' description='OriginalIssueDiscount' />
+   <value enum='11' description='Callable' />
+   <value enum='12' description='EscrowedToMaturity' />
+   <value enum='13' description='EscrowedToRedemptionDate' />
+   <value enum='14' description='PreRefunded' />
+   <value enum='15' description='InDefault' />
+   <value enum='16' description='Unrated' />
+   <value enum='17' description='Taxable' />
+   <value enum='18' description='Indexed' />
+   <value enum='19' description='SubjectToAlternativeMinimumTax' />
+   <value enum='2' description='ZeroCoupon' />
+   <value enum='20' description='OriginalIssueDiscountPrice' />
+   <value enum='21' description='CallableBelowMaturityValue' />
+   <value enum='22' description='CallableWithoutNotice' />
+   <value enum='23' description='PriceTickRulesForSecurity' />
+   <value enum='24' description='TradeTypeEligibilityDetailsForSecurity' />
+   <value enum='25' description='InstrumentDenominator' />
+   <value enum='26' description='InstrumentNumerator' />
+   <value enum='27' description='InstrumentPricePrecision' />
+   <value enum='28' description='InstrumentStrikePrice' />
+   <value enum='29' description='TradeableIndicator' />
+   <value enum='3' description='InterestBearing' />
+   <value enum='30' description='InstrumentEligibleAnonOrders' />
+   <value enum='31' description='MinGuaranteedFillVolume' />
+   <value enum='32' description='MinGuaranteedFillStatus' />
+   <value enum='33' description='TradeAtSettlementEligibility' />
+   <value enum='34' description='TestInstrument' />
+   <value enum='35' description='DummyInstrument' />
+   <value enum='36' description='NegativeSettlementPriceEligibility' />
+   <value enum='37' description='NegativeStrikePriceEligibility' />
+   <value enum='38' description='USStdContractInd' />
+   <value enum='39' description='AdmittedToTradingOnTradingVenue' />
+   <value enum='4' description='NoPeriodicPayments' />
+   <value enum='40' description='AverageDailyNotionalAmount' />
+   <value enum='41' description='AverageDailyNumberTrades' />
+   <value enum='5' description='VariableRate' />
+   <value enum='6' description='LessFeeForPut' />
+   <value enum='7' description='SteppedCoupon' />
+   <value enum='8' description='CouponPeriod' />
+   <value enum='9' description='When' />
+   <value enum='99' description='Text' />
+  </field>
   <field number='893' name='LastFragment' type='BOOLEAN'>
    <value enum='N' description='NotLastMessage' />
    <value enum='Y' description='LastMessage' />
@@ -1394,6 +1457,12 @@
   </field>
   <field number='969' name='MinPriceIncrement' type='FLOAT' />
   <field number='1138' name='DisplayQty' type='QTY' />
+  <field number='1148' name='LowLimitPrice' type='PRICE' />
+  <field number='1149' name='HighLimitPrice' type='PRICE' />
+  <field number='1150' name='TradingReferencePrice' type='PRICE' />
+  <field number='1205' name='NoTickRules' type='NUMINGROUP' />
+  <field number='1206' name='StartTickPriceRange' type='PRICE' />
+  <field number='1208' name='TickIncrement' type='PRICE' />
   <field number='1369' name='MassActionReportID' type='STRING' />
   <field number='8000' name='SelfMatchPreventionInstruction' type='CHAR' />
  </fields>
