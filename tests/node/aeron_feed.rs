@@ -179,7 +179,6 @@ mod long {
     use std::thread;
     use std::time::Duration;
 
-    use rialto::types::SessionId;
     use rialto_site::{FAILOVER_MS, STEADY_MS};
 
     use super::*;
@@ -251,20 +250,17 @@ mod long {
             follower.site.configure("recovery.aeron.stream = 7");
             follower.start_again();
         }
-        let (leader, mut alfa) = cluster.traded();
-        assert_eq!(leader, 0);
         let observer = cluster.start_learner();
         let site = &cluster.nodes[observer].site;
-        let mut both = [Subscriber::aeron_rs(&line, site, &[]), Subscriber::c(&line, site)];
-        let last = last_message(&cluster.nodes[leader]);
-        for subscriber in &mut both {
-            subscriber.await_progress(last);
-        }
+        let both = [Subscriber::aeron_rs(&line, site, &[]), Subscriber::c(&line, site)];
+        let mut both = both.map(Subscriber::joined);
+        let (leader, mut alfa) = cluster.traded();
+        assert_eq!(leader, 0);
         (0..100).for_each(|_| alfa.bids(100, "ACME", "24.00"));
 
         cluster.nodes[leader].kill9();
-        let next_ref = alfa.next_ref;
-        let (next, mut alfa) = cluster.login("ALFA01", SessionId::BLANK, 103);
+        let (next_ref, session) = (alfa.next_ref, alfa.client.session());
+        let (next, mut alfa) = cluster.login("ALFA01", session, 103);
         alfa.next_ref = next_ref;
         (0..100).for_each(|_| alfa.bids(100, "ACME", "23.00"));
         let last = last_message(&cluster.nodes[next]);

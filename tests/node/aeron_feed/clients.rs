@@ -5,7 +5,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use rialto_site::{Running, Scratch, Site, eventually, installed, rialto, signal, succeeds};
+use rialto_site::{
+    Running, Scratch, Site, eventually, installed, rialto, signal, succeeds, wait_for,
+};
 use serde_json::Value;
 
 use super::Line;
@@ -68,14 +70,22 @@ impl Subscriber {
         self
     }
 
-    /// Waits until it has applied at least the message `sequence`.
+    /// Waits until it has applied at least the message `sequence`. Requests fetch one packet at a
+    /// time, so the time limit is for any progress, not for all of it.
     pub(super) fn await_progress(&mut self, sequence: u64) {
-        eventually(&format!("{} has message {sequence}", self.name), || {
-            let line = self.process.await_line("sequence ");
-            let after = |name| line.split(' ').skip_while(|word| *word != name).nth(1);
-            self.naks = after("naks").map_or(0, |naks| naks.parse().unwrap());
-            after("sequence").unwrap().parse::<u64>().unwrap() >= sequence
-        });
+        let mut applied = 0;
+        while applied < sequence {
+            let what = format!("{} gets from message {applied} towards {sequence}", self.name);
+            applied = wait_for(&what, || Some(self.next_report()).filter(|now| *now > applied));
+        }
+    }
+
+    /// Reads the line of the next second, and returns the last message applied.
+    fn next_report(&mut self) -> u64 {
+        let line = self.process.await_line("sequence ");
+        let after = |name| line.split(' ').skip_while(|word| *word != name).nth(1);
+        self.naks = after("naks").map_or(0, |naks| naks.parse().unwrap());
+        after("sequence").unwrap().parse().unwrap()
     }
 
     pub(super) fn resume(&self) {
