@@ -55,7 +55,9 @@ struct Reading<'a> {
     /// The decimal mark; `None` if the table does not show it.
     mark: Option<char>,
     currency: Option<&'a str>,
+    /// The price of rows that have none.
     price: Option<u64>,
+    has_prices: bool,
 }
 
 impl Import {
@@ -85,11 +87,12 @@ impl Import {
         let mut import = Self { country, ticks, price_decimals, companies, notes };
         let (mut seen, mut invalid) = (BTreeMap::new(), Vec::new());
         for table in tables {
-            // A whole table with one fault would name it for every row, so it is made up for.
+            // A missing column is one problem, so the rows are checked with a stand-in for it.
             let mut lacks =
                 |what: &str| problems.push(format!("{}: has no column of {what}", table.name));
-            let mut reading = Reading { mark: import.mark(table, options), currency, price };
-            if price.is_none() && !table.has(Column::Price) {
+            let (mark, has_prices) = (import.mark(table, options), table.has(Column::Price));
+            let mut reading = Reading { mark, currency, price, has_prices };
+            if price.is_none() && !has_prices {
                 lacks(
                     "prices: give one for all with --price, or name it with --column price=HEADER",
                 );
@@ -177,6 +180,11 @@ impl Import {
             category: category?,
             is_test: is_test?,
         };
+        if reading.has_prices
+            && self.price(row.get(Column::Price), &Reading { price: None, ..*reading }).is_err()
+        {
+            self.notes.push(format!("{place}: has no price, and got that of --price"));
+        }
         if company.name != name {
             self.notes.push(format!("{place}: the name was cut to {NAME_BYTES_MAX} bytes"));
         }

@@ -1,4 +1,4 @@
-//! Numbers as spreadsheets write them: with a currency, thousands separators or a decimal comma.
+//! Numbers as spreadsheets write them: with a currency, separators, an exponent or a decimal comma.
 
 use rialto_text::decimal::{self, DECIMALS_MAX};
 
@@ -42,7 +42,11 @@ pub(super) fn mark_of(text: &str) -> Option<char> {
 /// them, are rounded.
 pub(super) fn parse(text: &str, mark: char) -> Result<u64, String> {
     let number = bare(text);
-    let (whole, fraction) = number.split_once(mark).unwrap_or((&number, ""));
+    let scientific = number.split_once(['e', 'E']).filter(|_| !number.contains(other(mark)));
+    let scientific =
+        scientific.and_then(|(digits, power)| Some((digits, power.parse::<i8>().ok()?)));
+    let (number, power) = scientific.unwrap_or((number.as_str(), 0));
+    let (whole, fraction) = number.split_once(mark).unwrap_or((number, ""));
     let mut groups = whole.split(other(mark));
     let first = groups.next().unwrap_or_default();
     let is_grouped = first.len() == whole.len()
@@ -54,6 +58,9 @@ pub(super) fn parse(text: &str, mark: char) -> Result<u64, String> {
     if !is_grouped || digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(format!("is no number such as 1234{mark}50"));
     }
+    let shift = usize::from(power.unsigned_abs());
+    let digits = if power < 0 { "0".repeat(shift) + &digits } else { digits + &"0".repeat(shift) };
+    let (whole, fraction) = digits.split_at(whole.len() + if power < 0 { 0 } else { shift });
     let (kept, dropped) = fraction.split_at(fraction.len().min(DECIMALS_MAX.into()));
     let units = decimal::parse(&format!("0{whole}.{kept}0"), DECIMALS_MAX)?;
     Ok(units.saturating_add(u64::from(dropped >= "5")))

@@ -131,10 +131,10 @@ impl Table {
             let first = cells.first().map_or("", String::as_str);
             let is_no_row = cells.iter().all(String::is_empty)
                 || cells == header
-                || first.starts_with(NASDAQ_FOOTER)
+                || cells.iter().any(|cell| cell.starts_with(NASDAQ_FOOTER))
                 || first.starts_with('#') && cells.len() != header.len();
             if !is_no_row {
-                let damage = damage(&record, header.len());
+                let damage = damage(&record, &header);
                 let cell =
                     |(&column, &place): (_, &usize)| Some((column, cells.get(place)?.clone()));
                 rows.push(Row { line, damage, cells: columns.iter().filter_map(cell).collect() });
@@ -155,13 +155,17 @@ impl Table {
 }
 
 /// Why the cells of a record may not be those of the header's columns.
-fn damage(record: &csv::StringRecord, columns: usize) -> Option<String> {
+fn damage(record: &csv::StringRecord, header: &[String]) -> Option<String> {
+    // Columns at the end may have no header, or come from a delimiter that ends each line.
+    let columns = header.iter().rposition(|cell| !cell.is_empty()).map_or(0, |last| last + 1);
     let count = record.len();
     if record.iter().any(|cell| cell.matches('\n').count() > 1) {
         Some("has a cell of several lines: is a quote not closed?".to_owned())
     } else if count < columns {
         Some(format!("has {count} of the header's {columns} cells: is the row cut off?"))
-    } else if record.iter().skip(columns).any(|cell| !cell.trim().is_empty()) {
+    } else if count != header.len()
+        && record.iter().skip(columns).any(|cell| !cell.trim().is_empty())
+    {
         Some(format!("has {count} cells, the header {columns}: quote cells that have a delimiter"))
     } else {
         None
@@ -173,7 +177,6 @@ struct Header {
     line: usize,
     start: usize,
     delimiter: u8,
-    /// Without the empty ones at the end.
     cells: Vec<String>,
     columns: BTreeMap<Column, usize>,
 }
@@ -185,8 +188,7 @@ impl Header {
         for (line, words) in (1..=TITLE_LINES_MAX).zip(text.split_inclusive('\n')) {
             let headers = DELIMITERS.into_iter().rev().filter_map(|delimiter| {
                 let record = reader(words, delimiter).records().next()?.ok()?;
-                let mut cells: Vec<_> = record.iter().map(clean).collect();
-                cells.truncate(cells.iter().rposition(|cell| !cell.is_empty())? + 1);
+                let cells: Vec<_> = record.iter().map(clean).collect();
                 let columns = columns(&cells, options);
                 let header = Self { line, start, delimiter, cells, columns };
                 header.columns.contains_key(&Column::Symbol).then_some(header)

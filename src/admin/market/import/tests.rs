@@ -52,6 +52,7 @@ fn nasdaqs_directory_gives_round_lots_test_symbols_and_the_rules_of_the_us() {
 fn delimiters_titles_and_spellings_of_numbers_give_the_same_instruments() {
     for listing in [
         "Symbol,Name,Price\nACME,\"Acme, Inc.\",1234.5\nBOLT,Bolt,0.25\n",
+        "Symbol,Name,Price,\nACME,\"Acme, Inc.\",1.2345E+03,\nBOLT,Bolt,2.5e-1,unnamed\n",
         "\u{feff}sep=;\r\nTicker;Company Name;Close (USD)\r\n\
          ACME;Acme, Inc.;1.234,50\r\n;;\r\nBOLT;Bolt;0,25",
         "Listing of today\n\n price \tSYMBOL\tname\t\r\
