@@ -363,7 +363,7 @@ mod tests {
             assert_eq!(heard, [Checksum::Unknown, Checksum::Right, Checksum::Unknown]);
         }
         assert!(
-            !one.pass(1, &[0; 4_096], Checksum::Unknown) && !one.pass(0, &[0], Checksum::Right)
+            !one.pass(1, &[0; 9_300], Checksum::Unknown) && !one.pass(0, &[0], Checksum::Right)
         );
         let passed = (0..100_000).take_while(|_| one.pass(1, &[0; 60], Checksum::Unknown)).count();
         assert_eq!(passed, RING_LINES);
