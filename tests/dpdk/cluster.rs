@@ -111,7 +111,7 @@ fn setup(host: u32) -> Setup {
 mod long {
     use super::*;
 
-    /// The election timeout of a cluster with automatic failover. The host may be busy.
+    /// Many threads poll two cores here, so a node may stand still for long.
     const ELECTION_MS: u64 = 4_000;
     const ORDERS: u32 = 100_000;
     const IN_FLIGHT: u32 = 1_000;
@@ -160,8 +160,7 @@ mod long {
 
     impl Cluster {
         /// `changes` is TOML for all nodes, in which SHARED stands for a directory and HOST for the
-        /// node's number. Host 1 leads, however long its polling threads wait for a core, unless
-        /// `changes` sets the failover and the election timeout.
+        /// node's number.
         fn start(changes: &str) -> Self {
             run("ip link add switch type veth peer name broker");
             run("ip addr add 10.9.0.2/24 dev broker");
@@ -177,13 +176,10 @@ mod long {
             let launch = |host| {
                 let site = Site::new(&setup(host));
                 let (key, back) = (shared.file("key"), memif(1, "client", &format!("back{host}")));
-                // A new node waits four election timeouts before it joins.
-                let election_ms = if host == 1 { STEADY_MS } else { QUICK_MS };
                 site.configure(&format!(
                     "control.cluster_key_file = '{key}'
                      [cluster]\n{MEMBERS}
-                     failover = 'manual'
-                     election_ms = {election_ms}
+                     election_ms = {ELECTION_MS}
                      dpdk.device = '{back}'"
                 ));
                 if host != OBSERVER {
@@ -206,7 +202,7 @@ mod long {
             let cluster = Self { nodes, switches, _shared: shared };
             let founder = &cluster.nodes[0].site;
             let is_set = |name| counter(&founder.logs, name).is_some_and(|value| value > 0);
-            // A request that precedes the start would be lost.
+            // Its own first election would take long. A request that precedes the start would be lost.
             eventually("the founder runs", || is_set("replica.host"));
             eventually("the founder is elected", || {
                 let _refused = Request::Promote.ask(&founder.disk.join("control"));
@@ -352,9 +348,7 @@ mod long {
     #[test]
     fn a_flood_at_the_brokers_port_causes_no_election() {
         apart(&[LAB], || {
-            let cluster = Cluster::start(&format!(
-                "cluster = {{ failover = 'automatic', election_ms = {ELECTION_MS} }}"
-            ));
+            let cluster = Cluster::start("");
             let mut brokers = ["ALFA01", "BETA01"].map(|port| cluster.log_in(port));
             trade(&mut brokers, IN_FLIGHT);
             drop(brokers);
