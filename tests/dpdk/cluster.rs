@@ -59,6 +59,8 @@ fn trade_beside_kernel_sockets(keys: &str) {
     }
     for host in [1, OBSERVER] {
         run(&format!("ip link add port{host} up type veth peer name cable{host}"));
+        // The kernel would answer for hosts 2 and 3 on this interface, too.
+        run(&format!("ip link set port{host} arp off"));
         run(&format!("ip link set cable{host} master back up"));
     }
     let shared = Scratch::in_memory();
