@@ -104,8 +104,8 @@ pub(super) fn order_entry(
     }
 }
 
-/// Builds the gateway for programs of this host, whose kernel cannot reach a DPDK port. Like `admin`
-/// it uses kernel sockets, so it runs as a part of that stage.
+/// Builds the gateway for programs of this host, whose kernel cannot reach a DPDK port. Like
+/// `admin` it uses kernel sockets, so it runs as a part of that stage.
 pub(super) fn order_entry_local(
     (config, entry): (&Config, &OrderEntry),
     listen: SocketAddrV4,
