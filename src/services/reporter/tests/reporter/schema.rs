@@ -131,6 +131,11 @@ const BY_DAY: [&str; 10] = [
     "transfers",
 ];
 
+/// Removes what version 6 has for listing rules.
+const WITHOUT_LISTING_RULES: &str = "ALTER TABLE instruments DROP COLUMN round_lot; \
+    ALTER TABLE instruments DROP COLUMN tick_table; ALTER TABLE instruments DROP COLUMN is_test; \
+    DROP TABLE tick_steps; DROP TABLE day_prices";
+
 #[test]
 fn a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_version() {
     let (scratch, mut exchange) = open_day(100);
@@ -151,6 +156,7 @@ fn a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_vers
     }
     let restore = "DROP TABLE order_position, symbols, applicant_accesses CASCADE; \
                    UPDATE schema_version SET version = 4, views = ''";
+    client.batch_execute(WITHOUT_LISTING_RULES).unwrap();
     client.batch_execute(restore).unwrap();
     let refused = Reports::open(&database).unwrap_err().to_string();
     assert!(refused.contains("rialto report run brings it to version 6"), "{refused}");
@@ -174,6 +180,7 @@ fn a_database_of_the_first_version_is_brought_to_this_one() {
     let trades = ask(&database, Question::Trades, &Filter::default());
     let Location::File(path) = &database else { panic!("a file") };
     let connection = rusqlite::Connection::open(path).unwrap();
+    connection.execute_batch(WITHOUT_LISTING_RULES).unwrap();
     connection
         .execute_batch(
             "DROP VIEW report_applicants; DROP TABLE applicants; DROP TABLE applicant_documents; \
