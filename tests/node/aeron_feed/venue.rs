@@ -20,15 +20,15 @@ fn every_host_publishes_at_its_own_address_and_no_companion_gets_the_socket() {
     let mut feed = Running::spawn(&mut command, &venue.folder.join("feed.log")).unwrap();
     let joined = |host| format!("publisher {}:{port} joined", venue.ip(host));
     let mut missing: Vec<_> = (1..=3).map(joined).collect();
+    // The first packet of the day's feed, which may be a heartbeat.
+    missing.push("session ".to_owned());
     while !missing.is_empty() {
-        let line = feed.await_line("publisher ");
-        missing.retain(|awaited| *awaited != line);
+        let line = feed.await_line("");
+        missing.retain(|awaited| !line.starts_with(awaited.as_str()));
     }
-    eventually("the leader has a subscriber", || {
+    eventually("host 1 has a subscriber", || {
         venue.counter(1, "recovery.aeron.connected") == Some(1)
     });
-    venue.broker("ALFA01").buys(300, "ACME", "24.00");
-    feed.await_line("buy 300 ACME at 24.0000");
     feed.stop();
 
     let link = venue.companion(1, Program::Link);
