@@ -30,36 +30,39 @@ fn assert_measured(result: &Value, backend: &str, transport: &str) {
 }
 
 #[test]
-fn a_cluster_is_measured_next_to_a_lone_node_and_an_echo() {
-    let result = bench(&["--backends", "kernel", "--transports", "udp"]);
-    let exchange = &result["exchange"];
-    assert_measured(exchange, "kernel", "alone");
-    assert_measured(exchange, "kernel", "udp");
-    assert!(positive(&exchange["three_hosts_echo_p50_us"]), "{exchange}");
-    // The keys of earlier releases.
-    for nodes in ["single_node", "three_nodes"] {
-        for key in ["order_ns", "udp_commit_ns"] {
-            assert!(positive(&result[key][nodes]["p50"]), "{key} in {result}");
-        }
-        assert!(positive(&result["orders_per_s"][nodes]) && positive(&result["udp_per_s"][nodes]));
-    }
-    for name in
-        ["leader_ns_per_batch", "exchange.3_nodes_order_ns", "exchange.1_nodes_orders_per_s"]
-    {
-        assert!(positive(&result["figures"][name]["value"]), "{name} in {result}");
-    }
-    assert!(result["rounds"] == 1 && result["host"].is_object(), "{result}");
-}
-
-#[test]
 fn a_program_that_is_none_is_refused_before_anything_runs() {
     let (refused, _) = output(&["commit", "--before", env!("CARGO_MANIFEST_DIR")]);
     let said = String::from_utf8(refused.stderr).unwrap();
     assert!(!refused.status.success() && said.contains("not a program"), "{said}");
 }
 
+/// A cluster under full load needs the machine: starved nodes call an election, which fails a run.
 mod long {
     use super::*;
+
+    #[test]
+    fn a_cluster_is_measured_next_to_a_lone_node_and_an_echo() {
+        let result = bench(&["--backends", "kernel", "--transports", "udp"]);
+        let exchange = &result["exchange"];
+        assert_measured(exchange, "kernel", "alone");
+        assert_measured(exchange, "kernel", "udp");
+        assert!(positive(&exchange["three_hosts_echo_p50_us"]), "{exchange}");
+        // The keys of earlier releases.
+        for nodes in ["single_node", "three_nodes"] {
+            for key in ["order_ns", "udp_commit_ns"] {
+                assert!(positive(&result[key][nodes]["p50"]), "{key} in {result}");
+            }
+            assert!(
+                positive(&result["orders_per_s"][nodes]) && positive(&result["udp_per_s"][nodes])
+            );
+        }
+        for name in
+            ["leader_ns_per_batch", "exchange.3_nodes_order_ns", "exchange.1_nodes_orders_per_s"]
+        {
+            assert!(positive(&result["figures"][name]["value"]), "{name} in {result}");
+        }
+        assert!(result["rounds"] == 1 && result["host"].is_object(), "{result}");
+    }
 
     #[test]
     fn every_setup_is_measured_with_its_system_calls() {
