@@ -168,8 +168,9 @@ def follow_the_page(lab: Lab, guest: Guest) -> Brokers:
                 say(line)
                 if line == "systemctl reboot":
                     say("no IOMMU")
-                    refused = guest.run("rialto run")
-                    expect(refused, 1, "IOMMU", "rialto hw nic probe")
+                    # Opens the cards as the node does, and leaves no files of root.
+                    opening = "rialto port-test --config /etc/rialto/node.toml --peer 10.9.0.2"
+                    expect(guest.run(opening), 1, "not enabled the IOMMU", "rialto hw nic probe")
                     guest.reboot(line)
                     await_service(guest, "ready")
                 elif line.startswith("rialto hw check"):
