@@ -238,7 +238,8 @@ impl ClusterPort {
             let is_apart = is_host(ip) && (other == host || ip != own);
             source.rule(is_apart, format_args!("the address of host {other}"), ip, rule)?;
             let rule = format_args!(
-                "host {other} at {ip} is outside of {local}: correct it, or set cluster.dpdk.gateway"
+                "host {other} at {ip} is outside of {local}: correct it, or set \
+                 cluster.dpdk.gateway"
             );
             let is_reached = local.contains(ip) || self.gateway.is_some();
             source.rule(is_reached, "cluster.dpdk.prefix", self.prefix, rule)?;

@@ -238,7 +238,7 @@ struct Inet {
 /// # Safety
 /// `address` must be null or valid.
 unsafe fn read_address(address: *const Address) -> Option<SocketAddrV4> {
-    // SAFETY: an `Address` is larger and more strictly aligned than `Inet`, which has only integers.
+    // SAFETY: an `Address` is larger and more aligned than `Inet`, which has only integers.
     let &Inet { family, port, ip } = unsafe { address.cast::<Inet>().as_ref() }?;
     (family == AF_INET).then(|| SocketAddrV4::new(ip.into(), u16::from_be_bytes(port)))
 }
@@ -429,8 +429,8 @@ unsafe extern "C" fn poll(
         let Transport { data_paths, dispatch_clientd, destination_clientd, .. } =
             unsafe { transport.read() };
         let (bytes, mut from) = (packet.bytes.as_mut_ptr(), address_of(packet.from));
-        // SAFETY: these are the arguments that Aeron's own bindings pass. The packet and the address
-        // are valid during the call, and the timestamp is optional.
+        // SAFETY: these are the arguments that Aeron's own bindings pass. The packet and the
+        // address are valid during the call, and the timestamp is optional.
         unsafe {
             take(
                 data_paths,

@@ -1,5 +1,5 @@
-//! Grows the heap of the replica's thread in advance. The buffers of consensus grow with the longest
-//! burst so far, and the allocator would otherwise ask the kernel for each step, amid orders.
+//! Grows the heap of the replica's thread in advance. The buffers of consensus grow with the
+//! longest burst so far, and the allocator would otherwise ask the kernel for each step.
 
 use std::hint::black_box;
 

@@ -112,9 +112,9 @@ pub fn send<'a>(
         count += 1;
     }
     let mut headers = headers(&mut receivers, &mut buffers);
-    // SAFETY: the descriptor is open, since it is borrowed. Each of the first `count` headers points
-    // to an address of the length that it states, and to one buffer that is borrowed for `'a`. The
-    // kernel only reads these, and writes only to the headers.
+    // SAFETY: the descriptor is open, since it is borrowed. Each of the first `count` headers
+    // points to an address of the length that it states, and to one buffer that is borrowed for
+    // `'a`. The kernel only reads these, and writes only to the headers.
     let result = unsafe {
         libc::sendmmsg(socket.as_raw_fd(), headers.as_mut_ptr(), count, libc::MSG_DONTWAIT)
     };
