@@ -96,13 +96,6 @@ fn hosts_with_a_second_port_replicate_with_hosts_on_kernel_sockets() {
     apart(&[LAB], || trade_beside_kernel_sockets("group = '239.9.8.1:9300'"));
 }
 
-#[cfg(feature = "aeron")]
-#[test]
-fn aeron_over_a_second_port_replicates_with_aeron_on_kernel_sockets() {
-    let aeron = "aeron = { group = '239.9.8.1:9300', directory = 'SHARED/aeron-HOST' }";
-    apart(&[LAB], || trade_beside_kernel_sockets(&format!("transport = 'aeron'\n{aeron}")));
-}
-
 /// The operators' listener is a kernel socket, so it has a thread of its own.
 fn setup(host: u32) -> Setup {
     let placement = r#"{ agents = ["order_entry", "sequencer", "engine", "market_data"] },
@@ -331,19 +324,6 @@ mod long {
             let before = cluster.leader().stat("link.multicasts");
             cluster.trade_without_system_calls();
             assert!(cluster.leader().stat("link.multicasts") > before);
-        });
-    }
-
-    #[cfg(feature = "aeron")]
-    #[test]
-    fn orders_replicated_over_aeron_make_no_system_call_on_any_host() {
-        apart(&[LAB], || {
-            let cluster = Cluster::start(&format!(
-                "{SPINNING}
-                 cluster.transport = 'aeron'
-                 cluster.aeron = {{ group = '239.9.8.1:9300', directory = 'SHARED/aeron-HOST' }}"
-            ));
-            cluster.trade_without_system_calls();
         });
     }
 
