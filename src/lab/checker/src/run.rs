@@ -229,7 +229,8 @@ impl Run {
         for host in HOSTS {
             let journal = fs::read(self.shared.site.journal(host))?;
             let journal = String::from_utf8_lossy(&journal);
-            let panics = journal.lines().filter(|line| line.contains("panicked"));
+            let is_crash = |line: &&str| line.contains("panicked") || line.contains("SIGABRT");
+            let panics = journal.lines().filter(is_crash);
             evidence.records.crashes.extend(panics.map(|line| format!("host {host}: {line}")));
         }
         Ok(evidence)

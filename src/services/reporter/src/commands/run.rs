@@ -111,7 +111,14 @@ pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
     signal_hook::flag::register(signal_hook::consts::SIGHUP, Arc::default())
         .map_err(|source| ReportError::Io { action: "handle", path, source })?;
     let mut watch = Watch::open(&args.logs)?;
-    let stored = store(args, &database, Some(&mut watch));
+    let mut holes = Failures::default();
+    let stored = loop {
+        match store(args, &database, Some(&mut watch)) {
+            // A host that has joined a venue gets these events with the archive of their day.
+            Err(error @ ReportError::Hole { .. }) if args.venue.is_some() => holes.wait(&error),
+            stored => break stored,
+        }
+    };
     // A log that was replaced can look damaged.
     let is_replaced = watch.tail.state_now() == TailState::Replaced;
     match (stored, &args.venue, &database) {
@@ -169,10 +176,6 @@ fn store(
             {
                 return Err(ReportError::OtherLog { path, database });
             }
-            // A host that has joined a venue gets these events with the archive of their day.
-            (Err(error @ ReportError::Hole { .. }), _) if args.venue.is_some() => {
-                failures.wait(&error);
-            }
             (Err(error), Some(_)) if error.may_pass() => failures.wait(&error),
             (Err(error), _) => return Err(error),
         }
@@ -206,10 +209,6 @@ fn store(
                     }
                     thread::sleep(IDLE);
                 }
-            }
-            // Opening it again waits for the archive.
-            Err(ReportError::Hole { .. }) if venue.is_some() => {
-                return store(args, database, watch);
             }
             Err(error) if !args.once && error.may_pass() => failures.wait(&error),
             Err(error) => return Err(error),
