@@ -39,7 +39,7 @@ type Check = fn(&Facts) -> Option<Outcome>;
 
 const DAY_S: u64 = 86_400;
 /// A node checks itself twice a second. After this time its counters say nothing about the present.
-const CHECKED_AGE_MAX_S: u64 = 10;
+const CHECKED_AGE_MAX_S: u64 = 5;
 /// A leader commits at least one command a second.
 const COMMIT_AGE_MAX_MS: u64 = 5_000;
 const CERTIFICATE_WARNING_S: u64 = 30 * DAY_S;

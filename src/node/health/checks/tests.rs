@@ -44,7 +44,7 @@ fn summary(changes: &[(&str, u64)]) -> String {
 fn each_fact_changes_the_answer_that_depends_on_it() {
     for (name, value, expected) in [
         ("replica.term", 5, "true true"),
-        ("health.checked_s", NOW - 11, "false false node:Failed"),
+        ("health.checked_s", NOW - 6, "false false node:Failed"),
         ("replica.leader", 0, "false true leader:Failed"),
         ("replica.leader_troubles", 1, "true true leader:Warning"),
         ("replica.leader_troubles", 4, "false true leader:Warning commits:Failed"),
