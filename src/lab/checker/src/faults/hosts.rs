@@ -229,7 +229,11 @@ impl Run {
         let (kept, host) = (self.venue.witness.log().end, self.random.pick(&HOSTS));
         let backup = format!("backup{}", self.venue.witness.logs.len());
         self.venue.await_whole()?;
-        self.shared.site.rialto(host, &format!("backup {backup}"))?;
+        // A host that has just joined refuses until it has fetched the archive.
+        self.venue.until("the backup is complete", |venue| {
+            let _none_yet = fs::remove_dir_all(venue.hosts.site.directory.join(&backup));
+            venue.hosts.site.rialto(host, &format!("backup {backup}"))
+        })?;
         self.await_trading()?;
         self.venue.pass(2_000)?;
         HOSTS.into_iter().try_for_each(|host| self.switch_off(host).map(drop))?;

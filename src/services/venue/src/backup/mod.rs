@@ -28,6 +28,7 @@ use crate::Failure;
 
 /// A host whose last command is older than this has lost its leader, or does not run.
 const AGE_MAX: Nanos = Nanos::from_secs(10);
+const MISSING_DAYS: &str = "days before the logs that this host's archive still lacks";
 /// How long the leader has to record the backup.
 const RECORD_PATIENCE: Duration = Duration::from_secs(5);
 
@@ -99,6 +100,12 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         eprintln!(
             "warning: this host's last command is {seconds} s old; others may have later ones"
         );
+    }
+    // It is kept, because it is better than none.
+    if manifest.left_out.iter().any(|what| what == MISSING_DAYS) {
+        return Err("a venue that is restored from this backup trades, but cannot archive: make \
+                    another one on another host, or when this host has fetched the archive"
+            .into());
     }
     if let Some(Err(error)) = config.venue().map(|venue| record(&config, venue, &manifest)) {
         eprintln!("warning: the backup is complete, but `rialto doctor` does not know it: {error}");
@@ -192,9 +199,7 @@ fn fill(
         filling.add_folder(&name, day, &|_| true)?;
     }
     if config.archive().is_some() && has_gap(&days, [&commands, &events]) {
-        let what = "days before the logs that this host's archive still lacks: make another backup \
-                    once `rialto doctor` finds the archive in order";
-        filling.left_out.push(what.to_owned());
+        filling.left_out.push(MISSING_DAYS.to_owned());
     }
     filling.add(name::NODE, open(file)?)?;
     filling.add_if_any(name::MARKET, &file.with_file_name(name::MARKET))?;

@@ -277,11 +277,10 @@ mod long {
         let archive = venue.directory(3).join("archive");
         must_say(&succeeds(rialto().args(["archive", "verify"]).arg(&archive)), &["0001", "0002"]);
 
-        let back_up =
-            |venue: &Venue, name| done(venue, 3, &format!("backup {}", venue.folder.file(name)));
-        assert!(!back_up(&venue, "whole").contains("still lacks"));
+        done(&venue, 3, &format!("backup {}", venue.folder.file("whole")));
         venue.stop(3);
         fs::remove_dir_all(&archive).unwrap();
-        must_say(&back_up(&venue, "partial"), &["archive still lacks"]);
+        let (is_done, said) = venue.run(3, &["backup", &venue.folder.file("partial")]);
+        assert!(!is_done && said.contains("archive still lacks"), "{said}");
     }
 }
