@@ -469,7 +469,7 @@ impl Engine {
             Command::Tick(_) => match AnyCommand::parse(lines) {
                 Ok(AnyCommand::Put(c)) => self.put(c, out),
                 Ok(AnyCommand::TickTableDefine(c)) => {
-                    self.administer(c, Self::define_tick_table, out)
+                    self.administer(c, Self::define_tick_table, out);
                 }
                 Ok(AnyCommand::InstrumentName(c)) => self.administer(c, Self::name_instrument, out),
                 _ => {}

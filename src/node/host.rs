@@ -17,7 +17,7 @@ use rialto_runtime::sys::process::give_way;
 use serde::Deserialize;
 
 /// How long the checks may take. They usually take a tenth of a second, but longer during a boot.
-const TIME_MAX: Duration = Duration::from_secs(60);
+const TIME_MAX: Duration = Duration::from_mins(1);
 /// How long to wait for a process that was killed. One that hangs in the kernel stays.
 const END_MAX: Duration = Duration::from_secs(1);
 

@@ -209,30 +209,25 @@ impl<'a> Speaker<'a> {
                 })
             }
             ["instrument", symbol, currency, decimals, ref options @ ..] => {
-                let header = self.header::<InstrumentDefine>();
-                self.world.apply(
-                    &InstrumentDefine {
-                        header,
-                        request: self.request,
-                        symbol: Symbol::new(symbol).unwrap(),
-                        display_symbol: [b' '; 16],
-                        currency: CurrencyCode::new(currency).unwrap(),
-                        price_decimals: decimals.parse().unwrap(),
-                        lot_size: option(options, "lot").unwrap_or(1),
-                        tick_size: option(options, "tick").unwrap_or(1),
-                        reference_price: Price(option::<String>(options, "ref").map_or(
-                            0,
-                            |price| {
-                                parse_decimal(&price, decimals.parse().unwrap()).try_into().unwrap()
-                            },
-                        )),
-                        market_category: option::<char>(options, "group").map_or(0, |c| c as u8),
-                        product: b'C',
-                        short_allowed: u8::from(options.contains(&"short")),
-                        ..FromZeros::new_zeroed()
-                    }
-                    .with_rules(listing::rules(options, ListingRules::default())),
-                )
+                let rules = listing::rules(options, ListingRules::default());
+                let define = InstrumentDefine {
+                    header: self.header::<InstrumentDefine>(),
+                    request: self.request,
+                    symbol: Symbol::new(symbol).unwrap(),
+                    display_symbol: [b' '; 16],
+                    currency: CurrencyCode::new(currency).unwrap(),
+                    price_decimals: decimals.parse().unwrap(),
+                    lot_size: option(options, "lot").unwrap_or(1),
+                    tick_size: option(options, "tick").unwrap_or(1),
+                    reference_price: Price(option::<String>(options, "ref").map_or(0, |price| {
+                        parse_decimal(&price, decimals.parse().unwrap()).try_into().unwrap()
+                    })),
+                    market_category: option::<char>(options, "group").map_or(0, |c| c as u8),
+                    product: b'C',
+                    short_allowed: u8::from(options.contains(&"short")),
+                    ..FromZeros::new_zeroed()
+                };
+                self.world.apply(&define.with_rules(rules))
             }
             ["limit", scope, ref subject @ .., key, value] => {
                 let header = self.header::<RiskLimit>();
