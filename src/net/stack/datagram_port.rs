@@ -181,7 +181,7 @@ mod tests {
         let [mut one, mut two] = pair();
         let mut arrived = 0;
         for _ in 0..200 {
-            let sent = (0..).take_while(|_| one.send(1, at(2, 1), b"part").is_ok()).count();
+            let sent = (0..1_000).take_while(|_| one.send(1, at(2, 1), b"part").is_ok()).count();
             assert_eq!((sent, one.send(1, at(2, 1), b"part")), (256, Err(Unsent::Full)));
             while two.poll(NOW) > 0 {
                 while two.next_datagram().is_some() {

@@ -56,7 +56,7 @@ fn claim_of(frame: &[u8]) -> (u16, Ipv4Addr) {
 #[test]
 fn a_stack_answers_only_in_its_own_vlan() {
     let priority_only = Marking { priority: Some(3), ..Marking::default() };
-    let tags = [None, Some(0xe000), Some(100), Some(0xa000 | 100), Some(101), Some(0xfff)];
+    let tags = [None, Some(0xe000), Some(100), Some(0xa000 + 100), Some(101), Some(0xfff)];
     for (marking, expected) in [
         (Marking::default(), [1, 1, 0, 0, 0, 0]),
         (priority_only, [1, 1, 0, 0, 0, 0]),
@@ -89,7 +89,7 @@ fn segments_carry_the_tag_and_the_dscp_with_right_checksums() {
     let mut bench = changed(|stack| stack.marked(ORDERS));
     bench.put(&built(Some(100), |bench| bench.put_segment(peer(2, 9), &syn())));
     let (control, answer) = untagged(&bench.cycle()[0]);
-    assert_eq!((control, answer[15]), (0xa000 | 100, 46 << 2));
+    assert_eq!((control, answer[15]), (0xa000 + 100, 46 << 2));
     assert!(parsed(&answer).1.syn());
 }
 
@@ -113,7 +113,7 @@ fn the_feed_has_its_own_vlan_and_address_on_a_shared_port() {
     }
     let [feed, first, second] = &bench.cycle()[..] else { panic!("not three frames") };
     assert_eq!(feed_of(feed), (200, SOURCE, 34));
-    assert_eq!([claim_of(first), claim_of(second)], [(200, SOURCE), (0xa000 | 100, OURS)]);
+    assert_eq!([claim_of(first), claim_of(second)], [(200, SOURCE), (0xa000 + 100, OURS)]);
 }
 
 #[test]
