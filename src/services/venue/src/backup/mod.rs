@@ -14,7 +14,7 @@ use rialto_admin::units::show_moment;
 use rialto_config::secrets::load_cluster_key;
 use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_config::{Config, locate};
-use rialto_event_store::manifest::{Sealed, Summary, manifests};
+use rialto_event_store::manifest::{Part, Sealed, Summary, manifests};
 use rialto_event_store::{Control, Identity, LogRange, Reader, check_space};
 use rialto_node::{LAST_BACKUP, has_begun};
 use rialto_protocol::types::Nanos;
@@ -198,7 +198,12 @@ fn fill(
         let name = Path::new(name::ARCHIVE).join(day.file_name().unwrap_or_default());
         filling.add_folder(&name, day, &|_| true)?;
     }
-    if config.archive().is_some() && has_gap(&days, [&commands, &events]) {
+    let lacks = |part: fn(&Summary) -> &Part, retained| {
+        let parts = days.iter().map(|day| part(&day.1));
+        has_gap(parts.map(|part| (part.first_sequence, part.last_sequence)), retained)
+    };
+    let lacks_days = lacks(|day| &day.commands, &commands) || lacks(|day| &day.events, &events);
+    if config.archive().is_some() && lacks_days {
         filling.left_out.push(MISSING_DAYS.to_owned());
     }
     filling.add(name::NODE, open(file)?)?;
@@ -244,11 +249,14 @@ fn days_of(archive: &Path) -> Result<Vec<(PathBuf, Summary)>, Failure> {
     found.into_iter().map(day).collect()
 }
 
-/// Whether the logs begin after the last archived day, as on a host that has just joined.
-fn has_gap(days: &[(PathBuf, Summary)], [commands, events]: [&LogRange; 2]) -> bool {
-    let last = |part: fn(&Summary) -> u64| days.iter().map(|day| part(&day.1)).max().unwrap_or(0);
-    commands.beginning.next_sequence > last(|day| day.commands.last_sequence) + 1
-        || events.beginning.next_sequence > last(|day| day.events.last_sequence) + 1
+/// Whether records are missing between the parts of a log, each with its first and last sequence,
+/// or before `retained`, as on a host that has just joined. The oldest days may have been moved.
+fn has_gap(parts: impl Iterator<Item = (u64, u64)>, retained: &LogRange) -> bool {
+    let mut parts: Vec<_> = parts.collect();
+    parts.sort_unstable();
+    let last = parts.last().map_or(0, |part| part.1);
+    retained.beginning.next_sequence > last + 1
+        || parts.windows(2).any(|pair| pair[1].0 > pair[0].1 + 1)
 }
 
 /// Whether some events are neither in the log nor in the archive, but only in the reporter's
@@ -344,4 +352,22 @@ fn record(config: &Config, venue: &Venue, manifest: &Manifest) -> Result<(), Fai
     let row = Write::store(Table::FACTS, LAST_BACKUP, Expect::Any, &manifest.last_command_ns);
     Writer::new(admin, Grant::operator(config)?).patience(RECORD_PATIENCE).write(&row)?;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use rialto_protocol::types::{FrameChain, Position};
+
+    use super::*;
+
+    #[test]
+    fn days_may_be_missing_at_the_beginning_of_the_archive_and_nowhere_else() {
+        let gap = |days: &[(u64, u64)], next_sequence| {
+            let mut beginning = FrameChain::empty(1 << 20);
+            beginning.next_sequence = next_sequence;
+            has_gap(days.iter().copied(), &LogRange { beginning, end: Position(1 << 30) })
+        };
+        assert!(!gap(&[], 1) && !gap(&[(11, 20), (1, 10)], 21) && !gap(&[(11, 20)], 15));
+        assert!(gap(&[], 2) && gap(&[(1, 10)], 12) && gap(&[(1, 10), (21, 30)], 25));
+    }
 }

@@ -222,12 +222,23 @@ async fn fetch(link: &Link, host: u32, day: &Name, has_waited: bool) -> io::Resu
         file.sync_all()?;
         sync_directory(&staged)?;
         verify(&staged)?;
-        let busy = || io::Error::other("the archiver is writing");
-        let _lock = DirectoryLock::exclusive(archive)?.ok_or_else(busy)?;
+        let _lock = lock(archive)?;
         // This fails if the archiver has written the day meanwhile.
         fs::rename(&staged, archive.join(&day.0))?;
         sync_directory(archive).map(|()| Fetched::Stored)
     })
+}
+
+/// Waits for the archiver. Giving up at once would let later days in first, and leave a gap.
+fn lock(archive: &Path) -> io::Result<DirectoryLock> {
+    let began = Instant::now();
+    while began.elapsed() < SILENCE_MAX {
+        if let Some(lock) = DirectoryLock::exclusive(archive)? {
+            return Ok(lock);
+        }
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    Err(io::Error::other("the archiver is writing"))
 }
 
 /// Checks that a day belongs to this host's history, and whether it is needed now.
