@@ -197,7 +197,7 @@ mod long {
             let cluster = Self { nodes, switches, _shared: shared };
             let founder = &cluster.nodes[0].site;
             let is_set = |name| counter(&founder.logs, name).is_some_and(|value| value > 0);
-            // Its own first election would take long. A request that precedes the start would be lost.
+            // Its own first election would take long. A request before the start would be lost.
             eventually("the founder runs", || is_set("replica.host"));
             eventually("the founder is elected", || {
                 let _refused = Request::Promote.ask(&founder.disk.join("control"));

@@ -94,7 +94,7 @@ impl Interrupt {
         (!all.is_empty()).then_some(all).ok_or_else(none)
     }
 
-    /// Whether it is the managed interrupt of a disk's queue. The kernel tells that only by refusing
+    /// Whether it is a disk queue's managed interrupt. The kernel tells that only by refusing
     /// a write, so the name decides.
     fn is_disk_queue(&self, target: &Target) -> bool {
         let kind: String = self.name.chars().filter(|c| !c.is_ascii_digit()).collect();
