@@ -458,7 +458,7 @@ mod tests {
         for text in VERSIONS {
             connection.execute_batch(text).unwrap();
         }
-        assert_eq!(columns.0.len(), 21);
+        assert_eq!(columns.0.len(), 23);
         for (table, columns) in columns.0 {
             let sql = format!("SELECT name FROM pragma_table_info('{table}')");
             let mut statement = connection.prepare(&sql).unwrap();
