@@ -53,7 +53,7 @@ fn read_reporter(shared: &Shared, host: u32, views: &mut Views) -> Result<(), Fa
         let row = FillRow::new(&serde_json::from_str(line)?, ["match_number", "order_number"]);
         views.reported_fills.extend(row);
     }
-    report(&format!("reconcile --logs {LOGS}")).map(drop)
+    report(&format!("reconcile --logs {LOGS} --archive {ARCHIVE}")).map(drop)
 }
 
 fn read_archive(shared: &Shared, host: u32, views: &mut Views) -> Result<(), Failure> {
