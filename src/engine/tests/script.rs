@@ -265,12 +265,8 @@ impl<'a> Speaker<'a> {
                 })
             }
             ["day", "end"] => {
-                let header = self.header::<DayEnd>();
-                self.world.apply(&DayEnd {
-                    header,
-                    request: self.request,
-                    ..FromZeros::new_zeroed()
-                })
+                let (header, request) = (self.header::<DayEnd>(), self.request);
+                self.world.apply(&DayEnd { header, request, ..FromZeros::new_zeroed() })
             }
             _ => {
                 let header = self.header::<Halt>();
