@@ -88,6 +88,13 @@ struct Batch {
     of_last_term: Option<Vec<Answer>>,
 }
 
+/// The error while the state may be out of date.
+pub(crate) fn not_live() -> ApiError {
+    let message = "this server's view of the exchange is not current; the request was not \
+        executed and can be retried, also at another server";
+    ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "NOT_LIVE", message).with_retry_after(1)
+}
+
 impl Source {
     /// Replays the log to its end. `None` while no node writes the log.
     fn open(&self) -> Result<Option<(State, LogTail)>, ViewError> {
@@ -252,11 +259,7 @@ impl Market {
 
     /// Fails while the state may be out of date.
     pub(crate) fn check_live(&self) -> Result<(), ApiError> {
-        self.is_live().then_some(()).ok_or_else(|| {
-            let message = "this server's view of the exchange is not current; the request was not \
-                executed and can be retried, also at another server";
-            ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "NOT_LIVE", message).with_retry_after(1)
-        })
+        self.is_live().then_some(()).ok_or_else(not_live)
     }
 
     /// Whether the node's log moves, so that the state shows the present.

@@ -19,7 +19,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
 use crate::error::ApiError;
-use crate::market::Market;
+use crate::market::{Market, not_live};
 use crate::pending::{Outcome, Request};
 use crate::term::Term;
 
@@ -52,6 +52,7 @@ pub(crate) enum OrderRequest {
     Enter(Enter, Options),
     Replace { order: OrderRef, message: Replace, options: Options },
     Cancel { order: OrderRef, number: u32 },
+    Read,
 }
 
 #[derive(Debug)]
@@ -142,6 +143,12 @@ impl OrderEntry {
             Ok(Err(_)) => Err(unavailable()),
         }
     }
+
+    /// Waits until the market's state has all that the cluster had committed at the call.
+    pub(crate) async fn read_barrier(&self) -> Result<(), ApiError> {
+        let passed = self.submit(OrderRequest::Read).await;
+        passed.map(drop).map_err(|_| not_live())
+    }
 }
 
 impl Port {
@@ -212,7 +219,7 @@ impl SessionHandler for Dispatcher {
     fn send_if_cancel(&self, session: &mut SessionClient, job: Job) -> Result<(), ClientError> {
         match job.order_request {
             OrderRequest::Cancel { .. } => self.send(session, &mut 0, job),
-            OrderRequest::Enter(..) | OrderRequest::Replace { .. } => Ok(()),
+            OrderRequest::Enter(..) | OrderRequest::Replace { .. } | OrderRequest::Read => Ok(()),
         }
     }
 
@@ -228,6 +235,7 @@ impl SessionHandler for Dispatcher {
             OrderRequest::Enter(..) => Request::Enter { number },
             OrderRequest::Replace { order, .. } => Request::Replace { number, order },
             OrderRequest::Cancel { order, number } => Request::Cancel { number, order },
+            OrderRequest::Read => Request::Read,
         };
         let (sender, answer) = oneshot::channel();
         if sent.send(Sent { at: Instant::now(), answer }).is_err() {
@@ -258,6 +266,7 @@ impl SessionHandler for Dispatcher {
             }
             OrderRequest::Cancel { number, .. } => session
                 .cancel(&Cancel::new(UserRefNum(number), Quantity::ZERO), &Options::default()),
+            OrderRequest::Read => Ok(()),
         }
     }
 }

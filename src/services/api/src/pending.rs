@@ -21,6 +21,8 @@ pub(crate) enum Request {
     Replace { number: u32, order: OrderRef },
     /// A cancel of `order`, which has this `UserRefNum`.
     Cancel { number: u32, order: OrderRef },
+    /// A read barrier: no message, and the next barrier answers it.
+    Read,
 }
 
 /// What became of a request.
@@ -61,7 +63,7 @@ impl Request {
     const fn new_number(self) -> Option<u32> {
         match self {
             Self::Enter { number } | Self::Replace { number, .. } => Some(number),
-            Self::Cancel { .. } => None,
+            Self::Cancel { .. } | Self::Read => None,
         }
     }
 
@@ -69,7 +71,7 @@ impl Request {
     pub(crate) const fn order(self) -> Option<OrderRef> {
         match self {
             Self::Replace { order, .. } | Self::Cancel { order, .. } => Some(order),
-            Self::Enter { .. } => None,
+            Self::Enter { .. } | Self::Read => None,
         }
     }
 }
@@ -117,10 +119,11 @@ impl Pending {
             || self.waiting.values().rev().any(|(_, sender)| !sender.is_closed())
     }
 
-    /// Whether a cancel or replace has no barrier behind it. If so, the caller must send one.
+    /// Whether a cancel, replace or read has no barrier behind it. If so, the caller must send one.
     pub(crate) fn needs_barrier(&mut self) -> bool {
         let mut uncovered = self.waiting.range(self.barriers.back().copied().unwrap_or(0)..);
-        let is_needed = uncovered.any(|(_, (request, _))| request.order().is_some());
+        let is_needed =
+            uncovered.any(|(_, (request, _))| !matches!(request, Request::Enter { .. }));
         self.barriers.extend(is_needed.then_some(self.next_ticket));
         is_needed
     }
@@ -214,6 +217,19 @@ mod tests {
         let outcomes = answers.each_mut().map(|answer| answer.try_recv().unwrap());
         assert_eq!(outcomes, [Outcome::Closed, Outcome::Ignored, Outcome::Ignored]);
         assert!(pending.by_number.is_empty() && !pending.needs_barrier());
+    }
+
+    #[test]
+    fn a_read_waits_for_a_barrier_that_is_sent_after_it() {
+        let mut pending = Pending::default();
+        let _cancel = send(&mut pending, CANCEL);
+        assert!(pending.needs_barrier());
+        let mut read = send(&mut pending, Request::Read);
+        assert!(pending.needs_barrier());
+        pending.pass_barrier();
+        assert_eq!(read.try_recv(), Err(TryRecvError::Empty));
+        pending.pass_barrier();
+        assert_eq!(read.try_recv(), Ok(Outcome::Ignored));
     }
 
     #[test]

@@ -160,6 +160,19 @@ fn find<'a>(
     })
 }
 
+/// Makes sure that an order which the state lacks does not exist. A leader that hangs may have a
+/// successor, whose server has accepted the order; its own server cannot pass a read barrier then.
+async fn confirm_absence(app: &App, account: AccountId, id: &str) -> Result<(), ApiError> {
+    let (is_in_doubt, term) = {
+        let state = app.market.read();
+        (!state.is_day_over() && find(&state, account, id).is_err(), state.term())
+    };
+    if is_in_doubt && app.relay.is_some() {
+        app.order_entry(term)?.read_barrier().await?;
+    }
+    Ok(())
+}
+
 fn view(state: &MarketState, order: &ledger::Order) -> Result<Json<Order>, ApiError> {
     views::order(state, order).map(Json).ok_or_else(status_unknown)
 }
@@ -182,6 +195,7 @@ pub(crate) async fn show(
     Owner(account): Owner,
     PathParams(OrderPath { id }): PathParams<OrderPath>,
 ) -> Result<Json<Order>, ApiError> {
+    confirm_absence(&app, account, &id).await?;
     let today = {
         let state = app.market.live()?;
         find(&state, account, &id).and_then(|order| view(&state, order))
@@ -210,6 +224,7 @@ pub(crate) async fn cancel(
     PathParams(OrderPath { id }): PathParams<OrderPath>,
 ) -> Result<Json<Order>, ApiError> {
     let order_entry = app.order_entry(term)?;
+    confirm_absence(&app, account, &id).await?;
     let (order, number) = {
         // A cancel lowers risk, so it is sent even if the view is out of date. Such a view is still
         // right about an order that has ended, but not about one that it lacks.
@@ -279,6 +294,7 @@ pub(crate) async fn replace(
     Body(terms): Body<Terms>,
 ) -> Result<Json<Placed>, ApiError> {
     let order_entry = app.order_entry(term)?;
+    confirm_absence(&app, account, &id).await?;
     let (order, amendment) = {
         let state = app.market.live()?;
         let order = find(&state, account, &id)?;

@@ -144,3 +144,18 @@ fn after_the_loss_of_the_leaders_host_keys_and_orders_stay_and_no_signature_coun
     });
     assert_eq!(last.get("/v1/status").json["trading"], false);
 }
+
+#[test]
+fn the_server_of_a_leader_that_hangs_denies_no_order() {
+    let venue = start(3, "cluster.election_ms = 3000");
+    let key = make_key(&venue, 1, "");
+    let leader = venue.leader();
+    let caller = at(&venue, leader, Some(&key));
+    let path = "/v1/order/client:OF-THE-SUCCESSOR";
+    assert_eq!(settled(|| caller.get(path)).problem(), (404, "ORDER_NOT_FOUND"));
+
+    venue.signal(leader, "STOP");
+    assert_eq!(caller.send("DELETE", path, "").problem(), (503, "NOT_LIVE"));
+    venue.signal(leader, "CONT");
+    eventually("it knows again", || caller.send("DELETE", path, "").status == 404);
+}
