@@ -54,6 +54,18 @@ fn client_in_another_terminal_can_trade() {
 }
 
 #[test]
+fn a_market_with_a_history_has_candles_of_it_and_the_subscriber_catches_up() {
+    let mut demo = Demo::start(&["--history", "10"]);
+    demo.await_orders(100);
+    let mut candles = Command::new(env!("CARGO_BIN_EXE_rialto"));
+    candles.args(["candles", "GLAS", "--resolution", "1m", "--csv", "--config"]);
+    let candles = rialto_site::prints(candles.arg(demo.directory.join("node.toml")));
+    assert!(candles.lines().count() > 10, "{candles}");
+    let result = demo.stop();
+    assert!(result["accepted"] == result["orders"] && result["books_equal"] == true, "{result}");
+}
+
+#[test]
 fn lost_datagram_is_reported_as_a_gap_and_unequal_books() {
     let mut demo = Demo::start(&["--drop", "100"]);
     while demo.await_line("orders/s").ends_with("feed gaps 0") {}
@@ -78,7 +90,7 @@ fn failed_process_is_reported_with_its_error() {
 struct Demo {
     process: Child,
     said: Lines<BufReader<ChildStdout>>,
-    _directory: Scratch,
+    directory: Scratch,
 }
 
 impl Demo {
@@ -87,7 +99,7 @@ impl Demo {
         let mut command = command(&directory, "90");
         let mut process = command.args(arguments).stdout(Stdio::piped()).spawn().unwrap();
         let said = BufReader::new(process.stdout.take().unwrap()).lines();
-        Self { process, said, _directory: directory }
+        Self { process, said, directory }
     }
 
     fn await_line(&mut self, words: &str) -> String {

@@ -47,6 +47,9 @@ pub struct Args {
     /// Prices and orders are the same for the same seed.
     #[arg(long)]
     pub(super) seed: u64,
+    /// Minutes for which the market has traded already.
+    #[arg(long, default_value_t = 0)]
+    pub(super) history: u64,
 }
 
 /// What a broker prints when it may be told to begin.
@@ -78,7 +81,8 @@ pub fn run(args: &Args) -> Result<(), BrokerError> {
     let session = SessionClient::login(to, credentials, SessionId::BLANK, 0, LOGIN_MAX)?;
     say(READY)?;
     let market = DemoMarket { symbols: args.symbols, brokers: args.brokers };
-    let trader = Trader::new(args.seed, args.broker, market.instruments());
+    let mut trader = Trader::new(args.seed, args.broker, market.instruments());
+    trader.join((args.broker, args.brokers), Duration::from_mins(args.history));
     let mut broker = Broker::new(session, trader);
     let stop = Arc::new(AtomicBool::new(false));
     let go = listen(&stop);
@@ -355,6 +359,7 @@ mod tests {
             rate,
             duration,
             seed: 1,
+            history: 0,
         })
     }
 

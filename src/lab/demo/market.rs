@@ -2,9 +2,12 @@
 //! whoever trades along and for whoever opens the web page, and an operator. All but the page's
 //! visitor are so rich that no order is ever refused for want of money.
 
-use rialto_config::decimal;
-use rialto_protocol::types::{PortName, Symbol};
+use std::fmt::Write as _;
 
+use rialto_config::decimal;
+use rialto_protocol::types::PortName;
+
+use super::companies::company;
 use super::trader::Instrument;
 use crate::network::files::MarketFile;
 
@@ -15,8 +18,6 @@ pub(super) struct DemoMarket {
     pub(super) brokers: u64,
 }
 
-/// A cent, with four decimals.
-const TICK_SIZE: u64 = 100;
 /// A million million: above 20,000 live orders of 500 shares at the highest price.
 const CASH: &str = "1000000000000.00";
 const SHARES: u64 = 1_000_000_000_000;
@@ -24,23 +25,24 @@ const SHARES: u64 = 1_000_000_000_000;
 const VISITOR_CASH: &str = "1000000.00";
 const VISITOR_SHARES: u64 = 1_000;
 /// Open orders of all brokers, and of the guest, within a node's usual room.
-const ORDERS: u64 = 1_000_000;
+pub(super) const ORDERS: u64 = 1_000_000;
 const GUEST_ORDERS: u64 = 1_000;
 /// The first broker's account; the others' follow.
 const ACCOUNT_FIRST: u64 = 1_001;
-/// Prices begin between 20 and 220 dollars.
-const LOWEST_TICKS: u64 = 2_000;
-const RANGE_TICKS: u64 = 20_000;
 
 impl DemoMarket {
-    /// Names have four letters: that is the most.
+    /// Symbols have up to three digits.
     pub(super) const SYMBOLS_MAX: u64 = 10_000;
     /// Names have two digits.
     pub(super) const BROKERS_MAX: u64 = 99;
 
     /// The instruments, in the order of definition.
     pub(super) fn instruments(self) -> Vec<Instrument> {
-        (0..self.symbols).map(instrument).collect()
+        self.companies().map(|(instrument, _)| instrument).collect()
+    }
+
+    fn companies(self) -> impl Iterator<Item = (Instrument, String)> {
+        (0..).zip(0..self.symbols).map(|(index, _)| company(index))
     }
 
     /// The login name of a broker, counted from 0.
@@ -65,12 +67,18 @@ impl DemoMarket {
 
     /// The market file.
     pub(super) fn toml(self) -> String {
+        format!("# Made by `rialto demo`.\n{}", self.file(true).0)
+    }
+
+    /// The market; guest and visitor are optional.
+    pub(super) fn file(self, has_users: bool) -> MarketFile {
         let mut market = MarketFile::default();
         market.firm("XRLT", Some(1));
         let open_orders_max = ORDERS / self.brokers;
         let instruments = self.instruments();
-        for Instrument { symbol, reference_ticks, .. } in &instruments {
-            market.instrument(symbol, &decimal::show(*reference_ticks, 2));
+        for (Instrument { symbol, reference_ticks, .. }, name) in self.companies() {
+            market.instrument(symbol, &decimal::show(reference_ticks, 2));
+            let _infallible = writeln!(market.0, "display_symbol = \"{name}\"");
         }
         let of_each = |shares: u64| -> String {
             let shares = instruments.iter().map(|one| format!("{} = {shares}", one.symbol));
@@ -82,7 +90,7 @@ impl DemoMarket {
         });
         let guest = ("GUES".to_owned(), Self::GUEST.to_owned(), GUEST_ORDERS);
         let visitor = ("VISI".to_owned(), Self::VISITOR.to_owned(), GUEST_ORDERS);
-        let participants = brokers.chain([guest, visitor]);
+        let participants = brokers.chain([guest, visitor].into_iter().filter(|_| has_users));
         for (account, (firm, port, open_orders_max)) in (ACCOUNT_FIRST..).zip(participants) {
             let is_visitor = account == self.visitors_account();
             let (cash, shares) = if is_visitor { &little } else { &much };
@@ -91,22 +99,7 @@ impl DemoMarket {
             market.port(&port, &firm, account);
         }
         market.operator("XRLT");
-        format!("# Made by `rialto demo`.\n{}", market.0)
-    }
-}
-
-fn instrument(index: u64) -> Instrument {
-    // Letters that spell the number, so that no two are alike: AAAA, AAAB, ...
-    let letter = |place: u32| {
-        let digit = index / 26_u64.pow(place) % 26;
-        char::from(b'A' + u8::try_from(digit).expect("below 26"))
-    };
-    let name: String = (0..4).rev().map(letter).collect();
-    Instrument {
-        symbol: Symbol::new(&name).expect("four letters"),
-        tick_size: TICK_SIZE,
-        // Spread over the range without a pattern: 7,919 is prime.
-        reference_ticks: LOWEST_TICKS + index * 7_919 % RANGE_TICKS,
+        market
     }
 }
 
@@ -117,6 +110,13 @@ mod tests {
     use rialto_config::market::Market;
 
     use super::*;
+
+    #[test]
+    fn no_two_companies_have_one_symbol() {
+        let all = DemoMarket { symbols: DemoMarket::SYMBOLS_MAX, brokers: 1 }.instruments();
+        let symbols: std::collections::HashSet<_> = all.iter().map(|one| one.symbol).collect();
+        assert_eq!(symbols.len(), all.len());
+    }
 
     #[test]
     fn the_market_is_proven_at_both_ends_of_its_range() {

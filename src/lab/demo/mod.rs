@@ -5,7 +5,9 @@
 //! inside it (`show`), where it starts the processes and counts.
 
 mod broker;
+mod companies;
 mod diff;
+mod history;
 mod market;
 mod outside;
 mod page;
@@ -22,6 +24,7 @@ pub use broker::{Args as BrokerArgs, run as run_broker};
 pub use diff::{Args as DiffArgs, run as run_diff};
 pub use rialto_admin::error::{BrokerError, DemoError, Difference};
 
+use crate::network::files::MarketFile;
 use crate::network::site::BackendArg;
 
 /// Arguments of `rialto demo`.
@@ -56,6 +59,11 @@ pub struct Args {
     /// Prices and orders are the same for the same seed.
     #[arg(long, default_value_t = 1)]
     seed: u64,
+    /// The market has traded for so many minutes when the brokers begin [default: 120 until Ctrl-C,
+    /// else 0].
+    #[arg(long, value_name = "MINUTES", conflicts_with = "drop")]
+    #[arg(value_parser = clap::value_parser!(u64).range(..=600))]
+    history: Option<u64>,
     /// The subscriber discards the N-th datagram, to show the effect of a gap in the feed.
     #[arg(long, value_name = "N")]
     drop: Option<u64>,
@@ -75,12 +83,19 @@ pub struct Args {
 const SHORT: (u32, u32) = (60, 20_000);
 /// Of one that goes on while somebody looks at it: whatever is traded stays in the logs.
 const LONG: (u32, u32) = (86_400, 2_000);
+/// Minutes that fill a chart.
+const HISTORY: u64 = 120;
 
 impl Args {
     /// How long brokers trade, and how many orders they enter a second.
     fn pace(&self) -> (u32, u32) {
         let usual = if self.is_endless() { LONG } else { SHORT };
         (self.duration.unwrap_or(usual.0), self.rate.unwrap_or(usual.1))
+    }
+
+    /// Minutes of trading before the start.
+    fn history(&self) -> u64 {
+        self.history.unwrap_or(if self.is_endless() && self.drop.is_none() { HISTORY } else { 0 })
     }
 
     /// Whether it goes on until somebody ends it.
@@ -91,6 +106,16 @@ impl Args {
 
 const BACKEND: BackendArg =
     if cfg!(feature = "dpdk") { BackendArg::Dpdk } else { BackendArg::Kernel };
+
+/// For `rialto sandbox`: the market in which so many of the demo's brokers trade, its symbols, and
+/// the orders that the brokers may have open.
+#[doc(hidden)]
+#[must_use]
+pub fn brokers_market(symbols: u64, brokers: u64) -> (MarketFile, Vec<String>, u64) {
+    let demo = market::DemoMarket { symbols, brokers };
+    let symbols = demo.instruments().iter().map(|one| one.symbol.text()).collect();
+    (demo.file(false), symbols, market::ORDERS)
+}
 
 /// Runs the demo. The page's address, live lines and the result go to standard output, everything
 /// else to standard error.

@@ -88,7 +88,13 @@ fn arguments(args: &Args, dir: &Path, logs: &Path, (duration, page): (u32, RawFd
         ("--page", page.to_string()),
     ];
     let drop = drop.map(|datagram| ("--drop", datagram.to_string()));
-    let words = numbers.into_iter().chain(drop).flat_map(|(name, value)| [name.to_owned(), value]);
+    let history = Some(args.history()).filter(|minutes| *minutes > 0);
+    let history = history.map(|minutes| ("--history", minutes.to_string()));
+    let words = numbers
+        .into_iter()
+        .chain(drop)
+        .chain(history)
+        .flat_map(|(name, value)| [name.to_owned(), value]);
     ["demo".to_owned()].into_iter().chain(words).collect()
 }
 

@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 use rialto_config::market::Market;
 use rialto_config::{Config, secrets};
 
+use super::companies::LEADERS;
+use super::history::History;
 use super::market::DemoMarket;
 use super::report::{FeedResult, Summary, Totals};
 use super::{Args, BackendArg, DemoError, broker, page};
@@ -50,9 +52,10 @@ pub(super) fn run(args: &Args, logs: &Path) -> Result<(), DemoError> {
     let mut show = Show::start(args, &files)?;
     if let Some(beyond) = network::way_beyond_the_wire() {
         let (guest, secrets) = (DemoMarket::GUEST, files.secrets.display());
+        let (symbol, ..) = LEADERS[0];
         say(&format!(
             "to trade along, from another terminal:\n    {beyond} client --connect {ORDER_ENTRY} \
-             --user {guest} --secrets {secrets} buy 100 AAAA market"
+             --user {guest} --secrets {secrets} buy 100 {symbol} market"
         ));
     }
     show.trade(&stop)?;
@@ -100,7 +103,8 @@ impl Files {
         let market = DemoMarket { symbols: args.symbols, brokers: args.brokers };
         let market_file = file("market.toml", market.toml())?;
         let config = Config::load(&config_file)?;
-        Market::load(&market_file)?.fits(&config)?;
+        let defined = Market::load(&market_file)?;
+        defined.fits(&config)?;
         secrets::load_or_create_cluster_key(&config.control().cluster_key_file)?;
         let [node_books, feed_books] = ["node.books", "feed.books"].map(|name| dir.join(name));
         let secrets = dir.join("secrets");
@@ -108,6 +112,12 @@ impl Files {
             if left.exists() {
                 fs::remove_file(left).map_err(DemoError::file("remove", left))?;
             }
+        }
+        if args.history() > 0 {
+            let length = Duration::from_mins(args.history());
+            let history = History { instruments: &market.instruments(), seed: args.seed, length };
+            let written = history.write(&config, &defined, &secrets).map_err(io::Error::other);
+            written.map_err(DemoError::file("write the market's history to", logs))?;
         }
         Ok(Self { dir, config, config_file, market_file, secrets, node_books, feed_books })
     }
@@ -341,6 +351,7 @@ fn broker_command(args: &Args, files: &Files, broker: u64) -> Result<Command, De
         ("--rate", args.pace().1.into()),
         ("--duration", args.pace().0.into()),
         ("--seed", args.seed),
+        ("--history", args.history()),
     ];
     for (name, number) in numbers {
         command.args([name, &number.to_string()]);
@@ -394,6 +405,7 @@ mod tests {
             backend: super::super::BACKEND,
             dir: None,
             seed: 1,
+            history: None,
             drop: None,
             report: false,
             inside_with_logs: None,

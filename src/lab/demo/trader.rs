@@ -1,11 +1,13 @@
 //! How a broker of the demo trades: what it enters next, at which price, and what it cancels.
-//! Decides from the walk, its RNG and its own live orders; sends nothing and reads no clock.
+//! It is also the market maker of some symbols, in which it keeps a quote at every price near the
+//! walk. Decides from the walk, its RNG and its own live orders; sends nothing and reads no clock.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::time::Duration;
 
 use rialto_protocol::types::{Price, Quantity, Side, Symbol, TimeInForce, UserRefNum};
 
+use super::companies::LEADERS;
 use super::walk::Walk;
 use crate::rng::{Rng, mix};
 
@@ -40,13 +42,22 @@ pub(super) struct Trader {
     /// Per instrument the orders that rest, oldest first, and that no cancel was sent for.
     resting: Vec<VecDeque<UserRefNum>>,
     last: UserRefNum,
+    /// The instruments whose market maker it is, the one that it quotes next first.
+    made: VecDeque<usize>,
+    /// Its quotes by instrument, whether they buy, and price in ticks.
+    quotes: BTreeMap<Quote, UserRefNum>,
+    /// How far the walk has come when the broker begins.
+    history: Duration,
 }
+
+type Quote = (usize, bool, u64);
 
 #[derive(Clone, Copy, Debug)]
 struct OwnOrder {
     instrument: usize,
     open: u32,
     entered: Duration,
+    quote: Option<Quote>,
 }
 
 /// A broker's orders resting in one instrument; the oldest beyond that are canceled. It bounds
@@ -63,6 +74,14 @@ const DEPTH_TICKS: u64 = 8;
 /// Crossing orders reach so many ticks beyond the price.
 const REACH_TICKS: u64 = 4;
 const ROUND_LOT: u64 = 100;
+/// A market maker quotes so many prices on each side: twenty, and some for those that trade away.
+const LEVELS: u64 = 24;
+/// Of a hundred passive orders, those that may be quotes.
+const QUOTE_PERCENT: u64 = 80;
+/// The first so many instruments have a market maker.
+const MADE_MAX: usize = 500;
+/// Instruments that a market maker looks at for one order.
+const LOOKS_MAX: usize = 4;
 
 impl Trader {
     pub(super) fn new(seed: u64, broker: u64, instruments: Vec<Instrument>) -> Self {
@@ -73,37 +92,55 @@ impl Trader {
             instruments,
             orders: HashMap::new(),
             last: UserRefNum::NONE,
+            made: VecDeque::new(),
+            quotes: BTreeMap::new(),
+            history: Duration::ZERO,
         }
+    }
+
+    /// Makes it the market maker of its share of the instruments, as one of so many brokers, in a
+    /// market that has traded for `history`.
+    pub(super) fn join(&mut self, (broker, brokers): (u64, u64), history: Duration) {
+        let all = 0..self.instruments.len().min(MADE_MAX);
+        self.made = all.filter(|index| *index as u64 % brokers == broker).collect();
+        self.history = history;
+    }
+
+    /// The walk's price of an instrument, in ticks.
+    fn middle(&self, index: usize, elapsed: Duration) -> u64 {
+        self.walk.ticks(
+            index as u64,
+            self.instruments[index].reference_ticks,
+            self.history + elapsed,
+        )
     }
 
     /// The next order, entered `elapsed` after the start.
     pub(super) fn enter(&mut self, elapsed: Duration) -> NewOrder {
-        let index = self.rng.mixed_below(self.instruments.len() as u64);
-        let instrument = self.instruments[usize::try_from(index).expect("a small number")];
-        let middle = self.walk.ticks(index, instrument.reference_ticks, elapsed);
-        let side = if self.rng.mixed_below(100) < 50 { Side::Buy } else { Side::Sell };
         let crossing = self.rng.mixed_below(100) < CROSSING_PERCENT;
-        let (towards, lots) = if crossing {
-            (REACH_TICKS.cast_signed(), 1 + self.rng.mixed_below(3))
-        } else {
-            (-1 - self.rng.mixed_below(DEPTH_TICKS).cast_signed(), 1 + self.rng.mixed_below(5))
+        let may_quote = !crossing && self.rng.mixed_below(100) < QUOTE_PERCENT;
+        let quote = may_quote.then(|| self.missing_quote(elapsed)).flatten();
+        let (index, is_buy, ticks) = quote.unwrap_or_else(|| self.terms(crossing, elapsed));
+        let lots = match quote {
+            Some(_) => (1 + self.rng.mixed_below(4)) * (1 + self.rng.mixed_below(5)),
+            None => 1 + self.rng.mixed_below(if crossing { 3 } else { 5 }),
         };
-        let towards = if side.is_buy() { towards } else { -towards };
-        let ticks = middle.saturating_add_signed(towards).max(1);
         let immediate = crossing && self.rng.mixed_below(100) < IMMEDIATE_PERCENT;
         let quantity = u32::try_from(lots * ROUND_LOT).expect("a few lots");
 
         self.last = UserRefNum(self.last.0 + 1);
-        let instrument_index = usize::try_from(index).expect("a small number");
-        let own = OwnOrder { instrument: instrument_index, open: quantity, entered: elapsed };
+        let own = OwnOrder { instrument: index, open: quantity, entered: elapsed, quote };
         self.orders.insert(self.last, own);
-        if !immediate {
-            self.resting[instrument_index].push_back(self.last);
+        if let Some(quote) = quote {
+            self.quotes.insert(quote, self.last);
+        } else if !immediate {
+            self.resting[index].push_back(self.last);
         }
+        let instrument = self.instruments[index];
         NewOrder {
             user_ref_num: self.last,
             symbol: instrument.symbol,
-            side,
+            side: if is_buy { Side::Buy } else { Side::Sell },
             quantity: Quantity(quantity),
             price: Price(ticks * instrument.tick_size),
             time_in_force: if immediate {
@@ -114,9 +151,48 @@ impl Trader {
         }
     }
 
-    /// The order to cancel after an order: the oldest where too many rest, sometimes another.
+    /// Instrument, side and price of an order that is no quote. Half of them are in the leaders.
+    fn terms(&mut self, crossing: bool, elapsed: Duration) -> Quote {
+        let all = self.instruments.len();
+        let among = if self.rng.mixed_below(2) == 0 { all } else { all.min(LEADERS.len()) };
+        let index = usize::try_from(self.rng.mixed_below(among as u64)).expect("a small number");
+        let is_buy = self.rng.mixed_below(100) < 50;
+        let towards = if crossing {
+            REACH_TICKS.cast_signed()
+        } else {
+            -1 - self.rng.mixed_below(DEPTH_TICKS).cast_signed()
+        };
+        let towards = if is_buy { towards } else { -towards };
+        (index, is_buy, self.middle(index, elapsed).saturating_add_signed(towards).max(1))
+    }
+
+    /// The missing quote that is nearest to the walk, in the next instrument that lacks one.
+    fn missing_quote(&mut self, elapsed: Duration) -> Option<Quote> {
+        (0..self.made.len().min(LOOKS_MAX)).find_map(|_| {
+            self.made.rotate_left(1);
+            let (index, middle) = (self.made[0], self.middle(self.made[0], elapsed));
+            let both = |away| {
+                [
+                    (index, true, middle.saturating_sub(away).max(1)),
+                    (index, false, middle + 1 + away),
+                ]
+            };
+            (0..LEVELS).flat_map(both).find(|quote| !self.quotes.contains_key(quote))
+        })
+    }
+
+    /// The order to cancel after an order: the oldest where too many rest, sometimes another. After
+    /// a quote, the farthest of its side if that has too many.
     pub(super) fn cancel(&mut self, after: &NewOrder) -> Option<UserRefNum> {
-        let instrument = self.orders.get(&after.user_ref_num)?.instrument;
+        let OwnOrder { instrument, quote, .. } = *self.orders.get(&after.user_ref_num)?;
+        if let Some((_, is_buy, _)) = quote {
+            let mut side =
+                self.quotes.range((instrument, is_buy, 0)..=(instrument, is_buy, u64::MAX));
+            let is_crowded = side.clone().count() as u64 > 2 * LEVELS;
+            let farthest = if is_buy { side.next() } else { side.next_back() };
+            let farthest = *farthest.filter(|_| is_crowded)?.0;
+            return self.quotes.remove(&farthest);
+        }
         let resting = &mut self.resting[instrument];
         if resting.len() > RESTING_MAX {
             return resting.pop_front();
@@ -149,6 +225,9 @@ impl Trader {
     pub(super) fn over(&mut self, order: UserRefNum) {
         if let Some(own) = self.orders.remove(&order) {
             self.resting[own.instrument].retain(|other| *other != order);
+            if let Some(quote) = own.quote.filter(|quote| self.quotes.get(quote) == Some(&order)) {
+                self.quotes.remove(&quote);
+            }
         }
     }
 }
@@ -187,6 +266,35 @@ mod tests {
         assert!((100..200).contains(&crossing), "{crossing}");
         let immediate = |order: &&NewOrder| order.time_in_force == TimeInForce::ImmediateOrCancel;
         assert!((50..110).contains(&orders.iter().filter(immediate).count()));
+    }
+
+    #[test]
+    fn a_market_maker_keeps_twenty_levels_on_each_side_of_a_moving_price() {
+        let mut trader = trader(1);
+        trader.join((1, 2), Duration::from_hours(2));
+        for millis in (0..600_000).step_by(50) {
+            let elapsed = Duration::from_millis(millis);
+            let order = trader.enter(elapsed);
+            let canceled = trader.cancel(&order);
+            // Every seventh order trades.
+            let filled = order.user_ref_num.0.is_multiple_of(7).then_some(order.user_ref_num);
+            for gone in canceled.into_iter().chain(filled) {
+                trader.reduced(gone, u32::MAX);
+            }
+            let middle = trader.middle(1, elapsed);
+            // So do the quotes that the price has moved through.
+            trader.quotes.retain(|&(_, is_buy, ticks), _| is_buy == (ticks <= middle));
+            let quoted = |is_buy, prices: std::ops::Range<u64>| {
+                prices.filter(|ticks| trader.quotes.contains_key(&(1, is_buy, *ticks))).count()
+            };
+            let levels =
+                quoted(true, middle - 30..middle + 1).min(quoted(false, middle + 1..middle + 31));
+            assert!(millis < 10_000 || levels >= 20, "{levels} at {millis} ms");
+            assert!(
+                trader.quotes.len() as u64 <= 4 * LEVELS
+                    && trader.quotes.keys().all(|quote| quote.0 == 1)
+            );
+        }
     }
 
     #[test]

@@ -18,12 +18,16 @@ struct Swing {
 }
 
 /// Slow drift under faster and smaller moves.
-const SWINGS: [Swing; 3] = [
-    Swing { period_ms: 20_000, reach: 300 },
-    Swing { period_ms: 3_000, reach: 60 },
-    Swing { period_ms: 400, reach: 10 },
+const SWINGS: [Swing; 5] = [
+    Swing { period_ms: 2_400_000, reach: 250 },
+    Swing { period_ms: 420_000, reach: 80 },
+    Swing { period_ms: 60_000, reach: 30 },
+    Swing { period_ms: 9_000, reach: 10 },
+    Swing { period_ms: 1_700, reach: 4 },
 ];
 const HUNDREDTHS_OF_PERCENT: i64 = 10_000;
+/// Swings are added in such parts of their unit, or their rounding errors would add up to jumps.
+const PARTS: i64 = 1_000;
 
 impl Walk {
     pub(super) const fn new(seed: u64) -> Self {
@@ -36,17 +40,17 @@ impl Walk {
         let moved: i64 =
             (0..).zip(&SWINGS).map(|(n, swing)| self.swing(symbol, n, swing, elapsed_ms)).sum();
         let reference = reference.cast_signed();
-        let moved = reference * moved / HUNDREDTHS_OF_PERCENT;
+        let moved = reference * moved / (HUNDREDTHS_OF_PERCENT * PARTS);
         (reference + moved).max(1).cast_unsigned()
     }
 
-    /// Linear interpolation between two turning points.
+    /// Linear interpolation between two turning points, in [`PARTS`].
     fn swing(self, symbol: u64, number: u64, swing: &Swing, elapsed_ms: u64) -> i64 {
         let turn = elapsed_ms / swing.period_ms;
         let along = (elapsed_ms % swing.period_ms).cast_signed();
         let from = self.turning_point(symbol, number, swing, turn);
         let to = self.turning_point(symbol, number, swing, turn + 1);
-        from + (to - from) * along / swing.period_ms.cast_signed()
+        PARTS * from + PARTS * (to - from) * along / swing.period_ms.cast_signed()
     }
 
     fn turning_point(self, symbol: u64, number: u64, swing: &Swing, turn: u64) -> i64 {
@@ -78,7 +82,7 @@ mod tests {
         let walk = Walk::new(3);
         let (mut lowest, mut highest) = (REFERENCE, REFERENCE);
         let mut last = REFERENCE;
-        for ms in 0..120_000 {
+        for ms in (0..7_200_000).step_by(60) {
             let price = walk.ticks(0, REFERENCE, Duration::from_millis(ms));
             assert!(price.abs_diff(last) <= 3, "at {ms} ms from {last} to {price}");
             (lowest, highest) = (lowest.min(price), highest.max(price));

@@ -14,13 +14,16 @@ use crate::views::{name, phase, phase_name, previous};
 const ROWS_MAX: usize = 60;
 /// Points in a row's sparkline.
 const CLOSES_MAX: usize = 40;
+/// Seconds between two points of a sparkline: the first with which the day so far fits.
+const STEPS: [u64; 10] = [1, 2, 5, 15, 30, 60, 120, 300, 900, 3_600];
 
 /// The rows as last published.
 #[derive(Debug)]
 pub(super) struct Rows {
     rows: Vec<(Symbol, Map<String, Value>)>,
-    /// The row whose sparkline is refreshed next; one row is refreshed per second.
-    next: usize,
+    /// The sparklines' step and newest point. All are sent again when these change, so that a
+    /// client can append the last price as one more point.
+    point: (Nanos, u64),
 }
 
 impl Rows {
@@ -37,7 +40,7 @@ impl Rows {
             row.insert("closes".to_owned(), closes(state, instrument));
             (instrument.symbol(), row)
         };
-        Self { rows: instruments.into_iter().map(row).collect(), next: 0 }
+        Self { rows: instruments.into_iter().map(row).collect(), point: point(state) }
     }
 
     pub(super) fn snapshot(&self) -> Value {
@@ -47,10 +50,11 @@ impl Rows {
     /// The fields that changed, by row.
     pub(super) fn update(&mut self, state: &State) -> Option<Value> {
         let mut changed = Vec::new();
-        for (index, (symbol, before)) in self.rows.iter_mut().enumerate() {
+        let has_new_point = std::mem::replace(&mut self.point, point(state)) != self.point;
+        for (symbol, before) in &mut self.rows {
             let Some(instrument) = state.view().find(*symbol) else { continue };
             let mut now = row(state, instrument);
-            if index == self.next {
+            if has_new_point {
                 now.insert("closes".to_owned(), closes(state, instrument));
             }
             now.retain(|key, value| before.get(key) != Some(value));
@@ -61,7 +65,6 @@ impl Rows {
             now.insert("symbol".to_owned(), symbol.text().into());
             changed.push(now);
         }
-        self.next = (self.next + 1) % self.rows.len().max(1);
         (!changed.is_empty()).then(|| json!({ "rows": changed }))
     }
 }
@@ -125,18 +128,28 @@ fn indicative(instrument: &Instrument, scale: Scale) -> Option<Value> {
     })
 }
 
-/// An instrument's sparkline: the closes of today's candles.
+/// The time between two points of a sparkline, and the number of the newest point.
+fn point(state: &State) -> (Nanos, u64) {
+    let now = state.view().time();
+    let age = state.view().day().map_or(0, |day| now.since(day.started.time).second());
+    let step = STEPS.into_iter().find(|step| age / step < CLOSES_MAX as u64);
+    let step = Nanos::from_secs(step.unwrap_or(STEPS[STEPS.len() - 1]));
+    (step, now.0 / step.0)
+}
+
+/// An instrument's sparkline: today's last price of each step that had a trade.
 fn closes(state: &State, instrument: &Instrument) -> Value {
     let Some(day) = state.view().day() else { return json!([]) };
-    let age = state.view().time().since(day.started.time);
+    let (step, _) = point(state);
     let fits = |resolution: &Resolution| {
-        resolution.span().is_some_and(|span| age.0 / span.0 < CLOSES_MAX as u64)
+        resolution.span().is_some_and(|span| step.0.is_multiple_of(span.0))
     };
-    let resolution = Resolution::ALL.into_iter().find(fits).unwrap_or(Resolution::Hour);
+    let resolution = Resolution::ALL.into_iter().rfind(fits).unwrap_or(Resolution::Hour);
     let candles = state.trades().candles(instrument.id(), resolution, day.started.time..Nanos::MAX);
     let scale = Scale::of(instrument);
     let candles = candles.unwrap_or_default();
-    let skipped = candles.len().saturating_sub(CLOSES_MAX);
-    let closes = candles.iter().skip(skipped).map(|candle| json_number(&scale.price(candle.close)));
-    closes.map(Value::Number).collect()
+    let steps = candles.chunk_by(|one, next| one.time.0 / step.0 == next.time.0 / step.0);
+    let lasts: Vec<_> = steps.filter_map(<[Candle]>::last).collect();
+    let lasts = &lasts[lasts.len().saturating_sub(CLOSES_MAX)..];
+    lasts.iter().map(|candle| Value::Number(json_number(&scale.price(candle.close)))).collect()
 }
