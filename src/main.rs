@@ -62,6 +62,8 @@ enum Command {
     Log(cli::log::Args),
     /// Run a demo: a node, brokers that trade on it, and a subscriber that checks its feed.
     Demo(cli::demo::Args),
+    /// Run a test venue with OUCH, FIX, REST, feed and page, and faults on demand.
+    Sandbox(cli::replay::sandbox::Args),
     /// Play a recorded day (LOBSTER, Databento, ITCH) through a node, and trade against it.
     Replay(cli::replay::Args),
     /// Measure these programs on this machine.
@@ -139,6 +141,7 @@ fn run(command: Command) -> Result<ExitCode, CliError> {
         Command::Stat(args) => cli::stat::run(&args),
         Command::Log(args) => return cli::log::run(&args),
         Command::Demo(args) => Ok(cli::demo::run(&args)?),
+        Command::Sandbox(args) => cli::replay::sandbox::run(&args),
         Command::Replay(args) => return cli::replay::run(&args),
         Command::Bench(args) => run_package(BENCH, &args).map(|never| match never {}),
         Command::DemoBroker(args) => Ok(cli::demo::run_broker(&args)?),

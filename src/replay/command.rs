@@ -96,6 +96,13 @@ fn time(text: &str) -> Result<u64, &'static str> {
 }
 
 impl Selection {
+    /// Whether none of the options is given.
+    pub(crate) fn is_whole(&self) -> bool {
+        self.speed == Speed::Permille(1_000)
+            && self.from.or(self.to).is_none()
+            && self.symbols.is_empty()
+    }
+
     /// Checks the whole record, and opens it again for playing.
     pub(crate) fn survey(&self, files: &[PathBuf]) -> Result<(Survey, Record)> {
         let from = self.from.unwrap_or(0);
@@ -252,9 +259,9 @@ fn start(site: &SiteArgs, survey: &Survey) -> Result<(Local, (SocketAddr, Creden
     let (at, market) = (site.addresses(), Market::of_record(survey, &[USER, WEB]));
     let mut local = Local::start(site, &at, &market, log_bytes(survey))?;
     if !site.no_page {
-        local.serve_page(at.api, at.order_entry)?;
+        local.serve_page(at.api, at.order_entry, &[])?;
     }
-    local.introduce(&at, &market)?;
+    local.introduce(&at, &market, &[USER])?;
     let login = local.login(REPLAY.port)?;
     Ok((local, (at.order_entry.into(), login)))
 }

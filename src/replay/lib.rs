@@ -4,6 +4,8 @@
 //! `market`, which `local` starts a node with. In the second, `player` hands each message to
 //! `convert` at its time, and `session` sends the orders that result. `verify` compares.
 //!
+//! [`sandbox`] is such a local exchange with FIX, the demo's traders, and faults on demand.
+//!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 // For `println!` and its like, which do not panic on a closed pipe.
@@ -20,6 +22,7 @@ mod mending;
 mod player;
 mod progress;
 mod record;
+pub mod sandbox;
 mod session;
 mod summary;
 mod survey;

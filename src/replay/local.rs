@@ -13,7 +13,7 @@ use rialto_lab::scratch::Scratch;
 use rialto_runtime::sys::file::free_bytes;
 
 use crate::error::{Error, Result};
-use crate::market::{Market, USER, WEB};
+use crate::market::{Market, Participant, USER, WEB};
 
 const PATIENCE: Duration = Duration::from_mins(2);
 const GROUP: Ipv4Addr = Ipv4Addr::new(239, 9, 9, 9);
@@ -28,7 +28,7 @@ pub(crate) struct SiteArgs {
     /// reach it.
     #[arg(long, value_name = "ADDRESS", default_value_t = Ipv4Addr::LOCALHOST)]
     pub(crate) listen: Ipv4Addr,
-    /// Use the 7 ports from this one on, instead of the usual ones.
+    /// Use the 10 ports from this one on, instead of the usual ones.
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1_024..=65_525))]
     port_base: Option<u16>,
     /// Send the feed there [default: 239.9.9.9:9100].
@@ -68,7 +68,7 @@ impl SiteArgs {
 
     /// The ports are those of a venue.
     pub(crate) fn addresses(&self) -> Addresses {
-        let is_local = self.listen.is_loopback();
+        let is_local = self.listen.is_loopback() || self.listen.is_unspecified();
         Addresses {
             order_entry: self.public(9_001, 0),
             admin: self.private(9_002, 1),
@@ -94,6 +94,7 @@ pub(crate) struct Local {
     children: Children,
     /// The node first.
     processes: Vec<ProcessId>,
+    traders: Vec<ProcessId>,
     dir: PathBuf,
     /// After the processes, so that they have ended when it is removed.
     _temporary: Option<Scratch>,
@@ -123,7 +124,13 @@ impl Local {
             return Err(Error::in_file(&dir, why));
         }
         let children = Children::new(&dir);
-        let mut local = Self { children, processes: Vec::new(), dir, _temporary: temporary };
+        let mut local = Self {
+            children,
+            processes: Vec::new(),
+            traders: Vec::new(),
+            dir,
+            _temporary: temporary,
+        };
         let node_file = node_file(&local.dir, at, site.listen.is_loopback());
         let mut node = Self::command("run")?;
         node.arg("--config").arg(local.write("node.toml", &(node_file + &market.capacity))?);
@@ -176,11 +183,20 @@ impl Local {
         Ok(line.trim_start_matches("ready").trim().to_owned())
     }
 
+    /// Starts a broker of the demo, which ends with its standard input, and lets it trade.
+    pub(crate) fn run_trader(&mut self, name: &str, command: Command) -> Result<()> {
+        let process = self.children.start(name, command)?;
+        self.children.await_line(process, "ready", PATIENCE)?;
+        self.traders.push(process);
+        Ok(self.children.tell(process, "go")?)
+    }
+
     /// Starts the page and REST, which trade through `order_entry`, and prints how to use them.
     pub(crate) fn serve_page(
         &mut self,
         listen: SocketAddrV4,
         order_entry: SocketAddrV4,
+        names: &[String],
     ) -> Result<()> {
         let Some(mut api) = self.service("api", API)? else { return Ok(()) };
         let (account, keys) = (WEB.account.to_string(), self.file("keys.toml"));
@@ -195,17 +211,26 @@ impl Local {
         };
         api.args(["--listen", &listen.to_string(), "--connect", &order_entry.to_string()]);
         api.args(["--user", WEB.port, "--sign-in", &account, "--keys"]).arg(&keys);
-        let link = self.run("api", api)?;
+        api.args(names.iter().map(|name| format!("--name={name}")));
+        let link = self.run("api", api)?.replace("//0.0.0.0:", "//127.0.0.1:");
         println!("  page   {link}");
-        println!("  REST   http://{listen}/v1  key {id}  secret {secret}");
+        println!("  REST   http://{}/v1  key {id}  secret {secret}", reachable(listen));
         Ok(())
     }
 
     /// Prints how to trade over OUCH and to follow the feed.
-    pub(crate) fn introduce(&self, at: &Addresses, market: &Market) -> Result<()> {
-        let Addresses { order_entry: ouch, requests, snapshots, .. } = at;
+    pub(crate) fn introduce(
+        &self,
+        at: &Addresses,
+        market: &Market,
+        users: &[Participant],
+    ) -> Result<()> {
+        let [ouch, requests, snapshots] =
+            [at.order_entry, at.requests, at.snapshots].map(reachable);
+        for Participant { port, .. } in users {
+            println!("  OUCH   {ouch}  user {port}  secret {}", self.secret(port)?);
+        }
         let (user, secret) = (USER.port, self.secret(USER.port)?);
-        println!("  OUCH   {ouch}  user {user}  secret {secret}");
         println!(
             "  feed   {} on {}  requests {requests}  snapshots {snapshots}",
             at.feed, at.source
@@ -241,12 +266,22 @@ impl Local {
 
     /// Stops all processes in order, the node last.
     pub(crate) fn stop(mut self) -> Result<()> {
+        self.traders.iter().for_each(|trader| self.children.close_input(*trader));
+        for trader in &self.traders {
+            self.children.join(*trader, PATIENCE)?;
+        }
         while let Some(process) = self.processes.pop() {
             self.children.terminate(process)?;
             self.children.join(process, PATIENCE)?;
         }
         Ok(())
     }
+}
+
+/// An address to which a client of this host can connect.
+pub(crate) fn reachable(address: SocketAddrV4) -> SocketAddrV4 {
+    let is_any = address.ip().is_unspecified();
+    if is_any { SocketAddrV4::new(Ipv4Addr::LOCALHOST, address.port()) } else { address }
 }
 
 fn make_directory(named: Option<&Path>) -> Result<(PathBuf, Option<Scratch>)> {

@@ -23,6 +23,9 @@ pub(crate) const USER: Participant = Participant { port: "USER", account: 101 };
 /// For the page and REST.
 pub(crate) const WEB: Participant = Participant { port: "WEB", account: 102 };
 
+/// The administrative port that [`MarketFile::operator`] adds.
+pub(crate) const OPERATOR: &str = "OPER01";
+
 /// Cash and shares of each symbol. The replay's are more than a day of Nasdaq can hold in orders.
 const REPLAY_FUNDS: (&str, u64) = ("100000000000000.00", 1_000_000_000_000);
 const USER_FUNDS: (&str, u64) = ("100000000.00", 100_000);

@@ -8,5 +8,6 @@ mod feed_files;
 mod order_terms;
 mod readme;
 mod replay;
+mod sandbox;
 mod simulation;
 mod tutorial;

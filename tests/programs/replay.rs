@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 #[allow(dead_code, reason = "its main is not run")]
 mod queue;
 
-const MESSAGES: &str = "ACME_2026-11-23_message_1.csv";
+pub(crate) const MESSAGES: &str = "ACME_2026-11-23_message_1.csv";
 const BOOKS: &str = "ACME_2026-11-23_orderbook_1.csv";
 /// Two bids at 25.00 that both trade, with an offer, a hidden trade, and a bid that stays.
 const RECORD: &str = "34200.1,1,1,100,250000,1\n34200.2,1,2,100,250200,-1\n\
@@ -86,10 +86,14 @@ impl Started {
         Self { said: said.collect(), process, lines }
     }
 
-    /// The secret in the line of a protocol.
+    /// The secret in the first line with these words.
     pub(crate) fn secret(&self, protocol: &str) -> String {
-        let line = self.said.iter().find(|line| line.trim_start().starts_with(protocol));
+        let line = self.said.iter().find(|line| line.contains(protocol));
         line.unwrap_or_else(|| panic!("{:?}", self.said)).rsplit(' ').next().unwrap().to_owned()
+    }
+
+    pub(crate) fn next_line(&mut self) -> String {
+        self.lines.next().unwrap().unwrap()
     }
 
     /// Waits for its successful end, and returns its last line.
@@ -155,7 +159,7 @@ fn a_strategy_that_is_ahead_in_the_queue_gets_the_fill_and_the_record_goes_on() 
     replay.process.stdin = None;
     assert_eq!(strategy.join().unwrap(), "bought 100 ACME at 250000");
 
-    let result = summary(&replay.lines.next().unwrap().unwrap());
+    let result = summary(&replay.next_line());
     let counts = ["trades", "trades_with_others", "shares_with_others"].map(|key| &result[key]);
     assert_eq!(counts, [2, 1, 100], "{result}");
     rialto::sys::process::terminate(&mut replay.process).unwrap();

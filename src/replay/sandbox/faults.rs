@@ -1,0 +1,170 @@
+//! The sandbox's port for faults, and its client. A request is one line, the secret and the words
+//! of a [`Fault`]; the answer is one line that begins with `ok` or `error`.
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use std::{env, thread};
+
+use clap::Parser as _;
+use rialto_lab::network;
+
+use super::USERS;
+use super::proxy::Connections;
+use crate::error::Result;
+use crate::market::OPERATOR;
+
+const REQUEST_BYTES_MAX: u64 = 256;
+/// Requests are served one at a time, so a silent client must not hold the port for long.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const ANSWER_TIMEOUT: Duration = Duration::from_mins(1);
+
+#[derive(Clone, Debug, clap::Parser)]
+#[command(name = "fault", no_binary_name = true)]
+enum Fault {
+    /// Drop the next datagrams of the feed that have messages.
+    Drop { datagrams: u64 },
+    /// Close the connection of a port without a logout.
+    Cut {
+        #[arg(value_parser = port)]
+        port: String,
+    },
+    /// Delay all that a port sends; 0 ends the delay.
+    Delay {
+        #[arg(value_parser = port)]
+        port: String,
+        #[arg(value_parser = clap::value_parser!(u64).range(..=60_000))]
+        milliseconds: u64,
+    },
+    /// Halt trading in a symbol.
+    Halt { symbol: String },
+    /// End a halt, with an auction of one second.
+    Resume { symbol: String },
+    /// Undo the trade with this match number.
+    Bust { match_number: u64 },
+}
+
+fn port(name: &str) -> Result<String, String> {
+    let (name, ports) = (name.to_uppercase(), USERS.map(|user| user.port));
+    if ports.contains(&name.as_str()) {
+        Ok(name)
+    } else {
+        Err(format!("one of {}", ports.join(", ")))
+    }
+}
+
+/// Arguments of `rialto sandbox fault`.
+#[derive(Debug, clap::Args)]
+pub(super) struct FaultArgs {
+    /// The sandbox's address for faults.
+    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:9009")]
+    connect: String,
+    /// The secret that the sandbox printed for faults [default: the variable `RIALTO_SECRET`].
+    #[arg(long)]
+    secret: Option<String>,
+    #[command(subcommand)]
+    fault: Fault,
+}
+
+/// Asks a sandbox for a fault, and prints its answer.
+pub(super) fn request(args: &FaultArgs) -> Result<()> {
+    let secret = args.secret.clone().or_else(|| env::var("RIALTO_SECRET").ok());
+    let secret =
+        secret.ok_or_else(|| "give the sandbox's secret for faults by --secret".to_owned())?;
+    let words = match &args.fault {
+        Fault::Drop { datagrams } => format!("drop {datagrams}"),
+        Fault::Cut { port } => format!("cut {port}"),
+        Fault::Delay { port, milliseconds } => format!("delay {port} {milliseconds}"),
+        Fault::Halt { symbol } => format!("halt {symbol}"),
+        Fault::Resume { symbol } => format!("resume {symbol}"),
+        Fault::Bust { match_number } => format!("bust {match_number}"),
+    };
+    let mut answer = String::new();
+    let asked = TcpStream::connect(&args.connect).and_then(|mut stream| {
+        stream.set_read_timeout(Some(ANSWER_TIMEOUT))?;
+        stream.write_all(format!("{secret} {words}\n").as_bytes())?;
+        BufReader::new(stream).read_line(&mut answer)
+    });
+    asked.map_err(|error| format!("no sandbox answers at {}: {error}", args.connect))?;
+    match answer.trim_end().split_once(' ') {
+        Some(("ok", done)) => println!("{done}"),
+        Some(("error", why)) => return Err(why.to_owned().into()),
+        _ => return Err(format!("{} is not a sandbox's address for faults", args.connect).into()),
+    }
+    Ok(())
+}
+
+/// What causes the faults.
+#[derive(Debug)]
+pub(super) struct Control {
+    /// That of the node's operator.
+    pub(super) secret: String,
+    /// The node's files.
+    pub(super) config: PathBuf,
+    pub(super) secrets: PathBuf,
+    pub(super) connections: Arc<Connections>,
+    pub(super) to_drop: Arc<AtomicU64>,
+}
+
+impl Control {
+    /// Answers requests until the process ends.
+    pub(super) fn serve(self, listener: TcpListener) {
+        thread::spawn(move || {
+            for mut stream in listener.incoming().flatten() {
+                let answer = match self.answer(&stream) {
+                    Ok(done) => format!("ok {done}"),
+                    Err(why) => format!("error {why}"),
+                };
+                let line = answer.split_whitespace().collect::<Vec<_>>().join(" ");
+                let _client_left = stream.write_all(format!("{line}\n").as_bytes());
+            }
+        });
+    }
+
+    fn answer(&self, stream: &TcpStream) -> Result<String> {
+        let mut line = String::new();
+        stream.set_read_timeout(Some(REQUEST_TIMEOUT))?;
+        BufReader::new(stream.take(REQUEST_BYTES_MAX)).read_line(&mut line)?;
+        let mut words = line.split_whitespace();
+        if !words.next().is_some_and(|secret| secret.eq_ignore_ascii_case(&self.secret)) {
+            return Err("wrong secret; use the one that the sandbox printed for faults"
+                .to_owned()
+                .into());
+        }
+        match Fault::try_parse_from(words).map_err(|why| why.to_string().replace("error:", ""))? {
+            Fault::Drop { datagrams } => {
+                self.to_drop.store(datagrams, Ordering::Relaxed);
+                Ok(format!("the next {datagrams} datagrams are dropped"))
+            }
+            Fault::Cut { port } => match self.connections.cut(&port) {
+                0 => Err(format!("{port} is not connected").into()),
+                _ => Ok(format!("{port} is disconnected")),
+            },
+            Fault::Delay { port, milliseconds } => {
+                self.connections.delay(&port, Duration::from_millis(milliseconds));
+                Ok(format!("{port} is delayed by {milliseconds} ms"))
+            }
+            Fault::Halt { symbol } => self.operate(&["halt", &format!("--symbol={symbol}")]),
+            Fault::Resume { symbol } => {
+                self.operate(&["resume", &format!("--symbol={symbol}"), "--auction-ms=1000"])
+            }
+            Fault::Bust { match_number } => {
+                self.operate(&["bust", &format!("--match={match_number}"), "--yes"])
+            }
+        }
+    }
+
+    /// Runs `rialto market` as the node's operator.
+    fn operate(&self, words: &[&str]) -> Result<String> {
+        let mut command = network::rialto()?;
+        command.arg("market").args(words).args(["--port", OPERATOR, "--config"]).arg(&self.config);
+        let output = command.arg("--secrets").arg(&self.secrets).output()?;
+        if output.status.success() {
+            return Ok(format!("{} done. {}", words[0], String::from_utf8_lossy(&output.stdout)));
+        }
+        Err(String::from_utf8_lossy(&output.stderr).trim_start_matches("rialto:").to_owned().into())
+    }
+}

@@ -1,0 +1,197 @@
+//! `rialto sandbox`: a test venue in one command, with faults on demand.
+//!
+//! The node is the usual one. Faults are made in front of it, by `proxy` for OUCH and FIX and by
+//! `relay` for the feed, so no program of a real venue has a switch for them.
+
+mod faults;
+mod proxy;
+mod relay;
+
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use rialto_admin::CliError;
+use rialto_admin::programs::FIX;
+use rialto_lab::demo::brokers_market;
+use rialto_lab::network;
+use rialto_runtime::sys::file::free_bytes;
+
+use self::faults::{Control, FaultArgs};
+use self::proxy::{Connections, Protocol};
+use crate::command::{Selection, TURN, log_bytes, stop_flag};
+use crate::error::Result;
+use crate::local::{Addresses, Local, SiteArgs, bind, reachable};
+use crate::market::{Market, OPERATOR, Participant, REPLAY, USER, WEB};
+use crate::player::Player;
+use crate::session::Session;
+use crate::summary::Summary;
+
+/// A counterparty for the user's OUCH client, and the port behind the FIX session.
+const USER_2: Participant = Participant { port: "USR2", account: 103 };
+const FIX_USER: Participant = Participant { port: "FIX", account: 104 };
+const USERS: [Participant; 4] = [USER, WEB, USER_2, FIX_USER];
+/// The demo's named companies, and as many of its brokers as a market needs.
+const SYMBOLS: u64 = 18;
+const BROKERS: u64 = 2;
+/// Bytes in both logs for an order of a broker, with its cancel or fills.
+const LOG_BYTES_PER_ORDER: u64 = 768;
+/// The port for faults, and its offset from `--port-base`.
+const CONTROL_PORT: (u16, u16) = (9_009, 9);
+
+/// Arguments of `rialto sandbox`.
+#[derive(Debug, clap::Args)]
+#[command(args_conflicts_with_subcommands = true)]
+#[command(after_help = "Examples:\n  \
+    rialto sandbox\n  \
+    rialto sandbox --rate 0 --listen 0.0.0.0         empty books, open to other hosts\n  \
+    rialto sandbox --replay day.itch.gz --speed 10\n  \
+    rialto sandbox fault --secret SECRET cut USER\n\n\
+    It prints its addresses and credentials, then `ready`, and runs until SIGINT or SIGTERM. \
+    Nothing is encrypted. docs/connecting/sandbox.md has the accounts and the faults.")]
+pub struct Args {
+    #[command(subcommand)]
+    command: Option<Command>,
+    /// Orders a second of the demo's traders; 0 leaves the books to you.
+    #[arg(long, default_value_t = 300, value_parser = clap::value_parser!(u32).range(..=100_000))]
+    #[arg(conflicts_with_all = ["replay", "speed", "from", "to", "symbols"])]
+    rate: u32,
+    /// Play this record in place of the demo's traders, as `rialto replay` does.
+    #[arg(long, value_name = "FILE", num_args = 1..)]
+    replay: Vec<PathBuf>,
+    #[command(flatten)]
+    selection: Selection,
+    #[command(flatten)]
+    site: SiteArgs,
+    /// A host name under which the page and REST are reached, such as that of a container.
+    #[arg(long, value_name = "HOST")]
+    name: Vec<String>,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    /// Cause a fault in a sandbox that runs.
+    Fault(FaultArgs),
+}
+
+/// Runs a sandbox until it is told to stop, or causes a fault in one.
+///
+/// # Errors
+/// A port is taken, a record has a fault, or a process of the venue fails.
+pub fn run(args: &Args) -> Result<(), CliError> {
+    Ok(match &args.command {
+        Some(Command::Fault(fault)) => faults::request(fault),
+        None if args.replay.is_empty() => with_traders(args),
+        None => with_record(args),
+    }?)
+}
+
+fn with_record(args: &Args) -> Result<()> {
+    let (survey, record) = args.selection.survey(&args.replay)?;
+    let stop = stop_flag()?;
+    let (local, node) = open(args, &Market::of_record(&survey, &USERS), log_bytes(&survey))?;
+    let session = Session::open(node.into(), local.login(REPLAY.port)?, &survey)?;
+    let mut player = Player::new(record, &survey, session, &stop);
+    args.selection.from.map_or(Ok(()), |from| player.skip_to(from))?;
+    println!("ready");
+    player.play(args.selection.speed)?;
+    print!("{}", Summary::of(&player).text);
+    player.session.close()?;
+    stay(local, &stop, Duration::MAX)
+}
+
+fn with_traders(args: &Args) -> Result<()> {
+    if !args.selection.is_whole() {
+        return Err("--speed, --from, --to and --symbols need --replay".to_owned().into());
+    }
+    let (file, symbols, orders) = brokers_market(SYMBOLS, BROKERS);
+    let [brokers, orders] = [BROKERS, orders].map(|count| usize::try_from(count).expect("small"));
+    let (market, stop) =
+        (Market::with_users(file, &symbols, (brokers, orders), &USERS), stop_flag()?);
+    let (mut local, node) = open(args, &market, 0)?;
+    // Whatever is traded stays in the logs, which may take half of the free space.
+    let room = free_bytes(&local.file(""))? / 2;
+    let seconds = room.checked_div(u64::from(args.rate) * LOG_BYTES_PER_ORDER);
+    for broker in (0..BROKERS).filter(|_| args.rate > 0) {
+        let mut command = network::rialto()?;
+        command
+            .args(["demo-broker", "--connect", &node.to_string(), "--secrets"])
+            .arg(local.file("secrets"));
+        let numbers =
+            [("--broker", broker), ("--brokers", BROKERS), ("--symbols", SYMBOLS), ("--seed", 1)];
+        for (name, number) in numbers
+            .into_iter()
+            .chain([("--rate", args.rate.into()), ("--duration", u32::MAX.into())])
+        {
+            command.args([name, &number.to_string()]);
+        }
+        local.run_trader(&format!("broker-{}", broker + 1), command)?;
+    }
+    println!("ready");
+    stay(local, &stop, seconds.map_or(Duration::MAX, Duration::from_secs))
+}
+
+/// Keeps the venue open until the flag is set, or for as long as its logs have room.
+fn stay(mut local: Local, stop: &AtomicBool, room: Duration) -> Result<()> {
+    let start = Instant::now();
+    while !stop.load(Ordering::Relaxed) {
+        if start.elapsed() > room {
+            local.stop()?;
+            return Err("the logs may have half of the free space by now; start again"
+                .to_owned()
+                .into());
+        }
+        local.watch(TURN)?;
+    }
+    local.stop()
+}
+
+/// Starts the venue and prints how to use it. Also returns the node's own order-entry address.
+fn open(args: &Args, market: &Market, log_bytes: u64) -> Result<(Local, SocketAddrV4)> {
+    let site = &args.site;
+    let (mut public, fix, control) =
+        (site.addresses(), site.public(9_878, 5), site.public(CONTROL_PORT.0, CONTROL_PORT.1));
+    let [ouch_listener, fix_listener, control_listener] =
+        [public.order_entry, fix, control].map(bind);
+    let (ouch_listener, fix_listener, control_listener) =
+        (ouch_listener?, fix_listener?, control_listener?);
+    let inner_feed = relay::inner_group(site.private(9_011, 7));
+    let node = Addresses {
+        order_entry: site.private(9_011, 7),
+        feed: inner_feed,
+        source: Ipv4Addr::LOCALHOST,
+        ..public
+    };
+    let (source, to_drop) = relay::start(inner_feed, (site.listen, public.feed))?;
+    public.source = source;
+
+    let mut local = Local::start(site, &node, market, log_bytes)?;
+    let connections = Arc::new(Connections::default());
+    connections.serve(ouch_listener, node.order_entry, Protocol::Ouch);
+    if !site.no_page {
+        local.serve_page(public.api, reachable(public.order_entry), &args.name)?;
+    }
+    if let Some(mut gateway) = local.service("fix", FIX)? {
+        let (inner, port) = (site.private(9_012, 8), FIX_USER.port);
+        let sessions = format!(
+            "[[session]]\ncomp_id = \"{port}\"\nport = \"{port}\"\nversion = \"FIX.4.4\"\n\
+             networks = [\"127.0.0.0/8\"]\n"
+        );
+        gateway.arg("--sessions").arg(local.write("fix.toml", &sessions)?);
+        gateway.args(["--listen", &inner.to_string(), "--connect", &node.order_entry.to_string()]);
+        local.run("fix", gateway)?;
+        connections.serve(fix_listener, inner, Protocol::Fix);
+        let (fix, password) = (reachable(fix), local.secret(port)?);
+        println!(
+            "  FIX    {fix}  FIX.4.4  SenderCompID {port}  TargetCompID RIALTO  password {password}"
+        );
+    }
+    let secret = local.secret(OPERATOR)?;
+    println!("  faults {}  secret {secret}", reachable(control));
+    let (config, secrets) = (local.file("node.toml"), local.file("secrets"));
+    Control { secret, config, secrets, connections, to_drop }.serve(control_listener);
+    local.introduce(&public, market, &[USER, USER_2])?;
+    Ok((local, node.order_entry))
+}

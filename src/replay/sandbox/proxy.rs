@@ -1,0 +1,125 @@
+//! A TCP proxy in front of OUCH and FIX, which can cut or delay the connections of a port.
+
+use std::collections::HashMap;
+use std::io::{self, Read as _, Write as _};
+use std::net::{Shutdown, SocketAddrV4, TcpListener, TcpStream};
+use std::sync::mpsc::sync_channel;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use super::FIX_USER;
+use crate::command::TURN;
+
+/// Further connections are closed at once.
+const CONNECTIONS_MAX: usize = 128;
+/// Reads that wait for their delay. Beyond them the client gets backpressure.
+const WAITING_MAX: usize = 1_024;
+const READ_BYTES: usize = 4_096;
+/// The user name in a SoupBinTCP Login Request.
+const NAME: std::ops::Range<usize> = 3..9;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Protocol {
+    Ouch,
+    Fix,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Connections(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    /// By number: the port, once it is known, and the client's socket.
+    open: HashMap<u64, (String, Arc<TcpStream>)>,
+    accepted: u64,
+    delays: HashMap<String, Duration>,
+}
+
+impl Connections {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Closes the connections of a port without a logout. Returns their number.
+    pub(super) fn cut(&self, port: &str) -> usize {
+        let state = self.state();
+        let own = state.open.values().filter(|(name, _)| name == port);
+        own.filter(|(_, client)| client.shutdown(Shutdown::Both).is_ok()).count()
+    }
+
+    /// From now on, what the port sends reaches the exchange so much later.
+    pub(super) fn delay(&self, port: &str, delay: Duration) {
+        self.state().delays.insert(port.to_owned(), delay);
+    }
+
+    /// Passes the connections of `listener` on to `inner`, until the process ends.
+    pub(super) fn serve(
+        self: &Arc<Self>,
+        listener: TcpListener,
+        inner: SocketAddrV4,
+        protocol: Protocol,
+    ) {
+        let all = Arc::clone(self);
+        thread::spawn(move || {
+            for client in listener.incoming() {
+                let Ok(client) = client.map(Arc::new) else {
+                    thread::sleep(TURN);
+                    continue;
+                };
+                let mut state = all.state();
+                if state.open.len() < CONNECTIONS_MAX {
+                    state.accepted += 1;
+                    let (number, all) = (state.accepted, Arc::clone(&all));
+                    let port = if protocol == Protocol::Fix { FIX_USER.port } else { "" };
+                    state.open.insert(number, (port.to_owned(), Arc::clone(&client)));
+                    thread::spawn(move || {
+                        let _either_side_left = all.pass(number, &client, inner);
+                        all.state().open.remove(&number);
+                    });
+                }
+            }
+        });
+    }
+
+    /// Copies in both directions until the exchange closes the connection.
+    fn pass(&self, number: u64, client: &TcpStream, inner: SocketAddrV4) -> io::Result<()> {
+        let exchange = &TcpStream::connect(inner)?;
+        client.set_nodelay(true)?;
+        exchange.set_nodelay(true)?;
+        let (send, waiting) = sync_channel::<(Instant, Vec<u8>)>(WAITING_MAX);
+        thread::scope(|scope| {
+            scope.spawn(move || {
+                let (mut client, mut head, mut buffer) = (client, Vec::new(), [0; READ_BYTES]);
+                while let Ok(count @ 1..) = client.read(&mut buffer) {
+                    head.extend(buffer[..count].iter().take(NAME.end - head.len()));
+                    let due = Instant::now() + self.delay_of(number, &head);
+                    if send.send((due, buffer[..count].to_vec())).is_err() {
+                        break;
+                    }
+                }
+            });
+            scope.spawn(move || {
+                let mut exchange = exchange;
+                let _closed = waiting.into_iter().try_for_each(|(due, bytes)| {
+                    thread::sleep(due.saturating_duration_since(Instant::now()));
+                    exchange.write_all(&bytes)
+                });
+                let _closed = exchange.shutdown(Shutdown::Write);
+            });
+            let copied = io::copy(&mut &*exchange, &mut &*client);
+            let _closed = [client, exchange].map(|socket| socket.shutdown(Shutdown::Both));
+            copied.map(drop)
+        })
+    }
+
+    /// The delay of a connection that began with `head`, from which its port is learned.
+    fn delay_of(&self, number: u64, head: &[u8]) -> Duration {
+        let State { open, delays, .. } = &mut *self.state();
+        let Some((port, _)) = open.get_mut(&number) else { return Duration::ZERO };
+        if let Some(name) = head.get(NAME).filter(|_| port.is_empty()) {
+            *port = String::from_utf8_lossy(name).trim_matches([' ', '\0']).to_uppercase();
+        }
+        delays.get(port).copied().unwrap_or_default()
+    }
+}
