@@ -69,14 +69,13 @@ fn last_message(node: &Node) -> u64 {
     last_feed_sequence(&read_log(&node.site.events()))
 }
 
-/// Lets the traders continue until a counter of the line has risen by `more`.
+/// Lets the traders continue until a counter of the line has risen by `more`, and pauses them.
 fn trade_until(traffic: &Traffic, node: &Node, counter: &str, more: u64) {
     let value = || node.stat(&format!("recovery.aeron.{counter}"));
     let end = value() + more;
-    eventually(counter, || {
-        traffic.wait(100);
-        value() >= end
-    });
+    traffic.pause(false);
+    eventually(counter, || value() >= end);
+    traffic.pause(true);
 }
 
 #[test]
@@ -195,6 +194,7 @@ mod long {
         let steady = Subscriber::aeron_rs(line, &node.site, &[]).joined();
         let traffic = Traffic::start(&node, 33);
         traffic.wait(2_000);
+        traffic.pause(true);
         let late = [Subscriber::aeron_rs(line, &node.site, &[]), Subscriber::c(line, &node.site)];
         let mut late = late.map(Subscriber::joined);
         for subscriber in &mut late {

@@ -26,6 +26,8 @@ const WINDOW: usize = 32;
 /// Several traders at work.
 pub(crate) struct Traffic {
     stop: Arc<AtomicBool>,
+    #[cfg_attr(not(feature = "aeron"), expect(dead_code))]
+    is_paused: Arc<AtomicBool>,
     threads: Vec<JoinHandle<Trader>>,
     /// Receives an item for each message that a trader receives.
     heard: Receiver<()>,
@@ -39,18 +41,24 @@ impl Traffic {
 
     /// As [`Traffic::start`], at whichever of `nodes` serves. The first has founded their cluster.
     pub(crate) fn start_at(nodes: &[Node], seed: u64) -> Self {
-        let stop = Arc::new(AtomicBool::new(false));
+        let [stop, is_paused] = [false; 2].map(|flag| Arc::new(AtomicBool::new(flag)));
         let (tell, heard) = channel();
         let trade = |(port, number): (&'static str, u64)| {
             let random = Random(seed.wrapping_mul(1_000).wrapping_add(number));
             let credentials = nodes[0].site.credentials(port);
             let addresses = nodes.iter().map(|node| node.site.order_entry).collect();
             let trader = Trader::new(port, addresses, credentials, random);
-            let (stop, tell) = (Arc::clone(&stop), tell.clone());
-            thread::spawn(move || trader.trade(&stop, &tell))
+            let (stop, is_paused, tell) = (Arc::clone(&stop), Arc::clone(&is_paused), tell.clone());
+            thread::spawn(move || trader.trade(&stop, &is_paused, &tell))
         };
         let threads = PORTS.into_iter().zip(0..).map(trade).collect();
-        Self { stop, threads, heard }
+        Self { stop, is_paused, threads, heard }
+    }
+
+    /// While paused, the traders enter no new orders. Their funds last for some 300,000.
+    #[cfg(feature = "aeron")]
+    pub(crate) fn pause(&self, is_paused: bool) {
+        self.is_paused.store(is_paused, Ordering::Relaxed);
     }
 
     /// Waits until the traders have received `count` more messages in total.
@@ -114,13 +122,14 @@ impl Trader {
         }
     }
 
-    fn trade(mut self, stop: &AtomicBool, tell: &Sender<()>) -> Self {
+    fn trade(mut self, stop: &AtomicBool, is_paused: &AtomicBool, tell: &Sender<()>) -> Self {
         loop {
             let stopping = stop.load(Ordering::Relaxed);
             if stopping && self.unanswered.is_empty() {
                 return self;
             }
-            let room = if stopping { 0 } else { WINDOW - self.unanswered.len() };
+            let is_quiet = stopping || is_paused.load(Ordering::Relaxed);
+            let room = if is_quiet { 0 } else { WINDOW - self.unanswered.len() };
             let worked = self.send(room).and_then(|()| self.hear(tell));
             if let Err(error) = worked {
                 self.lost(&error);
