@@ -264,6 +264,10 @@ pub(crate) struct Loss {
     pub(crate) is_bounded: bool,
 }
 
+impl Loss {
+    pub(crate) const OF_LINK: &str = "cut off from the brokers";
+}
+
 /// The databases and views of a host.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Views {

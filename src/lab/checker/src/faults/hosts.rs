@@ -162,7 +162,7 @@ impl Run {
         let leader = self.venue.leader()?;
         Hosts::plug(leader, network, false)?;
         let how = match network {
-            Network::Brokers => "cut off from the brokers",
+            Network::Brokers => Loss::OF_LINK,
             Network::Hosts => "cut off from the hosts",
         };
         self.lost(now(), leader, how)?;

@@ -110,9 +110,17 @@ fn reports(
     }
 }
 
-/// The step that a message answers.
-fn answered(message: &Message, record: &Fix) -> Option<Step> {
+/// The step that a message answers. `is_open` tells whether a step has no answer yet.
+fn answered(message: &Message, record: &Fix, is_open: impl Fn(u32) -> bool) -> Option<Step> {
     let id = [790, 379, 11].map(|tag| message.get(tag)).into_iter().find(|id| !id.is_empty())?;
+    // The BusinessMessageReject of a status request names the order, as the specification wants.
+    if message.get(372) == "H" {
+        let order = step_of(id)?;
+        let mut later = record.sent.range(order..).map(|(_, (_, step))| *step);
+        return later.find(|step| {
+            matches!(step.action, Action::Status { of } if of == order) && is_open(step.number)
+        });
+    }
     let (_, step) = record.sent.get(&step_of(id)?)?;
     let is_reject = ["9", "j"].contains(&message.get(35));
     let exec_types: &[&str] = match step.action {
@@ -140,7 +148,7 @@ fn requests(evidence: &Evidence, party: Party, record: &Fix, findings: &mut Vec<
         if message.is_reset() {
             known.clear();
         }
-        if let Some(step) = answered(message, record) {
+        if let Some(step) = answered(message, record, |step| !answers.contains_key(&step)) {
             answers.entry(step.number).or_default().push(message);
             let is_repeat = record.resent.contains(&step.number) || message.get(97) == "Y";
             if !is_repeat && message.at > evidence.records.upgraded {

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Evidence, Finding, demand};
+use super::{Evidence, Finding, SLACK_MS, demand};
 use crate::log::Day;
 use crate::market::OUCH;
-use crate::records::{Numbered, Time, Wire};
+use crate::records::{Loss, Numbered, Time, Wire};
 use crate::script::Action;
 
 /// A subscriber gets a lost message again if its day lasts this much longer.
@@ -73,9 +73,15 @@ fn feed(evidence: &Evidence, is_timed: bool, findings: &mut Vec<Finding>) {
     }
     // Datagrams can be lost, and hosts send them again only until the day ends.
     let Some(first) = feed.first().filter(|_| is_timed) else { return };
+    // Nobody hears a leader without a link, and it may have to wait a minute to hand over.
+    let cuts = evidence.records.losses.iter().filter(|loss| loss.how == Loss::OF_LINK);
+    let heard_after = |at| feed.iter().find(|heard| heard.at > at).map_or(0, |heard| heard.at);
+    let silences: Vec<_> = cuts.map(|cut| cut.at..heard_after(cut.at + SLACK_MS)).collect();
     for log in &evidence.logs {
         for Day { session, ended, feed, .. } in log.days.iter().filter(|d| d.began >= log.began) {
-            let owed = first.at..ended.unwrap_or(0).saturating_sub(RECOVERY_MS);
+            let end = ended.unwrap_or(0).saturating_sub(RECOVERY_MS);
+            let silence = silences.iter().find(|silence| silence.contains(&end));
+            let owed = first.at..silence.map_or(end, |silence| silence.start - SLACK_MS);
             let mut owed = feed.iter().filter(|(_, (at, _))| owed.contains(at));
             let lost = owed.find(|(number, _)| !numbers.contains(&(session, **number)));
             demand!(findings, Delivery, lost.is_none(), "the feed of {session} lacks {lost:?}");

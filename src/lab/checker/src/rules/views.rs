@@ -48,8 +48,16 @@ pub(super) fn check(evidence: &Evidence, findings: &mut Vec<Finding>) {
         );
         let untrue = views.orders.iter().find(|row| !is_true(row, log));
         same("REST's orders", untrue.map(|row| format!("{row:?}")));
-        let sorted =
-            |rows: &[FillRow]| -> BTreeMap<_, _> { rows.iter().map(|r| (r.key, *r)).collect() };
+        // Once its day is history, a busted trade has the price at which it was made.
+        let present = |row: &FillRow| match log.fills.get(&row.key) {
+            Some(fill) if row.is_busted && row.cents == fill.cents[0] => {
+                FillRow { cents: fill.price(), ..*row }
+            }
+            _ => *row,
+        };
+        let sorted = |rows: &[FillRow]| -> BTreeMap<_, _> {
+            rows.iter().map(|row| (row.key, present(row))).collect()
+        };
         same(
             "REST's fills",
             difference(sorted(&views.fills).into_values(), fills(log, 0..u64::MAX)),
