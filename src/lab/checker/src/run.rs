@@ -1,5 +1,6 @@
 //! One run: builds the venue, lets faults happen while clients trade, and brings it to rest.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
@@ -187,6 +188,20 @@ impl Run {
     pub(crate) fn await_trading(&mut self) -> Result<(), Failure> {
         let (shared, since) = (&self.shared, now());
         self.venue.until("all clients trade", |_| all_trade(shared, since))
+    }
+
+    /// Waits until all hosts have the same days in their archives. New hosts fetch them one by one,
+    /// and a disk that is lost before that may have the only copy.
+    pub(crate) fn await_copies(&mut self) -> Result<(), Failure> {
+        let days = |host| -> BTreeSet<_> {
+            let entries = fs::read_dir(self.shared.site.data(host).join("archive"));
+            entries.into_iter().flatten().flatten().map(|entry| entry.file_name()).collect()
+        };
+        self.venue.until("all hosts have the archive", |_| {
+            let [first, others @ ..] = HOSTS.map(days);
+            let is_equal = others.iter().all(|other| *other == first);
+            if is_equal { Ok(()) } else { Err("a host lacks days".into()) }
+        })
     }
 
     /// Lets clients trade until all have done enough, then ends the day and waits until nothing is

@@ -65,6 +65,9 @@ impl Fault {
 
 impl Run {
     pub(crate) fn cause(&mut self, fault: Fault) -> Result<(), Failure> {
+        if matches!(fault, Fault::DestroyLeader | Fault::DestroyFollower | Fault::Image) {
+            self.await_copies()?;
+        }
         match fault {
             Fault::DestroyLeader => self.destroy(true),
             Fault::DestroyFollower => self.destroy(false),
