@@ -204,8 +204,6 @@ impl ClusterPortTable {
             let rule = "is only for kernel sockets: with [cluster.dpdk] that port sends the group";
             return Err(source.broken("cluster.aeron.interface", interface, rule));
         }
-        let is_udp = around.cluster.transport == ClusterTransport::Udp;
-        source.rule(is_udp, key, &said, "is for transport = \"udp\"")?;
         let prefix = prefix.or(path.network.map(Ipv4Network::prefix)).unwrap_or(PREFIX_DEFAULT);
         in_range(source, "cluster.dpdk.prefix", prefix, &(1..=31))?;
         let port = ClusterPort { dpdk, prefix, gateway };

@@ -327,6 +327,26 @@ mod long {
         });
     }
 
+    #[cfg(feature = "aeron")]
+    #[test]
+    fn orders_replicated_over_aeron_make_no_system_call_on_any_host() {
+        apart(&[LAB], || {
+            let cluster = Cluster::start(&format!(
+                "{SPINNING}
+                 cluster.transport = 'aeron'
+                 cluster.aeron = {{ group = '239.9.8.1:9300', directory = 'SHARED/aeron-HOST' }}"
+            ));
+            cluster.trade_without_system_calls();
+        });
+    }
+
+    #[cfg(feature = "aeron")]
+    #[test]
+    fn aeron_over_a_second_port_replicates_with_aeron_on_kernel_sockets() {
+        let aeron = "aeron = { group = '239.9.8.1:9300', directory = 'SHARED/aeron-HOST' }";
+        apart(&[LAB], || trade_beside_kernel_sockets(&format!("transport = 'aeron'\n{aeron}")));
+    }
+
     #[test]
     fn a_flood_at_the_brokers_port_causes_no_election() {
         apart(&[LAB], || {

@@ -81,7 +81,7 @@ mod long {
     #[cfg(feature = "dpdk")]
     #[test]
     fn with_each_transport_over_dpdk_a_failed_leader_is_replaced_without_losing_an_order() {
-        for transport in ["udp", "udp-multicast"] {
+        for transport in ["udp", "udp-multicast", "aeron", "aeron-unicast"] {
             drill(
                 transport,
                 [1, 1, 1, 1],

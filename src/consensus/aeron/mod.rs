@@ -11,7 +11,7 @@ mod channel;
 mod inlet;
 
 use std::net::{Ipv4Addr, SocketAddrV4};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use channel::Stream;
@@ -157,9 +157,29 @@ impl AeronTransport {
         Self::with(config, Silence::USUAL)
     }
 
+    /// As [`AeronTransport::new`], with another function in the place of [`Driver::start`].
+    ///
+    /// # Errors
+    /// [`AeronError`].
+    #[doc(hidden)]
+    pub fn with_driver(
+        config: &AeronConfig,
+        start: impl FnOnce(&Path, u64, Duration) -> Result<Driver, AeronError>,
+    ) -> Result<Self, AeronError> {
+        Self::start(config, Silence::USUAL, start)
+    }
+
     fn with(config: &AeronConfig, silence: Silence) -> Result<Self, AeronError> {
+        Self::start(config, silence, Driver::start)
+    }
+
+    fn start(
+        config: &AeronConfig,
+        silence: Silence,
+        start: impl FnOnce(&Path, u64, Duration) -> Result<Driver, AeronError>,
+    ) -> Result<Self, AeronError> {
         config.check()?;
-        let driver = Driver::start(&config.directory, config.stream_bytes(), silence.stream)?;
+        let driver = start(&config.directory, config.stream_bytes(), silence.stream)?;
         let channel = config.payload_out(silence);
         let payload = driver.publication(&channel, Stream::Payload.number(config.host))?;
         let sending = driver.sending(&channel, &payload)?;

@@ -16,6 +16,8 @@ use rusteron_media_driver::{
 use socket2::{Domain, Socket, Type};
 
 use super::{AeronError, directory};
+#[cfg(feature = "dpdk")]
+use crate::dpdk::aeron::{Bindings, Datagrams};
 
 /// Socket buffer to request from the kernel, and maximum number of bytes that a sender has in
 /// flight: a quarter of a second of payloads at 8 MB/s. The window must fit into the socket's
@@ -58,6 +60,9 @@ pub struct Driver {
     counters: AeronCountersReader,
     client: Aeron,
     media: AeronDriver,
+    /// The port that the driver uses instead of kernel sockets.
+    #[cfg(feature = "dpdk")]
+    port: Option<Bindings>,
     /// Shows other processes that the directory is in use.
     _lock: File,
     directory: PathBuf,
@@ -98,9 +103,38 @@ impl Driver {
     /// silent for `silence`.
     #[doc(hidden)]
     pub fn start(directory: &Path, bytes: u64, silence: Duration) -> Result<Self, AeronError> {
+        Self::start_with(directory, bytes, silence, (WINDOW_BYTES, |_| ()))
+    }
+
+    /// As [`Driver::start`], over a port with this number of receive descriptors instead of kernel
+    /// sockets.
+    #[cfg(feature = "dpdk")]
+    #[doc(hidden)]
+    pub fn start_over(
+        (port, descriptors): (impl Datagrams + 'static, u16),
+        directory: &Path,
+        bytes: u64,
+        silence: Duration,
+    ) -> Result<Self, AeronError> {
+        // A full window leaves more than half of the receive ring to the other streams.
+        let window = usize::from(descriptors) * 512;
+        let port = Bindings::new(Box::new(port), window);
+        let install = |context: &AeronDriverContext| port.install(context);
+        let driver = Self::start_with(directory, bytes, silence, (window, install))?;
+        Ok(Self { port: Some(port), ..driver })
+    }
+
+    /// `adapt` changes the driver's context before the start.
+    fn start_with(
+        directory: &Path,
+        bytes: u64,
+        silence: Duration,
+        (window_max, adapt): (usize, impl Fn(&AeronDriverContext)),
+    ) -> Result<Self, AeronError> {
         directory::clear(directory)?;
         directory::check_room(directory, bytes + DRIVER_BYTES)?;
-        let window = window_bytes().map_err(|source| AeronError::Socket { source })?;
+        let window =
+            window_bytes().map_err(|source| AeronError::Socket { source })?.min(window_max);
         let path = directory.to_str().and_then(|path| CString::new(path).ok());
         let path = path.ok_or_else(|| AeronError::Path(directory.into()))?;
         let failed =
@@ -129,6 +163,7 @@ impl Driver {
             context.set_client_liveness_timeout_ns(nanos(NEVER))?;
             context.set_publication_unblock_timeout_ns(2 * nanos(NEVER))?;
             context.set_driver_timeout_ms(nanos(NEVER) / 1_000_000)?;
+            adapt(&context);
             let driver = AeronDriver::new(&context)?;
             driver.start(true)?;
             let context = AeronContext::new()?;
@@ -144,6 +179,8 @@ impl Driver {
             counters: client.counters_reader(),
             client,
             media,
+            #[cfg(feature = "dpdk")]
+            port: None,
             _lock: directory::lock(directory)?,
             directory: directory.into(),
             errors_seen: 0,
@@ -163,7 +200,11 @@ impl Driver {
     /// [`AeronError::Stopped`].
     pub fn step(&self) -> Result<usize, AeronError> {
         let stopped = |source| AeronError::Stopped { said: said(&source) };
+        #[cfg(feature = "dpdk")]
+        self.port.iter().for_each(Bindings::receive);
         let work = self.media.main_do_work().map_err(stopped)?;
+        #[cfg(feature = "dpdk")]
+        self.port.iter().for_each(Bindings::flush);
         let more = self.client.main_do_work().map_err(stopped)?;
         Ok(usize::try_from(work).unwrap_or(0) + usize::try_from(more).unwrap_or(0))
     }

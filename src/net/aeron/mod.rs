@@ -3,6 +3,8 @@
 mod directory;
 mod driver;
 mod feed;
+#[cfg(feature = "dpdk")]
+mod port;
 
 use std::io;
 use std::path::PathBuf;

@@ -3,6 +3,8 @@
 //! Safe types over the C shim in `dpdk-sys`. A process can start EAL only once.
 #![allow(unsafe_code)]
 
+#[cfg(feature = "aeron")]
+pub(crate) mod aeron;
 mod card;
 pub(crate) mod drivers;
 mod eal;

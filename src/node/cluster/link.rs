@@ -10,6 +10,8 @@ use rialto_config::{ClusterTransport, Config, Peer, Replication};
 use rialto_consensus::aeron::{AeronConfig, AeronTransport, PayloadStream};
 use rialto_consensus::udp::{BatchCounters, Sockets, UdpConfig, UdpTransport, Wire};
 use rialto_consensus::{PayloadMode, Transport};
+#[cfg(all(feature = "aeron", feature = "dpdk"))]
+use rialto_net::aeron::Driver;
 #[cfg(feature = "aeron")]
 use rialto_runtime::agent::AgentError;
 use rialto_runtime::agent::{WorkResult, steady_time};
@@ -246,5 +248,13 @@ fn over_aeron(
         payload,
         mtu,
     };
+    #[cfg(feature = "dpdk")]
+    if let Some(port) = port::open(config, *bind.ip())? {
+        let descriptors = config.replication().port.as_ref().map_or(0, |it| it.dpdk.rx_descriptors);
+        let start = |directory: &_, bytes, silence| {
+            Driver::start_over((port, descriptors), directory, bytes, silence)
+        };
+        return Ok(Box::new(AeronTransport::with_driver(&settings, start)?));
+    }
     Ok(Box::new(AeronTransport::new(&settings)?))
 }
