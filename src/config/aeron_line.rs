@@ -78,7 +78,8 @@ mod tests {
 
     fn parse(keys: &str) -> Result<AeronLine, String> {
         let text = format!(
-            "{MINIMAL}[recovery]\nsecond_line = '239.9.9.14:9100'\n[recovery.aeron]\n{keys}"
+            "{MINIMAL}[recovery]\nsecond_line = '239.9.9.14:9100'\n\
+             requests = '127.0.0.1:9101'\n[recovery.aeron]\n{keys}"
         );
         let config = Config::parse(Path::new("node.toml"), &text).map_err(|e| e.to_string())?;
         Ok(config.recovery().unwrap().aeron.clone().unwrap())
@@ -95,6 +96,7 @@ mod tests {
         for (keys, said) in [
             ("", "recovery.aeron.group or control_port = (neither is set)"),
             ("group = '239.9.9.11:9100'\ncontrol_port = 1", "(both are set)"),
+            ("control_port = 9101", "is the port of recovery.requests"),
             ("group = '239.9.9.12:9100'", "whose last number is odd"),
             ("group = '239.9.9.9:9100'", "the group of another line"),
             ("group = '239.9.9.13:9100'", "the group of another line"),

@@ -89,7 +89,7 @@ impl RecoveryTable {
             let rule = "must be an IPv4 address and a port, such as 10.9.0.1:9101";
             text.map(|text| parsed(source, key, &text, rule)).transpose()
         };
-        let requests = address("recovery.requests", self.requests)?;
+        let requests: Option<SocketAddrV4> = address("recovery.requests", self.requests)?;
         let snapshots = address("recovery.snapshots", self.snapshots)?;
         let rule = "must be a multicast address and a port, such as 239.9.9.10:9100, and not the \
                     group of [feed]";
@@ -125,6 +125,11 @@ impl RecoveryTable {
         source.rule(is_sound, "recovery.price_decimals", price_decimals, rule)?;
         let groups = [feed.map(|feed| feed.group), second_line];
         let aeron = self.aeron.map(|table| table.prove(source, groups)).transpose()?;
+        if let Some(AeronLine { group: None, port, .. }) = aeron {
+            let is_free = requests.is_none_or(|requests| requests.port() != port);
+            let rule = "is the port of recovery.requests: choose another";
+            source.rule(is_free, "recovery.aeron.control_port", port, rule)?;
+        }
         let is_any = requests.or(snapshots).or(second_line).is_some() || aeron.is_some();
         let rule = "must have at least one of requests, snapshots, second_line and aeron";
         source.rule(is_any, "recovery", quoted(""), rule)?;

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use super::dpdk::PortTable;
 use super::error::{ConfigError, Source};
 use super::table::{in_range, parsed, quoted};
-use super::{Backend, Cluster, ClusterTransport, Dpdk, PayloadStream, Service};
+use super::{Backend, Cluster, ClusterTransport, Dpdk, PayloadStream, Recovery, Service};
 
 /// The path of the messages between the nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -81,6 +81,7 @@ pub(super) struct Surroundings<'a> {
     pub(super) host: u32,
     pub(super) cluster: &'a Cluster,
     pub(super) service: Option<&'a Service>,
+    pub(super) recovery: Option<&'a Recovery>,
     pub(super) is_venue: bool,
 }
 
@@ -90,15 +91,21 @@ impl ReplicationKeys {
         source: &Source,
         around: Surroundings<'_>,
     ) -> Result<Replication, ConfigError> {
-        let Surroundings { cluster, service, .. } = around;
-        let group = self.group.map(|text| group(source, &text, cluster, service)).transpose()?;
+        let cluster = around.cluster;
+        let group = self.group.map(|text| group(source, &text, cluster)).transpose()?;
+        if let Some(group) = group {
+            around.check_apart(source, group, false)?;
+        }
         if let Some(ttl) = self.ttl {
             source.rule(group.is_some(), "cluster.ttl", ttl, "is only for cluster.group")?;
             source.rule(ttl > 0, "cluster.ttl", ttl, "must be at least 1")?;
         }
         let ttl = match &cluster.transport {
             ClusterTransport::Aeron(aeron) => match aeron.payload {
-                PayloadStream::Multicast { ttl, .. } => ttl,
+                PayloadStream::Multicast { group, ttl, .. } => {
+                    around.check_apart(source, group, true)?;
+                    ttl
+                }
                 PayloadStream::Destinations { .. } => 1,
             },
             ClusterTransport::Udp => self.ttl.unwrap_or(1),
@@ -115,12 +122,38 @@ impl ReplicationKeys {
     }
 }
 
-fn group(
-    source: &Source,
-    text: &str,
-    cluster: &Cluster,
-    service: Option<&Service>,
-) -> Result<SocketAddrV4, ConfigError> {
+impl Surroundings<'_> {
+    /// Refuses a group of replication that subscribers of the feed receive. Aeron also uses the
+    /// address after its group.
+    fn check_apart(
+        self,
+        source: &Source,
+        group: SocketAddrV4,
+        is_aeron: bool,
+    ) -> Result<(), ConfigError> {
+        let key = if is_aeron { "cluster.aeron.group" } else { "cluster.group" };
+        let lines = [
+            ("feed.group", self.service.map(|service| service.feed.group), false),
+            ("recovery.second_line", self.recovery.and_then(|it| it.second_line), false),
+            ("recovery.aeron.group", self.recovery.and_then(|it| it.aeron.as_ref()?.group), true),
+        ];
+        for (other, line, is_aeron_line) in lines {
+            let Some(line) = line else { continue };
+            let [ours, theirs] = [group, line].map(|at| at.ip().to_bits());
+            let overlaps =
+                ours <= theirs + u32::from(is_aeron_line) && theirs <= ours + u32::from(is_aeron);
+            // Releases accepted this pair, which must go on working if the ports differ.
+            let is_tolerated = is_aeron && !is_aeron_line && group.port() != line.port();
+            let rule = format_args!(
+                "must have another address than {other}, whose subscribers would get all orders"
+            );
+            source.rule(!overlaps || is_tolerated, key, group, rule)?;
+        }
+        Ok(())
+    }
+}
+
+fn group(source: &Source, text: &str, cluster: &Cluster) -> Result<SocketAddrV4, ConfigError> {
     let key = "cluster.group";
     let rule = "is for transport = \"udp\": Aeron has cluster.aeron.group";
     source.rule(cluster.transport == ClusterTransport::Udp, key, quoted(text), rule)?;
@@ -129,9 +162,6 @@ fn group(
     let group: SocketAddrV4 = parsed(source, key, text, rule)?;
     let is_one = group.ip().is_multicast() && group.ip().octets()[..3] != [224, 0, 0];
     source.rule(is_one && group.port() != 0, key, group, rule)?;
-    let rule = "must have another address than feed.group, whose subscribers would get all orders";
-    let is_own = service.is_none_or(|service| service.feed.group.ip() != group.ip());
-    source.rule(is_own, key, group, rule)?;
     Ok(group)
 }
 

@@ -232,7 +232,8 @@ impl File {
         let placement = self.placement.prove(source, service.as_ref())?;
         let replication = keys.zip(cluster.as_ref()).map(|(keys, cluster)| {
             let (service, is_venue) = (service.as_ref(), self.venue.is_some());
-            keys.prove(source, Surroundings { host: node.id, cluster, service, is_venue })
+            let (host, recovery) = (node.id, recovery.as_ref());
+            keys.prove(source, Surroundings { host, cluster, service, recovery, is_venue })
         });
         let config = Config {
             replication: replication.transpose()?.unwrap_or_default(),

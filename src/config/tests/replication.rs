@@ -42,6 +42,27 @@ fn a_group_is_a_multicast_address_of_its_own() {
     }
 }
 
+#[cfg(feature = "aeron")]
+#[test]
+fn no_line_of_the_feed_shares_an_address_with_replication() {
+    let lines = "[recovery]\nsecond_line = '239.9.9.22:9100'\naeron.group = '239.9.9.11:9100'";
+    let aeron = "transport = 'aeron'\naeron.group";
+    for (key, group, line) in [
+        ("group", "239.9.9.11:9300", "recovery.aeron.group"),
+        ("group", "239.9.9.12:9100", "recovery.aeron.group"),
+        ("group", "239.9.9.22:9300", "recovery.second_line"),
+        (aeron, "239.9.9.9:9100", "feed.group"),
+        (aeron, "239.9.9.11:9300", "recovery.aeron.group"),
+        (aeron, "239.9.9.21:9100", "recovery.second_line"),
+    ] {
+        let name = key.lines().last().unwrap();
+        let said = format!("cluster.{name} = {group}: must have another address than {line},");
+        refuses(&format!("{key} = '{group}'\n{lines}"), &said);
+    }
+    assert_eq!(path(&format!("{aeron} = '239.9.9.9:9300'\n{lines}")).ttl, 1);
+    assert!(path(&format!("group = '239.9.9.13:9100'\n{lines}")).group.is_some());
+}
+
 #[test]
 fn a_network_gives_each_host_an_address_with_its_host_bits() {
     let member = "10.9.1.3:9200".parse().unwrap();
