@@ -201,7 +201,10 @@ impl Tables {
                 ("control.directory", &config.control().directory),
                 ("control.cluster_key_file", &config.control().cluster_key_file),
                 ("venue.directory", &directory),
-            ] {
+            ]
+            .into_iter()
+            .chain(config.network().capture.iter().map(|it| ("dpdk.capture.file", &it.file)))
+            {
                 let rule =
                     format_args!("must not be in {}, which all companions read", open.display());
                 source.rule(!private.starts_with(open), key, private.display(), rule)?;
@@ -218,6 +221,9 @@ impl Tables {
         }
         let own_file = peer.is_none().then(|| file("applications/applications.db"));
         let allow = entry.iter().flat_map(|entry| &entry.allow).map(ToString::to_string);
+        // The brokers of a DPDK port cannot reach a gateway on loopback; nobody else could log on.
+        let is_local = address.is_none() && entry.is_some_and(|it| it.backend == Backend::Dpdk);
+        let allow = allow.chain(is_local.then(|| "127.0.0.0/8".to_owned()));
         Ok(Venue {
             address,
             host_address,

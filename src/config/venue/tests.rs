@@ -146,3 +146,19 @@ fn errors_name_key_and_rule_and_no_password() {
     let said = parse(CLUSTER, &Host::new(1, "/data".into())).unwrap_err().to_string();
     assert!(said.contains("set `interface` in host.toml"), "{said}");
 }
+
+#[cfg(feature = "dpdk")]
+#[test]
+fn beside_a_dpdk_port_fix_serves_its_own_host_and_no_companion_reads_the_capture() {
+    let text =
+        "order_entry = { backend = 'dpdk', listen = '10.9.0.1:9001', allow = ['10.9.0.0/24'] }
+        dpdk.device = 'net_ring0'
+        fix.session = [{ comp_id = 'ALFA', port = 'ALFA01' }]
+        [venue]";
+    let lone = Host::new(1, "/data".into());
+    let config = parse(text, &lone).unwrap();
+    assert_eq!(config.venue().unwrap().fix.sessions[0].networks, ["10.9.0.0/24", "127.0.0.0/8"]);
+    let said = parse(&format!("dpdk.capture.file = '/data/logs/port.pcap'\n{text}"), &lone);
+    let said = said.unwrap_err().to_string();
+    assert!(said.contains("dpdk.capture.file") && said.contains("all companions read"), "{said}");
+}

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::io;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rialto_event_store::TailState;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
@@ -41,6 +41,8 @@ const REJECT_DELAY: Duration = Duration::from_secs(1);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause after a failed `accept`, which usually means that file descriptors have run out.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
+/// Least time between two warnings of refused connections, which anybody can cause.
+const WARNING_PAUSE: Duration = Duration::from_secs(10);
 
 pub(crate) struct Listener {
     tls: Option<TlsAcceptor>,
@@ -83,6 +85,7 @@ impl Listener {
 
     /// Accepts connections, and never returns.
     pub(crate) async fn run(self: Arc<Self>, socket: TcpListener) {
+        let mut quiet_until = Instant::now();
         loop {
             let (stream, peer) = match socket.accept().await {
                 Ok(accepted) => accepted,
@@ -99,10 +102,16 @@ impl Listener {
             }
             let is_allowed = self.gateway.allows(address);
             if !is_allowed || !self.pending_logons.try_add(address) {
-                COUNTS.refused_connections.add(usize::from(!self.may_be_probe(&stream)));
+                let counts = !self.may_be_probe(&stream);
+                COUNTS.refused_connections.add(usize::from(counts));
                 let why =
                     if is_allowed { "too many pending logons" } else { "not in an allowlist" };
-                tracing::debug!(target: LOG_TARGET, "connection from {address} closed: {why}");
+                if counts && Instant::now() >= quiet_until {
+                    quiet_until = Instant::now() + WARNING_PAUSE;
+                    tracing::warn!(target: LOG_TARGET, "connection from {address} closed: {why}");
+                } else {
+                    tracing::debug!(target: LOG_TARGET, "connection from {address} closed: {why}");
+                }
                 continue;
             }
             tokio::spawn(Arc::clone(&self).serve(stream, address));
