@@ -27,7 +27,7 @@ impl Troubles {
     pub const DISK_LOW: Self = Self(8);
     /// The disk is so full that the node should not lead.
     pub const DISK_FULL: Self = Self(16);
-    /// The interface of order entry has no link.
+    /// The interface of order entry or a DPDK port has no link.
     pub const NO_LINK: Self = Self(32);
 
     /// These troubles, and `other` if `is_so`.
@@ -61,7 +61,7 @@ impl fmt::Display for Troubles {
         let disk = if self.has(Self::DISK_FULL) { "disk full" } else { "disk nearly full" };
         let names = [
             (Self(u32::MAX << 6), "a trouble that only a later release knows"),
-            (Self::NO_LINK, "no link to the brokers"),
+            (Self::NO_LINK, "no link at one of its ports"),
             (Self::DISK_FULL.with(Self::DISK_LOW, true), disk),
             (Self::LAG, "lags or hangs"),
             (Self::CERTIFICATE, "certificate expired"),

@@ -59,7 +59,8 @@ impl Line for Aeron {
                 }
                 AeronNotice::Lost(publisher) => {
                     self.lost += 1;
-                    writeln!(out, "publisher {publisher} lost: it ended, or is too far ahead")?;
+                    let why = "it ended or is too far ahead, or this host stalled for 2 s";
+                    writeln!(out, "publisher {publisher} lost: {why}")?;
                 }
                 AeronNotice::Error(error) => eprintln!("Aeron: {error}"),
                 _ => {}

@@ -45,7 +45,7 @@ fn without_port(device: &str) -> DpdkError {
     let why = match (missing, interface) {
         (Some(interface), _) => format!(
             "there is no interface {interface}: `ip link` lists the interfaces of this network \
-             namespace; set dpdk.device to one of them"
+             namespace; name one of them in the key `device`"
         ),
         (None, Some(interface)) if !may_use_interfaces() => format!(
             "this process may not use interface {interface}: it needs the capabilities \

@@ -262,7 +262,7 @@ fn leader(facts: &Facts) -> Option<Outcome> {
 fn link(facts: &Facts) -> Option<Outcome> {
     let remedy = "repair its cable, switch port or interface; in a cluster, make another voter fit";
     let is_down = facts.serving_troubles().has(Troubles::NO_LINK);
-    is_down.then(|| failed("the node that serves has no link to the brokers", remedy))
+    is_down.then(|| failed("the node that serves has no link at one of its ports", remedy))
 }
 
 fn commits(facts: &Facts) -> Option<Outcome> {
