@@ -113,6 +113,8 @@ impl Percentiles {
 /// The longest time to wait for an answer. A busy machine can lose a segment several times, and TCP
 /// doubles its time to the next attempt each time.
 pub(super) const ANSWER_MAX: Duration = Duration::from_secs(20);
+/// After this time the first echo over UDP counts as dropped.
+const ARP_PATIENCE: Duration = Duration::from_secs(3);
 /// Time between two login attempts while the day is not open.
 const PAUSE_OPENING: Duration = Duration::from_millis(10);
 /// The heartbeat timeout that the client requests: the longest possible, because a session waits
@@ -206,6 +208,8 @@ fn measure<W: Wire>(
         echo_sampler.warm_up(args.samples, || echoed(&mut echoes[next(args.echoes.into())]))?;
     }
     if let Some(wire) = &mut datagrams {
+        // The node drops its first answer if it must ask for this host's MAC address.
+        echoed_within(wire, ARP_PATIENCE).or_else(|_| echoed(wire))?;
         datagram_sampler.warm_up(args.samples, || echoed(wire))?;
     }
     let mut order = || sessions[next(count)].accepted(args.keep);
@@ -303,6 +307,10 @@ pub(super) fn login_when_open<W: Wire>(
 
 /// Sends as many bytes as an order's packet has, and waits until all are back.
 fn echoed(wire: &mut impl Wire) -> Result<Duration, BenchError> {
+    echoed_within(wire, ANSWER_MAX)
+}
+
+fn echoed_within(wire: &mut impl Wire, patience: Duration) -> Result<Duration, BenchError> {
     let sent = [b'e'; PACKET_BYTES];
     let mut answer = [0; PACKET_BYTES];
     // Like a session, first reads what arrived during the turns of others.
@@ -315,7 +323,7 @@ fn echoed(wire: &mut impl Wire) -> Result<Duration, BenchError> {
         if have == answer.len() {
             return Ok(elapsed);
         }
-        if elapsed > ANSWER_MAX {
+        if elapsed > patience {
             return Err(silence("echo"));
         }
     }

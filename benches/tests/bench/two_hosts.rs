@@ -16,12 +16,17 @@ const CARD: &str = "--address 10.9.0.1 --card net_af_packet0,iface=rialto0";
 
 /// Runs a benchmark on the node's host.
 fn between_hosts(arguments: &str) -> Output {
+    in_lab(r#"exec "$0" "$@""#, arguments)
+}
+
+/// `script` gets the benchmark's command line.
+fn in_lab(script: &str, arguments: &str) -> Output {
     let rialto = Path::new(BENCH).with_file_name("rialto");
     let mut lab = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../hwconfig/lab.sh"));
     // The benchmark names its directories after its process, which is number 1 in every lab.
     let files = tempfile::tempdir().unwrap();
     lab.env("TMPDIR", files.path());
-    lab.args(["sh", "-c", "mount -t tmpfs none /dev/shm && exec \"$0\" \"$@\""]);
+    lab.args(["sh", "-c", &format!("mount -t tmpfs none /dev/shm && {script}")]);
     lab.arg(BENCH).args(arguments.split(' '));
     lab.arg("--remote").arg(format!("ip netns exec brokers {}", rialto.display()));
     lab.output().unwrap()
@@ -76,6 +81,14 @@ fn wrong_addresses_are_explained() {
 
 mod long {
     use super::*;
+
+    #[test]
+    fn a_second_run_finds_the_node_in_the_brokers_arp_cache() {
+        let (_alone, twice) = (alone(), r#""$0" "$@" && "$0" "$@""#);
+        let arguments = format!("wire --rounds 1 --samples 100 {CARD} --remote-address 10.9.0.2");
+        let output = in_lab(twice, &arguments);
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    }
 
     #[test]
     fn the_brokers_have_a_dpdk_port_too() {
