@@ -174,7 +174,9 @@ class Guest:
                 -netdev socket,id=cable{at},fd={cable.far_end.fileno()}
                 -device {card},id=card{at},bus=slot{at},netdev=cable{at},mac=52:54:00:09:00:1{at}"""
         init = SYSTEMD if self.server else "-- /plain"
-        line = f"console=ttyS0 quiet panic=-1 mitigations=off {self.parameters} {init}"
+        # On a busy machine the kernel's check of its timer fails, and it panics.
+        line = "console=ttyS0 quiet panic=-1 mitigations=off no_timer_check"
+        line += f" {self.parameters} {init}"
         return [*words.split(), "-append", line]
 
     def boot(self) -> None:
