@@ -190,7 +190,8 @@ impl Handler<'_, '_> {
             }
             return Ok(());
         }
-        if self.is_of_previous_day(original) {
+        // It was carried out then. One that was not is rejected below, for its unknown order.
+        if self.is_of_previous_day(original) && self.may_be_of_previous_day(id) {
             return Ok(());
         }
         let now = now();

@@ -6,7 +6,7 @@ use rialto_site::eventually;
 
 use crate::broker::Broker;
 use crate::client::{Client, value};
-use crate::requests::{buy, cancel};
+use crate::requests::{buy, cancel, replace};
 use crate::site::Site;
 use crate::trading::beta_offers;
 
@@ -123,4 +123,19 @@ fn a_request_that_is_resent_between_two_days_does_not_wait_for_the_next() {
     let mut broker = site.alfa();
     assert_eq!(broker.ask(buy("late", 1, "24") + " 97=Y").all([150, 103]), ["8", "2"]);
     assert_eq!(broker.ask(cancel("stop", "late") + " 97=Y").all([35, 102]), ["9", "1"]);
+}
+
+#[test]
+fn a_replace_that_is_resent_on_the_next_day_is_rejected_unless_it_was_carried_out() {
+    let site = Site::new();
+    let mut broker = site.alfa();
+    broker.answers([buy("a", 1, "24"), buy("b", 1, "24"), replace("done", "a", 2, "24")]);
+    site.exchange.operate(&["day-end"]).unwrap();
+    assert_eq!([broker.receive(), broker.receive()].map(|end| end.get(150) == "C"), [true; 2]);
+    await_ports(&site, 0);
+    site.exchange.operate(&["day-start"]).unwrap();
+    await_ports(&site, 2);
+    let resent = [("done", "a"), ("lost", "b")].map(|(id, of)| replace(id, of, 2, "24") + " 43=Y");
+    broker.together(&resent);
+    assert_eq!(broker.receive().all([35, 11, 102]), ["9", "lost", "1"]);
 }
