@@ -37,7 +37,7 @@ part() {
         package) PROFILE=dev hwconfig/deb.sh ;;
         guests)
             rm -f target/debian/rialto_*.deb
-            PROFILE=dev TRY=no hwconfig/deb.sh
+            TRY=no hwconfig/deb.sh
             hwconfig/lab.sh python3 -B tests/guests/stories.py target/debian/rialto_*.deb
             ;;
         dependencies) cargo deny --workspace --all-features --locked check bans licenses sources ;;
