@@ -69,7 +69,7 @@ struct State {
     last_port: u16,
 }
 
-/// What a kernel socket would be. Transports and pollers are known by their addresses in memory.
+/// A bound UDP address of the port. Transports and pollers are identified by their pointers.
 struct Socket {
     transport: usize,
     local: SocketAddrV4,

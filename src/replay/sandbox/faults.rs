@@ -97,7 +97,7 @@ pub(super) fn request(args: &FaultArgs) -> Result<()> {
     Ok(())
 }
 
-/// What causes the faults.
+/// The server that injects faults on request.
 #[derive(Debug)]
 pub(super) struct Control {
     /// That of the node's operator.
