@@ -196,7 +196,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 self.change_members(entry.index)?;
             }
         }
-        self.raft.advance_apply_to(last.index);
+        if last.index > self.raft.raft.raft_log.applied {
+            self.raft.advance_apply_to(last.index);
+        }
         self.commit(last.index);
         Ok(())
     }
@@ -213,6 +215,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let decided = self.committed + 1..=self.raft.raft.raft_log.committed;
         let ahead = decided.take_while(|at| self.log().header(*at).is_some_and(|h| !is_change(h)));
         if let Some(last) = ahead.last() {
+            // Retention may now delete these frames, and before an election Raft reads all that it
+            // has not applied. `advance_apply_to` takes only an index that is durable here.
+            self.raft.raft.raft_log.applied = last;
             self.commit(last);
         }
     }

@@ -59,6 +59,12 @@ fn seeds_have_no_violation_and_all_nodes_converge() {
 }
 
 #[test]
+fn a_former_leader_campaigns_after_frames_that_it_committed_ahead_of_its_disk_were_retired() {
+    let outcome = run(&Plan::new(273, 10));
+    assert!(outcome.violations.is_empty() && outcome.converged, "{:?}", outcome.violations);
+}
+
+#[test]
 fn equal_seeds_give_equal_runs_and_others_differ() {
     let runs = [5, 5, 6].map(|seed| run(&Plan::new(seed, SECONDS)));
     assert_eq!(runs[0], runs[1]);
