@@ -12,13 +12,13 @@ mod inlet;
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use channel::Stream;
 use inlet::Inlet;
 pub use rialto_net::aeron::AeronError;
 use rialto_net::aeron::{Driver, Sending};
-use rialto_runtime::log::warn;
+use rialto_runtime::log::{info, warn};
 use rusteron_media_driver::{AeronExclusivePublication, AeronOfferError, AeronSubscription};
 
 use super::{Transport, codec};
@@ -36,6 +36,8 @@ const IP_AND_UDP_BYTES: usize = 20 + 8;
 const PARTS_AT_ONCE_MAX: usize = 64;
 /// Attempts to offer a message while the driver switches to its next term.
 const OFFERS_MAX: usize = 3;
+/// Time for which payloads go to each host directly until the log says so.
+const DIRECTLY_BEFORE_WARNING: Duration = Duration::from_secs(2);
 
 /// Times of silence after which hosts count as gone.
 #[derive(Clone, Copy, Debug)]
@@ -123,6 +125,7 @@ pub struct AeronTransport {
     sending: Sending,
     /// End position of the last payload that the stream accepted but holds back.
     held_back: i64,
+    route: Route,
     peers: Vec<Peer>,
     sources: Vec<Source>,
     /// Index of the source to read next, in round-robin order.
@@ -131,6 +134,16 @@ pub struct AeronTransport {
     config: AeronConfig,
     // Dropped last, because the streams belong to the driver.
     driver: Driver,
+}
+
+/// How the last payload was sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Route {
+    Stream,
+    /// To each host, as all payloads since this time.
+    Directly(Instant),
+    /// To each host, and the log has said so.
+    Warned,
 }
 
 #[derive(Debug)]
@@ -187,6 +200,7 @@ impl AeronTransport {
             payload,
             sending,
             held_back: 0,
+            route: Route::Stream,
             peers: Vec::new(),
             sources: Vec::new(),
             turn: 0,
@@ -303,6 +317,23 @@ impl AeronTransport {
         &self.counters
     }
 
+    /// Notes that a payload goes to each host, and warns once if that lasts.
+    fn note_directly(&mut self, now: Instant) {
+        self.counters.published_directly += 1;
+        match self.route {
+            Route::Stream => self.route = Route::Directly(now),
+            Route::Directly(since) if now - since >= DIRECTLY_BEFORE_WARNING => {
+                self.route = Route::Warned;
+                warn!(
+                    "the voters do not take Aeron's stream, so each host gets commands by unicast: \
+                     check that they run and keep up, that [cluster.aeron] is equal on all hosts, \
+                     and that the switch passes its group and the address after it"
+                );
+            }
+            Route::Directly(_) | Route::Warned => {}
+        }
+    }
+
     fn send_to(&mut self, peer: usize, stream: Stream, message: &[u8]) {
         let Peer { consensus, repair, .. } = &self.peers[peer];
         let publication = if stream == Stream::Consensus { consensus } else { repair };
@@ -345,11 +376,14 @@ impl Transport for AeronTransport {
         {
             self.counters.published += 1;
             if position <= self.sending.limit() {
+                if std::mem::replace(&mut self.route, Route::Stream) == Route::Warned {
+                    info!("the voters take Aeron's stream again");
+                }
                 return;
             }
             self.held_back = position;
         }
-        self.counters.published_directly += 1;
+        self.note_directly(Instant::now());
         for peer in 0..self.peers.len() {
             self.send_to(peer, Stream::Repair, message);
         }

@@ -287,6 +287,8 @@ fn payloads_go_to_each_host_if_multicast_does_not_arrive() {
     }
     let AeronCounters { published, published_directly, .. } = *cluster.hosts[0].counters();
     assert_eq!((published, published_directly), (0, 100));
+    cluster.hosts[0].note_directly(Instant::now() + DIRECTLY_BEFORE_WARNING);
+    assert_eq!(cluster.hosts[0].route, Route::Warned);
 }
 
 #[test]
