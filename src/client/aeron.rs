@@ -17,7 +17,7 @@ use aeron_rs::context::Context;
 use aeron_rs::image::Image;
 use aeron_rs::subscription::Subscription;
 use aeron_rs::utils::errors::AeronError as ClientFailure;
-use rialto_net::aeron::{AeronError, Driver};
+use rialto_net::aeron::{AeronError, Driver, in_a_line};
 
 /// The client's timeout for its driver. They share a thread, which can be stopped for any time.
 const NEVER_MS: u64 = 24 * 3_600 * 1_000;
@@ -94,7 +94,7 @@ impl AeronFeed {
     pub fn subscribe(&mut self, uri: &str, stream: i32) -> Result<(), AeronError> {
         let failed = |error: &dyn fmt::Display| AeronError::Add {
             channel: uri.into(),
-            said: error.to_string().split_whitespace().collect::<Vec<_>>().join(" "),
+            said: in_a_line(&error.to_string()),
         };
         let channel = CString::new(uri).map_err(|error| failed(&error))?;
         let id = self.client.add_subscription(channel, stream).map_err(|error| failed(&error))?;

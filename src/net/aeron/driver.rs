@@ -325,8 +325,21 @@ fn said(error: &AeronCError) -> String {
     in_a_line(&error.to_string())
 }
 
-fn in_a_line(text: &str) -> String {
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
+/// An error of Aeron in one line: its causes, each once, without the places in its source.
+#[doc(hidden)]
+#[must_use]
+pub fn in_a_line(text: &str) -> String {
+    let mut causes = Vec::new();
+    for line in text.lines() {
+        let after_place = line.split_once("] ").or_else(|| Some((line.strip_suffix(']')?, "")));
+        let after_place =
+            after_place.filter(|(place, _)| place.starts_with('[') && place.contains(".c:"));
+        let cause = after_place.map_or(line, |(_, cause)| cause).trim();
+        if !cause.is_empty() && !causes.contains(&cause) {
+            causes.push(cause);
+        }
+    }
+    causes.join(": ")
 }
 
 fn nanos(duration: Duration) -> u64 {
@@ -340,4 +353,19 @@ fn window_bytes() -> io::Result<usize> {
     socket.set_send_buffer_size(WINDOW_BYTES)?;
     // The kernel reports twice the usable size, because it includes its own overhead.
     Ok((socket.recv_buffer_size()?.min(socket.send_buffer_size()?) / 2).min(WINDOW_BYTES))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_keeps_its_causes_and_loses_its_trace() {
+        let trace = "(22) Invalid argument\n\
+            [aeron_set_error, aeron_driver_conductor.c:2914] (22) Invalid argument\n\
+            [aeron_find_interface, aeron_netutil.c:724] could not find interface='[::1]'\n\
+            [aeron_finish_parse, aeron_udp_channel.c:446] \n\
+            [aeron_add_subscription, aeron_driver_conductor.c:5107]";
+        assert_eq!(in_a_line(trace), "(22) Invalid argument: could not find interface='[::1]'");
+    }
 }
