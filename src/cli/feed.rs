@@ -274,10 +274,16 @@ impl<W: Write> Subscriber<'_, W> {
         Ok(seen.messages)
     }
 
+    /// Whether the books are the node's. A subscriber that has heard nothing cannot know.
+    fn is_complete(&self) -> bool {
+        let has_heard = self.datagrams > 0 || self.applied > 0;
+        has_heard && self.order.is_complete() && self.books.anomalies() == 0
+    }
+
     fn finish(mut self, line: &dyn Line) -> Result<(), CliError> {
         self.recorder.finish()?;
         let seen = self.order.counters();
-        let complete = self.order.is_complete() && self.books.anomalies() == 0;
+        let complete = self.is_complete();
         if let Some(path) = &self.args.books_out {
             let header = BookDumpHeader { sequence: self.applied, gaps: seen.gaps, complete };
             let mut text = String::new();
@@ -476,9 +482,11 @@ mod tests {
     fn messages_are_printed_and_applied_to_the_books() {
         let args = args();
         let mut subscriber = subscriber(&args);
+        assert!(!subscriber.is_complete(), "it has heard nothing");
         for datagram in datagrams() {
             subscriber.take(&datagram).unwrap();
         }
+        assert!(subscriber.is_complete());
         let told = told(&subscriber);
         assert!(told.starts_with("session 2611220001\n1 00:00:00.000000000 directory ACME"));
         let add = "2 09:30:00.000000001 add       order 11 buy 100 ACME at 10.5000\n";
