@@ -7,8 +7,10 @@ use rialto_admin::CliError;
 use rialto_config::market::Market;
 use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_config::{
-    Access, Backend, Companions, Config, Durability, Retention, Service, Snapshots,
+    Access, Backend, ClusterTransport, Companions, Config, Durability, PayloadStream, Retention,
+    Service, Snapshots,
 };
+use rialto_net::{Marking, PortSettings};
 use rialto_runtime::agent::cores;
 
 /// Arguments of `rialto config`.
@@ -43,6 +45,9 @@ pub fn run(args: &Args) -> Result<(), CliError> {
     config.placement().fits(file, &cores())?;
     rialto_node::check_certificates(&config)?;
     print!("{}", describe(&config));
+    for (topic, text) in networks(&config) {
+        println!("{topic:<13}{text}");
+    }
     if let Some(Service { order_entry: entry, .. }) = config.service()
         && let Some(path) = &entry.access_file
     {
@@ -122,6 +127,59 @@ fn service(service: Option<&Service>) -> String {
         feed.ttl,
         admin.listen,
     )
+}
+
+/// The ports, the further lines of the feed and the cluster, as far as the node uses them.
+fn networks(config: &Config) -> impl Iterator<Item = (&'static str, String)> {
+    let network = config.network();
+    let entry = network.port.as_ref().map(|entry| port(Some(entry), network.marking));
+    let feed = network.feed.as_ref().map(|feed| port(feed.port.as_ref(), feed.marking));
+    let capture = network
+        .capture
+        .as_ref()
+        .map(|capture| format!("{}, at most {} MiB", capture.file.display(), capture.bytes >> 20));
+    let aeron = config.recovery().and_then(|recovery| recovery.aeron.as_ref()).map(|line| {
+        let control = || format!("control port {}", line.port);
+        let channel = line.group.map_or_else(control, |group| format!("multicast to {group}"));
+        format!("Aeron {channel}, stream {}", line.stream)
+    });
+    let lines = [
+        ("port", entry),
+        ("feed's port", feed),
+        ("capture", capture),
+        ("feed's line", aeron),
+        ("cluster", cluster(config)),
+    ];
+    lines.into_iter().filter_map(|(topic, text)| Some((topic, text?)))
+}
+
+/// A DPDK port with its VLAN; `None` = that of order entry.
+fn port(port: Option<&PortSettings>, marking: Marking) -> String {
+    let devices = |port: &PortSettings| port.devices().collect::<Vec<_>>().join(" with standby ");
+    let devices = port.map_or_else(|| "that of order entry".to_owned(), devices);
+    match marking.vlan {
+        0 => format!("{devices}, no VLAN"),
+        vlan => format!("{devices}, VLAN {vlan}"),
+    }
+}
+
+fn cluster(config: &Config) -> Option<String> {
+    let (cluster, replication) = (config.cluster()?, config.replication());
+    let transport = match (&cluster.transport, replication.group) {
+        (ClusterTransport::Udp, None) => "UDP unicast".to_owned(),
+        (ClusterTransport::Udp, Some(group)) => format!("UDP multicast to {group}"),
+        (ClusterTransport::Aeron(aeron), _) => match aeron.payload {
+            PayloadStream::Multicast { group, .. } => format!("Aeron multicast to {group}"),
+            PayloadStream::Destinations { control_port } => {
+                format!("Aeron control port {control_port}")
+            }
+        },
+    };
+    let port = replication.port.as_ref();
+    let path =
+        port.map_or("kernel sockets".to_owned(), |port| format!("dpdk {}", port.dpdk.device));
+    let (voters, learners) = (cluster.hosts(true), cluster.hosts(false));
+    Some(format!("voters {voters:?}, learners {learners:?}; {transport} over {path}"))
 }
 
 /// The companions of a venue, each with its address if it serves clients.

@@ -142,6 +142,7 @@ fn a_node_started_in_the_wrong_role_is_told_what_to_change() {
     must_say(&said, &["start it with `rialto observe`"]);
     let said = prints(rialto().args(["config", "check"]).arg(&file));
     must_say(&said, &["observer     serves no participants"]);
+    must_say(&said, &["cluster      voters [1, 2, 3], learners [4]; UDP unicast over kernel"]);
 }
 
 mod long {
