@@ -83,7 +83,9 @@ impl World {
         // Ignore the frame that records the new membership.
         let (log, before) = (&target.disk.as_ref().expect("it was stopped").0, index - 1);
         let ours = (log.chain_at(before).map(|chain| chain.term), before);
-        let ends = self.hosts.iter().filter(|other| other.id.host != host).map(|other| {
+        // A removed host is no member, and may have kept frames that all members have lost.
+        let others = self.hosts.iter().filter(|other| other.id.host != host && !other.is_away);
+        let ends = others.map(|other| {
             let disk = other.disk.as_ref().map(|disk| *disk.0.chain());
             let chain = other.node.as_ref().map(|node| *node.log().chain()).or(disk);
             chain.map_or((None, 0), |chain| (Some(chain.term), chain.index))
