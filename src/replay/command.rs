@@ -18,7 +18,7 @@ use crate::error::{Error, Result};
 use crate::local::{Local, SiteArgs};
 use crate::market::{Market, REPLAY, USER, WEB};
 use crate::player::{Player, Speed};
-use crate::record::{Record, Symbols};
+use crate::record::{Record, Symbols, check_gzip};
 use crate::session::Session;
 use crate::summary::Summary;
 use crate::survey::Survey;
@@ -110,7 +110,12 @@ impl Selection {
             return Err("--to must be later than --from".to_owned().into());
         }
         let open = |symbols| Record::open(files, symbols, self.to);
-        let survey = Survey::of(&mut open(Symbols::only(&self.symbols))?, from)?;
+        let survey = Survey::of(&mut open(Symbols::only(&self.symbols))?, from);
+        // Only a survey that read to the end has seen the checksums.
+        if survey.is_err() || self.to.is_some() {
+            files.iter().try_for_each(|file| check_gzip(file))?;
+        }
+        let survey = survey?;
         let listed: Vec<_> = survey.listings().map(|(_, listing)| listing.symbol.text()).collect();
         let before = self.to.map(|to| format!(" before {}", clock(to))).unwrap_or_default();
         if let Some(missing) =

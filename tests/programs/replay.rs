@@ -168,6 +168,21 @@ fn a_strategy_that_is_ahead_in_the_queue_gets_the_fill_and_the_record_goes_on() 
 }
 
 #[test]
+fn no_part_of_a_gzip_file_with_a_wrong_checksum_is_played() {
+    let (place, name) = (Place::new(), format!("{MESSAGES}.gz"));
+    prints(Command::new("gzip").arg(place.directory.join(MESSAGES)));
+    let mut packed = fs::read(place.directory.join(&name)).unwrap();
+    let checksum = packed.len() - 8;
+    packed[checksum] ^= 1;
+    fs::write(place.directory.join(&name), packed).unwrap();
+    for arguments in [&[&*name][..], &[&name, "--to", "09:30:01"]] {
+        let said = fails(&mut place.command("replay", arguments));
+        must_say(&said, &["is damaged", "get the file again"]);
+        assert!(!said.contains("--to"), "{said}");
+    }
+}
+
+#[test]
 fn any_node_can_be_driven_and_what_it_lacks_is_named() {
     let (place, node) = (Place::new(), Node::start());
     let replay = |name: &str, record: &str| {

@@ -76,6 +76,24 @@ impl Input {
     }
 }
 
+/// Fails if the file is gzip and damaged. Only the checksum at its end shows a changed byte, so no
+/// part of such a file can be trusted. A file that is cut off passes: what it has is sound.
+pub(crate) fn check_gzip(path: &Path) -> Result<()> {
+    let failed = |why| Error::in_file(path, why);
+    let file = File::open(path).map_err(|error| failed(error.to_string()))?;
+    let (head, bytes) = peek(file).map_err(failed)?;
+    if !head.starts_with(GZIP) {
+        return Ok(());
+    }
+    match io::copy(&mut MultiGzDecoder::new(bytes), &mut io::sink()) {
+        Err(error) if error.kind() != ErrorKind::UnexpectedEof => Err(failed(format!(
+            "{}; the damage can be in any part, so get the file again",
+            cause(&error)
+        ))),
+        _ => Ok(()),
+    }
+}
+
 fn recognise(path: &Path, stream: impl Read + 'static) -> Result<Content, String> {
     let (mut head, mut bytes) = peek(stream)?;
     if head.starts_with(GZIP) {

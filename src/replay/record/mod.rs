@@ -19,7 +19,7 @@ use rialto_admin::units::show_time;
 use rialto_protocol::types::{Date, Price, Quantity, Symbol};
 
 pub(crate) use self::depth::{Depth, DepthFile};
-pub(crate) use self::input::{Content, Input};
+pub(crate) use self::input::{Content, Input, check_gzip};
 use crate::error::{Error, Result};
 use crate::mending::Mend;
 use crate::units::{SECOND, clock};
