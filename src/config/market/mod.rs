@@ -254,7 +254,10 @@ impl Market {
             ("account", self.accounts.len(), "accounts", capacity.accounts),
             ("port", self.ports.len(), "ports", capacity.ports),
         ] {
-            let rule = format_args!("must be at most the node's capacity.{name} = {most}");
+            let rule = format_args!(
+                "must be at most the node's capacity.{name} = {most}; raise that before the first \
+                 start, in a venue with `rialto init --settings`"
+            );
             fits(key, length, most, rule)?;
         }
         let tables = capacity.tables();

@@ -95,7 +95,7 @@ impl Table {
         let is_ambiguous = cell.split_once(['.', ',']).is_some_and(|(_, rest)| rest.len() == 3);
         match fixed(cell, 0) {
             Some((number, true)) if !is_ambiguous => Ok(number),
-            _ => Err(self.wrong(column, name, "a whole number")),
+            _ => Err(self.wrong(column, name, "a whole number of 0 or more")),
         }
     }
 

@@ -22,8 +22,10 @@ pub(super) fn needs(import: &Import) -> String {
     format!("capacity.instruments = {instruments} and feed.price_decimals = {decimals}")
 }
 
-/// The configuration of a node on loopback.
-pub(super) fn node(import: &Import) -> String {
+/// The configuration of a node on loopback, for the file `name`. Its logs are named after that file:
+/// a node that found the logs of another import would serve that market.
+pub(super) fn node(import: &Import, name: &str) -> String {
+    let name = name.replace(|c: char| c.is_control() || matches!(c, '"' | '\\'), "_");
     let (instruments, decimals) = (capacity(import), import.price_decimals);
     format!(
         r#"# A node on the loopback interface, sized by `rialto market import`.
@@ -33,10 +35,10 @@ id = 1
 name = "imported"
 
 [logs]
-directory = "imported/logs"
+directory = "{name}.data/logs"
 
 [control]
-directory = "imported/control"
+directory = "{name}.data/control"
 
 [capacity]
 instruments = {instruments}

@@ -91,7 +91,8 @@ pub(super) fn import(args: &Args) -> Result<(), CliError> {
         None => quiet_end(io::stdout().write_all(market.as_bytes()).map_err(CliError::from))?,
     }
     if let Some(path) = &args.new_config {
-        create(path, &files::node(&import))?;
+        let name = path.file_stem().unwrap_or_default().to_string_lossy();
+        create(path, &files::node(&import, &name))?;
     }
     for note in &import.notes {
         eprintln!("{note}");

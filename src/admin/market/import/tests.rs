@@ -16,7 +16,8 @@ fn rules(country: Country) -> Options {
 fn imported(bytes: impl Into<Vec<u8>>, options: &Options) -> Result<Import, Vec<String>> {
     let import = convert([("list".to_owned(), Ok(bytes.into()))], options)?;
     let market = Market::parse(Path::new("market.toml"), &files::market(&import)).unwrap();
-    let node = Config::parse(Path::new("node.toml"), &files::node(&import)).unwrap();
+    let node = Config::parse(Path::new("node.toml"), &files::node(&import, "kr")).unwrap();
+    assert!(node.logs().directory.ends_with("kr.data/logs"));
     market.fits(&node).and(market.prices_can_rise(&node)).and(market.can_begin()).unwrap();
     Ok(import)
 }
