@@ -235,6 +235,12 @@ impl Local {
             "  feed   {} on {}  requests {requests}  snapshots {snapshots}",
             at.feed, at.source
         );
+        if at.order_entry.ip().is_unspecified() {
+            println!("  hosts  others put this host's address in the place of 127.0.0.1");
+            if at.source.is_loopback() {
+                println!("         they get no feed without a default route, or --listen ADDRESS");
+            }
+        }
         println!("  files  {}", self.dir.display());
         println!(
             "  try    rialto client --connect {ouch} --user {user} --secret {secret} 'buy 100 {} market'",
@@ -256,9 +262,15 @@ impl Local {
         self.children.pid(self.processes[0])
     }
 
-    /// Waits so long. Fails if a process has ended.
+    /// Waits so long. Fails if a service has ended. Traders end with the trading day, and the
+    /// exchange goes on without them.
     pub(crate) fn watch(&mut self, time: Duration) -> Result<()> {
         match self.children.next_said(time) {
+            Some((process, Said::End)) if self.traders.contains(&process) => {
+                self.traders.retain(|trader| *trader != process);
+                eprintln!("the exchange goes on, but {}", self.children.ended(process));
+                Ok(())
+            }
             Some((process, Said::End)) => Err(self.children.ended(process).into()),
             _ => Ok(()),
         }
@@ -268,7 +280,9 @@ impl Local {
     pub(crate) fn stop(mut self) -> Result<()> {
         self.traders.iter().for_each(|trader| self.children.close_input(*trader));
         for trader in &self.traders {
-            self.children.join(*trader, PATIENCE)?;
+            if let Err(error) = self.children.join(*trader, PATIENCE) {
+                eprintln!("{error}");
+            }
         }
         while let Some(process) = self.processes.pop() {
             self.children.terminate(process)?;

@@ -70,7 +70,7 @@ fn each_fault_reaches_the_client() {
     succeeds(&mut fault(&format!("bust {trade}")));
     assert!(user.hears().starts_with("broken"));
 
-    succeeds(&mut fault("halt SALT"));
+    succeeds(&mut fault("halt salt"));
     user.buys(1, "SALT", "21.00");
     assert_eq!(user.hears(), "rejected #3 0x07");
     succeeds(&mut fault("resume SALT"));
@@ -105,6 +105,30 @@ fn the_demos_traders_fill_the_books() {
         read.is_ok()
             && b"BS".iter().all(|side| levels.iter().filter(|level| level.0 == *side).count() >= 20)
     });
+    stop(sandbox);
+}
+
+#[test]
+fn the_next_day_can_be_started_after_the_traders_have_left() {
+    let place = Place::new();
+    let sandbox = Started::new(&mut place.command("sandbox", &["--dir", "exchange"]));
+    let operate = |words: &str| {
+        let mut command = rialto();
+        command.current_dir(place.directory.join("exchange")).args(["market", words]);
+        succeeds(command.args([
+            "--config",
+            "node.toml",
+            "--port",
+            "OPER01",
+            "--secrets",
+            "secrets",
+        ]));
+    };
+    operate("day-end");
+    operate("day-start");
+    let login = Credentials::new("USER", &sandbox.secret("user USER")).unwrap();
+    let user = Broker::login_to((place.host, 9_001).into(), login, SessionId::BLANK, 0);
+    user.unwrap().bids(1, "GLAS", "84.00");
     stop(sandbox);
 }
 

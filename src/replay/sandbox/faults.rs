@@ -11,6 +11,7 @@ use std::{env, thread};
 
 use clap::Parser as _;
 use rialto_lab::network;
+use rialto_protocol::types::Symbol;
 
 use super::USERS;
 use super::proxy::Connections;
@@ -18,7 +19,7 @@ use crate::error::Result;
 use crate::market::OPERATOR;
 
 const REQUEST_BYTES_MAX: u64 = 256;
-/// Requests are served one at a time, so a silent client must not hold the port for long.
+/// Each request has a thread, which a silent client must not hold for long.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const ANSWER_TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -40,11 +41,22 @@ enum Fault {
         milliseconds: u64,
     },
     /// Halt trading in a symbol.
-    Halt { symbol: String },
+    Halt {
+        #[arg(value_parser = symbol)]
+        symbol: String,
+    },
     /// End a halt, with an auction of one second.
-    Resume { symbol: String },
+    Resume {
+        #[arg(value_parser = symbol)]
+        symbol: String,
+    },
     /// Undo the trade with this match number.
     Bust { match_number: u64 },
+}
+
+fn symbol(name: &str) -> Result<String, &'static str> {
+    let name = name.to_uppercase();
+    Symbol::new(&name).map(|_| name).ok_or("at most 8 ASCII characters")
 }
 
 fn port(name: &str) -> Result<String, String> {
@@ -113,15 +125,23 @@ impl Control {
     /// Answers requests until the process ends.
     pub(super) fn serve(self, listener: TcpListener) {
         thread::spawn(move || {
-            for mut stream in listener.incoming().flatten() {
-                let answer = match self.answer(&stream) {
-                    Ok(done) => format!("ok {done}"),
-                    Err(why) => format!("error {why}"),
-                };
-                let line = answer.split_whitespace().collect::<Vec<_>>().join(" ");
-                let _client_left = stream.write_all(format!("{line}\n").as_bytes());
-            }
+            thread::scope(|scope| {
+                for stream in listener.incoming().flatten() {
+                    let control = &self;
+                    let reply = move || control.reply(&stream);
+                    let _too_many = thread::Builder::new().spawn_scoped(scope, reply);
+                }
+            });
         });
+    }
+
+    fn reply(&self, mut stream: &TcpStream) {
+        let answer = match self.answer(stream) {
+            Ok(done) => format!("ok {done}"),
+            Err(why) => format!("error {why}"),
+        };
+        let line = answer.split_whitespace().collect::<Vec<_>>().join(" ");
+        let _client_left = stream.write_all(format!("{line}\n").as_bytes());
     }
 
     fn answer(&self, stream: &TcpStream) -> Result<String> {
@@ -163,7 +183,7 @@ impl Control {
         command.arg("market").args(words).args(["--port", OPERATOR, "--config"]).arg(&self.config);
         let output = command.arg("--secrets").arg(&self.secrets).output()?;
         if output.status.success() {
-            return Ok(format!("{} done. {}", words[0], String::from_utf8_lossy(&output.stdout)));
+            return Ok(format!("{}: {}", words[0], String::from_utf8_lossy(&output.stdout)));
         }
         Err(String::from_utf8_lossy(&output.stderr).trim_start_matches("rialto:").to_owned().into())
     }
