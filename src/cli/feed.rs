@@ -47,7 +47,7 @@ const SECOND: Duration = Duration::from_secs(1);
     node's configuration.\n\
     The books are written at the end of the session, at --until, or at SIGINT or SIGTERM.")]
 pub struct Args {
-    /// The feed's multicast group.
+    /// The feed's multicast group; or the address of --interface, for a feed that is sent to it.
     #[arg(long, value_name = "GROUP:PORT", required_unless_present = "aeron")]
     group: Option<SocketAddrV4>,
     /// Subscribe over Aeron instead: to GROUP:PORT by multicast, to the control port NODE:PORT of a

@@ -187,6 +187,19 @@ impl FeedSocket {
         if !group.ip().is_multicast() {
             return Err(ClientError::NotMulticast(*group.ip()));
         }
+        Self::open(group, Some(interface))
+    }
+
+    /// Receives a feed that is sent to this address of the host, as a sandbox can.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    #[doc(hidden)]
+    pub fn unicast(address: SocketAddrV4) -> Result<Self, ClientError> {
+        Self::open(address, None)
+    }
+
+    fn open(group: SocketAddrV4, interface: Option<Ipv4Addr>) -> Result<Self, ClientError> {
         let io = |action| move |source| ClientError::Io { action, source };
         let socket = Socket::new(Domain::IPV4, Type::DGRAM, Some(Protocol::UDP))
             .map_err(io("create a UDP socket"))?;
@@ -196,8 +209,8 @@ impl FeedSocket {
             socket.recv_buffer_size().map_err(io("read the receive buffer's size"))?;
         // A socket that is bound to the group gets no datagrams of other groups on the same port.
         socket.bind(&group.into()).map_err(io("bind to the feed's group"))?;
-        socket
-            .join_multicast_v4(group.ip(), &interface)
+        interface
+            .map_or(Ok(()), |interface| socket.join_multicast_v4(group.ip(), &interface))
             .map_err(io("join the feed's group on the interface with that address"))?;
         let datagram = vec![0; DATAGRAM_BYTES_MAX].into_boxed_slice();
         Ok(Self { socket: socket.into(), receive_buffer_bytes, wait: None, datagram })
@@ -360,5 +373,13 @@ mod tests {
         let address = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 45_872);
         let error = FeedSocket::join(address, Ipv4Addr::LOCALHOST).unwrap_err();
         assert!(matches!(error, ClientError::NotMulticast(Ipv4Addr::LOCALHOST)));
+    }
+
+    #[test]
+    fn a_feed_can_be_sent_to_one_address() {
+        let mut socket = FeedSocket::unicast(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let (sender, sent) = (UdpSocket::bind("127.0.0.1:0").unwrap(), heartbeat(day(1), 1));
+        sender.send_to(&sent, socket.socket.local_addr().unwrap()).unwrap();
+        assert_eq!(socket.receive(Duration::from_mins(1)).unwrap(), Some(&sent[..]));
     }
 }

@@ -30,7 +30,11 @@ pub(super) trait Line {
 pub(super) fn join(args: &Args) -> Result<Box<dyn Line>, CliError> {
     match args.group {
         Some(group) => {
-            let socket = FeedSocket::join(group, args.interface)?;
+            let socket = if *group.ip() == args.interface {
+                FeedSocket::unicast(group)?
+            } else {
+                FeedSocket::join(group, args.interface)?
+            };
             Ok(Box::new(Multicast { group, socket }))
         }
         #[cfg(feature = "aeron")]
