@@ -61,8 +61,8 @@ impl ClientOrderId {
 
     /// Makes an id from ASCII bytes, like [`ClientOrderId::new`].
     pub(crate) fn of(text: &[u8]) -> Option<Self> {
-        let is_known = |byte: &u8| byte.is_ascii_alphanumeric() || b"._-".contains(byte);
-        if text.is_empty() || text.len() > Self::SIZE || !text.iter().all(is_known) {
+        if text.is_empty() || text.len() > Self::SIZE || !text.iter().all(|&byte| is_allowed(byte))
+        {
             return None;
         }
         let mut padded = [b' '; Self::SIZE];
@@ -79,8 +79,17 @@ impl ClientOrderId {
     /// Whether this is a valid id. A record read from a log may hold any bytes.
     #[doc(hidden)]
     #[must_use]
+    #[allow(clippy::needless_bitwise_bool, reason = "no branches")]
     pub fn is_sound(&self) -> bool {
-        Self::of(self.text()) == Some(*self)
+        // The engine asks this of every id. Without a branch for each byte, and in parts of 16, the
+        // compiler uses vector instructions.
+        let Self(bytes) = self;
+        let may_follow = |at: usize| {
+            let (before, byte) = (bytes[at - 1], bytes[at]);
+            (byte == b' ') | (is_allowed(byte) & (before != b' '))
+        };
+        let part = |from: usize| (from..from + 16).fold(true, |all, at| all & may_follow(at));
+        is_allowed(bytes[0]) && part(1) && part(17) && part(Self::SIZE - 16)
     }
 
     /// The id without its padding; empty if there is none.
@@ -89,6 +98,13 @@ impl ClientOrderId {
     pub fn text(&self) -> &[u8] {
         if self.is_none() { &[] } else { self.0.trim_ascii_end() }
     }
+}
+
+/// Whether an id may have this character.
+#[inline]
+#[allow(clippy::needless_bitwise_bool, reason = "no branches")]
+const fn is_allowed(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() | (byte == b'.') | (byte == b'_') | (byte == b'-')
 }
 
 impl Default for ClientOrderId {
@@ -139,6 +155,18 @@ impl Visitor<'_> for Text {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn bytes_are_sound_if_their_text_gives_the_same_id() {
+        for length in [1, 2, 17, 35, 36] {
+            let id = ClientOrderId::new(&"a".repeat(length)).unwrap();
+            for (at, byte) in (0..36).flat_map(|at| (0..=u8::MAX).map(move |byte| (at, byte))) {
+                let mut id = id;
+                id.0[at] = byte;
+                assert_eq!(id.is_sound(), ClientOrderId::of(id.text()) == Some(id), "{id:?}");
+            }
+        }
+    }
 
     #[test]
     fn id_has_1_to_36_allowed_characters() {
