@@ -32,6 +32,17 @@ pub struct EngineAgent {
     alarm: Alarm,
     tracer: Tracer,
     published: CounterBlock,
+    /// For [`FastPathCounters`].
+    fast_path: CounterBlock,
+}
+
+counter_set! {
+    /// Use of the fast path.
+    #[non_exhaustive]
+    pub struct FastPathCounters {
+        /// Commands that took the fast path.
+        fast_path_commands,
+    }
 }
 
 counter_set! {
@@ -132,6 +143,7 @@ impl EngineAgent {
             alarm: Alarm::default(),
             tracer: Tracer::default(),
             published,
+            fast_path: CounterBlock::none(),
         };
         let mut replayed = Replayed::default();
         let mut sink = Compare { existing, events: &mut agent.events, replayed: &mut replayed };
@@ -172,6 +184,12 @@ impl EngineAgent {
         Self { alarm, ..self }
     }
 
+    /// Publishes [`FastPathCounters`] in this block.
+    #[must_use]
+    pub fn counting_fast_path(self, fast_path: CounterBlock) -> Self {
+        Self { fast_path, ..self }
+    }
+
     /// Reports to `tracer` when the traced order is committed and applied.
     #[must_use]
     pub fn traced(self, tracer: Tracer) -> Self {
@@ -203,6 +221,10 @@ impl EngineAgent {
             };
             self.engine.counters().publish(&mut self.published);
             gauges.publish(&mut self.published);
+            if self.fast_path.is_due(now) {
+                let fast_path_commands = self.engine.fast_path_commands();
+                FastPathCounters { fast_path_commands }.publish(&mut self.fast_path);
+            }
         }
     }
 

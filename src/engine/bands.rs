@@ -13,7 +13,7 @@
 //! price, and trading pauses for an auction before a fill outside the band.
 
 use rialto_protocol::types::command::NewOrder;
-use rialto_protocol::types::{InstrumentId, Nanos, Phase, Price};
+use rialto_protocol::types::{InstrumentId, Nanos, OrderHandle, Phase, Price};
 
 use super::Engine;
 use super::phases::indication;
@@ -66,6 +66,12 @@ impl Engine {
         // `None` is less than any price.
         middle.bid = middle.bid.min(bid);
         middle.ask = middle.ask.zip(ask).map(|(was, is)| was.max(is));
+    }
+
+    /// Whether [`Engine::note_best`] may record another price once this order has left the book.
+    #[inline(always)]
+    pub(super) fn is_noted_best(&self, id: InstrumentId, handle: OrderHandle) -> bool {
+        self.trading_of(id).band_bps != 0 && self.books.is_first(handle)
     }
 
     /// Prices of the best bid and the best offer; `None` where there is none or it is hidden.

@@ -66,6 +66,7 @@ impl Engine {
     }
 
     /// Removes an order that has left the book, and its expiry.
+    #[inline(always)]
     pub(super) fn close_order(&mut self, handle: OrderHandle) {
         let &OpenOrder { expires, .. } = self.manager.orders.get(handle);
         if expires {

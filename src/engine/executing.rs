@@ -49,10 +49,9 @@ impl Engine {
         let instrument = admission.instrument;
         // The prices of this order's own fills move the band for the next order, not for itself.
         let band = self.pausing_band(instrument);
+        let prevents = self.manager.self_match_of(order, admission.firm).is_some();
         for _ in 0..FILLS_MAX {
-            if admission.self_match.is_some()
-                && self.prevent_self_match(order, admission, incoming, out)
-            {
+            if prevents && self.prevent_self_match(order, admission, incoming, out) {
                 continue;
             }
             if band.is_some_and(|band| self.leaves_band(instrument, incoming, band)) {

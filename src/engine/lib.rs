@@ -48,7 +48,7 @@ mod version;
 
 use std::mem;
 
-pub use agent::{EngineAgent, EngineGauges, OnClose, RecoveryError, Replayed};
+pub use agent::{EngineAgent, EngineGauges, FastPathCounters, OnClose, RecoveryError, Replayed};
 pub use day::DAY_LENGTH_MAX;
 pub use error::{ApplyError, CommandError};
 pub use memory::{CommandFrames, FrameList, MEMORY_SEGMENT_BYTES};
@@ -225,6 +225,8 @@ pub struct Engine {
     /// Date and generation of the open day, or of the last one. The session id consists of them.
     last_day: (u32, u32),
     counters: EngineCounters,
+    /// The number of commands that took the fast path.
+    fast_path_commands: u64,
     /// The sequence of the next frame's first command.
     next_command: u64,
     /// The sequence of the command being applied.
@@ -241,12 +243,6 @@ pub struct Engine {
     #[cfg(any(test, feature = "stories"))]
     #[doc(hidden)]
     pub guesses_wildly: bool,
-    /// Disables the fast path, to test that no outcome depends on it.
-    #[cfg(test)]
-    pub(crate) checks_fully: bool,
-    /// The number of commands that took the fast path.
-    #[cfg(test)]
-    fast_path_commands: u64,
 }
 
 /// The trading day that is open.
@@ -308,6 +304,7 @@ impl Engine {
             time_zone: [b' '; TimeZone::NAME_BYTES],
             last_day: (0, 0),
             counters: EngineCounters::default(),
+            fast_path_commands: 0,
             next_command: 1,
             sequence: 0,
             now: Nanos::ZERO,
@@ -316,10 +313,6 @@ impl Engine {
             to_cancel: Vec::with_capacity(orders as usize),
             #[cfg(any(test, feature = "stories"))]
             guesses_wildly: false,
-            #[cfg(test)]
-            checks_fully: false,
-            #[cfg(test)]
-            fast_path_commands: 0,
         }
     }
 
@@ -416,6 +409,13 @@ impl Engine {
     #[must_use]
     pub const fn counters(&self) -> &EngineCounters {
         &self.counters
+    }
+
+    /// How many of the commands took the fast path: accepted orders and replaces without rare
+    /// terms, and cancels of whole displayed orders. No outcome depends on it.
+    #[must_use]
+    pub const fn fast_path_commands(&self) -> u64 {
+        self.fast_path_commands
     }
 
     /// The definitions, balances and open orders' owners.

@@ -31,7 +31,7 @@ use super::display::Cut;
 use super::events::{Outlet, Route};
 use super::trading::{Arrival, accepted_price};
 use super::{Engine, header_of};
-use crate::order_manager::{Admission, OpenOrder};
+use crate::order_manager::{Admission, Named, OpenOrder};
 
 impl Engine {
     /// Replaces an order by the table above.
@@ -56,43 +56,40 @@ impl Engine {
             return;
         }
         let original = *self.manager.orders.get(handle);
-        let instrument = self.manager.instruments.get(original.instrument.0.into());
-        let symbol = instrument.expect("it trades").symbol;
-        let taken = self.manager.take_message(port, symbol, now);
+        let named @ Named { instrument, account } = self.manager.named_by_successor(&original);
+        let taken = self.manager.take_message(port, instrument, now);
         let refused = taken
             .err()
             .or_else(|| self.is_final(handle).then_some(RejectReason::ReplaceNotAllowed))
-            .or_else(|| {
-                let identity = identity?;
-                let account = self.manager.wallet.get(original.cash).account;
-                self.manager.check_id_of(account, identity).err()
-            });
+            .or_else(|| self.manager.check_client_order_id(account, identity?).err());
         if let Some(reason) = refused {
             return self.reject_replace((replace, identity), reason.code(), out);
         }
 
-        let open = self.books.order(handle).open;
-        let (cut, admitted);
-        if replace.keeps_original() && self.manager.rules.replace_may_keep_original() {
-            // An order that left the book would lose its time priority, so the checks come first.
-            // They read the best bid only for a sale, whose original is not among the bids.
-            let bid = |id| self.books.best_bid(id);
-            admitted = self.manager.admit_successor_of_open(replace, (&original, open), bid);
-            if let Err(reason) = admitted {
-                return self.reject_replace((replace, identity), reason, out);
-            }
-            cut = self.withdraw(handle, open);
-        } else {
-            cut = self.withdraw(handle, open);
-            let bid = |id| self.books.best_bid(id);
-            admitted = self.manager.admit_successor(replace, &original, bid);
-        }
-        if let Ok((mut order, admission)) = admitted {
-            order.display = self.display_as_before(&order, &original, &cut);
-            self.enter_successor((replace, identity), (&original, &cut), &order, &admission, out);
-        } else {
+        // An order that left the book would lose its time priority, so the checks come first. They
+        // read the best bid only for a sale, whose original is not among the bids.
+        let resting = self.books.order(handle);
+        let held = (resting.open, self.manager.release_resting(&original, resting.open));
+        let bid = |id| self.books.best_bid(id);
+        let (mut order, admission) =
+            match self.manager.admit_successor((replace, named), &original, bid) {
+                Ok(admitted) => admitted,
+                Err(reason) => {
+                    self.manager.hold_resting(&original, held);
+                    if replace.keeps_original() && self.manager.rules.replace_may_keep_original() {
+                        return self.reject_replace((replace, identity), reason, out);
+                    }
+                    return self.cancel_rest(handle, CancelReason::User, out);
+                }
+            };
+        let moves_band = self.is_noted_best(original.instrument, handle);
+        self.close_order(handle);
+        self.books.remove(handle);
+        let cut = Cut::of(&resting, resting.open);
+        order.display = self.display_as_before(&order, &original, &cut);
+        self.enter_successor((replace, identity), (&original, &cut), &order, &admission, out);
+        if moves_band {
             self.note_best(original.instrument);
-            self.tell_canceled(&original, &cut, CancelReason::User, out);
         }
     }
 
@@ -108,6 +105,7 @@ impl Engine {
         self.tell_rejected(replace.header.port, &rejected(replace, reason), identity, out);
     }
 
+    #[inline(always)]
     fn enter_successor(
         &mut self,
         (replace, identity): (&Replace, Option<&Identity>),
@@ -122,14 +120,16 @@ impl Engine {
 
         let arrival = self.arrival(order, admission);
         let terms = (accepted_price(order, admission), admission.executed);
-        let mut replaced = replaced(replace, (original, cut.shown_as), order, terms, arrival);
-        if self.manager.rules.replace_keeps_self_match() {
-            replaced = replaced.with_self_match(replace.self_match());
-        }
-        replaced = replaced.attributed_to(self.attribution(order, admission));
-        let is_seen = !replaced.original_shown_as.is_none() || !replaced.shown.is_zero();
+        let has_strategy = self.manager.rules.replace_keeps_self_match();
+        let firm = self.attribution(order, admission);
+        let replaced = || {
+            replaced(replace, (original, cut.shown_as), order, terms, arrival)
+                .with_self_match(if has_strategy { replace.self_match() } else { 0 })
+                .attributed_to(firm)
+        };
+        let is_seen = !cut.shown_as.is_none() || !arrival.shown_of(order).is_zero();
         let route = Route::order_entry(original.port, original.firm).and_feed(is_seen);
-        let reference = OrderRef(self.emit(route, &replaced, out));
+        let reference = OrderRef(self.emit_new(route, replaced, out));
         if let Some(identity) = identity {
             self.identify(order, admission, identity, reference, out);
         }
@@ -166,8 +166,8 @@ fn rejected(replace: &Replace, reason: u16) -> Rejected {
 
 /// The event for a replaced order, with the price that applies to its successor and the executed
 /// shares of the whole chain.
-#[inline]
-pub(super) fn replaced(
+#[inline(always)]
+fn replaced(
     replace: &Replace,
     (original, shown_as): (&OpenOrder, OrderRef),
     order: &NewOrder,

@@ -100,20 +100,19 @@ impl Engine {
         order: &NewOrder,
         admission: &Admission,
     ) -> Option<SelfMatchStrategy> {
-        let SelfMatch { key, strategy } = admission.self_match?;
-        is_own(key, self.manager.orders.get(resting), order, admission).then_some(strategy)
-    }
-}
-
-/// Whether both orders have the same owner. Orders of two firms never have.
-fn is_own(key: SelfMatchKey, resting: &OpenOrder, order: &NewOrder, admission: &Admission) -> bool {
-    resting.firm == admission.firm
-        && match key {
+        let resting = self.manager.orders.get(resting);
+        if resting.firm != admission.firm {
+            return None;
+        }
+        let SelfMatch { key, strategy } = self.manager.self_match_of(order, admission.firm)?;
+        let is_own = match key {
             SelfMatchKey::None => false,
             SelfMatchKey::Firm => true,
             SelfMatchKey::Account => resting.account == admission.account,
             SelfMatchKey::Group => resting.group_id == order.group_id,
-        }
+        };
+        is_own.then_some(strategy)
+    }
 }
 
 /// The event for the resting order, before the numbers of shares are filled in.

@@ -10,7 +10,7 @@ use rialto_protocol::types::event::{
 };
 use rialto_protocol::types::{
     AccountId, CancelReason, FirmId, InstrumentId, OrderHandle, OrderRef, OrderState, Phase,
-    PortId, PortKind, Price, Quantity, notional,
+    PortId, Price, Quantity, notional,
 };
 
 use super::crossing::section_of;
@@ -19,7 +19,7 @@ use super::events::{Outlet, Route};
 use super::executing::{Course, Filling};
 use super::{Engine, header_of};
 use crate::matching::{Incoming, Section};
-use crate::order_manager::{ATTRIBUTED, Admission, FeeMeter, OpenOrder, Rest, cross_of};
+use crate::order_manager::{ATTRIBUTED, Admission, FeeMeter, Named, OpenOrder, Rest, cross_of};
 
 /// The outcome of an order's arrival.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -54,31 +54,35 @@ impl Engine {
             self.counters.duplicate_orders += 1;
             return;
         }
-        if let Err(reason) = self.manager.take_message(order.header.port, order.symbol, now) {
-            self.reject(order, identity, reason.code(), out);
-            return;
+        if self.manager.guess.instrument.is_none() {
+            // Nothing is prefetched for a command that is alone in its frame. The order's index
+            // entry is needed last, so it has time to arrive.
+            let &NewOrder { ref header, user_ref_idx, user_ref_num, .. } = order;
+            self.manager.orders.prefetch_number(header.port, user_ref_idx, user_ref_num);
         }
-        // If the order is a repetition, the other checks could fail only because the first one was
-        // accepted.
-        if let Some(identity) = identity
-            && let Err(reason) = self.manager.check_client_order_id(order, identity)
-        {
-            self.reject(order, Some(identity), reason.code(), out);
-            return;
+        let named @ Named { instrument, account } = self.manager.named_by(order);
+        // If the order is a repetition, the checks after that of its id could fail only because the
+        // first one was accepted.
+        let taken = self.manager.take_message(order.header.port, instrument, now);
+        let refused =
+            taken.err().or_else(|| self.manager.check_client_order_id(account, identity?).err());
+        if let Some(reason) = refused {
+            return self.reject(order, identity, reason.code(), out);
         }
-        match self.manager.admit(order, now, |id| self.books.best_bid(id)) {
+        match self.manager.admit((order, named), now, |id| self.books.best_bid(id)) {
             Ok(admission) => self.enter(order, &admission, identity, out),
             Err(reason) => self.reject(order, identity, reason, out),
         }
     }
 
     /// Whether the command comes from the session of an order entry port.
+    #[inline(always)]
     pub(super) fn may_trade(&mut self, header: &CommandHeader) -> bool {
         let Some(port) = self.manager.session(header.port, header.epoch) else {
             self.counters.stale_epochs += 1;
             return false;
         };
-        if port.kind != PortKind::OrderEntry {
+        if !port.enters_orders() {
             self.counters.not_allowed += 1;
             return false;
         }
@@ -86,7 +90,8 @@ impl Engine {
     }
 
     /// Accepts an order that passed the checks, and trades it.
-    pub(super) fn enter(
+    #[inline(always)]
+    fn enter(
         &mut self,
         order: &NewOrder,
         admission: &Admission,
@@ -98,9 +103,9 @@ impl Engine {
         let shown = arrival.shown_of(order);
         let route = route.and_feed(!shown.is_zero());
         let terms = (admission.instrument, accepted_price(order, admission), admission.account);
-        let accepted = accepted(order, terms, arrival.order_state(), shown)
-            .attributed_to(self.attribution(order, admission));
-        let reference = OrderRef(self.emit(route, &accepted, out));
+        let firm = self.attribution(order, admission);
+        let accepted = || accepted(order, terms, arrival.order_state(), shown).attributed_to(firm);
+        let reference = OrderRef(self.emit_new(route, accepted, out));
         if let Some(identity) = identity {
             self.identify(order, admission, identity, reference, out);
         }
@@ -116,8 +121,8 @@ impl Engine {
         reference: OrderRef,
         out: &mut dyn Outlet,
     ) {
-        self.manager.use_client_order_id(admission.account, identity);
-        let identified = OrderIdentified {
+        self.manager.use_client_order_id(admission, identity);
+        let identified = || OrderIdentified {
             header: header_of::<OrderIdentified>(admission.instrument),
             order: reference,
             account: admission.account,
@@ -126,7 +131,7 @@ impl Engine {
             user_ref_idx: order.user_ref_idx,
             reserved: [0; 35],
         };
-        self.emit(Route::about(order.header.port), &identified, out);
+        self.emit_new(Route::about(order.header.port), identified, out);
     }
 
     /// The firm that the feed names with an order; none if the order does not ask for it.
@@ -136,10 +141,11 @@ impl Engine {
     }
 
     /// The outcome on arrival of an order that has passed the checks.
+    #[inline(always)]
     pub(super) fn arrival(&self, order: &NewOrder, admission: &Admission) -> Arrival {
         let &Admission { instrument, side, limit, immediate, .. } = admission;
-        let trades = self.trading_of(instrument).phase == Phase::Continuous;
-        if !trades || cross_of(order).is_some() {
+        let is_continuous = || self.trading_of(instrument).phase == Phase::Continuous;
+        if !(admission.is_fast || is_continuous() && cross_of(order).is_none()) {
             return Arrival::Rests;
         }
         match (self.books.crosses(instrument, side.into(), limit), immediate) {
@@ -153,6 +159,7 @@ impl Engine {
 
     /// Holds the cash or shares of an accepted order, trades it, and lets its remaining shares rest
     /// or cancels them.
+    #[inline(always)]
     pub(super) fn trade(
         &mut self,
         order: &NewOrder,
@@ -161,6 +168,10 @@ impl Engine {
         reference: OrderRef,
         out: &mut dyn Outlet,
     ) {
+        self.fast_path_commands += u64::from(admission.is_fast);
+        if admission.is_fast && arrival == Arrival::Rests {
+            return self.rest_fast(order, admission, reference);
+        }
         self.trade_or_rest(order, admission, arrival, reference, out);
         self.note_best(admission.instrument);
     }
@@ -223,13 +234,7 @@ impl Engine {
             return;
         }
         let handle = self.rest(order, instrument, &incoming);
-        let mut open = open_order(order, admission, incoming.order, course.executed);
-        if self.manager.rules.replace_keeps_self_match() {
-            open.marks = order.self_match;
-            if !self.attribution(order, admission).is_none() {
-                open.marks |= ATTRIBUTED;
-            }
-        }
+        let open = self.open_order(order, admission, incoming.order, course.executed);
         self.manager.open_order(handle, open);
         self.arm_expiry(handle, incoming.order, order.expire_time_s);
         let shown = shown_of(order, incoming.open);
@@ -244,6 +249,41 @@ impl Engine {
             }
             .attributed_to(open.attribution());
             self.emit(Route::FEED, &rested, out);
+        }
+    }
+
+    /// The row of an order that begins to rest.
+    #[inline(always)]
+    pub(super) fn open_order(
+        &self,
+        order: &NewOrder,
+        admission: &Admission,
+        reference: OrderRef,
+        executed: Quantity,
+    ) -> OpenOrder {
+        let attributed = if self.attribution(order, admission).is_none() { 0 } else { ATTRIBUTED };
+        let has_marks = self.manager.rules.replace_keeps_self_match();
+        OpenOrder {
+            order: reference,
+            cash: admission.cash,
+            shares: admission.shares,
+            port: order.header.port,
+            user_ref_num: order.user_ref_num,
+            account: admission.account,
+            executed,
+            fee: FeeMeter::new(admission.rates.maker),
+            worth: u32::try_from(admission.worth.0).expect("a price has fewer bits"),
+            older: OrderHandle::NONE,
+            younger: OrderHandle::NONE,
+            firm: admission.firm,
+            instrument: admission.instrument,
+            group_id: order.group_id,
+            user_ref_idx: order.user_ref_idx,
+            side: admission.side,
+            capacity: order.capacity,
+            cross_type: order.cross_type,
+            expires: order.expire_time_s != 0,
+            marks: if has_marks { order.self_match | attributed } else { 0 },
         }
     }
 
@@ -344,6 +384,7 @@ impl Engine {
 
 impl Arrival {
     /// Shares that the feed shows of an order on its arrival.
+    #[inline(always)]
     pub(super) fn shown_of(self, order: &NewOrder) -> Quantity {
         match self {
             Self::Rests => shown_of(order, order.quantity),
@@ -371,8 +412,8 @@ pub(super) const fn accepted_price(order: &NewOrder, admission: &Admission) -> P
 }
 
 /// The acceptance of an order, with the price that applies and its account.
-#[inline]
-pub(super) fn accepted(
+#[inline(always)]
+fn accepted(
     order: &NewOrder,
     (instrument, price, account): (InstrumentId, Price, AccountId),
     state: OrderState,
@@ -416,35 +457,5 @@ pub(super) fn accepted(
         discretion_price_type: order.discretion_price_type,
         trade_now: order.trade_now,
         reserved: [0; 43],
-    }
-}
-
-fn open_order(
-    order: &NewOrder,
-    admission: &Admission,
-    reference: OrderRef,
-    executed: Quantity,
-) -> OpenOrder {
-    OpenOrder {
-        order: reference,
-        cash: admission.cash,
-        shares: admission.shares,
-        port: order.header.port,
-        user_ref_num: order.user_ref_num,
-        account: admission.account,
-        executed,
-        fee: FeeMeter::new(admission.rates.maker),
-        worth: u32::try_from(admission.worth.0).expect("a price has fewer bits"),
-        older: OrderHandle::NONE,
-        younger: OrderHandle::NONE,
-        firm: admission.firm,
-        instrument: admission.instrument,
-        group_id: order.group_id,
-        user_ref_idx: order.user_ref_idx,
-        side: admission.side,
-        capacity: order.capacity,
-        cross_type: order.cross_type,
-        expires: order.expire_time_s != 0,
-        marks: 0,
     }
 }

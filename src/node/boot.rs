@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 
 use rialto_config::{Config, secrets};
 use rialto_engine::{
-    Capacity, EngineAgent, EngineCounters, EngineGauges, IndexSeed, OnClose, VERSION_MAX,
+    Capacity, EngineAgent, EngineCounters, EngineGauges, FastPathCounters, IndexSeed, OnClose,
+    VERSION_MAX,
 };
 use rialto_event_store::{
     Control, ControlFile, Durability, Landmark, LogKind, Options, Reader, Recovered, Snapshots,
@@ -169,6 +170,7 @@ pub(super) fn boot(
         .map_err(|source| NodeError::Counters { path, source })?;
     let published =
         counters.block("engine", &[EngineCounters::NAMES, EngineGauges::NAMES].concat());
+    let fast_path = counters.block("engine", FastPathCounters::NAMES);
 
     // The engine compares the existing events before any session is served from them.
     events.commit(existing.chain.end);
@@ -189,6 +191,7 @@ pub(super) fn boot(
         EngineAgent::recover(engine, to_apply, existing, events, published, &mut |done| {
             progress.at(done, all);
         })?;
+    engine = engine.counting_fast_path(fast_path);
     drop(progress);
     info!(?replayed, term, "recovered");
     if cut {

@@ -2,7 +2,7 @@
 //! counters of the FIX gateway: its package compares those.
 
 use rialto_consensus::udp::BatchCounters;
-use rialto_engine::{EngineCounters, EngineGauges};
+use rialto_engine::{EngineCounters, EngineGauges, FastPathCounters};
 use rialto_gateway::GatewayCounters;
 #[cfg(feature = "aeron")]
 use rialto_market_data::recovery::AeronLineCounters;
@@ -43,6 +43,7 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         ("link", [LinkCounters::NAMES, BatchCounters::NAMES].concat()),
         ("durable", DurableCounters::NAMES.to_vec()),
         ("engine", [EngineCounters::NAMES, EngineGauges::NAMES].concat()),
+        ("engine", FastPathCounters::NAMES.to_vec()),
         ("reporter", vec!["behind_bytes"]),
         ("shadow", CompanionCounters::NAMES.to_vec()),
         ("companion.api", CompanionCounters::NAMES.to_vec()),

@@ -35,12 +35,15 @@ const PLACES: &[(&str, &str, &[&str])] = &[
     (
         "the engine's checks",
         "engine/order_manager/checks.rs",
-        &["bbo_weight customer_type orig_user_ref_num"],
+        &["bbo_weight customer_type orig_user_ref_num route"],
     ),
     (
-        "the fast path",
-        "engine/order_manager/fast_path.rs",
-        &["bbo_weight cl_ord_id customer_type locate_broker orig_user_ref_num shares_located"],
+        "the checks of terms, and the fast path",
+        "engine/order_manager/terms.rs",
+        &[
+            "account bbo_weight capacity cl_ord_id customer_type firm group_id locate_broker",
+            "orig_user_ref_num price self_match shares_located symbol user_ref_idx user_ref_num",
+        ],
     ),
     ("Accepted", "engine/trading.rs", &["orig_user_ref_num"]),
     ("Replaced", "engine/replacing.rs", &["bbo_weight customer_type"]),

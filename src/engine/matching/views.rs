@@ -67,8 +67,16 @@ impl Books {
         (best != 0).then(|| OrderHandle(self.level(best).oldest))
     }
 
+    /// Whether an order is the one that trades first on its side of its section.
+    #[inline(always)]
+    pub(crate) fn is_first(&self, handle: OrderHandle) -> bool {
+        let &RestingOrder { level, older, .. } = self.orders.get(handle.0);
+        older == 0 && self.ladders[self.level(level).ladder as usize].best() == level
+    }
+
     /// A resting order.
     #[must_use]
+    #[inline]
     pub fn order(&self, handle: OrderHandle) -> OrderView {
         let &RestingOrder { order, open, shown, display, level, .. } = self.orders.get(handle.0);
         let level = self.level(level);

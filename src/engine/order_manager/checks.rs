@@ -21,29 +21,41 @@
 //!     for the balances that the order needs (0F)
 //!
 //! A Replace is checked like a new order with its own terms and the rest of its original's,
-//! including the self-match strategy if it names none. The original is closed before the checks, so
-//! that the new order can use what the original held, and its place among the open orders.
+//! including the self-match strategy if it names none. The new order can use what the original
+//! held, and its place among the open orders.
 //!
 //! Epoch, user reference number, message rates and the client order id are checked earlier. A
 //! failed check changes nothing. After the last check, the balances that the order needs are opened
 //! if they do not exist.
+//!
+//! Every order passes these checks. Two groups of them are skipped by one branch each: those of
+//! rare [`terms`](super::terms), and those of order entry and open orders, while the `room` of the
+//! port and of the firm says that they cannot fail.
 
 use rialto_protocol::types::command::{CommandHeader, NewOrder, Replace};
 use rialto_protocol::types::{
-    AccountId, AccountStatus, CurrencyId, FirmId, InstrumentId, Nanos, Price, Quantity,
-    RejectReason, Rules, SelfMatchKey, SelfMatchStrategy, Side, Symbol, TimeInForce, notional,
+    AccountId, AccountStatus, CurrencyId, FirmId, InstrumentId, Nanos, Phase, Price, Quantity,
+    RejectReason, Rules, SelfMatchKey, SelfMatchStrategy, Side, Symbol, notional,
 };
 use zerocopy::FromZeros;
 
-use super::phase::{check_cross, check_held, check_phase, cross_of};
+use super::phase::{check_phase, cross_of};
+use super::recent::RecentOrder;
 use super::risk::{Counted, Measured};
+use super::terms::{check_terms, is_ordinary};
 use super::wallet::Activity;
 use super::{
-    Account, Asset, BalanceId, FeeMeter, Instrument, OpenOrder, OrderManager, Port, Rates, risk,
+    Account, Asset, BalanceId, FeeMeter, Firm, Instrument, OpenOrder, OrderManager, Port, Rates,
+    Trading, risk,
 };
 
-/// Largest lifetime of a good-till-time order, in seconds: less than a day.
-const EXPIRE_TIME_S_MAX: u32 = 86_399;
+/// The rows that an order names, as far as they exist. Several checks need them.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Named {
+    pub(crate) instrument: Option<InstrumentId>,
+    /// The account's dense number. It is none, too, if the account belongs to another firm.
+    pub(crate) account: Option<u32>,
+}
 
 /// An order that passed the checks, with the values that they determined.
 #[derive(Clone, Copy, Debug)]
@@ -66,6 +78,8 @@ pub(crate) struct Admission {
     pub(crate) immediate: bool,
     /// The account that the order is for.
     pub(crate) account: AccountId,
+    /// The account's dense number.
+    pub(crate) owner: u32,
     /// The port's firm.
     pub(crate) firm: FirmId,
     /// The account's cash.
@@ -80,8 +94,8 @@ pub(crate) struct Admission {
     pub(crate) rates: Rates,
     /// Shares executed of the orders that this order replaced in turn.
     pub(crate) executed: Quantity,
-    /// Which orders this order must not trade with, if any.
-    pub(crate) self_match: Option<SelfMatch>,
+    /// Whether the order takes the fast path: it is ordinary, and trading is continuous.
+    pub(crate) is_fast: bool,
 }
 
 /// Which orders an order must not trade with, and what happens instead.
@@ -92,6 +106,32 @@ pub(crate) struct SelfMatch {
 }
 
 impl OrderManager {
+    /// Looks up the instrument and the account of an order. The account is the one named in the
+    /// order, otherwise the one that the port's rule selects by group, otherwise the port's default
+    /// account.
+    ///
+    /// # Panics
+    /// If the port does not exist. Callers have checked its session.
+    #[inline(always)]
+    pub(crate) fn named_by(&self, order: &NewOrder) -> Named {
+        let port = self.ports.get(order.header.port.0).expect("the port has a session");
+        let account = if order.account.is_none() && port.account_by_group && order.group_id != 0 {
+            self.account_of_group(port.firm, order.group_id)
+        } else {
+            self.account(if order.account.is_none() { port.default_account } else { order.account })
+        };
+        let is_own =
+            |&account: &u32| self.accounts.get(account).is_some_and(|row| row.firm == port.firm);
+        Named { instrument: self.instrument(order.symbol), account: account.filter(is_own) }
+    }
+
+    /// The rows that the successor of an open order names.
+    pub(crate) fn named_by_successor(&mut self, original: &OpenOrder) -> Named {
+        self.guess.shares = original.shares;
+        let account = self.wallet.get(original.cash).account;
+        Named { instrument: Some(original.instrument), account: Some(account) }
+    }
+
     /// Makes all the checks listed above. `now` is the log time of the order.
     ///
     /// # Errors
@@ -99,176 +139,141 @@ impl OrderManager {
     ///
     /// # Panics
     /// If the port does not exist. Callers have checked its session.
+    #[inline(always)]
     pub(crate) fn admit(
         &mut self,
-        order: &NewOrder,
+        (order, named): (&NewOrder, Named),
         now: Nanos,
         best_bid: impl Fn(InstrumentId) -> Option<Price>,
     ) -> Result<Admission, u16> {
         if order.header.form_error != 0 {
             return Err(order.header.form_error);
         }
-        self.admit_formed(order, Some(now), best_bid).map_err(RejectReason::code)
+        self.admit_formed((order, named), Some(now), best_bid).map_err(RejectReason::code)
     }
 
-    /// The new order of `replace`, if it passes the checks and may replace `original`, which is
-    /// closed already.
+    /// The new order of `replace`, if it passes the checks and may replace `original`. The original
+    /// is still open, but what it held is released.
     ///
     /// # Errors
     /// As [`OrderManager::admit`].
     ///
     /// # Panics
-    /// If the port or the instrument does not exist. Both exist, because the original was open.
+    /// If the port or the instrument does not exist. Both exist, because the original is open.
+    #[inline(always)]
     pub(crate) fn admit_successor(
         &mut self,
-        replace: &Replace,
+        (replace, named): (&Replace, Named),
         original: &OpenOrder,
         best_bid: impl Fn(InstrumentId) -> Option<Price>,
     ) -> Result<(NewOrder, Admission), u16> {
-        let order = self.successor(replace, original).ok_or(match replace.header.form_error {
-            0 if replace.quantity > Quantity::MAX => RejectReason::InvalidQuantity.code(),
-            0 => RejectReason::InvalidSide.code(),
-            code => code,
-        })?;
-        let admission = self.admit_formed(&order, None, best_bid).map_err(RejectReason::code)?;
+        if replace.header.form_error != 0 {
+            return Err(replace.header.form_error);
+        }
+        let code = RejectReason::code;
+        let same_side = replace.side == 0 || replace.side == original.side.byte();
+        require(replace.quantity <= Quantity::MAX, RejectReason::InvalidQuantity).map_err(code)?;
+        require(same_side, RejectReason::InvalidSide).map_err(code)?;
+        let instrument = self.instruments.get(original.instrument.0.into()).expect("it trades");
+        let order = successor(replace, original, instrument.symbol, self.rules);
+        let admission = self.admit_formed((&order, named), None, best_bid).map_err(code)?;
         Ok((order, Admission { executed: original.executed, ..admission }))
     }
 
-    /// Like [`OrderManager::admit_successor`], while `original` still rests with `open` shares. The
-    /// checks see the balances and counts as they are without it.
-    pub(crate) fn admit_successor_of_open(
-        &mut self,
-        replace: &Replace,
-        (original, open): (&OpenOrder, Quantity),
-        best_bid: impl Fn(InstrumentId) -> Option<Price>,
-    ) -> Result<(NewOrder, Admission), u16> {
-        let held = self.release_fast(original, open);
-        self.open_counts(original).into_iter().for_each(|count| *count -= 1);
-        let admitted = self.admit_successor(replace, original, best_bid);
-        self.open_counts(original).into_iter().for_each(|count| *count += 1);
-        self.hold_fast(original, &held);
-        admitted
-    }
-
-    /// The numbers of open orders of an order's port, firm and account.
-    fn open_counts(&mut self, order: &OpenOrder) -> [&mut u32; 3] {
-        let account = self.wallet.get(order.cash).account;
-        [
-            &mut self.ports.get_mut(order.port.0).expect("orders come from ports").open_orders,
-            &mut self.firms.get_mut(order.firm.0.into()).expect("it has accounts").open_orders,
-            &mut self.accounts.get_mut(account).expect("it has balances").open_orders,
-        ]
-    }
-
-    /// The new order of `replace`, if its form is valid and it keeps the side of `original`.
-    ///
-    /// # Panics
-    /// If the instrument does not exist. It exists, because the original was open.
-    pub(crate) fn successor(&self, replace: &Replace, original: &OpenOrder) -> Option<NewOrder> {
-        let same_side = replace.side == 0 || replace.side == original.side.byte();
-        if !same_side || replace.quantity > Quantity::MAX || replace.header.form_error != 0 {
-            return None;
-        }
-        let instrument = self
-            .instruments
-            .get(original.instrument.0.into())
-            .expect("the original's instrument exists");
-        Some(successor(replace, original, instrument.symbol, self.rules))
-    }
-
-    /// `now` is the log time, or `None` for the new order of a Replace, which is never a duplicate.
+    /// `now` is the log time, or `None` for the new order of a Replace, which is never a duplicate
+    /// and takes the place of its original among the open orders.
+    #[inline(always)]
     fn admit_formed(
         &mut self,
-        order: &NewOrder,
+        (order, named): (&NewOrder, Named),
         now: Option<Nanos>,
         best_bid: impl Fn(InstrumentId) -> Option<Price>,
     ) -> Result<Admission, RejectReason> {
         let port = self.ports.get(order.header.port.0).expect("the port has a session");
-        let instrument = self
-            .instrument(order.symbol)
-            .and_then(|id| self.instruments.get(id.0.into()))
-            .filter(|row| !row.retired)
-            .ok_or(RejectReason::InvalidSymbol)?;
-        check_phase(instrument.trading.phase)?;
-        let (side, immediate) = check_terms(order, instrument)?;
-        let self_match = self.check_self_match(order, port)?;
+        let firm = self.firms.get(port.firm.0.into()).expect("order entry ports have a firm");
+        let id = named.instrument.ok_or(RejectReason::InvalidSymbol)?;
+        let instrument = self.instruments.get(id.0.into()).expect("it was found");
+        let &Instrument { currency, scale, trading: Trading { phase, .. }, .. } = instrument;
+        require(!instrument.retired, RejectReason::InvalidSymbol)?;
+        check_phase(phase)?;
+        let is_fast = phase == Phase::Continuous && is_ordinary(order) && self.has_fast_path();
+        let (side, immediate) = check_terms(order, instrument, is_fast)?;
+        let is_prevented = || self_match(order, firm).is_some();
+        require(order.self_match == 0 || is_prevented(), RejectReason::InvalidSelfMatch)?;
         check_price(order, immediate, instrument)?;
         check_quantity(order.quantity, instrument)?;
-        let (account, row) = self.check_account(order, port)?;
+        let has_room = port.room.min(firm.room) != 0 && self.has_fast_path();
+        let is_enabled = has_room || firm.entry_disabled == 0 && !port.entry_disabled;
+        require(is_enabled, RejectReason::FirmNotAuthorized)?;
+        let (owner, row) = self.check_account(order, port, named)?;
         require(!is_short(side) || row.short_allowed, RejectReason::ShortSellRestricted)?;
-        self.check_open_orders(port, immediate)?;
-        let owner = (account, row.firm);
-        let currency = instrument.currency;
-        let cash = self.balance(account, Asset::Cash(instrument.currency));
-        let shares = self.balance(account, Asset::Shares(instrument.id));
-        let traded = (instrument.id, currency);
-        let firm = self.firms.get(port.firm.0.into()).expect("order entry ports have a firm");
-        let of_firm = Counted {
-            open_orders: firm.open_orders,
-            shares: self.firm_activity.shares(port.firm, instrument.id),
-            value: *self.firm_activity.value((port.firm, firm), currency),
-        };
-        let (limits, exposure) =
-            self.limits.resolve(&mut self.wallet, (shares, cash), owner, traded);
-        let row = self.accounts.get(account).expect("found above");
+        let replaced = u32::from(now.is_none());
+        // An immediate order never rests.
+        require(has_room || immediate || has_place(port, firm, replaced), RejectReason::Other)?;
+
+        let cash = self.balance(owner, Asset::Cash(currency));
+        let shares = self.balance(owner, Asset::Shares(id));
+        let (limits, exposure) = self.limits.resolve(
+            &mut self.wallet,
+            (shares, cash),
+            (owner, port.firm),
+            (id, currency),
+        );
+        let row = self.accounts.get(owner).expect("found above");
         let today =
             |id: Option<_>| id.map_or_else(Activity::default, |id| self.wallet.get(id).today);
-        let of_account = Counted {
-            open_orders: row.open_orders,
-            shares: today(shares).buys,
-            value: today(cash),
-        };
         let (limit, worth) =
-            risk::limit_of(order, side, limits, (instrument, self.rules), best_bid);
-        let notional = notional(worth, order.quantity, instrument.scale)
-            .ok_or(RejectReason::ExceedsMaxNotional)?;
+            risk::limit_of(order, side, limits, (instrument, self.rules), || best_bid(id));
+        let notional =
+            notional(worth, order.quantity, scale).ok_or(RejectReason::ExceedsMaxNotional)?;
         let measured = Measured {
             order,
             side,
             immediate,
             reference: instrument.reference(),
             notional,
-            account: of_account,
-            firm: of_firm,
+            account: Counted {
+                open_orders: row.open_orders - replaced,
+                shares: today(shares).buys,
+                value: today(cash),
+            },
+            firm: Counted {
+                open_orders: firm.open_orders - replaced,
+                shares: self.firm_activity.shares(port.firm, id),
+                value: *self.firm_activity.value((port.firm, firm), currency),
+            },
         };
         measured.check(limits, exposure)?;
         let window = limits.duplicate_window_ms;
-        if let Some(now) = now
-            && window != 0
-        {
-            let entered = (account, &row.recent);
-            let repeats = self.recent.has(entered, order, instrument.id, window, now);
-            require(!repeats, RejectReason::DuplicateOrder)?;
-        }
+        let recent = now.filter(|_| window != 0).map(|now| RecentOrder::new(order, id, now));
+        let repeats = recent.is_some_and(|new| self.recent.has((owner, &row.recent), &new, window));
+        require(!repeats, RejectReason::DuplicateOrder)?;
 
         let rates = self.fees.rates(firm, instrument);
         let fee_hold = fee_hold(rates, side, notional);
         let needed = notional.checked_add(fee_hold).ok_or(RejectReason::ExceedsMaxNotional)?;
-
-        let &Instrument { id: instrument, currency, scale, .. } = instrument;
-        let (firm, account_id) = (port.firm, row.id);
+        let (firm, account) = (port.firm, row.id);
         let (cash, shares) = self.check_funds(
-            account,
+            owner,
             side,
             (Asset::Cash(currency), cash, needed),
-            (Asset::Shares(instrument), shares, order.quantity),
+            (Asset::Shares(id), shares, order.quantity),
         )?;
-        let row = self.accounts.get_mut(account).expect("found above");
-        row.cash = cash;
-        if let Some(now) = now
-            && window != 0
-        {
-            self.recent.note((account, &mut row.recent), order, instrument, now);
+        let row = self.accounts.get_mut(owner).expect("found above");
+        (row.cash, row.shares) = (cash, shares);
+        if let Some(new) = recent {
+            self.recent.note((owner, &mut row.recent), new);
         }
         Ok(Admission {
-            instrument,
+            instrument: id,
             currency,
             scale,
             limit,
             worth,
             side,
             immediate,
-            account: account_id,
+            account,
+            owner,
             firm,
             cash,
             shares,
@@ -276,74 +281,46 @@ impl OrderManager {
             fee_hold,
             rates,
             executed: Quantity::ZERO,
-            self_match,
+            is_fast,
         })
     }
 
-    /// The account that an order is for: the one named in the order, otherwise the one that the
-    /// port's rule selects by group, otherwise the port's default account.
-    pub(super) fn named_account(&self, order: &NewOrder, port: &Port) -> Option<u32> {
-        if !order.account.is_none() {
-            self.account(order.account)
-        } else if port.account_by_group && order.group_id != 0 {
-            self.account_of_group(port.firm, order.group_id)
-        } else {
-            self.account(port.default_account)
-        }
-    }
-
-    /// That account, if it may trade.
+    /// The account that an order is for, if it may trade.
+    #[inline(always)]
     fn check_account(
         &self,
         order: &NewOrder,
         port: &Port,
+        named: Named,
     ) -> Result<(u32, &Account), RejectReason> {
         let names_firm = order.firm != [0; 4] && order.firm != *b"    ";
         require(!names_firm || order.firm == port.firm_code.0, RejectReason::FirmNotAuthorized)?;
-        let account = self.named_account(order, port).ok_or(RejectReason::FirmNotAuthorized)?;
-        let firm = self.firms.get(port.firm.0.into()).expect("order entry ports have a firm");
-        let disabled = firm.entry_disabled != 0 || port.entry_disabled;
-        require(!disabled, RejectReason::FirmNotAuthorized)?;
-        let row = self.accounts.get(account).expect("indexed accounts exist");
-        require(row.firm == port.firm, RejectReason::FirmNotAuthorized)?;
+        let account = named.account.ok_or(RejectReason::FirmNotAuthorized)?;
+        let row = self.accounts.get(account).expect("it was found");
         require(row.status == AccountStatus::Approved, RejectReason::FirmNotAuthorized)?;
         Ok((account, row))
     }
 
-    /// The order's self-match rule, if it has one. A participant who names a strategy relies on it,
-    /// so the order is rejected if the firm has no rule, or if the order is for an auction, where
-    /// no such rule applies.
-    fn check_self_match(
-        &self,
-        order: &NewOrder,
-        port: &Port,
-    ) -> Result<Option<SelfMatch>, RejectReason> {
-        let usual = self.usual_self_match(port.firm).filter(|_| order.cross_type == b'N');
-        if order.self_match == 0 {
-            return Ok(usual);
-        }
-        let named = usual.zip(SelfMatchStrategy::from_byte(order.self_match));
-        let (usual, strategy) = named.ok_or(RejectReason::InvalidSelfMatch)?;
-        Ok(Some(SelfMatch { strategy, ..usual }))
+    /// Which orders an admitted order of this firm must not trade with, if any.
+    pub(crate) fn self_match_of(&self, order: &NewOrder, firm: FirmId) -> Option<SelfMatch> {
+        self_match(order, self.firms.get(firm.0.into()).expect("it has accounts"))
     }
 
-    /// The self-match rule of a firm's orders that name no strategy, if the firm has one.
-    pub(super) fn usual_self_match(&self, firm: FirmId) -> Option<SelfMatch> {
-        let firm = self.firms.get(firm.0.into()).expect("order entry ports have a firm");
-        let (key, strategy) = (firm.self_match_key, SelfMatchStrategy::CancelNewest);
-        (key != SelfMatchKey::None).then_some(SelfMatch { key, strategy })
+    /// Whether checks may be skipped. Only a test turns this off, to compare the outcomes.
+    #[cfg(test)]
+    pub(crate) const fn has_fast_path(&self) -> bool {
+        !self.checks_fully
     }
 
-    /// An immediate order never rests, so these limits do not apply to it.
-    fn check_open_orders(&self, port: &Port, immediate: bool) -> Result<(), RejectReason> {
-        let firm = self.firms.get(port.firm.0.into()).expect("order entry ports have a firm");
-        let port_full = port.open_orders_max != 0 && port.open_orders >= port.open_orders_max;
-        let firm_full = firm.open_orders >= firm.open_orders_max;
-        require(immediate || !(port_full || firm_full), RejectReason::Other)
+    #[cfg(not(test))]
+    #[expect(clippy::unused_self, reason = "tests have a switch")]
+    pub(crate) const fn has_fast_path(&self) -> bool {
+        true
     }
 
     /// The account's balances of cash and shares, if enough is available for the order. This is the
     /// last check, because it opens missing balances.
+    #[inline(always)]
     fn check_funds(
         &mut self,
         account: u32,
@@ -361,13 +338,41 @@ impl OrderManager {
         if let (Some(cash), Some(shares)) = (cash_id, shares_id) {
             return Ok((cash, shares));
         }
+        self.open_balances(account, [cash, shares])
+    }
+
+    #[cold]
+    fn open_balances(
+        &mut self,
+        account: u32,
+        [cash, shares]: [Asset; 2],
+    ) -> Result<(BalanceId, BalanceId), RejectReason> {
         require(self.wallet.has_room(account, &[cash, shares]), RejectReason::Other)?;
         let mut open = |asset| self.wallet.open(account, asset).expect("there is room for it");
         Ok((open(cash), open(shares)))
     }
 }
 
+/// An order's self-match rule. There is none if the firm has none, or if the order is for an
+/// auction. A participant who names a strategy relies on it, so such an order is rejected then.
+fn self_match(order: &NewOrder, firm: &Firm) -> Option<SelfMatch> {
+    let key = firm.self_match_key;
+    let strategy = match order.self_match {
+        0 => SelfMatchStrategy::CancelNewest,
+        named => SelfMatchStrategy::from_byte(named)?,
+    };
+    (key != SelfMatchKey::None && order.cross_type == b'N').then_some(SelfMatch { key, strategy })
+}
+
+/// Whether a port and its firm may open another order, once `replaced` of theirs are closed.
+fn has_place(port: &Port, firm: &Firm, replaced: u32) -> bool {
+    let port_full =
+        port.open_orders_max != 0 && port.open_orders - replaced >= port.open_orders_max;
+    !port_full && firm.open_orders - replaced < firm.open_orders_max
+}
+
 /// The new order of a Replace.
+#[inline(always)]
 fn successor(replace: &Replace, original: &OpenOrder, symbol: Symbol, rules: Rules) -> NewOrder {
     let self_match = match replace.self_match() {
         _ if !rules.replace_keeps_self_match() => 0,
@@ -410,51 +415,7 @@ fn successor(replace: &Replace, original: &OpenOrder, symbol: Symbol, rules: Rul
     }
 }
 
-/// The side, and whether the order is immediate or cancel. Terms that the exchange does not support
-/// are rejected, not ignored: the participant would assume that they apply.
-fn check_terms(order: &NewOrder, instrument: &Instrument) -> Result<(Side, bool), RejectReason> {
-    let side = Side::from_byte(order.side).ok_or(RejectReason::InvalidSide)?;
-    require(!is_short(side) || instrument.short_allowed, RejectReason::ShortSellRestricted)?;
-    let immediate = match TimeInForce::from_byte(order.time_in_force) {
-        Some(TimeInForce::Day | TimeInForce::GoodTillTime) => false,
-        Some(TimeInForce::ImmediateOrCancel) => true,
-        _ => return Err(RejectReason::Other),
-    };
-    require(matches!(order.display, b'Y' | b'N' | b'A' | b'Z'), RejectReason::InvalidDisplay)?;
-    let is_reserve = !order.max_floor.is_zero();
-    let floor_fits = order.max_floor.0.is_multiple_of(instrument.lot_size);
-    require(!is_reserve || (floor_fits && order.display != b'N'), RejectReason::InvalidMaxFloor)?;
-    require(order.random_reserves == 0, RejectReason::InvalidMaxFloor)?;
-    check_cross(order, instrument.trading.phase)?;
-    check_held(order)?;
-    require(order.intermarket_sweep != b'Y', RejectReason::IsoNotAllowed)?;
-    // A resting order with a minimum quantity would have to be skipped by smaller incoming orders.
-    let possible = order.min_quantity.is_zero() || immediate;
-    require(possible && order.min_quantity <= order.quantity, RejectReason::InvalidMinQuantity)?;
-    require(
-        matches!(order.price_type, 0 | b' ' | b'L') && order.peg_offset == 0,
-        RejectReason::PeggingNotAllowed,
-    )?;
-    let discretion = order.discretion_price != Price::default()
-        || order.discretion_price_type != 0
-        || order.discretion_peg_offset != 0;
-    require(!discretion, RejectReason::PeggingNotAllowed)?;
-    require(matches!(&order.route, [0, 0, 0, 0] | b"    "), RejectReason::RoutingNotAllowed)?;
-    require(
-        matches!(order.post_only, 0 | b' ' | b'N') || order.post_only == b'P' && !immediate,
-        RejectReason::Other,
-    )?;
-    require(matches!(order.handling, 0 | b' '), RejectReason::Other)?;
-    require(matches!(order.trade_now, 0 | b' ' | b'N'), RejectReason::Other)?;
-    // A participant who gives an expiry relies on it, so the time in force must be the one that
-    // uses it.
-    let expires = order.time_in_force == TimeInForce::GoodTillTime.byte();
-    require(expires == (order.expire_time_s != 0), RejectReason::Other)?;
-    require(order.expire_time_s <= EXPIRE_TIME_S_MAX, RejectReason::Other)?;
-    // An order for an auction rests until then, whatever its time in force.
-    Ok((side, immediate && cross_of(order).is_none()))
-}
-
+#[inline(always)]
 fn check_price(
     order: &NewOrder,
     immediate: bool,
@@ -471,10 +432,7 @@ fn check_price(
     instrument.check_limit(price)
 }
 
-pub(super) fn check_quantity(
-    quantity: Quantity,
-    instrument: &Instrument,
-) -> Result<(), RejectReason> {
+fn check_quantity(quantity: Quantity, instrument: &Instrument) -> Result<(), RejectReason> {
     require((Quantity(1)..=Quantity::MAX).contains(&quantity), RejectReason::InvalidQuantity)?;
     require(quantity.0.is_multiple_of(instrument.lot_size), RejectReason::InvalidQuantity)
 }
@@ -482,14 +440,14 @@ pub(super) fn check_quantity(
 /// The cash that an order of this value holds for fees on arrival: a sale pays them out of the
 /// proceeds.
 #[inline(always)]
-pub(super) fn fee_hold(rates: Rates, side: Side, notional: i64) -> i64 {
+fn fee_hold(rates: Rates, side: Side, notional: i64) -> i64 {
     if side.is_buy() { FeeMeter::new(rates.maker.max(rates.taker)).hold(notional) } else { 0 }
 }
 
-const fn is_short(side: Side) -> bool {
+pub(super) const fn is_short(side: Side) -> bool {
     matches!(side, Side::SellShort | Side::SellShortExempt)
 }
 
-fn require(rule: bool, otherwise: RejectReason) -> Result<(), RejectReason> {
+pub(super) fn require(rule: bool, otherwise: RejectReason) -> Result<(), RejectReason> {
     if rule { Ok(()) } else { Err(otherwise) }
 }

@@ -5,15 +5,15 @@
 //! The capacity for the ids of all firms is allocated at the start, but its pages are mapped only
 //! when they are used: most orders have no id.
 
-use rialto_protocol::types::command::{Identity, NewOrder};
+use rialto_protocol::types::command::Identity;
 use rialto_protocol::types::{
-    AccountId, ClientOrderId, FirmId, RejectReason, SnapshotError, SnapshotReader, SnapshotWriter,
-    consistent,
+    ClientOrderId, FirmId, RejectReason, SnapshotError, SnapshotReader, SnapshotWriter, consistent,
 };
 use serde::{Deserialize, Serialize};
+use zerocopy::IntoBytes as _;
 
 use super::capacity::CLIENT_ORDER_IDS_PER_ORDER;
-use super::{Capacity, IdMap, IndexSeed, OrderManager};
+use super::{Admission, Capacity, IdMap, IndexSeed, OrderManager};
 
 /// All ids that were used today.
 #[derive(Debug)]
@@ -86,40 +86,26 @@ impl ClientOrderIds {
 
 impl UsedId {
     fn key(&self, seed: IndexSeed) -> u64 {
-        let word = |bytes: &[u8]| {
-            let mut word = [0; size_of::<u64>()];
-            word[..bytes.len()].copy_from_slice(bytes);
-            u64::from_le_bytes(word)
-        };
-        let words = self.id.text().chunks(size_of::<u64>()).map(word);
-        seed.key_of(words.chain([self.account.into()]))
+        let (words, last) = self.id.as_bytes().as_chunks();
+        let last = u32::from_le_bytes(last.try_into().expect("four words and a half"));
+        let last = u64::from(last) << u32::BITS | u64::from(self.account);
+        seed.key_of(words.iter().map(|&word| u64::from_le_bytes(word)).chain([last]))
     }
 }
 
 impl OrderManager {
-    /// Checks the client order id of a new order. If the order's account does not exist or belongs
-    /// to another firm, the id passes, because later checks reject the order.
+    /// Checks the client order id of a new order. If the order names no account of its firm, the id
+    /// passes, because later checks reject the order.
     ///
-    /// # Errors [`RejectReason::ClientOrderIdUsed`], or [`RejectReason::Other`] if the id is
-    /// invalid or there is no room for it.
+    /// # Errors
+    /// [`RejectReason::ClientOrderIdUsed`], or [`RejectReason::Other`] if the id is invalid or
+    /// there is no room for it.
     pub(crate) fn check_client_order_id(
         &self,
-        order: &NewOrder,
+        account: Option<u32>,
         identity: &Identity,
     ) -> Result<(), RejectReason> {
-        let port = self.ports.get(order.header.port.0).expect("it has a session");
-        let account = self.named_account(order, port);
-        let is_own =
-            |&account: &u32| self.accounts.get(account).is_some_and(|row| row.firm == port.firm);
-        account.filter(is_own).map_or(Ok(()), |account| self.check_id_of(account, identity))
-    }
-
-    /// Checks a client order id for this account, with the same errors.
-    pub(crate) fn check_id_of(
-        &self,
-        account: u32,
-        identity: &Identity,
-    ) -> Result<(), RejectReason> {
+        let Some(account) = account else { return Ok(()) };
         let id = identity.id;
         if !id.is_sound() {
             return Err(RejectReason::Other);
@@ -134,10 +120,15 @@ impl OrderManager {
     ///
     /// # Panics
     /// If the id was used; the caller has checked it.
-    pub(crate) fn use_client_order_id(&mut self, account: AccountId, identity: &Identity) {
-        let account = self.account(account).expect("it answers for the order");
-        let firm = self.accounts.get(account).expect("found above").firm;
-        self.client_order_ids.insert(firm, UsedId { account, id: identity.id });
+    pub(crate) fn use_client_order_id(&mut self, admission: &Admission, identity: &Identity) {
+        let used = UsedId { account: admission.owner, id: identity.id };
+        self.client_order_ids.insert(admission.firm, used);
+    }
+
+    /// Prefetches the index entry of an account's client order id.
+    pub(crate) fn prefetch_client_order_id(&self, account: u32, identity: &Identity) {
+        let ClientOrderIds { by_id, seed, .. } = &self.client_order_ids;
+        by_id.prefetch(UsedId { account, id: identity.id }.key(*seed));
     }
 
     fn has_room_for_id(&self, account: u32) -> bool {

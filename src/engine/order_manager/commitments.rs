@@ -8,7 +8,6 @@
 
 use rialto_protocol::types::{FirmId, Quantity, Side, notional};
 
-use super::fast_path::Need;
 use super::wallet::Activity;
 use super::{Admission, Asset, Balance, BalanceId, OpenOrder, OrderManager, Settlement};
 
@@ -29,6 +28,17 @@ pub(crate) struct Rest {
     pub(crate) quantity: Quantity,
 }
 
+/// What a resting order holds and counts; negative to release it.
+#[derive(Clone, Copy)]
+struct Need {
+    /// The order's shares, which a sale holds.
+    shares: i64,
+    /// The order's value in cash units, which a buy holds.
+    notional: i64,
+    /// The cash that a buy holds for fees.
+    fee: i64,
+}
+
 impl OrderManager {
     /// Holds what an admitted order needs, and counts its shares and value.
     pub(crate) fn commit(&mut self, admission: &Admission, quantity: Quantity) {
@@ -42,23 +52,26 @@ impl OrderManager {
         self.count_open(firm, cash, side, notional);
     }
 
-    /// Releases what a fast-path order held for its last `open` shares, and no longer counts them.
-    /// Returns what [`OrderManager::hold_fast`] needs to undo this.
+    /// Holds what a resting order needs for its `open` shares of this value, and counts them.
+    /// Enough must be available: the order has passed the checks, or held it before.
     #[inline(always)]
-    pub(crate) fn release_fast(&mut self, order: &OpenOrder, open: Quantity) -> Need {
-        let instrument = self.instruments.get(order.instrument.0.into()).expect("it trades");
-        let notional = notional(order.worth(), open, instrument.scale);
-        let notional = notional.expect("as when it was entered");
-        let fee = if order.side.is_buy() { order.fee.hold(notional) } else { 0 };
-        let shares = i64::from(open.0);
-        self.hold_fast(order, &Need { shares: -shares, notional: -notional, fee: -fee });
-        Need { shares, notional, fee }
+    pub(crate) fn hold_resting(&mut self, order: &OpenOrder, (open, notional): (Quantity, i64)) {
+        self.hold(order, &Need::of(order, open, notional));
     }
 
-    /// Holds what a fast-path order needs while it rests, and counts its shares and value; less of
-    /// each if the numbers are negative. Enough must be available, unless the order held it before.
+    /// Releases what a resting order held for all its `open` shares, and no longer counts them.
+    /// Returns their value.
     #[inline(always)]
-    pub(crate) fn hold_fast(&mut self, order: &OpenOrder, need: &Need) {
+    pub(crate) fn release_resting(&mut self, order: &OpenOrder, open: Quantity) -> i64 {
+        let instrument = self.instruments.get(order.instrument.0.into()).expect("it trades");
+        let value = notional(order.worth(), open, instrument.scale).expect("as on its entry");
+        let Need { shares, notional, fee } = Need::of(order, open, value);
+        self.hold(order, &Need { shares: -shares, notional: -notional, fee: -fee });
+        value
+    }
+
+    #[inline(always)]
+    fn hold(&mut self, order: &OpenOrder, need: &Need) {
         let &OpenOrder { side, firm, cash, shares, instrument, .. } = order;
         let row = self.firms.get_mut(firm.0.into()).expect("it has accounts");
         let traded = self.instruments.get(instrument.0.into()).expect("it trades");
@@ -135,10 +148,16 @@ impl OrderManager {
 }
 
 impl Need {
+    #[inline(always)]
+    fn of(order: &OpenOrder, open: Quantity, notional: i64) -> Self {
+        let fee = if order.side.is_buy() { order.fee.hold(notional) } else { 0 };
+        Self { shares: open.0.into(), notional, fee }
+    }
+
     /// Holds and counts this in an account's balances, and counts it for its firm; less if it is
     /// negative.
     #[inline(always)]
-    pub(super) fn hold(
+    fn hold(
         &self,
         side: Side,
         [cash, shares]: [&mut Balance; 2],

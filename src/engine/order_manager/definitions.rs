@@ -75,6 +75,9 @@ pub struct OrderManager {
     pub(crate) guess: Guess,
     /// The active rules.
     pub(crate) rules: Rules,
+    /// Disables the fast path, to test that no outcome depends on it.
+    #[cfg(test)]
+    pub(crate) checks_fully: bool,
 }
 
 /// A currency.
@@ -106,7 +109,7 @@ pub struct Firm {
     pub(crate) stream: Stream,
     /// The number of open orders.
     pub open_orders: u32,
-    /// The firm can certainly open this many more orders. 0 = the full checks decide.
+    /// The firm can certainly open this many more orders. 0 = the limits must be checked.
     pub(super) room: u32,
     /// The firm's fees, if they were set.
     pub rates: Option<Rates>,
@@ -127,8 +130,8 @@ pub struct Firm {
 const _: () = assert!(offset_of!(Firm, id) == LINE_BYTES);
 
 impl Firm {
-    /// Computes `room` anew. Must be called when order entry is switched on or off, and when an
-    /// order rests after the full checks. Closed orders add to `room` only if it is not 0.
+    /// Computes `room` anew. Must be called when order entry is switched on or off, and when
+    /// `room` is used up. Closed orders add to `room` only if it is not 0.
     pub(super) fn find_room(&mut self) {
         let left = self.open_orders_max.saturating_sub(self.open_orders);
         self.room = if self.entry_disabled == 0 { left } else { 0 };
@@ -169,7 +172,7 @@ pub struct Account {
     /// account's.
     #[serde(skip)]
     pub(crate) cash: BalanceId,
-    /// The balance of shares that its last fast-path order used. It, too, may be another account's.
+    /// The balance of shares that its last order used. It, too, may be another account's.
     #[serde(skip)]
     pub(super) shares: BalanceId,
     /// Short hashes of the account's recent orders.
@@ -276,6 +279,8 @@ impl OrderManager {
             ports_max: capacity.ports,
             guess: Guess::default(),
             rules: Rules::FIRST,
+            #[cfg(test)]
+            checks_fully: false,
         }
     }
 

@@ -20,7 +20,7 @@ use rialto_runtime::sys::memory::prefetch;
 use serde::{Deserialize, Serialize};
 
 use super::table::{index, name_key};
-use super::{Balance, BalanceId, IdMap, IndexSeed, OrderManager, Wallet};
+use super::{BalanceId, IdMap, IndexSeed, OrderManager, Wallet};
 
 mod profiles;
 mod snapshot;
@@ -183,6 +183,7 @@ impl Limits {
 
     /// The limits that apply now to an account in an instrument and in its currency. `shares` and
     /// `cash` are the account's balances, if they exist.
+    #[inline(always)]
     pub(super) fn resolve(
         &mut self,
         wallet: &mut Wallet,
@@ -203,19 +204,6 @@ impl Limits {
         (&self.profiles.get(position).position, &self.profiles.get(of_account).exposure)
     }
 
-    /// The same limits, if they were resolved since the last change of a limit.
-    #[inline(always)]
-    pub(super) fn resolved(
-        &self,
-        [cash, shares]: &[&mut Balance; 2],
-        instrument: InstrumentId,
-    ) -> Option<(&Position, &Exposure)> {
-        let profile = |balance: &Balance| Some(self.profiles.get(self.current(balance.profile)?));
-        let of_account = profile(cash)?;
-        let in_instrument = if self.are_own(instrument) { profile(shares)? } else { of_account };
-        Some((&in_instrument.position, &of_account.exposure))
-    }
-
     /// Whether the instrument may have limits of its own: for everyone, a firm or an account.
     fn are_own(&self, InstrumentId(instrument): InstrumentId) -> bool {
         self.instruments.get(usize::from(instrument)).is_some_and(|&are_own| are_own)
@@ -228,6 +216,7 @@ impl Limits {
 
     /// The place of the profile to which a balance refers. It is resolved if that is stale, or if
     /// there is no balance.
+    #[inline(always)]
     fn place(
         &mut self,
         wallet: &mut Wallet,

@@ -3,8 +3,8 @@
 //! A port's numbers increase, and most commands concern orders that are not much older than its
 //! last one. So each port has a window of places, in which the last bits of an order's number give
 //! its place: no hash is computed, and consecutive numbers lie side by side. An order whose place
-//! is taken by a later one moves to a hash map, and so do orders of other channels than the first,
-//! which few ports use.
+//! is taken by a later one moves to a hash map, which also has the orders of other channels than
+//! the first.
 
 use rialto_protocol::types::{PortId, UserRefNum};
 use rialto_runtime::sys::memory::prefetch_in;
@@ -50,7 +50,7 @@ impl OrderNumbers {
 
     /// The order with this key. `key_of` returns the key of an order.
     pub(super) fn get(&self, key: Key, key_of: impl Fn(u32) -> Key) -> Option<u32> {
-        let order = self.likely(key);
+        let order = self.places.get(self.place(key)).copied().unwrap_or(0);
         if order != 0 && key_of(order) == key {
             return Some(order);
         }
@@ -59,12 +59,16 @@ impl OrderNumbers {
 
     /// The probable order with this key, not verified; 0 = none.
     pub(super) fn likely(&self, key: Key) -> u32 {
-        self.places.get(self.place(key)).copied().unwrap_or(0)
+        let in_window = self.places.get(self.place(key)).copied();
+        in_window.or_else(|| self.others.get(key.0, |_| true)).unwrap_or(0)
     }
 
     /// Prefetches the place of a key.
     pub(super) fn prefetch(&self, key: Key) {
-        prefetch_in(&self.places, self.place(key));
+        match self.place(key) {
+            usize::MAX => _ = self.others.prefetch(key.0),
+            place => prefetch_in(&self.places, place),
+        }
     }
 
     /// Adds an order. Its key is not in use, because a port's numbers increase.

@@ -255,15 +255,19 @@ impl OpenOrders {
 
 impl OrderManager {
     /// Adds an order that began to rest, and updates the counts of open orders.
+    #[inline(always)]
     pub(crate) fn open_order(&mut self, handle: OrderHandle, order: OpenOrder) {
         let port = self.ports.get_mut(order.port.0).expect("orders come from ports");
         let younger = OrderHandle::NONE;
         let linked = |older| OpenOrder { older, younger, ..order };
         self.orders.insert(handle, order.key(), port, linked);
-        port.find_room();
+        port.room = port.room.saturating_sub(1);
         let firm = self.firms.get_mut(order.firm.0.into()).expect("their ports have a firm");
         firm.open_orders += 1;
-        firm.find_room();
+        firm.room = firm.room.saturating_sub(1);
+        if firm.room == 0 {
+            firm.find_room();
+        }
         self.account_mut(order.cash).open_orders += 1;
     }
 

@@ -120,6 +120,13 @@ impl Trading {
         let width = middle * u64::from(self.band_bps) / 10_000;
         Some((Price(middle.saturating_sub(width)), Price(middle + width)))
     }
+
+    /// Whether a limit is above the price band for a buy, or below it for a sale.
+    #[inline(always)]
+    pub(super) fn is_beyond_band(&self, limit: Price, buys: bool) -> bool {
+        self.band()
+            .is_some_and(|(lowest, highest)| if buys { limit > highest } else { limit < lowest })
+    }
 }
 
 impl Instrument {
@@ -132,7 +139,7 @@ impl Instrument {
 
     /// The limit with which an order enters the book: its own, or the last tick within the price
     /// band if its own is beyond.
-    #[inline]
+    #[cold]
     pub(super) fn limit_in_band(&self, limit: Price, buys: bool) -> Price {
         let Some((lowest, highest)) = self.trading.band() else { return limit };
         let ticks = self.ticks();

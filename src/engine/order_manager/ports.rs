@@ -26,8 +26,8 @@ pub struct Port {
     pub(crate) stream: Stream,
     /// Orders and replaces in that second, without retransmissions.
     pub messages: u32,
-    /// The port can certainly enter this many more orders in that second. 0 = the full checks
-    /// decide.
+    /// The port can certainly enter this many more orders in that second. 0 = the limits must be
+    /// checked.
     pub(super) room: u32,
     /// The most messages for one instrument in a second, `u32::MAX` = no limit.
     pub(super) symbol_messages_max: u32,
@@ -90,6 +90,12 @@ impl Port {
     #[must_use]
     pub const fn is_up(&self) -> bool {
         !self.epoch.is_none()
+    }
+
+    /// Whether the port is for order entry. Only such a port has room, so the answer is mostly in
+    /// the first cache line.
+    pub(crate) fn enters_orders(&self) -> bool {
+        self.room != 0 || self.kind == PortKind::OrderEntry
     }
 
     /// Whether the port's streams end with the day, as they do for all but operators' ports.

@@ -33,7 +33,7 @@ pub(super) struct RecentMarks {
 /// The fields that make two orders identical, and the log time of the order. Zero shares means that
 /// the place is unused.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-struct RecentOrder {
+pub(super) struct RecentOrder {
     time: Nanos,
     price: Price,
     quantity: Quantity,
@@ -54,58 +54,15 @@ impl RecentOrders {
         self.rings.push([RecentOrder::default(); RECENT_MAX]);
     }
 
-    /// Whether the account entered an identical order within the window before `now`.
+    /// Whether the account entered an identical order within the window before this one.
+    #[inline(always)]
     pub(super) fn has(
         &self,
         (account, marks): (u32, &RecentMarks),
-        order: &NewOrder,
-        instrument: InstrumentId,
+        new: &RecentOrder,
         window_ms: u32,
-        now: Nanos,
     ) -> bool {
-        let new = RecentOrder::new(order, instrument, now);
-        self.has_alike((account, marks), (&new, new.mark()), window_ms)
-    }
-
-    /// Stores an order in place of the oldest.
-    pub(super) fn note(
-        &mut self,
-        (account, marks): (u32, &mut RecentMarks),
-        order: &NewOrder,
-        instrument: InstrumentId,
-        now: Nanos,
-    ) {
-        let order = RecentOrder::new(order, instrument, now);
-        self.keep((account, marks), (order, order.mark()));
-    }
-
-    /// Stores an order in place of the oldest, unless the account entered an identical one within
-    /// the window before `now`. Returns whether it was stored.
-    #[inline(always)]
-    pub(super) fn note_new(
-        &mut self,
-        (account, marks): (u32, &mut RecentMarks),
-        order: &NewOrder,
-        instrument: InstrumentId,
-        window_ms: u32,
-        now: Nanos,
-    ) -> bool {
-        let new = RecentOrder::new(order, instrument, now);
         let mark = new.mark();
-        let is_new = !self.has_alike((account, marks), (&new, mark), window_ms);
-        if is_new {
-            self.keep((account, marks), (new, mark));
-        }
-        is_new
-    }
-
-    #[inline(always)]
-    fn has_alike(
-        &self,
-        (account, marks): (u32, &RecentMarks),
-        (new, mark): (&RecentOrder, u16),
-        window_ms: u32,
-    ) -> bool {
         // Compares all marks without a branch for each, which is faster than stopping at the first
         // match.
         let alike = marks.marks.iter().fold(0, |alike, &other| alike | u16::from(other == mark));
@@ -119,14 +76,11 @@ impl RecentOrders {
             })
     }
 
+    /// Stores an order in place of the oldest.
     #[inline(always)]
-    fn keep(
-        &mut self,
-        (account, marks): (u32, &mut RecentMarks),
-        (order, mark): (RecentOrder, u16),
-    ) {
+    pub(super) fn note(&mut self, (account, marks): (u32, &mut RecentMarks), order: RecentOrder) {
         let at = usize::from(marks.next) % RECENT_MAX;
-        marks.marks[at] = mark;
+        marks.marks[at] = order.mark();
         self.rings[account as usize - 1][at] = order;
         marks.next = u8::try_from((at + 1) % RECENT_MAX).expect("below RECENT_MAX");
     }
@@ -152,7 +106,7 @@ impl RecentOrders {
                 orders.len() <= RECENT_MAX && orders.iter().all(|order| !order.quantity.is_zero());
             consistent(sound, "invalid recent orders of an account")?;
             for order in orders {
-                self.keep((account, &mut row.recent), (order, order.mark()));
+                self.note((account, &mut row.recent), order);
             }
         }
         Ok(())
@@ -169,7 +123,7 @@ impl OrderManager {
 }
 
 impl RecentOrder {
-    const fn new(order: &NewOrder, instrument: InstrumentId, time: Nanos) -> Self {
+    pub(super) const fn new(order: &NewOrder, instrument: InstrumentId, time: Nanos) -> Self {
         let &NewOrder { price, quantity, side, .. } = order;
         Self { time, price, quantity, instrument, side }
     }
@@ -208,20 +162,24 @@ mod tests {
         let instrument = InstrumentId(1);
         let has = |recent: &RecentOrders, marks: &RecentMarks, order: &NewOrder, millis| {
             let now = NOW.after(Nanos::from_millis(millis));
-            recent.has((1, marks), order, instrument, WINDOW_MS, now)
+            recent.has((1, marks), &RecentOrder::new(order, instrument, now), WINDOW_MS)
         };
-        recent.note((1, &mut marks), &order(7), instrument, NOW);
+        recent.note((1, &mut marks), RecentOrder::new(&order(7), instrument, NOW));
         assert!(has(&recent, &marks, &order(7), 9));
         assert!(!has(&recent, &marks, &order(7), 10));
         assert!(!has(&recent, &marks, &order(8), 0));
         assert!(!has(&recent, &marks, &NewOrder { quantity: Quantity(6), ..order(7) }, 0));
         assert!(!has(&recent, &marks, &NewOrder { side: b'S', ..order(7) }, 0));
-        assert!(!recent.has((1, &marks), &order(7), InstrumentId(2), WINDOW_MS, NOW));
+        assert!(!recent.has(
+            (1, &marks),
+            &RecentOrder::new(&order(7), InstrumentId(2), NOW),
+            WINDOW_MS
+        ));
         for price in 100..115 {
-            recent.note((1, &mut marks), &order(price), instrument, NOW);
+            recent.note((1, &mut marks), RecentOrder::new(&order(price), instrument, NOW));
         }
         assert!(has(&recent, &marks, &order(7), 0));
-        recent.note((1, &mut marks), &order(200), instrument, NOW);
+        recent.note((1, &mut marks), RecentOrder::new(&order(200), instrument, NOW));
         assert!(!has(&recent, &marks, &order(7), 0), "sixteen others came");
         assert!(has(&recent, &marks, &order(100), 0));
     }
@@ -235,8 +193,16 @@ mod tests {
         let other = other.expect("one of 2^24 orders has an equal 16-bit mark");
         let (mut recent, mut marks) = (RecentOrders::new(1), RecentMarks::default());
         recent.add_account();
-        recent.note((1, &mut marks), &order(1), InstrumentId(1), NOW);
-        assert!(!recent.has((1, &marks), &other, InstrumentId(1), WINDOW_MS, NOW));
-        assert!(recent.has((1, &marks), &order(1), InstrumentId(1), WINDOW_MS, NOW));
+        recent.note((1, &mut marks), RecentOrder::new(&order(1), InstrumentId(1), NOW));
+        assert!(!recent.has(
+            (1, &marks),
+            &RecentOrder::new(&other, InstrumentId(1), NOW),
+            WINDOW_MS
+        ));
+        assert!(recent.has(
+            (1, &marks),
+            &RecentOrder::new(&order(1), InstrumentId(1), NOW),
+            WINDOW_MS
+        ));
     }
 }

@@ -48,13 +48,12 @@
 
 use rialto_protocol::types::command::NewOrder;
 use rialto_protocol::types::{
-    InstrumentId, Nanos, Phase, PortId, Price, Quantity, RejectReason, RiskKey, Rules, Side,
-    Symbol, Ticks,
+    InstrumentId, Nanos, Phase, PortId, Price, Quantity, RejectReason, RiskKey, Rules, Side, Ticks,
 };
 
 use super::limits::{Exposure, ExposureMax, Position};
 use super::wallet::Activity;
-use super::{Instrument, OrderManager, cross_of};
+use super::{Instrument, OrderManager, Trading, cross_of};
 
 const BASIS_POINTS: u64 = 10_000;
 
@@ -79,24 +78,25 @@ fn collar_price(reference: Price, collar: u32, ticks: Ticks<'_>, buys: bool) -> 
 }
 
 impl OrderManager {
-    /// Counts a message of a port about an order of `symbol`.
+    /// Counts a message of a port about an order of this instrument, if that exists.
     ///
     /// # Errors
     /// The reject reason of the exceeded rate.
     ///
     /// # Panics
     /// If the port does not exist. Callers have checked its session.
+    #[inline(always)]
     pub(crate) fn take_message(
         &mut self,
         port: PortId,
-        symbol: Symbol,
+        instrument: Option<InstrumentId>,
         now: Nanos,
     ) -> Result<(), RejectReason> {
         require(self.takes_message(port, now), RejectReason::PortMessageRate)?;
         if !self.limits.has(RiskKey::SymbolMessageRate) {
             return Ok(());
         }
-        let Some(instrument) = self.instrument(symbol) else { return Ok(()) };
+        let Some(instrument) = instrument else { return Ok(()) };
         let most = self.instruments.get(instrument.0.into()).expect("found").symbol_messages_max;
         let row = self.ports.get_mut(port.0).expect("as above");
         let most = most.min(row.symbol_messages_max);
@@ -108,6 +108,7 @@ impl OrderManager {
     ///
     /// # Panics
     /// If the port does not exist. Callers have checked its session.
+    #[inline(always)]
     pub(crate) fn takes_message(&mut self, port: PortId, now: Nanos) -> bool {
         let row = self.ports.get_mut(port.0).expect("it has a session");
         if row.rate_second != now.second() {
@@ -116,6 +117,10 @@ impl OrderManager {
             self.symbol_messages.clear((port, row));
         }
         row.messages = row.messages.saturating_add(1);
+        if row.room > 1 {
+            row.room -= 1;
+            return true;
+        }
         row.find_room();
         row.messages <= row.messages_max
     }
@@ -127,51 +132,47 @@ impl OrderManager {
 /// An order without a limit for an auction has no worst price here; it counts at the instrument's
 /// collar, beyond which no auction trades it. During continuous trading the price band also bounds
 /// the worst price.
+#[inline(always)]
 pub(super) fn limit_of(
     order: &NewOrder,
     side: Side,
     limits: &Position,
     (instrument, rules): (&Instrument, Rules),
-    best_bid: impl Fn(InstrumentId) -> Option<Price>,
+    best_bid: impl Fn() -> Option<Price>,
 ) -> (Price, Price) {
-    let trades = instrument.trading.phase == Phase::Continuous && cross_of(order).is_none();
-    let in_band = |limit| {
-        if !trades || !rules.band_is_a_limit() {
-            return limit;
-        }
-        instrument.limit_in_band(limit, side.is_buy())
-    };
-    if order.price != Price::MARKET || cross_of(order).is_some() {
-        let limit = in_band(order.price);
-        let at_limit = instrument.trading.worth(limit);
-        let has_limit = order.price != Price::MARKET;
-        let counts_market = has_limit && !side.is_buy();
-        let market = if counts_market { market_price(instrument, best_bid) } else { Price(0) };
-        return (limit, at_limit.max(market));
+    let Trading { phase, band_bps, .. } = instrument.trading;
+    let is_held = || cross_of(order).is_some();
+    let has_band =
+        band_bps != 0 && phase == Phase::Continuous && rules.band_is_a_limit() && !is_held();
+    let in_band = |limit| instrument.limit_in_band(limit, side.is_buy());
+    if order.price != Price::MARKET {
+        // The order's own limit is on a tick, so it stays if the band reaches it.
+        let is_beyond = has_band && instrument.trading.is_beyond_band(order.price, side.is_buy());
+        let limit = if is_beyond { in_band(order.price) } else { order.price };
+        let market = if side.is_buy() { Price(0) } else { market_price(instrument, best_bid) };
+        return (limit, limit.max(market));
+    }
+    if is_held() {
+        return (Price::MARKET, instrument.trading.collar);
     }
     let collar = limits.collar.min(MARKET_COLLAR);
     let bound = |buys| {
-        instrument.within_limits(collar_price(
-            instrument.reference(),
-            collar,
-            instrument.ticks(),
-            buys,
-        ))
+        let ticks = instrument.ticks();
+        instrument.within_limits(collar_price(instrument.reference(), collar, ticks, buys))
     };
-    (in_band(bound(side.is_buy())), bound(true))
+    let limit = bound(side.is_buy());
+    (if has_band { in_band(limit) } else { limit }, bound(true))
 }
 
 /// The price that a sale may bring now, 0 = unknown. Before an auction the best bid says little
 /// about the auction's price, so the reference price is preferred.
-fn market_price(
-    instrument: &Instrument,
-    best_bid: impl Fn(InstrumentId) -> Option<Price>,
-) -> Price {
+#[inline(always)]
+fn market_price(instrument: &Instrument, best_bid: impl Fn() -> Option<Price>) -> Price {
     let reference = instrument.reference();
     if instrument.trading.phase != Phase::Continuous && reference.0 != 0 {
         return reference;
     }
-    best_bid(instrument.id).map_or(reference, |bid| bid.max(reference))
+    best_bid().map_or(reference, |bid| bid.max(reference))
 }
 
 /// What is counted for limits: of one account, or of all accounts of a firm.

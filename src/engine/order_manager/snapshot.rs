@@ -134,6 +134,8 @@ impl OrderManager {
             orders_max: _,
             ports_max: _,
             guess: _,
+            #[cfg(test)]
+                checks_fully: _,
             // The engine writes the version before this part.
             rules: _,
         } = self;

@@ -51,18 +51,15 @@ impl SymbolMessages {
     }
 
     /// Counts a message of a port for an instrument, and returns the new count.
+    #[inline(always)]
     pub(super) fn count(&mut self, port: (PortId, &mut Port), instrument: InstrumentId) -> u32 {
-        let messages = self.messages(port, instrument);
+        let at = first(self.places, port.0) + (usize::from(instrument.0) & (self.places - 1));
+        let messages = match self.counts.get_mut(at) {
+            Some(count) if count.instrument == instrument => &mut count.messages,
+            _ => self.messages(port, instrument),
+        };
         *messages = messages.saturating_add(1);
         *messages
-    }
-
-    /// The count of a port's messages for an instrument, if it is in the instrument's first place.
-    #[inline(always)]
-    pub(super) fn find(&mut self, port: PortId, instrument: InstrumentId) -> Option<&mut u32> {
-        let at = first(self.places, port) + (usize::from(instrument.0) & (self.places - 1));
-        let count = self.counts.get_mut(at)?;
-        (count.instrument == instrument).then_some(&mut count.messages)
     }
 
     /// The count that a port's messages for an instrument belong to.

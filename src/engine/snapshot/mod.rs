@@ -107,6 +107,7 @@ impl Engine {
             last_day,
             // For monitoring only.
             counters: _,
+            fast_path_commands: _,
             next_command,
             // Belongs to the command being applied.
             sequence: _,
@@ -118,10 +119,6 @@ impl Engine {
             // For tests only.
             #[cfg(any(test, feature = "stories"))]
                 guesses_wildly: _,
-            #[cfg(test)]
-                checks_fully: _,
-            #[cfg(test)]
-                fast_path_commands: _,
         } = self;
         let version = self.version();
         let format = manager.rules.snapshot_format();

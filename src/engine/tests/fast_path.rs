@@ -4,6 +4,7 @@ use proptest::prelude::*;
 
 use super::super::{Capacity, Engine, FrameList};
 use super::fuzz::{corpus, is_applied, mutant, owners};
+use super::naive::LISTINGS;
 use super::oracle::{line, steps};
 use super::script;
 use super::world::{SEED, SEGMENT_BYTES, World};
@@ -12,7 +13,7 @@ use super::world::{SEED, SEGMENT_BYTES, World};
 /// taken the fast path.
 fn compare(world: &World) -> u64 {
     let mut twin = Engine::new(&Capacity::SMALL.limits(SEGMENT_BYTES), SEED);
-    twin.checks_fully = true;
+    twin.manager.checks_fully = true;
     let mut events = FrameList::default();
     for (header, payload) in &world.command_log.0 {
         twin.apply(header, payload, &mut events).unwrap();
@@ -23,25 +24,54 @@ fn compare(world: &World) -> u64 {
     world.engine.fast_path_commands
 }
 
-#[test]
-fn simple_limit_orders_and_their_cancels_take_the_fast_path() {
-    let mut world = World::open();
-    for line in [
-        // The first order opens balances.
-        "A1 buy 1 100 ACME @9.90",
-        "B1 buy 1 100 ACME @9.80",
-        // Trades on arrival.
-        "B1 sell 2 100 ACME @9.90",
-        "A1 buy 2 100 ACME @9.91",
-        "A1 sell 3 100 ACME @10.10",
-        "A1 buy 4 100 ACME @9.80 postonly=P",
-        "A1 cancel 2",
-        "A1 cancel 3 to 50",
-        "A1 cancel 3",
-    ] {
-        script::run(&mut world, line);
+/// Whether the last of these commands takes the fast path, after an order of each side rests in a
+/// book with a price band.
+fn is_fast(lines: &str) -> bool {
+    let mut world = World::ruled(1);
+    let market = "band ACME 500 for=5s; A1 buy 1 100 ACME @9.90; B1 sell 1 100 ACME @10.10";
+    let mut before = 0;
+    for line in market.split("; ").chain(lines.split("; ")) {
+        before = world.engine.fast_path_commands;
+        let events = script::run(&mut world, line);
+        assert!(!events.iter().any(|event| event.contains("rejected")), "{line}: {events:?}");
     }
-    assert_eq!(compare(&world), 5);
+    compare(&world) > before
+}
+
+#[test]
+fn the_orders_of_an_ordinary_market_take_the_fast_path() {
+    for lines in [
+        "A1 buy 2 100 ACME @9.91",
+        "A1 buy 2 100 ACME @9.91 id=web-1",
+        "A1 buy 3/2 100 ACME @9.91",
+        "A1 buy 2 100 ACME @9.91 postonly=P",
+        "A1 buy 2 100 ACME @9.91 selfmatch=O",
+        "A1 buy 2 100 ACME @9.91 ioc",
+        "A1 buy 2 100 ACME @10.10 ioc",
+        // The band is its limit.
+        "A1 buy 2 100 ACME @10.10; A1 buy 3 100 ACME @20.00",
+        // The port's first message in another second.
+        "wait 2s; A1 buy 2 100 ACME @9.91",
+        "A1 replace 1 by 2 100 @9.92 id=web-1 keep",
+        "A1 replace 1 by 2 100 @10.10",
+        "A1 cancel 1",
+    ] {
+        assert!(is_fast(lines), "{lines}");
+    }
+}
+
+#[test]
+fn rare_terms_auctions_and_partial_cancels_take_the_full_checks() {
+    for lines in [
+        "A1 buy 2 100 ACME @9.91 display=N",
+        "A1 buy 2 100 ACME @9.91 floor=10",
+        "A1 buy 2 100 ACME @9.91 tif=6 expires=5",
+        "A1 buy 2 100 ACME @10.10 ioc min=50",
+        "A1 buy 2 100 ACME @9.91 cross=C",
+        "A1 cancel 1 to 50",
+    ] {
+        assert!(!is_fast(lines), "{lines}");
+    }
 }
 
 proptest! {
@@ -53,10 +83,16 @@ proptest! {
         rule in 0_u8..4,
         has_fees: bool,
         has_listing_rules: bool,
+        band_bps in prop::option::of(1_u32..300),
     ) {
         let mut world = World::ruled(rule).with_listing_rules(has_listing_rules);
         if has_fees {
             script::run(&mut world, "fee venue account=2 maker=1.23 taker=4.56");
+        }
+        if let Some(bps) = band_bps {
+            for listing in LISTINGS {
+                script::run(&mut world, &format!("band {} {bps} for=5s", listing.symbol));
+            }
         }
         for (number, step) in (1..).zip(&steps) {
             script::run(&mut world, &line(step, number));

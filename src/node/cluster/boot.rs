@@ -7,7 +7,7 @@ use rialto_consensus as consensus;
 use rialto_consensus::{
     CommandLog, FrameLog as _, Members, Moment, NodeId, STAGING_BYTES_MAX, Settings, Timing,
 };
-use rialto_engine::{EngineAgent, EngineCounters, EngineGauges, VERSION_MAX};
+use rialto_engine::{EngineAgent, EngineCounters, EngineGauges, FastPathCounters, VERSION_MAX};
 use rialto_event_store::{
     Control, ControlFile, Durability, Landmark, LogKind, MEMBERS_MAX, MemberRecord, Options,
     SnapshotMark, Snapshots, StoreError, Writer, is_blank_log,
@@ -367,6 +367,7 @@ fn recover(
 ) -> Result<(EngineAgent, Option<Standing>), NodeError> {
     let published =
         counters.block("engine", &[EngineCounters::NAMES, EngineGauges::NAMES].concat());
+    let fast_path = counters.block("engine", FastPathCounters::NAMES);
     let resumed = restart.resume(limits, commands.reader(), events.reader())?;
     let Resumed { engine, commands: to_apply, events: existing } = resumed;
     let standing = engine.standing().filter(|standing| is_near(&existing, standing));
@@ -378,7 +379,7 @@ fn recover(
         })?;
     drop(progress);
     info!(?replayed, "recovered");
-    Ok((engine, standing))
+    Ok((engine.counting_fast_path(fast_path), standing))
 }
 
 fn settings(config: &Config, cluster: &config::Cluster, id: NodeId, key: ClusterKey) -> Settings {
