@@ -1,4 +1,5 @@
-//! Counts the cache lines of data that the engine needs for a command of each kind.
+//! Counts the cache lines of data that the engine needs for a command of each kind, with plain
+//! orders and in the ordinary market.
 //!
 //! The processor is simulated (valgrind's callgrind), so no other work disturbs the counts. A line
 //! counts if it is not among the last 64 KiB: a real processor waits for it, or prefetches it. Each
@@ -9,11 +10,11 @@
 use std::process::Command;
 use std::{env, fs, hint};
 
-use rialto::cli::bench::engine::{Appender, Crowd, Log, Workload};
-use rialto::engine::Engine;
-use rialto::matching::BookSide;
+use rialto::cli::bench::engine::{Appender, Crowd, Flow, Log, Workload};
+use rialto::engine::{Engine, FrameList};
 use rialto::types::command::{Cancel, NewOrder, Replace};
-use rialto::types::{FrameHeader, InstrumentId, Line, Record, Side};
+use rialto::types::event::Event;
+use rialto::types::{FrameHeader, Line, Record};
 
 /// Set in the process that valgrind runs.
 const COUNTED: &str = "RIALTO_COUNTED";
@@ -25,18 +26,32 @@ const CACHES: [&str; 3] = ["--I1=32768,8,64", "--D1=65536,16,64", "--LL=1048576,
 type Frame = (FrameHeader, Vec<Line>);
 type Apply = fn(&mut Engine, &Frame, &mut Appender);
 
-/// A function for each kind of command, its name, and the most cache lines of an average command.
-const KINDS: [(&str, Apply, u64); 4] = [
-    ("measured_rest", measured_rest, 20),
-    ("measured_trade", measured_trade, 65),
-    ("measured_cancel", measured_cancel, 16),
-    ("measured_replace", measured_replace, 27),
+/// A function for each kind of command, and its name.
+const KINDS: [(&str, Apply); 4] = [
+    ("measured_rest", measured_rest),
+    ("measured_trade", measured_trade),
+    ("measured_cancel", measured_cancel),
+    ("measured_replace", measured_replace),
 ];
 
 #[test]
-fn a_command_needs_few_cache_lines() {
+fn a_plain_command_needs_few_cache_lines() {
+    let log = || Log::new(&Workload::mixed(0xB, 1, COMMANDS, COMMANDS), CROWD, 1);
+    check("plain", log, [20, 65, 16, 27]);
+}
+
+#[test]
+fn an_ordinary_command_needs_few_cache_lines() {
+    let log = || Log::of_flow(&Flow::ordinary(1, COMMANDS, COMMANDS), CROWD, 1);
+    check("ordinary", log, [28, 65, 20, 34]);
+}
+
+/// Runs the test with this word in its name again, under valgrind. `most` has the most cache lines
+/// of an average command of each kind.
+#[expect(clippy::print_stdout, reason = "the documentation has these figures")]
+fn check(test: &str, log: fn() -> Log, most: [u64; KINDS.len()]) {
     if env::var_os(COUNTED).is_some() {
-        return run();
+        return run(&log());
     }
     let directory = tempfile::tempdir().unwrap();
     let output = directory.path().join("counts");
@@ -44,17 +59,19 @@ fn a_command_needs_few_cache_lines() {
     valgrind.args(["--tool=callgrind", "--cache-sim=yes", "--toggle-collect=*measured_*"]);
     valgrind.args(CACHES).arg(format!("--callgrind-out-file={}", output.display()));
     valgrind.arg(env::current_exe().unwrap()).arg("--nocapture");
-    valgrind.arg("a_command_needs_few_cache_lines").env(COUNTED, "1");
+    valgrind.arg(test).env(COUNTED, "1");
     let ran = valgrind.output().expect("valgrind, which `hwconfig/setup.sh test` installs");
     let said = String::from_utf8_lossy(&ran.stdout);
     assert!(ran.status.success(), "{said} {}", String::from_utf8_lossy(&ran.stderr));
     let counts = fs::read_to_string(output).unwrap();
-    for (kind, _, most) in KINDS {
+    for ((kind, _), most) in KINDS.into_iter().zip(most) {
         let commands = said.lines().find_map(|line| line.strip_prefix(kind)).unwrap();
         let commands: u64 = commands.trim().parse().unwrap();
         let lines = count(&counts, kind, &["D1mr", "D1mw"]) / commands;
         let instructions = count(&counts, kind, &["Ir"]) / commands;
-        println!("{kind}: {lines} cache lines, {instructions} instructions, {commands} commands");
+        println!(
+            "{test} {kind}: {lines} cache lines, {instructions} instructions, {commands} times"
+        );
         assert!(lines <= most, "{kind}: {lines} cache lines");
     }
 }
@@ -88,13 +105,13 @@ fn count(counts: &str, function: &str, names: &[&str]) -> u64 {
 
 /// Applies a log, each command by the function of its kind.
 #[expect(clippy::print_stdout, reason = "the process that started valgrind reads it")]
-fn run() {
-    let log = Log::new(&Workload::mixed(0xB, 1, COMMANDS, COMMANDS), CROWD, 1);
+fn run(log: &Log) {
+    let mut twin = log.engine(&mut FrameList::default());
+    let kinds: Vec<_> = log.timed.iter().map(|frame| kind_of(&mut twin, frame)).collect();
     let mut appender = Appender::new();
     let mut engine = log.engine(&mut appender);
     let mut commands = [0; KINDS.len()];
-    for frame in &log.timed {
-        let kind = kind_of(&engine, &frame.1);
+    for (frame, kind) in log.timed.iter().zip(kinds) {
         commands[kind] += 1;
         (KINDS[kind].1)(&mut engine, frame, &mut appender);
     }
@@ -104,14 +121,15 @@ fn run() {
     }
 }
 
-/// The place of a command's kind in [`KINDS`].
-fn kind_of(engine: &Engine, command: &[Line]) -> usize {
+/// Applies a command, and returns the place of its kind in [`KINDS`].
+fn kind_of(engine: &mut Engine, (header, command): &Frame) -> usize {
+    let mut events = FrameList::default();
+    engine.apply(header, command, &mut events).unwrap();
+    let trades =
+        events.records().any(|(_, event)| matches!(Event::parse(event), Ok(Event::Executed(_))));
     match command[0].0[0] {
-        NewOrder::KIND => {
-            let order = NewOrder::view(command).unwrap();
-            let side = BookSide::from(Side::from_byte(order.side).unwrap());
-            usize::from(engine.books().crosses(InstrumentId(1), side, order.price))
-        }
+        _ if trades => 1,
+        NewOrder::KIND => 0,
         Cancel::KIND => 2,
         Replace::KIND => 3,
         kind => panic!("a command of kind {kind}"),

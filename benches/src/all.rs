@@ -1,6 +1,7 @@
 //! `rialto bench all`: runs one bench after another, each in a process of its own, and makes one
 //! result of theirs.
 
+use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Instant;
 
@@ -29,6 +30,9 @@ pub(crate) struct Args {
     /// Run only these benches.
     #[arg(long, value_name = "BENCH,...", value_delimiter = ',', value_parser = BENCHES)]
     only: Vec<String>,
+    /// The files of a recorded market, for the bench of the engine.
+    #[arg(long, value_name = "FILE", num_args = 1..)]
+    recorded: Vec<PathBuf>,
 }
 
 /// All benches, in the order in which they run.
@@ -45,7 +49,7 @@ pub(crate) const BENCHES: [&str; 12] = [
 
 /// Runs the benches, and prints their results.
 pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
-    let Args { options, only } = args;
+    let Args { options, only, recorded } = args;
     let scratch = scratch(std::env::temp_dir(), "all")?;
     let host = Host::look(&[0])?;
     let (mut json, mut seconds) = (Map::new(), Map::new());
@@ -64,6 +68,9 @@ pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
         let file = scratch.path().join(bench);
         let mut command = this()?;
         command.arg(bench).args(options.quick.then_some("--quick")).arg("--outcome").arg(&file);
+        if bench == "engine" && !recorded.is_empty() {
+            command.arg("--recorded").args(recorded);
+        }
         let status = command.stdin(Stdio::null()).status().map_err(BenchError::file(bench))?;
         seconds.insert(bench.to_owned(), json!(start.elapsed().as_secs()));
         if !status.success() {

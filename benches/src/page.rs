@@ -76,13 +76,16 @@ fn filled(page: &str, result: &Value) -> Result<(String, usize), BenchError> {
     Ok((lines.join("\n"), count))
 }
 
-/// The text for a key; none if its bench did not run.
+/// The text for a key; none if its bench did not run, or not this part of it.
 fn figure_of<'a>(result: &'a Value, key: &str) -> Result<Option<String>, BenchError> {
     let missing = || BenchError::NoFigure { key: key.to_owned() };
     let (bench, name) = key.split_once('.').ok_or_else(missing)?;
     let Some(bench) = result.get(bench) else { return Ok(None) };
     if bench.get("skipped").or(bench.get("failed")).is_some() {
         return Ok(Some(NOT_MEASURED.to_owned()));
+    }
+    if name.split_once('.').is_some_and(|(part, _)| bench.get(part) == Some(&Value::Null)) {
+        return Ok(None);
     }
     let step = |value: &'a Value, step: &str| match value {
         Value::Array(items) => items.get(step.parse::<usize>().ok()?),
@@ -188,6 +191,7 @@ mod tests {
             "engine": {
                 "figures": { "a.engine_ns": figure(506.857, 497.255, 514.737) },
                 "host": { "kernel": "6.1 | real" },
+                "recorded": null,
             },
             "store": { "figures": { "restart_ms": Figure::lower([1_334.2]) } },
             "commit": { "order_ns": { "three_nodes": { "p50": 110_777 } } },
@@ -221,6 +225,12 @@ mod tests {
             | book | `feed.read_ns` | 7 ns | |\n\
             \n| by hand | figure |\n|---|---|\n| disk | 7 |\n";
         assert_eq!(filled, expected);
+    }
+
+    #[test]
+    fn the_figure_of_a_part_that_did_not_run_stays() {
+        let page = "| key | figure |\n|---|---|\n| `engine.recorded.engine_ns` | 9 ns |\n";
+        assert_eq!(filled(page, &result()).unwrap(), (page.to_owned(), 0));
     }
 
     #[test]

@@ -16,6 +16,7 @@ mod book;
 mod command;
 mod convert;
 mod error;
+mod flow;
 mod local;
 mod market;
 mod mending;
@@ -38,6 +39,7 @@ use rialto_client::Credentials;
 pub use self::command::{Args, run};
 use self::convert::Converter;
 use self::error::Result;
+pub use self::flow::flow;
 use self::record::{Input, Record, Side, Symbols};
 use self::survey::Survey;
 

@@ -1,24 +1,27 @@
 //! Measures the engines in turns, each starting with empty books in every round.
 
+use std::fs::File;
 use std::hint::black_box;
 use std::time::Instant;
 
+use rialto::cli::replay;
 use rialto::sys::cpu_time::thread_cpu_time;
 use rialto::types::{FRAME_COMMANDS_MAX, Line, Nanos};
 use rialto_lab::workloads::{
-    Appender, Crowd, Kind, Log, Matcher, NaiveBooks, OurBooks, Run, SlabBooks, TradeHash, Workload,
-    apply, execute, run_once,
+    Appender, Crowd, Flow, Kind, Log, Matcher, NaiveBooks, OurBooks, Run, SlabBooks, TradeHash,
+    Workload, apply, execute, run_once,
 };
 use serde_json::json;
 
 use super::report::{Figures, Report, Sparse};
-use super::{Args, bulk, crowded, limits, path};
+use super::{Args, bulk, crowded, flows, limits, path};
 use crate::error::BenchError;
 use crate::harness::host::Host;
 use crate::harness::nanos;
 use crate::harness::outcome::Outcome;
 
-/// Number of operations in workloads (a) and (b), and of orders in (c).
+/// Number of operations in the flows and in workloads (a) and (b), and of orders in (c).
+const FLOW: usize = 2_700_000;
 const MANY_BOOKS: usize = 2_700_000;
 const ONE_BOOK: usize = 2_000_000;
 const SPARSE_ORDERS: u32 = 1_000_000;
@@ -29,10 +32,21 @@ const CROWDED_ORDERS: u32 = 10_000_000;
 pub(super) fn measure(args: &Args) -> Result<Report, BenchError> {
     let (rounds, shorten) = size(args);
     let mut report = Report::new(Host::look(&[0])?, rounds);
+    // A wrong name is reported at once; the files are read after the measurement of memory.
+    for file in &args.recorded {
+        File::open(file).map_err(BenchError::file(file))?;
+    }
     // Measured first, before other measurements leave memory behind.
     eprintln!("bench: memory");
     let orders = CROWDED_ORDERS / shorten;
     report.crowded = (orders, crowded::bytes_of(orders)?);
+    let commands = FLOW / shorten as usize;
+    let read = || replay::flow(&args.recorded, commands).map_err(Box::new);
+    let recorded = (!args.recorded.is_empty()).then(read).transpose()?;
+    report.flows.push(flows::measure("ordinary", &Flow::ordinary(100, 3_000, commands), rounds)?);
+    if let Some(flow) = recorded {
+        report.flows.push(flows::measure("recorded", &flow, rounds)?);
+    }
     let a = Workload::many_books(MANY_BOOKS / shorten as usize);
     let b = Workload::one_book(ONE_BOOK / shorten as usize);
     for (name, workload) in [("a", &a), ("b", &b)] {

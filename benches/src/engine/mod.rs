@@ -9,10 +9,13 @@ mod bulk;
 #[path = "../../../src/services/reporter/src/bench/commands.rs"]
 mod commands;
 mod crowded;
+mod flows;
 mod limits;
 mod measure;
 mod path;
 mod report;
+
+use std::path::PathBuf;
 
 use crate::error::BenchError;
 use crate::harness::Common;
@@ -23,23 +26,30 @@ use crate::harness::outcome::Outcome;
 #[command(after_help = "Examples:\n  \
     rialto bench engine\n  \
     rialto bench engine --json --rounds 9\n  \
+    rialto bench engine --recorded 01302020.NASDAQ_ITCH50.gz\n  \
     rialto bench engine --limits\n  \
     rialto bench engine --only-path --rounds 9\n\n\
-    First measures the memory of 10 million resting orders. Then runs (a) 100 books with 2.7 \
-    million commands, (b) one book with 2 million, (c) a million orders at different prices, of \
-    which half are canceled and the others traded. Then measures single commands for a firm with \
-    100,000 open orders. The whole engine runs (a) and (b) with 1,000 firms, all risk limits, fees \
-    and self-match prevention, none of which changes a trade. At last, 200,000 requests pass all \
-    agents of a node on one thread, from the bytes that the gateway receives to those that it \
-    sends. Build with --release.")]
+    The main workload is an ordinary market: 2.7 million commands on 100 books with price bands, \
+    tick tables and daily limits, with client order ids, immediate and post-only orders, self-match \
+    strategies, channels and replaces that trade. It runs with 64 commands in a frame and with one, \
+    as does the flow of a record. Plain limit orders then compare the books with simpler engines: \
+    (a) 100 books with 2.7 million commands, (b) one book with 2 million, (c) a million orders at \
+    different prices, of which half are canceled and the others traded. The whole engine has 1,000 \
+    firms, all risk limits, fees and self-match prevention, none of which changes a trade. Also \
+    measures the memory of 10 million resting orders, single commands for a firm with 100,000 open \
+    orders, and 200,000 requests that pass all agents of a node on one thread. Build with --release.")]
 pub(crate) struct Args {
     #[command(flatten)]
     pub(crate) options: Common,
+    /// Also measure the first 2.7 million commands of a recorded market, in a format of `rialto
+    /// replay`.
+    #[arg(long, value_name = "FILE", num_args = 1..)]
+    recorded: Vec<PathBuf>,
     /// Also measure what each risk limit and fees cost, compared with no rules.
     #[arg(long)]
     limits: bool,
     /// Measure only the path of requests through all agents of a node.
-    #[arg(long, conflicts_with = "limits")]
+    #[arg(long, conflicts_with_all = ["limits", "recorded"])]
     only_path: bool,
     /// The core for the agents of that node.
     #[arg(long, default_value_t = 0)]

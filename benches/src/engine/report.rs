@@ -7,6 +7,7 @@ use rialto_runtime::quantile::{median, quantiles};
 use serde_json::{Map, Value, json};
 
 use super::bulk::Bulk;
+use super::flows::FlowTimes;
 use super::limits::Cost;
 use super::path::PathTimes;
 use crate::harness::distribution::Distribution;
@@ -18,6 +19,7 @@ use crate::harness::outcome::Outcome;
 pub(super) struct Report {
     host: Host,
     rounds: u32,
+    pub(super) flows: Vec<FlowTimes>,
     pub(super) mixed: Vec<(&'static str, Figures)>,
     pub(super) sparse: Sparse,
     /// In thousandths of a nanosecond.
@@ -75,6 +77,7 @@ impl Report {
         Self {
             host,
             rounds,
+            flows: Vec::new(),
             mixed: Vec::new(),
             sparse: Sparse::default(),
             null_ns: 0,
@@ -101,7 +104,8 @@ impl Report {
         let each = float(bytes) / f64::from(orders.max(1));
         let memory = ("memory_bytes_per_order".to_owned(), Figure::lower([each]));
         let path = self.path.iter().flat_map(PathTimes::figures);
-        let figures = figures.chain([memory]).chain(path).collect();
+        let flows = self.flows.iter().flat_map(FlowTimes::figures);
+        let figures = figures.chain(flows).chain([memory]).chain(path).collect();
         let distributions = self.mixed.iter().flat_map(|(name, figures)| {
             [("matching", &figures.latencies), ("engine", &figures.engine_latencies)]
                 .map(|(of, times)| (format!("{name}.{of}"), Distribution::of(times)))
@@ -113,6 +117,8 @@ impl Report {
 
     fn json(&self) -> Value {
         let mut object = Map::new();
+        object.insert("recorded".to_owned(), Value::Null);
+        object.extend(self.flows.iter().map(|flow| (flow.name.to_owned(), flow.json())));
         for (name, figures) in &self.mixed {
             object.insert((*name).to_owned(), figures.json());
         }
@@ -134,6 +140,7 @@ impl Report {
         let mut lines = vec![
             format!("{TARGET_CPU}; look-ahead: {LOOK_AHEAD}; {} rounds", self.rounds),
             format!("reading a command and writing an event only: {:.1} ns", self.null()),
+            self.flows.iter().fold(String::new(), |lines, flow| lines + "\n" + &flow.line()),
             format!(
                 "\n{:8} {:>9} {:>9} {:>9} {:>9} {:>20} {:>20}",
                 "ns each",

@@ -4,7 +4,9 @@
 //! `rialto bench engine` measures them; tests use them for correctness and for memory.
 #![expect(clippy::missing_panics_doc, reason = "public for the benchmarks alone")]
 
+mod flow;
 mod naive;
+mod orders;
 mod ours;
 mod rules;
 mod run;
@@ -12,9 +14,11 @@ mod slab;
 mod whole;
 mod workload;
 
+use flow::Terms;
+pub use flow::{Flow, Listing, Style};
 pub use naive::NaiveBooks;
 pub use ours::OurBooks;
-use rialto_engine::matching::BookSide;
+pub use rialto_engine::matching::BookSide;
 pub use rules::Rules;
 pub use run::{Run, execute, run_once};
 pub use slab::SlabBooks;

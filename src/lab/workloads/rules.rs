@@ -90,9 +90,9 @@ pub(super) const fn group_of(side: BookSide) -> u16 {
 }
 
 impl MarketWriter {
-    /// Defines the limits and fees of a market. The account after the crowd's last one receives the
-    /// fees.
-    pub(super) fn rules(&mut self, rules: Rules) {
+    /// Defines the limits and fees of a market, but no limits of the kinds `left_out`. The account
+    /// after the crowd's last one receives the fees.
+    pub(super) fn rules(&mut self, rules: Rules, left_out: &[RiskKey]) {
         let venue = AccountId(self.crowd.accounts + 1);
         self.push(&AccountOpen {
             header: CommandHeader::internal::<AccountOpen>(OPENING),
@@ -111,7 +111,7 @@ impl MarketWriter {
                 ..Fee::new_zeroed()
             });
         }
-        let has = |&(key, _): &(RiskKey, u64)| rules.has(key);
+        let has = |&(key, _): &(RiskKey, u64)| rules.has(key) && !left_out.contains(&key);
         for (key, value) in VENUE.into_iter().filter(has) {
             self.push(&limit(RiskScope::Venue, key, value));
         }

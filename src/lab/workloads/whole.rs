@@ -6,25 +6,25 @@
 //! beforehand. An order is identified by port and user reference number.
 
 use std::convert::Infallible;
+use std::iter;
 
-use rialto_engine::matching::BookSide;
 use rialto_engine::{Capacity, CommandFrames, Engine, IndexSeed, MEMORY_SEGMENT_BYTES};
 use rialto_protocol::types::command::{
-    AccountOpen, Cancel, CommandHeader, CurrencyDefine, DayStart, FirmDefine, InstrumentDefine,
-    NewOrder, PortDefine, PortUp, Replace, TermStart, Transfer, VenueLimits,
+    AccountOpen, CommandHeader, CurrencyDefine, DayStart, FirmDefine, InstrumentDefine, PortDefine,
+    PortUp, TermStart, Transfer, VenueLimits,
 };
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{
     AccountId, AccountStatus, AssetKind, CurrencyCode, Date, DisconnectPolicy, Epoch,
     FRAME_COMMANDS_MAX, FRAME_PAYLOAD_LINES_MAX, FirmCode, FrameChain, FrameHeader, FrameSink,
-    LINE_BYTES, Line, Liquidity, Nanos, PortId, PortKind, PortName, Position, Price, Quantity,
-    Record, SelfMatchKey, Side, Symbol, TimeInForce, UserRefNum, split_record,
+    LINE_BYTES, Line, Liquidity, Nanos, PortId, PortKind, PortName, Position, Record, SelfMatchKey,
+    Symbol, split_record,
 };
 use zerocopy::{FromZeros, IntoBytes};
 
-use super::rules::{Repeats, Rules, group_of};
-use super::{Kind, Operation, TICK, Trade, TradeHash, Workload};
-use crate::rng::Rng;
+use super::orders::Orders;
+use super::rules::Rules;
+use super::{Flow, TICK, Terms, Trade, TradeHash, Workload};
 
 /// Sealed frames, in order.
 pub type Frames = Vec<(FrameHeader, Vec<Line>)>;
@@ -90,9 +90,6 @@ pub const OPENING: Nanos = Nanos::from_secs(1_772_461_800);
 /// Time in the log between two commands: 1 us, for a million commands per second.
 const COMMAND_INTERVAL: Nanos = Nanos::from_micros(1);
 const APPENDER_LINES: usize = 1 << 20;
-/// Maximum number of draws for the owner of an order. A draw is repeated if that account has just
-/// entered the same order.
-const DRAWS_MAX: usize = 10_000;
 
 impl Log {
     /// Makes a log with at most `batch` commands in a frame.
@@ -107,9 +104,33 @@ impl Log {
     /// Makes a log of a venue that has only some of the rules.
     #[must_use]
     pub fn with_rules(workload: &Workload, crowd: Crowd, batch: usize, rules: Rules) -> Self {
-        let instruments = workload.instruments;
+        let market = (MarketWriter::new(crowd, batch), crowd.firm_orders_max(workload));
+        let orders = (Orders::without_repeats(crowd), iter::repeat(Terms::default()));
+        Self::write(workload, market, orders, |writer| writer.rules(rules, &[]))
+    }
+
+    /// Makes the log of a flow, with at most `batch` commands in a frame.
+    #[must_use]
+    pub fn of_flow(flow: &Flow, crowd: Crowd, batch: usize) -> Self {
+        let workload = &flow.workload;
+        // A firm may use eight client order ids for each order that it may have open.
+        let firm_orders_max =
+            crowd.firm_orders_max(workload).max(workload.numbers / crowd.firms / 4);
+        let market = (MarketWriter::new(crowd, batch), firm_orders_max);
+        let owners = if flow.is_recorded { Orders::new } else { Orders::without_repeats };
+        let orders = (owners(crowd), flow.terms.iter().copied());
+        Self::write(workload, market, orders, |writer| writer.rules_of(flow))
+    }
+
+    fn write(
+        workload: &Workload,
+        (mut writer, firm_orders_max): (MarketWriter, u32),
+        (mut orders, mut terms): (Orders, impl Iterator<Item = Terms>),
+        define_rules: impl FnOnce(&mut MarketWriter),
+    ) -> Self {
+        let (crowd, instruments) = (writer.crowd, workload.instruments);
         let capacity = Capacity {
-            orders: crowd.firms * crowd.firm_orders_max(workload),
+            orders: crowd.firms * firm_orders_max,
             // Includes the balances of the account that receives the fees.
             balances: crowd.accounts * (u32::from(instruments) + 1) + 1,
             currencies: 1,
@@ -118,16 +139,14 @@ impl Log {
             accounts: crowd.accounts + 1,
             instruments,
         };
-        let mut writer = MarketWriter::new(crowd, batch);
-        writer.market(&capacity, crowd.firm_orders_max(workload));
-        writer.rules(rules);
+        writer.market(&capacity, firm_orders_max);
+        define_rules(&mut writer);
         let epochs = writer.sessions();
         let opening = writer.take();
-        let mut orders = Orders::new(crowd, &epochs);
         let (prefill, timed) = workload.operations.split_at(workload.prefilled);
         let [prefill, timed] = [prefill, timed].map(|operations| {
-            for operation in operations {
-                orders.write(operation, &mut writer);
+            for (operation, terms) in operations.iter().zip(&mut terms) {
+                orders.write((operation, terms), &epochs, &mut writer);
             }
             writer.take()
         });
@@ -191,7 +210,7 @@ pub struct MarketWriter {
     pub(super) crowd: Crowd,
     batch: usize,
     pending: usize,
-    now: Nanos,
+    pub(super) now: Nanos,
     frames: CommandFrames,
     sealed: Frames,
 }
@@ -206,12 +225,16 @@ impl MarketWriter {
 
     /// Adds a command, and returns its sequence.
     pub fn push<C: Record>(&mut self, command: &C) -> u64 {
+        self.push_lines(command.lines())
+    }
+
+    pub(super) fn push_lines(&mut self, command: &[Line]) -> u64 {
         if self.pending == self.batch.min(FRAME_COMMANDS_MAX) {
             self.seal();
         }
         self.now = self.now.after(COMMAND_INTERVAL);
         self.pending += 1;
-        self.frames.push(command)
+        self.frames.push_lines(command)
     }
 
     fn seal(&mut self) {
@@ -333,111 +356,6 @@ pub fn symbol(instrument: u16) -> Symbol {
     Symbol::new(&format!("S{instrument:05}")).expect("six characters")
 }
 
-/// Turns operations into commands: chooses the owner and the user reference number of each order.
-struct Orders<'a> {
-    crowd: Crowd,
-    random: Rng,
-    repeats: Repeats,
-    epochs: &'a [Epoch],
-    /// Port and user reference number, by order number.
-    names: Vec<(PortId, UserRefNum)>,
-    numbers: Vec<Vec<u32>>,
-}
-
-impl<'a> Orders<'a> {
-    fn new(crowd: Crowd, epochs: &'a [Epoch]) -> Self {
-        let numbers = vec![vec![0]; crowd.ports as usize + 1];
-        let names = vec![(PortId::NONE, UserRefNum(0))];
-        let (random, repeats) = (Rng::new(0xE), Repeats::default());
-        Self { crowd, random, repeats, epochs, names, numbers }
-    }
-
-    fn write(&mut self, operation: &Operation, writer: &mut MarketWriter) {
-        let &Operation { kind, side, instrument, target, price, quantity, executed, .. } =
-            operation;
-        let (price, group_id) = (Price(price), group_of(side));
-        let side = match side {
-            BookSide::Bids => Side::Buy,
-            BookSide::Asks => Side::Sell,
-        };
-        let original = self.names[target as usize];
-        match kind {
-            Kind::Enter => {
-                let (port, account) = self.owner(operation, writer.now);
-                writer.push(&NewOrder {
-                    header: self.header::<NewOrder>(port, writer.now),
-                    price,
-                    symbol: symbol(instrument),
-                    user_ref_num: self.name(port, operation.number),
-                    quantity: Quantity(quantity),
-                    account,
-                    side: side.byte(),
-                    time_in_force: TimeInForce::Day.byte(),
-                    display: b'Y',
-                    capacity: b'A',
-                    intermarket_sweep: b'N',
-                    cross_type: b'N',
-                    group_id,
-                    ..NewOrder::new_zeroed()
-                });
-            }
-            Kind::Cancel => {
-                writer.push(&Cancel {
-                    header: self.header::<Cancel>(original.0, writer.now),
-                    user_ref_num: original.1,
-                    ..Cancel::new_zeroed()
-                });
-            }
-            Kind::Replace => {
-                writer.push(&Replace {
-                    header: self.header::<Replace>(original.0, writer.now),
-                    price,
-                    orig_user_ref_num: original.1,
-                    user_ref_num: self.name(original.0, operation.number),
-                    quantity: Quantity(quantity + executed),
-                    time_in_force: TimeInForce::Day.byte(),
-                    display: b'Y',
-                    intermarket_sweep: b'N',
-                    ..Replace::new_zeroed()
-                });
-            }
-        }
-    }
-
-    /// Draws the owner of an order: an account that has not just entered the same order.
-    fn owner(&mut self, operation: &Operation, now: Nanos) -> (PortId, AccountId) {
-        let &Operation { side, instrument, price, quantity, .. } = operation;
-        let Crowd { firms, ports, accounts } = self.crowd;
-        for _ in 0..DRAWS_MAX {
-            let port = self.draw(ports);
-            let account = AccountId(self.draw(accounts / firms) * firms + port % firms + 1);
-            let terms = (account, instrument, side == BookSide::Bids, price, quantity);
-            if self.repeats.note(terms, now) {
-                return (PortId(port + 1), account);
-            }
-        }
-        panic!("every account has just entered {operation:?}");
-    }
-
-    fn header<C: Record>(&self, port: PortId, now: Nanos) -> CommandHeader {
-        CommandHeader::new::<C>(port, self.epochs[port.0 as usize - 1], now)
-    }
-
-    /// Gives the port's next user reference number to the order `number`.
-    fn name(&mut self, port: PortId, number: u32) -> UserRefNum {
-        let numbers = &mut self.numbers[port.0 as usize];
-        let name = UserRefNum(u32::try_from(numbers.len()).expect("fewer than 2^32 orders"));
-        numbers.push(number);
-        assert_eq!(self.names.len(), number as usize, "numbers are dense");
-        self.names.push((port, name));
-        name
-    }
-
-    fn draw(&mut self, bound: u32) -> u32 {
-        u32::try_from(self.random.scaled_below(bound.into())).expect("below a u32")
-    }
-}
-
 impl Appender {
     /// An appender with empty memory.
     #[must_use]
@@ -490,7 +408,7 @@ impl FrameSink for FillReader<'_> {
             let Ok(Event::Executed(fill)) = Event::parse(record) else { continue };
             let of_port = &self.numbers[fill.header.port.0 as usize];
             let number = of_port[fill.user_ref_num.0 as usize];
-            if fill.liquidity == Liquidity::Added.byte() {
+            if fill.liquidity != Liquidity::Removed.byte() {
                 self.resting = Some(number);
                 continue;
             }

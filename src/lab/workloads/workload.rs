@@ -7,7 +7,7 @@
 use rialto_engine::matching::BookSide;
 
 use super::slab::SlabBooks;
-use super::{Kind, Matcher, Operation};
+use super::{Kind, Matcher, Operation, TradeHash};
 use crate::rng::Rng;
 
 /// A list of operations. The first `prefilled` of them fill the books and are not timed.
@@ -29,7 +29,7 @@ pub struct Workload {
 pub const TICK: u64 = 100;
 
 /// The first mid price of every book: 100.00, so that 600 ticks are 6 %.
-const MID_TICKS: u64 = 10_000;
+pub(super) const MID_TICKS: u64 = 10_000;
 /// The relative step of a mid is a random number with standard deviation 37,800, times 3 / 2^33.
 /// For the first mid price, this is an eighth of a tick.
 const STEP_SCALE: i128 = 3;
@@ -41,7 +41,7 @@ const NEAR_MAX: usize = 120;
 const FAR_MAX: u64 = 600;
 /// Shares in a lot, the maximum number of lots of a passive order, and of an aggressive one. On
 /// average, an aggressive order trades with two passive ones.
-const LOT: u64 = 100;
+pub(super) const LOT: u64 = 100;
 const PASSIVE_LOTS: u64 = 10;
 const AGGRESSIVE_LOTS: u64 = 20;
 /// The limit of an aggressive order lies this many ticks beyond the best price.
@@ -151,8 +151,10 @@ struct Row {
     place: u32,
 }
 
-struct Generator {
-    random: Rng,
+pub(super) struct Generator {
+    pub(super) random: Rng,
+    /// The fills so far.
+    pub(super) trades: TradeHash,
     follower: SlabBooks,
     /// By order number; number 0 is not used.
     rows: Vec<Row>,
@@ -171,7 +173,7 @@ struct Generator {
 }
 
 impl Generator {
-    fn new(seed: u64, instruments: u16, operations: usize) -> Self {
+    pub(super) fn new(seed: u64, instruments: u16, operations: usize) -> Self {
         let count = usize::from(instruments);
         let shares: Vec<u64> = (1..=u64::from(instruments)).map(|rank| (1 << 32) / rank).collect();
         let all: u64 = shares.iter().sum();
@@ -186,6 +188,7 @@ impl Generator {
         let numbers = u32::try_from(operations).expect("fewer than 2^32 operations");
         Self {
             random: Rng::new(seed),
+            trades: TradeHash::default(),
             follower: SlabBooks::new(instruments, numbers),
             rows: vec![nobody],
             living: vec![Vec::new(); count],
@@ -202,12 +205,18 @@ impl Generator {
         }
     }
 
-    fn one(&mut self) {
+    /// Draws the book of the next operation, and moves its mid.
+    pub(super) fn next_book(&mut self) -> usize {
         let draw = self.random.next() >> 32;
         let book = self.activity.partition_point(|&end| end <= draw).min(self.mids.len() - 1);
         let mid = i128::from(self.mids[book]);
         let step = (mid * i128::from(bell(self.random.next())) * STEP_SCALE) >> STEP_SHIFT;
         self.mids[book] = u64::try_from(mid + step).expect("a mid is far from zero");
+        book
+    }
+
+    fn one(&mut self) {
+        let book = self.next_book();
         match self.random.scaled_below(100) {
             0..50 => self.passive(book),
             50..90 => self.cancel(book),
@@ -216,24 +225,44 @@ impl Generator {
         }
     }
 
-    fn passive(&mut self, book: usize) {
+    pub(super) fn passive(&mut self, book: usize) {
         let side = if self.random.next() >> 63 == 0 { BookSide::Bids } else { BookSide::Asks };
         let (price, quantity) = self.passive_terms(book, side);
         self.push(Operation { price, quantity, ..operation(Kind::Enter, book, side) });
     }
 
-    fn cancel(&mut self, book: usize) {
+    pub(super) fn cancel(&mut self, book: usize) {
         let Some(target) = self.victim(book) else { return self.passive(book) };
         let side = self.rows[target as usize].side;
         self.push(Operation { target, ..operation(Kind::Cancel, book, side) });
     }
 
-    fn replace(&mut self, book: usize) {
+    pub(super) fn replace(&mut self, book: usize) {
         let Some(target) = self.victim(book) else { return self.passive(book) };
         let Row { side, executed, .. } = self.rows[target as usize];
         let (price, quantity) = self.passive_terms(book, side);
         let replace = operation(Kind::Replace, book, side);
         self.push(Operation { target, price, quantity, executed, ..replace });
+    }
+
+    /// A replace whose successor trades at once.
+    pub(super) fn replace_aggressively(&mut self, book: usize) {
+        let Some(target) = self.victim(book) else { return self.passive(book) };
+        let Row { side, executed, .. } = self.rows[target as usize];
+        let (price, quantity) = self.aggressive_terms(book, side);
+        let replace = operation(Kind::Replace, book, side);
+        self.push(Operation { target, price, quantity, executed, ..replace });
+    }
+
+    /// An aggressive order whose remaining shares do not rest.
+    pub(super) fn immediate(&mut self, book: usize) {
+        self.aggressive(book);
+        let order = *self.operations.last().expect("just added");
+        if self.rows[order.number as usize].open > 0 {
+            self.bury(order.number);
+            let cancel = Operation { kind: Kind::Cancel, target: order.number, ..order };
+            self.follower.apply(&cancel, &mut |_| {});
+        }
     }
 
     /// An order that trades at once. It buys if the mid is above the best ask, and sells if the mid
@@ -248,12 +277,17 @@ impl Generator {
         } else {
             BookSide::Bids
         };
+        let (price, quantity) = self.aggressive_terms(book, side);
+        self.push(Operation { price, quantity, ..operation(Kind::Enter, book, side) });
+    }
+
+    fn aggressive_terms(&mut self, book: usize, side: BookSide) -> (u64, u32) {
+        let best = self.best(book, side.opposite()).unwrap_or(self.mid(book));
         let tick = match side {
-            BookSide::Bids => ask.unwrap_or(mid) + THROUGH_TICKS,
-            BookSide::Asks => bid.unwrap_or(mid) - THROUGH_TICKS,
+            BookSide::Bids => best + THROUGH_TICKS,
+            BookSide::Asks => best - THROUGH_TICKS,
         };
-        let quantity = self.quantity(AGGRESSIVE_LOTS);
-        self.push(Operation { price: tick * TICK, quantity, ..operation(Kind::Enter, book, side) });
+        (tick * TICK, self.quantity(AGGRESSIVE_LOTS))
     }
 
     fn passive_terms(&mut self, book: usize, side: BookSide) -> (u64, u32) {
@@ -305,9 +339,10 @@ impl Generator {
         if operation.kind != Kind::Enter {
             self.bury(operation.target);
         }
-        let Self { follower, rows, .. } = self;
+        let Self { follower, rows, trades, .. } = self;
         let mut dead = Vec::new();
         follower.apply(&operation, &mut |trade| {
+            trades.add(&trade);
             for number in [trade.resting, trade.incoming] {
                 let row = &mut rows[number as usize];
                 row.open -= trade.quantity;
@@ -342,7 +377,7 @@ impl Generator {
         self.resting -= 1;
     }
 
-    fn finish(self, prefilled: usize) -> Workload {
+    pub(super) fn finish(self, prefilled: usize) -> Workload {
         Workload {
             prefilled,
             instruments: u16::try_from(self.mids.len()).expect("made from one"),
