@@ -74,7 +74,7 @@ impl Engine {
         let handle = self.books.collect(admission.instrument, Section::Continuous, &incoming);
         let open = self.open_order(order, admission, shown_as, admission.executed);
         self.manager.hold_resting(&open, (order.quantity, admission.notional));
-        self.manager.open_order(handle, open);
+        self.manager.open_order(handle, open, admission.owner);
     }
 
     /// Cancels a whole order, if its owner and the feed get the same event and nothing else follows

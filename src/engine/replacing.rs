@@ -41,17 +41,14 @@ impl Engine {
         identity: Option<&Identity>,
         out: &mut dyn Outlet,
     ) {
-        if !self.may_trade(&replace.header) {
-            return;
-        }
-        let now = self.now;
-        let (port, channel) = (replace.header.port, replace.user_ref_idx);
+        let (now, port, channel) = (self.now, replace.header.port, replace.user_ref_idx);
+        let Some(row) = self.trading_port(&replace.header) else { return };
+        let is_new = row.user_refs.is_new(channel, replace.user_ref_num);
         let Some(handle) = self.manager.find_order(port, channel, replace.orig_user_ref_num) else {
             self.counters.idle_replaces += 1;
             return;
         };
-        let row = self.manager.ports.get_mut(port.0).expect("it has a session");
-        if !row.user_refs.is_new(channel, replace.user_ref_num) {
+        if !is_new {
             self.counters.duplicate_orders += 1;
             return;
         }
@@ -119,7 +116,8 @@ impl Engine {
         assert!(is_new, "number {} was used before", replace.user_ref_num);
 
         let arrival = self.arrival(order, admission);
-        let terms = (accepted_price(order, admission), admission.executed);
+        let shown = arrival.shown_of(order, admission.is_fast);
+        let terms = (accepted_price(order, admission), admission.executed, shown);
         let has_strategy = self.manager.rules.replace_keeps_self_match();
         let firm = self.attribution(order, admission);
         let replaced = || {
@@ -127,7 +125,7 @@ impl Engine {
                 .with_self_match(if has_strategy { replace.self_match() } else { 0 })
                 .attributed_to(firm)
         };
-        let is_seen = !cut.shown_as.is_none() || !arrival.shown_of(order).is_zero();
+        let is_seen = !cut.shown_as.is_none() || !shown.is_zero();
         let route = Route::order_entry(original.port, original.firm).and_feed(is_seen);
         let reference = OrderRef(self.emit_new(route, replaced, out));
         if let Some(identity) = identity {
@@ -164,14 +162,14 @@ fn rejected(replace: &Replace, reason: u16) -> Rejected {
     }
 }
 
-/// The event for a replaced order, with the price that applies to its successor and the executed
-/// shares of the whole chain.
+/// The event for a replaced order, with the price that applies to its successor, the executed
+/// shares of the whole chain, and the shares that the feed shows.
 #[inline(always)]
 fn replaced(
     replace: &Replace,
     (original, shown_as): (&OpenOrder, OrderRef),
     order: &NewOrder,
-    (price, executed): (Price, Quantity),
+    (price, executed, shown): (Price, Quantity, Quantity),
     arrival: Arrival,
 ) -> Replaced {
     Replaced {
@@ -185,7 +183,7 @@ fn replaced(
         user_ref_num: order.user_ref_num,
         quantity: order.quantity,
         executed,
-        shown: arrival.shown_of(order),
+        shown,
         min_quantity: order.min_quantity,
         max_floor: order.max_floor,
         expire_time_s: order.expire_time_s,

@@ -19,7 +19,9 @@ use super::events::{Outlet, Route};
 use super::executing::{Course, Filling};
 use super::{Engine, header_of};
 use crate::matching::{Incoming, Section};
-use crate::order_manager::{ATTRIBUTED, Admission, FeeMeter, Named, OpenOrder, Rest, cross_of};
+use crate::order_manager::{
+    ATTRIBUTED, Admission, FeeMeter, Named, OpenOrder, Port, Rest, cross_of,
+};
 
 /// The outcome of an order's arrival.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -45,11 +47,8 @@ impl Engine {
         identity: Option<&Identity>,
         out: &mut dyn Outlet,
     ) {
-        if !self.may_trade(&order.header) {
-            return;
-        }
         let now = self.now;
-        let port = self.manager.ports.get_mut(order.header.port.0).expect("it has a session");
+        let Some(port) = self.trading_port(&order.header) else { return };
         if !port.user_refs.consume(order.user_ref_idx, order.user_ref_num) {
             self.counters.duplicate_orders += 1;
             return;
@@ -76,17 +75,23 @@ impl Engine {
     }
 
     /// Whether the command comes from the session of an order entry port.
-    #[inline(always)]
     pub(super) fn may_trade(&mut self, header: &CommandHeader) -> bool {
-        let Some(port) = self.manager.session(header.port, header.epoch) else {
+        self.trading_port(header).is_some()
+    }
+
+    /// The command's port, if it comes from the session of an order entry port.
+    #[inline(always)]
+    pub(super) fn trading_port(&mut self, header: &CommandHeader) -> Option<&mut Port> {
+        let port = self.manager.ports.get_mut(header.port.0);
+        let Some(port) = port.filter(|port| port.is_up() && port.epoch == header.epoch) else {
             self.counters.stale_epochs += 1;
-            return false;
+            return None;
         };
         if !port.enters_orders() {
             self.counters.not_allowed += 1;
-            return false;
+            return None;
         }
-        true
+        Some(port)
     }
 
     /// Accepts an order that passed the checks, and trades it.
@@ -100,7 +105,7 @@ impl Engine {
     ) {
         let arrival = self.arrival(order, admission);
         let route = Route::order_entry(order.header.port, admission.firm);
-        let shown = arrival.shown_of(order);
+        let shown = arrival.shown_of(order, admission.is_fast);
         let route = route.and_feed(!shown.is_zero());
         let terms = (admission.instrument, accepted_price(order, admission), admission.account);
         let firm = self.attribution(order, admission);
@@ -113,6 +118,7 @@ impl Engine {
     }
 
     /// Notes the client order id of an accepted order, and emits it to the event log.
+    #[inline(always)]
     pub(super) fn identify(
         &mut self,
         order: &NewOrder,
@@ -235,7 +241,7 @@ impl Engine {
         }
         let handle = self.rest(order, instrument, &incoming);
         let open = self.open_order(order, admission, incoming.order, course.executed);
-        self.manager.open_order(handle, open);
+        self.manager.open_order(handle, open, admission.owner);
         self.arm_expiry(handle, incoming.order, order.expire_time_s);
         let shown = shown_of(order, incoming.open);
         if arrival == Arrival::Trades && !shown.is_zero() {
@@ -385,8 +391,9 @@ impl Engine {
 impl Arrival {
     /// Shares that the feed shows of an order on its arrival.
     #[inline(always)]
-    pub(super) fn shown_of(self, order: &NewOrder) -> Quantity {
+    pub(super) fn shown_of(self, order: &NewOrder, is_fast: bool) -> Quantity {
         match self {
+            Self::Rests if is_fast => order.quantity,
             Self::Rests => shown_of(order, order.quantity),
             Self::Trades | Self::Dies | Self::WouldTake => Quantity::ZERO,
         }

@@ -43,10 +43,9 @@ use super::phase::{check_phase, cross_of};
 use super::recent::RecentOrder;
 use super::risk::{Counted, Measured};
 use super::terms::{check_terms, is_ordinary};
-use super::wallet::Activity;
 use super::{
-    Account, Asset, BalanceId, FeeMeter, Firm, Instrument, OpenOrder, OrderManager, Port, Rates,
-    Trading, risk,
+    Asset, BalanceId, FeeMeter, Firm, Instrument, OpenOrder, OrderManager, Port, Rates, Trading,
+    Wallet, risk,
 };
 
 /// The rows that an order names, as far as they exist. Several checks need them.
@@ -205,23 +204,27 @@ impl OrderManager {
         let has_room = port.room.min(firm.room) != 0 && self.has_fast_path();
         let is_enabled = has_room || firm.entry_disabled == 0 && !port.entry_disabled;
         require(is_enabled, RejectReason::FirmNotAuthorized)?;
-        let (owner, row) = self.check_account(order, port, named)?;
+        let names_firm = order.firm != [0; 4] && order.firm != *b"    ";
+        require(!names_firm || order.firm == port.firm_code.0, RejectReason::FirmNotAuthorized)?;
+        let owner = named.account.ok_or(RejectReason::FirmNotAuthorized)?;
+        let row = self.accounts.get_mut(owner).expect("it was found");
+        require(row.status == AccountStatus::Approved, RejectReason::FirmNotAuthorized)?;
         require(!is_short(side) || row.short_allowed, RejectReason::ShortSellRestricted)?;
         let replaced = u32::from(now.is_none());
         // An immediate order never rests.
         require(has_room || immediate || has_place(port, firm, replaced), RejectReason::Other)?;
 
-        let cash = self.balance(owner, Asset::Cash(currency));
-        let shares = self.balance(owner, Asset::Shares(id));
-        let (limits, exposure) = self.limits.resolve(
-            &mut self.wallet,
-            (shares, cash),
-            (owner, port.firm),
-            (id, currency),
-        );
-        let row = self.accounts.get(owner).expect("found above");
-        let today =
-            |id: Option<_>| id.map_or_else(Activity::default, |id| self.wallet.get(id).today);
+        let assets = [Asset::Cash(currency), Asset::Shares(id)];
+        let balances = self.guess.balances(&self.wallet, (owner, row), assets);
+        let mut copies;
+        let mut rows = if let Some((cash, shares)) = balances {
+            self.wallet.pair_mut(cash, shares)
+        } else {
+            copies = assets.map(|asset| self.wallet.copy(owner, asset));
+            copies.each_mut()
+        };
+        let (limits, exposure) = self.limits.resolve(&mut rows, (owner, port.firm), (id, currency));
+        let [cash, shares] = rows;
         let (limit, worth) =
             risk::limit_of(order, side, limits, (instrument, self.rules), || best_bid(id));
         let notional =
@@ -234,8 +237,8 @@ impl OrderManager {
             notional,
             account: Counted {
                 open_orders: row.open_orders - replaced,
-                shares: today(shares).buys,
-                value: today(cash),
+                shares: shares.today.buys,
+                value: cash.today,
             },
             firm: Counted {
                 open_orders: firm.open_orders - replaced,
@@ -246,20 +249,22 @@ impl OrderManager {
         measured.check(limits, exposure)?;
         let window = limits.duplicate_window_ms;
         let recent = now.filter(|_| window != 0).map(|now| RecentOrder::new(order, id, now));
+        let recent = recent.map(RecentOrder::marked);
         let repeats = recent.is_some_and(|new| self.recent.has((owner, &row.recent), &new, window));
         require(!repeats, RejectReason::DuplicateOrder)?;
 
         let rates = self.fees.rates(firm, instrument);
         let fee_hold = fee_hold(rates, side, notional);
         let needed = notional.checked_add(fee_hold).ok_or(RejectReason::ExceedsMaxNotional)?;
+        let is_covered = match side {
+            Side::Buy => cash.available() >= needed,
+            Side::Sell => shares.available() >= i64::from(order.quantity.0),
+            Side::SellShort | Side::SellShortExempt => true,
+        };
+        require(is_covered, RejectReason::AggregateExposure)?;
         let (firm, account) = (port.firm, row.id);
-        let (cash, shares) = self.check_funds(
-            owner,
-            side,
-            (Asset::Cash(currency), cash, needed),
-            (Asset::Shares(id), shares, order.quantity),
-        )?;
-        let row = self.accounts.get_mut(owner).expect("found above");
+        let (cash, shares) =
+            balances.map_or_else(|| open_balances(&mut self.wallet, owner, assets), Ok)?;
         (row.cash, row.shares) = (cash, shares);
         if let Some(new) = recent {
             self.recent.note((owner, &mut row.recent), new);
@@ -285,22 +290,6 @@ impl OrderManager {
         })
     }
 
-    /// The account that an order is for, if it may trade.
-    #[inline(always)]
-    fn check_account(
-        &self,
-        order: &NewOrder,
-        port: &Port,
-        named: Named,
-    ) -> Result<(u32, &Account), RejectReason> {
-        let names_firm = order.firm != [0; 4] && order.firm != *b"    ";
-        require(!names_firm || order.firm == port.firm_code.0, RejectReason::FirmNotAuthorized)?;
-        let account = named.account.ok_or(RejectReason::FirmNotAuthorized)?;
-        let row = self.accounts.get(account).expect("it was found");
-        require(row.status == AccountStatus::Approved, RejectReason::FirmNotAuthorized)?;
-        Ok((account, row))
-    }
-
     /// Which orders an admitted order of this firm must not trade with, if any.
     pub(crate) fn self_match_of(&self, order: &NewOrder, firm: FirmId) -> Option<SelfMatch> {
         self_match(order, self.firms.get(firm.0.into()).expect("it has accounts"))
@@ -317,40 +306,18 @@ impl OrderManager {
     pub(crate) const fn has_fast_path(&self) -> bool {
         true
     }
+}
 
-    /// The account's balances of cash and shares, if enough is available for the order. This is the
-    /// last check, because it opens missing balances.
-    #[inline(always)]
-    fn check_funds(
-        &mut self,
-        account: u32,
-        side: Side,
-        (cash, cash_id, needed): (Asset, Option<BalanceId>, i64),
-        (shares, shares_id, quantity): (Asset, Option<BalanceId>, Quantity),
-    ) -> Result<(BalanceId, BalanceId), RejectReason> {
-        let available = |id: Option<_>| id.map_or(0, |id| self.wallet.get(id).available());
-        let enough = match side {
-            Side::Buy => available(cash_id) >= needed,
-            Side::Sell => available(shares_id) >= i64::from(quantity.0),
-            Side::SellShort | Side::SellShortExempt => true,
-        };
-        require(enough, RejectReason::AggregateExposure)?;
-        if let (Some(cash), Some(shares)) = (cash_id, shares_id) {
-            return Ok((cash, shares));
-        }
-        self.open_balances(account, [cash, shares])
-    }
-
-    #[cold]
-    fn open_balances(
-        &mut self,
-        account: u32,
-        [cash, shares]: [Asset; 2],
-    ) -> Result<(BalanceId, BalanceId), RejectReason> {
-        require(self.wallet.has_room(account, &[cash, shares]), RejectReason::Other)?;
-        let mut open = |asset| self.wallet.open(account, asset).expect("there is room for it");
-        Ok((open(cash), open(shares)))
-    }
+/// Opens the missing balances of an order that has passed all other checks.
+#[cold]
+fn open_balances(
+    wallet: &mut Wallet,
+    account: u32,
+    [cash, shares]: [Asset; 2],
+) -> Result<(BalanceId, BalanceId), RejectReason> {
+    require(wallet.has_room(account, &[cash, shares]), RejectReason::Other)?;
+    let mut open = |asset| wallet.open(account, asset).expect("there is room for it");
+    Ok((open(cash), open(shares)))
 }
 
 /// An order's self-match rule. There is none if the firm has none, or if the order is for an

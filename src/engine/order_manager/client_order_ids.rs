@@ -120,6 +120,7 @@ impl OrderManager {
     ///
     /// # Panics
     /// If the id was used; the caller has checked it.
+    #[inline(always)]
     pub(crate) fn use_client_order_id(&mut self, admission: &Admission, identity: &Identity) {
         let used = UsedId { account: admission.owner, id: identity.id };
         self.client_order_ids.insert(admission.firm, used);

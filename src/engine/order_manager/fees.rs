@@ -96,6 +96,7 @@ impl FeeMeter {
         if self.rate > 0 { self.owed(value).0 } else { 0 }
     }
 
+    #[inline(always)]
     fn owed(self, value: i64) -> (i64, u32) {
         if self.rate == 0 {
             return (0, 0);

@@ -9,6 +9,7 @@
 use rialto_protocol::types::{CurrencyId, FirmId, InstrumentId};
 use rialto_runtime::sys::memory::{prefer_huge_pages, prefetch_in};
 
+use super::table::index;
 use super::wallet::Activity;
 use super::{Capacity, Firm, Instrument, OrderManager};
 
@@ -53,6 +54,7 @@ impl FirmActivity {
     }
 
     /// Shares of an instrument that a firm has traded, or may still trade with open orders.
+    #[inline(always)]
     pub(super) fn shares(&self, firm: FirmId, instrument: InstrumentId) -> i64 {
         self.shares[self.place(instrument.0, firm)]
     }
@@ -64,6 +66,7 @@ impl FirmActivity {
     }
 
     /// The value that a firm has traded in a currency, or may still trade with open orders.
+    #[inline(always)]
     pub(super) fn value<'a>(
         &'a self,
         (id, firm): (FirmId, &'a Firm),
@@ -118,8 +121,8 @@ impl FirmActivity {
     /// gives a place that does not exist.
     #[inline(always)]
     fn place(&self, row: u16, firm: FirmId) -> usize {
-        let place = usize::from(row) * self.stride + usize::from(firm.0);
-        place.wrapping_sub(self.stride + 1)
+        let of_row = index(row.into()).wrapping_mul(self.stride);
+        of_row.wrapping_add(index(firm.0.into()))
     }
 }
 

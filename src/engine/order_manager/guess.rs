@@ -6,7 +6,7 @@
 
 use rialto_protocol::types::{AccountId, InstrumentId, OrderHandle, PortId, Symbol, UserRefNum};
 
-use super::{Asset, BalanceId, OrderManager};
+use super::{Account, Asset, BalanceId, OrderManager, Wallet};
 
 /// The rows that a command probably refers to; zeroes mean no prediction.
 #[derive(Clone, Copy, Debug, Default)]
@@ -73,18 +73,22 @@ impl OrderManager {
         }
         self.find_instrument(symbol)
     }
+}
 
-    /// The balance of an account in an asset, if it exists.
-    pub(super) fn balance(&self, account: u32, asset: Asset) -> Option<BalanceId> {
-        let row = self.accounts.get(account)?;
-        let guess = match asset {
-            Asset::Cash(_) => row.cash,
-            Asset::Shares(_) if self.guess.shares == BalanceId::default() => row.shares,
-            Asset::Shares(_) => self.guess.shares,
-        };
-        if self.wallet.is(guess, account, asset) {
-            return Some(guess);
-        }
-        self.wallet.find(account, asset)
+impl Guess {
+    /// The account's balances of this cash and these shares, if both exist.
+    #[inline(always)]
+    pub(super) fn balances(
+        self,
+        wallet: &Wallet,
+        (account, row): (u32, &Account),
+        [cash, shares]: [Asset; 2],
+    ) -> Option<(BalanceId, BalanceId)> {
+        let likely_shares =
+            if self.shares == BalanceId::default() { row.shares } else { self.shares };
+        let is_cash = wallet.is(row.cash, account, cash);
+        let cash = if is_cash { row.cash } else { wallet.find(account, cash)? };
+        let is_shares = wallet.is(likely_shares, account, shares);
+        Some((cash, if is_shares { likely_shares } else { wallet.find(account, shares)? }))
     }
 }

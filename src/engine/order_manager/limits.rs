@@ -20,7 +20,7 @@ use rialto_runtime::sys::memory::prefetch;
 use serde::{Deserialize, Serialize};
 
 use super::table::{index, name_key};
-use super::{BalanceId, IdMap, IndexSeed, OrderManager, Wallet};
+use super::{Balance, BalanceId, IdMap, IndexSeed, OrderManager};
 
 mod profiles;
 mod snapshot;
@@ -181,13 +181,12 @@ impl Limits {
         self.by_subject.get(subject.key(), |id| self.sets[id as usize - 1].subject == subject)
     }
 
-    /// The limits that apply now to an account in an instrument and in its currency. `shares` and
-    /// `cash` are the account's balances, if they exist.
+    /// The limits that apply now to an account in an instrument and in its currency. Its
+    /// balances remember them.
     #[inline(always)]
     pub(super) fn resolve(
         &mut self,
-        wallet: &mut Wallet,
-        (shares, cash): (Option<BalanceId>, Option<BalanceId>),
+        [cash, shares]: &mut [&mut Balance; 2],
         owner: (u32, FirmId),
         traded: (InstrumentId, CurrencyId),
     ) -> (&Position, &Exposure) {
@@ -195,12 +194,9 @@ impl Limits {
         if self.profiles.are_full() {
             self.forget_profiles();
         }
-        let of_account = self.place(wallet, cash, owner, (InstrumentId::NONE, traded.1));
-        let position = if self.are_own(traded.0) {
-            self.place(wallet, shares, owner, traded)
-        } else {
-            of_account
-        };
+        let of_account = self.place(cash, owner, (InstrumentId::NONE, traded.1));
+        let position =
+            if self.are_own(traded.0) { self.place(shares, owner, traded) } else { of_account };
         (&self.profiles.get(position).position, &self.profiles.get(of_account).exposure)
     }
 
@@ -209,29 +205,20 @@ impl Limits {
         self.instruments.get(usize::from(instrument)).is_some_and(|&are_own| are_own)
     }
 
-    /// The place of a profile, unless a limit has changed since it was resolved.
-    fn current(&self, ProfileRef { generation, place }: ProfileRef) -> Option<u32> {
-        (generation == self.generation).then_some(place)
-    }
-
-    /// The place of the profile to which a balance refers. It is resolved if that is stale, or if
-    /// there is no balance.
+    /// The place of the profile to which a balance refers. It is resolved if a limit has changed
+    /// since the last time.
     #[inline(always)]
     fn place(
         &mut self,
-        wallet: &mut Wallet,
-        balance: Option<BalanceId>,
+        balance: &mut Balance,
         owner: (u32, FirmId),
         traded: (InstrumentId, CurrencyId),
     ) -> u32 {
-        if let Some(place) = balance.and_then(|id| self.current(wallet.get(id).profile)) {
-            return place;
+        if balance.profile.generation != self.generation {
+            let place = self.resolve_anew(owner, traded);
+            balance.profile = ProfileRef { generation: self.generation, place };
         }
-        let place = self.resolve_anew(owner, traded);
-        if let Some(id) = balance {
-            wallet.get_mut(id).profile = ProfileRef { generation: self.generation, place };
-        }
-        place
+        balance.profile.place
     }
 
     /// Computes the profile of an account in a currency, or its position limits in one instrument,

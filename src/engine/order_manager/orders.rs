@@ -13,7 +13,7 @@ use rialto_runtime::sys::prefault::prefaulted_room;
 
 use super::numbers::{Key, OrderNumbers};
 use super::table::index;
-use super::{Account, BalanceId, FeeMeter, IndexSeed, OrderManager, Port};
+use super::{BalanceId, FeeMeter, IndexSeed, OrderManager, Port};
 
 /// The data of a resting order that matching does not need. One cache line.
 #[derive(Clone, Copy, Debug)]
@@ -96,6 +96,7 @@ impl OpenOrder {
         self.marks |= CANCEL_PENDING;
     }
 
+    #[inline(always)]
     fn key(&self) -> Key {
         Key::new(self.port, self.user_ref_idx, self.user_ref_num)
     }
@@ -146,21 +147,14 @@ impl OpenOrders {
         }
     }
 
-    /// Adds an order that began to rest, as the port's most recent one. `make` makes it in its
-    /// place, without a copy, and is given the port's previous order.
+    /// Adds an order that began to rest, as the port's most recent one.
     ///
     /// # Panics
     /// If the port already has an open order with that number.
     #[inline(always)]
-    pub(super) fn insert(
-        &mut self,
-        handle: OrderHandle,
-        key: Key,
-        port: &mut Port,
-        make: impl FnOnce(OrderHandle) -> OpenOrder,
-    ) {
-        self.numbers.insert(key, handle.0, key_of(&self.orders));
-        let older = port.youngest;
+    pub(super) fn insert(&mut self, handle: OrderHandle, order: OpenOrder, port: &mut Port) {
+        self.numbers.insert(order.key(), handle.0, key_of(&self.orders));
+        let previous = port.youngest;
         if port.youngest.is_none() {
             port.oldest = handle;
         } else {
@@ -172,7 +166,7 @@ impl OpenOrders {
             // Handles are used from 1 upwards.
             self.orders.resize(handle.0 as usize, OpenOrder::none());
         }
-        *self.get_mut(handle) = make(older);
+        *self.get_mut(handle) = OpenOrder { older: previous, younger: OrderHandle::NONE, ..order };
     }
 
     /// Removes an order that is no longer open.
@@ -254,13 +248,12 @@ impl OpenOrders {
 }
 
 impl OrderManager {
-    /// Adds an order that began to rest, and updates the counts of open orders.
+    /// Adds an order of the account with the dense number `owner` that began to rest, and updates
+    /// the counts of open orders.
     #[inline(always)]
-    pub(crate) fn open_order(&mut self, handle: OrderHandle, order: OpenOrder) {
+    pub(crate) fn open_order(&mut self, handle: OrderHandle, order: OpenOrder, owner: u32) {
         let port = self.ports.get_mut(order.port.0).expect("orders come from ports");
-        let younger = OrderHandle::NONE;
-        let linked = |older| OpenOrder { older, younger, ..order };
-        self.orders.insert(handle, order.key(), port, linked);
+        self.orders.insert(handle, order, port);
         port.room = port.room.saturating_sub(1);
         let firm = self.firms.get_mut(order.firm.0.into()).expect("their ports have a firm");
         firm.open_orders += 1;
@@ -268,7 +261,7 @@ impl OrderManager {
         if firm.room == 0 {
             firm.find_room();
         }
-        self.account_mut(order.cash).open_orders += 1;
+        self.accounts.get_mut(owner).expect("orders are for accounts").open_orders += 1;
     }
 
     /// Removes an order that is no longer open, and updates the counts of open orders.
@@ -282,13 +275,8 @@ impl OrderManager {
         if firm.room != 0 {
             firm.room += 1;
         }
-        self.account_mut(cash).open_orders -= 1;
-    }
-
-    /// The account that owns a balance.
-    fn account_mut(&mut self, balance: BalanceId) -> &mut Account {
-        let account = self.wallet.get(balance).account;
-        self.accounts.get_mut(account).expect("balances belong to accounts")
+        let owner = self.wallet.get(cash).account;
+        self.accounts.get_mut(owner).expect("balances belong to accounts").open_orders -= 1;
     }
 }
 

@@ -41,6 +41,13 @@ pub(super) struct RecentOrder {
     side: u8,
 }
 
+/// An order with its mark.
+#[derive(Clone, Copy)]
+pub(super) struct Marked {
+    order: RecentOrder,
+    mark: u16,
+}
+
 impl RecentOrders {
     /// With room for the orders of this number of accounts.
     pub(super) fn new(accounts: u32) -> Self {
@@ -59,10 +66,9 @@ impl RecentOrders {
     pub(super) fn has(
         &self,
         (account, marks): (u32, &RecentMarks),
-        new: &RecentOrder,
+        &Marked { order: ref new, mark }: &Marked,
         window_ms: u32,
     ) -> bool {
-        let mark = new.mark();
         // Compares all marks without a branch for each, which is faster than stopping at the first
         // match.
         let alike = marks.marks.iter().fold(0, |alike, &other| alike | u16::from(other == mark));
@@ -78,10 +84,10 @@ impl RecentOrders {
 
     /// Stores an order in place of the oldest.
     #[inline(always)]
-    pub(super) fn note(&mut self, (account, marks): (u32, &mut RecentMarks), order: RecentOrder) {
+    pub(super) fn note(&mut self, (account, marks): (u32, &mut RecentMarks), new: Marked) {
         let at = usize::from(marks.next) % RECENT_MAX;
-        marks.marks[at] = order.mark();
-        self.rings[account as usize - 1][at] = order;
+        marks.marks[at] = new.mark;
+        self.rings[account as usize - 1][at] = new.order;
         marks.next = u8::try_from((at + 1) % RECENT_MAX).expect("below RECENT_MAX");
     }
 
@@ -106,7 +112,7 @@ impl RecentOrders {
                 orders.len() <= RECENT_MAX && orders.iter().all(|order| !order.quantity.is_zero());
             consistent(sound, "invalid recent orders of an account")?;
             for order in orders {
-                self.note((account, &mut row.recent), order);
+                self.note((account, &mut row.recent), order.marked());
             }
         }
         Ok(())
@@ -126,6 +132,10 @@ impl RecentOrder {
     pub(super) const fn new(order: &NewOrder, instrument: InstrumentId, time: Nanos) -> Self {
         let &NewOrder { price, quantity, side, .. } = order;
         Self { time, price, quantity, instrument, side }
+    }
+
+    pub(super) const fn marked(self) -> Marked {
+        Marked { order: self, mark: self.mark() }
     }
 
     /// A hash that is equal for identical orders and rarely equal for others.
@@ -162,9 +172,9 @@ mod tests {
         let instrument = InstrumentId(1);
         let has = |recent: &RecentOrders, marks: &RecentMarks, order: &NewOrder, millis| {
             let now = NOW.after(Nanos::from_millis(millis));
-            recent.has((1, marks), &RecentOrder::new(order, instrument, now), WINDOW_MS)
+            recent.has((1, marks), &RecentOrder::new(order, instrument, now).marked(), WINDOW_MS)
         };
-        recent.note((1, &mut marks), RecentOrder::new(&order(7), instrument, NOW));
+        recent.note((1, &mut marks), RecentOrder::new(&order(7), instrument, NOW).marked());
         assert!(has(&recent, &marks, &order(7), 9));
         assert!(!has(&recent, &marks, &order(7), 10));
         assert!(!has(&recent, &marks, &order(8), 0));
@@ -172,14 +182,14 @@ mod tests {
         assert!(!has(&recent, &marks, &NewOrder { side: b'S', ..order(7) }, 0));
         assert!(!recent.has(
             (1, &marks),
-            &RecentOrder::new(&order(7), InstrumentId(2), NOW),
+            &RecentOrder::new(&order(7), InstrumentId(2), NOW).marked(),
             WINDOW_MS
         ));
         for price in 100..115 {
-            recent.note((1, &mut marks), RecentOrder::new(&order(price), instrument, NOW));
+            recent.note((1, &mut marks), RecentOrder::new(&order(price), instrument, NOW).marked());
         }
         assert!(has(&recent, &marks, &order(7), 0));
-        recent.note((1, &mut marks), RecentOrder::new(&order(200), instrument, NOW));
+        recent.note((1, &mut marks), RecentOrder::new(&order(200), instrument, NOW).marked());
         assert!(!has(&recent, &marks, &order(7), 0), "sixteen others came");
         assert!(has(&recent, &marks, &order(100), 0));
     }
@@ -193,15 +203,15 @@ mod tests {
         let other = other.expect("one of 2^24 orders has an equal 16-bit mark");
         let (mut recent, mut marks) = (RecentOrders::new(1), RecentMarks::default());
         recent.add_account();
-        recent.note((1, &mut marks), RecentOrder::new(&order(1), InstrumentId(1), NOW));
+        recent.note((1, &mut marks), RecentOrder::new(&order(1), InstrumentId(1), NOW).marked());
         assert!(!recent.has(
             (1, &marks),
-            &RecentOrder::new(&other, InstrumentId(1), NOW),
+            &RecentOrder::new(&other, InstrumentId(1), NOW).marked(),
             WINDOW_MS
         ));
         assert!(recent.has(
             (1, &marks),
-            &RecentOrder::new(&order(1), InstrumentId(1), NOW),
+            &RecentOrder::new(&order(1), InstrumentId(1), NOW).marked(),
             WINDOW_MS
         ));
     }

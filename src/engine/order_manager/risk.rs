@@ -52,8 +52,9 @@ use rialto_protocol::types::{
 };
 
 use super::limits::{Exposure, ExposureMax, Position};
+use super::symbol_messages::SymbolMessages;
 use super::wallet::Activity;
-use super::{Instrument, OrderManager, Trading, cross_of};
+use super::{Instrument, OrderManager, Port, Trading, cross_of};
 
 const BASIS_POINTS: u64 = 10_000;
 
@@ -92,13 +93,14 @@ impl OrderManager {
         instrument: Option<InstrumentId>,
         now: Nanos,
     ) -> Result<(), RejectReason> {
-        require(self.takes_message(port, now), RejectReason::PortMessageRate)?;
+        let row = self.ports.get_mut(port.0).expect("it has a session");
+        let is_taken = takes_message((port, row), &mut self.symbol_messages, now);
+        require(is_taken, RejectReason::PortMessageRate)?;
         if !self.limits.has(RiskKey::SymbolMessageRate) {
             return Ok(());
         }
         let Some(instrument) = instrument else { return Ok(()) };
         let most = self.instruments.get(instrument.0.into()).expect("found").symbol_messages_max;
-        let row = self.ports.get_mut(port.0).expect("as above");
         let most = most.min(row.symbol_messages_max);
         let messages = self.symbol_messages.count((port, row), instrument);
         require(messages <= most, RejectReason::SymbolMessageRate)
@@ -108,22 +110,30 @@ impl OrderManager {
     ///
     /// # Panics
     /// If the port does not exist. Callers have checked its session.
-    #[inline(always)]
     pub(crate) fn takes_message(&mut self, port: PortId, now: Nanos) -> bool {
         let row = self.ports.get_mut(port.0).expect("it has a session");
-        if row.rate_second != now.second() {
-            row.rate_second = now.second();
-            row.messages = 0;
-            self.symbol_messages.clear((port, row));
-        }
-        row.messages = row.messages.saturating_add(1);
-        if row.room > 1 {
-            row.room -= 1;
-            return true;
-        }
-        row.find_room();
-        row.messages <= row.messages_max
+        takes_message((port, row), &mut self.symbol_messages, now)
     }
+}
+
+#[inline(always)]
+fn takes_message(
+    (port, row): (PortId, &mut Port),
+    of_symbols: &mut SymbolMessages,
+    now: Nanos,
+) -> bool {
+    if row.rate_second != now.second() {
+        row.rate_second = now.second();
+        row.messages = 0;
+        of_symbols.clear((port, row));
+    }
+    row.messages = row.messages.saturating_add(1);
+    if row.room > 1 {
+        row.room -= 1;
+        return true;
+    }
+    row.find_room();
+    row.messages <= row.messages_max
 }
 
 /// The worst price at which an order may trade, and the price at which its shares are held and

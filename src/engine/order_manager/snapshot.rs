@@ -315,7 +315,7 @@ impl OrderManager {
         if channel == 0 {
             *newest = number.max(*newest);
         }
-        self.open_order(handle, order);
+        self.open_order(handle, order, self.wallet.get(order.cash).account);
         Ok(())
     }
 

@@ -11,6 +11,7 @@ use rialto_protocol::types::{
 use rialto_runtime::sys::memory::{prefer_huge_pages, prefetch_in};
 
 use super::Port;
+use super::table::index;
 
 /// The number of instruments whose messages are counted separately for a port within a second.
 /// Messages for all others share one count.
@@ -53,7 +54,7 @@ impl SymbolMessages {
     /// Counts a message of a port for an instrument, and returns the new count.
     #[inline(always)]
     pub(super) fn count(&mut self, port: (PortId, &mut Port), instrument: InstrumentId) -> u32 {
-        let at = first(self.places, port.0) + (usize::from(instrument.0) & (self.places - 1));
+        let at = self.place(port.0, instrument);
         let messages = match self.counts.get_mut(at) {
             Some(count) if count.instrument == instrument => &mut count.messages,
             _ => self.messages(port, instrument),
@@ -97,9 +98,13 @@ impl SymbolMessages {
 
     /// Prefetches the first place of an instrument. Any numbers are allowed.
     pub(crate) fn prefetch(&self, port: PortId, instrument: InstrumentId) {
-        let at = usize::from(instrument.0) & (self.places - 1);
-        let first = (port.0 as usize).wrapping_sub(1).wrapping_mul(self.places);
-        prefetch_in(&self.counts, first.wrapping_add(at));
+        prefetch_in(&self.counts, self.place(port, instrument));
+    }
+
+    /// The place at which the search for a count begins. Any port is allowed.
+    #[inline(always)]
+    fn place(&self, port: PortId, instrument: InstrumentId) -> usize {
+        first(self.places, port) | usize::from(instrument.0) & self.places.wrapping_sub(1)
     }
 
     /// Writes the counts of each port, sorted by instrument, and its shared count.
@@ -140,7 +145,7 @@ impl SymbolMessages {
 
 /// The first place of a port.
 const fn first(places: usize, port: PortId) -> usize {
-    (port.0 as usize - 1) * places
+    index(port.0).wrapping_mul(places)
 }
 
 #[cfg(test)]

@@ -85,11 +85,14 @@ impl<T> Table<T> {
 
     /// The identifier of the row with this key.
     #[must_use]
+    #[inline(always)]
     pub fn find(&self, key: u64) -> Option<u32> {
         let id = self.likely(key);
-        if id != 0 && self.keys[id as usize - 1] == key {
-            return Some(id);
-        }
+        if self.keys.get(index(id)) == Some(&key) { Some(id) } else { self.find_in_index(key) }
+    }
+
+    #[inline(never)]
+    fn find_in_index(&self, key: u64) -> Option<u32> {
         self.by_key.get(key, |id| self.keys[id as usize - 1] == key)
     }
 

@@ -407,6 +407,12 @@ impl Wallet {
         pair.expect("cash and shares have two balances")
     }
 
+    /// A copy of a balance, or an empty one if it does not exist.
+    #[cold]
+    pub(super) fn copy(&self, account: u32, asset: Asset) -> Balance {
+        self.find(account, asset).map_or_else(|| Balance::empty(account, asset), |id| *self.get(id))
+    }
+
     fn supply_mut(&mut self, asset: Asset) -> &mut i64 {
         match asset {
             Asset::Cash(currency) => &mut self.cash_supply[usize::from(currency.0)],
