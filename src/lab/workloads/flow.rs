@@ -260,9 +260,9 @@ mod tests {
         for (_, record) in events.records() {
             match Event::parse(record) {
                 Ok(Event::Accepted(order)) => orders.push(*order),
-                Ok(Event::Replaced(replaced)) => {
+                Ok(Event::Replaced(event)) => {
                     replaces += 1;
-                    trading_replaces += usize::from(replaced.rests == 0);
+                    trading_replaces += usize::from(event.rests == 0);
                 }
                 Ok(Event::OrderIdentified(_)) => ids += 1,
                 Ok(Event::Rejected(rejected)) => panic!("{rejected:?}"),
