@@ -126,6 +126,10 @@ impl World {
                     self.start(comes);
                 }
             }
+            // The leader refuses its own removal, and tells the operator to do this.
+            Some(goes) if goes == leads => {
+                node.hand_over();
+            }
             Some(goes) if members.all().any(|member| member.host == goes) => {
                 self.act(leads, |node, now, out| node.dismiss(now, goes, out).map(drop));
             }

@@ -65,6 +65,13 @@ fn a_former_leader_campaigns_after_frames_that_it_committed_ahead_of_its_disk_we
 }
 
 #[test]
+fn a_host_that_becomes_the_leader_before_its_removal_is_still_replaced() {
+    let outcome = run(&Plan::new(2_918, 10));
+    assert!(outcome.violations.is_empty() && outcome.converged, "{outcome:?}");
+    assert_eq!(outcome.replaced, 1);
+}
+
+#[test]
 fn equal_seeds_give_equal_runs_and_others_differ() {
     let runs = [5, 5, 6].map(|seed| run(&Plan::new(seed, SECONDS)));
     assert_eq!(runs[0], runs[1]);
