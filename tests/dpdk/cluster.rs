@@ -251,7 +251,7 @@ mod long {
             trade(&mut brokers, ORDERS);
             self.await_all_hosts();
             let calls: Vec<_> = paths.into_iter().map(Trace::calls).collect();
-            assert_eq!(calls, [""; 4]);
+            assert_eq!(calls, [""; 4], "the leader logged: {}", self.leader().site.log_text());
             assert_eq!(self.all("replica.term"), terms);
         }
     }
