@@ -22,8 +22,8 @@ pub(super) fn needs(import: &Import) -> String {
     format!("capacity.instruments = {instruments} and feed.price_decimals = {decimals}")
 }
 
-/// The configuration of a node on loopback, for the file `name`. Its logs are named after that file:
-/// a node that found the logs of another import would serve that market.
+/// The configuration of a node on loopback, for the file `name`. Its logs are named after that
+/// file: a node that found the logs of another import would serve that market.
 pub(super) fn node(import: &Import, name: &str) -> String {
     let name = name.replace(|c: char| c.is_control() || matches!(c, '"' | '\\'), "_");
     let (instruments, decimals) = (capacity(import), import.price_decimals);
