@@ -9,7 +9,7 @@ use rialto_lab::workloads::{
 
 use crate::convert::{Converter, Fill, Kind, Request};
 use crate::error::Result;
-use crate::record::{Record, Side, Symbols};
+use crate::record::{Record, Side};
 use crate::survey::Survey;
 
 /// The flow of a record. It ends with the first message that brings it to `most` commands.
@@ -17,7 +17,7 @@ use crate::survey::Survey;
 /// # Errors
 /// A file cannot be read or has a fault, or the record has no order.
 pub fn flow(files: &[PathBuf], most: usize) -> Result<Flow, CliError> {
-    Ok(flow_of(|| Record::open(files, Symbols::default(), None), most)?)
+    Ok(flow_of(|| Record::whole(files), most)?)
 }
 
 fn flow_of(open: impl Fn() -> Result<Record>, most: usize) -> Result<Flow> {

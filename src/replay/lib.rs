@@ -53,7 +53,7 @@ fn credentials(port: &str, secret: &str) -> Result<Credentials> {
 /// # Errors
 /// A file cannot be read or has a fault.
 pub fn count_messages(files: &[PathBuf]) -> Result<u64, CliError> {
-    let (mut record, mut count) = (Record::open(files, Symbols::default(), None)?, 0);
+    let (mut record, mut count) = (Record::whole(files)?, 0);
     while record.next()?.is_some() {
         count += 1;
     }

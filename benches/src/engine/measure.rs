@@ -1,6 +1,5 @@
 //! Measures the engines in turns, each starting with empty books in every round.
 
-use std::fs::File;
 use std::hint::black_box;
 use std::time::Instant;
 
@@ -32,9 +31,9 @@ const CROWDED_ORDERS: u32 = 10_000_000;
 pub(super) fn measure(args: &Args) -> Result<Report, BenchError> {
     let (rounds, shorten) = size(args);
     let mut report = Report::new(Host::look(&[0])?, rounds);
-    // A wrong name is reported at once; the files are read after the measurement of memory.
-    for file in &args.recorded {
-        File::open(file).map_err(BenchError::file(file))?;
+    // A bad file is reported at once; the flow is made after the measurement of memory.
+    if !args.recorded.is_empty() {
+        replay::count_messages(&args.recorded).map_err(Box::new)?;
     }
     // Measured first, before other measurements leave memory behind.
     eprintln!("bench: memory");

@@ -141,15 +141,18 @@ impl Report {
             format!("{TARGET_CPU}; look-ahead: {LOOK_AHEAD}; {} rounds", self.rounds),
             format!("reading a command and writing an event only: {:.1} ns", self.null()),
             self.flows.iter().fold(String::new(), |lines, flow| lines + "\n" + &flow.line()),
+            "\nplain orders: a = 100 books, b = one book, c = sparse prices; slab and naive are \
+             simpler order books"
+                .to_owned(),
             format!(
-                "\n{:8} {:>9} {:>9} {:>9} {:>9} {:>20} {:>20}",
+                "{:8} {:>9} {:>9} {:>9} {:>9} {:>20} {:>20}",
                 "ns each",
                 "matching",
                 "engine",
                 "slab",
                 "naive",
-                "p50 / p99 / p99.9",
-                "of the engine"
+                "matching p50/99/99.9",
+                "engine p50/99/99.9"
             ),
         ];
         for (name, figures) in &self.mixed {

@@ -218,6 +218,8 @@ pub(crate) struct Record {
     ready: BinaryHeap<Reverse<(u64, usize)>>,
     /// Messages from this time on are not read.
     to: u64,
+    /// Whether the command has the option `--to`, which errors then advise.
+    has_to: bool,
 }
 
 struct Source {
@@ -231,6 +233,11 @@ impl Record {
     pub(crate) fn open(paths: &[PathBuf], symbols: Symbols, to: Option<u64>) -> Result<Self> {
         let files = paths.iter().map(|path| Input::open(path));
         Self::of(files.collect::<Result<_>>()?, symbols, to)
+    }
+
+    /// Opens all of a record, for a command that can select no part.
+    pub(crate) fn whole(paths: &[PathBuf]) -> Result<Self> {
+        Ok(Self { has_to: false, ..Self::open(paths, Symbols::default(), None)? })
     }
 
     pub(crate) fn of(
@@ -257,7 +264,7 @@ impl Record {
                 .to_owned()
         })?;
         let (ready, to) = (BinaryHeap::new(), to.unwrap_or(u64::MAX));
-        let mut record = Self { format, symbols, depth_files, sources, ready, to };
+        let mut record = Self { format, symbols, depth_files, sources, ready, to, has_to: true };
         let mut day = None;
         for file in 0..record.sources.len() {
             record.advance(file)?;
@@ -300,7 +307,8 @@ impl Record {
             Ok(_) => return Ok(()),
             Err(cause) => cause,
         };
-        let before = (last > 0).then(|| format!(". --to {} plays what is before", show_time(last)));
+        let before = (self.has_to && last > 0)
+            .then(|| format!(". --to {} plays what is before", show_time(last)));
         Err(format!("{}: {cause}{}", self.describe(place), before.unwrap_or_default()).into())
     }
 
