@@ -134,6 +134,7 @@ mod tests {
 
     use super::*;
     use crate::record::Input;
+    use crate::record::Symbols;
 
     fn lobster(lines: &str, most: usize) -> Result<Flow> {
         let name = Path::new("ACME_2026-03-02_34200000_57600000_message_5.csv");
