@@ -43,7 +43,7 @@ fn a_plain_command_needs_few_cache_lines() {
 #[test]
 fn an_ordinary_command_needs_few_cache_lines() {
     let log = || Log::of_flow(&Flow::ordinary(1, COMMANDS, COMMANDS), CROWD, 1);
-    check("ordinary", log, [28, 65, 20, 34]);
+    check("ordinary", log, [26, 65, 16, 29]);
 }
 
 /// Runs the test with this word in its name again, under valgrind. `most` has the most cache lines
@@ -113,6 +113,8 @@ fn run(log: &Log) {
     let mut commands = [0; KINDS.len()];
     for (frame, kind) in log.timed.iter().zip(kinds) {
         commands[kind] += 1;
+        // The command's own first line is not the engine's data, so it does not count.
+        hint::black_box(frame.1[0].0[0]);
         (KINDS[kind].1)(&mut engine, frame, &mut appender);
     }
     println!();
