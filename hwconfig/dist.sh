@@ -52,7 +52,8 @@ build() {
 
 rm -rf "$training"
 say "building the programs that count"
-build "-Cprofile-generate=$training/counts" "$training"
+# With counters rustc keeps unused functions. Some of Aeron's binding call a library that is not linked.
+build "-Cprofile-generate=$training/counts -Clink-arg=-Wl,--gc-sections" "$training"
 
 # A day that is none of the benches': they would measure what the programs were optimised for.
 rialto=$training/$host/$PROFILE/rialto
