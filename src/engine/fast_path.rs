@@ -7,8 +7,7 @@
 //!
 //! The fast path only saves time: the result is the same as without it, which a test compares.
 //!
-//! What these commands call has the attribute `#[inline(always)]`. Calls took up to a tenth of the
-//! time.
+//! The functions on this path are `#[inline(always)]`: calls took up to a tenth of the time.
 
 use rialto_protocol::types::command::{Cancel, Identity, NewOrder, Replace};
 use rialto_protocol::types::{CancelReason, Line, OrderRef, Quantity, Record};

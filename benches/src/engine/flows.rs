@@ -74,8 +74,8 @@ impl FlowTimes {
     pub(super) fn line(&self) -> String {
         let &Self { name, commands, instruments, times: [full, single], .. } = self;
         format!(
-            "{name}: {:.1} ns a command in frames of {FRAME_COMMANDS_MAX}, {:.1} ns in frames of 1; \
-             {} % on the fast path (commands: {commands}, books: {instruments})",
+            "{name}: {:.1} ns a command in frames of {FRAME_COMMANDS_MAX}, {:.1} ns in frames of \
+             1; {} % on the fast path (commands: {commands}, books: {instruments})",
             full.value,
             single.value,
             self.fast_percent(),

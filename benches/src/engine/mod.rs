@@ -30,14 +30,15 @@ use crate::harness::outcome::Outcome;
     rialto bench engine --limits\n  \
     rialto bench engine --only-path --rounds 9\n\n\
     The main workload is an ordinary market: 2.7 million commands on 100 books with price bands, \
-    tick tables and daily limits, with client order ids, immediate and post-only orders, self-match \
-    strategies, channels and replaces that trade. It runs with 64 commands in a frame and with one, \
-    as does the flow of a record. Plain limit orders then compare the books with simpler engines: \
-    (a) 100 books with 2.7 million commands, (b) one book with 2 million, (c) a million orders at \
-    different prices, of which half are canceled and the others traded. The whole engine has 1,000 \
-    firms, all risk limits, fees and self-match prevention, none of which changes a trade. Also \
-    measures the memory of 10 million resting orders, single commands for a firm with 100,000 open \
-    orders, and 200,000 requests that pass all agents of a node on one thread. Build with --release.")]
+    tick tables and daily limits, with client order ids, immediate and post-only orders, \
+    self-match strategies, channels and replaces that trade. It runs with 64 commands in a frame \
+    and with one, as does the flow of a record. Plain limit orders then compare the books with \
+    simpler engines: (a) 100 books with 2.7 million commands, (b) one book with 2 million, (c) a \
+    million orders at different prices, of which half are canceled and the others traded. The \
+    whole engine has 1,000 firms, all risk limits, fees and self-match prevention, none of which \
+    changes a trade. Also measures the memory of 10 million resting orders, single commands for a \
+    firm with 100,000 open orders, and 200,000 requests that pass all agents of a node on one \
+    thread. Build with --release.")]
 pub(crate) struct Args {
     #[command(flatten)]
     pub(crate) options: Common,

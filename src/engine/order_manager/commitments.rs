@@ -28,7 +28,7 @@ pub(crate) struct Rest {
     pub(crate) quantity: Quantity,
 }
 
-/// What a resting order holds and counts; negative to release it.
+/// The cash and shares that a resting order holds and counts; negative to release them.
 #[derive(Clone, Copy)]
 struct Need {
     /// The order's shares, which a sale holds.

@@ -55,7 +55,7 @@ pub enum Style {
     Partial,
 }
 
-/// What the command of an operation has besides side, price and quantity.
+/// The terms of an operation besides side, price and quantity.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Terms {
     pub(super) style: Style,

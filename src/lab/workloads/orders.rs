@@ -29,7 +29,7 @@ pub(super) struct Orders {
     pub(super) numbers: Vec<Vec<u32>>,
 }
 
-/// What identifies an order to the exchange.
+/// The numbers by which the exchange knows an order.
 #[derive(Clone, Copy)]
 struct Name {
     port: PortId,
