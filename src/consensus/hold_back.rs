@@ -10,7 +10,7 @@
 use std::collections::VecDeque;
 
 use bytes::BytesMut;
-use raft::eraftpb::{Message, MessageType};
+use raft::eraftpb::{Entry, Message, MessageType};
 use rialto_protocol::types::FrameHeader;
 use zerocopy::IntoBytes as _;
 
@@ -27,6 +27,8 @@ pub(super) struct HoldBack {
     spare: VecDeque<FrameHeader>,
     /// The data of released entries. Its memory is used again once Raft has dropped them.
     data: BytesMut,
+    /// The empty vector of the last released entries, for the next ones.
+    released: Vec<Entry>,
 }
 
 #[derive(Debug)]
@@ -100,6 +102,9 @@ impl HoldBack {
         (message.from, message.to, message.term) = (run.from, run.to, run.term);
         (message.index, message.log_term) = run.previous;
         message.commit = run.commit;
+        message.set_entries(std::mem::take(&mut self.released).into());
+        // At once for all: the memory cannot be used again while one of them has a part of it.
+        self.data.reserve(run.entries.len() * size_of::<FrameHeader>());
         while let Some(header) = run.entries.front()
             && present(header)
         {
@@ -111,6 +116,12 @@ impl HoldBack {
             self.spare = ended.entries;
         }
         Some(message)
+    }
+
+    /// Takes back an append that was released.
+    pub(super) fn recycle(&mut self, mut append: Message) {
+        self.released = append.take_entries().into_vec();
+        self.released.clear();
     }
 
     /// Drops entries of leaders of earlier terms.

@@ -48,7 +48,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         transport: &mut impl Transport,
     ) -> Result<Result<(u64, u64), NotProposed>, NodeFailure> {
         // Messages that were taken may have ended the term, and what they caused is sent first.
-        if self.release.is_some() || self.raft.has_ready() {
+        if self.release.is_some() || self.has_ready() {
             self.drive(now, transport)?;
         }
         if !self.is_serving() || self.raft.raft.prs().get(self.settings.id.raft()).is_none() {
@@ -59,12 +59,11 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
         let (term, index) = (self.term(), self.raft.raft.raft_log.last_index() + 1);
         // What `RawNode::propose` does after the checks above, without its allocations. The header
-        // is computed once Raft has appended the entry.
+        // is computed once Raft has appended the entry, and the appends once the frame is stored.
         let entry = Entry { data: PLACEHOLDER.into(), ..Entry::default() };
         if !self.raft.raft.append_entry(&mut [entry]) {
             return Ok(Err(NotProposed::NotServing));
         }
-        self.raft.raft.bcast_append();
         let is_next = (self.term(), self.raft.raft.raft_log.last_index()) == (term, index);
         assert!(is_next, "raft did not append the proposal as {term}/{index}");
         self.proposed = Some((index, count, payload));

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddrV4;
 
-use raft::eraftpb::Message;
+use raft::eraftpb::{HardState, Message};
 use raft::{Config, RawNode, StateRole};
 use rialto_protocol::types::{FRAME_HEADER_BYTES, Line, Nanos};
 use rialto_runtime::agent::LogClock;
@@ -53,9 +53,12 @@ pub struct Node<L: FrameLog, C> {
     pub(super) left_ticks: usize,
     /// The proposal that has no frame yet: index of the future frame, number of commands, payload.
     pub(super) proposed: Option<(u64, u16, Vec<Line>)>,
-    /// Raft's `Ready` values whose entries may not be durable yet.
+    /// Raft's term, vote and commit index at the last step, and the number of that step.
+    pub(super) handled: HardState,
+    pub(super) steps: u64,
+    /// Steps whose entries may not be durable yet.
     pub(super) unpersisted: VecDeque<Unpersisted>,
-    /// Messages that wait until the `Ready` with this number is durable.
+    /// Messages that wait until the step with this number is durable.
     pub(super) waiting: VecDeque<(u64, Message)>,
     /// Index up to which all frames are committed, and readers of the log see them.
     pub(super) committed: u64,
@@ -97,12 +100,14 @@ pub struct Node<L: FrameLog, C> {
     pub forgets_votes: bool,
 }
 
-/// A `Ready` that was handled.
+/// A step that carried out what Raft had ready.
 #[derive(Debug)]
 pub(super) struct Unpersisted {
     pub(super) number: u64,
     /// It is persisted once the log is durable up to this index.
     pub(super) index: u64,
+    /// Index and term of the last entry that it wrote.
+    pub(super) written: Option<(u64, u64)>,
 }
 
 /// What has arrived for the held entries.
@@ -167,6 +172,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         };
         let storage = LogStorage::new(log, images, &saved, committed);
         let logger = slog::Logger::root(slog::Discard, slog::o!());
+        let raft = RawNode::new(&config, storage, &logger)?;
         let mut node = Self {
             codec: Codec::new(settings.cluster, &settings.key),
             channels: Channels::new(now.wall),
@@ -180,7 +186,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             sampled: None,
             divergence: None,
             left_ticks: 0,
-            raft: RawNode::new(&config, storage, &logger)?,
+            handled: raft.raft.hard_state(),
+            steps: 0,
+            raft,
             settings,
             control,
             saved,

@@ -1,10 +1,12 @@
 //! Carries out what Raft has ready, in the required order: save the hard state, write frames to the
 //! log, apply commits, and send. Messages that acknowledge frames wait until these are persisted.
 //!
-//! Only raft's asynchronous calls are used, so commits appear only in the next `Ready`.
+//! These are the steps of raft's asynchronous `Ready` interface, so commits appear only in the next
+//! step. A `Ready` copies the new and the committed entries into new vectors; here they are read in
+//! place. Therefore `RawNode::ready` and its `advance` methods must not be called.
 
 use raft::StateRole;
-use raft::eraftpb::{ConfChangeV2, ConfState, Entry, EntryType, HardState, Message, MessageType};
+use raft::eraftpb::{ConfChangeV2, ConfState, Entry, EntryType, Message, MessageType};
 use rialto_event_store::Durability;
 use rialto_protocol::types::{Cause, FrameHeader, FrameKind, Line, Nanos};
 use twox_hash::XxHash3_64;
@@ -16,21 +18,20 @@ use super::log::{Control, FrameLog};
 use super::node::{Node, Unpersisted};
 use super::{Change, Members, Moment, NodeId, Settings, Transport};
 
-/// Maximum number of `Ready` values handled in one duty cycle.
-const READIES_MAX: usize = 64;
+/// Maximum number of steps in one duty cycle.
+const STEPS_MAX: usize = 64;
 
 impl<L: FrameLog, C: Control> Node<L, C> {
-    /// Handles Raft's `Ready` values until there are no more, or the limit of one duty cycle is
-    /// reached.
+    /// Takes steps until Raft has nothing ready, or the limit of one duty cycle is reached.
     pub(super) fn drive(
         &mut self,
         now: Moment,
         transport: &mut impl Transport,
     ) -> Result<(), NodeFailure> {
         self.release();
-        for _ in 0..READIES_MAX {
+        for _ in 0..STEPS_MAX {
             self.persisted(transport);
-            if !self.raft.has_ready() {
+            if !self.has_ready() {
                 break;
             }
             self.carry_out_ready(now, transport)?;
@@ -46,42 +47,67 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         Ok(())
     }
 
+    /// Whether Raft has anything to save, write, apply or send.
+    pub(super) fn has_ready(&self) -> bool {
+        let raft = &self.raft.raft;
+        !raft.msgs.is_empty()
+            || !raft.raft_log.unstable_entries().is_empty()
+            || raft.raft_log.has_next_entries()
+            || raft.hard_state() != self.handled
+    }
+
     fn carry_out_ready(
         &mut self,
         now: Moment,
         transport: &mut impl Transport,
     ) -> Result<(), NodeFailure> {
-        let mut ready = self.raft.ready();
-        if let Some(hard) = ready.hs() {
-            self.save_hard_state(hard)?;
+        self.save_hard_state()?;
+        let (first, is_proposal) =
+            (self.raft.raft.raft_log.unstable.offset, self.proposed.is_some());
+        let written = self.write_entries(now)?;
+        if is_proposal {
+            // Only now, so that Raft gets the entry from the storage, in a vector that is reused.
+            self.raft.raft.bcast_append();
         }
-        let entries = ready.take_entries();
-        for entry in &entries {
-            self.store(entry, now)?;
+        self.steps += 1;
+        let (number, previous) = (self.steps, self.unpersisted.back().map_or(0, |step| step.index));
+        let index = written.map_or(previous, |(index, _)| index);
+        self.unpersisted.push_back(Unpersisted { number, index, written });
+        let mut messages = std::mem::take(&mut self.raft.raft.msgs);
+        // Only a leader's messages do not wait for its own disk.
+        if !self.is_leader() {
+            self.waiting.extend(messages.drain(..).map(|message| (number, message)));
         }
-        let (number, committed) = (ready.number(), ready.take_committed_entries());
-        let previous = self.unpersisted.back().map_or(0, |earlier| earlier.index);
-        let index = entries.last().map_or(previous, |entry| entry.index);
-        self.unpersisted.push_back(Unpersisted { number, index });
-        // Only a leader has messages of the first kind, which do not wait for its own disk.
-        let (mut at_once, mut later) = (ready.take_messages(), ready.take_persisted_messages());
-        self.raft.advance_append_async(ready);
-        self.deliver(&committed)?;
+        self.deliver()?;
         self.deliver_ahead_of_disk();
-        self.waiting.extend(later.drain(..).map(|message| (number, message)));
-        for entry in &entries {
-            if self.is_own(entry) {
-                self.spread(now.monotonic, entry.index, &mut at_once, transport);
+        for index in first..=written.map_or(0, |(last, _)| last) {
+            if self.log().header(index).is_some_and(|header| self.is_own(header.term.into())) {
+                self.spread(now.monotonic, index, &mut messages, transport);
             }
         }
-        for message in at_once.drain(..) {
+        for message in messages.drain(..) {
             self.send_raft(message, transport);
         }
-        // If Raft has given its buffer of messages away, it would allocate another.
-        if self.raft.raft.msgs.capacity() == 0 {
-            self.raft.raft.msgs = if at_once.capacity() > 0 { at_once } else { later };
+        // Raft would otherwise allocate another buffer of messages.
+        if self.raft.raft.msgs.is_empty() {
+            self.raft.raft.msgs = messages;
         }
         Ok(())
+    }
+
+    /// Writes Raft's new entries to the log, and returns index and term of the last.
+    fn write_entries(&mut self, now: Moment) -> Result<Option<(u64, u64)>, NodeFailure> {
+        let mut last = None;
+        for at in 0..self.raft.raft.raft_log.unstable_entries().len() {
+            // The clone shares the entry's data.
+            let entry = self.raft.raft.raft_log.unstable_entries()[at].clone();
+            self.store(&entry, now)?;
+            last = Some((entry.index, entry.term));
+        }
+        if let Some((index, term)) = last {
+            self.raft.raft.raft_log.stable_entries(index, term);
+        }
+        Ok(last)
     }
 
     /// Sets the election timeout. Raft takes a random number of the thread; this replaces it,
@@ -101,9 +127,11 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             Durability::Disk => self.log().synced(),
         };
         let mut persisted = 0;
-        while let Some(ready) = self.unpersisted.pop_front_if(|ready| ready.index <= durable) {
-            self.raft.on_persist_ready(ready.number);
-            persisted = ready.number;
+        while let Some(step) = self.unpersisted.pop_front_if(|step| step.index <= durable) {
+            if let Some((index, term)) = step.written {
+                self.raft.raft.on_persist_entries(index, term);
+            }
+            persisted = step.number;
         }
         let is_due = |(number, _): &(u64, Message)| *number <= persisted;
         while let Some((_, message)) = self.waiting.pop_front_if(|next| is_due(next)) {
@@ -116,11 +144,13 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
     }
 
-    fn save_hard_state(&mut self, hard: &HardState) -> Result<(), NodeFailure> {
-        if (hard.term, hard.vote) != (self.saved.term, self.saved.vote) {
+    fn save_hard_state(&mut self) -> Result<(), NodeFailure> {
+        let hard = self.raft.raft.hard_state();
+        if hard != self.handled && (hard.term, hard.vote) != (self.saved.term, self.saved.vote) {
             (self.saved.term, self.saved.vote) = (hard.term, hard.vote);
             self.control.save(&self.saved)?;
         }
+        self.handled = hard;
         Ok(())
     }
 
@@ -132,11 +162,11 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             assert!(keep >= self.committed, "frame {} is committed and would be cut", entry.index);
             self.log_mut().cut(keep)?;
             self.counters.cuts += 1;
-            for ready in &mut self.unpersisted {
-                ready.index = ready.index.min(keep);
+            for step in &mut self.unpersisted {
+                step.index = step.index.min(keep);
             }
         }
-        let (header, payload) = if self.is_own(entry) {
+        let (header, payload) = if self.is_own(entry.term) {
             self.frame(entry, now)
         } else {
             let header = header_of(entry);
@@ -152,8 +182,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         Ok(())
     }
 
-    fn is_own(&self, entry: &Entry) -> bool {
-        self.raft.raft.state == StateRole::Leader && entry.term == self.term()
+    /// Whether this node makes the entries of `term`.
+    fn is_own(&self, term: u64) -> bool {
+        self.raft.raft.state == StateRole::Leader && term == self.term()
     }
 
     fn staged(&mut self, header: &FrameHeader) -> Vec<Line> {
@@ -186,37 +217,38 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         (header, payload)
     }
 
-    /// Handles newly committed frames: marks them as committed in the log, and applies changes of
-    /// the membership.
-    fn deliver(&mut self, entries: &[Entry]) -> Result<(), NodeFailure> {
-        let Some(last) = entries.last() else { return Ok(()) };
-        for entry in entries {
-            let is_change = entry.get_entry_type() == EntryType::EntryConfChangeV2;
-            if is_change && entry.index > self.saved.members_index {
-                self.change_members(entry.index)?;
+    /// Handles committed frames that are durable here: marks them as committed in the log, and
+    /// applies changes of the membership.
+    fn deliver(&mut self) -> Result<(), NodeFailure> {
+        let log = &self.raft.raft.raft_log;
+        if !log.has_next_entries() {
+            return Ok(());
+        }
+        let first = log.first_index().max(log.applied + 1);
+        let last = log.committed.min(log.persisted);
+        for index in first..=last {
+            let header = self.log().header(index).expect("committed, and so in the log");
+            if is_change(&header) && index > self.saved.members_index {
+                self.change_members(index)?;
             }
         }
-        if last.index > self.raft.raft.raft_log.applied {
-            self.raft.advance_apply_to(last.index);
-        }
-        self.commit(last.index);
+        self.raft.raft.commit_apply(last);
+        self.commit(last);
         Ok(())
     }
 
-    /// Raft hands out only committed entries that are durable here. A leader goes further: the
-    /// frames that Raft has committed are on a quorum of disks, whether or not its own is among
-    /// them. A change of the membership still waits, because the control file must not be ahead of
-    /// the log.
+    /// A leader does not wait for its own disk: the frames that Raft has committed are on a quorum
+    /// of disks, whether or not its own is among them. A change of the membership still waits,
+    /// because the control file must not be ahead of the log.
     fn deliver_ahead_of_disk(&mut self) {
         if !self.is_leader() || self.channels.is_earlier_release {
             return;
         }
-        let is_change = |header: FrameHeader| header.kind == FrameKind::ConfChange as u8;
         let decided = self.committed + 1..=self.raft.raft.raft_log.committed;
-        let ahead = decided.take_while(|at| self.log().header(*at).is_some_and(|h| !is_change(h)));
+        let ahead = decided.take_while(|at| self.log().header(*at).is_some_and(|h| !is_change(&h)));
         if let Some(last) = ahead.last() {
             // Retention may now delete these frames, and before an election Raft reads all that it
-            // has not applied. `advance_apply_to` takes only an index that is durable here.
+            // has not applied. `commit_apply` takes only an index that is durable here.
             self.raft.raft.raft_log.applied = last;
             self.commit(last);
         }
@@ -300,6 +332,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             Change::Voter(_) | Change::Remove(_) | Change::Learner(_) | Change::Found(_) => {}
         }
     }
+}
+
+const fn is_change(header: &FrameHeader) -> bool {
+    header.kind == FrameKind::ConfChange as u8
 }
 
 /// Whether `later` acknowledges all that `earlier` is the response to, so that it alone is sent.

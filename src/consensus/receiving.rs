@@ -1,8 +1,9 @@
-//! Handles received messages. Appends and their responses come in bursts, and Raft's `Ready` is
+//! Handles received messages. Appends and their responses come in bursts, and Raft's work is
 //! carried out once for a whole burst: consecutive appends become one in the hold-back queue, and
 //! responses change no log. Before any other message the node catches up with Raft, so that the
 //! checks here see the log that Raft sees.
 
+use raft::StateRole;
 use raft::eraftpb::{Message, MessageType};
 use rialto_protocol::types::FrameHeader;
 
@@ -237,8 +238,16 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             return;
         };
         if why == Release::Append || !message.get_entries().is_empty() {
-            self.step_raft(message);
+            let raft = &mut self.raft.raft;
+            let following = (StateRole::Follower, message.term, message.from);
+            if (raft.state, raft.term, raft.leader_id) != following {
+                return self.step_raft(message);
+            }
+            // All that `Raft::step` does with an append of the known leader, except to drop it.
+            raft.election_elapsed = 0;
+            raft.handle_append_entries(&message);
         }
+        self.held.recycle(message);
     }
 
     fn stage(&mut self, header: FrameHeader, payload: &[u8]) {

@@ -47,9 +47,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         };
         let (mut receivers, mut count) = ([Receiver::default(); PEERS_MAX], 0);
         let (mut log_term, mut commit) = (0, 0);
-        for append in messages.extract_if(.., joins).take(room) {
+        for mut append in messages.extract_if(.., joins).take(room) {
             receivers[count] = append.to.to_le_bytes();
             (count, log_term, commit) = (count + 1, append.log_term, append.commit.max(commit));
+            raft.store().recycle(append.take_entries().into_vec());
         }
         if count == 0 {
             if is_multicast && !payload.is_empty() {

@@ -1,11 +1,14 @@
 //! Raft's view of the command log. Entries are built from the frames' headers, so there is no
 //! second log to keep consistent.
 
+use std::cell::RefCell;
+
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 use rialto_protocol::types::FRAME_HEADER_BYTES;
 
 use super::codec::{PLACEHOLDER, entry_with};
+use super::udp::PEERS_MAX;
 use super::{ControlState, FrameLog, Images};
 
 /// Approximate size of an entry in a message, as raft measures it when it limits messages.
@@ -17,6 +20,8 @@ pub(super) struct LogStorage<L> {
     pub(super) log: L,
     pub(super) images: Box<dyn Images>,
     initial: (HardState, ConfState),
+    /// Empty vectors for the entries of appends: Raft asks for one for each follower.
+    spare: RefCell<Vec<Vec<Entry>>>,
 }
 
 impl<L: FrameLog> LogStorage<L> {
@@ -32,7 +37,16 @@ impl<L: FrameLog> LogStorage<L> {
         hard.term = control.term.max(log.chain().term.into());
         hard.vote = if hard.term == control.term { control.vote } else { 0 };
         hard.commit = applied;
-        Self { log, images, initial: (hard, control.members.to_raft()) }
+        Self { log, images, initial: (hard, control.members.to_raft()), spare: RefCell::default() }
+    }
+
+    /// Takes back the entries of an append that was sent.
+    pub(super) fn recycle(&self, mut entries: Vec<Entry>) {
+        let mut spare = self.spare.borrow_mut();
+        if spare.len() < PEERS_MAX {
+            entries.clear();
+            spare.push(entries);
+        }
     }
 }
 
@@ -83,9 +97,12 @@ impl<L: FrameLog> Storage for LogStorage<L> {
         let size = max_size.into().unwrap_or(u64::MAX);
         let count = (size / ENTRY_BYTES).max(1);
         let high = high.min(low.saturating_add(count));
-        let entry = |index| Some(entry_with(&self.log.header(index)?, PLACEHOLDER.into()));
-        let entries = (low..high).map(entry);
-        entries.collect::<Option<_>>().ok_or_else(|| self.lacks(low).into())
+        let mut entries = self.spare.borrow_mut().pop().unwrap_or_default();
+        for index in low..high {
+            let header = self.log.header(index).ok_or_else(|| self.lacks(low))?;
+            entries.push(entry_with(&header, PLACEHOLDER.into()));
+        }
+        Ok(entries)
     }
 
     fn term(&self, index: u64) -> raft::Result<u64> {

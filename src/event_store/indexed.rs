@@ -280,7 +280,9 @@ const RECENT_MAX: usize = 4_096;
 impl FrameStarts {
     fn after(beginning: &FrameChain) -> Self {
         let &FrameChain { segment_bytes, index: base, .. } = beginning;
-        let (marks, recent) = (VecDeque::new(), VecDeque::new());
+        // Growth would copy them during an append. Pages take memory only once they are written.
+        let marks = VecDeque::with_capacity(MARKS_MAX + 1);
+        let recent = VecDeque::with_capacity(RECENT_MAX);
         Self { segment_bytes, base, last: base, spacing: SPACING, marks, recent }
     }
 

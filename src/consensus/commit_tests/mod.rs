@@ -95,19 +95,27 @@ fn the_largest_frame_travels_apart_from_its_append() {
     assert!(sent.iter().all(|message| message.bytes.len() <= super::MESSAGE_BYTES_MAX));
 }
 
-/// What remains are vectors of entries that raft's interface takes or returns by value. A leader
-/// has one for each follower's append, a follower one for the append that it passes to raft, and
-/// both have one for the new and one for the committed entries of a `Ready`.
+/// Once in an election timeout a leader checks that it still has a quorum, for which raft allocates
+/// a set.
 #[test]
-fn only_rafts_vectors_of_entries_are_allocated_for_a_frame() {
+fn no_node_allocates_for_a_frame_a_burst_a_notice_or_a_heartbeat() {
+    let trade_for_three_election_timeouts = |cluster: &mut Cluster| {
+        for round in 0..300 {
+            (0..=round % 20).for_each(|_| cluster.propose(8 - round % 8));
+            cluster.pass(Nanos::from_millis(1));
+        }
+    };
     for mode in [Unicast, Multicast] {
         let mut cluster = Cluster::new(mode, &[]);
-        (0..100).for_each(|_| drop(cluster.commit(64)));
+        // Buffers grow to the longest burst and the largest frame.
+        trade_for_three_election_timeouts(&mut cluster);
         cluster.allocations = [0; 3];
-        (0..1_000).for_each(|round| drop(cluster.commit(1 + round % 8)));
-        // The index of the log doubles now and then.
-        let expected = cluster.allocations.map(|count| (count / 1_000, count % 1_000 <= 10));
-        assert_eq!(expected, [(4, true), (3, true), (3, true)], "{:?}", cluster.allocations);
+        let before = cluster.committed();
+        cluster.pass(Nanos::from_millis(300));
+        assert_eq!(std::mem::take(&mut cluster.allocations), [3, 0, 0], "without any frame");
+        trade_for_three_election_timeouts(&mut cluster);
+        assert_eq!(cluster.committed(), before.map(|index| index + 3_150));
+        assert_eq!(cluster.allocations, [3, 0, 0]);
     }
 }
 
