@@ -6,8 +6,11 @@ use std::ops::DerefMut;
 use rialto_runtime::agent::steady_time;
 
 use crate::Device;
-use crate::dpdk::aeron::Datagrams;
+use crate::device::RX_BURST_MAX;
+use crate::dpdk::aeron::{BURST_MAX, Datagrams};
 use crate::stack::{DatagramPort, Unsent};
+
+const _: () = assert!(RX_BURST_MAX <= BURST_MAX);
 
 impl<D: Device, P: DerefMut<Target = DatagramPort<D>> + Send> Datagrams for P {
     fn address(&self) -> Ipv4Addr {

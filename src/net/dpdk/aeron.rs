@@ -19,6 +19,9 @@ use rusteron_media_driver::bindings::{
     aeron_udp_transport_poller_t as Poller, sockaddr_storage as Address,
 };
 
+/// Maximum number of datagrams that a port receives at once.
+pub(crate) const BURST_MAX: usize = 32;
+
 /// A port that carries UDP datagrams. No method blocks.
 pub trait Datagrams: Send {
     /// The port's address.
@@ -27,7 +30,8 @@ pub trait Datagrams: Send {
     /// Also receives `group`; `false` if there are too many groups.
     fn join(&mut self, group: Ipv4Addr) -> bool;
 
-    /// Receives a burst, and shows the sender, the receiver and the payload of each datagram.
+    /// Receives a burst of at most `BURST_MAX` datagrams, and shows the sender, the receiver
+    /// and the payload of each.
     fn receive(&mut self, take: &mut dyn FnMut(SocketAddrV4, SocketAddrV4, &[u8]));
 
     /// Queues a datagram from the UDP port `from`; `false` if it should be tried again.
@@ -127,13 +131,17 @@ impl Bindings {
         }
     }
 
-    /// Receives a burst for the driver's next step. Packets for no socket are dropped.
+    /// Receives a burst for the driver's next step. Packets for no socket are dropped. While a
+    /// poller has no room for a burst, packets wait in the port.
     pub(crate) fn receive(&self) {
         let Some(State { port, sockets, queues, .. }) = &mut *self.0.lock() else { return };
+        if queues.iter().any(|(_, queue)| queue.len() + BURST_MAX > PACKETS_MAX) {
+            return;
+        }
         port.receive(&mut |from, to, payload| {
             let poller = sockets.iter().find(|socket| socket.local == to).and_then(|it| it.poller);
             let queue = queues.iter_mut().find(|(known, _)| Some(*known) == poller);
-            if let Some((_, queue)) = queue.filter(|(_, queue)| queue.len() < PACKETS_MAX)
+            if let Some((_, queue)) = queue
                 && payload.len() <= PACKET_BYTES_MAX
             {
                 let mut bytes = [0; PACKET_BYTES_MAX];
@@ -449,4 +457,55 @@ unsafe extern "C" fn poll(
         count += 1;
     }
     count
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ops::Range;
+
+    use super::*;
+
+    const OWN: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(10, 9, 2, 1), 9_200);
+
+    /// A port whose receive ring holds a datagram for each of these numbers.
+    struct Ring(Range<u16>);
+
+    impl Datagrams for Ring {
+        fn address(&self) -> Ipv4Addr {
+            *OWN.ip()
+        }
+
+        fn join(&mut self, _: Ipv4Addr) -> bool {
+            false
+        }
+
+        fn receive(&mut self, take: &mut dyn FnMut(SocketAddrV4, SocketAddrV4, &[u8])) {
+            self.0.by_ref().take(BURST_MAX).for_each(|n| take(OWN, OWN, &n.to_le_bytes()));
+        }
+
+        fn send(&mut self, _: u16, _: SocketAddrV4, _: &[u8]) -> bool {
+            false
+        }
+
+        fn flush(&mut self) {}
+    }
+
+    #[test]
+    fn packets_wait_in_the_port_while_the_driver_does_not_poll() {
+        const POLLER: usize = 1;
+        let bindings = Bindings::new(Box::new(Ring(0..400)), 0);
+        bindings.0.with(|state| {
+            state.sockets.push(Socket { transport: 2, local: OWN, poller: Some(POLLER) });
+            state.queues.push((POLLER, VecDeque::new()));
+        });
+        let mut numbers = Vec::new();
+        for polls in 1..=4 {
+            (0..20).for_each(|_| bindings.receive());
+            while let Some((_, packet)) = bindings.0.with(|state| state.next(POLLER)).flatten() {
+                numbers.push(u16::from_le_bytes([packet.bytes[0], packet.bytes[1]]));
+            }
+            assert_eq!(numbers.len(), (polls * PACKETS_MAX).min(400));
+        }
+        assert!(numbers.into_iter().eq(0..400));
+    }
 }
