@@ -43,6 +43,9 @@ pub fn run(args: &Args) -> Result<(), CliError> {
     let file = &rialto_config::locate(file.as_deref())?;
     let config = Config::load(file)?;
     config.placement().fits(file, &cores())?;
+    if let Some(line) = config.recovery().and_then(|recovery| recovery.aeron.as_ref()) {
+        line.fits(file, &cores())?;
+    }
     rialto_node::check_certificates(&config)?;
     print!("{}", describe(&config));
     for (topic, text) in networks(&config) {

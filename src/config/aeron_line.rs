@@ -1,12 +1,15 @@
 //! The `[recovery.aeron]` section: a line of the feed over Aeron.
 
 use std::net::SocketAddrV4;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
 use super::aeron::{NO_AERON, PayloadStream, stream};
 use super::error::{ConfigError, Source};
+use super::placement::{Placement, has_core};
+
+const CORE: &str = "recovery.aeron.core";
 
 /// A line of the feed over Aeron. It leaves from [`Recovery::source`](super::Recovery::source).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,6 +25,28 @@ pub struct AeronLine {
     pub shared_memory: PathBuf,
     /// The core that the line's thread is pinned to; `None` = not pinned.
     pub core: Option<usize>,
+}
+
+impl AeronLine {
+    /// As [`Placement::fits`], for the line's thread.
+    ///
+    /// # Errors
+    /// The machine does not have its core.
+    #[doc(hidden)]
+    pub fn fits(&self, path: &Path, cores: &[usize]) -> Result<(), ConfigError> {
+        has_core(&Source::new(path), CORE.to_owned(), self.core, cores)
+    }
+
+    /// Checks that the line's thread takes no core from a stage.
+    pub(super) fn has_own_core(
+        &self,
+        source: &Source,
+        others: &Placement,
+    ) -> Result<(), ConfigError> {
+        let Some(core) = self.core else { return Ok(()) };
+        let is_free = others.threads.iter().all(|thread| thread.core != self.core);
+        source.rule(is_free, CORE, core, "a thread of placement.threads is pinned to this core")
+    }
 }
 
 #[derive(Debug, Deserialize)]
@@ -70,8 +95,6 @@ impl AeronLineTable {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use super::*;
     use crate::Config;
     use crate::tests::MINIMAL;
@@ -104,6 +127,26 @@ mod tests {
             let error = parse(keys).unwrap_err();
             assert!(error.contains(said), "{keys}: {error}");
         }
+    }
+
+    #[cfg(feature = "aeron")]
+    #[test]
+    fn the_core_of_a_line_must_exist_and_be_its_own() {
+        let with_core = |core: usize| {
+            parse(&format!(
+                "control_port = 9103\ncore = {core}\n[placement]\nthreads = [{{ core = 1, agents = \
+                 ['order_entry', 'sequencer', 'engine', 'market_data', 'admin'] }}]"
+            ))
+        };
+        let error = with_core(1).unwrap_err();
+        assert!(error.contains("recovery.aeron.core = 1: a thread of placement"), "{error}");
+        let (line, path) = (with_core(2).unwrap(), Path::new("node.toml"));
+        let error = line.fits(path, &[0, 1]).unwrap_err().to_string();
+        assert!(
+            error.contains("recovery.aeron.core = 2: this machine has no such core"),
+            "{error}"
+        );
+        assert!(line.fits(path, &[0, 1, 2]).is_ok());
     }
 
     #[cfg(not(feature = "aeron"))]

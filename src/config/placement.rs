@@ -92,19 +92,27 @@ impl Placement {
     #[doc(hidden)]
     pub fn fits(&self, path: &Path, cores: &[usize]) -> Result<(), ConfigError> {
         let source = Source::new(path);
-        for (index, core) in self.threads.iter().map(|thread| thread.core).enumerate() {
-            let Some(core) = core.filter(|core| !cores.is_empty() && !cores.contains(core)) else {
-                continue;
-            };
-            let (count, last) = (cores.len(), cores.last().copied().unwrap_or_default());
-            let rule = format!(
-                "this machine has no such core: it has {count}, the highest is number {last}. \
-                 Check the file on the machine that runs the node"
-            );
-            return Err(source.broken(format!("placement.threads[{index}].core"), core, rule));
-        }
-        Ok(())
+        self.threads.iter().enumerate().try_for_each(|(index, thread)| {
+            has_core(&source, format!("placement.threads[{index}].core"), thread.core, cores)
+        })
     }
+}
+
+/// Checks that the core that `key` names, if any, is among the machine's `cores`, if those are
+/// known.
+pub(super) fn has_core(
+    source: &Source,
+    key: String,
+    core: Option<usize>,
+    cores: &[usize],
+) -> Result<(), ConfigError> {
+    let (Some(core), Some(last)) = (core, cores.last()) else { return Ok(()) };
+    let rule = format!(
+        "this machine has no such core: it has {}, the highest is number {last}. Check the file on \
+         the machine that runs the node",
+        cores.len()
+    );
+    source.rule(cores.contains(&core), key, core, rule)
 }
 
 /// A thread with its stages.

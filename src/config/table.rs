@@ -230,6 +230,9 @@ impl File {
         let feed = service.as_ref().map(|service| &service.feed);
         let recovery = self.recovery.map(|table| table.prove(source, feed)).transpose()?;
         let placement = self.placement.prove(source, service.as_ref())?;
+        if let Some(line) = recovery.as_ref().and_then(|recovery| recovery.aeron.as_ref()) {
+            line.has_own_core(source, &placement)?;
+        }
         let replication = keys.zip(cluster.as_ref()).map(|(keys, cluster)| {
             let (service, is_venue) = (service.as_ref(), self.venue.is_some());
             let (host, recovery) = (node.id, recovery.as_ref());
