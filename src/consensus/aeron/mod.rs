@@ -51,9 +51,17 @@ struct Silence {
 }
 
 impl Silence {
-    /// The values used in a cluster.
+    /// The values for the default election timeout, and the least.
     const USUAL: Self =
         Self { stream: Duration::from_millis(250), voter: Duration::from_millis(300) };
+    /// A stream that has ended keeps its memory for its time of silence, so this is limited.
+    const STREAM_MAX: Duration = Duration::from_secs(5);
+
+    /// The values for hosts that may be silent for `election` before an election begins.
+    fn with_election(election: Duration) -> Self {
+        let stream = (election * 5 / 2).clamp(Self::USUAL.stream, Self::STREAM_MAX);
+        Self { stream, voter: stream * 6 / 5 }
+    }
 }
 
 /// Addresses of a node and its peers, and how payloads reach all hosts.
@@ -170,16 +178,18 @@ impl AeronTransport {
         Self::with(config, Silence::USUAL)
     }
 
-    /// As [`AeronTransport::new`], with another function in the place of [`Driver::start`].
+    /// As [`AeronTransport::new`], for a cluster with this election timeout. `start` is
+    /// [`Driver::start`], or takes its place.
     ///
     /// # Errors
     /// [`AeronError`].
     #[doc(hidden)]
     pub fn with_driver(
         config: &AeronConfig,
+        election: Duration,
         start: impl FnOnce(&Path, u64, Duration) -> Result<Driver, AeronError>,
     ) -> Result<Self, AeronError> {
-        Self::start(config, Silence::USUAL, start)
+        Self::start(config, Silence::with_election(election), start)
     }
 
     fn with(config: &AeronConfig, silence: Silence) -> Result<Self, AeronError> {

@@ -310,6 +310,15 @@ fn a_restarted_host_is_received_again() {
 }
 
 #[test]
+fn a_longer_election_timeout_lets_streams_be_silent_for_longer() {
+    let millis = [10, 100, 1_000, 60_000].map(|election| {
+        let Silence { stream, voter } = Silence::with_election(Duration::from_millis(election));
+        (stream.as_millis(), voter.as_millis())
+    });
+    assert_eq!(millis, [(250, 300), (250, 300), (2_500, 3_000), (5_000, 6_000)]);
+}
+
+#[test]
 fn invalid_configurations_are_refused_with_their_rule() {
     let good = config(1, 3, 26_861, group(26_860));
     let refused = |config: &AeronConfig| AeronTransport::new(config).unwrap_err().to_string();

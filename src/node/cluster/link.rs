@@ -3,6 +3,8 @@
 #[cfg(feature = "aeron")]
 use std::net::Ipv4Addr;
 use std::net::SocketAddrV4;
+#[cfg(feature = "aeron")]
+use std::time::Duration;
 
 use rialto_config as config;
 use rialto_config::{ClusterTransport, Config, Peer, Replication};
@@ -10,7 +12,7 @@ use rialto_config::{ClusterTransport, Config, Peer, Replication};
 use rialto_consensus::aeron::{AeronConfig, AeronTransport, PayloadStream};
 use rialto_consensus::udp::{BatchCounters, Sockets, UdpConfig, UdpTransport, Wire};
 use rialto_consensus::{PayloadMode, Transport};
-#[cfg(all(feature = "aeron", feature = "dpdk"))]
+#[cfg(feature = "aeron")]
 use rialto_net::aeron::Driver;
 #[cfg(feature = "aeron")]
 use rialto_runtime::agent::AgentError;
@@ -248,13 +250,14 @@ fn over_aeron(
         payload,
         mtu,
     };
+    let election = Duration::from_nanos(cluster.tick.0 * cluster.election_ticks as u64);
     #[cfg(feature = "dpdk")]
     if let Some(port) = port::open(config, *bind.ip())? {
         let descriptors = config.replication().port.as_ref().map_or(0, |it| it.dpdk.rx_descriptors);
         let start = |directory: &_, bytes, silence| {
             Driver::start_over((port, descriptors), directory, bytes, silence)
         };
-        return Ok(Box::new(AeronTransport::with_driver(&settings, start)?));
+        return Ok(Box::new(AeronTransport::with_driver(&settings, election, start)?));
     }
-    Ok(Box::new(AeronTransport::new(&settings)?))
+    Ok(Box::new(AeronTransport::with_driver(&settings, election, Driver::start)?))
 }
