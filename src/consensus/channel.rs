@@ -13,8 +13,10 @@ use rialto_protocol::types::Nanos;
 
 use super::codec::{Body, Contents, Fetch, Seal};
 
-/// Version 1 is dropped for this long after version 2. Also the interval between hellos.
-const PAUSE: Nanos = Nanos::from_millis(100);
+/// The interval between hellos, and the shortest [`Channels::pause`].
+const PAUSE_MIN: Nanos = Nanos::from_millis(100);
+/// The longest pause: a host whose upgrade was taken back is not heard for so long.
+const PAUSE_MAX: Nanos = Nanos::from_secs(2);
 /// A host of an earlier release counts as gone after this silence; a running one is never so quiet.
 const EARLIER_SILENCE: Nanos = Nanos::from_secs(3);
 /// Silence after which a host is probed: longer than the interval of the health surveys.
@@ -42,6 +44,9 @@ pub(super) struct Channels {
     hosts: BTreeMap<u32, Channel>,
     /// The last serial number that this node has used.
     serial: u64,
+    /// Version 1 is dropped for this long after version 2. It must exceed a round trip, or two
+    /// hosts keep changing versions; so it grows with the election timeout, which must too.
+    pause: Nanos,
     /// Time of the last message or tick.
     now: Nanos,
     pub(super) dropped: Dropped,
@@ -77,9 +82,10 @@ pub(super) struct Admission {
 }
 
 impl Channels {
-    pub(super) fn new(wall: Nanos) -> Self {
+    pub(super) fn new(wall: Nanos, election_timeout: Nanos) -> Self {
         let (hosts, dropped) = Default::default();
-        Self { hosts, serial: wall.0, now: Nanos::ZERO, dropped, is_earlier_release: false }
+        let pause = election_timeout.clamp(PAUSE_MIN, PAUSE_MAX);
+        Self { hosts, serial: wall.0, pause, now: Nanos::ZERO, dropped, is_earlier_release: false }
     }
 
     /// Judges a message of `host`, and learns its version.
@@ -105,7 +111,9 @@ impl Channels {
         self.now = now;
         let channel = self.hosts.entry(host).or_default();
         let (verdict, answer) = match seal {
-            Seal::Version2 { serial } => channel.admit_version_2(now, serial, is_hello),
+            Seal::Version2 { serial } => {
+                channel.admit_version_2((now, self.pause), serial, is_hello)
+            }
             // Programs that are no node ask in version 1, and so does a probe.
             Seal::Version1 if matches!(contents, Contents::Body(Body::Survey)) => {
                 (Ok(()), channel.note_version_1(now))
@@ -204,14 +212,14 @@ enum Replay {
 impl Channel {
     fn admit_version_2(
         &mut self,
-        now: Nanos,
+        (now, pause): (Nanos, Nanos),
         serial: u64,
         is_hello: bool,
     ) -> (Result<(), Replay>, Option<Version>) {
         if let Err(replay) = self.window.admit(serial) {
             return (Err(replay), is_due(&mut self.next_hello, now).then_some(Version::Two));
         }
-        (self.upgraded_until, self.unanswered) = (now.after(PAUSE), None);
+        (self.upgraded_until, self.unanswered) = (now.after(pause), None);
         if !is_hello {
             self.strict_until = self.upgraded_until;
         }
@@ -229,11 +237,11 @@ impl Channel {
     }
 }
 
-/// Whether the time `next` has come. If so, it is moved a pause ahead.
+/// Whether the time `next` has come. If so, it is moved to the next hello.
 fn is_due(next: &mut Nanos, now: Nanos) -> bool {
     let is_due = now >= *next;
     if is_due {
-        *next = now.after(PAUSE);
+        *next = now.after(PAUSE_MIN);
     }
     is_due
 }

@@ -175,7 +175,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let raft = RawNode::new(&config, storage, &logger)?;
         let mut node = Self {
             codec: Codec::new(settings.cluster, &settings.key),
-            channels: Channels::new(now.wall),
+            channels: Channels::new(now.wall, Nanos(timing.tick.0 * timing.election_ticks as u64)),
             staging: Staging::new(settings.staging_bytes_max),
             held: HoldBack::default(),
             release: None,

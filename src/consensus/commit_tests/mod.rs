@@ -169,6 +169,24 @@ fn a_host_is_upgraded_taken_back_and_upgraded_again() {
 }
 
 #[test]
+fn a_host_that_is_taken_back_follows_within_seconds_whatever_the_election_timeout() {
+    let mut cluster = Cluster::new(Unicast, &[]);
+    cluster.timing.election_ticks *= 600;
+    for host in HOSTS {
+        let disk = cluster.stop(host);
+        cluster.start(host, disk, false);
+    }
+    cluster.act(1, |node, now, out| node.campaign(now, out).unwrap().unwrap());
+    cluster.pass(MOMENT);
+    assert_eq!(told(&cluster.commit(1)), FOUR);
+    let disk = cluster.stop(3);
+    cluster.commit(1);
+    cluster.start(3, disk, true);
+    cluster.pass(Nanos::from_secs(3));
+    assert_eq!(cluster.node(3).log().chain(), cluster.node(1).log().chain());
+}
+
+#[test]
 fn a_follower_finds_out_that_another_follower_was_taken_back() {
     let mut cluster = Cluster::new(Unicast, &[]);
     let survey = |cluster: &mut Cluster| {
@@ -184,6 +202,34 @@ fn a_follower_finds_out_that_another_follower_was_taken_back() {
     let unreadable = cluster.node(3).counters().unreadable;
     survey(&mut cluster);
     assert_eq!(cluster.node(3).counters().unreadable, unreadable);
+}
+
+#[test]
+fn slow_hosts_with_a_long_election_timeout_stay_with_version_2() {
+    let mut cluster = Cluster::new(Unicast, &[]);
+    cluster.timing.election_ticks *= 20;
+    for host in HOSTS {
+        let disk = cluster.stop(host);
+        cluster.start(host, disk, false);
+    }
+    // Each host runs for 100 ms in turn, with 100 ms between. It sends before it receives.
+    let starve = |cluster: &mut Cluster, turns: usize| {
+        for host in HOSTS.into_iter().cycle().take(turns) {
+            cluster.now.monotonic = cluster.now.monotonic.after(Nanos::from_millis(100));
+            cluster.act(host, |node, now, out| node.do_work(now, out).unwrap());
+            for _ in 0..20 {
+                cluster.now.monotonic = cluster.now.monotonic.after(cluster.timing.tick);
+                cluster.cycle(host);
+            }
+        }
+    };
+    cluster.act(1, |node, now, out| node.campaign(now, out).unwrap().unwrap());
+    starve(&mut cluster, 30);
+    assert!(cluster.node(1).is_serving());
+    let sent = cluster.record(|cluster| starve(cluster, 90));
+    let is_no_probe = |message: &&Sent| message.kind() != 40;
+    assert_eq!(sent.iter().filter(is_no_probe).map(Sent::version).min(), Some(2));
+    assert_eq!(told(&cluster.record(|cluster| cluster.propose(1))), FOUR[..2]);
 }
 
 #[test]
