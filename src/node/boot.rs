@@ -28,7 +28,7 @@ use zerocopy::FromZeros as _;
 use super::cluster::ReplicaParts;
 use super::data_loss::{Evidence, LogState, judge, unsynced};
 use super::days::{day_after_loss, first_day, used_by_now};
-use super::durable::SharedControl;
+use super::durable::{SharedControl, open_control};
 use super::progress::Progress;
 use super::rehearsal::rehearse;
 use super::restart::{Restart, Resumed, resume};
@@ -89,7 +89,7 @@ pub(super) fn boot(
     let directory = &config.logs().directory;
     let durability = config.logs().durability;
     check_place(config)?;
-    let mut control = ControlFile::open(&config.control().directory.join("control"))?;
+    let mut control = open_control(config)?;
     if control.state().is_some_and(|known| known.members_index > 0) {
         return Err(NodeError::ClusterGone { directory: directory.clone() });
     }

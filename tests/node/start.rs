@@ -6,11 +6,11 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use rialto::event_store::{LogKind, Options, Writer};
+use rialto::event_store::{ControlFile, LogKind, Options, Writer};
 use rialto::types::command::{CommandHeader, TermStart};
 use rialto::types::event::Event;
 use rialto::types::{Cause, FrameKind, Nanos, Record as _, Side};
-use rialto_site::{Broker, Node, Setup, Site, Small, fails, must_say, order, rialto};
+use rialto_site::{Broker, Node, Setup, Site, Small, eventually, fails, must_say, order, rialto};
 
 use crate::raw::{Raw, enter_packet};
 use crate::replay::{read_log, stop_and_replay};
@@ -213,6 +213,17 @@ fn a_second_node_on_the_same_log_is_refused() {
     must_say(&said, &["another process has this log open"]);
     // The first node is not affected.
     alfa.must_hear_nothing();
+}
+
+#[test]
+fn a_start_waits_for_the_control_file_of_a_node_that_is_still_ending() {
+    let mut node = Node::start();
+    node.kill9();
+    let still_held = ControlFile::open(&node.site.disk.join("control/control")).unwrap();
+    node.launch(&[]);
+    eventually("the node waits", || node.site.log_text().contains("release the control file"));
+    drop(still_held);
+    node.awaits_ready();
 }
 
 #[test]

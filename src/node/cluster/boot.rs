@@ -9,8 +9,8 @@ use rialto_consensus::{
 };
 use rialto_engine::{EngineAgent, EngineCounters, EngineGauges, FastPathCounters, VERSION_MAX};
 use rialto_event_store::{
-    Control, ControlFile, Durability, Landmark, LogKind, MEMBERS_MAX, MemberRecord, Options,
-    SnapshotMark, Snapshots, StoreError, Writer, is_blank_log,
+    Control, Durability, Landmark, LogKind, MEMBERS_MAX, MemberRecord, Options, SnapshotMark,
+    Snapshots, StoreError, Writer, is_blank_log,
 };
 use rialto_protocol::types::command::VenueLimits;
 use rialto_protocol::types::{ClusterKey, Line, Nanos, Position, Standing};
@@ -31,7 +31,7 @@ use crate::boot::{
 };
 use crate::data_loss::LogState;
 use crate::days::{day_after_loss, first_day, used_by_now};
-use crate::durable::SharedControl;
+use crate::durable::{SharedControl, open_control};
 use crate::progress::Progress;
 use crate::rehearsal::rehearse;
 use crate::restart::{Restart, Resumed};
@@ -51,7 +51,7 @@ pub(crate) fn boot(
     let logs = config.logs();
     check_place(config)?;
     let image = install(config)?;
-    let mut file = ControlFile::open(&config.control().directory.join("control"))?;
+    let mut file = open_control(config)?;
     // All files of an image were synced when it arrived, as after an orderly stop.
     let is_whole = |known: Control| Control { clean: known.clean || image.is_some(), ..known };
     let known = file.state().copied().map(is_whole);

@@ -21,6 +21,7 @@ use rialto_runtime::log::{info, warn};
 use super::identity::{Evidence, life};
 use super::images::remove;
 use super::link;
+use crate::durable::open_control;
 use crate::{NodeError, has_begun};
 
 /// A node asks in rounds of this length, and decides after each.
@@ -85,7 +86,7 @@ pub fn founds(config: &Config, new_incarnation: bool) -> Result<bool, NodeError>
     // No other node could read a message under a key that is still to be made.
     let only_listens = || voters.first() == Some(&host) && !key_file.exists();
     // Nodes ignore earlier incarnations, so this must be the one in which the node starts.
-    let file = ControlFile::open(&config.control().directory.join("control"))?;
+    let file = open_control(config)?;
     let (control, now) = (file.state(), real_time());
     let evidence =
         Evidence { control, log_is_empty: true, cache_lost: false, new_incarnation, now };
