@@ -79,6 +79,8 @@ pub struct Node<L: FrameLog, C> {
     pub(super) statuses: BTreeMap<u32, (NodeId, Stand)>,
     /// Time of the last message of each node.
     pub(super) heard_of: BTreeMap<NodeId, Nanos>,
+    /// When the last tick was due, and when the next is. Ticks that a stall missed lie between.
+    pub(super) last_tick: Nanos,
     pub(super) next_tick: Nanos,
     /// The clock with which a leader stamps its frames. On every node it continues from the last
     /// leader's stamps.
@@ -205,6 +207,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             newcomers: Vec::new(),
             statuses: BTreeMap::new(),
             heard_of: BTreeMap::new(),
+            last_tick: now.monotonic,
             next_tick: now.monotonic.after(timing.tick),
             log_clock,
             heard: now.monotonic,
@@ -254,6 +257,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 self.raft.tick();
                 self.drive(now, transport)?;
             }
+            self.last_tick = self.next_tick;
             self.next_tick = self.next_tick.after(Nanos(tick.0 * (late + 1)));
             self.care_for_members(transport);
             self.images().rest(now.monotonic);

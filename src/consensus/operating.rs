@@ -312,11 +312,12 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
     }
 
-    /// Whether a regular message is due: once per election timeout.
-    pub(super) fn is_time_to_say_something(&self) -> bool {
+    /// Whether a regular message is due: once per election timeout, also if the node stood still
+    /// at that tick.
+    pub(super) const fn is_time_to_say_something(&self) -> bool {
         let timing = &self.settings.timing;
-        let tick = usize::try_from(self.next_tick.0 / timing.tick.0).unwrap_or_default();
-        tick.is_multiple_of(timing.election_ticks)
+        let period = timing.tick.0 * timing.election_ticks as u64;
+        self.last_tick.0 / period != self.next_tick.0 / period
     }
 
     /// All other known hosts, members or not.

@@ -232,6 +232,25 @@ fn slow_hosts_with_a_long_election_timeout_stay_with_version_2() {
     assert_eq!(told(&cluster.record(|cluster| cluster.propose(1))), FOUR[..2]);
 }
 
+/// A container's CPU quota stops a node at the same moment of every 100 ms.
+#[test]
+fn a_host_that_stands_still_in_step_with_its_election_timeout_still_asks_to_join() {
+    for phase in 0..20 {
+        let mut cluster = Cluster::new(Unicast, &[]);
+        cluster.stop(1);
+        cluster.pass(Nanos::from_millis(5 * phase));
+        let sent = cluster.record(|cluster| {
+            for _ in 0..10 {
+                cluster.now.monotonic = cluster.now.monotonic.after(Nanos::from_millis(100));
+                cluster.cycle(2);
+            }
+        });
+        let joins = sent.iter().filter(|message| (message.kind(), message.to) == (34, Some(1)));
+        let joins = joins.count();
+        assert!((8..=10).contains(&joins), "{joins} at phase {phase}");
+    }
+}
+
 #[test]
 fn forged_repeated_and_old_messages_are_dropped_and_counted() {
     let mut cluster = Cluster::new(Unicast, &[]);
