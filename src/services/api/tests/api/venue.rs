@@ -42,12 +42,17 @@ pub(crate) fn key_command(venue: &Venue, host: u32, words: &str) -> String {
     rialto_site::prints(&mut venue.command(host, &words))
 }
 
-/// A new key that may trade for account 1001, once the leader's server knows it.
+/// A new key that may trade for account 1001, once every host's server knows it.
 fn make_key(venue: &Venue, host: u32, more: &str) -> (String, String) {
     let key =
         printed_key(&key_command(venue, host, &format!("--account 1001 --scope trade{more}")));
     let caller = at(venue, host, Some(&key));
     eventually("the key is known", || [200, 403].contains(&caller.get("/v1/account").status));
+    // A follower's server answers this path itself, from its own log.
+    for follower in venue.followers() {
+        let caller = at(venue, follower, Some(&key));
+        eventually("a follower knows the key", || caller.get("/leader").status != 401);
+    }
     key
 }
 
