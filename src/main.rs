@@ -158,7 +158,7 @@ fn run(command: Command) -> Result<ExitCode, CliError> {
         Command::Fix(args) => run_package(FIX, &args).map(|never| match never {}),
         Command::Hw(args) => run_package(HW, &args).map(|never| match never {}),
         Command::PortTest(args) => cli::port_test::run(&args),
-        Command::Confined(args) => cli::confined::run(&args).map(|never| match never {}),
+        Command::Confined(args) => match cli::confined::run(&args)? {},
         Command::Manual(args) => cli::manual::run(&args, Arguments::command()),
     };
     done.map(|()| ExitCode::SUCCESS)

@@ -15,7 +15,7 @@ const LAYERS: &[&[&str]] = &[
     &["engine", "gateway", "consensus", "client"],
     &["market-data"],
     &["config"],
-    &["registry"],
+    &["control-plane"],
     &["node"],
     &["admin"],
     &["lab"],

@@ -1,5 +1,5 @@
 //! Administration of a running node, for `rialto market` and `rialto desk`, and what all commands
-//! share: their error, their output, units as text, and the names of the programs.
+//! share: their error, their output, and units as text.
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
@@ -9,10 +9,7 @@ pub mod output;
 
 pub mod error;
 pub mod market;
-pub mod programs;
 pub mod units;
-#[doc(hidden)]
-pub mod venue;
 
 use std::path::Path;
 

@@ -17,11 +17,11 @@ use rialto_config::secrets::{
     PortSecrets, PreparedSecrets, check_absent, load_cluster_key, load_or_create_cluster_key,
 };
 use rialto_config::{Config, ConfigError};
+use rialto_control_plane::registry::{Expect, Grant, Role, Table, Write};
 use rialto_engine::Engine;
 use rialto_event_store::is_blank_log;
 use rialto_node::{MakeMarket, founds, has_begun};
 use rialto_protocol::types::{Line, Nanos};
-use rialto_registry::{Expect, Grant, Role, Table, Write};
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::file::sync_directory;
 

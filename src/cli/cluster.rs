@@ -1,7 +1,4 @@
 //! `rialto cluster`: shows the state of a cluster's node and passes an operator's requests to it.
-//!
-//! In a venue a request goes to the steward of this host or of the leader. Otherwise it is a file
-//! for the node on this machine, because followers do not listen.
 
 use std::io;
 use std::net::SocketAddrV4;
@@ -9,9 +6,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use rialto_admin::CliError;
-use rialto_admin::venue::{self, Task, token};
 use rialto_config::Config;
 use rialto_config::venue::Endpoint;
+use rialto_control_plane::membership::token;
+use rialto_control_plane::requests::{self, Task};
+use rialto_control_plane::{Cause, Error, Refusal, operator};
 use rialto_lab::{drill, soak};
 use rialto_node::{PeerState, Request, Troubles, setting_names};
 use rialto_runtime::counters::CounterReader;
@@ -131,7 +130,7 @@ struct NodeArgs {
 
 impl NodeArgs {
     fn load(&self) -> Result<Config, CliError> {
-        venue::load(self.config.as_deref())
+        Ok(operator::load(self.config.as_deref())?)
     }
 }
 
@@ -153,7 +152,8 @@ impl TokenArgs {
         let venue = config.venue().ok_or_else(|| io::Error::other(why))?;
         let usual = || venue.directory.join(format!("tokens/{host}.token"));
         let file = self.token.clone().unwrap_or_else(usual);
-        token::check_place(&file).map(|()| file)
+        token::check_place(&file)?;
+        Ok(file)
     }
 
     fn make(&self, config: &Config, host: u32) -> Result<(), CliError> {
@@ -218,31 +218,17 @@ fn add(
     Ok(())
 }
 
-/// Passes a request to the node that it is for: in a venue this host's or the leader's, else
-/// always this machine's.
 fn ask(config: &Config, task: Task) -> Result<String, CliError> {
-    let control = &config.control().directory;
-    let has_steward = config.venue().is_some() && venue::steward_socket(config).exists();
-    Ok(match task {
-        // The node starts again when it has answered, and its steward ends with it.
-        Task::Node(request @ Request::RecoverQuorum { .. }) => request.ask(control)?,
-        Task::Node(Request::Promote | Request::Peers) if has_steward => {
-            venue::ask(config, config.node().id, &task)?
+    if let Task::TransferTo(_) = task {
+        // A node of an earlier release would drop the request without an answer.
+        let reader = CounterReader::open(&config.logs().directory)?;
+        if reader.is_running() && own_troubles(&reader).is_none() {
+            let why = "the node that runs here is of an earlier release, which does not know --to: \
+                       leave it out";
+            return Err(io::Error::other(why).into());
         }
-        _ if has_steward => venue::ask_leader(config, &task)?,
-        Task::Node(request) => request.ask(control)?,
-        Task::TransferTo(host) => {
-            // A node of an earlier release would drop the request without an answer.
-            let reader = CounterReader::open(&config.logs().directory)?;
-            if reader.is_running() && own_troubles(&reader).is_none() {
-                let why = "the node that runs here is of an earlier release, which does not know \
-                           --to: leave it out";
-                return Err(io::Error::other(why).into());
-            }
-            Request::transfer_to(host, control)?
-        }
-        _ => unreachable!("no command sends another task"),
-    })
+    }
+    Ok(requests::ask(config, task)?)
 }
 
 /// The troubles of this machine's node; `None` if it is of an earlier release.
@@ -260,15 +246,16 @@ fn status(config: &Config, as_json: bool) -> Result<(), CliError> {
     if counters.is_empty() {
         return Err(CliError::NoCluster { directory: config.logs().directory.clone() });
     }
-    let is_running = file.is_running();
     // A node that does not run knows nothing of the other nodes.
-    let peers = if is_running { peers(config) } else { Ok(Vec::new()) };
+    let peers = file.is_running().then(|| peers(config));
+    let peers = peers.filter(|peers| peers.is_ok() || file.is_running());
+    let (is_running, peers) = (peers.is_some(), peers.unwrap_or(Ok(Vec::new())));
     if as_json {
         counters.insert("running".to_owned(), json!(is_running));
         counters.insert("troubles".to_owned(), json!(own_troubles(&file)));
-        counters.insert("peers".to_owned(), json!(peers.unwrap_or_default()));
+        counters.insert("peers".to_owned(), json!(peers.as_deref().unwrap_or_default()));
         println!("{}", Value::Object(counters));
-        return Ok(());
+        return peers.map(drop);
     }
     if !is_running {
         println!("the node is not running; these are its last values");
@@ -305,20 +292,22 @@ fn status(config: &Config, as_json: bool) -> Result<(), CliError> {
             println!("failover is manual: run `rialto cluster promote` on the longest log's host");
         }
     }
-    match peers {
-        Ok(peers) => {
-            for peer in &peers {
-                println!("{}", peer_text(peer, committed, is_forming));
-            }
-        }
-        Err(error) => println!("the state of the other hosts is unknown ({error})"),
+    for peer in &peers? {
+        println!("{}", peer_text(peer, committed, is_forming));
     }
     Ok(())
 }
 
 /// The state of the other hosts, as the node on this machine sees it.
 fn peers(config: &Config) -> Result<Vec<PeerState>, CliError> {
-    let said = ask(config, Task::Node(Request::Peers))?;
+    let ask = || requests::ask(config, Task::Node(Request::Peers));
+    let said = ask().or_else(|error| match error {
+        // The node stops, or starts again with an image. The question changes nothing.
+        Error::Unanswered | Error::Refused(Refusal { cause: Cause::Stopping, .. }) => ask(),
+        error => Err(error),
+    });
+    let unknown = |error| format!("the state of the other hosts is unknown: {error}");
+    let said = said.map_err(|error| io::Error::other(unknown(error)))?;
     Ok(serde_json::from_str(&said).map_err(io::Error::other)?)
 }
 

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::Command;
 
 use rialto_admin::CliError;
-use rialto_admin::programs::HW;
 use rialto_config::{Config, HostChecks as Wish};
+use rialto_control_plane::programs::HW;
 use rialto_node::HostChecks;
 use rialto_runtime::log::info;
 

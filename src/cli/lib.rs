@@ -9,10 +9,7 @@ extern crate rialto_admin;
 mod beginning;
 pub mod client;
 pub mod cluster;
-mod companions;
 pub mod config;
-#[doc(hidden)]
-pub mod confined;
 pub mod doctor;
 pub mod feed;
 mod feed_file;
@@ -26,3 +23,6 @@ pub mod run;
 pub mod sim;
 pub mod stat;
 pub mod views;
+
+#[doc(hidden)]
+pub use rialto_control_plane::supervisor::confined;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use rialto_admin::CliError;
-use rialto_admin::programs::{PROGRAMS, VENUE};
+use rialto_control_plane::programs::{PROGRAMS, VENUE};
 
 /// Arguments of `rialto manual`.
 #[derive(Debug, clap::Args)]

@@ -10,8 +10,8 @@ use std::process::Command;
 use std::{env, io};
 
 use rialto_admin::CliError;
-pub use rialto_admin::programs::{API, BENCH, DESK, FIX, HW, METRICS, REPORTER, TOP};
-use rialto_admin::programs::{ARCHIVE, VENUE};
+pub use rialto_control_plane::programs::{API, BENCH, DESK, FIX, HW, METRICS, REPORTER, TOP};
+use rialto_control_plane::programs::{ARCHIVE, VENUE};
 use rialto_runtime::logging::pass_on;
 use rialto_runtime::sys::process::{die_with, give_way};
 

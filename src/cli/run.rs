@@ -8,7 +8,6 @@ use std::process::Command;
 use std::sync::Arc;
 
 use rialto_admin::CliError;
-use rialto_admin::venue::Steward;
 use rialto_config::{Config, locate};
 use rialto_node::{Bench, Node, NodeError, Start};
 use rialto_protocol::types::Nanos;
@@ -18,7 +17,6 @@ use rialto_runtime::sys::memory;
 use rialto_runtime::sys::process::{die_with, ignore_hang_ups, leave_no_files};
 
 use super::beginning::Beginning;
-use super::companions::Companions;
 use super::host::check_host;
 use super::log::start_shadow;
 
@@ -129,8 +127,7 @@ pub(super) fn run_to_end(
             beginning.compare(engine);
         }
     })?;
-    Steward::start(config, again.1);
-    let companions = Companions::start((config, again.1), &mut node, hung_up);
+    node.supervise(config, again.1, hung_up);
     if node.wait_ready(&stop)? {
         if let Some(beginning) = beginning {
             beginning.hand_over()?;
@@ -139,7 +136,6 @@ pub(super) fn run_to_end(
         let _ = writeln!(io::stdout(), "ready");
     }
     let ended = node.join(&stop);
-    drop(companions);
     if let Some(beginning) = beginning {
         beginning.hand_over_if_valid()?;
     }

@@ -1,27 +1,30 @@
 //! Carries out operators' requests on a node that is not in a cluster.
 
+use rialto_control_plane::Refusal;
+use rialto_control_plane::requests::{Reply, Request, Task};
 use rialto_engine::VERSION_MAX;
 use rialto_protocol::types::Record as _;
 use rialto_runtime::ring::Producer;
 
 use super::boot::activation;
-use super::cluster::{Answer, Request, Task};
 
 /// Carries out a request. Returns a message about what happens now, or why the request is refused.
-pub(super) fn carry_out(task: &Task, proposals: &mut Producer) -> Answer {
-    let &Task::Request(Request::Activate { version }) = task else {
-        return Err(
-            "this node is in no cluster: its configuration has no [cluster] section".to_owned()
-        );
+pub(super) fn carry_out(task: &Task, proposals: &mut Producer) -> Reply {
+    let &Task::Node(Request::Activate { version }) = task else {
+        return Err(Refusal::other(
+            "this node is in no cluster: its configuration has no [cluster] section",
+        ));
     };
     if !(1..=VERSION_MAX).contains(&version) {
-        return Err(format!("this program knows versions 1 to {VERSION_MAX} of the rules"));
+        return Err(Refusal::other(format!(
+            "this program knows versions 1 to {VERSION_MAX} of the rules"
+        )));
     }
     match proposals.push(activation(version).lines()) {
         Ok(()) => Ok(format!(
             "version {version} of the rules is active from now on, unless a later one already was"
         )),
-        Err(_) => Err("the node is busy with earlier requests: try again".to_owned()),
+        Err(_) => Err(Refusal::other("the node is busy with earlier requests: try again")),
     }
 }
 
@@ -41,13 +44,12 @@ mod tests {
             Request::Activate { version: VERSION_MAX + 1 },
             Request::Transfer,
         ] {
-            let refused = carry_out(&Task::Request(request.clone()), &mut proposals).unwrap_err();
+            let refused = carry_out(&Task::Node(request.clone()), &mut proposals).unwrap_err();
             let reason = if request == Request::Transfer { "no cluster" } else { "knows versions" };
-            assert!(refused.contains(reason), "{refused}");
+            assert!(refused.text.contains(reason), "{refused}");
             assert!(proposed.peek().is_none());
         }
-        carry_out(&Task::Request(Request::Activate { version: VERSION_MAX }), &mut proposals)
-            .unwrap();
+        carry_out(&Task::Node(Request::Activate { version: VERSION_MAX }), &mut proposals).unwrap();
         let command = Command::parse(proposed.peek().unwrap());
         assert!(matches!(command, Ok(Command::ActivateVersion(c)) if c.version == VERSION_MAX));
     }

@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use rialto_config::Config;
+use rialto_control_plane::registry::{Expect, Grant, Registry, TRANSFERS_BLOCKED, Table, Write};
 use rialto_engine::Engine;
 use rialto_event_store::Identity;
 use rialto_protocol::types::{Line, Nanos, split_record};
-use rialto_registry::{Expect, Grant, Registry, TRANSFERS_BLOCKED, Table, Write};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::ring::Producer;

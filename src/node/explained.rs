@@ -2,6 +2,7 @@
 //! counters of the FIX gateway: its package compares those.
 
 use rialto_consensus::udp::BatchCounters;
+use rialto_control_plane::supervisor::{CompanionCounters, UNCONFINED};
 use rialto_engine::{EngineCounters, EngineGauges, FastPathCounters};
 use rialto_gateway::GatewayCounters;
 #[cfg(feature = "aeron")]
@@ -20,13 +21,12 @@ use rialto_runtime::counters::{CounterSet as _, Meanings};
 
 use super::access::AccessCounters;
 use super::cluster::{LinkCounters, PeerCounters, ReplicaCounters};
-use super::companion::CompanionCounters;
 use super::durable::DurableCounters;
 use super::duty::ThreadCounters;
 use super::exchange::ExchangeCounters;
 use super::health::{AnswerCounters, HealthCounters, Services, UpkeepCounters};
 use super::host::HostCounters;
-use super::reload::{ReloadCounters, UNCONFINED};
+use super::reload::ReloadCounters;
 use crate::sequencer::SequencerCounters;
 
 /// The sets of counters, each with the stages that have one.

@@ -9,11 +9,13 @@ use std::{fs, io};
 use rialto_config::secrets::{KeyFile, from_hex};
 use rialto_config::venue::{Endpoint, Venue};
 use rialto_config::{Config, ConfigError};
+use rialto_control_plane::registry::rotation::{self, Holding};
+use rialto_control_plane::registry::{
+    Expect, Grant, Registry, RegistryError, Role, Write, Writer, renew_grants,
+};
 use rialto_engine::Engine;
 use rialto_protocol::types::event::PortDefined;
 use rialto_protocol::types::{ClusterKey, Line, Record as _, Table};
-use rialto_registry::rotation::{self, Holding};
-use rialto_registry::{Expect, Grant, Registry, RegistryError, Role, Write, Writer, renew_grants};
 use rialto_runtime::log::{debug, info, warn};
 use rialto_runtime::ring::Producer;
 

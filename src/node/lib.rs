@@ -14,7 +14,6 @@ mod boot;
 #[cfg(feature = "dpdk")]
 mod capture;
 mod cluster;
-mod companion;
 mod current_state;
 mod data_loss;
 mod days;
@@ -53,24 +52,19 @@ mod views;
 mod wiring;
 
 use std::ops::RangeInclusive;
-use std::path::PathBuf;
-use std::sync::Once;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Once};
 use std::time::{Duration, Instant};
 use std::{fmt, thread};
 
 use access::{AccessCounters, AccessFile};
 #[doc(hidden)]
 pub use boot::has_begun;
-pub use cluster::{Link, LinkCounters, Request};
-use cluster::{Requests, Role};
+use cluster::Role;
+pub use cluster::{Link, LinkCounters};
 #[doc(hidden)]
 pub use cluster::{answering_host, forget_lone_founding, founds, setting_names};
-#[doc(hidden)]
-pub use companion::Companion;
-use companion::CompanionCounters;
-pub use companion::StartCompanion as StartShadow;
-#[doc(hidden)]
-pub use companion::StartCompanion;
 #[doc(hidden)]
 pub use current_state::current_state;
 pub use data_loss::CommandLogPast;
@@ -93,7 +87,7 @@ pub use progress::{Progress, per_second};
 use recovery::{ServiceCounters, Services};
 use reload::Reload;
 #[doc(hidden)]
-pub use reload::{PassOn, check_certificates};
+pub use reload::check_certificates;
 pub use restart::{Restart, Resumed, resume_shadow};
 #[doc(hidden)]
 pub use restoring::{MARKET_HALTED, Restored, begin_generation, halted_symbols};
@@ -103,6 +97,10 @@ use rialto_config as config;
 use rialto_config::{Config, ConfigError};
 #[doc(hidden)]
 pub use rialto_consensus::{PeerState, Troubles};
+pub use rialto_control_plane::requests::Request;
+use rialto_control_plane::requests::{Handler, Queue, Task};
+pub use rialto_control_plane::supervisor::StartCompanion as StartShadow;
+use rialto_control_plane::supervisor::{Companion, CompanionCounters, Supervisor};
 use rialto_engine::Engine;
 pub use rialto_event_store::manifest::{REPORTED_FILE, reported_text};
 pub use rialto_event_store::venue_limits;
@@ -207,7 +205,9 @@ pub struct Node {
     commands: Reader,
     events: Reader,
     ready: Vec<ReadyFlag>,
-    operators: Operators,
+    /// Operators' requests.
+    requests: Queue,
+    handler: Option<Handler>,
     /// Whether the node leads; none without a cluster.
     role: Option<Role>,
     /// Whether the node started with a market file, and no trading day has started yet.
@@ -218,14 +218,8 @@ pub struct Node {
     marked_at: Instant,
     /// Whether the logs are in memory only.
     volatile: bool,
-}
-
-/// Operators' requests, which arrive as files next to the control file.
-#[derive(Debug)]
-struct Operators {
-    requests: Requests,
-    /// The directory of the requests' files.
-    directory: PathBuf,
+    /// Last, so that the companions see the end of the logs before they are stopped.
+    supervisor: Supervisor,
 }
 
 impl Node {
@@ -267,7 +261,7 @@ impl Node {
         see(booted.engine.engine());
         let exchange = Exchange::new(config, &mut booted)?;
         let (role, requests, fitness) = match &booted.order {
-            boot::Order::Alone(_) => (None, Requests::default(), SharedFitness::default()),
+            boot::Order::Alone(_) => (None, Queue::default(), SharedFitness::default()),
             boot::Order::Replicated(parts) => {
                 (Some(parts.role.clone()), parts.requests.clone(), parts.peers.fitness.clone())
             }
@@ -275,8 +269,8 @@ impl Node {
         let day_open = booted.engine.engine().day().is_some();
         let mut health = Health::new(config, (fitness, day_open), &mut booted.counters)?;
         let upkeep = UpkeepCounters::new(config, &mut health, &mut booted.counters);
-        let ties = (Reload::new(config, &mut booted, &upkeep), Addresses::open(config)?);
-        let operators = Operators { requests, directory: config.control().directory.clone() };
+        let ties = (Reload::new(&mut booted, &upkeep), Addresses::open(config)?);
+        let supervisor = Supervisor::new(config, &mut booted.counters);
         let served = booted.counters.block("node", &["ready"]);
         let placement = config.placement();
         let placed_threads = in_order_of_stopping(placement);
@@ -343,12 +337,14 @@ impl Node {
             commands,
             events,
             ready: stages.ready,
-            operators,
+            handler: Handler::start(config, &requests),
+            requests,
             role,
             founds,
             proposals: stages.proposals,
             marked_at: Instant::now(),
             volatile,
+            supervisor,
         };
         let start_the_rest = || {
             if behind {
@@ -380,10 +376,14 @@ impl Node {
         Ok(node)
     }
 
-    /// Makes the node's fitness depend on a program that runs beside it.
+    /// Starts the companions of `config`, which was read from `path`. From now on the node admits
+    /// joining hosts, and reads that file again whenever `reload` is set.
     #[doc(hidden)]
-    pub fn watch(&mut self, companion: &Companion) {
-        self.health.watch(companion);
+    pub fn supervise(&mut self, config: &Config, path: &Path, reload: Arc<AtomicBool>) {
+        self.handler.iter().for_each(|handler| handler.admit_hosts(path));
+        self.supervisor.start(config, path);
+        self.supervisor.companions().for_each(|companion| self.health.watch(companion));
+        self.reload.source = Some((reload, path.to_owned()));
     }
 
     /// Starts the background sync of the command log, from the `known` durable position.
@@ -454,12 +454,13 @@ impl Node {
             thread::sleep(STOP_POLL_INTERVAL);
             noted = self.look_after();
         }
-        self.reload.stop_first();
+        self.supervisor.stop_gateways();
         if !self.has_failed() {
             self.hand_over();
         }
         self.addresses.look(false);
         let stopped = stop_in_order(std::mem::take(&mut self.threads));
+        self.handler = None;
         self.latency.close();
         self.devices.look(Nanos::MAX);
         if let Some(retention) = self.retention.take() {
@@ -473,8 +474,6 @@ impl Node {
         }
         self.services.stop();
         let followed = self.background.take().map_or(Ok(()), Background::stop);
-        // The operator whose request ended the node still waits for an answer.
-        self.operators.requests.look(&self.operators.directory);
         let ended = [stopped, followed, noted];
         if ended.iter().any(|end| end.as_ref().is_err_and(NodeError::is_failed_sync)) {
             // The kernel reports a failed sync only once, so it is recorded for the next start.
@@ -500,7 +499,7 @@ impl Node {
         if role.term() == 0 {
             return;
         }
-        self.operators.requests.put(Request::Transfer);
+        self.requests.put(Task::Node(Request::Transfer));
         let given_up = Instant::now() + HAND_OVER_MAX;
         while role.term() != 0 && Instant::now() < given_up {
             thread::sleep(READY_POLL_INTERVAL);

@@ -6,13 +6,13 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use rialto_control_plane::registry::Grant;
 use rialto_engine::Engine;
 use rialto_protocol::types::command::{CommandHeader, PortDefine, SecretReplace};
 use rialto_protocol::types::event::PortDefined;
 use rialto_protocol::types::{
     DisconnectPolicy, FirmCode, Line, OuchVersion, OwnPort, PortKind, PortName, Record as _,
 };
-use rialto_registry::Grant;
 use rialto_runtime::agent::steady_time;
 use rialto_runtime::ring::Producer;
 use zerocopy::FromZeros as _;

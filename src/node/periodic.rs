@@ -10,7 +10,7 @@ use rialto_runtime::log::info;
 
 use super::cluster::Role;
 use super::health::Seen;
-use super::{Node, NodeError, Operators, alone};
+use super::{Node, NodeError, alone};
 
 /// Commands committed after the last record are checked or written again after a failure.
 const MARK_INTERVAL: Duration = Duration::from_secs(1);
@@ -33,7 +33,7 @@ impl Node {
         self.note_days()?;
         let leads = self.role.as_ref().is_none_or(|role| role.term() != 0);
         self.addresses.look(leads);
-        self.reload.look(self.access.as_mut());
+        self.reload.look(self.access.as_mut(), &self.supervisor);
         self.disk.look(leads, &mut self.proposals);
         if let Some(key_ring) = &mut self.key_ring {
             key_ring.look(leads, &mut self.proposals);
@@ -58,16 +58,13 @@ impl Node {
         });
     }
 
-    /// Reads operators' requests. Carries them out if the node is in no cluster; otherwise the
-    /// replica does.
+    /// Carries out operators' requests if the node is in no cluster; otherwise the replica does.
     fn look_at_requests(&mut self) {
-        let Operators { requests, directory } = &self.operators;
-        requests.look(directory);
-        if self.role.is_none()
-            && let Some(request) = requests.take()
+        while self.role.is_none()
+            && let Some((request, responder)) = self.requests.take()
         {
             info!(?request, "operator's request");
-            requests.answer(alone::carry_out(&request, &mut self.proposals));
+            responder.send(alone::carry_out(&request, &mut self.proposals));
         }
     }
 

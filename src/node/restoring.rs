@@ -8,6 +8,7 @@ use std::convert::Infallible;
 
 use rialto_config::Config;
 use rialto_consensus::{Change, Members, NodeId};
+use rialto_control_plane::registry::{Expect, TRANSFERS_BLOCKED, Table};
 use rialto_engine::{ApplyError, Engine};
 use rialto_event_store::{
     Control, ControlFile, Identity, LogKind, Options, Snapshots, Writer, is_blank_log,
@@ -16,7 +17,6 @@ use rialto_protocol::types::command::{CommandHeader, SetPhase};
 use rialto_protocol::types::{
     Cause, FrameChain, FrameHeader, FrameKind, Line, Nanos, Phase, Position, Record as _, SessionId,
 };
-use rialto_registry::{Expect, TRANSFERS_BLOCKED, Table};
 use rialto_runtime::sys::file::{boot_id, is_volatile};
 use zerocopy::FromZeros as _;
 

@@ -6,8 +6,8 @@ use std::process::{self, Command};
 use std::time::Duration;
 use std::{env, fs};
 
-use rialto_admin::programs::API;
 use rialto_client::Credentials;
+use rialto_control_plane::programs::API;
 use rialto_lab::network::{self, Children, ProcessId, Said};
 use rialto_lab::scratch::Scratch;
 use rialto_runtime::sys::file::free_bytes;

@@ -9,4 +9,5 @@ pub mod log;
 pub mod logging;
 pub mod quantile;
 pub mod ring;
+pub mod sync;
 pub mod sys;

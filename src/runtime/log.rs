@@ -51,14 +51,34 @@ pub struct PublicPath {
     length: usize,
 }
 
+/// Beginnings of modules' paths, and of their targets. The first that matches counts. A module that
+/// has moved keeps its released target.
+const PREFIXES: &[(&str, &str)] = &[
+    ("rialto_control_plane::membership::admission", "rialto::admin::venue::steward"),
+    ("rialto_control_plane::registry", "rialto::registry"),
+    ("rialto_control_plane::requests::handler", "rialto::admin::venue::steward"),
+    ("rialto_control_plane::requests::hosts", "rialto::admin::venue::steward"),
+    ("rialto_control_plane::supervisor::process", "rialto::node::companion"),
+    ("rialto_control_plane::supervisor", "rialto::cli::companions"),
+    ("rialto_runtime::", "rialto::"),
+    ("rialto_", "rialto::"),
+];
+
+/// `str::starts_with`, which is not `const`.
+const fn starts_with(text: &str, prefix: &str) -> bool {
+    text.len() >= prefix.len() && text.split_at(prefix.len()).0.eq_ignore_ascii_case(prefix)
+}
+
 impl PublicPath {
-    /// `rialto_node::boot` is `rialto::node::boot`. The modules of this crate are directly below
-    /// `rialto`.
+    /// `rialto_node::boot` is `rialto::node::boot`.
     #[must_use]
     pub const fn of(module: &str) -> Self {
-        let is_ours = matches!(module.as_bytes(), [_, _, _, _, _, _, _, b'r', b'u', b'n', ..]);
-        let prefix = if is_ours { "rialto_runtime::" } else { "rialto_" };
-        Self { bytes: [0; 96], length: 0 }.with("rialto::").with(module.split_at(prefix.len()).1)
+        let mut at = 0;
+        while !starts_with(module, PREFIXES[at].0) {
+            at += 1;
+        }
+        let (prefix, public) = PREFIXES[at];
+        Self { bytes: [0; 96], length: 0 }.with(public).with(module.split_at(prefix.len()).1)
     }
 
     const fn with(mut self, text: &str) -> Self {
@@ -91,6 +111,8 @@ mod tests {
             ("rialto_gateway", "rialto::gateway"),
             ("rialto_market_data::recovery::requests", "rialto::market_data::recovery::requests"),
             ("rialto_runtime::agent::runner", "rialto::agent::runner"),
+            ("rialto_control_plane::supervisor::process", "rialto::node::companion"),
+            ("rialto_control_plane::supervisor::rights", "rialto::cli::companions::rights"),
         ] {
             assert_eq!(PublicPath::of(module).as_str(), target);
         }

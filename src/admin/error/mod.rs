@@ -266,6 +266,17 @@ pub enum CliError {
     Io(#[from] std::io::Error),
 }
 
+#[doc(hidden)]
+impl From<rialto_control_plane::Error> for CliError {
+    fn from(error: rialto_control_plane::Error) -> Self {
+        match error {
+            rialto_control_plane::Error::Client(error) => Self::Client(error),
+            rialto_control_plane::Error::Config(error) => Self::Config(error),
+            error => Self::Io(error.into()),
+        }
+    }
+}
+
 fn leader_text(leader: Option<(u32, SocketAddrV4)>) -> String {
     match leader {
         Some((host, address)) => {

@@ -13,7 +13,7 @@ use rialto_protocol::types::event::AnyEvent;
 use super::calendar;
 use super::operator::{Answer, Operator};
 use super::secret::Handover;
-use crate::{CliError, venue};
+use crate::CliError;
 
 /// The files to compare.
 #[derive(Debug, clap::Args)]
@@ -43,7 +43,7 @@ pub(super) struct Args {
 /// Prints what the market file would change.
 pub(super) fn plan(files: &Files) -> Result<(), CliError> {
     let (plan, calendar) =
-        make_plan(&venue::load_to_read(files.config.as_deref())?, &files.market)?;
+        make_plan(&super::operator::load_to_read(files.config.as_deref())?, &files.market)?;
     let dates = calendar.as_ref().map_or(&[][..], |calendar| &calendar.lines);
     for line in dates {
         println!("{line}");

@@ -7,10 +7,13 @@ use std::time::Duration;
 use rialto_client::SessionClient;
 use rialto_config::market::{Defined, Market, TradingCalendar};
 use rialto_config::{Config, Zone};
+use rialto_control_plane::operator;
+use rialto_control_plane::registry::{
+    Expect, Grant, Registry, RegistryError, Table, Write, Writer,
+};
 use rialto_protocol::types::command::Calendar;
 use rialto_protocol::types::event::{CalendarSet, Event};
 use rialto_protocol::types::{Date, Line, Nanos, Record as _, SessionId};
-use rialto_registry::{Expect, Grant, Registry, RegistryError, Table, Write, Writer};
 use zerocopy::FromZeros as _;
 
 use super::day;
@@ -90,7 +93,7 @@ impl Change {
 
     pub(super) fn apply(&self, config: &Config) -> Result<(), CliError> {
         let grant = Grant::operator(config).map_err(io::Error::other)?;
-        let mut writer = Writer::new(crate::venue::leader_admin(config)?, grant);
+        let mut writer = Writer::new(operator::leader_admin(config)?, grant);
         writer.write(&write(self.wanted.as_ref())).map_err(io::Error::other)?;
         Ok(())
     }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use rialto_client::{ClientError, Credentials, Heard, Incoming, SessionClient};
 use rialto_config::{Config, default_path};
+use rialto_control_plane::{Error, operator};
 use rialto_protocol::types::command::{AdminHeader, AnyCommand};
 use rialto_protocol::types::event::{AnyEvent, Event};
 use rialto_protocol::types::{
@@ -18,7 +19,7 @@ use rialto_protocol::wire::inquiry::Question;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::CounterReader;
 
-use crate::{CliError, secret_in, venue};
+use crate::{CliError, secret_in};
 
 /// The node's administrative address if neither an option nor a configuration gives it.
 const ADMIN_DEFAULT: SocketAddr = SocketAddr::V4(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 9_002));
@@ -86,7 +87,7 @@ impl Operator {
     pub(super) fn current_config(&self) -> Result<Config, CliError> {
         let config = self.config()?;
         if self.admin.is_none() {
-            venue::catch_up(&config)?;
+            operator::catch_up(&config)?;
         }
         Ok(config)
     }
@@ -103,12 +104,12 @@ impl Operator {
         sequence: u64,
     ) -> Result<SessionClient, CliError> {
         let Some(port) = &self.port else {
-            let config = venue::load(self.config.as_deref())?;
+            let config = operator::load(self.config.as_deref())?;
             if config.venue().is_none() {
                 let why = "--port and --secrets are required, because this node is no venue";
                 return Err(io::Error::other(why).into());
             }
-            return venue::operator(&config);
+            return Ok(operator::login(&config)?);
         };
         let config = match &self.config {
             Some(path) => Some(Config::load(path)?),
@@ -127,7 +128,7 @@ impl Operator {
         let login = |at| SessionClient::login(at, credentials, session, sequence, ANSWER_TIMEOUT);
         match config.filter(|_| self.admin.is_none()) {
             Some(config) if config.venue().is_some() => {
-                venue::at_leader(&config, |leader| Ok(login(leader)?))
+                Ok(operator::login_with(&config, |leader| Ok(login(leader)?))?)
             }
             Some(config) => login(admin).map_err(|error| nobody_leads_here(&config, error)),
             None => Ok(login(admin)?),
@@ -138,6 +139,16 @@ impl Operator {
     pub(super) fn requests(&self) -> Requests {
         self.request.map_or_else(Requests::by_clock, Requests::from)
     }
+}
+
+/// Loads the configuration for a command that only reads the logs, also of a node that does not
+/// run. Waits for a follower to catch up, and warns if it cannot.
+pub(super) fn load_to_read(flag: Option<&Path>) -> Result<Config, CliError> {
+    let config = operator::load(flag)?;
+    if let Err(Error::NoLeader | Error::Lags) = operator::catch_up(&config) {
+        eprintln!("this host hears no leader or lags behind it, so its logs may be out of date");
+    }
+    Ok(config)
 }
 
 /// Replaces a connection error by one that names the leader, if this node follows another.

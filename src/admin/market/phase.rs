@@ -1,5 +1,6 @@
 //! `rialto market halt`, `resume` and `phase`: an operator's changes of phase outside the calendar.
 
+use rialto_control_plane::operator;
 use rialto_protocol::types::command::{CommandHeader, Halt, Resume, SetPhase};
 use rialto_protocol::types::{Nanos, Phase, Record, SessionId, Symbol};
 use zerocopy::FromZeros as _;
@@ -74,7 +75,7 @@ pub fn resume_each<'a>(
     symbols: impl Iterator<Item = &'a str>,
     auction_ms: u32,
 ) -> Result<(), CliError> {
-    let (mut session, mut requests) = (crate::venue::operator(config)?, Requests::by_clock());
+    let (mut session, mut requests) = (operator::login(config)?, Requests::by_clock());
     for symbol in symbols.filter_map(Symbol::new) {
         let header = CommandHeader::internal::<Resume>(Nanos::ZERO);
         let resume =

@@ -18,7 +18,7 @@ use rialto_protocol::types::{
 use serde_json::{Value, json};
 
 use crate::units::{show_moment, show_price};
-use crate::{CliError, quiet_end, venue};
+use crate::{CliError, quiet_end};
 
 /// Arguments of `rialto market show`.
 #[derive(Debug, clap::Args)]
@@ -32,7 +32,7 @@ pub(super) struct Args {
 }
 
 pub(super) fn show(args: &Args) -> Result<(), CliError> {
-    let config = venue::load_to_read(args.config.as_deref())?;
+    let config = super::operator::load_to_read(args.config.as_deref())?;
     let engine = current_state(&config)?;
     let mut commands = Reader::open(&config.logs().commands())?;
     let mut out = io::stdout().lock();

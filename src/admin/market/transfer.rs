@@ -3,6 +3,7 @@
 
 use rialto_config::market::Defined;
 use rialto_config::{Config, decimal};
+use rialto_control_plane::operator;
 use rialto_protocol::types::command::{CommandHeader, Transfer};
 use rialto_protocol::types::event::AccountDefined;
 use rialto_protocol::types::{
@@ -12,7 +13,7 @@ use zerocopy::FromZeros as _;
 
 use super::apply::read_defined;
 use super::operator::{Answer, Operator, Requests};
-use crate::{CliError, venue};
+use crate::CliError;
 
 /// Arguments of `rialto market deposit` and `withdraw`.
 #[derive(Debug, clap::Args)]
@@ -67,7 +68,7 @@ pub(super) fn transfer(args: &Args, way: Way) -> Result<(), CliError> {
 /// # Errors
 /// The leader cannot be reached, or does not answer.
 pub fn use_up_references(config: &Config, references: &[u64]) -> Result<(), CliError> {
-    let (mut session, mut requests) = (venue::operator(config)?, Requests::by_clock());
+    let (mut session, mut requests) = (operator::login(config)?, Requests::by_clock());
     for &reference in references {
         let header = CommandHeader::internal::<Transfer>(Nanos::ZERO);
         let command = Transfer { header, reference, ..Transfer::new_zeroed() };

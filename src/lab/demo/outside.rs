@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
-use rialto_admin::programs::REPORTER;
+use rialto_control_plane::programs::REPORTER;
 use rialto_runtime::sys::{file, process};
 
 use super::{Args, DemoError, SHORT, page};

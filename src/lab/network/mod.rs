@@ -26,9 +26,9 @@ use std::{env, thread};
 
 pub use children::{Children, ProcessId, Said};
 pub use rialto_admin::error::LabError;
-use rialto_admin::programs::BENCH;
 use rialto_client::Credentials;
 use rialto_config::secrets::PortSecrets;
+use rialto_control_plane::programs::BENCH;
 use rialto_protocol::types::PortName;
 use signal_hook::consts::{SIGINT, SIGTERM};
 

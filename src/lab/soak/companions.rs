@@ -11,7 +11,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use rialto_admin::CliError;
-use rialto_admin::programs::{API, REPORTER};
+use rialto_control_plane::programs::{API, REPORTER};
 use serde_json::Value;
 
 use crate::network::cluster::SOON;

@@ -7,6 +7,7 @@ use rialto_consensus as consensus;
 use rialto_consensus::{
     CommandLog, FrameLog as _, Members, Moment, NodeId, STAGING_BYTES_MAX, Settings, Timing,
 };
+use rialto_control_plane::requests::Queue;
 use rialto_engine::{EngineAgent, EngineCounters, EngineGauges, FastPathCounters, VERSION_MAX};
 use rialto_event_store::{
     Control, Durability, Landmark, LogKind, MEMBERS_MAX, MemberRecord, Options, SnapshotMark,
@@ -24,7 +25,7 @@ use super::identity::{Evidence, Life, life};
 use super::images::NodeImages;
 use super::installing::{install, remove_taken};
 use super::peers::Peers;
-use super::{ConsensusNode, KeptControl, ReplicaParts, Requests, Role, link};
+use super::{ConsensusNode, KeptControl, ReplicaParts, Role, link};
 use crate::boot::{
     Booted, Order, TERM_GRACE_MS, books_to, check_place, first_commands, index_seed, is_near,
     landmarks, open_events, open_kept_events, open_log, say_opened, set_aside,
@@ -165,7 +166,7 @@ pub(crate) fn boot(
             link,
             heap: HeapReserve::new(config.prefaults()),
             role: Role::default(),
-            requests: Requests::default(),
+            requests: Queue::default(),
             peers: Peers::new(config, cluster, &mut counters),
             market,
             again,

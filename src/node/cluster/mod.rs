@@ -25,8 +25,6 @@ pub use link::{Link, LinkCounters};
 #[cfg(test)]
 pub(super) use peers::PeerCounters;
 pub(super) use replica::{Replica, ReplicaCounters, ReplicaParts};
-pub use requests::Request;
-pub(super) use requests::{Answer, Requests, Task};
 use rialto_consensus as consensus;
 use rialto_consensus::{CommandLog, ControlState, Members, NodeId, StoreFailure};
 use rialto_event_store::Control;

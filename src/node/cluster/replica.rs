@@ -2,12 +2,13 @@
 //! while the node leads, it has waiting commands ordered by consensus. Commands are applied only
 //! after they are committed.
 
-use std::collections::BTreeSet;
+use std::collections::VecDeque;
 use std::fmt;
 
-use rialto_consensus::{FrameLog as _, Moment, Place, Refused, Sample};
+use rialto_consensus::{FrameLog as _, Moment, Sample};
+use rialto_control_plane::requests::Queue;
 use rialto_engine::VERSION_MAX;
-use rialto_protocol::types::command::{ActivateVersion, CommandHeader, StateHash, TermStart};
+use rialto_protocol::types::command::{CommandHeader, StateHash, TermStart};
 use rialto_protocol::types::{Line, Nanos, Record as _};
 use rialto_runtime::agent::{
     Agent, AgentError, Alarm, SystemClock, Tracer, WorkResult, steady_time,
@@ -19,19 +20,10 @@ use zerocopy::FromZeros as _;
 
 use super::heap::HeapReserve;
 use super::peers::Peers;
-use super::requests::{Answer, Task};
-use super::{ConsensusNode, Link, Request, Requests, Role};
+use super::requests::{Context, Pending, SURVEY_INTERVAL};
+use super::{ConsensusNode, Link, Role};
 use crate::boot::lowered;
 use crate::sequencer::{FRAMES_PER_CYCLE_MAX, Intake, is_tick_due};
-
-/// Before a quorum is given up, the other hosts are asked for their state at this interval, and for
-/// this time: several election timeouts in ordinary configurations.
-const SURVEY_INTERVAL: Nanos = Nanos::from_millis(100);
-const SURVEY_TIME: Nanos = Nanos::from_secs(2);
-/// How long the other hosts have to report their state to an operator.
-const PEERS_TIME: Nanos = Nanos::from_millis(250);
-/// How long an operator waits to hear that the host that it named leads.
-const TRANSFER_TIME: Nanos = Nanos::from_secs(20);
 
 /// Longest time in which a leader without new commands proposes nothing. Each of its frames makes
 /// the others confirm that it leads; each confirmation lets it keep the service address for three
@@ -52,7 +44,7 @@ pub(crate) struct ReplicaParts {
     /// Tells the stages whether the node leads.
     pub(crate) role: Role,
     /// Operators' requests.
-    pub(crate) requests: Requests,
+    pub(crate) requests: Queue,
     /// The health of this node and of the others.
     pub(crate) peers: Peers,
     /// The first commands of an empty log; empty if another node has founded the cluster.
@@ -79,13 +71,9 @@ pub(crate) struct Replica {
     alarm: Alarm,
     /// Hashes of the engine's state.
     samples: Consumer,
-    /// An operator's request to give up the quorum, while it is being carried out.
-    recovery: Option<Recovery>,
-    /// When the other hosts were asked for their state, for an operator who waits for it.
-    asked_peers: Option<Nanos>,
+    /// Operators' requests that wait for their outcome.
+    pending: VecDeque<Pending>,
     asked_versions: Nanos,
-    /// The host that an operator wants to lead, and since when, until the operator has the answer.
-    transfer: Option<(u32, Nanos)>,
     /// The term that this node leads; 0 = it follows.
     term: u32,
     message: Vec<u8>,
@@ -94,14 +82,6 @@ pub(crate) struct Replica {
     published: CounterBlock,
     /// For the counters of the link.
     moved: CounterBlock,
-}
-
-/// A request to continue without the quorum.
-#[derive(Debug)]
-struct Recovery {
-    lost: BTreeSet<u32>,
-    begun: Nanos,
-    asked: Nanos,
 }
 
 counter_set! {
@@ -182,10 +162,8 @@ impl Replica {
             system: SystemClock::default(),
             alarm,
             samples,
-            recovery: None,
-            asked_peers: None,
+            pending: VecDeque::new(),
             asked_versions: Nanos::ZERO,
-            transfer: None,
             term: 0,
             message: Vec::new(),
             tracer: Tracer::default(),
@@ -234,59 +212,22 @@ impl Replica {
 
     /// Carries out an operator's request, and answers pending ones.
     fn obey(&mut self, now: Moment) -> Result<(), AgentError> {
-        if let Some(request) = self.parts.requests.take() {
+        let new = self.parts.requests.take();
+        if new.is_none() && self.pending.is_empty() {
+            return Ok(());
+        }
+        let leader = self.leader(now.monotonic);
+        let Self { parts: ReplicaParts { node, link, .. }, intake, pending, .. } = self;
+        let mut context = Context { node, link, intake, leader, now };
+        if let Some((request, responder)) = new {
             info!(?request, "operator's request");
-            // The answer to an earlier request would go to the operator of this one.
-            (self.transfer, self.asked_peers) = (None, None);
-            let answer = match request {
-                Task::Request(request) => self.carry_out(request, now)?,
-                Task::TransferTo { host } => self.transfer_to(host, now.monotonic),
-            };
-            if let Some(answer) = answer {
-                self.parts.requests.answer(answer);
-            }
+            pending.extend(context.begin(request, responder)?);
         }
-        if let Some(answer) = self.transfer.and_then(|asked| self.transferred(asked, now)) {
-            self.transfer = None;
-            self.parts.requests.answer(answer);
+        // One in each cycle, so that many monitors do not make a cycle longer.
+        if let Some(oldest) = pending.pop_front() {
+            pending.extend(context.resume(oldest)?);
         }
-        if let Some(asked) = self.asked_peers
-            && now.monotonic.since(asked) >= PEERS_TIME
-        {
-            self.asked_peers = None;
-            let peers = serde_json::to_string(&self.parts.node.peers(now));
-            self.parts.requests.answer(peers.map_err(|error| error.to_string()));
-        }
-        self.recover_quorum(now)
-    }
-
-    /// Begins to hand over to `host`. Returns no answer if that has begun.
-    fn transfer_to(&mut self, host: u32, now: Nanos) -> Option<Answer> {
-        let leader = self.leader(now);
-        if leader == Some(host) {
-            return Some(Ok(format!("host {host} leads already")));
-        }
-        if let Some(leader) = leader.filter(|_| self.term == 0) {
-            return Some(Err(format!("this node does not lead: ask host {leader}")));
-        }
-        let refused = self.parts.node.hand_over_to(now, host).err();
-        self.transfer = refused.is_none().then_some((host, now));
-        refused.map(|refused| Err(refused.to_string()))
-    }
-
-    /// The outcome of the hand-over to `host`, once it is known.
-    fn transferred(&self, (host, begun): (u32, Nanos), now: Moment) -> Option<Answer> {
-        let node = &self.parts.node;
-        let has_ended = node.is_serving() || !node.is_leader();
-        match node.leader().filter(|_| has_ended).map(|leader| leader.host) {
-            Some(leader) if leader == host => Some(Ok(format!("host {host} leads"))),
-            Some(leader) => {
-                Some(Err(format!("host {host} did not take over: host {leader} leads")))
-            }
-            None => (now.monotonic.since(begun) >= TRANSFER_TIME).then(|| {
-                Err(format!("host {host} has not taken over yet: see `rialto cluster status`"))
-            }),
-        }
+        Ok(())
     }
 
     /// The host that leads: one that this node still hears, or its own once it serves.
@@ -294,74 +235,6 @@ impl Replica {
         let node = &self.parts.node;
         let waits = node.is_leader() && self.term == 0;
         node.stand(now).hears.filter(|_| !waits).map(|leader| leader.host)
-    }
-
-    /// Carries out a request. Returns no answer if it takes longer; the answer then follows.
-    fn carry_out(&mut self, request: Request, now: Moment) -> Result<Option<Answer>, AgentError> {
-        let ReplicaParts { node, link, .. } = &mut self.parts;
-        let refused = |refused: Refused| refused.to_string();
-        Ok(Some(match request {
-            Request::Promote => {
-                let called = node.campaign(now, link)?.map_err(refused);
-                called.map(|()| "the node calls an election".to_owned())
-            }
-            Request::Transfer => match node.hand_over() {
-                Some(to) => Ok(format!("the node hands over to node {to}")),
-                None => Err("this node does not lead, or no other node votes".to_owned()),
-            },
-            Request::Add { host, address, votes } => {
-                let reached = link.reach(host, address).map_err(|error| error.to_string());
-                let expected = reached
-                    .and_then(|()| node.expect(host, Place { address, votes }).map_err(refused));
-                expected.map(|()| format!("host {host} will join as soon as its node is started"))
-            }
-            Request::Remove { host } => {
-                let dismissed = node.dismiss(now, host, link)?.map_err(refused);
-                dismissed.map(|()| format!("host {host} was removed: stop its node"))
-            }
-            Request::Activate { version } => {
-                node.may_activate(now, version).map_err(refused).map(|()| {
-                    let header = CommandHeader::internal::<ActivateVersion>(now.wall);
-                    let activate =
-                        ActivateVersion { header, version, ..ActivateVersion::new_zeroed() };
-                    self.intake.put_next(activate.lines());
-                    format!("all nodes use version {version} of the rules from now on")
-                })
-            }
-            Request::Peers => {
-                node.survey(link);
-                self.asked_peers = Some(now.monotonic);
-                return Ok(None);
-            }
-            Request::RecoverQuorum { lost } => {
-                self.recovery = Some(Recovery { lost, begun: now.monotonic, asked: Nanos::ZERO });
-                return Ok(None);
-            }
-        }))
-    }
-
-    /// Collects the state of the other hosts for a while, and then continues without the quorum,
-    /// unless a quorum is still possible.
-    fn recover_quorum(&mut self, now: Moment) -> Result<(), AgentError> {
-        let Self { parts: ReplicaParts { node, link, requests, .. }, recovery, .. } = self;
-        let Some(Recovery { lost, begun, asked }) = recovery else { return Ok(()) };
-        if now.monotonic.since(*asked) >= SURVEY_INTERVAL {
-            *asked = now.monotonic;
-            node.survey(link);
-        }
-        if now.monotonic.since(*begun) < SURVEY_TIME {
-            return Ok(());
-        }
-        let done = node.give_up_quorum(now, lost);
-        *recovery = None;
-        match done {
-            Ok(refused) => requests.answer(Err(refused.to_string())),
-            Err(done) => {
-                requests.answer(Ok(done.to_string()));
-                return Err(done.into());
-            }
-        }
-        Ok(())
     }
 
     /// Until it has written the market, a founder asks all hosts which version they support.

@@ -1,235 +1,169 @@
-//! Operators' requests to a node of a cluster. Followers accept no connections, so a request is a
-//! file next to the control file; the node reads it, and writes the answer to another file.
+//! Carries out operators' requests on a node of a cluster. Some take many duty cycles; any number
+//! of those can wait at once.
 
 use std::collections::BTreeSet;
-use std::net::SocketAddrV4;
-use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::{Duration, Instant};
-use std::{fs, io, process, thread};
 
-use serde::{Deserialize, Serialize};
+use rialto_consensus::{Moment, NodeFailure, NotHandedOver, Place, Refused};
+use rialto_control_plane::requests::{Reply, Request, Responder, Task};
+use rialto_control_plane::{Cause, Refusal};
+use rialto_protocol::types::command::{ActivateVersion, CommandHeader};
+use rialto_protocol::types::{Nanos, Record as _};
+use rialto_runtime::agent::AgentError;
+use zerocopy::FromZeros as _;
 
-/// A request to a node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Request {
-    /// Call an election now, because the leader has failed and the cluster leaves elections to
-    /// operators.
-    Promote,
-    /// Hand leadership over to a node that has the whole log.
-    Transfer,
-    /// Add a host to the cluster.
-    Add {
-        /// The host's number.
-        host: u32,
-        /// The address where it receives messages of the cluster.
-        address: SocketAddrV4,
-        /// Whether the host will vote.
-        votes: bool,
-    },
-    /// Remove a host permanently.
-    Remove {
-        /// The host's number.
-        host: u32,
-    },
-    /// Switch all nodes to a version of the rules.
-    Activate {
-        /// The version.
-        version: u32,
-    },
-    /// Report the state of the other hosts as a JSON list.
+use super::{ConsensusNode, Link};
+use crate::sequencer::Intake;
+
+/// Before a quorum is given up, the other hosts are asked for their state at this interval, and for
+/// this time: several election timeouts in ordinary configurations.
+pub(super) const SURVEY_INTERVAL: Nanos = Nanos::from_millis(100);
+const SURVEY_TIME: Nanos = Nanos::from_secs(2);
+/// How long the other hosts have to report their state to an operator.
+const PEERS_TIME: Nanos = Nanos::from_millis(250);
+/// How long an operator waits to hear that the host that it named leads.
+const TRANSFER_TIME: Nanos = Nanos::from_secs(20);
+
+/// The parts of the replica that requests act on, in one duty cycle.
+pub(super) struct Context<'a> {
+    pub(super) node: &'a mut ConsensusNode,
+    pub(super) link: &'a mut Box<dyn Link>,
+    pub(super) intake: &'a mut Intake,
+    /// The host that leads: one that this node hears, or its own once it serves.
+    pub(super) leader: Option<u32>,
+    pub(super) now: Moment,
+}
+
+/// A request that has begun and has no answer yet.
+pub(super) struct Pending {
+    awaited: Awaited,
+    begun: Nanos,
+    responder: Responder,
+}
+
+enum Awaited {
+    /// The state of the other hosts.
     Peers,
-    /// Continue without a quorum that is permanently lost.
-    RecoverQuorum {
-        /// Hosts that are lost with their logs.
-        lost: BTreeSet<u32>,
-    },
+    /// That this host leads.
+    Leader(u32),
+    /// The end of the survey after which the quorum is given up.
+    Survey { lost: BTreeSet<u32>, asked: Nanos },
 }
 
-/// Everything that a node can be asked. [`Request`] is released, so further requests are here.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Task {
-    /// Hand leadership over to this host, and answer when it leads.
-    TransferTo { host: u32 },
-    #[serde(untagged)]
-    Request(Request),
-}
-
-/// The answer for the operator: what happens now, or why the request is refused.
-#[doc(hidden)]
-pub(crate) type Answer = Result<String, String>;
-
-const NAME: &str = "request";
-/// A node reads requests every few milliseconds; some answers need a survey of the other hosts.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(30);
-const TAKEN_WITHIN: Duration = Duration::from_secs(5);
-const LOOK_INTERVAL: Duration = Duration::from_millis(5);
-
-/// The contents of a request's file.
-#[derive(Debug, Serialize, Deserialize)]
-struct Asked {
-    /// The suffix of the answer's file name.
-    token: String,
-    request: Task,
-}
-
-impl Request {
-    /// Sends the request to the node whose control file is in `directory`, and waits for the
-    /// answer.
-    ///
-    /// # Errors
-    /// A file error, no running node, or the node's refusal.
-    pub fn ask(self, directory: &Path) -> io::Result<String> {
-        Task::Request(self).ask(directory)
-    }
-
-    /// As [`Request::ask`] for [`Request::Transfer`], but to `host`, and waits until that leads.
-    ///
-    /// # Errors
-    /// As [`Request::ask`].
-    #[doc(hidden)]
-    pub fn transfer_to(host: u32, directory: &Path) -> io::Result<String> {
-        Task::TransferTo { host }.ask(directory)
-    }
-}
-
-impl Task {
-    fn ask(self, directory: &Path) -> io::Result<String> {
-        let token = process::id().to_string();
-        let (path, answer) = (directory.join(NAME), directory.join(answer_name(&token)));
-        let unfinished = directory.join("request.new");
-        let asked = Asked { token, request: self };
-        fs::write(&unfinished, serde_json::to_vec(&asked)?)?;
-        let _ = fs::remove_file(&answer);
-        fs::rename(&unfinished, &path)?;
-        let begun = Instant::now();
-        loop {
-            if let Ok(text) = fs::read(&answer) {
-                let _ = fs::remove_file(&answer);
-                return serde_json::from_slice::<Answer>(&text)?.map_err(io::Error::other);
+impl Context<'_> {
+    /// Carries out a request and answers it, or begins it.
+    pub(super) fn begin(
+        &mut self,
+        task: Task,
+        responder: Responder,
+    ) -> Result<Option<Pending>, AgentError> {
+        let Self { node, link, intake, leader, now } = self;
+        let (link, now) = (&mut **link, *now);
+        let wait =
+            |awaited, responder| Ok(Some(Pending { awaited, begun: now.monotonic, responder }));
+        let reply = match task {
+            Task::TransferTo(host) => match *leader {
+                Some(leader) if leader == host => Ok(format!("host {host} leads already")),
+                Some(leader) if leader != node.id().host => {
+                    let text = format!("this node does not lead: ask host {leader}");
+                    Err(Refusal::new(Cause::NotLeader, text))
+                }
+                _ => match node.hand_over_to(now.monotonic, host) {
+                    Ok(()) => return wait(Awaited::Leader(host), responder),
+                    Err(why @ NotHandedOver::NotLeading) => {
+                        Err(Refusal::new(Cause::NotLeader, why))
+                    }
+                    Err(why) => Err(Refusal::other(why)),
+                },
+            },
+            Task::Node(Request::Promote) => {
+                let called = node.campaign(now, link)?.map_err(refusal);
+                called.map(|()| "the node calls an election".to_owned())
             }
-            let timed_out = |why| Err(io::Error::new(io::ErrorKind::TimedOut, why));
-            if path.exists() && begun.elapsed() > TAKEN_WITHIN {
-                let _ = fs::remove_file(&path);
-                return timed_out("no node is running there");
+            Task::Node(Request::Transfer) => {
+                let text = "this node does not lead, or no other node votes";
+                let to = node.hand_over().ok_or_else(|| Refusal::new(Cause::NotLeader, text));
+                to.map(|to| format!("the node hands over to node {to}"))
             }
-            if begun.elapsed() > ANSWERED_WITHIN {
-                return timed_out("the node has not answered");
+            Task::Node(Request::Add { host, address, votes }) => {
+                let reached = link.reach(host, address).map_err(Refusal::other);
+                let expected = reached
+                    .and_then(|()| node.expect(host, Place { address, votes }).map_err(refusal));
+                expected.map(|()| format!("host {host} will join as soon as its node is started"))
             }
-            thread::sleep(LOOK_INTERVAL);
-        }
-    }
-}
-
-fn answer_name(token: &str) -> String {
-    format!("answer.{token}")
-}
-
-/// Passes requests and answers between their files, or the node itself, and the replica.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Requests(Arc<Desk>);
-
-#[derive(Debug, Default)]
-struct Desk {
-    /// Whether there is a new request. A duty cycle checks only this flag.
-    is_asked: AtomicBool,
-    papers: Mutex<Papers>,
-}
-
-#[derive(Debug, Default)]
-struct Papers {
-    request: Option<Task>,
-    /// The suffix of the file name that the answer gets.
-    token: Option<String>,
-    answer: Option<Answer>,
-}
-
-impl Requests {
-    /// Makes a request of the node itself. Replaces a request that was not taken yet; the answer is
-    /// dropped.
-    pub(crate) fn put(&self, request: Request) {
-        let mut papers = self.lock();
-        (papers.request, papers.token, papers.answer) = (Some(Task::Request(request)), None, None);
-        self.0.is_asked.store(true, Ordering::Release);
-    }
-
-    /// Writes a pending answer to its file, and reads a new request from its file.
-    pub(crate) fn look(&self, directory: &Path) {
-        let mut papers = self.lock();
-        if let Some(answer) = papers.answer.take()
-            && let Some(token) = papers.token.take()
-            && let Ok(text) = serde_json::to_vec(&answer)
-        {
-            let unfinished = directory.join("answer.new");
-            let written = fs::write(&unfinished, text);
-            drop(
-                written.and_then(|()| fs::rename(unfinished, directory.join(answer_name(&token)))),
-            );
-        }
-        let path = directory.join(NAME);
-        let Ok(text) = fs::read(&path) else { return };
-        let _ = fs::remove_file(&path);
-        if let Ok(Asked { token, request }) = serde_json::from_slice(&text) {
-            (papers.request, papers.token, papers.answer) = (Some(request), Some(token), None);
-            self.0.is_asked.store(true, Ordering::Release);
-        }
-    }
-
-    /// Returns the new request, if there is one.
-    pub(crate) fn take(&self) -> Option<Task> {
-        if !self.0.is_asked.swap(false, Ordering::Acquire) {
-            return None;
-        }
-        self.lock().request.take()
-    }
-
-    /// Answers the request that was taken last.
-    pub(crate) fn answer(&self, answer: Answer) {
-        self.lock().answer = Some(answer);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Papers> {
-        self.0.papers.lock().expect("a panic ends the process")
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn released_requests_keep_the_text_that_an_earlier_node_reads() {
-        for (request, text) in [
-            (Request::Transfer, r#""Transfer""#),
-            (Request::Remove { host: 3 }, r#"{"Remove":{"host":3}}"#),
-            (Request::RecoverQuorum { lost: [2].into() }, r#"{"RecoverQuorum":{"lost":[2]}}"#),
-        ] {
-            let task = Task::Request(request);
-            assert_eq!(serde_json::to_string(&task).unwrap(), text);
-            assert_eq!(serde_json::from_str::<Task>(text).unwrap(), task);
-        }
-    }
-
-    #[test]
-    fn a_request_is_taken_once_and_answered() {
-        let scratch = tempfile::tempdir().unwrap();
-        let directory = scratch.path();
-        let requests = Requests::default();
-        let place = directory.to_owned();
-        let asked = thread::spawn(move || Request::Remove { host: 3 }.ask(&place));
-        let mut answered = false;
-        while !asked.is_finished() {
-            requests.look(directory);
-            if let Some(request) = requests.take() {
-                assert_eq!(request, Task::Request(Request::Remove { host: 3 }));
-                assert!(!answered && requests.take().is_none());
-                requests.answer(Err("host 3 is no member".to_owned()));
-                answered = true;
+            Task::Node(Request::Remove { host }) => {
+                let dismissed = node.dismiss(now, host, link)?.map_err(refusal);
+                dismissed.map(|()| format!("host {host} was removed: stop its node"))
             }
-            thread::sleep(Duration::from_millis(1));
-        }
-        let error = asked.join().unwrap().unwrap_err();
-        assert_eq!(error.to_string(), "host 3 is no member");
+            Task::Node(Request::Activate { version }) => {
+                node.may_activate(now, version).map_err(refusal).map(|()| {
+                    let header = CommandHeader::internal::<ActivateVersion>(now.wall);
+                    let activate =
+                        ActivateVersion { header, version, ..ActivateVersion::new_zeroed() };
+                    intake.put_next(activate.lines());
+                    format!("all nodes use version {version} of the rules from now on")
+                })
+            }
+            Task::Node(Request::Peers) => {
+                node.survey(link);
+                return wait(Awaited::Peers, responder);
+            }
+            Task::Node(Request::RecoverQuorum { lost }) => {
+                return wait(Awaited::Survey { lost, asked: Nanos::ZERO }, responder);
+            }
+        };
+        responder.send(reply);
+        Ok(None)
     }
+
+    /// Answers a request if its outcome is known, and returns it otherwise.
+    pub(super) fn resume(&mut self, mut pending: Pending) -> Result<Option<Pending>, AgentError> {
+        let (now, waited) = (self.now, self.now.monotonic.since(pending.begun));
+        let reply = match &mut pending.awaited {
+            Awaited::Peers => (waited >= PEERS_TIME)
+                .then(|| serde_json::to_string(&self.node.peers(now)).map_err(Refusal::other)),
+            Awaited::Leader(host) => self.transferred(*host, waited),
+            Awaited::Survey { asked, .. } if waited < SURVEY_TIME => {
+                if now.monotonic.since(*asked) >= SURVEY_INTERVAL {
+                    *asked = now.monotonic;
+                    self.node.survey(self.link);
+                }
+                None
+            }
+            Awaited::Survey { lost, .. } => match self.node.give_up_quorum(now, lost) {
+                Ok(refused) => Some(Err(Refusal::other(refused))),
+                // Success ends the stage too: the node starts again as a new incarnation.
+                Err(end) => {
+                    pending.responder.send(match end {
+                        NodeFailure::Refounded { .. } => Ok(end.to_string()),
+                        _ => Err(Refusal::other(&end)),
+                    });
+                    return Err(end.into());
+                }
+            },
+        };
+        let Some(reply) = reply else { return Ok(Some(pending)) };
+        pending.responder.send(reply);
+        Ok(None)
+    }
+
+    /// The outcome of the hand-over to `host`, once it is known.
+    fn transferred(&self, host: u32, waited: Nanos) -> Option<Reply> {
+        let has_ended = self.node.is_serving() || !self.node.is_leader();
+        let text = match self.node.leader().filter(|_| has_ended).map(|leader| leader.host) {
+            Some(leader) if leader == host => return Some(Ok(format!("host {host} leads"))),
+            Some(leader) => format!("host {host} did not take over: host {leader} leads"),
+            None if waited < TRANSFER_TIME => return None,
+            None => format!("host {host} has not taken over yet: see `rialto cluster status`"),
+        };
+        Some(Err(Refusal::other(text)))
+    }
+}
+
+fn refusal(refused: Refused) -> Refusal {
+    let cause = match refused {
+        Refused::NotLeading => Cause::NotLeader,
+        Refused::NoMember(_) => Cause::NotMember,
+        _ => Cause::Other,
+    };
+    Refusal::new(cause, refused)
 }

@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 use checks::{Diagnosis, Facts};
 use rialto_config::{Backend, Config, OrderEntry};
 use rialto_consensus::{Fitness, Troubles};
+use rialto_control_plane::supervisor::Companion;
 use rialto_protocol::types::{Nanos, Position};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::{
@@ -26,7 +27,6 @@ pub(crate) use services::Services;
 pub(crate) use upkeep::{RenewedCertificate, Upkeep, UpkeepCounters};
 
 use crate::NodeError;
-use crate::companion::Companion;
 use crate::disk::DiskGuard;
 
 /// Interval between two checks.

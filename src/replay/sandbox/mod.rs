@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use rialto_admin::CliError;
-use rialto_admin::programs::FIX;
+use rialto_control_plane::programs::FIX;
 use rialto_lab::demo::brokers_market;
 use rialto_lab::network;
 use rialto_runtime::sys::file::free_bytes;

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use rialto_broker::failure::Failure;
+use rialto_control_plane::registry::Table;
+use rialto_control_plane::registry::api_keys::{ApiKey, of_account};
 use rialto_protocol::types::AccountId;
-use rialto_registry::Table;
-use rialto_registry::api_keys::{ApiKey, of_account};
 use rialto_text::cidr::Network;
 use serde_json::json;
 

@@ -8,12 +8,12 @@ use std::time::Duration;
 use rialto_broker::failure::Failure;
 use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Venue};
-use rialto_event_store::LogTail;
-use rialto_protocol::types::event::Event;
-use rialto_registry::api_keys::ApiKey;
-use rialto_registry::{
+use rialto_control_plane::registry::api_keys::ApiKey;
+use rialto_control_plane::registry::{
     Follower, Grant, Registry, RegistryError, Table, Write, Writer, at_last_day,
 };
+use rialto_event_store::LogTail;
+use rialto_protocol::types::event::Event;
 
 /// How long this host's log may take to show a write.
 const CATCH_UP: Duration = Duration::from_secs(10);

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 
 use rialto_broker::failure::Failure;
 use rialto_config::Config;
-use rialto_registry::api_keys::ApiKey;
-use rialto_registry::{KEY_BYTES_MAX, Registry};
+use rialto_control_plane::registry::api_keys::ApiKey;
+use rialto_control_plane::registry::{KEY_BYTES_MAX, Registry};
 use tempfile::NamedTempFile;
 
 use crate::key_store::{self, KeyStore};

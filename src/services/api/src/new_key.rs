@@ -6,7 +6,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use rialto_broker::failure::Failure;
-use rialto_registry::api_keys::ApiKey;
+use rialto_control_plane::registry::api_keys::ApiKey;
 use rialto_text::file;
 
 use crate::keys;

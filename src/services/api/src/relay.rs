@@ -17,7 +17,7 @@ use hmac::{Hmac, KeyInit as _, Mac as _};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
-use rialto_registry::Grant;
+use rialto_control_plane::registry::Grant;
 use rialto_text::hex;
 use sha2::Sha256;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, copy, split};
@@ -261,8 +261,8 @@ fn vouched(keys: &[[u8; 32]], parts: &Parts) -> Option<IpAddr> {
 mod tests {
     use axum::http::HeaderName;
     use proptest::prelude::*;
+    use rialto_control_plane::registry::Role;
     use rialto_protocol::types::ClusterKey;
-    use rialto_registry::Role;
     use tokio::net::TcpListener;
 
     use super::*;

@@ -8,8 +8,8 @@ use std::time::Duration;
 use std::{io, thread};
 
 use rialto_config::Config;
-use rialto_registry::api_keys::ApiKey;
-use rialto_registry::{ChangeKind, Follower, Grant, Registry, RegistryError, Table};
+use rialto_control_plane::registry::api_keys::ApiKey;
+use rialto_control_plane::registry::{ChangeKind, Follower, Grant, Registry, RegistryError, Table};
 
 use crate::app::App;
 

@@ -12,8 +12,8 @@ use rialto_client::Credentials;
 use rialto_config::Config;
 use rialto_config::secrets::PortSecrets;
 use rialto_config::venue::{Endpoint, Program, Venue};
+use rialto_control_plane::registry::Grant;
 use rialto_protocol::types::{AccountId, PortName, PortSecret};
-use rialto_registry::Grant;
 use rialto_reporter::{Location, SealKey};
 
 use crate::keys;

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use rialto_registry::api_keys::{self as rows, ApiKey};
+use rialto_control_plane::registry::api_keys::{self as rows, ApiKey};
 use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Table, value};
 
 use crate::desk::{Credential, Desk};

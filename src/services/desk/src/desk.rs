@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use rialto_admin::CliError;
 use rialto_config::venue::{Endpoint, Program};
+use rialto_control_plane::registry::Grant;
 use rialto_protocol::types::{AccountId, AccountStatus};
-use rialto_registry::Grant;
 use rialto_runtime::agent::real_time;
 use serde::{Deserialize, Serialize};
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use axum::http::StatusCode;
 use rialto_admin::CliError;
-use rialto_registry::RegistryError;
+use rialto_control_plane::registry::RegistryError;
 use rialto_reporter::ReportError;
 
 /// Why a request or a command of the desk failed.

@@ -6,9 +6,9 @@ use rialto_admin::CliError;
 use rialto_admin::market::Outcome;
 use rialto_client::{Credentials, SessionClient};
 use rialto_config::venue::Endpoint;
+use rialto_control_plane::registry::Grant;
 use rialto_event_store::Reader;
 use rialto_protocol::types::{Line, Refusal, SessionId};
-use rialto_registry::Grant;
 use rialto_reporter::Decision;
 use rialto_runtime::agent::real_time;
 

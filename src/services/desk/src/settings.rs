@@ -4,7 +4,7 @@ use std::path::Path;
 
 use rialto_admin::market::Administration;
 use rialto_config::Config;
-use rialto_registry::Grant;
+use rialto_control_plane::registry::Grant;
 use rialto_reporter::{Location, OpenKey};
 
 use crate::error::DeskError;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use rialto_admin::CliError;
 use rialto_config::secrets::random;
-use rialto_registry::Expect;
+use rialto_control_plane::registry::Expect;
 use rialto_text::hex;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};

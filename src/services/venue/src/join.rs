@@ -7,12 +7,12 @@ use std::os::unix::fs::{MetadataExt as _, lchown};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rialto_admin::venue::joining::{ANSWER_BYTES_MAX, Files, GREETING, JoinKey};
-use rialto_admin::venue::socket::{Answer, encode, receive};
-use rialto_admin::venue::token::Token;
-use rialto_admin::venue::{about, write_private};
 use rialto_config::venue::Venue;
 use rialto_config::{Config, secrets};
+use rialto_control_plane::files::{about, write_private};
+use rialto_control_plane::membership::joining::{ANSWER_BYTES_MAX, Files, GREETING, JoinKey};
+use rialto_control_plane::membership::token::Token;
+use rialto_control_plane::requests::socket::{Answer, encode, receive};
 use rialto_event_store::Identity;
 
 use crate::Failure;

@@ -10,15 +10,15 @@ use std::process::Command;
 use std::{env, fs, io};
 
 use rialto_admin::market::use_up_references;
-use rialto_admin::programs::{API, DESK};
-use rialto_admin::venue::about;
 use rialto_archive::rows::{CashMovementRow, PositionMovementRow};
 use rialto_archive::{ArchiveError, archives, read_rows, verify};
 use rialto_config::Config;
 use rialto_config::venue::Program;
+use rialto_control_plane::files::about;
+use rialto_control_plane::programs::{API, DESK};
+use rialto_control_plane::registry::{Grant, Registry};
 use rialto_event_store::Reader;
 use rialto_protocol::types::event::Event;
-use rialto_registry::{Grant, Registry};
 use tempfile::NamedTempFile;
 
 use crate::Failure;

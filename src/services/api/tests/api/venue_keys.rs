@@ -8,7 +8,7 @@ use std::path::Path;
 use std::thread;
 
 use rialto_config::venue::Endpoint;
-use rialto_registry::{Expect, Grant, Table, Write, Writer};
+use rialto_control_plane::registry::{Expect, Grant, Table, Write, Writer};
 use rialto_site::{Running, Venue, eventually};
 use serde_json::{Value, json};
 

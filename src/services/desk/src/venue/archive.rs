@@ -6,9 +6,9 @@ use std::io::BufReader;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
+use rialto_control_plane::registry::{Grant, Registry, Table};
 use rialto_event_store::manifest::{Sealed, Summary, manifests};
 use rialto_event_store::{FrameStream, LogWalk, WalkStart};
-use rialto_registry::{Grant, Registry, Table};
 use rialto_text::hex;
 
 use super::notes::{Collector, Found};

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use rialto_admin::CliError;
 use rialto_config::Config;
 use rialto_config::venue::Endpoint;
+use rialto_control_plane::registry::{Expect, Grant, Table, Write};
 use rialto_event_store::{Cursor, Place, Reader, TailState};
-use rialto_registry::{Expect, Grant, Table, Write};
 use rialto_runtime::agent::real_time;
 use rusqlite::{Connection, OptionalExtension as _, params};
 

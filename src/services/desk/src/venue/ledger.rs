@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use rialto_admin::CliError;
 use rialto_config::Config;
+use rialto_control_plane::registry::{Grant, Registry, RegistryError, Table, Write, Writer};
 use rialto_event_store::{LogTail, Reader, Stall, TailState};
-use rialto_registry::{Grant, Registry, RegistryError, Table, Write, Writer};
 use rialto_runtime::counters::CounterReader;
 
 use super::notes::{Collector, Found};

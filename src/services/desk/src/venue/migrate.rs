@@ -13,10 +13,10 @@ use rialto_admin::CliError;
 use rialto_admin::market::{Administration, Prepared};
 use rialto_config::Config;
 use rialto_config::venue::Program;
+use rialto_control_plane::registry::Expect;
 use rialto_event_store::Reader;
 use rialto_protocol::types::event::Event as Logged;
 use rialto_protocol::types::{AccountId, FirmCode, PortName, Refusal};
-use rialto_registry::Expect;
 use rialto_reporter::People;
 use rusqlite::{Connection, OpenFlags};
 

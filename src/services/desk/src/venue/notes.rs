@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use rialto_registry::{Change, ChangeKind, Registry, Table, Write};
+use rialto_control_plane::registry::{Change, ChangeKind, Registry, Table, Write};
 use serde::{Deserialize, Serialize};
 
 use super::rows::PROPOSAL;
@@ -84,7 +84,7 @@ impl Collector {
 
 #[cfg(test)]
 mod tests {
-    use rialto_registry::VALUE_BYTES_MAX;
+    use rialto_control_plane::registry::VALUE_BYTES_MAX;
 
     use super::*;
     use crate::entry::Entry;

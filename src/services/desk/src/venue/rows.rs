@@ -1,7 +1,7 @@
 //! The desk's rows in the registry.
 
+use rialto_control_plane::registry::{Expect, RegistryError, Table, Write};
 use rialto_protocol::types::TRANSFERS_BLOCKED;
-use rialto_registry::{Expect, RegistryError, Table, Write};
 use rialto_reporter::OpenKey;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

@@ -4,9 +4,9 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 
 use postgres::config::Host;
+use rialto_control_plane::registry::{Registry, Table, api_keys};
 use rialto_event_store::Reader;
 use rialto_protocol::types::{Line, Nanos};
-use rialto_registry::{Registry, Table, api_keys};
 use rialto_reporter::{Location, OpenKey, People, SealKey};
 use rialto_site::{eventually, must_say, wait_for};
 use serde_json::{Map, Value, json};

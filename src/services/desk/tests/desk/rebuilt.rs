@@ -3,9 +3,9 @@
 use std::fs;
 
 use rialto_config::venue::Program;
+use rialto_control_plane::registry::{Expect, RegistryError, Table, Write};
 use rialto_event_store::Reader;
 use rialto_protocol::types::{Side, TRANSFERS_BLOCKED};
-use rialto_registry::{Expect, RegistryError, Table, Write};
 use rialto_site::{eventually, order, prints, succeeds};
 use serde_json::json;
 

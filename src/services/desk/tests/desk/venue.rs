@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::process::{Command, Output};
 
 use rialto_config::venue::{Endpoint, Program};
+use rialto_control_plane::registry::{Grant, Registry, Writer};
 use rialto_event_store::Reader;
 use rialto_protocol::types::event::Event;
-use rialto_registry::{Grant, Registry, Writer};
 use rialto_site::{Venue, VenuePlan, wait_for};
 use serde_json::Value;
 

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Venue};
-use rialto_registry::{GRANT_VARIABLE, Grant, RegistryError, Table, Write, Writer};
+use rialto_control_plane::registry::{GRANT_VARIABLE, Grant, RegistryError, Table, Write, Writer};
 use rialto_runtime::counters::CounterReader;
 use tokio::sync::mpsc;
 use tokio::time::sleep;

@@ -10,9 +10,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use rialto_control_plane::registry::{Expect, Grant, Registry, Table, Write};
 use rialto_event_store::{Identity, LogTail};
 use rialto_protocol::types::Line;
-use rialto_registry::{Expect, Grant, Registry, Table, Write};
 
 use super::keeper::Host;
 use super::mark::{Mark, Notice, Point};

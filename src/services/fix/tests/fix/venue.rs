@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpStream};
 
 use rialto_config::venue::{Endpoint, Program};
-use rialto_registry::{Grant, Registry, Table};
+use rialto_control_plane::registry::{Grant, Registry, Table};
 use rialto_site::{SMALL_MARKET, SOON, Venue, VenuePlan, eventually, signal, wait_for};
 use serde_json::Value;
 

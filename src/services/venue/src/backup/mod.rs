@@ -14,11 +14,11 @@ use rialto_admin::units::show_moment;
 use rialto_config::secrets::load_cluster_key;
 use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_config::{Config, locate};
+use rialto_control_plane::registry::{Expect, Grant, Table, Write, Writer};
 use rialto_event_store::manifest::{Part, Sealed, Summary, manifests};
 use rialto_event_store::{Control, Identity, LogRange, Reader, check_space};
 use rialto_node::{LAST_BACKUP, has_begun};
 use rialto_protocol::types::Nanos;
-use rialto_registry::{Expect, Grant, Table, Write, Writer};
 use rialto_runtime::agent::real_time;
 use rusqlite::{Connection, OpenFlags};
 

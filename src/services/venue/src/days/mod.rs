@@ -11,15 +11,15 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto_admin::market::calendar::{self, Clerk};
-use rialto_admin::venue::counters;
 use rialto_config::market::TradingCalendar;
 use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_config::{Config, Zone};
+use rialto_control_plane::NodeCounters;
+use rialto_control_plane::registry::{Grant, Registry, Table, at_last_day};
 use rialto_event_store::{LogTail, Reader, TailState};
 use rialto_protocol::types::command::Calendar;
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{Date, LINE_BYTES, Nanos, Position};
-use rialto_registry::{Grant, Registry, Table, at_last_day};
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::process::execute_again;
 
@@ -109,8 +109,8 @@ fn follow(
 }
 
 fn leads(config: &Config) -> bool {
-    let term = || counters(&config.logs().directory, ["replica.leads"]);
-    config.cluster().is_none() || term().is_some_and(|[term]| term != 0)
+    config.cluster().is_none()
+        || NodeCounters::new(&config.logs().directory).role_in_cluster().leads()
 }
 
 /// The facts of the event log on which the calendar's steps depend.

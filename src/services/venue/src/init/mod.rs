@@ -7,11 +7,11 @@ use std::io;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
-use rialto_admin::venue::token;
 use rialto_config::Config;
 use rialto_config::market::Market;
 use rialto_config::secrets::{PortSecrets, load_or_create_cluster_key, random, to_hex};
 use rialto_config::venue::{Endpoint, Venue};
+use rialto_control_plane::membership::token;
 use rialto_event_store::Identity;
 use rialto_net::ipv4::Ipv4Network;
 use serde_json::json;

@@ -7,9 +7,11 @@ use std::time::{Duration, Instant};
 use rialto_config::Config;
 use rialto_config::secrets::KeyFile;
 use rialto_config::venue::Endpoint;
+use rialto_control_plane::registry::rotation::{Holding, Plan};
+use rialto_control_plane::registry::{
+    Expect, Follower, Grant, Registry, RegistryError, Table, Write, Writer,
+};
 use rialto_protocol::types::KeyId;
-use rialto_registry::rotation::{Holding, Plan};
-use rialto_registry::{Expect, Follower, Grant, Registry, RegistryError, Table, Write, Writer};
 
 use crate::Failure;
 

@@ -14,9 +14,9 @@ use std::{fs, io};
 
 use rialto_config::secrets::{from_hex, random, to_hex, write_private};
 use rialto_config::{Config, locate};
+use rialto_control_plane::registry::rotation::{Plan, inbox};
+use rialto_control_plane::registry::{Expect, RegistryError, Table, Write};
 use rialto_protocol::types::{ClusterKey, KeyId};
-use rialto_registry::rotation::{Plan, inbox};
-use rialto_registry::{Expect, RegistryError, Table, Write};
 
 use self::hosts::{Hosts, listed};
 use self::needs::Needs;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use rialto_control_plane::registry::{Expect, Row, Table, Write, at_last_day};
 use rialto_event_store::Reader;
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{KeyId, PortName, is_own_port};
-use rialto_registry::{Expect, Row, Table, Write, at_last_day};
 use serde_json::json;
 
 use super::hosts::{Hosts, listed};

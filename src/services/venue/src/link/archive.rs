@@ -11,10 +11,10 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use rialto_admin::programs::ARCHIVE;
-use rialto_admin::venue::hosts::Hosts;
-use rialto_admin::venue::write_private;
 use rialto_config::venue::Program;
+use rialto_control_plane::files::write_private;
+use rialto_control_plane::membership::hosts::Hosts;
+use rialto_control_plane::programs::ARCHIVE;
 use rialto_event_store::manifest::{MANIFEST, Part, Sealed, Summary, manifests};
 use rialto_event_store::{Cursor, Identity, Place, Reader};
 use rialto_protocol::types::Position;

@@ -5,10 +5,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use rialto_admin::venue::hosts::Hosts;
-use rialto_admin::venue::joining::{Application, GREETING};
-use rialto_admin::venue::socket::{Answer, MESSAGE_BYTES_MAX};
-use rialto_admin::venue::{Call, socket, steward_socket};
+use rialto_control_plane::membership::hosts::Hosts;
+use rialto_control_plane::membership::joining::{Application, GREETING};
+use rialto_control_plane::requests::socket::{Answer, MESSAGE_BYTES_MAX};
+use rialto_control_plane::requests::{Call, socket, socket_path};
 use rialto_runtime::log::debug;
 use tokio::io::{AsyncReadExt as _, copy, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream, UnixStream};
@@ -22,7 +22,7 @@ use super::{HANDSHAKE_TIMEOUT, Link, accepted, archive, outbound, within};
 const REQUEST_BYTES_MAX: u32 = 1 << 10;
 /// The time for a join, which may carry a large market file.
 const JOIN_TIMEOUT: Duration = Duration::from_mins(2);
-/// Joins at once. The steward has threads left for operators.
+/// Joins at once. The request handler has threads left for operators.
 static JOINS: Semaphore = Semaphore::const_new(2);
 /// The age at which the addresses of the hosts are read again.
 const HOSTS_AGE_MAX: Duration = Duration::from_secs(1);
@@ -72,7 +72,7 @@ async fn identify(link: &Link, mut stream: TcpStream) -> io::Result<Caller> {
 
 async fn connection(link: &Link, stream: TcpStream, place: Place) -> io::Result<()> {
     let (mut caller, service) = match within(HANDSHAKE_TIMEOUT, identify(link, stream)).await? {
-        // Only the steward can check a token, so the connection keeps its place.
+        // Only the request handler can check a token, so the connection keeps its place.
         Caller::Joining(stream, application) => {
             return within(JOIN_TIMEOUT, join(link, stream, application)).await;
         }
@@ -81,9 +81,9 @@ async fn connection(link: &Link, stream: TcpStream, place: Place) -> io::Result<
     drop(place);
     match service {
         Service::Archive(query) => archive::answer_query(link, &query, &mut caller).await,
-        Service::Steward => {
-            let mut steward = answer(&mut caller, steward(link)).await?;
-            copy_bidirectional(&mut caller, &mut steward).await.map(drop)
+        Service::Requests => {
+            let mut handler = answer(&mut caller, handler(link)).await?;
+            copy_bidirectional(&mut caller, &mut handler).await.map(drop)
         }
         Service::Leader(relay) => {
             let mut service = answer(&mut caller, own_service(link, relay).await).await?;
@@ -95,9 +95,11 @@ async fn connection(link: &Link, stream: TcpStream, place: Place) -> io::Result<
     }
 }
 
-/// Connects to this host's steward.
-pub(super) fn steward(link: &Link) -> io::Result<Stream> {
-    let stream = tokio::task::block_in_place(|| socket::connect(&steward_socket(&link.config)));
+/// Connects to this host's request handler.
+pub(super) fn handler(link: &Link) -> io::Result<Stream> {
+    let stream = tokio::task::block_in_place(|| {
+        socket::connect(&socket_path(&link.config.control().directory))
+    });
     let stream = stream.map_err(|error| {
         let (host, kind) = (link.host(), error.kind());
         io::Error::other(format!("the node of host {host} takes no requests ({kind})"))
@@ -119,7 +121,7 @@ pub(super) async fn own_service(link: &Link, relay: Relay) -> io::Result<Stream>
     Ok(Box::new(stream))
 }
 
-/// Passes an application to the steward that made its token, and the answer back.
+/// Passes an application to the request handler that made its token, and the answer back.
 async fn join(link: &Link, mut joining: TcpStream, application: Application) -> io::Result<()> {
     let maker = application.maker;
     let _turn = JOINS.acquire().await;
@@ -130,19 +132,19 @@ async fn join(link: &Link, mut joining: TcpStream, application: Application) -> 
                  to another exchange, or that host was removed"
             )));
         }
-        let mut steward = outbound::steward(link, maker).await.map_err(|error| {
+        let mut handler = outbound::handler(link, maker).await.map_err(|error| {
             io::Error::other(format!(
                 "only host {maker}, which made the token, can redeem it, but {error}. Start its \
                  node, or make a new token on another host with `rialto cluster token`"
             ))
         })?;
-        within(HANDSHAKE_TIMEOUT, receive::<[u8; 32]>(&mut steward, MESSAGE_BYTES_MAX)).await?;
-        Ok(steward)
+        within(HANDSHAKE_TIMEOUT, receive::<[u8; 32]>(&mut handler, MESSAGE_BYTES_MAX)).await?;
+        Ok(handler)
     };
     match asked.await {
-        Ok(mut steward) => {
-            send(&mut steward, &Call::Join(application)).await?;
-            copy(&mut steward, &mut joining).await.map(drop)
+        Ok(mut handler) => {
+            send(&mut handler, &Call::Join(application)).await?;
+            copy(&mut handler, &mut joining).await.map(drop)
         }
         Err(error) => send(&mut joining, &Answer::Err(error.to_string())).await,
     }

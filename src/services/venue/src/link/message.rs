@@ -3,8 +3,10 @@
 use std::io;
 use std::time::Duration;
 
-use rialto_admin::venue::socket::{Answer, MESSAGE_BYTES_MAX, checked_length, decode, encode};
 use rialto_config::venue::Endpoint;
+use rialto_control_plane::requests::socket::{
+    Answer, MESSAGE_BYTES_MAX, checked_length, decode, encode,
+};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use socket2::{SockRef, TcpKeepalive};
@@ -23,7 +25,8 @@ pub(super) type Stream = Box<dyn Duplex>;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Service {
     Leader(Relay),
-    Steward,
+    #[serde(rename = "Steward")]
+    Requests,
     Archive(Query),
 }
 

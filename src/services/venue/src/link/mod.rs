@@ -1,7 +1,7 @@
 //! `rialto link`: the companion that connects the hosts of a venue.
 //!
 //! It gives its host loopback addresses that lead to the leader's administrative port, desk and
-//! API, carries requests to the stewards of other hosts, and fetches missing days of the archive.
+//! API, carries requests to the nodes of other hosts, and fetches missing days of the archive.
 //! It vouches for nobody: each service behind it authenticates its own clients.
 
 mod admission;
@@ -18,10 +18,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rialto_admin::venue::{link_socket, socket};
 use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Venue};
-use rialto_registry::Grant;
+use rialto_control_plane::registry::Grant;
+use rialto_control_plane::requests::{link_socket, socket};
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::listener;
 use rialto_runtime::sys::process::raise_file_limit;

@@ -1,12 +1,12 @@
 //! Serves the programs of this host: relays their connections to the leader's services, and to the
-//! stewards of other hosts.
+//! nodes of other hosts.
 
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use rialto_admin::venue::hosts::Hosts;
+use rialto_control_plane::membership::hosts::Hosts;
 use rialto_runtime::log::debug;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, copy, copy_bidirectional, sink};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, UnixListener};
@@ -53,12 +53,12 @@ pub(super) async fn dial(link: &Link, host: u32, service: &Service) -> io::Resul
     })
 }
 
-/// Connects to the steward of any host.
-pub(super) async fn steward(link: &Link, host: u32) -> io::Result<Stream> {
+/// Connects to the request handler of any host.
+pub(super) async fn handler(link: &Link, host: u32) -> io::Result<Stream> {
     if host == link.host() {
-        inbound::steward(link)
+        inbound::handler(link)
     } else {
-        dial(link, host, &Service::Steward).await
+        dial(link, host, &Service::Requests).await
     }
 }
 
@@ -67,8 +67,8 @@ pub(super) async fn serve_operators(link: Arc<Link>, listener: UnixListener) {
         let ((mut caller, _), link) = (accepted(|| listener.accept()).await, Arc::clone(&link));
         tokio::spawn(async move {
             let host = within(HANDSHAKE_TIMEOUT, receive(&mut caller, 16)).await?;
-            let mut steward = answer(&mut caller, steward(&link, host).await).await?;
-            copy_bidirectional(&mut caller, &mut steward).await
+            let mut handler = answer(&mut caller, handler(&link, host).await).await?;
+            copy_bidirectional(&mut caller, &mut handler).await
         });
     }
 }

@@ -11,9 +11,9 @@ use std::{fs, io};
 
 use clap::ArgGroup;
 use rialto_admin::units::show_moment;
-use rialto_admin::venue::token;
 use rialto_config::secrets::load_cluster_key;
 use rialto_config::{Config, locate};
+use rialto_control_plane::membership::token;
 use rialto_event_store::ControlFile;
 use rialto_node::{Restored, answering_host, begin_generation};
 use rialto_runtime::agent::real_time;

@@ -2,10 +2,12 @@
 //! lost.
 
 use rialto_admin::market::resume_each;
-use rialto_admin::venue::leader_admin;
 use rialto_config::Config;
+use rialto_control_plane::operator::leader_admin;
+use rialto_control_plane::registry::{
+    Expect, Grant, Registry, TRANSFERS_BLOCKED, Table, Write, Writer,
+};
 use rialto_node::{KEYS_BLOCKED, MARKET_HALTED, current_state, halted_symbols};
-use rialto_registry::{Expect, Grant, Registry, TRANSFERS_BLOCKED, Table, Write, Writer};
 
 use crate::Failure;
 

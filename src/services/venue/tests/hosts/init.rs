@@ -10,7 +10,7 @@ use std::process::Command;
 
 use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Program};
-use rialto_registry::{Grant, Registry, Table};
+use rialto_control_plane::registry::{Grant, Registry, Table};
 use rialto_site::{
     SMALL_MARKET, Scratch, Venue, VenuePlan, eventually, fails, must_say, rialto, run, signal,
     succeeds,

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 
-use rialto_admin::venue::token;
 use rialto_config::venue::Endpoint;
+use rialto_control_plane::membership::token;
 use rialto_site::{Running, Venue, VenuePlan, eventually, must_say, rialto, run};
 
 use crate::link::{change, done};

@@ -6,9 +6,9 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::thread;
 
-use rialto_admin::venue::socket::{Answer, connect, receive, send};
-use rialto_admin::venue::{Call, steward_socket};
 use rialto_config::venue::{Endpoint, Program};
+use rialto_control_plane::requests::socket::{Answer, connect, receive, send};
+use rialto_control_plane::requests::{Call, socket_path};
 use rialto_site::{
     Broker, SMALL_MARKET, SOON, Venue, VenuePlan, eventually, must_say, rialto, run, succeeds,
     wait_for,
@@ -135,12 +135,12 @@ fn relays_follow_the_leader_and_serve_no_stranger() {
         stranger.write_all(bytes).unwrap();
         assert!(rest_of(stranger).len() <= 7, "at most an alert of TLS");
     }
-    // A companion can open the steward's socket, but has no key for its requests.
-    let mut steward = connect(&steward_socket(&config)).unwrap();
-    receive::<[u8; 32]>(&mut steward, 1_000).unwrap();
+    // A companion can open the request handler's socket, but has no key for its requests.
+    let mut handler = connect(&socket_path(&config.control().directory)).unwrap();
+    receive::<[u8; 32]>(&mut handler, 1_000).unwrap();
     let task = r#"{"Node":"Promote"}"#.to_owned();
-    send(&mut steward, &Call::Task { task, proof: [0; 32] }).unwrap();
-    must_say(&receive::<Answer>(&mut steward, 1_000).unwrap().unwrap_err(), &["not signed"]);
+    send(&mut handler, &Call::Task { task, proof: [0; 32] }).unwrap();
+    must_say(&receive::<Answer>(&mut handler, 1_000).unwrap().unwrap_err(), &["not signed"]);
 
     for _ in 0..2 {
         let (desk, _) = reach(&venue, Endpoint::Desk, b'd');

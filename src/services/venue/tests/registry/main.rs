@@ -5,7 +5,7 @@ mod rotation;
 mod rows;
 
 use rialto_config::venue::Endpoint;
-use rialto_registry::{Follower, Grant, Registry, Writer};
+use rialto_control_plane::registry::{Follower, Grant, Registry, Writer};
 use rialto_site::{SOON, Venue, VenuePlan};
 
 /// A venue without companions but the link.

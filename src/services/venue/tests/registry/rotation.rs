@@ -10,8 +10,8 @@ use std::time::Duration;
 use rialto_client::{ClientError, Credentials, SessionClient};
 use rialto_config::secrets::{KeyFile, PortSecrets};
 use rialto_config::venue::Endpoint;
+use rialto_control_plane::registry::{Expect, Grant, Role, Table, Write, write_grant};
 use rialto_protocol::types::SessionId;
-use rialto_registry::{Expect, Grant, Role, Table, Write, write_grant};
 use rialto_site::{SOON, Venue, eventually};
 
 use super::{done, follower, operator, refused, start, writer};

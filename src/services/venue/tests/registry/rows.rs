@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use rialto_config::venue::Endpoint;
-use rialto_registry::{
+use rialto_control_plane::registry::{
     ChangeKind, Expect, Grant, Registry, RegistryError, Role, Table, VALUE_BYTES_MAX, Write,
     write_grant,
 };

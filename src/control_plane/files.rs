@@ -1,0 +1,61 @@
+//! Writes the private files of a host.
+
+use std::fs::{self, OpenOptions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, lchown};
+use std::path::{Path, PathBuf};
+
+use rialto_runtime::sys::file::{create_directory, sync_directory};
+
+/// Replaces `path` by a file that only its owner can read, atomically and durably. Creates its
+/// directory. If root writes for the node's user, both get the owner of the directory above them.
+///
+/// # Errors
+/// Errors of the operating system, with the path.
+pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    write_for(path, bytes, true)
+}
+
+/// As [`write_private`]. The file stays the writer's own unless it `is_for_node`.
+pub(crate) fn write_for(path: &Path, bytes: &[u8], is_for_node: bool) -> io::Result<()> {
+    let parent = |path: &Path| {
+        let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+        parent.map_or_else(|| PathBuf::from("."), Path::to_owned)
+    };
+    let adopt = |path: &Path| {
+        let above = fs::metadata(parent(path))?;
+        // Only root can give a file away, and only root needs to.
+        let _ = lchown(path, Some(above.uid()), Some(above.gid()));
+        io::Result::Ok(())
+    };
+    let directory = parent(path);
+    let mut unfinished = path.as_os_str().to_owned();
+    unfinished.push(format!(".{}.new", std::process::id()));
+    let unfinished = PathBuf::from(unfinished);
+    let write = || {
+        if !directory.exists() {
+            create_directory(&directory)?;
+            adopt(&directory)?;
+        }
+        let _ = fs::remove_file(&unfinished);
+        let mut options = OpenOptions::new();
+        let mut file = options.write(true).create_new(true).mode(0o600).open(&unfinished)?;
+        file.write_all(bytes)?;
+        file.sync_all()?;
+        if is_for_node {
+            adopt(&unfinished)?;
+        }
+        fs::rename(&unfinished, path)?;
+        sync_directory(&directory)
+    };
+    write().map_err(|error| {
+        let _ = fs::remove_file(&unfinished);
+        about(path, &error)
+    })
+}
+
+/// `error` with the path that it is about.
+#[must_use]
+pub fn about(path: &Path, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}

@@ -1,0 +1,22 @@
+//! The control plane: what makes a node and the programs beside it one venue, and all that those
+//! programs know of the node.
+//!
+//! The node runs the [`supervisor`] of its companions, and the handler of operators' [`requests`].
+//! The venue's shared state is in the [`registry`], and its hosts are in [`membership`].
+//!
+//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
+
+pub mod files;
+pub mod membership;
+pub mod operator;
+pub mod programs;
+pub mod registry;
+pub mod requests;
+pub mod supervisor;
+
+mod error;
+mod role;
+mod wait;
+
+pub use error::{Cause, Error, Refusal};
+pub use role::{NodeCounters, Role};

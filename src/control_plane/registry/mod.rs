@@ -1,0 +1,31 @@
+//! The registry: the rows that the programs of a venue keep in the log, so that they survive the
+//! loss of any host.
+//!
+//! The engine does a compare-and-set on bytes. This crate gives the bytes their meaning: values are
+//! JSON, and in some tables they are encrypted. A [`Writer`] sends a [`Write`] to the leader; a
+//! [`Registry`] learns the rows from the event log; a [`Grant`] has the keys and secrets that one
+//! program needs for both.
+//!
+//! See `docs/reference/formats/registry.md`.
+
+pub mod api_keys;
+pub mod rotation;
+
+mod error;
+mod follower;
+mod grant;
+mod rows;
+mod seal;
+#[cfg(test)]
+mod tests;
+mod write;
+mod writer;
+
+pub use error::RegistryError;
+pub use follower::{Follower, at_last_day};
+pub use grant::{GRANT_VARIABLE, Grant, Role, renew_grants, write_grant};
+pub use rialto_protocol::types::{TRANSFERS_BLOCKED, Table};
+pub use rotation::check_key;
+pub use rows::{Change, ChangeKind, Registry, Row};
+pub use write::{Expect, KEY_BYTES_MAX, VALUE_BYTES_MAX, Write};
+pub use writer::Writer;

@@ -1,0 +1,142 @@
+//! Sends a request to the node of any host, and waits for the answer.
+
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use hmac::Mac as _;
+use rialto_config::Config;
+use rialto_config::secrets::load_cluster_key;
+use rialto_config::venue::Program;
+
+use super::file;
+use super::message::{COOKIE_FILE, Call, PURPOSE, Request, Signed, Task, mac, socket_path};
+use super::socket::{Answer, MESSAGE_BYTES_MAX, connect, receive, send};
+use crate::error::{Cause, Error, Refusal};
+use crate::files::about;
+use crate::operator::{leader, retry};
+
+/// Longer than the link takes to give up on a host.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Longer than a node takes to give up on a request.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(45);
+
+impl Request {
+    /// Sends the request to the node whose control file is in `directory`, and waits for the
+    /// answer.
+    ///
+    /// # Errors
+    /// A file error, no running node, or the node's refusal.
+    pub fn ask(self, directory: &Path) -> io::Result<String> {
+        Ok(ask_here(directory, &Task::Node(self))?)
+    }
+}
+
+/// Sends `task` to the node that it is for: in a venue the leader's, if only a leader can carry it
+/// out, and otherwise this host's.
+///
+/// # Errors
+/// The refusal, or why there is no answer.
+pub fn ask(config: &Config, task: Task) -> Result<String, Error> {
+    let control = &config.control().directory;
+    let has_link = config.venue().is_some() && config.cluster().is_some();
+    let has_missed = |error: &Error| match error {
+        Error::Refused(refusal) => matches!(refusal.cause, Cause::NotLeader | Cause::Stopping),
+        error => matches!(error, Error::Unreachable { .. }),
+    };
+    match task {
+        _ if !has_link => ask_here(control, &task),
+        // An earlier release has no cookie, and takes simultaneous requests only on its socket.
+        Task::Node(Request::Promote | Request::Peers) if !control.join(COOKIE_FILE).exists() => {
+            ask_host(config, config.node().id, &Signed::Task(task))
+        }
+        Task::Node(Request::Promote | Request::Peers | Request::RecoverQuorum { .. }) => {
+            ask_here(control, &task)
+        }
+        task => {
+            let task = Signed::Task(task);
+            retry(has_missed, || ask_host(config, leader(config)?, &task))
+        }
+    }
+}
+
+/// The socket of this host's link. A caller sends a host's number and gets an [`Answer`]; after
+/// `Ok` it is connected to the socket of that host's node.
+#[must_use]
+pub fn link_socket(config: &Config) -> Option<PathBuf> {
+    Some(config.venue()?.state(Program::Link).join("link.sock"))
+}
+
+/// Asks the node of any host of a venue.
+pub(super) fn ask_host(config: &Config, host: u32, request: &Signed) -> Result<String, Error> {
+    let key = load_cluster_key(&config.control().cluster_key_file)?;
+    let open = || match link_socket(config).filter(|_| host != config.node().id) {
+        None => Connection::open(&socket_path(&config.control().directory), None),
+        Some(link) => Connection::open(&link, Some(host)),
+    };
+    let connection = open().map_err(|source| Error::Unreachable { host, source })?;
+    connection.ask(&key.derive(PURPOSE), request)
+}
+
+/// Asks the node with this control directory. Without a socket, it is of an earlier release, or
+/// is starting.
+fn ask_here(control: &Path, task: &Task) -> Result<String, Error> {
+    let by_socket = || {
+        let connection = match Connection::open(&socket_path(control), None) {
+            Ok(connection) => connection,
+            Err(error) => {
+                return match error.kind() {
+                    ErrorKind::PermissionDenied => Err(error.into()),
+                    ErrorKind::WouldBlock => Err(Error::NotTaken),
+                    _ => Ok(None),
+                };
+            }
+        };
+        let path = control.join(COOKIE_FILE);
+        let cookie = match fs::read(&path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+            cookie => cookie.map_err(|error| about(&path, &error))?,
+        };
+        match connection.ask(&cookie, &Signed::Task(task.clone())) {
+            // An earlier release does not know the cookie that a later one has left.
+            Err(Error::Refused(Refusal { cause: Cause::Unstated, .. })) => Ok(None),
+            answer => answer.map(Some),
+        }
+    };
+    by_socket()?.map_or_else(|| file::ask(control, task, by_socket), Ok)
+}
+
+/// A connection to a node, good for one request.
+struct Connection {
+    stream: UnixStream,
+    challenge: [u8; 32],
+}
+
+impl Connection {
+    /// With a `host`, `path` is the socket of the link.
+    fn open(path: &Path, host: Option<u32>) -> io::Result<Self> {
+        let mut stream = connect(path)?;
+        stream.set_read_timeout(Some(CONNECT_TIMEOUT))?;
+        if let Some(host) = host {
+            send(&mut stream, &host)?;
+            receive::<Answer>(&mut stream, MESSAGE_BYTES_MAX)?.map_err(io::Error::other)?;
+        }
+        let challenge = receive(&mut stream, MESSAGE_BYTES_MAX)?;
+        stream.set_read_timeout(Some(ANSWER_TIMEOUT))?;
+        Ok(Self { stream, challenge })
+    }
+
+    fn ask(self, key: &[u8], request: &Signed) -> Result<String, Error> {
+        let Self { mut stream, challenge } = self;
+        let task = serde_json::to_string(request).map_err(io::Error::from)?;
+        let proof = mac(key, &challenge, &task).finalize().into_bytes().into();
+        let answer = send(&mut stream, &Call::Task { task, proof })
+            .and_then(|()| receive::<Answer>(&mut stream, MESSAGE_BYTES_MAX));
+        answer.map_err(|_| Error::Unanswered)?.map_err(|text| {
+            let cause = receive(&mut stream, MESSAGE_BYTES_MAX).unwrap_or(Cause::Unstated);
+            Refusal { cause, text }.into()
+        })
+    }
+}

@@ -1,0 +1,123 @@
+//! Tests the channel over a real socket. The test plays the replica.
+
+use std::path::Path;
+use std::time::Duration;
+use std::{fs, io, iter, thread};
+
+use rialto_config::Config;
+use serde_json::{Value, json};
+
+use super::message::Signed;
+use super::*;
+use crate::error::{Cause, Error, Refusal};
+use crate::wait::within;
+
+fn config(control: &Path) -> Config {
+    let text = format!(
+        r#"node = {{ id = 1, name = "a" }}
+        logs = {{ directory = "/logs" }}
+        control = {{ directory = "{}" }}
+        order_entry = {{ backend = "kernel", listen = "127.0.0.1:9001", allow = ["0.0.0.0/0"] }}
+        feed = {{ group = "239.9.9.9:9100" }}"#,
+        control.display()
+    );
+    Config::parse(Path::new("node.toml"), &text).unwrap()
+}
+
+fn wait_for<T>(found: impl Fn() -> Option<T>) -> T {
+    within(Duration::from_mins(1), || io::Result::Ok(found())).unwrap().unwrap()
+}
+
+#[test]
+fn simultaneous_requests_each_get_their_own_answer_or_fail() {
+    let scratch = tempfile::tempdir().unwrap();
+    let (config, queue) = (&config(scratch.path()), Queue::default());
+    let _handler = Handler::start(config, &queue).unwrap();
+    thread::scope(|scope| {
+        for host in 0..21 {
+            scope.spawn(move || match (host % 3, ask(config, Task::TransferTo(host))) {
+                (0, Ok(text))
+                | (1, Err(Error::Refused(Refusal { cause: Cause::NotLeader, text }))) => {
+                    assert_eq!(text, host.to_string());
+                }
+                (2, Err(Error::Unanswered)) => {}
+                (_, other) => panic!("host {host}: {other:?}"),
+            });
+        }
+        let all: Vec<_> = iter::repeat_with(|| wait_for(|| queue.take())).take(21).collect();
+        for (task, responder) in all.into_iter().rev() {
+            let Task::TransferTo(host) = task else { panic!("{task:?}") };
+            match host % 3 {
+                0 => responder.send(Ok(host.to_string())),
+                1 => responder.send(Err(Refusal::new(Cause::NotLeader, host))),
+                _ => drop(responder),
+            }
+        }
+    });
+}
+
+#[test]
+fn a_request_that_has_failed_is_not_carried_out_later() {
+    let queue = Queue::default();
+    let cause = || queue.ask(Task::TransferTo(2), Duration::ZERO).unwrap_err().cause;
+    assert_eq!(cause(), Cause::Other);
+    assert!(queue.take().is_none());
+    queue.put(Task::TransferTo(3));
+    queue.close();
+    assert_eq!(cause(), Cause::Stopping);
+    assert!(queue.take().is_none());
+}
+
+#[test]
+fn a_request_waits_for_a_node_that_starts_and_is_answered_by_one_that_stops() {
+    let scratch = tempfile::tempdir().unwrap();
+    let (control, queue) = (scratch.path(), Queue::default());
+    thread::scope(|scope| {
+        let asked = scope.spawn(|| Request::Promote.ask(control));
+        wait_for(|| fs::metadata(control.join("request")).ok());
+        let handler = Handler::start(&config(control), &queue);
+        wait_for(|| queue.take()).1.send(Ok("done".to_owned()));
+        drop(handler);
+        assert_eq!(asked.join().unwrap().unwrap(), "done");
+    });
+    assert!(!control.join("request").exists(), "an earlier release would carry it out again");
+}
+
+#[test]
+fn a_node_of_an_earlier_release_gets_a_file_also_after_a_downgrade() {
+    let scratch = tempfile::tempdir().unwrap();
+    let control = scratch.path();
+    drop(Handler::start(&config(control), &Queue::default()).unwrap());
+    for (task, text) in [
+        (Task::Node(Request::Transfer), json!("Transfer")),
+        (Task::Node(Request::Remove { host: 3 }), json!({ "Remove": { "host": 3 } })),
+        (Task::TransferTo(2), json!({ "TransferTo": { "host": 2 } })),
+    ] {
+        thread::scope(|scope| {
+            let asked = scope.spawn(|| ask(&config(control), task));
+            let (path, unfinished) = (control.join("request"), control.join("answer.new"));
+            let file: Value = serde_json::from_slice(&wait_for(|| fs::read(&path).ok())).unwrap();
+            assert_eq!(file["request"], text);
+            fs::remove_file(path).unwrap();
+            fs::write(&unfinished, r#"{"Err":"no"}"#).unwrap();
+            let token = file["token"].as_str().unwrap();
+            fs::rename(unfinished, control.join(format!("answer.{token}"))).unwrap();
+            assert_eq!(asked.join().unwrap().unwrap_err().to_string(), "no");
+        });
+    }
+}
+
+#[test]
+fn requests_between_hosts_keep_their_released_text() {
+    for text in [
+        r#"{"Node":"Promote"}"#,
+        r#"{"Node":{"Add":{"host":4,"address":"10.9.1.4:9200","votes":true}}}"#,
+        r#"{"Node":{"RecoverQuorum":{"lost":[2]}}}"#,
+        r#"{"TransferTo":2}"#,
+        r#"{"Hosts":{"version":7,"members":[{"host":1,"address":"10.9.1.1:9200"}],"learners":[]}}"#,
+    ] {
+        let request: Signed = serde_json::from_str(text).unwrap();
+        assert_eq!(serde_json::to_string(&request).unwrap(), text);
+    }
+    assert_eq!(serde_json::from_str::<Cause>(r#""OfALaterRelease""#).unwrap(), Cause::Other);
+}

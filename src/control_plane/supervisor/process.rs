@@ -1,0 +1,188 @@
+//! Supervises a process beside the node, such as the shadow engine, which takes snapshots: a thread
+//! starts it, restarts it when it ends, and stops it with the node.
+//!
+//! No stage waits for the thread or the process. Without the process, the node continues to trade.
+
+use std::io;
+use std::os::fd::AsFd as _;
+use std::os::unix::process::CommandExt as _;
+use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use rialto_protocol::types::Nanos;
+use rialto_runtime::agent::StopFlag;
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::log::{info, warn};
+use rialto_runtime::logging::pass_on;
+use rialto_runtime::sys::process::{hang_up, terminate};
+
+/// Starts the process. Always called on the same thread, because the process may be set to end with
+/// the thread that started it.
+pub type StartCompanion = Box<dyn FnMut() -> io::Result<Child> + Send>;
+
+/// Interval between two checks whether the process has ended or the node stops.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Wait before the first restart, and the longest wait. The wait doubles with each restart.
+const BACK_OFF_MIN: Duration = Duration::from_millis(100);
+const BACK_OFF_MAX: Duration = Duration::from_mins(1);
+/// After a run of this length, the wait starts again from the shortest.
+const STEADY_AFTER: Duration = Duration::from_mins(1);
+/// A process that has ended this often without a steady run in between counts as failing, until it
+/// has run for [`RECOVERED_AFTER`]. So a single crash does not make its node unfit.
+const FAILING_AFTER: u32 = 3;
+const RECOVERED_AFTER: Duration = Duration::from_secs(3);
+/// SIGHUP waits until the process has run this long.
+const HANG_UP_AFTER: Duration = Duration::from_secs(1);
+/// How long the process may take to stop in order. It loses nothing if it is killed instead.
+const STOP_MAX: Duration = Duration::from_secs(3);
+
+counter_set! {
+    /// Counters of a process.
+    pub struct CompanionCounters {
+        /// Number of restarts.
+        restarts,
+    }
+}
+
+/// A supervised process.
+#[derive(Debug)]
+pub struct Companion {
+    thread: Option<JoinHandle<()>>,
+    flags: Flags,
+}
+
+/// Shared with the thread.
+#[derive(Clone, Debug, Default)]
+struct Flags {
+    stop: StopFlag,
+    failing: Arc<AtomicBool>,
+    hangs_up: Arc<AtomicBool>,
+}
+
+impl Companion {
+    /// Starts the thread. The log calls the process `name`.
+    ///
+    /// # Errors
+    /// No thread can be started.
+    pub fn start(
+        name: &'static str,
+        start: StartCompanion,
+        published: CounterBlock,
+    ) -> io::Result<Self> {
+        let flags = Flags::default();
+        let shared = flags.clone();
+        let thread = thread::Builder::new()
+            .name(name.chars().take(THREAD_NAME_MAX).collect())
+            .spawn(move || supervise(name, start, published, &shared))?;
+        Ok(Self { thread: Some(thread), flags })
+    }
+
+    /// A flag that is set while the process ends again and again.
+    #[must_use]
+    pub fn failing(&self) -> Arc<AtomicBool> {
+        Arc::clone(&self.flags.failing)
+    }
+
+    /// Makes the thread send SIGHUP to the process.
+    pub(super) fn hang_up(&self) {
+        self.flags.hangs_up.store(true, Ordering::Relaxed);
+    }
+
+    /// Tells the process to stop, and does not wait for it.
+    pub(super) fn begin_stop(&self) {
+        self.flags.stop.stop();
+    }
+}
+
+/// Stops the process; kills it if it does not stop in time.
+impl Drop for Companion {
+    fn drop(&mut self) {
+        self.begin_stop();
+        if let Some(thread) = self.thread.take() {
+            thread.join().expect("a panic ends the process");
+        }
+    }
+}
+
+/// The kernel shows this many bytes.
+const THREAD_NAME_MAX: usize = 15;
+
+fn supervise(name: &str, mut start: StartCompanion, mut published: CounterBlock, flags: &Flags) {
+    let Flags { stop, failing, .. } = flags;
+    let mut failures = 0;
+    let (mut counters, mut back_off) = (CompanionCounters { restarts: 0 }, BACK_OFF_MIN);
+    loop {
+        let begun = Instant::now();
+        let why = match start().and_then(|child| watch(name, child, flags)) {
+            Ok(None) => return,
+            Ok(Some(ended)) => ended,
+            Err(error) => error.to_string(),
+        };
+        if begun.elapsed() >= STEADY_AFTER {
+            (back_off, failures) = (BACK_OFF_MIN, 0);
+        }
+        failures += 1;
+        failing.store(failures >= FAILING_AFTER, Ordering::Relaxed);
+        counters.restarts += 1;
+        published.is_due(Nanos::MAX);
+        counters.publish(&mut published);
+        warn!(why, restarts = counters.restarts, ?back_off, "the {name} is started again");
+        let again = Instant::now() + back_off;
+        while Instant::now() < again {
+            if stop.is_set() {
+                return;
+            }
+            thread::sleep(POLL_INTERVAL);
+        }
+        back_off = (2 * back_off).min(BACK_OFF_MAX);
+    }
+}
+
+/// Waits until the process ends, and returns its exit status. `None` if the node stops.
+fn watch(name: &str, mut child: Child, flags: &Flags) -> io::Result<Option<String>> {
+    let Flags { stop, failing, hangs_up } = flags;
+    info!(pid = child.id(), "started the {name}");
+    let begun = Instant::now();
+    while !stop.is_set() {
+        if begun.elapsed() >= RECOVERED_AFTER {
+            failing.store(false, Ordering::Relaxed);
+        }
+        // A process that has just been started has not set the signal aside yet.
+        if begun.elapsed() >= HANG_UP_AFTER && hangs_up.swap(false, Ordering::Relaxed) {
+            hang_up(&mut child)?;
+        }
+        if let Some(status) = child.try_wait()? {
+            return Ok(Some(status.to_string()));
+        }
+        thread::sleep(POLL_INTERVAL);
+    }
+    terminate(&mut child)?;
+    let late = Instant::now() + STOP_MAX;
+    while child.try_wait()?.is_none() {
+        if Instant::now() > late {
+            child.kill()?;
+            child.wait()?;
+            break;
+        }
+        thread::sleep(POLL_INTERVAL);
+    }
+    Ok(None)
+}
+
+/// A subcommand of this program, in a process that ends with the node.
+pub(super) fn child(subcommand: &str) -> Command {
+    let mut command = Command::new("/proc/self/exe");
+    command.arg0("rialto").args([subcommand, "--child-of", &std::process::id().to_string()]);
+    pass_on(&mut command);
+    command
+}
+
+pub(super) fn spawn(command: &mut Command) -> io::Result<Child> {
+    // Its output goes to the node's log.
+    let out = io::stderr().as_fd().try_clone_to_owned()?;
+    // In its own process group, so that an interrupt from the keyboard reaches only the node.
+    command.stdin(Stdio::null()).stdout(out).process_group(0).spawn()
+}
