@@ -184,6 +184,26 @@ impl Reader {
         self.log.beginning()
     }
 
+    /// Runs `search`, and again if it fails while retention moves the beginning of the log: a
+    /// position that it has found may be gone when it reads there. Only for callers that may skip
+    /// retired frames.
+    ///
+    /// # Errors
+    /// Those of a search during which nothing was retired.
+    #[doc(hidden)]
+    pub fn despite_retention<T, E>(
+        &mut self,
+        mut search: impl FnMut(&mut Self) -> Result<T, E>,
+    ) -> Result<T, E> {
+        loop {
+            let first = self.beginning().end;
+            match search(self) {
+                Err(_) if self.beginning().end != first => {}
+                found => return found,
+            }
+        }
+    }
+
     /// The number of the first segment whose first frame header satisfies `is_so`. All later
     /// segments must satisfy it, too. If there is none, the number after the last segment.
     pub(super) fn first_segment_where(

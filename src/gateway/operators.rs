@@ -2,8 +2,9 @@
 
 use std::collections::VecDeque;
 
+use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::command::{AdminHeader, AnyCommand, AnyCommandKind};
-use rialto_protocol::types::event::{AnyEvent, Event};
+use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{Line, PortId, PortName, Refusal};
 use rialto_runtime::log::{info, warn};
 
@@ -42,10 +43,10 @@ impl Asked {
 
     /// Logs the result of a command, if the event in `lines` is that result.
     pub(super) fn hear(&mut self, port: PortId, name: PortName, lines: &[Line]) {
-        let Ok(event) = AnyEvent::parse(lines) else { return };
+        let Ok(event) = LogEvent::parse(lines) else { return };
         let refused = match event {
-            AnyEvent::Released(Event::Refused(refused)) => Some((refused.request, refused.reason)),
-            _ => None,
+            LogEvent::Refused(refused) => Some((refused.request, refused.reason)),
+            events_of_version_3!() => None,
         };
         let Some(request) = refused.map(|refused| refused.0).or_else(|| event.answers()) else {
             return;

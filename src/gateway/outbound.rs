@@ -1,7 +1,7 @@
 //! Converts events to the packets that sessions get.
 
 use rialto_event_store::LogRecord;
-use rialto_protocol::types::event::Event;
+use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{LINE_BYTES, Line, Nanos, PortName, RECORD_LINES_MAX};
 use rialto_protocol::wire::{ouch, ouch42, soup, ufo};
 
@@ -54,7 +54,7 @@ impl Outgoing {
         &mut self,
         form: Form<'_>,
         record: &LogRecord<'_>,
-        event: &Event<'_>,
+        event: &LogEvent<'_>,
         midnight: Nanos,
     ) -> Sequenced<'_> {
         let (sequence, timestamp) = (record.sequence, record.header.time.since(midnight).0);
@@ -63,13 +63,13 @@ impl Outgoing {
             Form::Record => Line::bytes(record.lines),
             Form::Message | Form::CopyOf(_) => {
                 let stamp = ouch::Stamp { sequence, timestamp, copy_of };
-                let size = ouch::emit(event, &stamp, &mut self.message);
+                let size = ouch::emit_logged(event, &stamp, &mut self.message);
                 &self.message[..size.unwrap_or(0)]
             }
             Form::Message42(tokens) => {
                 let stamp = ouch42::Stamp { sequence, timestamp };
                 let token_of = |number| tokens.token_of(number);
-                let size = ouch42::emit(event, &stamp, token_of, &mut self.message42);
+                let size = ouch42::emit_logged(event, &stamp, token_of, &mut self.message42);
                 &self.message42[..size.unwrap_or(0)]
             }
         };

@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use rialto_protocol::types::event::{Event, EventHeader, PortDefined};
+use rialto_protocol::types::event::{EventHeader, LogEvent, PortDefined};
 use rialto_protocol::types::{
     DisconnectPolicy, Epoch, FirmId, LINE_BYTES, Nanos, OuchVersion, PortId, PortKind, PortName,
     PortStanding, Position, Standing, StreamEnd,
@@ -171,7 +171,7 @@ impl Ports {
     }
 
     /// Remembers the event's position in its streams, and what it says about a token.
-    pub(super) fn note(&mut self, header: &EventHeader, event: &Event<'_>, position: Position) {
+    pub(super) fn note(&mut self, header: &EventHeader, event: &LogEvent<'_>, position: Position) {
         if header.port_sequence != 0
             && let Some(port) = self.get_mut(header.port)
         {

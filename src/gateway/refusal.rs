@@ -4,7 +4,7 @@
 use std::fmt;
 
 use rialto_protocol::types::{Nanos, SessionId};
-use rialto_protocol::wire::inquiry::READ_AS;
+use rialto_protocol::wire::inquiry::{BACK_OFF, READ_AS};
 use rialto_protocol::wire::soup::LoginReject;
 
 /// Why a login is refused.
@@ -55,7 +55,7 @@ impl fmt::Display for Refusal {
             Self::Elsewhere => f.write_str("the port may not log in from this address"),
             Self::TooManyFailures(wait) => {
                 let seconds = wait.0.div_ceil(Nanos::SECOND.0).max(1);
-                write!(f, "too many failures, wait {seconds} s")
+                write!(f, "{BACK_OFF}{seconds} s")
             }
             Self::NotAuthorized => f.write_str("unknown user or wrong secret for it"),
             Self::InUse => f.write_str("another command uses this port"),
@@ -75,7 +75,7 @@ impl fmt::Display for Refusal {
 
 #[cfg(test)]
 mod tests {
-    use rialto_protocol::wire::inquiry::ended_session;
+    use rialto_protocol::wire::inquiry::{ended_session, is_back_off};
 
     use super::*;
 
@@ -84,6 +84,12 @@ mod tests {
         let last = SessionId::new("2611220001");
         assert_eq!(ended_session(&Refusal::NoDay(last).to_string()), last);
         assert_eq!(ended_session(&Refusal::NoDay(None).to_string()), None);
+    }
+
+    #[test]
+    fn clients_tell_a_back_off_from_a_wrong_secret() {
+        assert!(is_back_off(&Refusal::TooManyFailures(Nanos::SECOND).to_string()));
+        assert!(!is_back_off(&Refusal::NotAuthorized.to_string()));
     }
 
     #[test]

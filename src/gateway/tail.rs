@@ -6,7 +6,8 @@
 
 use rialto_event_store::{Frame, LogRecord};
 use rialto_net::Transport;
-use rialto_protocol::types::event::{Event, EventHeader, PortWentUp};
+use rialto_protocol::events_of_version_3;
+use rialto_protocol::types::event::{EventHeader, LogEvent, PortWentUp};
 use rialto_protocol::types::{
     DownReason, Epoch, Nanos, PortId, PortKind, PortName, Rules, SessionId,
 };
@@ -44,8 +45,8 @@ impl Core {
         for record in frame.records().map_while(Result::ok) {
             // Every event can be parsed, because the engine that wrote the log is not newer than
             // this program.
-            let Ok(event) = Event::parse(record.lines) else { continue };
-            self.awaits_day &= !matches!(event, Event::DayStarted(_));
+            let Ok(event) = LogEvent::parse(record.lines) else { continue };
+            self.awaits_day &= !matches!(event, LogEvent::DayStarted(_));
             if self.awaits_day {
                 continue;
             }
@@ -70,12 +71,12 @@ impl Core {
         }
     }
 
-    fn learn<T: Transport>(&mut self, event: &Event<'_>, transport: &mut T, now: Nanos) {
+    fn learn<T: Transport>(&mut self, event: &LogEvent<'_>, transport: &mut T, now: Nanos) {
         match event {
-            Event::TermStarted(started) => {
+            LogEvent::TermStarted(started) => {
                 self.leadership.note_term(started.term);
             }
-            Event::DayStarted(started) => {
+            LogEvent::DayStarted(started) => {
                 let (session, midnight) = (started.session, started.midnight);
                 self.day = Some(Day { session, midnight, open: true });
                 for slot in self.slots() {
@@ -84,7 +85,7 @@ impl Core {
                 }
                 self.ports.start_day();
             }
-            Event::DayEnded(_) => {
+            LogEvent::DayEnded(_) => {
                 if let Some(day) = &mut self.day {
                     day.open = false;
                 }
@@ -94,15 +95,15 @@ impl Core {
                     }
                 }
             }
-            Event::VersionActivated(active) => {
+            LogEvent::VersionActivated(active) => {
                 self.market.rules = Rules::of(active.version);
             }
-            Event::PortDefined(defined) => self.ports.define(defined),
-            Event::InstrumentDefined(defined) => {
+            LogEvent::PortDefined(defined) => self.ports.define(defined),
+            LogEvent::InstrumentDefined(defined) => {
                 self.market.price_decimals.insert(defined.symbol, defined.price_decimals);
             }
-            Event::PortWentUp(up) => self.port_went_up(up, transport, now),
-            Event::PortWentDown(down) => {
+            LogEvent::PortWentUp(up) => self.port_went_up(up, transport, now),
+            LogEvent::PortWentDown(down) => {
                 let Some(port) = self.ports.get_mut(down.header.port) else { return };
                 if port.epoch != down.epoch {
                     return;
@@ -123,7 +124,7 @@ impl Core {
                     connection.link.close(transport);
                 }
             }
-            _ => {}
+            events_of_version_3!() => {}
         }
     }
 
@@ -197,7 +198,7 @@ impl Core {
         reader: PortId,
         of: PortId,
         record: &LogRecord<'_>,
-        event: &Event<'_>,
+        event: &LogEvent<'_>,
         transport: &mut T,
         now: Nanos,
     ) {
@@ -336,7 +337,7 @@ impl Core {
                 Next::Live => break,
             };
             let record = self.history.record_at(position)?;
-            let event = Event::parse(record.lines)?;
+            let event = LogEvent::parse(record.lines)?;
             let of = EventHeader::view(record.lines).map_or(PortId::NONE, |header| header.port);
             let form = self.ports.form_for(port, of);
             let packet = self.out.event(form, &record, &event, midnight);

@@ -6,8 +6,9 @@
 
 use std::collections::HashMap;
 
+use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::UserRefNum;
-use rialto_protocol::types::event::Event;
+use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::wire::ouch42::Token;
 
 /// Most tokens of a port in one day. Memory for all of them is allocated at once, because moving a
@@ -80,12 +81,12 @@ impl Tokens {
     /// Learns an order's number from an event of the port's stream. Lower numbers without an event
     /// will never get one, because the engine handles orders in their sequence; their tokens are
     /// free again.
-    pub(super) fn learn(&mut self, event: &Event<'_>) {
+    pub(super) fn learn(&mut self, event: &LogEvent<'_>) {
         let (number, token) = match event {
-            Event::Accepted(e) => (e.user_ref_num, e.cl_ord_id),
-            Event::Replaced(e) => (e.user_ref_num, e.cl_ord_id),
-            Event::Rejected(e) => (e.user_ref_num, e.cl_ord_id),
-            _ => return,
+            LogEvent::Accepted(e) => (e.user_ref_num, e.cl_ord_id),
+            LogEvent::Replaced(e) => (e.user_ref_num, e.cl_ord_id),
+            LogEvent::Rejected(e) => (e.user_ref_num, e.cl_ord_id),
+            events_of_version_3!() => return,
         };
         if number.is_none() {
             return;
@@ -152,7 +153,7 @@ mod tests {
             cl_ord_id: token(text),
             ..Accepted::new_zeroed()
         };
-        tokens.learn(&Event::parse(event.lines()).unwrap());
+        tokens.learn(&LogEvent::parse(event.lines()).unwrap());
     }
 
     #[test]

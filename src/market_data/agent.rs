@@ -9,7 +9,7 @@ use std::net::SocketAddrV4;
 
 use rialto_event_store::{CHECKED_AGAIN_BYTES, Frame, Reader, StoreError};
 use rialto_net::Datagram;
-use rialto_protocol::types::event::{Event, EventHeader};
+use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{Nanos, Position, Standing};
 use rialto_protocol::wire::{itch, mold};
 use rialto_runtime::agent::{Agent, AgentError, Leads, ReadyFlag, WorkResult};
@@ -282,11 +282,11 @@ impl Feed {
     fn catch_up(&mut self, frame: &Frame<'_>) -> Option<u32> {
         let mut begun = None;
         for record in frame.records().map_while(Result::ok) {
-            let (event, header) = (Event::parse(record.lines), EventHeader::view(record.lines));
+            let (event, header) = (LogEvent::parse(record.lines), EventHeader::view(record.lines));
             let (Ok(event), Some(header)) = (event, header) else {
                 continue;
             };
-            if let Event::TermStarted(started) = event {
+            if let LogEvent::TermStarted(started) = event {
                 begun = Some(started.term);
             }
             self.learn(&event, header);
@@ -298,7 +298,7 @@ impl Feed {
     fn note(&self, frame: &Frame<'_>, recent: &mut VecDeque<(Position, u64)>) {
         let mut first = 0;
         for record in frame.records().map_while(Result::ok) {
-            if let Ok(Event::DayStarted(_)) = Event::parse(record.lines) {
+            if let Ok(LogEvent::DayStarted(_)) = LogEvent::parse(record.lines) {
                 recent.clear();
                 first = 0;
             }
@@ -325,11 +325,11 @@ impl Feed {
 
     fn publish(&mut self, frame: &Frame<'_>, from: u64, now: Nanos) {
         for record in frame.records().map_while(Result::ok) {
-            let (event, header) = (Event::parse(record.lines), EventHeader::view(record.lines));
+            let (event, header) = (LogEvent::parse(record.lines), EventHeader::view(record.lines));
             let (Ok(event), Some(header)) = (event, header) else {
                 continue;
             };
-            if let Event::DayStarted(_) | Event::DayEnded(_) = event {
+            if let LogEvent::DayStarted(_) | LogEvent::DayEnded(_) = event {
                 self.send_packet(now);
                 self.packet = None;
             }
@@ -356,9 +356,9 @@ impl Feed {
         }
     }
 
-    fn learn(&mut self, event: &Event<'_>, header: &EventHeader) {
+    fn learn(&mut self, event: &LogEvent<'_>, header: &EventHeader) {
         self.messages.learn(event, header);
-        if let Event::DayEnded(_) = event {
+        if let LogEvent::DayEnded(_) = event {
             self.ending = END_OF_SESSION_TIMES;
         }
     }

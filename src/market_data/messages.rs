@@ -3,7 +3,8 @@
 
 use std::cell::Cell;
 
-use rialto_protocol::types::event::{Event, EventHeader, InstrumentDefined};
+use rialto_protocol::events_of_version_3;
+use rialto_protocol::types::event::{EventHeader, InstrumentDefined, LogEvent};
 use rialto_protocol::types::{Nanos, Rules, SessionId, Standing};
 use rialto_protocol::wire::itch;
 use rialto_protocol::wire::itch::{Capped, Listing};
@@ -79,21 +80,21 @@ impl Messages {
     }
 
     /// Updates the state that later messages depend on.
-    pub(super) fn learn(&mut self, event: &Event<'_>, header: &EventHeader) {
+    pub(super) fn learn(&mut self, event: &LogEvent<'_>, header: &EventHeader) {
         match event {
-            Event::DayStarted(day) => {
+            LogEvent::DayStarted(day) => {
                 let (session, midnight) = (day.session, day.midnight);
                 self.day = Some(FeedDay { session, midnight, next: 1, has_ended: false });
             }
-            Event::DayEnded(_) => {
+            LogEvent::DayEnded(_) => {
                 if let Some(day) = &mut self.day {
                     day.has_ended = true;
                 }
             }
             // Changes after the end of the day are for the next day, which repeats them. The
             // messages of the ended day can still be requested, with the symbols that they had.
-            Event::InstrumentDefined(_) if self.day.is_some_and(|day| day.has_ended) => {}
-            Event::InstrumentDefined(instrument) => {
+            LogEvent::InstrumentDefined(_) if self.day.is_some_and(|day| day.has_ended) => {}
+            LogEvent::InstrumentDefined(instrument) => {
                 let index = usize::from(header.instrument.0).saturating_sub(1);
                 if self.listings.len() <= index {
                     self.listings.resize(index + 1, Listing::NONE);
@@ -101,9 +102,9 @@ impl Messages {
                 let &InstrumentDefined { symbol, price_decimals, .. } = *instrument;
                 self.listings[index] = Listing { symbol, price_decimals, ..Listing::NONE };
             }
-            Event::FirmDefined(firm) => self.firms.learn(firm),
-            Event::VersionActivated(active) => self.rules = Rules::of(active.version),
-            _ => {}
+            LogEvent::FirmDefined(firm) => self.firms.learn(firm),
+            LogEvent::VersionActivated(active) => self.rules = Rules::of(active.version),
+            events_of_version_3!() => {}
         }
         if let Some(day) = &mut self.day
             && header.feed_sequence > 0
@@ -119,7 +120,7 @@ impl Messages {
     /// which the protocol allows: leaving it out would shift the numbers of all later messages.
     pub(super) fn message(
         &mut self,
-        event: &Event<'_>,
+        event: &LogEvent<'_>,
         header: &EventHeader,
         (sequence, time): (u64, Nanos),
     ) -> &[u8] {

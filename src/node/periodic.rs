@@ -3,7 +3,8 @@
 use std::time::{Duration, Instant};
 
 use rialto_event_store::Control;
-use rialto_protocol::types::event::Event;
+use rialto_protocol::events_of_version_3;
+use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{LINE_BYTES, Position};
 use rialto_runtime::agent::steady_time;
 use rialto_runtime::log::info;
@@ -79,23 +80,23 @@ impl Node {
                     key_ring.learn(record.lines);
                 }
                 self.exchange.note(record.lines)?;
-                let day = match Event::parse(record.lines) {
-                    Ok(Event::DayStarted(day)) => day,
-                    Ok(Event::DayEnded(_)) => {
+                let day = match LogEvent::parse(record.lines) {
+                    Ok(LogEvent::DayStarted(day)) => day,
+                    Ok(LogEvent::DayEnded(_)) => {
                         self.health.day_open = false;
                         continue;
                     }
-                    Ok(Event::EntrySwitched(switched)) => {
+                    Ok(LogEvent::EntrySwitched(switched)) => {
                         self.disk.note(switched);
                         continue;
                     }
-                    Ok(Event::StateConfirmed(confirmed)) => {
+                    Ok(LogEvent::StateConfirmed(confirmed)) => {
                         if let Some(observing) = &mut self.observing {
                             observing.note(confirmed);
                         }
                         continue;
                     }
-                    _ => continue,
+                    Ok(events_of_version_3!()) | Err(_) => continue,
                 };
                 (self.founds, self.health.day_open) = (false, true);
                 self.control.update(|state| {

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 
 use rialto_engine::{ApplyError, CommandFrames, Engine, FrameList, IndexSeed};
 use rialto_protocol::types::command::{AnyCommand, VenueLimits};
-use rialto_protocol::types::event::Event;
+use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{FRAME_COMMANDS_MAX, Line, Nanos, Refusal, split_record};
 
 use super::NodeError;
@@ -47,7 +47,7 @@ pub(super) fn rehearse(
             Err(ApplyError::Sink(never)) => match never {},
         }
         for (_, event) in events.records() {
-            if let Ok(Event::Refused(event)) = Event::parse(event) {
+            if let Ok(LogEvent::Refused(event)) = LogEvent::parse(event) {
                 let command = batch[usize::from(event.header.cause)];
                 refused.push((name(command), Refusal::from_byte(event.reason)));
             }

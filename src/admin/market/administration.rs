@@ -10,7 +10,8 @@ use rialto_client::SessionClient;
 use rialto_config::market::{Defined, Market};
 use rialto_config::{Config, decimal};
 use rialto_event_store::Reader;
-use rialto_protocol::types::event::{Event, EventHeader};
+use rialto_protocol::events_of_version_3;
+use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{
     BustReason, Line, PortId, PortName, Price, Record, Refusal, SessionId,
 };
@@ -118,8 +119,8 @@ impl Administration {
         while let Some(frame) = events.next_frame()? {
             for record in frame.records() {
                 let lines = record?.lines;
-                let Ok(event) = Event::parse(lines) else { continue };
-                if let Event::PortDefined(defined) = event
+                let Ok(event) = LogEvent::parse(lines) else { continue };
+                if let LogEvent::PortDefined(defined) = event
                     && defined.name == self.port
                 {
                     own = defined.port;
@@ -128,14 +129,14 @@ impl Administration {
                     continue;
                 }
                 match event {
-                    Event::Refused(refused) if refused.request == request => {
+                    LogEvent::Refused(refused) if refused.request == request => {
                         let reason = Refusal::from_byte(refused.reason);
                         if reason != Some(Refusal::RepeatedRequest) {
                             return Ok(Outcome::Refused(reason));
                         }
                     }
                     event if event.answers() == Some(request) => return Ok(Outcome::Done),
-                    _ => {}
+                    events_of_version_3!() => {}
                 }
             }
         }

@@ -8,7 +8,7 @@ use rialto_config::market::{Defined, Market, Plan};
 use rialto_config::secrets::{PortSecrets, load_cluster_key};
 use rialto_event_store::Reader;
 use rialto_protocol::types::SessionId;
-use rialto_protocol::types::event::AnyEvent;
+use rialto_protocol::types::event::LogEvent;
 
 use super::calendar;
 use super::operator::{Answer, Operator};
@@ -121,8 +121,8 @@ pub(super) fn read_defined(config: &Config) -> Result<Defined, CliError> {
         for record in frame.records() {
             // Events of later versions are skipped: this version has no definitions to compare them
             // with.
-            if let Ok(event) = AnyEvent::parse(record?.lines) {
-                defined.learn_any(&event);
+            if let Ok(event) = LogEvent::parse(record?.lines) {
+                defined.learn_logged(&event);
             }
         }
     }

@@ -10,7 +10,7 @@ use rialto_client::{ClientError, Credentials, Heard, Incoming, SessionClient};
 use rialto_config::{Config, default_path};
 use rialto_control_plane::{Error, operator};
 use rialto_protocol::types::command::{AdminHeader, AnyCommand};
-use rialto_protocol::types::event::{AnyEvent, Event};
+use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{
     LINE_BYTES, Line, PortName, RECORD_LINES_MAX, Refusal, Rules, SessionId,
 };
@@ -210,7 +210,7 @@ impl Requests {
         &mut self,
         session: &mut SessionClient,
         command: &[Line],
-        see: &mut dyn FnMut(&Event<'_>),
+        see: &mut dyn FnMut(&LogEvent<'_>),
     ) -> Result<Answer, CliError> {
         let (mut command, mut ahead) = (command.to_vec(), AHEAD_MIN);
         check_version(session, &command)?;
@@ -274,7 +274,7 @@ pub(super) fn answer(session: &mut SessionClient, request: u64) -> Result<Answer
 pub(super) fn answer_seeing(
     session: &mut SessionClient,
     request: u64,
-    see: &mut dyn FnMut(&Event<'_>),
+    see: &mut dyn FnMut(&LogEvent<'_>),
 ) -> Result<Answer, CliError> {
     let deadline = Instant::now() + ANSWER_TIMEOUT;
     while Instant::now() < deadline {
@@ -286,15 +286,13 @@ pub(super) fn answer_seeing(
                 let count = message.len().div_ceil(LINE_BYTES).min(RECORD_LINES_MAX);
                 let size = message.len().min(count * LINE_BYTES);
                 Line::bytes_mut(&mut lines)[..size].copy_from_slice(&message[..size]);
-                match AnyEvent::parse(&lines[..count]) {
-                    Ok(AnyEvent::Released(Event::Refused(refused)))
-                        if refused.request == request =>
-                    {
+                match LogEvent::parse(&lines[..count]) {
+                    Ok(LogEvent::Refused(refused)) if refused.request == request => {
                         return Err(CliError::Refused(Refusal::from_byte(refused.reason)));
                     }
                     Ok(event) if event.answers() == Some(request) => return Ok(Answer::Done),
-                    Ok(AnyEvent::Released(event)) => see(&event),
-                    _ => {}
+                    Ok(event) => see(&event),
+                    Err(_) => {}
                 }
             }
         }

@@ -10,8 +10,9 @@ use std::path::Path;
 
 use rialto_config::decimal;
 use rialto_event_store::Reader;
+use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::command::{BustTrade, CommandHeader, TradeCorrection};
-use rialto_protocol::types::event::{Event, TradeSearch};
+use rialto_protocol::types::event::{LogEvent, TradeSearch};
 use rialto_protocol::types::{
     BustReason, Date, MatchNumber, Nanos, PortId, PortName, Price, Record, SessionId, Symbol,
     TradeSide, TradeTerms,
@@ -114,16 +115,16 @@ pub(super) fn find(events: &Path, number: u64) -> Result<Found, CliError> {
                 let record = record?;
                 // An event of a kind from a later version cannot concern a trade that this version
                 // can change.
-                let Ok(event) = Event::parse(record.lines) else { continue };
-                search.learn(record.sequence, &event);
+                let Ok(event) = LogEvent::parse(record.lines) else { continue };
+                search.learn_logged(record.sequence, &event);
                 match event {
-                    Event::InstrumentDefined(e) => {
+                    LogEvent::InstrumentDefined(e) => {
                         decimals.insert(e.symbol, e.price_decimals);
                     }
-                    Event::PortDefined(e) => {
+                    LogEvent::PortDefined(e) => {
                         ports.insert(e.port, e.name);
                     }
-                    _ => {}
+                    events_of_version_3!() => {}
                 }
             }
         }

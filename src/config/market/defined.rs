@@ -5,10 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rialto_engine::Engine;
+use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::command::TimeZone;
 use rialto_protocol::types::event::{
     AccountDefined, AnyEvent, BalanceChanged, CalendarSet, CurrencyDefined, Event, FirmDefined,
-    InstrumentDefined, PortDefined, PriceBandSet,
+    InstrumentDefined, LogEvent, PortDefined, PriceBandSet,
 };
 use rialto_protocol::types::{
     AccountId, CurrencyCode, CurrencyId, FirmCode, InstrumentId, Nanos, PortName, Rules, Symbol,
@@ -95,7 +96,7 @@ impl Defined {
     pub fn of(engine: &Engine) -> Self {
         let mut defined = Self::default();
         engine.show_definitions(&mut |record| {
-            defined.learn_any(&AnyEvent::parse(record).expect("the engine's own record"));
+            defined.learn_logged(&LogEvent::parse(record).expect("the engine's own record"));
         });
         defined.used = defined.accounts.keys().copied().collect();
         (defined.day_is_open, defined.is_late) = (engine.day().is_some(), true);
@@ -219,45 +220,48 @@ impl Defined {
 
     /// Like [`Defined::learn`], with the kinds of later versions: tick tables and long names.
     pub fn learn_any(&mut self, event: &AnyEvent<'_>) {
-        match event {
-            AnyEvent::Released(event) => self.learn(event),
-            AnyEvent::TickTableDefined(defined) => {
-                self.tick_tables.insert(defined.table, defined.steps);
-            }
-            AnyEvent::InstrumentNamed(named) => {
-                self.long_names.insert(named.header.instrument, named.text().to_owned());
-            }
-            _ => {}
-        }
+        self.learn_logged(&LogEvent::of_any(event));
     }
 
     /// Records the next event of the log. A later definition of the same thing replaces the earlier
     /// one.
     pub fn learn(&mut self, event: &Event<'_>) {
+        self.learn_logged(&LogEvent::of(event));
+    }
+
+    /// As [`Self::learn`], for every kind of event.
+    #[doc(hidden)]
+    pub fn learn_logged(&mut self, event: &LogEvent<'_>) {
         match *event {
-            Event::VenueLimitsSet(set) => self.orders = set.orders,
-            Event::VersionActivated(active) => self.rules = Rules::of(active.version),
-            Event::CurrencyDefined(defined) => {
+            LogEvent::TickTableDefined(defined) => {
+                self.tick_tables.insert(defined.table, defined.steps);
+            }
+            LogEvent::InstrumentNamed(named) => {
+                self.long_names.insert(named.header.instrument, named.text().to_owned());
+            }
+            LogEvent::VenueLimitsSet(set) => self.orders = set.orders,
+            LogEvent::VersionActivated(active) => self.rules = Rules::of(active.version),
+            LogEvent::CurrencyDefined(defined) => {
                 self.currencies.insert(defined.code, *defined);
             }
-            Event::FirmDefined(defined) => {
+            LogEvent::FirmDefined(defined) => {
                 self.firms.insert(defined.code, *defined);
             }
-            Event::DayStarted(_) => self.day_is_open = true,
-            Event::DayEnded(_) => self.day_is_open = false,
-            Event::TimeZoneSet(set) => self.time_zone = set.name,
-            Event::InstrumentDefined(defined) => self.learn_instrument(defined),
-            Event::PriceBandSet(set) => {
+            LogEvent::DayStarted(_) => self.day_is_open = true,
+            LogEvent::DayEnded(_) => self.day_is_open = false,
+            LogEvent::TimeZoneSet(set) => self.time_zone = set.name,
+            LogEvent::InstrumentDefined(defined) => self.learn_instrument(defined),
+            LogEvent::PriceBandSet(set) => {
                 self.bands.insert(set.header.instrument, *set);
             }
             // A schedule without a closing time was removed.
-            Event::CalendarSet(set) if set.close == Nanos::ZERO => {
+            LogEvent::CalendarSet(set) if set.close == Nanos::ZERO => {
                 self.schedules.remove(&set.group);
             }
-            Event::CalendarSet(set) => {
+            LogEvent::CalendarSet(set) => {
                 self.schedules.insert(set.group, *set);
             }
-            Event::AccountDefined(defined) => {
+            LogEvent::AccountDefined(defined) => {
                 let is_new = self.accounts.insert(defined.account, *defined).is_none();
                 // Without a request number, the definition repeats an earlier one at the start of a
                 // day. The account was opened in the missing events.
@@ -265,31 +269,31 @@ impl Defined {
                     self.used.insert(defined.account);
                 }
             }
-            Event::PortDefined(defined) => {
+            LogEvent::PortDefined(defined) => {
                 self.ports.insert(defined.name, *defined);
             }
-            Event::FeeSet(set) => {
+            LogEvent::FeeSet(set) => {
                 let (key, terms) = fees::of_event(set);
                 self.fees.insert(key, terms);
             }
-            Event::FeeRemoved(removed) => {
+            LogEvent::FeeRemoved(removed) => {
                 self.fees.remove(&(removed.scope, removed.firm, removed.symbol));
             }
-            Event::RiskLimitSet(set) => {
+            LogEvent::RiskLimitSet(set) => {
                 self.limits.insert(LimitKey::from(set), set.value);
             }
-            Event::BalanceChanged(changed) if changed.reference & OPENING_BIT != 0 => {
+            LogEvent::BalanceChanged(changed) if changed.reference & OPENING_BIT != 0 => {
                 let asset = (changed.currency, changed.header.instrument);
                 self.opened.insert((changed.account, asset), changed.change);
             }
-            Event::BalanceChanged(changed) if changed.reference != 0 => {
+            LogEvent::BalanceChanged(changed) if changed.reference != 0 => {
                 self.used.insert(changed.account);
                 self.transfers.insert(changed.reference, *changed);
             }
-            Event::Executed(executed) => {
+            LogEvent::Executed(executed) => {
                 self.used.insert(executed.account);
             }
-            _ => {}
+            events_of_version_3!() => {}
         }
     }
 }

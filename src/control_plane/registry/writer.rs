@@ -8,8 +8,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto_client::{ClientError, Incoming, SessionClient};
+use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::command::Put;
-use rialto_protocol::types::event::{AnyEvent, Event};
+use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{Line, RECORD_LINES_MAX, Refusal};
 use zerocopy::IntoBytes as _;
 
@@ -164,12 +165,12 @@ fn exchange(
 fn answer_in(message: &[u8]) -> Option<(u64, Result<u64, Option<Refusal>>)> {
     let mut lines = [Line::ZERO; RECORD_LINES_MAX];
     Line::bytes_mut(&mut lines).get_mut(..message.len())?.copy_from_slice(message);
-    match AnyEvent::parse(&lines).ok()? {
-        AnyEvent::RowPut(put) => Some((put.request, Ok(put.version))),
-        AnyEvent::Released(Event::Refused(refused)) => {
+    match LogEvent::parse(&lines).ok()? {
+        LogEvent::RowPut(put) => Some((put.request, Ok(put.version))),
+        LogEvent::Refused(refused) => {
             Some((refused.request, Err(Refusal::from_byte(refused.reason))))
         }
-        _ => None,
+        events_of_version_3!() => None,
     }
 }
 

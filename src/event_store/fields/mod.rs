@@ -11,7 +11,7 @@ use std::sync::LazyLock;
 
 pub use json::{event_details, write_value};
 use rialto_protocol::types::command::{AnyCommandKind, Command};
-use rialto_protocol::types::event::{AnyEventKind, Event};
+use rialto_protocol::types::event::{AnyEventKind, LogEvent};
 pub use rialto_protocol::types::layout::Form;
 use rialto_protocol::types::layout::Member;
 use rialto_protocol::types::{ClientOrderId, Line};
@@ -89,7 +89,7 @@ pub struct Content<'a> {
 #[derive(Clone, Copy, Debug)]
 pub enum View<'a> {
     Command(Command<'a>),
-    Event(Event<'a>),
+    Event(LogEvent<'a>),
     /// A record of a kind that this version does not know, or one that is shorter than its kind.
     Unknown,
 }
@@ -126,7 +126,7 @@ impl<'a> Content<'a> {
     pub fn new(kind: LogKind, lines: &'a [Line]) -> Self {
         let view = match kind {
             LogKind::Commands => Command::parse(lines).ok().map(View::Command),
-            LogKind::Events => Event::parse(lines).ok().map(View::Event),
+            LogKind::Events => LogEvent::parse(lines).ok().map(View::Event),
         };
         let table = view.map(|_| &tables(kind)[&lines[0].0[0]]);
         Self { view: view.unwrap_or(View::Unknown), table, bytes: Line::bytes(lines) }
@@ -153,7 +153,7 @@ impl<'a> Content<'a> {
         // Most orders and rejections have no line with an id, but all have the column, because a
         // table has one set of columns.
         if let View::Command(Command::NewOrder(_) | Command::Replace(_))
-        | View::Event(Event::Rejected(_)) = self.view
+        | View::Event(LogEvent::Rejected(_)) = self.view
         {
             take(false, "client_order_id", Form::Text, ClientOrderId::SIZE);
         }

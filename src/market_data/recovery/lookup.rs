@@ -3,7 +3,7 @@
 use std::num::NonZeroU64;
 
 use rialto_event_store::{Reader, StoreError};
-use rialto_protocol::types::event::{Event, EventHeader};
+use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{Position, SessionId};
 use rialto_protocol::wire::mold::{PacketBuilder, Request};
 
@@ -68,8 +68,8 @@ impl Lookup {
             };
             for record in frame.records().map_while(Result::ok) {
                 let Some(header) = EventHeader::view(record.lines) else { continue };
-                let Ok(event) = Event::parse(record.lines) else { continue };
-                if let Event::DayStarted(_) = event {
+                let Ok(event) = LogEvent::parse(record.lines) else { continue };
+                if let LogEvent::DayStarted(_) = event {
                     index.clear();
                 }
                 messages.learn(&event, header);
@@ -108,7 +108,7 @@ impl Lookup {
                 if header.feed_sequence < packet.next_sequence() {
                     continue; // Events that are not on the feed have the number 0.
                 }
-                let Ok(event) = Event::parse(record.lines) else { continue };
+                let Ok(event) = LogEvent::parse(record.lines) else { continue };
                 let at = (record.sequence, frame.header.time);
                 let is_full = packet.push(self.messages.message(&event, header, at)).is_err();
                 if is_full || packet.next_sequence() == end {

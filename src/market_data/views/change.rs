@@ -2,7 +2,8 @@
 //! [`itch::emit_listed`](rialto_protocol::wire::itch::emit_listed) writes for the same events.
 
 use rialto_engine::matching::BookSide;
-use rialto_protocol::types::event::{Event, Executed};
+use rialto_protocol::events_of_version_3;
+use rialto_protocol::types::event::{Executed, LogEvent};
 use rialto_protocol::types::{FirmId, Liquidity, OrderRef, Price, Quantity, Side};
 
 /// A change to the orders of one instrument.
@@ -42,22 +43,22 @@ impl Change {
 }
 
 /// The change to visible orders that an event causes, if any. `sequence` is the event's sequence.
-pub(super) fn change(event: &Event<'_>, sequence: u64) -> Option<Change> {
+pub(super) fn change(event: &LogEvent<'_>, sequence: u64) -> Option<Change> {
     let own = OrderRef(sequence);
     let firm = event.attribution();
     let add =
         |order, side, price, shares| Added { order, side: side_of(side), price, shares, firm };
     match event {
-        Event::Accepted(e) if e.header.feed_sequence != 0 => {
+        LogEvent::Accepted(e) if e.header.feed_sequence != 0 => {
             Some(Change::Add(add(own, e.side, e.price, e.shown)))
         }
-        Event::Rested(e) if e.header.feed_sequence != 0 => {
+        LogEvent::Rested(e) if e.header.feed_sequence != 0 => {
             Some(Change::Add(add(e.order, e.side, e.price, e.quantity)))
         }
-        Event::Restated(e) if e.header.feed_sequence != 0 => {
+        LogEvent::Restated(e) if e.header.feed_sequence != 0 => {
             Some(Change::Add(add(own, e.side, e.price, e.quantity)))
         }
-        Event::Replaced(e) if e.header.feed_sequence != 0 => {
+        LogEvent::Replaced(e) if e.header.feed_sequence != 0 => {
             let (original, by) = (e.original_shown_as, add(own, e.side, e.price, e.shown));
             Some(match (original.is_none(), e.shown.is_zero()) {
                 (true, false) => Change::Add(by),
@@ -66,68 +67,20 @@ pub(super) fn change(event: &Event<'_>, sequence: u64) -> Option<Change> {
             })
         }
         // A trade of hidden shares changes no visible order.
-        Event::Executed(e) if e.header.feed_sequence != 0 && !e.shown_as.is_none() => {
+        LogEvent::Executed(e) if e.header.feed_sequence != 0 && !e.shown_as.is_none() => {
             let shares = if in_auction(e) { e.shown } else { e.quantity };
             Some(Change::Reduce { order: e.shown_as, shares })
         }
-        Event::Canceled(e) if e.header.feed_sequence != 0 => {
+        LogEvent::Canceled(e) if e.header.feed_sequence != 0 => {
             Some(taken(e.order, e.decrement, e.leaves))
         }
-        Event::SelfMatchCanceled(e) if e.header.feed_sequence != 0 => {
+        LogEvent::SelfMatchCanceled(e) if e.header.feed_sequence != 0 => {
             Some(taken(e.order, e.decrement, e.leaves))
         }
-        Event::Reduced(e) if e.header.feed_sequence != 0 => {
+        LogEvent::Reduced(e) if e.header.feed_sequence != 0 => {
             Some(taken(e.shown_as, e.quantity, e.leaves))
         }
-        // No wildcard: the compiler must name this place for a new kind of event.
-        Event::TermStarted(_)
-        | Event::DayStarted(_)
-        | Event::DayEnded(_)
-        | Event::TimePassed(_)
-        | Event::SystemMessage(_)
-        | Event::Refused(_)
-        | Event::VenueLimitsSet(_)
-        | Event::StateConfirmed(_)
-        | Event::VersionActivated(_)
-        | Event::CurrencyDefined(_)
-        | Event::FirmDefined(_)
-        | Event::PortDefined(_)
-        | Event::AccountDefined(_)
-        | Event::BalanceChanged(_)
-        | Event::InstrumentDefined(_)
-        | Event::TradingAction(_)
-        | Event::FeeSet(_)
-        | Event::RiskLimitSet(_)
-        | Event::CalendarSet(_)
-        | Event::PriceBandSet(_)
-        | Event::SharesSplit(_)
-        | Event::TimeZoneSet(_)
-        | Event::FeeRemoved(_)
-        | Event::ShortSalesSet(_)
-        | Event::PortWentUp(_)
-        | Event::PortWentDown(_)
-        | Event::EntrySwitched(_)
-        | Event::AccountAnswered(_)
-        | Event::Modified(_)
-        | Event::Accepted(_)
-        | Event::Rested(_)
-        | Event::Executed(_)
-        | Event::Canceled(_)
-        | Event::Rejected(_)
-        | Event::Replaced(_)
-        | Event::Reduced(_)
-        | Event::Restated(_)
-        | Event::SelfMatchCanceled(_)
-        | Event::MassCanceled(_)
-        | Event::CrossTraded(_)
-        | Event::Indication(_)
-        | Event::TradeBusted(_)
-        | Event::TradeCorrected(_)
-        | Event::CancelRejected(_)
-        | Event::FillBusted(_)
-        | Event::FillCorrected(_)
-        | Event::Reprinted(_)
-        | Event::OrderIdentified(_) => None,
+        events_of_version_3!() => None,
     }
 }
 

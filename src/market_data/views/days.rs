@@ -5,15 +5,31 @@ use rialto_event_store::{Frame, Reader, StoreError};
 use rialto_protocol::types::event::DayStarted;
 use rialto_protocol::types::{Nanos, Position, Record};
 
+/// Moves the reader to the position that `find` gives. If retention removes that position before
+/// the reader is there, `find` is asked again.
+///
+/// # Errors
+/// Those of `find`, or if the log cannot be read.
+pub(super) fn seek_found<E: From<StoreError>>(
+    events: &mut Reader,
+    mut find: impl FnMut(&mut Reader) -> Result<Position, E>,
+) -> Result<(), E> {
+    events.despite_retention(|events| {
+        let found = find(&mut events.clone())?;
+        Ok(events.seek(found)?)
+    })
+}
+
 /// Moves the reader to the frame in which the last day begins, or to the end of the log if there is
 /// none.
 ///
 /// # Errors
 /// If the log cannot be read.
 pub(crate) fn seek_last_day(events: &mut Reader) -> Result<(), StoreError> {
-    let committed = events.committed();
-    let day = last_day(events, Nanos::MAX)?;
-    events.seek(day.unwrap_or(committed))
+    seek_found(events, |events| {
+        let committed = events.committed();
+        Ok(last_day(events, Nanos::MAX)?.unwrap_or(committed))
+    })
 }
 
 /// Position of the frame in which the last day begins that began at `until` or earlier.

@@ -2,12 +2,12 @@
 //! ones.
 
 use rialto_event_store::{Frame, LogRecord, Reader, StoreError};
-use rialto_protocol::types::event::{Event, EventHeader};
+use rialto_protocol::types::event::{Event, EventHeader, LogEvent};
 use rialto_protocol::types::{Nanos, RecordError};
 
 use super::books::Books;
 use super::change::{Change, change};
-use super::days::seek_last_day;
+use super::days::{seek_found, seek_last_day};
 use super::market::{Contradiction, MarketView};
 use super::trades::{CandleError, TradeSettings, Trades};
 
@@ -87,9 +87,9 @@ impl Follower {
         view: MarketView,
         mut trades: Option<Trades>,
     ) -> Result<Self, ViewError> {
-        let mut past = events.clone();
+        let past = events.clone();
         match &mut trades {
-            Some(trades) => events.seek(trades.begin(&mut past)?)?,
+            Some(trades) => seek_found(&mut events, |log| trades.begin(log))?,
             None => seek_last_day(&mut events)?,
         }
         Ok(Self { events, past, view, trades })
@@ -104,7 +104,7 @@ impl Follower {
     /// # Errors
     /// [`ViewError`]. The views cannot continue then; create another follower.
     pub fn follow(&mut self, frames_max: usize) -> Result<usize, ViewError> {
-        self.follow_with(frames_max, |_, _, _, _| ())
+        self.follow_records(frames_max, |_, _, _, _| ())
     }
 
     /// Like `follow`, and passes each event on after the views: with its header, its sequence and
@@ -119,7 +119,7 @@ impl Follower {
         mut hand_on: impl FnMut(&Event<'_>, &EventHeader, u64, Nanos),
     ) -> Result<usize, ViewError> {
         self.follow_records(frames_max, |event, header, record, time| {
-            hand_on(event, header, record.sequence, time);
+            hand_on(&event.released(), header, record.sequence, time);
         })
     }
 
@@ -132,7 +132,7 @@ impl Follower {
     pub fn follow_records(
         &mut self,
         frames_max: usize,
-        mut hand_on: impl FnMut(&Event<'_>, &EventHeader, &LogRecord<'_>, Nanos),
+        mut hand_on: impl FnMut(&LogEvent<'_>, &EventHeader, &LogRecord<'_>, Nanos),
     ) -> Result<usize, ViewError> {
         for taken in 0..frames_max {
             let Self { events, past, view, trades } = self;
@@ -176,7 +176,7 @@ impl Follower {
 
 /// An event of a frame, read and ready to be applied.
 struct Taken<'a> {
-    event: Event<'a>,
+    event: LogEvent<'a>,
     header: &'a EventHeader,
     record: LogRecord<'a>,
     change: Option<Change>,
@@ -190,7 +190,7 @@ fn take(
     frame: &Frame<'_>,
     view: &mut MarketView,
     mut trades: Option<(&mut Trades, &mut Reader)>,
-    hand_on: &mut impl FnMut(&Event<'_>, &EventHeader, &LogRecord<'_>, Nanos),
+    hand_on: &mut impl FnMut(&LogEvent<'_>, &EventHeader, &LogRecord<'_>, Nanos),
 ) -> Result<(), ViewError> {
     let time = frame.header.time;
     let mut records = frame.records();
@@ -214,9 +214,6 @@ fn take(
         }
         for Taken { event, header, record, change } in batch.iter().flatten() {
             view.change(event, header, (record.sequence, time), *change)?;
-            if let Event::TimePassed(_) = event {
-                view.apply_later_kinds(record.lines);
-            }
             if let Some((trades, past)) = &mut trades {
                 trades.apply((event, header, record.sequence), frame, past)?;
             }
@@ -231,7 +228,7 @@ fn read(record: LogRecord<'_>) -> Result<Option<Taken<'_>>, ViewError> {
     let sequence = record.sequence;
     let wrong = |why| ViewError::Record { sequence, why };
     let header = EventHeader::view(record.lines).ok_or(wrong(RecordError::Short))?;
-    match Event::parse(record.lines) {
+    match LogEvent::parse(record.lines) {
         Ok(event) => Ok(Some(Taken { event, header, record, change: change(&event, sequence) })),
         Err(RecordError::Kind(_)) if header.feed_sequence == 0 => Ok(None),
         Err(why) => Err(wrong(why)),

@@ -5,9 +5,10 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 
 use rialto_engine::matching::BookSide;
+use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::event::{
-    AnyEvent, DayStarted, Event, EventHeader, Indication, InstrumentDefined, Rested, ShortSalesSet,
-    SystemMessage, TradingAction,
+    DayStarted, Event, EventHeader, Indication, InstrumentDefined, InstrumentNamed, LogEvent,
+    Rested, ShortSalesSet, SystemMessage, TradingAction,
 };
 use rialto_protocol::types::{
     FirmCode, FirmId, InstrumentId, Line, Nanos, Rules, SessionId, Symbol, TickTable, Ticks,
@@ -153,31 +154,35 @@ impl MarketView {
         sequence: u64,
         time: Nanos,
     ) -> Result<(), Contradiction> {
+        let event = &LogEvent::of(event);
         self.change(event, header, (sequence, time), change(event, sequence))
     }
 
     /// Takes tick tables and names from the record of the event that was applied last. [`Event`]
     /// does not have their kinds.
     pub fn apply_later_kinds(&mut self, record: &[Line]) {
-        match AnyEvent::parse(record) {
-            _ if self.day.is_none() => {}
-            Ok(AnyEvent::TickTableDefined(e)) => self.tick_tables.push(e.steps),
-            Ok(AnyEvent::InstrumentNamed(e)) => {
-                self.names.insert(e.header.instrument, e.text().into());
+        match LogEvent::parse(record) {
+            Ok(LogEvent::TickTableDefined(e)) if self.day.is_some() => {
+                self.tick_tables.push(e.steps);
             }
-            _ => {}
+            Ok(LogEvent::InstrumentNamed(e)) if self.day.is_some() => self.set_name(e),
+            Ok(events_of_version_3!()) | Err(_) => {}
         }
+    }
+
+    fn set_name(&mut self, named: &InstrumentNamed) {
+        self.names.insert(named.header.instrument, named.text().into());
     }
 
     /// Applies an event whose [`change`] to the visible orders is known.
     pub(super) fn change(
         &mut self,
-        event: &Event<'_>,
+        event: &LogEvent<'_>,
         header: &EventHeader,
         (sequence, time): (u64, Nanos),
         change: Option<Change>,
     ) -> Result<(), Contradiction> {
-        if let Event::DayStarted(event) = event {
+        if let LogEvent::DayStarted(event) = event {
             self.start_day(Told { sequence, time, event: **event });
         }
         if self.day.is_none() {
@@ -298,10 +303,10 @@ impl MarketView {
     }
 
     /// Applies an event that changes no visible order.
-    fn learn(&mut self, event: &Event<'_>, header: &EventHeader, told: Told<()>) -> Option<()> {
+    fn learn(&mut self, event: &LogEvent<'_>, header: &EventHeader, told: Told<()>) -> Option<()> {
         match event {
-            Event::InstrumentDefined(e) => self.define(header.instrument, told.of(**e))?,
-            Event::TradingAction(e) => {
+            LogEvent::InstrumentDefined(e) => self.define(header.instrument, told.of(**e))?,
+            LogEvent::TradingAction(e) => {
                 let instrument = self.instrument_mut(header.instrument)?;
                 let mut action = **e;
                 // The feed does not repeat an unchanged state, so the earlier message stays the
@@ -315,20 +320,22 @@ impl MarketView {
                 // An auction phase sends its first indication after this event.
                 instrument.indication = None;
             }
-            Event::Indication(e) => {
+            LogEvent::Indication(e) => {
                 self.instrument_mut(header.instrument)?.indication = Some(told.of(**e));
             }
-            Event::SystemMessage(e) if header.feed_sequence != 0 => {
+            LogEvent::SystemMessage(e) if header.feed_sequence != 0 => {
                 let day = self.day.as_mut()?;
                 day.system_messages.push(told.of(**e));
             }
-            Event::FirmDefined(e) => self.firms.learn(e),
-            Event::VersionActivated(e) => self.rules = Rules::of(e.version),
-            Event::ShortSalesSet(e) => {
+            LogEvent::TickTableDefined(e) => self.tick_tables.push(e.steps),
+            LogEvent::InstrumentNamed(e) => self.set_name(e),
+            LogEvent::FirmDefined(e) => self.firms.learn(e),
+            LogEvent::VersionActivated(e) => self.rules = Rules::of(e.version),
+            LogEvent::ShortSalesSet(e) => {
                 self.instrument_mut(header.instrument)?.short_sales = Some(told.of(**e));
             }
-            Event::DayEnded(_) => self.day.as_mut()?.is_over = true,
-            _ => {}
+            LogEvent::DayEnded(_) => self.day.as_mut()?.is_over = true,
+            events_of_version_3!() => {}
         }
         Some(())
     }

@@ -261,3 +261,31 @@ fn a_log_that_is_only_behind_its_files_keeps_the_older_ones() {
     Follower::with_trades(Reader::open(behind.directory.path()).unwrap(), settings).unwrap();
     assert!(candles.path().join("2611220001.candles").exists());
 }
+
+#[test]
+fn a_day_that_is_removed_between_search_and_seek_is_sought_again() {
+    let mut log = Log::new();
+    log.frame(&[TimePassed {
+        header: EventHeader::new::<TimePassed>(),
+        ..TimePassed::new_zeroed()
+    }
+    .lines()]);
+    log.start_day(20_261_122);
+    log.fill_segment();
+    let (mut events, mut found) = (Reader::open(log.directory.path()).unwrap(), Vec::new());
+    days::seek_found(&mut events, |_| {
+        let mut other = Reader::open(log.directory.path())?;
+        found.extend(days::last_day(&mut other, Nanos::MAX)?);
+        drop(other);
+        if found.len() == 1 {
+            log.start_day(20_261_123);
+            log.retire_first_segment();
+            while log.directory.path().join("00000000.seg").exists() {
+                std::thread::yield_now();
+            }
+        }
+        Ok::<_, ViewError>(found[found.len() - 1])
+    })
+    .unwrap();
+    assert!(matches!(found[..], [gone, kept] if gone < kept && events.position() == kept));
+}

@@ -21,7 +21,7 @@ use rialto_event_store::{
     ControlError, FailedSyncs, Reader, Retention as Newest, Retirement, SNAPSHOTS_KEPT,
     SnapshotFileError, SnapshotMark, Snapshots, StoreError, Writer,
 };
-use rialto_protocol::types::event::Event;
+use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{LINE_BYTES, Nanos, Position};
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::CounterBlock;
@@ -235,8 +235,9 @@ impl Keeper {
             for _ in 0..FOLLOWED_FRAMES_MAX {
                 let Some(frame) = self.day.next_frame()? else { return Ok(()) };
                 let mut events = frame.records().map_while(Result::ok);
-                let begins = events
-                    .any(|event| matches!(Event::parse(event.lines), Ok(Event::DayStarted(_))));
+                let begins = events.any(|event| {
+                    matches!(LogEvent::parse(event.lines), Ok(LogEvent::DayStarted(_)))
+                });
                 if begins {
                     self.day_began = Some(frame.header.start);
                 }

@@ -115,7 +115,26 @@ pub(super) use record;
 #[doc(hidden)]
 #[macro_export]
 macro_rules! events {
-    ($( $kind:ident )+) => { $( $crate::types::event::Event::$kind(_) )|+ };
+    ($( $kind:ident )+) => { $( $crate::types::event::LogEvent::$kind(_) )|+ };
+}
+
+/// A pattern for all kinds of event in version 3 of the rules, as the last arm of a reader that
+/// ignores most of them. Never add a kind here: each reader must decide on it.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! events_of_version_3 {
+    () => {
+        $crate::events! {
+            TermStarted DayStarted DayEnded TimePassed SystemMessage Refused VenueLimitsSet
+            StateConfirmed VersionActivated CurrencyDefined FirmDefined PortDefined AccountDefined
+            BalanceChanged InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet
+            PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown
+            EntrySwitched AccountAnswered Modified Accepted Rested Executed Canceled Rejected
+            Replaced Reduced Restated SelfMatchCanceled MassCanceled CrossTraded Indication
+            TradeBusted TradeCorrected CancelRejected FillBusted FillCorrected Reprinted
+            OrderIdentified RowPut TickTableDefined InstrumentNamed
+        }
+    };
 }
 
 /// Like [`events!`], for commands.

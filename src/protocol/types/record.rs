@@ -97,7 +97,76 @@ pub fn split_record(lines: &[Line]) -> Result<(&[Line], &[Line]), RecordError> {
 /// Both are released and exhaustive, so kinds after `later` go into a successor of each. The
 /// released enum reads such a record as `$stand_in`, a kind that changes nothing and whose fields
 /// it must share. So a program that does not know the successors can walk a newer log.
+///
+/// With `all NAME;` before the table, it also defines an exhaustive enum of all kinds.
 macro_rules! records {
+    (all $all:ident; $( $table:tt )*) => {
+        records!($( $table )*);
+        records!(@all $all $( $table )*);
+    };
+
+    (
+        @all $all:ident $(#[$kind_doc:meta])* $kind:ident $(#[$view_doc:meta])* $view:ident
+        $( $number:literal $name:ident [$lines:literal] )*
+        ; later $any_kind:ident $any_view:ident or $stand_in:ident
+        $( $later_number:literal $later:ident [$later_lines:literal] )*
+    ) => {
+        /// A record of any kind, for the readers inside Rialto. It is exhaustive and not released,
+        /// so a new kind breaks the build of each of them.
+        #[doc(hidden)]
+        #[derive(Clone, Copy, Debug)]
+        pub enum $all<'a> {
+            $( $name(&'a $name), )*
+            $( $later(&'a $later), )*
+        }
+
+        impl<'a> $all<'a> {
+            /// The record that begins at `lines[0]`.
+            ///
+            /// # Errors
+            /// [`RecordError`] for an unknown kind or too few lines.
+            pub fn parse(lines: &'a [Line]) -> Result<Self, RecordError> {
+                let (record, _) = split_record(lines)?;
+                let (kind, count) = (record[0].0[0], record[0].0[1]);
+                let short = RecordError::Lines { kind, lines: count };
+                match kind {
+                    $( $number => Ok(Self::$name($name::view(record).ok_or(short)?)), )*
+                    $( $later_number => Ok(Self::$later($later::view(record).ok_or(short)?)), )*
+                    _ => Err(RecordError::Kind(kind)),
+                }
+            }
+
+            /// The record that a user has passed to a released function.
+            #[must_use]
+            #[inline]
+            pub const fn of(record: &$view<'a>) -> Self {
+                match *record {
+                    $( $view::$name(record) => Self::$name(record), )*
+                }
+            }
+
+            /// As [`Self::of`], with the kinds of later versions.
+            #[must_use]
+            pub const fn of_any(record: &$any_view<'a>) -> Self {
+                match *record {
+                    $any_view::Released(ref record) => Self::of(record),
+                    $( $any_view::$later(record) => Self::$later(record), )*
+                }
+            }
+
+            /// The record as the released enum reads it.
+            #[must_use]
+            #[inline]
+            pub fn released(&self) -> $view<'a> {
+                let stand_in = |lines| $stand_in::view(lines).expect("it shares those fields");
+                match *self {
+                    $( Self::$name(record) => $view::$name(record), )*
+                    $( Self::$later(record) => $view::$stand_in(stand_in(record.lines())), )*
+                }
+            }
+        }
+    };
+
     (
         $(#[$kind_doc:meta])* $kind:ident
         $(#[$view_doc:meta])* $view:ident

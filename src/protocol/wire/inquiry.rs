@@ -34,6 +34,18 @@ pub fn ended_session(refusal: &str) -> Option<SessionId> {
     SessionId::new(refusal.split_once(READ_AS)?.1)
 }
 
+/// The beginning of a refusal for which the secret was not checked. SoupBinTCP has no code for
+/// that, so these bytes are part of the protocol, as those of [`READ_AS`] are.
+#[doc(hidden)]
+pub const BACK_OFF: &str = "too many failures, wait ";
+
+/// Whether a refusal is a back-off after failed logins, and no verdict on the secret.
+#[doc(hidden)]
+#[must_use]
+pub fn is_back_off(refusal: &str) -> bool {
+    refusal.starts_with(BACK_OFF)
+}
+
 /// An answer of the exchange.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use rialto_protocol::types::event::{Event, EventHeader};
+use rialto_protocol::events_of_version_3;
+use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{AccountStatus, Line, OrderState, Price};
 
 use crate::market::OUCH;
@@ -122,7 +123,7 @@ impl Log {
     /// Adds the next event.
     pub(crate) fn apply(&mut self, time: Time, lines: &[Line]) {
         self.end += 1;
-        let (Ok(event), Some(header)) = (Event::parse(lines), EventHeader::view(lines)) else {
+        let (Ok(event), Some(header)) = (LogEvent::parse(lines), EventHeader::view(lines)) else {
             return;
         };
         self.note(&event, time);
@@ -188,53 +189,55 @@ impl Log {
         self.days.iter().any(|day| day.began <= from && day.ended.is_none_or(|ended| to < ended))
     }
 
-    fn note(&mut self, event: &Event<'_>, time: Time) {
+    fn note(&mut self, event: &LogEvent<'_>, time: Time) {
         match event {
-            Event::DayStarted(e) => {
+            LogEvent::DayStarted(e) => {
                 self.days.push(Day { session: e.session.text(), began: time, ..Day::default() });
             }
-            Event::DayEnded(_) => {
+            LogEvent::DayEnded(_) => {
                 if let Some(day) = self.days.last_mut() {
                     day.ended = Some(time);
                 }
             }
-            Event::PortDefined(e) if e.name.text() == OUCH.port => self.ouch_port = Some(e.port.0),
-            Event::OrderIdentified(e) => {
+            LogEvent::PortDefined(e) if e.name.text() == OUCH.port => {
+                self.ouch_port = Some(e.port.0);
+            }
+            LogEvent::OrderIdentified(e) => {
                 if let Some(step) = step_of(&e.client_order_id.to_string()) {
                     self.entered.entry((e.account.0, step)).or_default().push(e.order.0);
                 }
             }
-            Event::BalanceChanged(e) if e.reference != 0 => {
+            LogEvent::BalanceChanged(e) if e.reference != 0 => {
                 self.transfers.entry(e.reference).or_default().push(self.end);
             }
-            Event::AccountDefined(e) if e.status == AccountStatus::Suspended.byte() => {
+            LogEvent::AccountDefined(e) if e.status == AccountStatus::Suspended.byte() => {
                 self.suspensions.push((self.end, e.account.0));
             }
-            _ => {}
+            events_of_version_3!() => {}
         }
     }
 
     /// Applies an event of an order. Returns the order, and what happened to it.
-    fn trade(&mut self, event: &Event<'_>) -> Option<(u64, Kind)> {
+    fn trade(&mut self, event: &LogEvent<'_>) -> Option<(u64, Kind)> {
         let (sequence, day) = (self.end, self.days.len().checked_sub(1)?);
         let entered = |account, root, state: u8, shares| {
             let leaves = if state == OrderState::Dead.byte() { 0 } else { shares };
             Order { account, day, root, leaves, is_canceled: leaves == 0, ..Order::default() }
         };
         match event {
-            Event::Accepted(e) => {
+            LogEvent::Accepted(e) => {
                 let order = entered(e.account.0, sequence, e.order_state, e.quantity.0);
                 self.orders.insert(sequence, order);
                 Some((sequence, Kind::Accepted))
             }
-            Event::Replaced(e) => {
+            LogEvent::Replaced(e) => {
                 let original = self.orders.get_mut(&e.original.0)?;
                 (original.successor, original.leaves) = (Some(sequence), 0);
                 let order = entered(e.account.0, original.root, e.order_state, e.quantity.0);
                 self.orders.insert(sequence, order);
                 Some((sequence, Kind::Replaced))
             }
-            Event::Executed(e) => {
+            LogEvent::Executed(e) => {
                 let (order, shares) = (self.orders.get_mut(&e.order.0)?, e.quantity.0);
                 order.leaves = e.leaves.0;
                 order.own =
@@ -244,20 +247,20 @@ impl Log {
                 self.fills.insert((e.match_number.0, e.order.0), fill);
                 Some((e.order.0, Kind::Executed))
             }
-            Event::Canceled(e) => {
+            LogEvent::Canceled(e) => {
                 let order = self.orders.get_mut(&e.order.0)?;
                 (order.leaves, order.is_canceled) = (e.leaves.0, true);
                 Some((e.order.0, Kind::Canceled))
             }
-            Event::FillBusted(e) => {
+            LogEvent::FillBusted(e) => {
                 self.amend(e.match_number.0, e.order.0, None)?;
                 Some((e.order.0, Kind::Busted))
             }
-            Event::FillCorrected(e) => {
+            LogEvent::FillCorrected(e) => {
                 self.amend(e.match_number.0, e.order.0, Some(cents(e.price)))?;
                 Some((e.order.0, Kind::Corrected))
             }
-            _ => None,
+            events_of_version_3!() => None,
         }
     }
 
@@ -274,36 +277,36 @@ impl Log {
 }
 
 /// The message of OUCH that an event must become.
-fn as_ouch(event: &Event<'_>, sequence: u64) -> Wire {
+fn as_ouch(event: &LogEvent<'_>, sequence: u64) -> Wire {
     let (kind, number, values) = match event {
-        Event::Accepted(e) => ('A', e.user_ref_num, [e.quantity.0.into(), e.price.0, sequence]),
-        Event::Replaced(e) => ('U', e.user_ref_num, [e.quantity.0.into(), e.price.0, sequence]),
-        Event::Executed(e) => {
+        LogEvent::Accepted(e) => ('A', e.user_ref_num, [e.quantity.0.into(), e.price.0, sequence]),
+        LogEvent::Replaced(e) => ('U', e.user_ref_num, [e.quantity.0.into(), e.price.0, sequence]),
+        LogEvent::Executed(e) => {
             ('E', e.user_ref_num, [e.quantity.0.into(), e.price.0, e.match_number.0])
         }
-        Event::Canceled(e) => ('C', e.user_ref_num, [e.decrement.0.into(), 0, 0]),
-        Event::Rejected(e) => ('J', e.user_ref_num, [e.reason.into(), 0, 0]),
-        Event::FillBusted(e) => ('B', e.user_ref_num, [0, 0, e.match_number.0]),
-        Event::FillCorrected(e) => {
+        LogEvent::Canceled(e) => ('C', e.user_ref_num, [e.decrement.0.into(), 0, 0]),
+        LogEvent::Rejected(e) => ('J', e.user_ref_num, [e.reason.into(), 0, 0]),
+        LogEvent::FillBusted(e) => ('B', e.user_ref_num, [0, 0, e.match_number.0]),
+        LogEvent::FillCorrected(e) => {
             ('F', e.user_ref_num, [e.quantity.0.into(), e.price.0, e.match_number.0])
         }
-        _ => return Wire::OTHER,
+        events_of_version_3!() => return Wire::OTHER,
     };
     Wire { kind, order: number.0.into(), values }
 }
 
 /// The message of ITCH that an event must become.
-fn as_itch(event: &Event<'_>, sequence: u64) -> Wire {
+fn as_itch(event: &LogEvent<'_>, sequence: u64) -> Wire {
     let (kind, order, values) = match event {
-        Event::Accepted(e) => ('A', sequence, [e.quantity.0.into(), e.price.0, 0]),
-        Event::Rested(e) => ('A', e.order.0, [e.quantity.0.into(), e.price.0, 0]),
-        Event::Executed(e) => ('E', e.shown_as.0, [e.shown.0.into(), 0, e.match_number.0]),
-        Event::Canceled(e) => ('D', e.order.0, [0; 3]),
-        Event::Replaced(e) if e.rests == 1 => {
+        LogEvent::Accepted(e) => ('A', sequence, [e.quantity.0.into(), e.price.0, 0]),
+        LogEvent::Rested(e) => ('A', e.order.0, [e.quantity.0.into(), e.price.0, 0]),
+        LogEvent::Executed(e) => ('E', e.shown_as.0, [e.shown.0.into(), 0, e.match_number.0]),
+        LogEvent::Canceled(e) => ('D', e.order.0, [0; 3]),
+        LogEvent::Replaced(e) if e.rests == 1 => {
             ('U', e.original.0, [e.quantity.0.into(), e.price.0, sequence])
         }
-        Event::Replaced(e) => ('D', e.original.0, [0; 3]),
-        _ => return Wire::OTHER,
+        LogEvent::Replaced(e) => ('D', e.original.0, [0; 3]),
+        events_of_version_3!() => return Wire::OTHER,
     };
     Wire { kind, order, values }
 }

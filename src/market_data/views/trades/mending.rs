@@ -9,7 +9,7 @@
 use std::collections::HashMap;
 
 use rialto_event_store::Reader;
-use rialto_protocol::types::event::Event;
+use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, Price};
 
 use super::candle::{Candle, Resolution, join_all};
@@ -99,7 +99,7 @@ fn each_trade(
         }
         for record in frame.records().map_while(Result::ok) {
             let sequence = record.sequence;
-            if let Ok(Event::Executed(e)) = Event::parse(record.lines)
+            if let Ok(LogEvent::Executed(e)) = LogEvent::parse(record.lines)
                 && e.header.instrument == id
                 && (first.0..until).contains(&sequence)
                 && let Some(trade) = Trade::of(e, sequence, time)

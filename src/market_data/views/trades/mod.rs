@@ -30,7 +30,10 @@ pub use pages::CandleError;
 use pages::Pages;
 use rialto_engine::matching::BookSide;
 use rialto_event_store::{Frame, Reader};
-use rialto_protocol::types::event::{DayStarted, Event, EventHeader, Executed, InstrumentDefined};
+use rialto_protocol::events_of_version_3;
+use rialto_protocol::types::event::{
+    DayStarted, EventHeader, Executed, InstrumentDefined, LogEvent,
+};
 use rialto_protocol::types::{
     Cross, InstrumentId, Liquidity, MatchNumber, Nanos, Position, Price, Quantity, Side, Symbol,
     chain_hash,
@@ -201,28 +204,28 @@ impl Trades {
     /// [`ViewError`].
     pub(super) fn apply(
         &mut self,
-        (event, header, sequence): (&Event<'_>, &EventHeader, u64),
+        (event, header, sequence): (&LogEvent<'_>, &EventHeader, u64),
         frame: &Frame<'_>,
         events: &mut Reader,
     ) -> Result<(), ViewError> {
         let time = frame.header.time;
         match event {
-            Event::Executed(e) => {
+            LogEvent::Executed(e) => {
                 if let Some(trade) = Trade::of(e, sequence, time) {
                     self.add(header.instrument, trade)?;
                 }
             }
-            Event::TradeBusted(e) => {
+            LogEvent::TradeBusted(e) => {
                 self.amend(header.instrument, e.terms.match_number, None, (sequence, events))?;
             }
-            Event::TradeCorrected(e) => {
+            LogEvent::TradeCorrected(e) => {
                 let price = Some(e.terms.price);
                 self.amend(header.instrument, e.terms.match_number, price, (sequence, events))?;
             }
-            Event::DayStarted(e) => self.start_day(e, frame)?,
-            Event::DayEnded(_) => self.end_day(frame)?,
-            Event::InstrumentDefined(e) => self.define(header.instrument, e)?,
-            _ => {}
+            LogEvent::DayStarted(e) => self.start_day(e, frame)?,
+            LogEvent::DayEnded(_) => self.end_day(frame)?,
+            LogEvent::InstrumentDefined(e) => self.define(header.instrument, e)?,
+            events_of_version_3!() => {}
         }
         Ok(())
     }
@@ -457,7 +460,7 @@ fn last_named(
         && let Some(frame) = events.next_frame()?
     {
         for record in frame.records().map_while(Result::ok) {
-            if let Ok(Event::InstrumentDefined(defined)) = Event::parse(record.lines)
+            if let Ok(LogEvent::InstrumentDefined(defined)) = LogEvent::parse(record.lines)
                 && defined.symbol == symbol
             {
                 named = Some(defined.header.instrument);

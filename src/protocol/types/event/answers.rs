@@ -1,6 +1,6 @@
 //! Which events confirm an operator's request.
 
-use super::{AnyEvent, Event};
+use super::{AnyEvent, Event, LogEvent};
 
 impl Event<'_> {
     /// The number of the request that this event confirms: 0 if no operator asked for the change,
@@ -8,33 +8,7 @@ impl Event<'_> {
     /// confirmation.
     #[must_use]
     pub const fn answers(&self) -> Option<u64> {
-        match self {
-            Event::DayStarted(event) => Some(event.request),
-            Event::DayEnded(event) => Some(event.request),
-            Event::CurrencyDefined(event) => Some(event.request),
-            Event::FirmDefined(event) => Some(event.request),
-            Event::PortDefined(event) => Some(event.request),
-            Event::AccountDefined(event) => Some(event.request),
-            Event::BalanceChanged(event) => Some(event.request),
-            Event::InstrumentDefined(event) => Some(event.request),
-            Event::FeeSet(event) => Some(event.request),
-            Event::RiskLimitSet(event) => Some(event.request),
-            Event::CalendarSet(event) => Some(event.request),
-            Event::PriceBandSet(event) => Some(event.request),
-            Event::SharesSplit(event) => Some(event.request),
-            Event::TimeZoneSet(event) => Some(event.request),
-            Event::FeeRemoved(event) => Some(event.request),
-            Event::TradingAction(event) => Some(event.request),
-            Event::TradeBusted(event) => Some(event.request),
-            Event::TradeCorrected(event) => Some(event.request),
-            crate::events! {
-                TermStarted TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
-                VersionActivated ShortSalesSet PortWentUp PortWentDown EntrySwitched AccountAnswered
-                Modified Accepted Rested Executed Canceled Rejected Replaced Reduced Restated
-                SelfMatchCanceled MassCanceled CrossTraded Indication CancelRejected FillBusted
-                FillCorrected Reprinted OrderIdentified
-            } => None,
-        }
+        LogEvent::of(self).answers()
     }
 }
 
@@ -42,11 +16,42 @@ impl AnyEvent<'_> {
     /// Like [`Event::answers`].
     #[must_use]
     pub const fn answers(&self) -> Option<u64> {
+        LogEvent::of_any(self).answers()
+    }
+}
+
+impl LogEvent<'_> {
+    /// Like [`Event::answers`].
+    #[must_use]
+    pub const fn answers(&self) -> Option<u64> {
         match self {
-            Self::Released(event) => event.answers(),
+            Self::DayStarted(event) => Some(event.request),
+            Self::DayEnded(event) => Some(event.request),
+            Self::CurrencyDefined(event) => Some(event.request),
+            Self::FirmDefined(event) => Some(event.request),
+            Self::PortDefined(event) => Some(event.request),
+            Self::AccountDefined(event) => Some(event.request),
+            Self::BalanceChanged(event) => Some(event.request),
+            Self::InstrumentDefined(event) => Some(event.request),
+            Self::FeeSet(event) => Some(event.request),
+            Self::RiskLimitSet(event) => Some(event.request),
+            Self::CalendarSet(event) => Some(event.request),
+            Self::PriceBandSet(event) => Some(event.request),
+            Self::SharesSplit(event) => Some(event.request),
+            Self::TimeZoneSet(event) => Some(event.request),
+            Self::FeeRemoved(event) => Some(event.request),
+            Self::TradingAction(event) => Some(event.request),
+            Self::TradeBusted(event) => Some(event.request),
+            Self::TradeCorrected(event) => Some(event.request),
             Self::RowPut(event) => Some(event.request),
             Self::TickTableDefined(event) => Some(event.request),
-            Self::InstrumentNamed(_) => None,
+            crate::events! {
+                TermStarted TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
+                VersionActivated ShortSalesSet PortWentUp PortWentDown EntrySwitched AccountAnswered
+                Modified Accepted Rested Executed Canceled Rejected Replaced Reduced Restated
+                SelfMatchCanceled MassCanceled CrossTraded Indication CancelRejected FillBusted
+                FillCorrected Reprinted OrderIdentified InstrumentNamed
+            } => None,
         }
     }
 }

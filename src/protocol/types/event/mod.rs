@@ -47,6 +47,7 @@ use super::{
 };
 
 records! {
+    all LogEvent;
     /// The kinds of event.
     EventKind
     /// An event, borrowed from the lines that hold it.

@@ -428,6 +428,14 @@ macro_rules! attributed {
             /// is anonymous or the event shows no order.
             #[must_use]
             pub const fn attribution(&self) -> FirmId {
+                super::LogEvent::of(self).attribution()
+            }
+        }
+
+        impl super::LogEvent<'_> {
+            /// Like [`Event::attribution`].
+            #[must_use]
+            pub const fn attribution(&self) -> FirmId {
                 match self {
                     $(Self::$event(event) => {
                         FirmId(u16::from_le_bytes([event.reserved[$at], event.reserved[$at + 1]]))

@@ -3,7 +3,7 @@
 //! The caller reads the log and passes in every event, in two passes: orders are accepted before
 //! they trade, so the search learns in the first pass which orders it needs.
 
-use super::{Event, Executed};
+use super::{Event, Executed, LogEvent};
 use crate::types::{ClOrdId, MatchNumber, OrderRef, Symbol, TradeSide, TradeTerms};
 
 /// What the events passed in so far say about one trade.
@@ -60,21 +60,28 @@ impl TradeSearch {
 
     /// Takes the next event, of any kind. Repeating an event changes nothing.
     pub fn learn(&mut self, sequence: u64, event: &Event<'_>) {
+        self.learn_logged(sequence, &LogEvent::of(event));
+    }
+
+    /// As [`Self::learn`], for every kind of event.
+    #[doc(hidden)]
+    pub fn learn_logged(&mut self, sequence: u64, event: &LogEvent<'_>) {
         match event {
-            Event::DayStarted(e) if sequence < self.number.0 => self.date = e.date,
-            Event::DayEnded(_) if sequence > self.number.0 => self.over = true,
-            Event::Executed(e) if e.match_number == self.number => {
+            LogEvent::DayStarted(e) if sequence < self.number.0 => self.date = e.date,
+            LogEvent::DayEnded(_) if sequence > self.number.0 => self.over = true,
+            LogEvent::Executed(e) if e.match_number == self.number => {
                 let side = if e.side == b'B' { &mut self.buyer } else { &mut self.seller };
                 side.fill = Some(**e);
             }
-            Event::Accepted(e) => self.learn_order(sequence, e.symbol, e.cl_ord_id),
-            Event::Replaced(e) => self.learn_order(sequence, e.symbol, e.cl_ord_id),
-            Event::TradeCorrected(e) if e.terms.match_number == self.number => {
+            LogEvent::Accepted(e) => self.learn_order(sequence, e.symbol, e.cl_ord_id),
+            LogEvent::Replaced(e) => self.learn_order(sequence, e.symbol, e.cl_ord_id),
+            LogEvent::TradeCorrected(e) if e.terms.match_number == self.number => {
                 self.corrected =
                     Some(TradeTerms { print_number: MatchNumber(sequence), ..e.terms });
             }
-            Event::TradeBusted(e) if e.terms.match_number == self.number => self.busted = true,
-            _ => {}
+            LogEvent::TradeBusted(e) if e.terms.match_number == self.number => self.busted = true,
+            #[expect(unreachable_patterns, reason = "it also has the kinds above")]
+            crate::events_of_version_3!() => {}
         }
     }
 

@@ -13,7 +13,7 @@ use super::{
     OUT_MAX, OrderCancel, OrderDelete, OrderExecuted, OrderExecutedWithPrice, OrderReplace,
     ShortSaleRestriction, StockDirectory, SystemEvent, Trade, TradingAction,
 };
-use crate::types::event::{self, Event};
+use crate::types::event::{self, Event, LogEvent};
 use crate::types::{FirmCode, Liquidity, MatchNumber, Price, Quantity, Side, Symbol, SystemCode};
 
 /// Like [`emit_listed`], for an instrument whose prices have four decimals.
@@ -39,13 +39,14 @@ pub fn emit_listed(
     listing: &Listing,
     out: &mut [u8; OUT_MAX],
 ) -> Option<usize> {
+    let event = &LogEvent::of(event);
     emit_noting_caps(event, sequence, timestamp, listing, &Cell::new(Capped::NONE), out)
 }
 
 /// Like [`emit_listed`], and notes the prices that are too high for the feed in `capped`.
 #[doc(hidden)]
 pub fn emit_noting_caps(
-    event: &Event<'_>,
+    event: &LogEvent<'_>,
     sequence: u64,
     timestamp: u64,
     listing: &Listing,
@@ -59,41 +60,41 @@ pub fn emit_noting_caps(
         shown.then(|| Header::new(kind, event.instrument, timestamp))
     };
     Some(match event {
-        Event::DayStarted(e) => {
+        LogEvent::DayStarted(e) => {
             let code = SystemCode::StartOfMessages.byte();
             put(&SystemEvent { header: header(b'S', &e.header)?, code }, out)
         }
-        Event::SystemMessage(e) => {
+        LogEvent::SystemMessage(e) => {
             put(&SystemEvent { header: header(b'S', &e.header)?, code: e.code }, out)
         }
-        Event::InstrumentDefined(e) => put(&directory(e, header(b'R', &e.header)?), out),
-        Event::TradingAction(e) => {
+        LogEvent::InstrumentDefined(e) => put(&directory(e, header(b'R', &e.header)?), out),
+        LogEvent::TradingAction(e) => {
             let header = header(b'H', &e.header)?;
             let (state, reserved, reason) = (e.state, b' ', e.reason);
             put(&TradingAction { header, symbol: e.symbol, state, reserved, reason }, out)
         }
-        Event::ShortSalesSet(e) => {
+        LogEvent::ShortSalesSet(e) => {
             let header = header(b'Y', &e.header)?;
             let action = if e.allowed == 0 { b'1' } else { b'0' };
             put(&ShortSaleRestriction { header, symbol: e.symbol, action }, out)
         }
-        Event::Accepted(e) => {
+        LogEvent::Accepted(e) => {
             let order = (sequence, e.side, e.shown, price(e.price));
             add(header(b'A', &e.header)?, order, listing, out)
         }
-        Event::Rested(e) => {
+        LogEvent::Rested(e) => {
             let order = (e.order.0, e.side, e.quantity, price(e.price));
             add(header(b'A', &e.header)?, order, listing, out)
         }
-        Event::Restated(e) => {
+        LogEvent::Restated(e) => {
             let order = (sequence, e.side, e.quantity, price(e.price));
             add(header(b'A', &e.header)?, order, listing, out)
         }
-        Event::Replaced(e) if !e.shown.is_zero() && e.original_shown_as.is_none() => {
+        LogEvent::Replaced(e) if !e.shown.is_zero() && e.original_shown_as.is_none() => {
             let order = (sequence, e.side, e.shown, price(e.price));
             add(header(b'A', &e.header)?, order, listing, out)
         }
-        Event::Replaced(e) if !e.shown.is_zero() => {
+        LogEvent::Replaced(e) if !e.shown.is_zero() => {
             let header = header(b'U', &e.header)?;
             let (original, order_ref) = (e.original_shown_as.0.into(), sequence.into());
             let (shares, price) = (e.shown.0.into(), price(e.price));
@@ -101,64 +102,64 @@ pub fn emit_noting_caps(
         }
         // A new order that trades first is added only when the rest of it rests: showing it at once
         // would cross the book.
-        Event::Replaced(e) => {
+        LogEvent::Replaced(e) => {
             let header = header(b'D', &e.header)?;
             put(&OrderDelete { header, order_ref: e.original_shown_as.0.into() }, out)
         }
         // The auction price differs from the order's price. The volume is published by the Cross
         // Trade, which includes hidden shares.
-        Event::Executed(e) if in_auction(e) => {
+        LogEvent::Executed(e) if in_auction(e) => {
             put(&crossed(e, header(b'C', &e.header)?, price(e.price)), out)
         }
-        Event::CrossTraded(e) => {
+        LogEvent::CrossTraded(e) => {
             let (header, shares) = (header(b'Q', &e.header)?, e.shares.into());
             let (price, match_number, cross) = (price(e.price), sequence.into(), e.cross);
             put(&CrossTrade { header, shares, symbol, price, match_number, cross }, out)
         }
-        Event::Indication(e) => put(&imbalance(e, header(b'I', &e.header)?, price), out),
-        Event::Executed(e) if e.shown_as.is_none() => {
+        LogEvent::Indication(e) => put(&imbalance(e, header(b'I', &e.header)?, price), out),
+        LogEvent::Executed(e) if e.shown_as.is_none() => {
             let header = header(b'P', &e.header)?;
             put(&trade(header, symbol, (e.quantity, price(e.price), e.match_number)), out)
         }
-        Event::Reprinted(e) => {
+        LogEvent::Reprinted(e) => {
             let header = header(b'P', &e.header)?;
             put(&trade(header, symbol, (e.quantity, price(e.price), e.print_number)), out)
         }
-        Event::TradeBusted(e) => {
+        LogEvent::TradeBusted(e) => {
             let header = header(b'B', &e.header)?;
             put(&BrokenTrade { header, match_number: e.terms.print_number.0.into() }, out)
         }
-        Event::TradeCorrected(e) => {
+        LogEvent::TradeCorrected(e) => {
             let header = header(b'B', &e.header)?;
             put(&BrokenTrade { header, match_number: e.terms.print_number.0.into() }, out)
         }
-        Event::Executed(e) => {
+        LogEvent::Executed(e) => {
             let header = header(b'E', &e.header)?;
             let (order_ref, shares) = (e.shown_as.0.into(), e.quantity.0.into());
             let match_number = e.match_number.0.into();
             put(&OrderExecuted { header, order_ref, shares, match_number }, out)
         }
-        Event::Canceled(e) if e.leaves.is_zero() => {
+        LogEvent::Canceled(e) if e.leaves.is_zero() => {
             put(&OrderDelete { header: header(b'D', &e.header)?, order_ref: e.order.0.into() }, out)
         }
-        Event::Canceled(e) => {
+        LogEvent::Canceled(e) => {
             let header = header(b'X', &e.header)?;
             let (order_ref, shares) = (e.order.0.into(), e.decrement.0.into());
             put(&OrderCancel { header, order_ref, shares }, out)
         }
-        Event::SelfMatchCanceled(e) if e.leaves.is_zero() => {
+        LogEvent::SelfMatchCanceled(e) if e.leaves.is_zero() => {
             put(&OrderDelete { header: header(b'D', &e.header)?, order_ref: e.order.0.into() }, out)
         }
-        Event::SelfMatchCanceled(e) => {
+        LogEvent::SelfMatchCanceled(e) => {
             let header = header(b'X', &e.header)?;
             let (order_ref, shares) = (e.order.0.into(), e.decrement.0.into());
             put(&OrderCancel { header, order_ref, shares }, out)
         }
-        Event::Reduced(e) if e.leaves.is_zero() => {
+        LogEvent::Reduced(e) if e.leaves.is_zero() => {
             let header = header(b'D', &e.header)?;
             put(&OrderDelete { header, order_ref: e.shown_as.0.into() }, out)
         }
-        Event::Reduced(e) => {
+        LogEvent::Reduced(e) => {
             let header = header(b'X', &e.header)?;
             let (order_ref, shares) = (e.shown_as.0.into(), e.quantity.0.into());
             put(&OrderCancel { header, order_ref, shares }, out)
@@ -168,7 +169,7 @@ pub fn emit_noting_caps(
             CurrencyDefined FirmDefined PortDefined AccountDefined BalanceChanged FeeSet
             RiskLimitSet CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved PortWentUp
             PortWentDown EntrySwitched AccountAnswered Modified Rejected MassCanceled CancelRejected
-            FillBusted FillCorrected OrderIdentified
+            FillBusted FillCorrected OrderIdentified RowPut TickTableDefined InstrumentNamed
         } => return None,
     })
 }

@@ -8,7 +8,7 @@ use super::outbound::{
     Rejected, Replaced, SystemEvent, TradeCorrection,
 };
 use super::{Token, time};
-use crate::types::event::{Event, SystemMessage};
+use crate::types::event::{Event, LogEvent, SystemMessage};
 use crate::types::{
     CancelReason, FirmCode, Price, RejectReason, SystemCode, TimeInForce, UserRefNum,
 };
@@ -56,9 +56,20 @@ fn reason(code: u16) -> u8 {
 /// Writes the OUCH 4.2 message for `event` to the front of `out` and returns its size; `None` if
 /// there is no message for it. `event` must be in the stream of a port that uses OUCH 4.2.
 /// `token_of` returns the token of an order number.
-#[expect(clippy::too_many_lines, reason = "it names every kind of event")]
 pub fn emit(
     event: &Event<'_>,
+    stamp: &Stamp,
+    token_of: impl Fn(UserRefNum) -> Token,
+    out: &mut [u8; OUT_MAX],
+) -> Option<usize> {
+    emit_logged(&LogEvent::of(event), stamp, token_of, out)
+}
+
+/// As [`emit`], for every kind of event.
+#[doc(hidden)]
+#[expect(clippy::too_many_lines, reason = "it names every kind of event")]
+pub fn emit_logged(
+    event: &LogEvent<'_>,
     stamp: &Stamp,
     token_of: impl Fn(UserRefNum) -> Token,
     out: &mut [u8; OUT_MAX],
@@ -70,8 +81,8 @@ pub fn emit(
         Some(bytes.len())
     };
     match event {
-        Event::SystemMessage(e) => put(system_event(e, timestamp)?.as_bytes()),
-        Event::Accepted(e) => put(Accepted {
+        LogEvent::SystemMessage(e) => put(system_event(e, timestamp)?.as_bytes()),
+        LogEvent::Accepted(e) => put(Accepted {
             kind: Accepted::KIND,
             timestamp,
             token: e.cl_ord_id,
@@ -91,7 +102,7 @@ pub fn emit(
             bbo_weight: b' ',
         }
         .as_bytes()),
-        Event::Replaced(e) => put(Replaced {
+        LogEvent::Replaced(e) => put(Replaced {
             kind: Replaced::KIND,
             timestamp,
             token: e.cl_ord_id,
@@ -112,7 +123,7 @@ pub fn emit(
             bbo_weight: b' ',
         }
         .as_bytes()),
-        Event::Canceled(e) => put(Canceled {
+        LogEvent::Canceled(e) => put(Canceled {
             kind: Canceled::KIND,
             timestamp,
             token: token_of(e.user_ref_num),
@@ -120,7 +131,7 @@ pub fn emit(
             reason: e.reason,
         }
         .as_bytes()),
-        Event::SelfMatchCanceled(e) => put(AiqCanceled {
+        LogEvent::SelfMatchCanceled(e) => put(AiqCanceled {
             kind: AiqCanceled::KIND,
             timestamp,
             token: token_of(e.user_ref_num),
@@ -131,7 +142,7 @@ pub fn emit(
             liquidity: e.liquidity,
         }
         .as_bytes()),
-        Event::Executed(e) => put(Executed {
+        LogEvent::Executed(e) => put(Executed {
             kind: Executed::KIND,
             timestamp,
             token: token_of(e.user_ref_num),
@@ -141,7 +152,7 @@ pub fn emit(
             match_number: e.match_number.0.into(),
         }
         .as_bytes()),
-        Event::FillBusted(e) => put(BrokenTrade {
+        LogEvent::FillBusted(e) => put(BrokenTrade {
             kind: BrokenTrade::KIND,
             timestamp,
             token: e.cl_ord_id,
@@ -149,7 +160,7 @@ pub fn emit(
             reason: e.reason,
         }
         .as_bytes()),
-        Event::FillCorrected(e) => put(TradeCorrection {
+        LogEvent::FillCorrected(e) => put(TradeCorrection {
             kind: TradeCorrection::KIND,
             timestamp,
             token: e.cl_ord_id,
@@ -160,20 +171,20 @@ pub fn emit(
             reason: e.reason,
         }
         .as_bytes()),
-        Event::Rejected(e) => put(Rejected {
+        LogEvent::Rejected(e) => put(Rejected {
             kind: Rejected::KIND,
             timestamp,
             token: e.cl_ord_id,
             reason: reason(e.reason),
         }
         .as_bytes()),
-        Event::CancelRejected(e) => put(CancelRejected {
+        LogEvent::CancelRejected(e) => put(CancelRejected {
             kind: if e.is_pending() { ouch::CancelRejected::PENDING } else { CancelRejected::KIND },
             timestamp,
             token: token_of(e.user_ref_num),
         }
         .as_bytes()),
-        Event::Modified(e) => put(Modified {
+        LogEvent::Modified(e) => put(Modified {
             kind: Modified::KIND,
             timestamp,
             token: token_of(e.user_ref_num),
@@ -187,7 +198,7 @@ pub fn emit(
             InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet PriceBandSet SharesSplit
             TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown EntrySwitched
             AccountAnswered Rested Reduced Restated MassCanceled CrossTraded Indication TradeBusted
-            TradeCorrected Reprinted OrderIdentified
+            TradeCorrected Reprinted OrderIdentified RowPut TickTableDefined InstrumentNamed
         } => None,
     }
 }

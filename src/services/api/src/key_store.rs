@@ -13,7 +13,8 @@ use rialto_control_plane::registry::{
     Follower, Grant, Registry, RegistryError, Table, Write, Writer, at_last_day,
 };
 use rialto_event_store::LogTail;
-use rialto_protocol::types::event::Event;
+use rialto_protocol::events_of_version_3;
+use rialto_protocol::types::event::LogEvent;
 
 /// How long this host's log may take to show a write.
 const CATCH_UP: Duration = Duration::from_secs(10);
@@ -66,12 +67,12 @@ pub(crate) fn why_unserved(path: &Path, account: u32) -> Result<Option<String>, 
             && let Some(frame) = events.next_frame()?
         {
             for record in frame.records().flatten() {
-                match Event::parse(record.lines) {
-                    Ok(Event::AccountDefined(e)) => _ = firms.insert(e.account.0, e.firm_id),
-                    Ok(Event::PortDefined(e)) if Some(e.name.upper()) == port => {
+                match LogEvent::parse(record.lines) {
+                    Ok(LogEvent::AccountDefined(e)) => _ = firms.insert(e.account.0, e.firm_id),
+                    Ok(LogEvent::PortDefined(e)) if Some(e.name.upper()) == port => {
                         served = Some(e.firm_id);
                     }
-                    _ => {}
+                    Ok(events_of_version_3!()) | Err(_) => {}
                 }
             }
         }

@@ -16,7 +16,7 @@ use rialto_market_data::views::{
     Candle, CandleError, Follower, Instrument, MarketView, Resolution, TradeSettings, Trades,
     ViewError,
 };
-use rialto_protocol::types::event::Event;
+use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{InstrumentId, Nanos, PortName, Symbol};
 use rialto_runtime::agent::real_time;
 
@@ -204,18 +204,20 @@ impl State {
     fn follow(&mut self) -> Result<Batch, ViewError> {
         let Self { follower, ledger, tape, limits, term, logged_term } = self;
         let (mut barriers, mut of_last_term) = (0, None);
-        let frames = follower.follow_with(BATCH_FRAMES, |event, header, sequence, time| {
-            if let Event::TermStarted(started) = event {
+        let frames = follower.follow_records(BATCH_FRAMES, |event, header, record, time| {
+            let sequence = record.sequence;
+            if let LogEvent::TermStarted(started) = event {
                 *logged_term = Some(started.term);
                 if let Some(term) = term {
                     *term = term.next(time, real_time());
                     of_last_term.get_or_insert_with(|| ledger.take_answers());
                 }
             }
-            ledger.apply(event, header, sequence, time);
+            ledger.apply_logged(event, header, sequence, time);
             tape.apply(event, header, sequence, time);
             limits.apply(event);
-            barriers += usize::from(is_barrier(event) && ledger.is_own_port(header.port));
+            barriers +=
+                usize::from(is_barrier(&event.released()) && ledger.is_own_port(header.port));
         })?;
         Ok(Batch { frames, barriers, of_last_term })
     }

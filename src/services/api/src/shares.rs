@@ -6,7 +6,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use axum::http::StatusCode;
-use rialto_protocol::types::event::{Event, PortDefined};
+use rialto_protocol::events_of_version_3;
+use rialto_protocol::types::event::{LogEvent, PortDefined};
 use rialto_protocol::types::{AccountId, FirmCode, PortName, RiskKey, Symbol};
 
 use crate::error::ApiError;
@@ -66,18 +67,18 @@ impl Limits {
         Self { name, ..Self::default() }
     }
 
-    pub(crate) fn apply(&mut self, event: &Event<'_>) {
+    pub(crate) fn apply(&mut self, event: &LogEvent<'_>) {
         match event {
-            Event::DayStarted(_) => *self = Self::of_port(self.name),
-            Event::FirmDefined(e) => {
+            LogEvent::DayStarted(_) => *self = Self::of_port(self.name),
+            LogEvent::FirmDefined(e) => {
                 self.firm_orders.insert(e.code, e.open_orders_max.into());
             }
-            Event::PortDefined(e) if Some(e.name.upper()) == self.name => self.port = Some(**e),
-            Event::RiskLimitSet(e) => {
+            LogEvent::PortDefined(e) if Some(e.name.upper()) == self.name => self.port = Some(**e),
+            LogEvent::RiskLimitSet(e) => {
                 self.set.insert((e.key, (e.firm, e.port.upper(), e.account, e.symbol)), e.value);
             }
-            Event::OrderIdentified(e) => *self.ids.entry(e.account).or_default() += 1,
-            _ => {}
+            LogEvent::OrderIdentified(e) => *self.ids.entry(e.account).or_default() += 1,
+            events_of_version_3!() => {}
         }
     }
 

@@ -3,7 +3,8 @@
 use std::collections::{HashMap, VecDeque, vec_deque};
 
 use rialto_market_data::views::{Amended, Trade};
-use rialto_protocol::types::event::{Event, EventHeader};
+use rialto_protocol::events_of_version_3;
+use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, TradeTerms};
 
 /// Trades kept of the whole market, about 100 MiB. Beyond that the oldest are dropped.
@@ -66,23 +67,25 @@ impl Tape {
     /// Applies the next event of the log.
     pub(crate) fn apply(
         &mut self,
-        event: &Event<'_>,
+        event: &LogEvent<'_>,
         header: &EventHeader,
         sequence: u64,
         time: Nanos,
     ) {
         match event {
-            Event::DayStarted(_) => self.begin_day(Horizon { sequence, time }),
-            Event::Executed(e) => {
+            LogEvent::DayStarted(_) => self.begin_day(Horizon { sequence, time }),
+            LogEvent::Executed(e) => {
                 if let Some(trade) = Trade::of(e, sequence, time) {
                     self.add(header.instrument, trade);
                 }
             }
-            Event::TradeBusted(e) => self.amend(header.instrument, &e.terms, Amended::Busted, time),
-            Event::TradeCorrected(e) => {
+            LogEvent::TradeBusted(e) => {
+                self.amend(header.instrument, &e.terms, Amended::Busted, time);
+            }
+            LogEvent::TradeCorrected(e) => {
                 self.amend(header.instrument, &e.terms, Amended::Corrected, time);
             }
-            _ => {}
+            events_of_version_3!() => {}
         }
         self.sequence = sequence;
     }

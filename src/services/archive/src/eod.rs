@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use rialto_event_store::trades::Origin;
 use rialto_event_store::{Causes, Cursor, LogWalk, Place, Reader, WalkStart};
-use rialto_protocol::types::event::{Event, EventHeader};
+use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{Date, SessionId};
 use rialto_runtime::sys::file::{DirectoryLock, create_directory, sync_directory};
 
@@ -134,19 +134,19 @@ fn next_day(walk: &LogWalk) -> Result<NextDay, ArchiveError> {
             if record.sequence <= walk.after() {
                 continue;
             }
-            let event = Event::parse(record.lines).map_err(|error| wrong(error.to_string()))?;
+            let event = LogEvent::parse(record.lines).map_err(|error| wrong(error.to_string()))?;
             names.learn(&event);
             match (event, begun) {
-                (Event::DayStarted(started), None) => {
+                (LogEvent::DayStarted(started), None) => {
                     let date = Date::from_number(started.date);
                     let date =
                         date.ok_or_else(|| wrong("the day has an invalid date".to_owned()))?;
                     begun = Some((started.session, date));
                 }
-                (Event::DayEnded(_), Some((session, date))) => {
+                (LogEvent::DayEnded(_), Some((session, date))) => {
                     return Ok(NextDay::Ended(Day { session, date, last: record.sequence, names }));
                 }
-                (Event::DayStarted(_), Some(_)) | (Event::DayEnded(_), None) => {
+                (LogEvent::DayStarted(_), Some(_)) | (LogEvent::DayEnded(_), None) => {
                     return Err(wrong("starts and ends of days do not alternate".to_owned()));
                 }
                 _ => {}
@@ -191,7 +191,7 @@ fn write(
             }
             done = record.sequence;
             let taken = (|| {
-                let event = Event::parse(record.lines).map_err(|error| error.to_string())?;
+                let event = LogEvent::parse(record.lines).map_err(|error| error.to_string())?;
                 let header = EventHeader::view(record.lines);
                 let header = header.ok_or_else(|| "the event has no header".to_owned())?;
                 let cause = commands.cause(header.cause)?;

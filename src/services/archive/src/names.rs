@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use rialto_protocol::events;
-use rialto_protocol::types::event::Event;
+use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{AccountId, CurrencyId, FirmId, InstrumentId, PortId};
 
 use crate::table::Text;
@@ -44,29 +44,29 @@ impl Names {
     }
 
     /// Records the name in a definition. Other events are ignored.
-    pub(crate) fn learn(&mut self, event: &Event<'_>) {
+    pub(crate) fn learn(&mut self, event: &LogEvent<'_>) {
         let named = |bytes: &[u8], decimals: u8| {
             let name = Text::of_record(bytes);
             Named { name, decimals: decimals.into() }
         };
         match event {
-            Event::CurrencyDefined(defined) => put(
+            LogEvent::CurrencyDefined(defined) => put(
                 &mut self.currencies,
                 defined.currency.0.into(),
                 named(&defined.code.0, defined.cash_decimals),
             ),
-            Event::FirmDefined(defined) => {
+            LogEvent::FirmDefined(defined) => {
                 put(&mut self.firms, defined.firm.0.into(), named(&defined.code.0, 0));
             }
-            Event::PortDefined(defined) => {
+            LogEvent::PortDefined(defined) => {
                 put(&mut self.ports, defined.port.0 as usize, named(&defined.name.0, 0));
             }
-            Event::InstrumentDefined(defined) => put(
+            LogEvent::InstrumentDefined(defined) => put(
                 &mut self.instruments,
                 defined.header.instrument.0.into(),
                 named(&defined.symbol.0, defined.price_decimals),
             ),
-            Event::AccountDefined(defined) => {
+            LogEvent::AccountDefined(defined) => {
                 self.accounts.insert(defined.account.0, Text::of_record(&defined.firm.0));
             }
             events! {
@@ -76,7 +76,7 @@ impl Names {
                 PortWentDown EntrySwitched AccountAnswered Modified Accepted Rested Executed
                 Canceled Rejected Replaced Reduced Restated SelfMatchCanceled MassCanceled
                 CrossTraded Indication TradeBusted TradeCorrected CancelRejected FillBusted
-                FillCorrected Reprinted OrderIdentified
+                FillCorrected Reprinted OrderIdentified RowPut TickTableDefined InstrumentNamed
             } => {}
         }
     }

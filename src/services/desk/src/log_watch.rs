@@ -4,7 +4,7 @@ use std::path::Path;
 
 use rialto_event_store::{LogTail, Reader, Stall, StoreError, TailState};
 use rialto_protocol::types::Nanos;
-use rialto_protocol::types::event::Event;
+use rialto_protocol::types::event::LogEvent;
 
 use crate::error::DeskError;
 
@@ -27,8 +27,10 @@ impl LogWatch {
             _ => Reader::open(events).map(|log| (log.clone(), log.beginning().time))?,
         };
         while let Some(frame) = log.next_frame()? {
-            let mut events = frame.records().flatten().map(|record| Event::parse(record.lines));
-            if events.any(|event| matches!(event, Ok(Event::DayStarted(_) | Event::DayEnded(_)))) {
+            let mut events = frame.records().flatten().map(|record| LogEvent::parse(record.lines));
+            if events
+                .any(|event| matches!(event, Ok(LogEvent::DayStarted(_) | LogEvent::DayEnded(_))))
+            {
                 changed = frame.header.time;
             }
         }

@@ -13,6 +13,7 @@ use rialto_broker::session::{ANSWER_MAX, ReconnectingSession};
 use rialto_client::{ClientError, Credentials, Protocol, SessionClient};
 use rialto_protocol::types::event::PortDefined;
 use rialto_protocol::types::{DisconnectPolicy, PortKind, PortName, PortSecret, SessionId};
+use rialto_protocol::wire::inquiry::is_back_off;
 use rialto_protocol::wire::soup::LoginReject;
 use tokio::sync::{Notify, mpsc};
 use tokio::task::spawn_blocking;
@@ -68,7 +69,7 @@ fn verdict(login: Result<(), &ClientError>) -> Result<(), Denial> {
         // The node checks the secret before the session.
         ClientError::Refused(LoginReject::SessionNotAvailable)
         | ClientError::RefusedBecause(LoginReject::SessionNotAvailable, _) => Ok(()),
-        ClientError::RefusedBecause(_, why) if why.starts_with("too many failures") => {
+        ClientError::RefusedBecause(_, why) if is_back_off(why) => {
             Err(Denial::Unverified(error.to_string()))
         }
         ClientError::Refused(_) | ClientError::RefusedBecause(..) => Err(Denial::Wrong),

@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use rialto_event_store::{LogTail, TailState};
 use rialto_market_data::views::{Follower, ViewError};
-use rialto_protocol::types::event::{Event, EventHeader};
+use rialto_protocol::events_of_version_3;
+use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{
     DownReason, FirmCode, InstrumentId, Nanos, PortId, PortKind, PortName, Price,
 };
@@ -158,8 +159,8 @@ fn follow(
         let State { lacks, is_reading, follower: Some(follower), activity } = &mut *state else {
             break;
         };
-        let applied = follower.follow_with(FRAMES_MAX, |event, header, sequence, time| {
-            activity.apply(event, header, sequence, time);
+        let applied = follower.follow_records(FRAMES_MAX, |event, header, record, time| {
+            activity.apply(event, header, record.sequence, time);
         })?;
         let (at, end) = (follower.events().position().0, follower.events().committed().0);
         if applied < FRAMES_MAX {
@@ -189,32 +190,32 @@ impl Activity {
         self.symbols.get(usize::from(instrument.0)).copied().unwrap_or_default()
     }
 
-    fn apply(&mut self, event: &Event<'_>, header: &EventHeader, sequence: u64, time: Nanos) {
+    fn apply(&mut self, event: &LogEvent<'_>, header: &EventHeader, sequence: u64, time: Nanos) {
         match event {
-            Event::DayStarted(_) => self.begin_day(),
-            Event::PortDefined(e) => {
+            LogEvent::DayStarted(_) => self.begin_day(),
+            LogEvent::PortDefined(e) => {
                 let session = self.session(e.port);
                 (session.port, session.firm) = (e.name, e.firm);
                 session.kind = PortKind::from_byte(e.kind);
             }
-            Event::PortWentUp(_) => {
+            LogEvent::PortWentUp(_) => {
                 let session = self.session(header.port);
                 (session.is_up, session.since) = (true, time);
                 session.logins += 1;
             }
-            Event::PortWentDown(e) => {
+            LogEvent::PortWentDown(e) => {
                 let session = self.session(header.port);
                 (session.is_up, session.since) = (false, time);
                 session.ended = DownReason::from_byte(e.reason);
             }
-            Event::Accepted(_) | Event::Replaced(_) => {
+            LogEvent::Accepted(_) | LogEvent::Replaced(_) => {
                 self.count(header, |traffic| traffic.orders += 1);
             }
-            Event::Rejected(_) => self.count(header, |traffic| traffic.rejected += 1),
-            Event::Canceled(_) | Event::SelfMatchCanceled(_) => {
+            LogEvent::Rejected(_) => self.count(header, |traffic| traffic.rejected += 1),
+            LogEvent::Canceled(_) | LogEvent::SelfMatchCanceled(_) => {
                 self.count(header, |traffic| traffic.canceled += 1);
             }
-            Event::Executed(e) => {
+            LogEvent::Executed(e) => {
                 let fill = |traffic: &mut Traffic| {
                     traffic.executed += 1;
                     traffic.shares += u64::from(e.quantity.0);
@@ -226,45 +227,7 @@ impl Activity {
                     fill(self.symbol(header.instrument));
                 }
             }
-            // No wildcard: the compiler must name this place for a new kind of event.
-            Event::TermStarted(_)
-            | Event::DayEnded(_)
-            | Event::TimePassed(_)
-            | Event::SystemMessage(_)
-            | Event::Refused(_)
-            | Event::VenueLimitsSet(_)
-            | Event::StateConfirmed(_)
-            | Event::VersionActivated(_)
-            | Event::CurrencyDefined(_)
-            | Event::FirmDefined(_)
-            | Event::AccountDefined(_)
-            | Event::BalanceChanged(_)
-            | Event::InstrumentDefined(_)
-            | Event::TradingAction(_)
-            | Event::FeeSet(_)
-            | Event::RiskLimitSet(_)
-            | Event::CalendarSet(_)
-            | Event::PriceBandSet(_)
-            | Event::SharesSplit(_)
-            | Event::TimeZoneSet(_)
-            | Event::FeeRemoved(_)
-            | Event::ShortSalesSet(_)
-            | Event::EntrySwitched(_)
-            | Event::AccountAnswered(_)
-            | Event::Modified(_)
-            | Event::Rested(_)
-            | Event::Reduced(_)
-            | Event::Restated(_)
-            | Event::MassCanceled(_)
-            | Event::CrossTraded(_)
-            | Event::Indication(_)
-            | Event::TradeBusted(_)
-            | Event::TradeCorrected(_)
-            | Event::CancelRejected(_)
-            | Event::FillBusted(_)
-            | Event::FillCorrected(_)
-            | Event::Reprinted(_)
-            | Event::OrderIdentified(_) => {}
+            events_of_version_3!() => {}
         }
         if header.port_sequence != 0 {
             self.session(header.port).messages = header.port_sequence.into();

@@ -4,7 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use rialto_protocol::types::event::{Event, EventHeader};
+use rialto_protocol::events_of_version_3;
+use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{
     AccountId, CurrencyId, FirmCode, FirmId, InstrumentId, OrderRef, Price, RiskScope,
 };
@@ -49,29 +50,29 @@ pub(super) struct Held {
 impl Tariff {
     pub(super) fn learn(
         &mut self,
-        event: &Event<'_>,
+        event: &LogEvent<'_>,
         header: &EventHeader,
         currencies: &HashMap<CurrencyId, Currency>,
     ) {
         match event {
-            Event::FirmDefined(e) => drop(self.firms.insert(e.firm, e.code)),
-            Event::InstrumentDefined(e) => {
+            LogEvent::FirmDefined(e) => drop(self.firms.insert(e.firm, e.code)),
+            LogEvent::InstrumentDefined(e) => {
                 let decimals = currencies.get(&e.currency_id).map_or(0, |known| known.decimals);
                 let scale = 10_i64.saturating_pow(decimals.saturating_sub(e.price_decimals).into());
                 self.instruments.insert(header.instrument, (e.currency_id, scale));
             }
-            Event::FeeSet(e) => match RiskScope::from_byte(e.scope) {
+            LogEvent::FeeSet(e) => match RiskScope::from_byte(e.scope) {
                 Some(RiskScope::Firm) => drop(self.firm_rates.insert(e.firm, e.maker_rate)),
                 Some(RiskScope::Symbol) => {
                     self.instrument_rates.insert(header.instrument, e.maker_rate);
                 }
                 _ => self.venue_rate = e.maker_rate,
             },
-            Event::FeeRemoved(e) if e.scope == RiskScope::Firm.byte() => {
+            LogEvent::FeeRemoved(e) if e.scope == RiskScope::Firm.byte() => {
                 self.firm_rates.remove(&e.firm);
             }
-            Event::FeeRemoved(_) => drop(self.instrument_rates.remove(&header.instrument)),
-            _ => {}
+            LogEvent::FeeRemoved(_) => drop(self.instrument_rates.remove(&header.instrument)),
+            events_of_version_3!() => {}
         }
     }
 

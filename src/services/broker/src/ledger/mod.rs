@@ -15,8 +15,9 @@ use std::collections::HashMap;
 pub use account::{Account, Fill};
 use holds::{Hold, Tariff};
 pub use order::{Details, Order, Status};
+use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::event::{
-    Accepted, BalanceChanged, Event, EventHeader, Executed, Replaced,
+    Accepted, BalanceChanged, Event, EventHeader, Executed, LogEvent, Replaced,
 };
 use rialto_protocol::types::{
     AccountId, AccountStatus, AssetKind, CancelReason, ClientOrderId, CurrencyCode, CurrencyId,
@@ -133,54 +134,66 @@ impl Ledger {
 
     /// Applies the next event of the log.
     pub fn apply(&mut self, event: &Event<'_>, header: &EventHeader, sequence: u64, time: Nanos) {
+        self.apply_logged(&LogEvent::of(event), header, sequence, time);
+    }
+
+    /// As [`Self::apply`], for every kind of event.
+    #[doc(hidden)]
+    pub fn apply_logged(
+        &mut self,
+        event: &LogEvent<'_>,
+        header: &EventHeader,
+        sequence: u64,
+        time: Nanos,
+    ) {
         self.tariff.learn(event, header, &self.currencies);
         match event {
-            Event::DayStarted(_) => self.begin_day(sequence, time),
-            Event::CurrencyDefined(e) => {
+            LogEvent::DayStarted(_) => self.begin_day(sequence, time),
+            LogEvent::CurrencyDefined(e) => {
                 let currency = Currency { code: e.code, decimals: e.cash_decimals };
                 self.currencies.insert(e.currency, currency);
             }
-            Event::PortDefined(e) if Some(e.name.upper()) == self.port => {
+            LogEvent::PortDefined(e) if Some(e.name.upper()) == self.port => {
                 self.port_id = e.port;
                 self.keep_firms(vec![e.firm_id]);
             }
-            Event::AccountDefined(e) if self.tracks_accounts_of(e.firm_id) => {
+            LogEvent::AccountDefined(e) if self.tracks_accounts_of(e.firm_id) => {
                 let account = self.accounts.entry(e.account).or_default();
                 account.firm = e.firm_id;
                 account.status = AccountStatus::from_byte(e.status);
                 self.changes.push(Change::Balances(e.account));
             }
-            Event::BalanceChanged(e) => self.set_balance(e, header.instrument),
-            Event::Accepted(e) => self.accept(e, header, sequence, time),
-            Event::OrderIdentified(e) => {
+            LogEvent::BalanceChanged(e) => self.set_balance(e, header.instrument),
+            LogEvent::Accepted(e) => self.accept(e, header, sequence, time),
+            LogEvent::OrderIdentified(e) => {
                 if let Some(Entry { order, .. }) = self.orders.get_mut(&e.order) {
                     order.client_id = e.client_order_id;
                     self.by_client_id.insert((e.account, e.client_order_id), e.order);
                 }
             }
-            Event::Replaced(e) => self.replace(e, header, sequence, time),
-            Event::Executed(e) => self.execute(e, header.instrument, sequence, time),
-            Event::Canceled(e) => self.cancel(e.order, e.leaves, e.reason),
-            Event::SelfMatchCanceled(e) => {
+            LogEvent::Replaced(e) => self.replace(e, header, sequence, time),
+            LogEvent::Executed(e) => self.execute(e, header.instrument, sequence, time),
+            LogEvent::Canceled(e) => self.cancel(e.order, e.leaves, e.reason),
+            LogEvent::SelfMatchCanceled(e) => {
                 self.cancel(e.order, e.leaves, CancelReason::SelfMatch.byte());
             }
-            Event::Modified(e) => self.reduce(e.order, e.quantity, Status::Canceled, |entry| {
+            LogEvent::Modified(e) => self.reduce(e.order, e.quantity, Status::Canceled, |entry| {
                 entry.order.quantity = entry.order.executed + e.quantity.0;
             }),
-            Event::Rejected(e) => {
+            LogEvent::Rejected(e) => {
                 self.totals.orders += 1;
                 let (number, reason) = (e.user_ref_num.0, e.reason);
                 self.answer(header, e.user_ref_idx, Answer::Rejected { number, reason });
             }
-            Event::CancelRejected(e) => {
+            LogEvent::CancelRejected(e) => {
                 let number = e.user_ref_num.0;
                 self.answer(header, e.user_ref_idx, Answer::TooLate { number });
             }
-            Event::AccountAnswered(e) => {
+            LogEvent::AccountAnswered(e) => {
                 let next = e.next_user_ref_num.0;
                 self.answer(header, e.user_ref_idx, Answer::Ready { next });
             }
-            Event::FillBusted(e) => {
+            LogEvent::FillBusted(e) => {
                 self.restate(e.account, (e.currency, e.cash), (header.instrument, e.shares));
                 self.amend(e.account, (e.match_number, e.order), |fill| fill.is_busted = true);
                 self.amend_orders(e.order, |order| {
@@ -188,7 +201,7 @@ impl Ledger {
                     order.value = order.value.saturating_sub(value(e.price, e.quantity));
                 });
             }
-            Event::FillCorrected(e) => {
+            LogEvent::FillCorrected(e) => {
                 self.restate(e.account, (e.currency, e.cash), (header.instrument, e.shares));
                 self.amend(e.account, (e.match_number, e.order), |fill| {
                     (fill.price, fill.fee) = (e.price, e.fee);
@@ -198,40 +211,7 @@ impl Ledger {
                     order.value = others + value(e.price, e.quantity);
                 });
             }
-            // No wildcard: the compiler must name this place when an event is added.
-            Event::TermStarted(_)
-            | Event::DayEnded(_)
-            | Event::TimePassed(_)
-            | Event::SystemMessage(_)
-            | Event::Refused(_)
-            | Event::VenueLimitsSet(_)
-            | Event::StateConfirmed(_)
-            | Event::VersionActivated(_)
-            | Event::FirmDefined(_)
-            | Event::PortDefined(_)
-            | Event::AccountDefined(_)
-            | Event::InstrumentDefined(_)
-            | Event::TradingAction(_)
-            | Event::FeeSet(_)
-            | Event::RiskLimitSet(_)
-            | Event::CalendarSet(_)
-            | Event::PriceBandSet(_)
-            | Event::SharesSplit(_)
-            | Event::TimeZoneSet(_)
-            | Event::FeeRemoved(_)
-            | Event::ShortSalesSet(_)
-            | Event::PortWentUp(_)
-            | Event::PortWentDown(_)
-            | Event::EntrySwitched(_)
-            | Event::Rested(_)
-            | Event::Reduced(_)
-            | Event::Restated(_)
-            | Event::MassCanceled(_)
-            | Event::CrossTraded(_)
-            | Event::Indication(_)
-            | Event::TradeBusted(_)
-            | Event::TradeCorrected(_)
-            | Event::Reprinted(_) => {}
+            events_of_version_3!() => {}
         }
         if header.flags & EventHeader::LAST != 0 {
             self.answers.append(&mut self.held_back);

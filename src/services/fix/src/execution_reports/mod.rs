@@ -14,8 +14,9 @@ use rialto_broker::ledger::{Answer, Ledger};
 use rialto_broker::number::Scale;
 use rialto_broker::session::is_barrier;
 use rialto_event_store::Reader;
+use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::event::{
-    CancelRejected, Canceled, Event, EventHeader, Executed, MassCanceled, OrderIdentified,
+    CancelRejected, Canceled, EventHeader, Executed, LogEvent, MassCanceled, OrderIdentified,
     PortDefined, Replaced,
 };
 use rialto_protocol::types::{
@@ -129,7 +130,7 @@ impl ReportBuilder {
     /// Applies the next event of the log.
     pub(crate) fn apply(
         &mut self,
-        event: &Event<'_>,
+        event: &LogEvent<'_>,
         header: &EventHeader,
         sequence: u64,
         time: Nanos,
@@ -140,78 +141,48 @@ impl ReportBuilder {
         }
         (self.sequence, self.time) = (sequence, time);
         let answered = self.reach(event, header, time);
-        self.ledger.apply(event, header, sequence, time);
+        self.ledger.apply_logged(event, header, sequence, time);
         let at = (sequence, time);
         match event {
-            Event::TermStarted(e) => {
+            LogEvent::TermStarted(e) => {
                 self.leader = Some(e.node);
                 self.sessions.iter().flat_map(|s| &s.seat).for_each(|seat| seat.on_term(e.node));
             }
-            Event::DayStarted(_) => self.begin_day(sequence),
-            Event::DayEnded(_) => self.end_day(time),
-            Event::PortDefined(e) => self.define_port(e),
-            Event::InstrumentDefined(e) => {
+            LogEvent::DayStarted(_) => self.begin_day(sequence),
+            LogEvent::DayEnded(_) => self.end_day(time),
+            LogEvent::PortDefined(e) => self.define_port(e),
+            LogEvent::InstrumentDefined(e) => {
                 let scale = Scale::new(e.tick_size, e.price_decimals);
                 self.scales.insert(header.instrument, scale);
                 self.scales_by_symbol.insert(e.symbol, scale);
             }
-            Event::Accepted(_) => self.accept(header, at, answered.as_ref()),
-            Event::OrderIdentified(e) => self.identify(e, header),
-            Event::Replaced(e) => self.replace(e, header, at, answered.as_ref()),
-            Event::Executed(e) => self.execute(e, header, at),
-            Event::Canceled(e) => self.cancel(e, header, at),
-            Event::SelfMatchCanceled(e) => {
+            LogEvent::Accepted(_) => self.accept(header, at, answered.as_ref()),
+            LogEvent::OrderIdentified(e) => self.identify(e, header),
+            LogEvent::Replaced(e) => self.replace(e, header, at, answered.as_ref()),
+            LogEvent::Executed(e) => self.execute(e, header, at),
+            LogEvent::Canceled(e) => self.cancel(e, header, at),
+            LogEvent::SelfMatchCanceled(e) => {
                 let text = "self-match prevention";
                 self.reduce(e.order, header, at, text);
             }
-            Event::Modified(e) => {
+            LogEvent::Modified(e) => {
                 self.reduce(e.order, header, at, "modified over OUCH");
             }
-            Event::Restated(e) => {
+            LogEvent::Restated(e) => {
                 let text = "iceberg order replenished";
                 self.draft(e.order, header, at, ExecType::Restated, text, None);
             }
-            Event::Rejected(e) => self.reject(e, header, at, answered),
-            Event::CancelRejected(e) => self.reject_cancel(e, header, at),
-            Event::MassCanceled(e) => self.mass_cancel(e, header, at, answered.as_ref()),
-            Event::AccountAnswered(e) if e.user_ref_idx == 0 => {
+            LogEvent::Rejected(e) => self.reject(e, header, at, answered),
+            LogEvent::CancelRejected(e) => self.reject_cancel(e, header, at),
+            LogEvent::MassCanceled(e) => self.mass_cancel(e, header, at, answered.as_ref()),
+            LogEvent::AccountAnswered(e) if e.user_ref_idx == 0 => {
                 if let Some(session) = self.order_entry_session(header.port) {
                     session.on_ouch_ready(Answer::Ready { next: e.next_user_ref_num.0 });
                 }
             }
-            Event::FillBusted(e) => self.bust(e, header, at),
-            Event::FillCorrected(e) => self.correct(e, header, at),
-            // No wildcard: the compiler must name this place when an event is added.
-            Event::TimePassed(_)
-            | Event::SystemMessage(_)
-            | Event::Refused(_)
-            | Event::VenueLimitsSet(_)
-            | Event::StateConfirmed(_)
-            | Event::VersionActivated(_)
-            | Event::CurrencyDefined(_)
-            | Event::FirmDefined(_)
-            | Event::AccountDefined(_)
-            | Event::BalanceChanged(_)
-            | Event::TradingAction(_)
-            | Event::FeeSet(_)
-            | Event::RiskLimitSet(_)
-            | Event::CalendarSet(_)
-            | Event::PriceBandSet(_)
-            | Event::SharesSplit(_)
-            | Event::TimeZoneSet(_)
-            | Event::FeeRemoved(_)
-            | Event::ShortSalesSet(_)
-            | Event::PortWentUp(_)
-            | Event::PortWentDown(_)
-            | Event::EntrySwitched(_)
-            | Event::AccountAnswered(_)
-            | Event::Rested(_)
-            | Event::Reduced(_)
-            | Event::CrossTraded(_)
-            | Event::Indication(_)
-            | Event::TradeBusted(_)
-            | Event::TradeCorrected(_)
-            | Event::Reprinted(_) => {}
+            LogEvent::FillBusted(e) => self.bust(e, header, at),
+            LogEvent::FillCorrected(e) => self.correct(e, header, at),
+            events_of_version_3!() => {}
         }
         self.is_within_command = header.flags & EventHeader::LAST == 0;
         if !self.is_within_command {
@@ -223,14 +194,14 @@ impl ReportBuilder {
 
     /// Closes the request that this event answers by its `UserRefNum`. First answers the earlier
     /// requests that the exchange has ignored, from the view as it was before the event.
-    fn reach(&mut self, event: &Event<'_>, header: &EventHeader, time: Nanos) -> Option<Closed> {
+    fn reach(&mut self, event: &LogEvent<'_>, header: &EventHeader, time: Nanos) -> Option<Closed> {
         let (channel, number) = match event {
-            Event::Accepted(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
-            Event::Replaced(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
-            Event::Rejected(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
-            Event::MassCanceled(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
-            _ if is_barrier(event) => (0, None),
-            _ => return None,
+            LogEvent::Accepted(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
+            LogEvent::Replaced(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
+            LogEvent::Rejected(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
+            LogEvent::MassCanceled(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
+            _ if is_barrier(&event.released()) => (0, None),
+            events_of_version_3!() => return None,
         };
         let session = self.order_entry_session(header.port).filter(|_| channel == 0)?;
         let mut state = session.session_state();

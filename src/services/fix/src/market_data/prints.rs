@@ -3,7 +3,8 @@
 
 use std::collections::{HashMap, VecDeque};
 
-use rialto_protocol::types::event::{Event, EventHeader};
+use rialto_protocol::events_of_version_3;
+use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, Price, Quantity, Symbol};
 
 /// Prints that are kept, in 10 MiB. One order makes at most 10,000 trades.
@@ -38,27 +39,27 @@ impl Prints {
     /// Applies the next event of the log.
     pub(crate) fn apply(
         &mut self,
-        event: &Event<'_>,
+        event: &LogEvent<'_>,
         header: &EventHeader,
         sequence: u64,
         time: Nanos,
     ) {
         let (action, match_number, price, quantity) = match event {
-            Event::InstrumentDefined(e) => {
+            LogEvent::InstrumentDefined(e) => {
                 self.symbols.insert(header.instrument, e.symbol);
                 return;
             }
             // A match number is the sequence of the first of a trade's two executions.
-            Event::Executed(e) if e.match_number.0 == sequence => {
+            LogEvent::Executed(e) if e.match_number.0 == sequence => {
                 (NEW, e.match_number, e.price, e.quantity)
             }
-            Event::TradeCorrected(e) => {
+            LogEvent::TradeCorrected(e) => {
                 (CHANGE, e.terms.match_number, e.terms.price, e.terms.quantity)
             }
-            Event::TradeBusted(e) => {
+            LogEvent::TradeBusted(e) => {
                 (DELETE, e.terms.match_number, e.terms.price, e.terms.quantity)
             }
-            _ => return,
+            events_of_version_3!() => return,
         };
         if let Some(&symbol) = self.symbols.get(&header.instrument) {
             self.push(Print { action, symbol, match_number, price, quantity, time });

@@ -7,8 +7,8 @@ use rialto_event_store::fields::event_details;
 use rialto_protocol::types::DayPrices;
 use rialto_protocol::types::command::Command;
 use rialto_protocol::types::event::{
-    AccountDefined, AnyEvent, CurrencyDefined, DayStarted, Event, EventHeader, FirmDefined,
-    InstrumentDefined, PortDefined,
+    AccountDefined, CurrencyDefined, DayStarted, EventHeader, FirmDefined, InstrumentDefined,
+    InstrumentNamed, LogEvent, PortDefined, TickTableDefined,
 };
 
 use super::{Extractor, Origin};
@@ -104,40 +104,34 @@ impl Extractor {
         self.batch.instruments.insert(instrument, row);
     }
 
-    /// Takes the kinds that `event` stands in for: tick tables and long names.
-    pub(super) fn later_kind(&mut self, event: &Event<'_>, origin: Origin<'_>) {
-        match AnyEvent::parse(origin.lines) {
-            Ok(AnyEvent::TickTableDefined(defined)) => {
-                for step in defined.steps.steps() {
-                    let (tick_table, price) = (defined.table, step.from);
-                    let row = TickStepRow { tick_table, price, tick_size: step.tick };
-                    self.batch.tick_steps.insert((tick_table, price), row);
-                }
-            }
-            Ok(AnyEvent::InstrumentNamed(named)) => {
-                if let Some(row) = self.batch.instruments.get_mut(&named.header.instrument) {
-                    named.text().clone_into(&mut row.display_symbol);
-                }
-            }
-            _ => return,
+    pub(super) fn tick_table_defined(&mut self, defined: &TickTableDefined) {
+        for step in defined.steps.steps() {
+            let (tick_table, price) = (defined.table, step.from);
+            let row = TickStepRow { tick_table, price, tick_size: step.tick };
+            self.batch.tick_steps.insert((tick_table, price), row);
         }
-        self.action(event, origin);
+    }
+
+    pub(super) fn instrument_named(&mut self, named: &InstrumentNamed) {
+        if let Some(row) = self.batch.instruments.get_mut(&named.header.instrument) {
+            named.text().clone_into(&mut row.display_symbol);
+        }
     }
 
     /// Adds an event to the audit trail, unless the start of a day only states it again.
-    pub(super) fn action(&mut self, event: &Event<'_>, origin: Origin<'_>) {
+    pub(super) fn action(&mut self, event: &LogEvent<'_>, origin: Origin<'_>) {
         if !matches!(origin.cause.command, Command::DayStart(_)) {
             self.audit(event, origin);
         }
     }
 
     /// Adds an action to the audit trail, with its port and all fields of the event.
-    pub(super) fn audit(&mut self, event: &Event<'_>, origin: Origin<'_>) {
+    pub(super) fn audit(&mut self, event: &LogEvent<'_>, origin: Origin<'_>) {
         let (action, details) = event_details(origin.lines);
-        let request = if let Event::Refused(refused) = event {
+        let request = if let LogEvent::Refused(refused) = event {
             refused.request
         } else {
-            AnyEvent::parse(origin.lines).ok().and_then(|event| event.answers()).unwrap_or_default()
+            event.answers().unwrap_or_default()
         };
         self.batch.audit.push(AuditRow {
             sequence: origin.sequence,

@@ -8,7 +8,7 @@ mod orders;
 use rialto_event_store::trades::{Origin, Trades};
 use rialto_protocol::events;
 use rialto_protocol::types::AccountId;
-use rialto_protocol::types::event::Event;
+use rialto_protocol::types::event::LogEvent;
 
 use crate::batch::Batch;
 
@@ -38,32 +38,32 @@ impl Extractor {
     ///
     /// # Errors
     /// If the event contradicts those before it.
-    pub(crate) fn take(&mut self, event: &Event<'_>, origin: Origin<'_>) -> Result<(), String> {
+    pub(crate) fn take(&mut self, event: &LogEvent<'_>, origin: Origin<'_>) -> Result<(), String> {
         self.trades.take(event, origin)?;
         self.awaits_name = false;
         match event {
-            Event::Accepted(event) => self.accepted(event, origin),
-            Event::Replaced(event) => self.replaced(event, origin),
-            Event::OrderIdentified(event) => self.identified(event, origin),
-            Event::Rejected(event) => return self.rejected(event, origin),
-            Event::Canceled(event) => self.canceled(event, origin),
-            Event::SelfMatchCanceled(event) => self.self_match_canceled(event, origin),
-            Event::Modified(event) => self.modified(event, origin),
-            Event::Rested(event) => self.rested(event, origin),
-            Event::Restated(event) => self.restated(event, origin),
-            Event::Reduced(event) => self.reduced(event, origin),
-            Event::CancelRejected(event) => self.cancel_rejected(event, origin),
-            Event::Executed(event) => return self.executed(event, origin),
-            Event::TradeBusted(_) | Event::TradeCorrected(_) => self.audit(event, origin),
-            Event::FillBusted(event) => {
+            LogEvent::Accepted(event) => self.accepted(event, origin),
+            LogEvent::Replaced(event) => self.replaced(event, origin),
+            LogEvent::OrderIdentified(event) => self.identified(event, origin),
+            LogEvent::Rejected(event) => return self.rejected(event, origin),
+            LogEvent::Canceled(event) => self.canceled(event, origin),
+            LogEvent::SelfMatchCanceled(event) => self.self_match_canceled(event, origin),
+            LogEvent::Modified(event) => self.modified(event, origin),
+            LogEvent::Rested(event) => self.rested(event, origin),
+            LogEvent::Restated(event) => self.restated(event, origin),
+            LogEvent::Reduced(event) => self.reduced(event, origin),
+            LogEvent::CancelRejected(event) => self.cancel_rejected(event, origin),
+            LogEvent::Executed(event) => return self.executed(event, origin),
+            LogEvent::TradeBusted(_) | LogEvent::TradeCorrected(_) => self.audit(event, origin),
+            LogEvent::FillBusted(event) => {
                 let (settlement, amended) = self.trades.busted(event)?;
                 return self.amended(&settlement, amended.as_ref());
             }
-            Event::FillCorrected(event) => {
+            LogEvent::FillCorrected(event) => {
                 let (settlement, amended) = self.trades.corrected(event)?;
                 return self.amended(&settlement, amended.as_ref());
             }
-            Event::BalanceChanged(changed) => {
+            LogEvent::BalanceChanged(changed) => {
                 // Without a reference it is a statement at the start of a day, or the effect of a
                 // split.
                 if changed.reference != 0 {
@@ -71,39 +71,46 @@ impl Extractor {
                 }
                 return self.balance_changed(changed, origin);
             }
-            Event::DayStarted(started) => {
+            LogEvent::DayStarted(started) => {
                 self.audit(event, origin);
                 self.day_started(started, origin);
             }
-            Event::DayEnded(_) => {
+            LogEvent::DayEnded(_) => {
                 self.action(event, origin);
                 self.day_ended(origin);
             }
-            Event::CurrencyDefined(defined) => {
+            LogEvent::CurrencyDefined(defined) => {
                 self.currency_defined(defined);
                 self.action(event, origin);
             }
-            Event::FirmDefined(defined) => {
+            LogEvent::FirmDefined(defined) => {
                 self.firm_defined(defined);
                 self.action(event, origin);
             }
-            Event::PortDefined(defined) => {
+            LogEvent::PortDefined(defined) => {
                 self.port_defined(defined);
                 self.action(event, origin);
             }
-            Event::AccountDefined(defined) => {
+            LogEvent::AccountDefined(defined) => {
                 self.account_defined(defined);
                 self.action(event, origin);
             }
-            Event::InstrumentDefined(defined) => {
+            LogEvent::InstrumentDefined(defined) => {
                 self.instrument_defined(defined);
                 self.action(event, origin);
             }
-            Event::TimePassed(_) => self.later_kind(event, origin),
-            // These only state the market.
+            LogEvent::TickTableDefined(defined) => {
+                self.tick_table_defined(defined);
+                self.action(event, origin);
+            }
+            LogEvent::InstrumentNamed(named) => {
+                self.instrument_named(named);
+                self.action(event, origin);
+            }
+            // These only state the market, or belong to other programs.
             events! {
                 StateConfirmed SystemMessage AccountAnswered Indication CrossTraded
-                Reprinted
+                Reprinted TimePassed RowPut
             } => {}
             events! {
                 TermStarted Refused VenueLimitsSet VersionActivated TradingAction FeeSet

@@ -17,8 +17,9 @@ use rialto_config::{Config, Zone};
 use rialto_control_plane::NodeCounters;
 use rialto_control_plane::registry::{Grant, Registry, Table, at_last_day};
 use rialto_event_store::{LogTail, Reader, TailState};
+use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::command::Calendar;
-use rialto_protocol::types::event::Event;
+use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{Date, LINE_BYTES, Nanos, Position};
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::process::execute_again;
@@ -146,25 +147,25 @@ impl Market {
                 if self.registry.learn(lines).is_some() {
                     self.calendar = calendar::stored(&self.registry)?;
                 }
-                match Event::parse(lines)? {
-                    Event::DayStarted(day) => {
+                match LogEvent::parse(lines)? {
+                    LogEvent::DayStarted(day) => {
                         let date = Date::from_number(day.date).expect("the engine takes no other");
                         let session = day.session;
                         self.last = Some(LastDay { date, session, started: time, ended: None });
                     }
-                    Event::DayEnded(_) => {
+                    LogEvent::DayEnded(_) => {
                         self.last = self.last.map(|last| LastDay { ended: Some(time), ..last });
                         has_ended = true;
                     }
-                    Event::TimeZoneSet(set) => {
+                    LogEvent::TimeZoneSet(set) => {
                         let unknown = "this program does not know the market's time zone";
                         self.zone = Zone::of_record(&set.name).ok_or(unknown)?;
                     }
-                    Event::CalendarSet(set) => {
+                    LogEvent::CalendarSet(set) => {
                         let times = [set.opening_auction, set.open, set.closing_auction, set.close];
                         self.schedules.insert(set.group, times);
                     }
-                    _ => {}
+                    events_of_version_3!() => {}
                 }
             }
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rialto_control_plane::registry::{Expect, Row, Table, Write, at_last_day};
 use rialto_event_store::Reader;
-use rialto_protocol::types::event::Event;
+use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{KeyId, PortName, is_own_port};
 use serde_json::json;
 
@@ -110,7 +110,7 @@ fn verifiers(hosts: &Hosts<'_>) -> Result<BTreeMap<PortName, KeyId>, Failure> {
         && let Some(frame) = events.next_frame()?
     {
         for record in frame.records().map_while(Result::ok) {
-            if let Ok(Event::PortDefined(port)) = Event::parse(record.lines) {
+            if let Ok(LogEvent::PortDefined(port)) = LogEvent::parse(record.lines) {
                 ports.insert(port.name, KeyId::of_verifier(&port.verifier));
             }
         }
