@@ -10,7 +10,7 @@ use rialto_config::Config;
 use rialto_config::venue::Endpoint;
 use rialto_control_plane::membership::token;
 use rialto_control_plane::requests::{self, Task};
-use rialto_control_plane::{Cause, Error, Refusal, operator};
+use rialto_control_plane::{Cause, Error, Refusal, Role, operator};
 use rialto_lab::{drill, soak};
 use rialto_node::{PeerState, Request, Troubles, setting_names};
 use rialto_runtime::counters::CounterReader;
@@ -264,12 +264,12 @@ fn status(config: &Config, as_json: bool) -> Result<(), CliError> {
     let [leader, voters, quorum] = ["leader", "voters", "quorum"].map(value);
     // A founder is elected alone, and serves only when a quorum has joined it.
     let is_forming = voters < quorum;
-    let role = match (value("leads"), leader) {
-        (0, _) if value("elected") == 1 && is_forming => "waits for a quorum".to_owned(),
-        (0, 0) if value("elected") == 1 => "takes over".to_owned(),
-        (0, 0) => "hears no leader".to_owned(),
-        (0, leader) => format!("follows host {leader}"),
-        _ => "leads".to_owned(),
+    let role = match Role::of(|name| counters.get(name.strip_prefix("replica.")?)?.as_u64()) {
+        role if role.leads() => "leads".to_owned(),
+        _ if value("elected") == 1 && is_forming => "waits for a quorum".to_owned(),
+        Role::Follower { leader: Some(leader) } => format!("follows host {leader}"),
+        _ if value("elected") == 1 => "takes over".to_owned(),
+        _ => "hears no leader".to_owned(),
     };
     println!(
         "host {} (incarnation {}) {role} in term {}",

@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 use rialto_admin::units::{show_price, show_time};
 use rialto_admin::{CliError, quiet_end, units};
 use rialto_client::{BookBuilder, FeedItem, FeedOrder};
+use rialto_control_plane::signals;
 use rialto_protocol::types::BookDumpHeader;
 use rialto_protocol::wire::itch::{AddOrder, Message};
 use rialto_runtime::agent::StopFlag;
@@ -109,10 +110,7 @@ fn channel(text: &str) -> Result<String, &'static str> {
 /// # Errors
 /// A socket or file error, or an error of the snapshot server.
 pub fn run(args: &Args) -> Result<(), CliError> {
-    let stop = StopFlag::default();
-    for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
-        signal_hook::flag::register(signal, stop.shared())?;
-    }
+    let stop = signals::stop()?;
     let mut line = line::join(args)?;
     let out = BufWriter::new(io::stdout().lock());
     let subscriber = Subscriber {

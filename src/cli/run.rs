@@ -5,13 +5,13 @@ use std::ops::RangeInclusive;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::Arc;
 
 use rialto_admin::CliError;
 use rialto_config::{Config, locate};
+use rialto_control_plane::signals;
 use rialto_node::{Bench, Node, NodeError, Start};
 use rialto_protocol::types::Nanos;
-use rialto_runtime::agent::{StopFlag, real_time};
+use rialto_runtime::agent::real_time;
 use rialto_runtime::logging::pass_on;
 use rialto_runtime::sys::memory;
 use rialto_runtime::sys::process::{die_with, ignore_hang_ups, leave_no_files};
@@ -115,12 +115,8 @@ pub(super) fn run_to_end(
     if !config.prefaults() {
         memory::spare();
     }
-    let stop = StopFlag::default();
-    for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
-        signal_hook::flag::register(signal, stop.shared())?;
-    }
-    let hung_up = Arc::default();
-    signal_hook::flag::register(signal_hook::consts::SIGHUP, Arc::clone(&hung_up))?;
+    let stop = signals::stop()?;
+    let hung_up = signals::reload()?;
     let books_out = start.books_out.clone();
     let mut node = Node::start_shown(config, start, now, &mut |engine| {
         if let Some(beginning) = beginning {

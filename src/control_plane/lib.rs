@@ -1,6 +1,9 @@
 //! The control plane: what makes a node and the programs beside it one venue, and all that those
 //! programs know of the node.
 //!
+//! A program has a [`ControlPlane`], which gives it the [`Role`] of its host, the [`Events`], the
+//! rows and a writer; [`signals`] tell it to stop and to reload.
+//!
 //! The node runs the [`supervisor`] of its companions, and the handler of operators' [`requests`].
 //! The venue's shared state is in the [`registry`], and its hosts are in [`membership`].
 //!
@@ -12,11 +15,16 @@ pub mod operator;
 pub mod programs;
 pub mod registry;
 pub mod requests;
+pub mod signals;
 pub mod supervisor;
 
 mod error;
+mod events;
+mod handle;
 mod role;
 mod wait;
 
 pub use error::{Cause, Error, Refusal};
-pub use role::{NodeCounters, Role};
+pub use events::{Events, Projection};
+pub use handle::ControlPlane;
+pub use role::Role;

@@ -79,15 +79,14 @@ impl Role {
 
 /// The counters of a host's node, across its restarts.
 #[derive(Debug)]
-pub struct NodeCounters {
+pub(crate) struct NodeCounters {
     logs: PathBuf,
     reader: Mutex<Option<CounterReader>>,
 }
 
 impl NodeCounters {
     /// Those in this directory of logs.
-    #[must_use]
-    pub fn new(logs: &Path) -> Self {
+    pub(crate) fn new(logs: &Path) -> Self {
         Self { logs: logs.to_owned(), reader: Mutex::default() }
     }
 
@@ -107,7 +106,7 @@ impl NodeCounters {
     }
 
     /// The role of a node that is in a cluster.
-    pub fn role_in_cluster(&self) -> Role {
+    pub(crate) fn role_in_cluster(&self) -> Role {
         match self.read(COUNTERS).map_or(Role::Down, Role::of_values) {
             // It is starting, and has no replica yet.
             Role::Alone => Role::Follower { leader: None },

@@ -107,6 +107,20 @@ impl LogTail {
         }
     }
 
+    /// The state of the logs after a read of them. It is fresh if the read has failed, because a
+    /// replaced log can look damaged.
+    #[doc(hidden)]
+    pub fn state_after<T, E>(&mut self, read: &Result<T, E>) -> TailState {
+        if read.is_ok() { self.state() } else { self.state_now() }
+    }
+
+    /// The log time of the newest command when the state was last examined.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn log_time(&self) -> Option<Nanos> {
+        self.pace.newest.and_then(|(_, time)| time.as_nanos().try_into().ok()).map(Nanos)
+    }
+
     /// The state of the logs at this moment.
     pub fn state_now(&mut self) -> TailState {
         let now = Instant::now();

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use rialto_client::{ClientError, Credentials, Heard, Incoming, SessionClient};
 use rialto_config::{Config, default_path};
-use rialto_control_plane::{Error, operator};
+use rialto_control_plane::{ControlPlane, Error, Role, operator};
 use rialto_protocol::types::command::{AdminHeader, AnyCommand};
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{
@@ -17,7 +17,6 @@ use rialto_protocol::types::{
 use rialto_protocol::wire::inquiry;
 use rialto_protocol::wire::inquiry::Question;
 use rialto_runtime::agent::real_time;
-use rialto_runtime::counters::CounterReader;
 
 use crate::{CliError, secret_in};
 
@@ -154,17 +153,11 @@ pub(super) fn load_to_read(flag: Option<&Path>) -> Result<Config, CliError> {
 /// Replaces a connection error by one that names the leader, if this node follows another.
 fn nobody_leads_here(config: &Config, error: ClientError) -> CliError {
     let Some(cluster) = config.cluster() else { return error.into() };
-    let Ok(counters) = CounterReader::open(&config.logs().directory) else { return error.into() };
-    let counter = |name| counters.counters().find(|(other, _)| other == name).map(|found| found.1);
-    if !counters.is_running() || counter("replica.leads") != Some(0) {
+    let Role::Follower { leader } = ControlPlane::separate(config).role() else {
         return error.into();
-    }
-    let leader = counter("replica.leader").filter(|&host| host != 0);
-    let peer = leader.and_then(|leader| {
-        let mut peers = cluster.peers.iter();
-        peers.find(|peer| u64::from(peer.host) == leader).map(|peer| (peer.host, peer.address))
-    });
-    CliError::Follows { leader: peer }
+    };
+    let peer = cluster.peers.iter().find(|peer| Some(peer.host) == leader);
+    CliError::Follows { leader: peer.map(|peer| (peer.host, peer.address)) }
 }
 
 /// Numbers requests, so that the node carries out each of them once.

@@ -14,9 +14,9 @@ use std::time::Duration;
 
 use rialto_admin::{CliError, secret_in, units};
 use rialto_client::{ClientError, Credentials, Protocol, SessionClient};
+use rialto_control_plane::signals;
 use rialto_protocol::types::SessionId;
 use rialto_protocol::wire::inquiry;
-use rialto_runtime::agent::StopFlag;
 
 use self::action::{Action, Limit, Order};
 use self::terminal::Terminal;
@@ -108,10 +108,7 @@ fn parse_session(text: &str) -> Result<SessionId, String> {
 /// # Errors
 /// The connection failed, the exchange refused an order, or an order cannot be parsed.
 pub fn run(args: &Args) -> Result<(), CliError> {
-    let stop = StopFlag::default();
-    for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
-        signal_hook::flag::register(signal, stop.shared())?;
-    }
+    let stop = signals::stop()?;
     let given = given_actions(args)?;
     let client = log_in(args, &given)?;
     Terminal::new(client, args, io::stdout()).run(&given, &stop)
@@ -190,6 +187,7 @@ mod tests {
     use rialto_protocol::wire::ouch::{AccountAnswer, Inbound, Rejected};
     use rialto_protocol::wire::soup;
     use rialto_protocol::wire::soup::{LoginAccepted, Packet};
+    use rialto_runtime::agent::StopFlag;
     use zerocopy::IntoBytes as _;
 
     use super::*;

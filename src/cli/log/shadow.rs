@@ -11,6 +11,7 @@ use std::{io, thread};
 
 use rialto_admin::CliError;
 use rialto_config::{Config, secrets};
+use rialto_control_plane::signals;
 use rialto_engine::{ApplyError, Engine, IndexSeed};
 use rialto_event_store::{LogKind, Reader, SnapshotMark, Snapshots, WriterState};
 use rialto_node::{Progress, StartShadow, known_limits, resume_shadow};
@@ -63,10 +64,7 @@ pub(super) fn run(directory: &Path, args: &ShadowArgs, to: Option<u64>) -> Resul
     {
         return Ok(());
     }
-    let stop = StopFlag::default();
-    for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
-        signal_hook::flag::register(signal, stop.shared())?;
-    }
+    let stop = signals::stop()?;
     give_way()?;
     if args.spare_memory {
         memory::spare();

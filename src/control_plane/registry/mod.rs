@@ -1,7 +1,7 @@
 //! The registry: the rows that the programs of a venue keep in the log, so that they survive the
 //! loss of any host.
 //!
-//! The engine does a compare-and-set on bytes. This crate gives the bytes their meaning: values are
+//! The engine does a compare-and-set on bytes. This module gives them their meaning: values are
 //! JSON, and in some tables they are encrypted. A [`Writer`] sends a [`Write`] to the leader; a
 //! [`Registry`] learns the rows from the event log; a [`Grant`] has the keys and secrets that one
 //! program needs for both.
@@ -12,8 +12,8 @@ pub mod api_keys;
 pub mod rotation;
 
 mod error;
-mod follower;
 mod grant;
+mod read;
 mod rows;
 mod seal;
 #[cfg(test)]
@@ -22,10 +22,10 @@ mod write;
 mod writer;
 
 pub use error::RegistryError;
-pub use follower::{Follower, at_last_day};
 pub use grant::{GRANT_VARIABLE, Grant, Role, renew_grants, write_grant};
+pub(crate) use read::{read_on, seek_last_day};
 pub use rialto_protocol::types::{TRANSFERS_BLOCKED, Table};
 pub use rotation::check_key;
-pub use rows::{Change, ChangeKind, Registry, Row};
+pub use rows::{Change, ChangeKind, Registry, Row, all_tables};
 pub use write::{Expect, KEY_BYTES_MAX, VALUE_BYTES_MAX, Write};
 pub use writer::Writer;

@@ -61,7 +61,7 @@ impl Registry {
     /// An empty registry that keeps all tables.
     #[must_use]
     pub fn new(grant: Grant) -> Self {
-        Self::of_tables(grant, &(0..).map(Table).take(Table::COUNT).collect::<Vec<_>>())
+        Self::of_tables(grant, &all_tables())
     }
 
     /// An empty registry that ignores the other tables.
@@ -83,6 +83,12 @@ impl Registry {
         self.rules = Rules::of(engine.version());
         engine.show_rows(&mut |event| drop(self.learn(event)));
         self
+    }
+
+    /// Forgets all rows.
+    pub(crate) fn clear(&mut self) {
+        *self =
+            Self::of_tables(self.grant.clone(), &self.tables.keys().copied().collect::<Vec<_>>());
     }
 
     /// Takes the next record of the event log. All records from the beginning of the log or the
@@ -197,6 +203,12 @@ impl Registry {
     fn stored(&self, table: Table, key: &str) -> Option<&Row<Vec<u8>>> {
         self.tables.get(&table)?.get(key)
     }
+}
+
+/// Every table.
+#[must_use]
+pub fn all_tables() -> Vec<Table> {
+    (0..).map(Table).take(Table::COUNT).collect()
 }
 
 fn decode<T: DeserializeOwned>(

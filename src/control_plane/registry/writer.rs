@@ -30,7 +30,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 pub struct Writer {
     admin: SocketAddr,
     grant: Grant,
-    patience: Duration,
+    pub(crate) patience: Duration,
     /// The session, and when it was last used.
     session: Option<(SessionClient, Instant)>,
 }

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use rialto_consensus::Troubles;
+use rialto_control_plane::Role;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::CounterReader;
 use serde::Serialize;
@@ -91,7 +92,7 @@ impl Facts {
 
     /// The troubles of the node that serves brokers.
     fn serving_troubles(&self) -> Troubles {
-        let follows = self.is_in_cluster() && !self.is("replica.leads");
+        let follows = !Role::of(|name| self.find(name)).leads();
         let bits = self.get(if follows { "replica.leader_troubles" } else { "health.troubles" });
         Troubles(u32::try_from(bits).unwrap_or(u32::MAX))
     }

@@ -11,6 +11,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use rialto_broker::ledger::{Answer, Change, Ledger};
 use rialto_broker::session::is_barrier;
+use rialto_control_plane::ControlPlane;
 use rialto_event_store::{LogTail, Reader, TailState};
 use rialto_market_data::views::{
     Candle, CandleError, Follower, Instrument, MarketView, Resolution, TradeSettings, Trades,
@@ -34,14 +35,11 @@ const IDLE_POLL: Duration = Duration::from_millis(10);
 const PENDING_POLL: Duration = Duration::from_millis(1);
 /// Pause between two full batches, so that readers can take the lock.
 const BATCH_PAUSE: Duration = Duration::from_micros(20);
-/// Retry interval for opening the log of a node that has not started yet.
-const RETRY: Duration = Duration::from_secs(1);
 
 /// The inputs of the market.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
-    /// The node's directory of logs.
-    pub(crate) logs: PathBuf,
+    pub(crate) plane: ControlPlane,
     /// The directory in which candles are stored.
     pub(crate) candles: PathBuf,
     /// The order-entry port (login) that this server uses.
@@ -96,9 +94,8 @@ pub(crate) fn not_live() -> ApiError {
 }
 
 impl Source {
-    /// Replays the log to its end. `None` while no node writes the log.
-    fn open(&self) -> Result<Option<(State, LogTail)>, ViewError> {
-        let Some(tail) = LogTail::open(&self.logs)? else { return Ok(None) };
+    /// Replays the log to its end.
+    fn replay(&self, tail: &LogTail) -> Result<State, ViewError> {
         let settings = TradeSettings {
             directory: Some(self.candles.clone()),
             tape_max: 0,
@@ -119,7 +116,7 @@ impl Source {
         if state.has_whole_log() && !state.trades().has_ended_sessions() {
             state.tape.mark_complete();
         }
-        Ok(Some((state, tail)))
+        Ok(state)
     }
 }
 
@@ -226,27 +223,21 @@ impl State {
 impl Market {
     /// Waits for the log and replays it to its end. `None` if `stop` is set first.
     pub(crate) fn open(source: &Source, stop: &AtomicBool) -> Result<Option<Arc<Self>>, ViewError> {
-        loop {
-            if stop.load(Ordering::Relaxed) {
-                return Ok(None);
-            }
-            if let Some((state, mut tail)) = source.open()? {
-                let is_live = tail.state_now() == TailState::Live && !state.lacks_day();
-                let mut pending = Pending::default();
-                pending.begin_term(state.term().count);
-                return Ok(Some(Arc::new(Self {
-                    pending: Mutex::new(pending),
-                    is_live: AtomicBool::new(is_live),
-                    state: RwLock::new(state),
-                    tail: Mutex::new(tail),
-                    is_replaced: AtomicBool::new(false),
-                    directory: source.candles.clone(),
-                    follower: OnceLock::new(),
-                    stop: AtomicBool::new(false),
-                })));
-            }
-            thread::sleep(RETRY);
-        }
+        let Some(mut tail) = source.plane.await_logs(stop)? else { return Ok(None) };
+        let state = source.replay(&tail)?;
+        let is_live = tail.state_now() == TailState::Live && !state.lacks_day();
+        let mut pending = Pending::default();
+        pending.begin_term(state.term().count);
+        Ok(Some(Arc::new(Self {
+            pending: Mutex::new(pending),
+            is_live: AtomicBool::new(is_live),
+            state: RwLock::new(state),
+            tail: Mutex::new(tail),
+            is_replaced: AtomicBool::new(false),
+            directory: source.candles.clone(),
+            follower: OnceLock::new(),
+            stop: AtomicBool::new(false),
+        })))
     }
 
     /// Takes the read lock. The follower is blocked while the caller holds it.
@@ -306,8 +297,7 @@ impl Market {
                 );
                 self.is_live.store(false, Ordering::Relaxed);
             }
-            // A replaced log can look damaged.
-            match if stepped.is_ok() { tail.state() } else { tail.state_now() } {
+            match tail.state_after(&stepped) {
                 TailState::Replaced => {
                     tracing::warn!("the node's logs were replaced; starting again with them");
                     self.is_live.store(false, Ordering::Relaxed);

@@ -1,11 +1,12 @@
 //! Keeps the API keys and the TLS certificate current while the server runs.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use std::{io, thread};
 
 use rialto_broker::tls::Certificate;
+use rialto_control_plane::signals;
 
 use crate::keys::{Keys, KeysFile};
 
@@ -19,8 +20,7 @@ pub(crate) fn start(
     mut file: Option<KeysFile>,
     certificate: Option<Arc<Certificate>>,
 ) -> io::Result<()> {
-    let hangup = Arc::new(AtomicBool::new(false));
-    signal_hook::flag::register(signal_hook::consts::SIGHUP, Arc::clone(&hangup))?;
+    let hangup = signals::reload()?;
     let watch = move || {
         loop {
             thread::sleep(POLL);

@@ -9,7 +9,8 @@ use std::{io, thread};
 
 use rialto_config::Config;
 use rialto_control_plane::registry::api_keys::ApiKey;
-use rialto_control_plane::registry::{ChangeKind, Follower, Grant, Registry, RegistryError, Table};
+use rialto_control_plane::registry::{Change, ChangeKind, Registry, Table};
+use rialto_control_plane::{ControlPlane, Events, Projection};
 
 use crate::app::App;
 
@@ -20,17 +21,25 @@ const RETRY: Duration = Duration::from_secs(1);
 const KEYS_BLOCKED: &str = "keys-blocked";
 const APPLICATIONS_KEY: &str = "applications-key";
 
+/// The ids of the keys whose rows are still to be read.
+#[derive(Default)]
+struct Unread(BTreeSet<String>);
+
+impl Projection for Unread {
+    fn change(&mut self, change: Change, _: u64, _: &Registry) {
+        if change.table == Table::API_KEYS && change.kind != ChangeKind::Noted {
+            self.0.insert(change.key);
+        }
+    }
+}
+
 struct Rows {
     app: Arc<App>,
     config_file: PathBuf,
-    logs: PathBuf,
-    is_venue: bool,
-    /// `None` for a server that was started by hand.
-    grant: Option<Grant>,
-    follower: Option<Follower>,
-    /// The ids whose rows are still to be read. One that is unreadable stays, since a new grant may
-    /// bring its key.
-    unread: BTreeSet<String>,
+    plane: ControlPlane,
+    /// Whether the node was no venue at the start. It may be migrated while this server runs.
+    awaits_migration: bool,
+    events: Option<Events<Unread>>,
     /// The last error that was logged.
     error: String,
 }
@@ -41,16 +50,14 @@ pub(crate) fn start(
     app: &Arc<App>,
     config_file: &Path,
     config: &Config,
-    grant: Option<Grant>,
+    plane: ControlPlane,
 ) -> io::Result<()> {
     let mut rows = Rows {
         app: Arc::clone(app),
         config_file: config_file.to_owned(),
-        logs: config.logs().directory.clone(),
-        is_venue: config.venue().is_some(),
-        grant,
-        follower: None,
-        unread: BTreeSet::new(),
+        plane,
+        awaits_migration: config.venue().is_none(),
+        events: None,
         error: String::new(),
     };
     let mut pause = rows.poll();
@@ -66,46 +73,40 @@ pub(crate) fn start(
 impl Rows {
     /// Returns the pause until the next poll.
     fn poll(&mut self) -> Duration {
-        if !self.is_venue && !self.app.keys.is_migrated() {
+        if self.awaits_migration && !self.app.keys.is_migrated() {
             return POLL;
         }
-        match self.advance() {
-            Ok(follower) => {
-                self.apply(follower.registry());
-                self.follower = Some(follower);
-                POLL
-            }
-            Err(error) => {
-                self.app.keys.set_blocked(true);
-                self.complain(format!("{error}; all API keys are refused meanwhile"));
-                RETRY
-            }
+        let mut events = self.events.take().unwrap_or_else(|| self.open());
+        if let Err(error) = events.poll() {
+            self.app.keys.set_blocked(true);
+            self.complain(format!("{error}; all API keys are refused meanwhile"));
+            return RETRY;
         }
+        self.apply(&mut events);
+        self.events = Some(events);
+        POLL
     }
 
-    fn advance(&mut self) -> Result<Follower, RegistryError> {
-        if let Some(mut follower) = self.follower.take() {
-            let mut changes = follower.poll()?;
-            changes.retain(|row| row.table == Table::API_KEYS && row.kind != ChangeKind::Noted);
-            self.unread.extend(changes.into_iter().map(|change| change.key));
-            return Ok(follower);
-        }
-        // Without the cluster key the rows stay sealed, and still hide the keys of a stale file.
-        let of_operator = || Grant::operator(&Config::load(&self.config_file).ok()?).ok();
-        let grant = self.grant.clone().or_else(of_operator).unwrap_or_else(Grant::none);
-        let registry = Registry::of_tables(grant, &[Table::API_KEYS, Table::FACTS]);
-        let follower = Follower::open(&self.logs, registry)?;
-        self.unread.extend(follower.registry().keys(Table::API_KEYS).map(str::to_owned));
-        Ok(follower)
+    /// A separate server uses the cluster key if it may read it. Without it the rows stay sealed,
+    /// and still hide the keys of a stale file.
+    fn open(&self) -> Events<Unread> {
+        let of_operator = || ControlPlane::operator(&Config::load(&self.config_file).ok()?).ok();
+        let plane = self.plane.venue().is_none().then(of_operator).flatten();
+        plane.as_ref().unwrap_or(&self.plane).events(&[Table::API_KEYS, Table::FACTS])
     }
 
-    fn apply(&mut self, registry: &Registry) {
+    fn apply(&mut self, events: &mut Events<Unread>) {
         let (keys, mut failure) = (&self.app.keys, None);
-        self.unread.retain(|id| {
-            let row = registry.get::<ApiKey>(Table::API_KEYS, id);
-            keys.set_row(id, row.as_ref().ok().and_then(|row| Some(&row.as_ref()?.value)));
-            row.map_err(|error| failure = Some(error)).is_err() && self.grant.is_some()
-        });
+        for id in std::mem::take(&mut events.projection.0) {
+            let row = events.rows().get::<ApiKey>(Table::API_KEYS, &id);
+            keys.set_row(&id, row.as_ref().ok().and_then(|row| Some(&row.as_ref()?.value)));
+            if let Err(error) = row {
+                failure = Some(error);
+                // A new grant may bring its key.
+                events.projection.0.extend(self.plane.venue().map(|_| id));
+            }
+        }
+        let registry = events.rows();
         keys.set_blocked(registry.version(Table::FACTS, KEYS_BLOCKED).is_some());
         if let Some(store) = &self.app.applications {
             let row = registry.get::<String>(Table::FACTS, APPLICATIONS_KEY).ok().flatten();

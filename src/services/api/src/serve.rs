@@ -10,7 +10,7 @@ use rialto_broker::failure::Failure;
 use rialto_broker::tls::Certificate;
 use rialto_config::Config;
 use rialto_config::venue::Endpoint;
-use rialto_control_plane::registry::Grant;
+use rialto_control_plane::{ControlPlane, signals};
 use rialto_market_data::views::ViewError;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
@@ -24,6 +24,7 @@ use crate::connections::Connections;
 use crate::history::History;
 use crate::host_allowlist::HostAllowlist;
 use crate::hub::{Counters, Ending, Hub};
+use crate::key_store::failure;
 use crate::keys::{Caller, Keys, KeysFile};
 use crate::market::{Market, Source};
 use crate::number::millis;
@@ -54,26 +55,22 @@ const LINK_LIFETIME: Duration = Duration::from_hours(24);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
-    let [stop, was_signaled] = [(); 2].map(|()| Arc::new(AtomicBool::new(false)));
-    for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
-        signal_hook::flag::register(signal, Arc::clone(&stop))?;
-        signal_hook::flag::register(signal, Arc::clone(&was_signaled))?;
-    }
+    let (stop, signaled) = (signals::stop()?.shared(), signals::stop()?);
     let (config, mut args) = (Config::load(&args.config)?, args.clone());
-    // Only a venue's node gives a grant. A server that is started by hand has its options alone.
-    let grant = Grant::from_environment().map_err(|error| Failure::Other(error.to_string()))?;
-    let grant = grant.filter(|_| config.venue().is_some());
-    if let Some(venue) = config.venue().filter(|_| grant.is_some()) {
+    // A server that is started by hand has its options alone, also beside a venue.
+    let plane = ControlPlane::companion(&config).map_err(failure)?;
+    let plane = plane.unwrap_or_else(|| ControlPlane::separate(&config));
+    if let Some(venue) = plane.venue() {
         args.complete(venue).map_err(|why| Failure::File { path: args.config.clone(), why })?;
     }
-    let order_entry = args.order_entry(&config, grant.as_ref())?;
+    let order_entry = args.order_entry(&plane)?;
     let shares_port = matches!(order_entry, Some((_, Login::Shared(..))));
     let (logs, is_cluster) = (config.logs().directory.clone(), config.cluster().is_some());
     let state = args.state.clone().unwrap_or_else(|| config.control().directory.join("api"));
     std::fs::create_dir_all(&state)?;
-    let has_keys = args.keys.is_some() || grant.is_some();
+    let has_keys = args.keys.is_some() || plane.venue().is_some();
     let source = Source {
-        logs: logs.clone(),
+        plane: plane.clone(),
         candles: state.join("candles"),
         port: args.user,
         tracks_accounts: has_keys || args.sign_in.is_some(),
@@ -86,13 +83,13 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let applications = args.applications.as_ref().map(open).transpose()?;
     let certificate = args.tls_certificate.as_deref().zip(args.tls_key.as_deref());
     let certificate = certificate.map(|(chain, key)| Certificate::load(chain, key)).transpose()?;
-    let as_one = config.venue().filter(|_| shares_port && is_cluster);
+    let as_one = plane.venue().filter(|_| shares_port && is_cluster);
     // Bind before replaying the log, so that an address in use fails at once.
     let private = as_one.map(|venue| Listen::On(venue.listen(Endpoint::ApiPrivate).into()));
     let listeners = listeners(&args, certificate.as_ref(), private)?;
     reload::start(Arc::clone(&keys), keys_file, certificate)?;
     let Some(market) = Market::open(&source, &stop)? else { return Ok(()) };
-    let hub = Arc::new(Hub::new(Counters::new(logs.clone()), &market.read()));
+    let hub = Arc::new(Hub::new(Counters::new(logs), &market.read()));
     let queue = order_entry.as_ref().map(|_| OrderEntry::new(Arc::clone(&market)));
     let (queue, port) = queue.unzip();
     // An earlier server accepted timestamps up to `SKEW_MAX` ahead of its end, and its record of
@@ -106,7 +103,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         hub: Arc::clone(&hub),
         order_entry: queue,
         leads: AtomicBool::new(!is_cluster),
-        relay: link.zip(grant.clone()).map(|(link, grant)| Relay::new(link, grant)),
+        relay: link.map(|link| Relay::new(link, plane.grant().clone())),
         applications,
         keys,
         sessions: Sessions::default(),
@@ -122,7 +119,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         is_secure: listeners[0].tls.is_some(),
     });
     if has_keys {
-        rows::start(&app, &args.config, &config, grant)?;
+        rows::start(&app, &args.config, &config, plane.clone())?;
     }
     let follower = follow(&app, &stop)?;
     if args.host_checks {
@@ -135,13 +132,13 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     }
     // Wait for the horizon, so that no request that is signed after `ready` is refused.
     thread::sleep(Duration::from_millis(horizon.saturating_sub(millis(real_time()))));
-    let leadership = is_cluster.then(|| Leadership::new(logs));
+    let leadership = Leadership::new(plane);
     let served = runtime.block_on(serve_until(&stop, listeners, &app, leadership));
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     market.stop();
     let panicked = "the event log follower panicked; its message is above";
     follower.join().map_err(|_| Failure::Other(panicked.to_owned()))??;
-    if market.is_replaced() && !was_signaled.load(Ordering::Relaxed) {
+    if market.is_replaced() && !signaled.is_set() {
         return Err(execute_again().into());
     }
     served
@@ -183,8 +180,7 @@ fn follow(app: &App, stop: &Arc<AtomicBool>) -> io::Result<JoinHandle<Result<(),
 
 /// Notes whether the node leads. Browsers' sessions end with the lead, so that none that was signed
 /// out elsewhere returns with it.
-fn check_lead(app: &App, leadership: Option<&Leadership>) {
-    let Some(leadership) = leadership else { return };
+fn check_lead(app: &App, leadership: &Leadership) {
     let logged = app.market.read().logged_term;
     let leads = leadership.leads(logged);
     if app.leads.swap(leads, Ordering::Relaxed) == leads || app.relay.is_none() {
@@ -216,12 +212,12 @@ async fn serve_until(
     stop: &AtomicBool,
     listeners: Vec<Listener>,
     app: &Arc<App>,
-    leadership: Option<Leadership>,
+    leadership: Leadership,
 ) -> Result<(), Failure> {
     let (shutdown, shutdown_signal) = watch::channel(false);
     let scheme = if app.is_secure { "https" } else { "http" };
     let address = listeners[0].socket.local_addr()?;
-    check_lead(app, leadership.as_ref());
+    check_lead(app, &leadership);
     let start = |listener| serve(listener, router(Arc::clone(app)), shutdown_signal.clone());
     let servers: Vec<_> = listeners.into_iter().map(start).map(tokio::spawn).collect();
     let early = Arc::clone(app);
@@ -244,7 +240,7 @@ async fn serve_until(
         count = (count + 1) % TICKS_PER_SECOND;
         let due = real_time().0.saturating_sub(u64::try_from(late.as_nanos()).unwrap_or(0));
         app.hub.tick(&app.market.read(), Nanos(due), count == 0);
-        check_lead(app, leadership.as_ref());
+        check_lead(app, &leadership);
         if !app.market.is_live() {
             app.streams.end_all(Ending::STALLED);
         } else if count.is_multiple_of(TICKS_PER_CHECK) {

@@ -9,9 +9,9 @@ use std::str::FromStr;
 
 use rialto_broker::failure::Failure;
 use rialto_client::Credentials;
-use rialto_config::Config;
 use rialto_config::secrets::PortSecrets;
 use rialto_config::venue::{Endpoint, Program, Venue};
+use rialto_control_plane::ControlPlane;
 use rialto_control_plane::registry::Grant;
 use rialto_protocol::types::{AccountId, PortName, PortSecret};
 use rialto_reporter::{Location, SealKey};
@@ -200,8 +200,7 @@ impl Args {
     /// The address and the login of order entry; `None` if the server offers no trading.
     pub(crate) fn order_entry(
         &self,
-        config: &Config,
-        grant: Option<&Grant>,
+        plane: &ControlPlane,
     ) -> Result<Option<(SocketAddr, Login)>, Failure> {
         if let (Some(address), Some(port), Some(path)) = (self.connect, self.user, &self.secrets) {
             let secrets = PortSecrets::read(path)?;
@@ -209,10 +208,13 @@ impl Args {
             let own = own.ok_or_else(|| Failure::NoSecret { path: path.clone(), port })?;
             return Ok(Some((address, Login::Own(own))));
         }
-        Ok(config.venue().zip(grant).and_then(|(venue, grant)| {
+        Ok(plane.venue().and_then(|venue| {
             let port =
                 self.user.filter(|user| venue.api.port.map(PortName::upper) == Some(*user))?;
-            Some((venue.own(Endpoint::OrderEntry).into(), Login::Shared(port, grant.clone())))
+            Some((
+                venue.own(Endpoint::OrderEntry).into(),
+                Login::Shared(port, plane.grant().clone()),
+            ))
         }))
     }
 }

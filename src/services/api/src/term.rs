@@ -1,10 +1,8 @@
 //! The leader's terms. In a venue all servers share one port, which only the leader's server holds,
 //! so a new term may mean that another server has used the port meanwhile.
 
-use std::path::PathBuf;
-
+use rialto_control_plane::{ControlPlane, Role};
 use rialto_protocol::types::Nanos;
-use rialto_runtime::counters::CounterReader;
 
 use crate::number::millis;
 use crate::replay::SKEW_MAX;
@@ -26,9 +24,9 @@ pub(crate) struct Term {
 /// Tells whether the node beside this server leads its cluster.
 #[derive(Debug)]
 pub(crate) struct Leadership {
-    logs: PathBuf,
+    plane: ControlPlane,
     /// The term that the node led when this server started. The log may have lost its first event.
-    first: Option<u64>,
+    first: Option<u32>,
 }
 
 impl Term {
@@ -41,29 +39,17 @@ impl Term {
 }
 
 impl Leadership {
-    pub(crate) fn new(logs: PathBuf) -> Self {
-        let unread = Self { logs, first: None };
-        Self { first: unread.term_led(), ..unread }
+    pub(crate) fn new(plane: ControlPlane) -> Self {
+        Self { first: plane.role().term(), plane }
     }
 
     /// Whether the node leads, and this server has applied all events of earlier terms. `logged` is
     /// the last term whose start it has applied.
     pub(crate) fn leads(&self, logged: Option<u32>) -> bool {
-        self.term_led().is_some_and(|term| Some(term) == logged.map(u64::from).or(self.first))
-    }
-
-    fn term_led(&self) -> Option<u64> {
-        // Reopened each time, because a restarted node creates a new file.
-        let reader = CounterReader::open(&self.logs).ok().filter(CounterReader::is_running)?;
-        let (mut leads, mut term) = (false, None);
-        for (name, value) in reader.counters() {
-            match &*name {
-                "replica.leads" => leads = value > 0,
-                "replica.term" => term = Some(value),
-                _ => {}
-            }
+        match self.plane.role() {
+            Role::Leader { term, .. } => Some(term) == logged.or(self.first),
+            role => role.leads(),
         }
-        term.filter(|_| leads)
     }
 }
 

@@ -59,7 +59,7 @@ impl Desk {
     pub(crate) fn describe_key(&self, account: u32, may_trade: bool) -> Result<String, DeskError> {
         let (networks, ids) = match self.audit_log().ledger() {
             Some(ledger) => {
-                let old = rows::of_account(&ledger.registry, account)?;
+                let old = rows::of_account(ledger.registry(), account)?;
                 let networks = rows::inherited_networks(&old, may_trade);
                 (networks, old.into_iter().map(|row| row.value.id).collect())
             }

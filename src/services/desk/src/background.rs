@@ -6,7 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-use crate::desk::{Desk, WATCH_INTERVAL, lock};
+use rialto_runtime::sync::lock;
+
+use crate::desk::{Desk, WATCH_INTERVAL};
 use crate::error::DeskError;
 use crate::execute::Attempt;
 use crate::{blocklist, venue};

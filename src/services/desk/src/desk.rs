@@ -1,14 +1,16 @@
 //! Authorisation and four-eyes approval of actions.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto_admin::CliError;
-use rialto_config::venue::{Endpoint, Program};
+use rialto_config::venue::Program;
+use rialto_control_plane::ControlPlane;
 use rialto_control_plane::registry::Grant;
 use rialto_protocol::types::{AccountId, AccountStatus};
 use rialto_runtime::agent::real_time;
+use rialto_runtime::sync::lock;
 use serde::{Deserialize, Serialize};
 
 use crate::action::Action;
@@ -84,11 +86,6 @@ pub(crate) const WATCH_INTERVAL: Duration = Duration::from_millis(100);
 /// The target of log lines about actions.
 pub(crate) const LOG_TARGET: &str = module_path!();
 
-/// Locks a mutex. A panic leaves nothing half done: the state is in files that change atomically.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Desk {
     pub(crate) fn open(args: &Args) -> Result<Self, DeskError> {
         let (grant, settings, audit_log) = if let Some(journal) = &args.journal {
@@ -96,11 +93,12 @@ impl Desk {
         } else {
             let config = venue::load(Some(&args.config))?;
             let venue = venue::of(&config, "pass --port, --secrets, --staff and --journal")?;
-            let grant = Grant::from_environment()?.ok_or(DeskError::Without(
+            let plane = ControlPlane::companion(&config)?.ok_or(DeskError::Without(
                 "its grant: in a venue the node starts the desk, with `rialto run`",
             ))?;
+            let grant = plane.grant().clone();
             let settings = Settings::load(args, Some(&grant))?;
-            let ledger = Ledger::new(&config, venue.own(Endpoint::Admin).into(), grant.clone());
+            let ledger = Ledger::new(&plane, plane.local_writer());
             let audit_log = AuditLog::open(&venue.state(Program::Desk).join("desk.db"))?;
             (Some(grant), settings, audit_log.indexing(ledger)?)
         };

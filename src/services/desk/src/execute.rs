@@ -11,11 +11,12 @@ use rialto_event_store::Reader;
 use rialto_protocol::types::{Line, Refusal, SessionId};
 use rialto_reporter::Decision;
 use rialto_runtime::agent::real_time;
+use rialto_runtime::sync::lock;
 
 use crate::action::Action;
 use crate::blocklist;
 use crate::case::{Case, Event, Step};
-use crate::desk::{Credential, Desk, LOG_TARGET, lock};
+use crate::desk::{Credential, Desk, LOG_TARGET};
 use crate::error::DeskError;
 
 /// How far the request number skips ahead of the clock after another client used a higher number,

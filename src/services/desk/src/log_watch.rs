@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use rialto_control_plane::ControlPlane;
 use rialto_event_store::{LogTail, Reader, Stall, StoreError, TailState};
 use rialto_protocol::types::Nanos;
 use rialto_protocol::types::event::LogEvent;
@@ -47,7 +48,7 @@ impl LogWatch {
         compare: impl FnOnce(&Reader) -> Result<bool, DeskError>,
     ) -> Option<String> {
         if self.tail.is_none() {
-            match LogTail::open(directory) {
+            match ControlPlane::of_logs(directory).logs() {
                 Ok(tail) => self.tail = tail,
                 Err(error) => return Some(error.to_string()),
             }

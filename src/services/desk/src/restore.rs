@@ -7,7 +7,8 @@
 use std::path::Path;
 
 use rialto_admin::CliError;
-use rialto_event_store::{Cursor, LogTail, Place, Reader, StoreError};
+use rialto_control_plane::ControlPlane;
+use rialto_event_store::{Cursor, Place, Reader, StoreError};
 use rialto_protocol::types::Position;
 
 use crate::client::timestamp;
@@ -25,7 +26,9 @@ pub(crate) struct LogEnd {
 impl LogEnd {
     /// The end of the command log in a node's directory of logs, if a node has written it.
     pub(crate) fn in_directory(logs: &Path) -> Result<Option<Self>, DeskError> {
-        let end = || LogTail::open(logs)?.map_or(Ok(None), |tail| Self::of(tail.commands()));
+        let end = || {
+            ControlPlane::of_logs(logs).logs()?.map_or(Ok(None), |tail| Self::of(tail.commands()))
+        };
         Ok(end().map_err(CliError::from)?)
     }
 

@@ -5,7 +5,6 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, Path, State};
@@ -15,6 +14,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use rialto_config::venue::Endpoint;
+use rialto_control_plane::signals;
 use rialto_protocol::types::PortName;
 use rialto_reporter::Location;
 use serde::{Deserialize, Serialize};
@@ -93,8 +93,7 @@ pub(crate) fn run(args: &Args) -> Result<(), DeskError> {
                        connects through ssh";
         return Err(DeskError::Invalid(message.to_owned()));
     }
-    let is_hung_up = Arc::new(AtomicBool::new(false));
-    signal_hook::flag::register(signal_hook::consts::SIGHUP, Arc::clone(&is_hung_up))?;
+    let is_hung_up = signals::reload()?;
     let desk = Arc::new(Desk::open(args)?);
     let settings = desk.settings();
     let venue = desk.grant.as_ref().and(settings.node.config().venue());

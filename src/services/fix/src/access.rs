@@ -15,11 +15,11 @@ use rialto_protocol::types::event::PortDefined;
 use rialto_protocol::types::{DisconnectPolicy, PortKind, PortName, PortSecret, SessionId};
 use rialto_protocol::wire::inquiry::is_back_off;
 use rialto_protocol::wire::soup::LoginReject;
+use rialto_runtime::sync::lock;
 use tokio::sync::{Notify, mpsc};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use crate::journal::lock;
 use crate::ouch_link::OuchLink;
 use crate::requests::RequestKey;
 use crate::session::Session;

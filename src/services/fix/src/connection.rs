@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use std::{io, pin};
 
 use ironfix_core::message::MsgType;
+use rialto_runtime::sync::lock;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::Notify;
 use tokio::task::yield_now;
@@ -21,7 +22,6 @@ use crate::access::Verifier;
 use crate::counters::COUNTS;
 use crate::encode;
 use crate::fields::flag;
-use crate::journal::lock;
 use crate::message_log::MessageLog;
 use crate::protocol::{Now, Protocol};
 use crate::session::{Session, now};

@@ -14,8 +14,8 @@ use hdrhistogram::Histogram;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::{COUNTERS_FILE, CounterBlock, CounterFile, ErrorsFile};
+use rialto_runtime::sync::lock;
 
-use crate::journal::lock;
 use crate::orders::reject;
 use crate::session::Session;
 

@@ -7,13 +7,17 @@ use std::sync::{Arc, Mutex};
 
 use rialto_config::Config;
 use rialto_config::secrets::PortSecrets;
+use rialto_control_plane::ControlPlane;
+use rialto_event_store::Stall;
+use rialto_market_data::views::ViewError;
+use rialto_runtime::sync::lock;
 use tokio::sync::mpsc;
 use tokio::task::{JoinSet, spawn_blocking};
 
 use crate::Failure;
 use crate::access::keep_logged_in;
-use crate::journal::{Journal, lock};
-use crate::log_follower::{self, LogFollower, Stop};
+use crate::journal::Journal;
+use crate::log_follower::{LogFollower, Stop};
 use crate::message_log::MessageLog;
 use crate::outbox::Outbox;
 use crate::recovery::{self, CursorFile, Stored};
@@ -29,7 +33,7 @@ pub(crate) struct Options {
     pub(crate) comp_id: String,
     /// The exchange's OUCH address.
     pub(crate) exchange: SocketAddr,
-    pub(crate) logs: PathBuf,
+    pub(crate) plane: ControlPlane,
     pub(crate) state: PathBuf,
     /// The sessions file; in a venue, the node's configuration.
     pub(crate) sessions: PathBuf,
@@ -215,14 +219,18 @@ impl Gateway {
         entries: Vec<(Settings, Policy)>,
         stored: Option<Stored>,
     ) -> Result<Opened, Stop> {
-        let Options { logs, state, .. } = &self.options;
+        let Options { plane, state, .. } = &self.options;
         let policies: Vec<_> = entries.iter().map(|(_, policy)| policy.clone()).collect();
         let opened =
             entries.into_iter().enumerate().map(|(at, entry)| self.open_session(at, entry));
         let opened = opened.collect::<Result<Vec<_>, _>>()?;
         let sessions: Vec<_> = opened.iter().map(|(session, _)| Arc::clone(session)).collect();
         // Only a start waits for the node: a reload that waits would hold up the next one.
-        let mut tail = log_follower::open_tail(logs, stored.map(|_| &*self.stop))?;
+        let (tail, none) = match stored {
+            Some(_) => (plane.await_logs(&self.stop), Stop::Requested),
+            None => (plane.logs(), Failure::Other(Stall::NoWriter.to_string()).into()),
+        };
+        let mut tail = tail.map_err(ViewError::from)?.ok_or(none)?;
         if let Some(identity) = tail.identity().filter(|_| self.options.host.is_some()) {
             identity.claim(state).map_err(|error| Failure::Other(error.to_string()))?;
         }

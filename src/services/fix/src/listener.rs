@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use rialto_event_store::TailState;
+use rialto_runtime::sync::lock;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
@@ -21,7 +22,6 @@ use crate::connection::{Grant, moment};
 use crate::counters::COUNTS;
 use crate::fields::text;
 use crate::gateway::Gateway;
-use crate::journal::lock;
 use crate::protocol::Identity;
 use crate::session::{LOGON_LOG_TARGET, Logon, Session};
 use crate::wire::{Framed, Inbound, next_frame};

@@ -3,21 +3,21 @@
 //! The first task to get a reply from the exchange polls the log itself, so that a report waits for
 //! no other thread. A timer is the fallback.
 
-use std::path::{Path, PathBuf};
+use std::io;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::time::{Duration, Instant};
-use std::{io, thread};
 
 use rialto_event_store::{Cursor, LogTail, Reader, StoreError, TailState};
 use rialto_market_data::views::{Follower, MarketView, TradeSettings, ViewError};
 use rialto_protocol::types::{Nanos, Symbol};
+use rialto_runtime::sync::lock;
 use tokio::task::yield_now;
 use tokio::time::sleep;
 
 use crate::Failure;
 use crate::execution_reports::ReportBuilder;
-use crate::journal::lock;
 use crate::market_data::Prints;
 use crate::recovery::{CursorFile, RETIRED};
 use crate::session::Session;
@@ -34,8 +34,6 @@ const POLL_IDLE: Duration = Duration::from_millis(10);
 const POLL_STANDBY: Duration = Duration::from_millis(50);
 /// Polling interval while a request is pending.
 const POLL_PENDING: Duration = Duration::from_millis(1);
-/// Pause between attempts to open the log while the node has not started.
-const OPEN_RETRY: Duration = Duration::from_secs(1);
 /// Brokers are logged out when the log has been stalled for this long.
 const STALL_MAX: Duration = Duration::from_secs(10);
 /// Recent trades kept per instrument.
@@ -193,20 +191,6 @@ fn catch_up(
     Ok(())
 }
 
-/// Opens the node's logs. With `stop`, waits until a node has opened them or `stop` is set.
-pub(crate) fn open_tail(logs: &Path, stop: Option<&AtomicBool>) -> Result<LogTail, Stop> {
-    loop {
-        if let Some(tail) = LogTail::open(logs).map_err(ViewError::from)? {
-            return Ok(tail);
-        }
-        let no_node = || Failure::Other(format!("no node has the logs in {}", logs.display()));
-        if stop.ok_or_else(no_node)?.load(Ordering::Relaxed) {
-            return Err(Stop::Requested);
-        }
-        thread::sleep(OPEN_RETRY);
-    }
-}
-
 impl LogFollower {
     /// Reads the log to its end.
     pub(crate) fn open(
@@ -311,18 +295,13 @@ impl LogFollower {
     pub(crate) async fn run(&self) -> Stop {
         loop {
             self.follow();
-            let failure = lock(&self.failure).take();
-            let tail_state = match failure {
-                None => lock(&self.tail).state(),
-                // A log that was replaced can look damaged.
-                Some(_) if lock(&self.tail).state_now() == TailState::Replaced => {
-                    TailState::Replaced
-                }
-                Some(failure) => return failure.into(),
-            };
+            let read = lock(&self.failure).take().map_or(Ok(()), Err);
+            let tail_state = lock(&self.tail).state_after(&read);
             self.set_tail_state(tail_state);
             if tail_state == TailState::Replaced {
                 return Stop::REPLACED;
+            } else if let Err(failure) = read {
+                return failure.into();
             }
             let (day, has_skipped) = {
                 let mut state = self.read();

@@ -9,10 +9,10 @@ use rialto_broker::session::SessionHandler;
 use rialto_client::{ClientError, SessionClient};
 use rialto_protocol::types::{Nanos, Quantity, SessionId, UserRefNum};
 use rialto_protocol::wire::ouch::{Cancel, Enter, MassCancel, Options, REQUEST_BYTES_MAX, Replace};
+use rialto_runtime::sync::lock;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::counters::COUNTS;
-use crate::journal::lock;
 use crate::log_follower::{STALLED, State};
 use crate::orders::{Rejection, reject};
 use crate::report::Report;

@@ -15,11 +15,12 @@ use std::time::{Duration, Instant};
 use rialto_event_store::{Cursor, LogTail, Place, Reader, StoreError, TailState};
 use rialto_market_data::views::ViewError;
 use rialto_protocol::types::Nanos;
+use rialto_runtime::sync::lock;
 use rialto_runtime::sys::file::boot_id;
 use rialto_text::hex;
 
 use crate::Failure;
-use crate::journal::{Journal, OWNER_ONLY, lock};
+use crate::journal::{Journal, OWNER_ONLY};
 use crate::log_follower::{Stop, follower_since, time_of_event};
 use crate::session::Session;
 

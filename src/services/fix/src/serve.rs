@@ -13,9 +13,10 @@ use ironfix_core::types::CompId;
 use rialto_broker::tls::Certificate;
 use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Program, Venue};
+use rialto_control_plane::registry::GRANT_VARIABLE;
+use rialto_control_plane::{ControlPlane, signals};
 use rialto_runtime::sys::listener::listen;
 use rialto_runtime::sys::process::{execute_again, raise_file_limit};
-use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 use tokio::sync::mpsc;
@@ -102,7 +103,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         runtime.worker_threads(1);
     }
     let runtime = runtime.enable_all().build()?;
-    let Err(stop) = runtime.block_on(serve(args, (&config, options), (stops, stopped)));
+    let Err(stop) = runtime.block_on(serve(args, &config, options, stops, stopped));
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     match stop {
         Stop::Requested => Ok(()),
@@ -116,15 +117,15 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
 
 async fn serve(
     args: &Args,
-    (config, options): (&Config, Options),
-    (stops, mut stopped): (mpsc::UnboundedSender<Stop>, mpsc::UnboundedReceiver<Stop>),
+    config: &Config,
+    options: Options,
+    stops: mpsc::UnboundedSender<Stop>,
+    mut stopped: mpsc::UnboundedReceiver<Stop>,
 ) -> Result<Infallible, Stop> {
-    let (stop, is_reload_due) = (Arc::<AtomicBool>::default(), Arc::<AtomicBool>::default());
-    for (signal, flag) in [(SIGINT, &stop), (SIGTERM, &stop), (SIGHUP, &is_reload_due)] {
-        signal_hook::flag::register(signal, Arc::clone(flag))?;
-    }
+    let (stop, is_reload_due) = (signals::stop()?.shared(), signals::reload()?);
     raise_file_limit()?;
-    let (configured, venue) = (options.read()?, args.venue(config));
+    let plane = options.plane.clone();
+    let (configured, venue) = (options.read()?, plane.venue());
     if configured.is_empty() {
         // The address and the state directory stay free for a separate gateway.
         tracing::info!("the venue has no FIX session; add one to [fix], and reload");
@@ -192,9 +193,24 @@ async fn serve(
 }
 
 impl Args {
-    /// The venue that this gateway belongs to. One with a sessions file is separate.
-    fn venue<'a>(&self, config: &'a Config) -> Option<&'a Venue> {
-        config.venue().filter(|_| self.sessions.is_none())
+    /// Chooses between a separate gateway, which has a sessions file, and that of a venue.
+    fn plane(&self, config: &Config) -> Result<ControlPlane, Failure> {
+        if self.sessions.is_some() {
+            return Ok(ControlPlane::separate(config));
+        }
+        let why = match ControlPlane::companion(config) {
+            Ok(Some(plane)) => return Ok(plane),
+            Ok(None) if config.venue().is_none() => {
+                let path = self.config.display();
+                format!("{path} has no [venue], so --sessions and --connect are required")
+            }
+            Ok(None) => format!(
+                "{GRANT_VARIABLE} is not set: a venue's node starts its FIX gateway itself; a \
+                 separate gateway needs --sessions and --connect"
+            ),
+            Err(error) => error.to_string(),
+        };
+        Err(Failure::Other(why))
     }
 
     fn options(
@@ -202,28 +218,23 @@ impl Args {
         config: &Config,
         stops: &mpsc::UnboundedSender<Stop>,
     ) -> Result<Options, Failure> {
-        let venue = self.venue(config);
+        let plane = self.plane(config)?;
+        let venue = plane.venue();
         let (table, own) =
             (venue.map(|venue| &venue.fix), venue.map(|v| v.own(Endpoint::OrderEntry)));
-        let exchange = self.connect.or(own.map(SocketAddr::V4));
         let exchange =
-            exchange.filter(|_| venue.is_some() || self.sessions.is_some()).ok_or_else(|| {
-                let path = self.config.display();
-                Failure::Other(format!(
-                    "{path} has no [venue], so --sessions and --connect are required"
-                ))
-            })?;
+            self.connect.or(own.map(SocketAddr::V4)).expect("--sessions requires --connect");
         let comp_id = self.comp_id.as_ref().or(table.map(|table| &table.comp_id));
         let comp_id = comp_id.map_or("RIALTO", String::as_str).to_owned();
         let journal_mib = self.journal_mib.or(table.map(|table| table.journal_mib));
         let message_log_mib = self.message_log_mib.or(table.map(|table| table.message_log_mib));
-        let host = venue.map(|venue| Host::new(config, venue, stops.clone())).transpose()?;
+        let host = venue.map(|_| Host::new(config.node().id, plane.clone(), stops.clone()));
         CompId::new(&comp_id)
             .map_err(|error| Failure::Other(format!("--comp-id {comp_id}: {error}")))?;
         Ok(Options {
             comp_id,
             exchange,
-            logs: config.logs().directory.clone(),
+            plane: plane.clone(),
             state: self.state.clone().unwrap_or_else(|| default_state(config, venue)),
             sessions: self.sessions.as_ref().unwrap_or(&self.config).clone(),
             host: host.map(Arc::new),

@@ -9,6 +9,7 @@ use std::{fmt, io};
 
 use rialto_protocol::types::{Nanos, PortKind};
 use rialto_runtime::agent::real_time;
+use rialto_runtime::sync::lock;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::timeout;
@@ -19,7 +20,7 @@ use crate::connection::{Connection, Driver, Grant, moment};
 use crate::counters::COUNTS;
 use crate::execution_reports::Port;
 use crate::fields::flag;
-use crate::journal::{Journal, lock};
+use crate::journal::Journal;
 use crate::log_follower::LogFollower;
 use crate::market_data::Subscriptions;
 use crate::message_log::MessageLog;

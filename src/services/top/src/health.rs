@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use rialto_control_plane::Role;
+
 use crate::format::{bytes, count};
 use crate::reading::{Reading, Span};
 
@@ -106,12 +108,10 @@ const LOG: &str = "the log";
 /// The readiness failures of a running node. `stalled` is the number of seconds without a commit.
 fn readiness_failures(reading: &Reading, stalled: Option<u64>) -> Vec<String> {
     let mut missing = Vec::new();
-    let is_in_cluster = reading.has("replica.term");
-    let leads = reading.get("replica.leads") > 0;
     if reading.has("node.ready") && reading.get("node.ready") == 0 {
         missing.push("the node is still starting".to_owned());
     }
-    if is_in_cluster && !leads && reading.get("replica.leader") == 0 {
+    if let Role::Follower { leader: None } = reading.role() {
         let voters = reading.get("replica.voters");
         // A founder is the only voter until others have joined it.
         let configured = (2 * reading.get("replica.quorum")).saturating_sub(1);

@@ -3,17 +3,19 @@
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 use std::time::Duration;
 
-use rialto_event_store::{LogTail, TailState};
+use rialto_control_plane::ControlPlane;
+use rialto_event_store::TailState;
 use rialto_market_data::views::{Follower, ViewError};
 use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{
     DownReason, FirmCode, InstrumentId, Nanos, PortId, PortKind, PortName, Price,
 };
+use rialto_runtime::sync::lock;
 
 /// Frames applied per acquisition of the lock.
 const FRAMES_MAX: usize = 64;
@@ -120,10 +122,6 @@ impl Drop for Market {
     }
 }
 
-fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
-    state.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 fn run(logs: &Path, state: &Mutex<State>, stop: &AtomicBool) {
     while !stop.load(Ordering::Relaxed) {
         let ended = follow(logs, state, stop);
@@ -144,7 +142,7 @@ fn follow(
     if !logs.join("events").is_dir() {
         return Ok(Some("there is no event log"));
     }
-    let Some(mut tail) = LogTail::open(logs)? else {
+    let Some(mut tail) = ControlPlane::of_logs(logs).logs()? else {
         return Ok(Some("the node has not run since the last boot"));
     };
     lock(state).follower = Some(Follower::new(tail.events())?);

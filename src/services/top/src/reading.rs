@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Instant;
 
+use rialto_control_plane::Role;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterReader, CountersError, sums};
 
@@ -42,6 +43,11 @@ impl Reading {
             values: counters.into_iter().chain(sums).collect(),
             taken: Instant::now(),
         })
+    }
+
+    /// The role that the node had last.
+    pub(crate) fn role(&self) -> Role {
+        Role::of(|name| self.values.get(name).copied())
     }
 
     /// The value of a counter; 0 if the node does not have it.

@@ -18,6 +18,7 @@ use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use rialto_config::venue::{Endpoint, Program};
 use rialto_config::{Config, ConfigError};
+use rialto_control_plane::signals;
 use rialto_net::ipv4::Ipv4Network;
 use rialto_runtime::counters::{Meanings, logged_errors};
 use tokio::net::{TcpListener, TcpStream};
@@ -97,10 +98,7 @@ struct Exporter {
 /// # Errors
 /// [`ServeError`].
 pub fn run(args: &Args) -> Result<(), ServeError> {
-    let stop = Arc::new(AtomicBool::new(false));
-    for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
-        signal_hook::flag::register(signal, Arc::clone(&stop))?;
-    }
+    let stop = signals::stop()?.shared();
     let logs = args.node.logs()?;
     let config = args.node.config()?;
     let venue = config.as_ref().and_then(Config::venue);

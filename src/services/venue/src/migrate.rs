@@ -14,9 +14,9 @@ use rialto_archive::rows::{CashMovementRow, PositionMovementRow};
 use rialto_archive::{ArchiveError, archives, read_rows, verify};
 use rialto_config::Config;
 use rialto_config::venue::Program;
+use rialto_control_plane::ControlPlane;
 use rialto_control_plane::files::about;
 use rialto_control_plane::programs::{API, DESK};
-use rialto_control_plane::registry::{Grant, Registry};
 use rialto_event_store::Reader;
 use rialto_protocol::types::event::LogEvent;
 use tempfile::NamedTempFile;
@@ -59,7 +59,7 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let path = rialto_config::locate(args.config.as_deref())?;
     let config = Config::load(&path)?;
-    if !Registry::read(&config.logs().directory, Grant::none())?.is_active() {
+    if !ControlPlane::separate(&config).rows()?.is_active() {
         return Err(
             "version 3 of the rules is not active, so the old programs could still return: \
                     upgrade every host, then run `rialto cluster activate 3`"

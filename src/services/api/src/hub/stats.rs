@@ -7,6 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use rialto_broker::ledger::Totals;
+use rialto_control_plane::Role;
 use rialto_runtime::agent::{STAGES, real_time};
 use rialto_runtime::counters::{CounterReader, sums};
 use serde_json::{Value, json};
@@ -151,10 +152,10 @@ fn cluster(values: &Values, node: u64) -> Value {
         let (term, committed) = (values.get("sequencer.term"), values.get("sequencer.frames"));
         return json!({ "quorum": 1, "nodes": [leader(node, term, committed)] });
     }
-    let (term, is_leader) = (values.get("replica.term"), values.get("replica.leads") > 0);
+    let (term, own) = (values.get("replica.term"), Role::of(|name| values.0.get(name).copied()));
     let [committed, leader_committed] =
         ["committed_index", "told_index"].map(|name| values.get(&format!("replica.{name}")));
-    let role = match (is_leader, values.get("replica.votes") > 0) {
+    let role = match (own.leads(), values.get("replica.votes") > 0) {
         (true, _) => "leader",
         (false, true) => "follower",
         (false, false) => "learner",
@@ -167,9 +168,8 @@ fn cluster(values: &Values, node: u64) -> Value {
         "behind": leader_committed.saturating_sub(committed),
         "heard": 0,
     })];
-    let leader_host = values.get("replica.leader");
-    if !is_leader && leader_host != 0 {
-        nodes.insert(0, leader(leader_host, term, leader_committed));
+    if let Role::Follower { leader: Some(host) } = own {
+        nodes.insert(0, leader(host.into(), term, leader_committed));
     }
     json!({ "quorum": voters / 2 + 1, "nodes": nodes })
 }

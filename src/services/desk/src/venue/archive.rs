@@ -6,6 +6,7 @@ use std::io::BufReader;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
+use rialto_control_plane::Projection as _;
 use rialto_control_plane::registry::{Grant, Registry, Table};
 use rialto_event_store::manifest::{Sealed, Summary, manifests};
 use rialto_event_store::{FrameStream, LogWalk, WalkStart};
@@ -55,7 +56,7 @@ impl Day {
                 for record in frame.records() {
                     let record = record.map_err(|error| damaged(error.to_string()))?;
                     if let Some(change) = registry.learn(record.lines) {
-                        collector.take(&registry, &change, record.sequence);
+                        collector.change(change, record.sequence, &registry);
                     }
                 }
             }

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use rialto_admin::CliError;
 use rialto_config::Config;
-use rialto_config::venue::Endpoint;
-use rialto_control_plane::registry::{Expect, Grant, Table, Write};
+use rialto_control_plane::ControlPlane;
+use rialto_control_plane::registry::{Expect, Table, Write};
 use rialto_event_store::{Cursor, Place, Reader, TailState};
 use rialto_runtime::agent::real_time;
 use rusqlite::{Connection, OptionalExtension as _, params};
@@ -46,7 +46,7 @@ pub(crate) struct Index {
     /// When the cursor was stored, and at which event.
     stored: (Instant, u64),
     /// The opening of the logs and the term in which this desk has caught up as the leader's.
-    leads: Option<(u64, u64)>,
+    leads: Option<(u64, u32)>,
     /// Archived days that could not be read, and when.
     unreadable: Vec<(PathBuf, Instant)>,
 }
@@ -70,8 +70,9 @@ impl AuditLog {
 
     /// An index in memory, for a command of an operator on any host.
     pub(crate) fn of_operator(config: &Config, remedy: &str) -> Result<Self, DeskError> {
-        let admin = super::of(config, remedy)?.leader(Endpoint::Admin);
-        let ledger = Ledger::new(config, admin.into(), Grant::operator(config)?);
+        super::of(config, remedy)?;
+        let plane = ControlPlane::operator(config)?;
+        let ledger = Ledger::new(&plane, plane.writer());
         let mut audit_log = Self::in_memory()?.indexing(ledger)?;
         audit_log.follow()?;
         Ok(audit_log)
@@ -87,11 +88,11 @@ impl AuditLog {
     pub(crate) fn lead(&mut self) -> Result<(), DeskError> {
         self.follow()?;
         let Some(index) = &mut self.index else { return Ok(()) };
-        let term = index.ledger.leading_term().ok_or(DeskError::Follows)?;
-        let tenure = Some((index.ledger.openings, term));
-        if index.leads != tenure {
+        let term = index.ledger.plane.role().term().ok_or(DeskError::Follows)?;
+        let leads = Some((index.ledger.events.openings(), term));
+        if index.leads != leads {
             index.ledger.synchronise()?;
-            index.leads = tenure;
+            index.leads = leads;
         }
         self.follow()
     }
@@ -105,25 +106,26 @@ impl AuditLog {
             return Err(DeskError::Stalled("the log on this host is still empty".to_owned()));
         };
         let first = match index.checked {
-            Some((opening, first)) if opening == index.ledger.openings => first,
+            Some((opening, first)) if opening == index.ledger.events.openings() => first,
             _ => {
                 if !index.continues(&self.connection, &events, state, &failed)? {
                     start_anew(&self.connection, &self.path).map_err(&failed)?;
                 }
                 let first = events.beginning().next_sequence;
-                (index.checked, index.stored.1) = (Some((index.ledger.openings, first)), 0);
+                (index.checked, index.stored.1) =
+                    (Some((index.ledger.events.openings(), first)), 0);
                 first
             }
         };
         let (at, stored) = index.stored;
         let is_due = stored == 0 || (stored != cursor.sequence && at.elapsed() > STORE_INTERVAL);
-        if index.ledger.found().is_empty() && !is_due {
+        if index.ledger.events.projection.found.is_empty() && !is_due {
             return Ok(());
         }
-        let mut store = || {
+        let store = || {
             let transaction = self.connection.unchecked_transaction()?;
-            for found in index.ledger.found() {
-                if let (true, (_, Some(batch))) = (keep(&transaction, found)?, &*found) {
+            for found in &index.ledger.events.projection.found {
+                if let (true, (_, Some(batch))) = (keep(&transaction, found)?, found) {
                     batch.apply(&transaction)?;
                 }
             }
@@ -132,7 +134,7 @@ impl AuditLog {
             transaction.commit()
         };
         store().map_err(failed)?;
-        index.ledger.found().clear();
+        index.ledger.events.projection.found.clear();
         index.stored = (Instant::now(), cursor.sequence);
         Ok(())
     }
@@ -163,7 +165,9 @@ impl AuditLog {
     pub(crate) fn close_proposal(&mut self, number: u64) -> Result<(), DeskError> {
         let Some(ledger) = self.ledger() else { return Ok(()) };
         let key = format!("{PROPOSAL}{number}");
-        let Some(version) = ledger.registry.version(Table::PROPOSALS, &key) else { return Ok(()) };
+        let Some(version) = ledger.registry().version(Table::PROPOSALS, &key) else {
+            return Ok(());
+        };
         ledger.write(&Write::delete(Table::PROPOSALS, &key, Expect::Version(version)))
     }
 
@@ -216,7 +220,7 @@ pub(crate) fn read_archive<L: std::ops::DerefMut<Target = AuditLog>>(
     let (grant, checked, unreadable) = match &mut borrow().index {
         Some(index) if !gaps.is_empty() => {
             index.unreadable.retain(|(_, at)| at.elapsed() < Duration::from_mins(1));
-            (index.ledger.grant().clone(), index.checked, index.unreadable.clone())
+            (index.ledger.plane.grant().clone(), index.checked, index.unreadable.clone())
         }
         _ => return Ok(()),
     };

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use rialto_control_plane::Projection;
 use rialto_control_plane::registry::{Change, ChangeKind, Registry, Table, Write};
 use serde::{Deserialize, Serialize};
 
@@ -49,23 +50,27 @@ pub(super) struct Collector {
     pub(super) found: Vec<Found>,
 }
 
-impl Collector {
-    pub(super) fn take(&mut self, registry: &Registry, change: &Change, sequence: u64) {
+impl Projection for Collector {
+    const NEEDS_WHOLE_LOG: bool = true;
+
+    fn change(&mut self, change: Change, sequence: u64, registry: &Registry) {
         match (change.table, change.kind) {
-            (Table::AUDIT, ChangeKind::Noted) => match registry.value(change) {
+            (Table::AUDIT, ChangeKind::Noted) => match registry.value(&change) {
                 Ok(Some(part)) => self.join(&part, sequence),
                 _ => self.found.push((sequence, None)),
             },
             // The row of an open proposal repeats its note, for hosts that lack that day.
             (Table::PROPOSALS, ChangeKind::Stored) if change.key.starts_with(PROPOSAL) => {
-                if let Ok(Some(batch)) = registry.value(change) {
+                if let Ok(Some(batch)) = registry.value(&change) {
                     self.found.push((sequence, Some(batch)));
                 }
             }
             _ => {}
         }
     }
+}
 
+impl Collector {
     fn join(&mut self, part: &Part, sequence: u64) {
         let before = self.unfinished.remove(&part.batch).filter(|_| part.offset > 0);
         let mut json = before.unwrap_or_default();

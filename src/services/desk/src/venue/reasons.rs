@@ -4,11 +4,12 @@
 use std::collections::{BTreeMap, HashMap};
 
 use rialto_runtime::agent::real_time;
+use rialto_runtime::sync::lock;
 
 use crate::action::Action;
 use crate::audit_log::AuditLog;
 use crate::case::Case;
-use crate::desk::{Desk, lock};
+use crate::desk::Desk;
 use crate::error::DeskError;
 
 const KEPT: &str = "kept in the database of applications as reason ";

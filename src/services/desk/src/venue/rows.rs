@@ -31,12 +31,12 @@ struct Audit {
 impl Ledger {
     /// The first event that may be a note of the audit; `None` before the first note.
     pub(super) fn audit_begins(&self) -> Result<Option<u64>, DeskError> {
-        Ok(self.registry.get::<Audit>(Table::PROPOSALS, AUDIT)?.map(|row| row.value.begins))
+        Ok(self.registry().get::<Audit>(Table::PROPOSALS, AUDIT)?.map(|row| row.value.begins))
     }
 
     pub(crate) fn last_action(&self) -> Result<u64, DeskError> {
         Ok(self
-            .registry
+            .registry()
             .get::<Audit>(Table::PROPOSALS, AUDIT)?
             .map_or(0, |row| row.value.last_action))
     }
@@ -45,11 +45,11 @@ impl Ledger {
     pub(super) fn count_action(&mut self, number: u64) -> Result<(), DeskError> {
         let mut attempts = 0..3;
         loop {
-            let row = self.registry.get::<Audit>(Table::PROPOSALS, AUDIT)?;
+            let row = self.registry().get::<Audit>(Table::PROPOSALS, AUDIT)?;
             if row.as_ref().is_some_and(|row| row.value.last_action >= number) {
                 return Ok(());
             }
-            let begins = row.as_ref().map_or(self.sequence + 1, |row| row.value.begins);
+            let begins = row.as_ref().map_or(self.events.sequence() + 1, |row| row.value.begins);
             let (expect, audit) =
                 (row.map(|row| row.version).into(), Audit { begins, last_action: number });
             match self.write(&Write::store(Table::PROPOSALS, AUDIT, expect, &audit)) {
@@ -67,7 +67,7 @@ impl Ledger {
 
     /// The staff. A removed person stays as a row without a secret.
     pub(crate) fn staff(&self) -> Result<Vec<Person>, DeskError> {
-        Ok(self.registry.rows(Table::STAFF)?.into_iter().map(|(_, row)| row.value).collect())
+        Ok(self.registry().rows(Table::STAFF)?.into_iter().map(|(_, row)| row.value).collect())
     }
 
     pub(crate) fn put_person(&mut self, person: &Person, expect: Expect) -> Result<(), DeskError> {
@@ -92,7 +92,9 @@ impl Ledger {
     }
 
     pub(crate) fn has_open_key(&self, key: &OpenKey) -> bool {
-        self.registry.version(Table::PROPOSALS, &format!("{OPEN_KEY}{}", key.seal_key())).is_some()
+        self.registry()
+            .version(Table::PROPOSALS, &format!("{OPEN_KEY}{}", key.seal_key()))
+            .is_some()
     }
 
     /// Adds a private key.
@@ -107,7 +109,7 @@ impl Ledger {
     /// Has the API seal applications for the key of the configuration. Without one, a venue that
     /// has no key yet gets one.
     pub(crate) fn provide_key(&mut self, configured: Option<&OpenKey>) -> Result<(), DeskError> {
-        let published = self.registry.get::<String>(Table::FACTS, SEAL_KEY)?;
+        let published = self.registry().get::<String>(Table::FACTS, SEAL_KEY)?;
         let key = match configured {
             Some(key) => key.clone(),
             None if published.is_some() => return Ok(()),
@@ -126,7 +128,7 @@ impl Ledger {
     pub(crate) fn check_transfers(&self) -> Result<(), DeskError> {
         let message = "deposits and withdrawals are blocked since a restore: an operator repeats \
                        the lost ones, and then runs `rialto restore --release transfers`";
-        let is_blocked = self.registry.version(Table::EXCHANGE, TRANSFERS_BLOCKED).is_some();
+        let is_blocked = self.registry().version(Table::EXCHANGE, TRANSFERS_BLOCKED).is_some();
         if is_blocked { Err(DeskError::Conflict(message.to_owned())) } else { Ok(()) }
     }
 
@@ -136,9 +138,9 @@ impl Ledger {
         prefix: &str,
     ) -> Result<Vec<(String, T)>, DeskError> {
         let mut rows = Vec::new();
-        for key in self.registry.keys(Table::PROPOSALS) {
+        for key in self.registry().keys(Table::PROPOSALS) {
             if let Some(rest) = key.strip_prefix(prefix) {
-                let row = self.registry.get(Table::PROPOSALS, key)?;
+                let row = self.registry().get(Table::PROPOSALS, key)?;
                 rows.extend(row.map(|row| (rest.to_owned(), row.value)));
             }
         }

@@ -11,12 +11,13 @@ mod tests;
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use ironfix_core::message::MsgType;
 use jiff::Timestamp;
+use rialto_runtime::sync::lock;
 
 use self::loss::Loss;
 pub(crate) use self::records::OWNER_ONLY;
@@ -247,11 +248,6 @@ impl Journal {
 
 fn failure(path: &Path) -> impl FnOnce(io::Error) -> Failure {
     move |error| Failure::File { path: path.to_owned(), why: error.to_string() }
-}
-
-/// Locks a mutex, ignoring poisoning: the data stay consistent even if a holder panicked.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl State {

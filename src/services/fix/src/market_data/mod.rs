@@ -9,12 +9,12 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use ironfix_core::message::{MsgType, RawMessage};
+use rialto_runtime::sync::lock;
 use tokio::task::AbortHandle;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 pub(crate) use self::prints::Prints;
 use crate::connection::Connection;
-use crate::journal::lock;
 use crate::session::Session;
 
 /// Conflation interval: the minimum time between two updates of a book.

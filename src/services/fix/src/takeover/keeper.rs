@@ -5,25 +5,20 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-use rialto_config::Config;
-use rialto_config::venue::{Endpoint, Venue};
-use rialto_control_plane::registry::{GRANT_VARIABLE, Grant, RegistryError, Table, Write, Writer};
-use rialto_runtime::counters::CounterReader;
+use rialto_control_plane::registry::{RegistryError, Table, Write, Writer};
+use rialto_control_plane::{ControlPlane, Role};
+use rialto_runtime::sync::lock;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
 use super::seat::Seat;
-use crate::Failure;
 use crate::counters::COUNTS;
 use crate::gateway::Gateway;
-use crate::journal::lock;
 use crate::log_follower::Stop;
 use crate::session::Session;
 
@@ -38,11 +33,7 @@ const LAST_MARKS_MAX: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) struct Host {
     pub(super) id: u32,
-    pub(super) logs: PathBuf,
-    is_alone: bool,
-    grant: Grant,
-    /// The administrative address of the own node, and the one that leads to the leader's.
-    admin: [SocketAddr; 2],
+    pub(super) plane: ControlPlane,
     leads: AtomicBool,
     is_stopping: AtomicBool,
     keeper: OnceLock<Thread>,
@@ -50,30 +41,15 @@ pub(crate) struct Host {
 }
 
 impl Host {
-    pub(crate) fn new(
-        config: &Config,
-        venue: &Venue,
-        stops: mpsc::UnboundedSender<Stop>,
-    ) -> Result<Self, Failure> {
-        let grant =
-            Grant::from_environment().map_err(super::startup::failure)?.ok_or_else(|| {
-                Failure::Other(format!(
-                    "{GRANT_VARIABLE} is not set: a venue's node starts its FIX gateway itself; a \
-                 separate gateway needs --sessions and --connect"
-                ))
-            })?;
-        let is_alone = config.cluster().is_none();
-        Ok(Self {
-            id: config.node().id,
-            logs: config.logs().directory.clone(),
-            is_alone,
-            grant,
-            admin: [venue.own(Endpoint::Admin), venue.leader(Endpoint::Admin)].map(SocketAddr::V4),
-            leads: AtomicBool::new(is_alone),
+    pub(crate) fn new(id: u32, plane: ControlPlane, stops: mpsc::UnboundedSender<Stop>) -> Self {
+        Self {
+            id,
+            leads: AtomicBool::new(plane.role() == Role::Alone),
+            plane,
             is_stopping: AtomicBool::new(false),
             keeper: OnceLock::new(),
             stops,
-        })
+        }
     }
 
     /// Whether the node beside the gateway has led a moment ago.
@@ -91,7 +67,7 @@ impl Host {
 
     /// A writer that reaches the leader from any host.
     pub(super) fn writer(&self) -> Writer {
-        Writer::new(self.admin[1], self.grant.clone()).patience(PATIENCE)
+        self.plane.writer().patience(PATIENCE)
     }
 
     /// Starts the threads, which run until the process ends.
@@ -100,7 +76,7 @@ impl Host {
         let keeper = thread::Builder::new().name("marks".to_owned());
         let _set_once =
             self.keeper.set(keeper.spawn(move || host.keep(&gateway))?.thread().clone());
-        if !self.is_alone {
+        if self.plane.role() != Role::Alone {
             // A thread of its own, because a leader without a quorum holds writes up.
             let host = Arc::clone(self);
             thread::Builder::new().name("role".to_owned()).spawn(move || host.watch_role())?;
@@ -109,15 +85,8 @@ impl Host {
     }
 
     fn watch_role(&self) -> ! {
-        let mut counters = None;
         loop {
-            counters = counters
-                .filter(CounterReader::is_running)
-                .or_else(|| CounterReader::open(&self.logs).ok().filter(CounterReader::is_running));
-            let leader = counters.as_ref().and_then(|counters| {
-                counters.counters().find(|(name, _)| name == "replica.leader").map(|(_, host)| host)
-            });
-            let leads = leader == Some(self.id.into());
+            let leads = self.plane.role().leads();
             if self.leads.swap(leads, Ordering::Relaxed) != leads {
                 let what = if leads { "leads; accepting" } else { "does not lead; refusing" };
                 tracing::info!("this host {what} FIX connections");
@@ -127,7 +96,8 @@ impl Host {
     }
 
     fn keep(&self, gateway: &Gateway) -> ! {
-        let own = Writer::new(self.admin[0], self.grant.clone()).patience(PATIENCE);
+        let own = self.plane.local_writer().patience(PATIENCE);
+        let is_alone = self.plane.role() == Role::Alone;
         let (mut writers, mut last_error) = ([own, self.writer()], String::new());
         // The version and time of each session's last write, which the log may not show yet.
         let mut written = HashMap::<String, (u64, Instant)>::new();
@@ -155,7 +125,7 @@ impl Host {
             }
             // The role may be out of date, but the log is not.
             let is_deposed = owners.iter().flat_map(|owner| &owner.seat).any(Seat::is_deposed);
-            let writer = &mut writers[usize::from(!self.is_alone && (!leads || is_deposed))];
+            let writer = &mut writers[usize::from(!is_alone && (!leads || is_deposed))];
             let mut has_failed = false;
             for (session, result) in owners.into_iter().zip(writer.write_all(&marks)) {
                 session.log_follower().follow();

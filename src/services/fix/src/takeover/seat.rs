@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use ironfix_core::message::MsgType;
+use rialto_runtime::sync::lock;
 use rialto_runtime::sys::file::boot_id;
 use rialto_text::hex;
 use tokio::time::sleep;
@@ -19,7 +20,6 @@ use super::mark::{Mark, Notice, Point, Token};
 use super::tenure::{Claim, Opening, Tenure};
 use crate::Failure;
 use crate::counters::COUNTS;
-use crate::journal::lock;
 use crate::log_follower::{State as Market, Stop};
 use crate::protocol::{Numbered, is_resent};
 use crate::session::{Session, now};

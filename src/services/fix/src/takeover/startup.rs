@@ -13,13 +13,13 @@ use std::time::Duration;
 use rialto_control_plane::registry::{Expect, Grant, Registry, Table, Write};
 use rialto_event_store::{Identity, LogTail};
 use rialto_protocol::types::Line;
+use rialto_runtime::sync::lock;
 
 use super::keeper::Host;
 use super::mark::{Mark, Notice, Point};
 use super::seat::Seat;
 use super::tenure::RESERVE;
 use crate::Failure;
-use crate::journal::lock;
 use crate::log_follower::Stop;
 use crate::recovery::{self, Stored, before_day};
 use crate::session::{Session, now};
@@ -28,7 +28,7 @@ use crate::session::{Session, now};
 const ADOPTED_MESSAGES_MAX: u64 = 1_000;
 const ADOPTION_RETRY: Duration = Duration::from_millis(200);
 
-pub(super) fn failure(error: impl Display) -> Failure {
+fn failure(error: impl Display) -> Failure {
     Failure::Other(error.to_string())
 }
 
@@ -78,7 +78,7 @@ impl Host {
         sessions: &[Arc<Session>],
         stop: &AtomicBool,
     ) -> Result<(), Stop> {
-        let read = || Registry::read(&self.logs, Grant::none()).map_err(failure);
+        let read = || self.plane.rows().map_err(failure);
         let mut registry = read()?;
         let seats =
             || sessions.iter().filter_map(|session| Some((session, session.seat.as_ref()?)));

@@ -1,12 +1,12 @@
 //! `rialto report run`: stores events in the database until it is stopped.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{env, fs, io, thread};
 
 use rialto_config::Config;
 use rialto_config::venue::{Program, Venue};
+use rialto_control_plane::{ControlPlane, signals};
 use rialto_event_store::{LogTail, TailState};
 use rialto_reporter::{Location, Progress, ReportError, Reporter};
 use rialto_runtime::sys::process::execute_again;
@@ -108,8 +108,7 @@ pub(crate) fn run(args: &Args) -> Result<(), ReportError> {
     }
     // SIGHUP has the other services reload their files. The reporter has none, and goes on.
     let path = PathBuf::from("SIGHUP");
-    signal_hook::flag::register(signal_hook::consts::SIGHUP, Arc::default())
-        .map_err(|source| ReportError::Io { action: "handle", path, source })?;
+    signals::reload().map_err(|source| ReportError::Io { action: "handle", path, source })?;
     let mut watch = Watch::open(&args.logs)?;
     let mut holes = Failures::default();
     let stored = loop {
@@ -228,17 +227,13 @@ struct Watch {
 impl Watch {
     /// Waits until a node has opened the logs.
     fn open(logs: &Path) -> Result<Self, ReportError> {
-        let mut has_said = false;
-        loop {
-            if let Some(tail) = LogTail::open(logs)? {
-                return Ok(Self { tail, live_since: Some(Instant::now()) });
-            }
-            if !std::mem::replace(&mut has_said, true) {
-                let logs = logs.display();
-                say(&format!("{logs}: waiting for a node to open these logs; --once needs none"));
-            }
-            thread::sleep(RETRY.0);
+        let plane = ControlPlane::of_logs(logs);
+        if plane.logs()?.is_none() {
+            let logs = logs.display();
+            say(&format!("{logs}: waiting for a node to open these logs; --once needs none"));
         }
+        let tail = plane.await_logs(&false.into())?.expect("only a signal ends the wait");
+        Ok(Self { tail, live_since: Some(Instant::now()) })
     }
 
     fn is_replaced(&mut self) -> bool {

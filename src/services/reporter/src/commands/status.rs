@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use std::thread;
 use std::time::Duration;
 
+use rialto_control_plane::ControlPlane;
 use rialto_event_store::{Cursor, LogTail, Place, Stall, TailState};
 use rialto_reporter::{Location, ReportError, Reports};
 use serde_json::json;
@@ -28,7 +29,7 @@ pub(crate) struct Args {
 
 pub(crate) fn run(args: &Args) -> Result<ExitCode, ReportError> {
     let mut reports = Reports::open(&args.database)?;
-    let mut tail = LogTail::open(&args.logs)?;
+    let mut tail = ControlPlane::of_logs(&args.logs).logs()?;
     let state = tail.as_mut().map_or(TailState::Stalled(Stall::NoWriter), await_commit);
     // The database first, so that it cannot overtake the log.
     let cursor = reports.cursor()?;

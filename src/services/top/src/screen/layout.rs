@@ -4,6 +4,7 @@ use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::text::{Line, Span as TextSpan};
 use ratatui::widgets::Paragraph;
+use rialto_control_plane::Role;
 use rialto_runtime::agent::real_time;
 
 use super::table::Table;
@@ -64,12 +65,11 @@ fn panel(view: View, model: &Model, by_traffic: bool) -> Table {
 fn status_line(model: &Model, theme: Theme) -> Line<'static> {
     let Some(span) = &model.span else { return Line::styled("no counters", theme.alarm()) };
     let now = &span.now;
-    let role = match (now.has("replica.term"), now.get("replica.leads"), now.get("replica.leader"))
-    {
-        (false, ..) => "standalone".to_owned(),
-        (true, 0, 0) => "no leader".to_owned(),
-        (true, 0, leader) => format!("follower of host {leader}"),
-        (true, term, _) => format!("leader in term {term}"),
+    let role = match now.role() {
+        Role::Alone => "standalone".to_owned(),
+        Role::Follower { leader: None } | Role::Down => "no leader".to_owned(),
+        Role::Follower { leader: Some(leader) } => format!("follower of host {leader}"),
+        Role::Leader { term, .. } => format!("leader in term {term}"),
     };
     let uptime = duration(real_time().since(now.started));
     let mut spans = vec![TextSpan::raw(format!("node {}  {role}  up {uptime}  ", now.node))];

@@ -12,9 +12,10 @@ use std::time::Duration;
 
 use rialto_admin::units::show_moment;
 use rialto_config::secrets::load_cluster_key;
-use rialto_config::venue::{Endpoint, Program, Venue};
+use rialto_config::venue::{Program, Venue};
 use rialto_config::{Config, locate};
-use rialto_control_plane::registry::{Expect, Grant, Table, Write, Writer};
+use rialto_control_plane::ControlPlane;
+use rialto_control_plane::registry::{Expect, Table, Write};
 use rialto_event_store::manifest::{Part, Sealed, Summary, manifests};
 use rialto_event_store::{Control, Identity, LogRange, Reader, check_space};
 use rialto_node::{LAST_BACKUP, has_begun};
@@ -107,7 +108,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
                     another one on another host, or when this host has fetched the archive"
             .into());
     }
-    if let Some(Err(error)) = config.venue().map(|venue| record(&config, venue, &manifest)) {
+    if let Some(Err(error)) = config.venue().map(|_| record(&config, &manifest)) {
         eprintln!("warning: the backup is complete, but `rialto doctor` does not know it: {error}");
     }
     Ok(())
@@ -347,10 +348,9 @@ impl Filling<'_> {
 }
 
 /// Tells all hosts how far the newest backup reaches.
-fn record(config: &Config, venue: &Venue, manifest: &Manifest) -> Result<(), Failure> {
-    let admin = venue.leader(Endpoint::Admin).into();
+fn record(config: &Config, manifest: &Manifest) -> Result<(), Failure> {
     let row = Write::store(Table::FACTS, LAST_BACKUP, Expect::Any, &manifest.last_command_ns);
-    Writer::new(admin, Grant::operator(config)?).patience(RECORD_PATIENCE).write(&row)?;
+    ControlPlane::operator(config)?.writer().patience(RECORD_PATIENCE).write(&row)?;
     Ok(())
 }
 

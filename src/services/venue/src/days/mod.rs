@@ -6,7 +6,6 @@ mod step;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -14,15 +13,14 @@ use rialto_admin::market::calendar::{self, Clerk};
 use rialto_config::market::TradingCalendar;
 use rialto_config::venue::{Endpoint, Program, Venue};
 use rialto_config::{Config, Zone};
-use rialto_control_plane::NodeCounters;
-use rialto_control_plane::registry::{Grant, Registry, Table, at_last_day};
-use rialto_event_store::{LogTail, Reader, TailState};
+use rialto_control_plane::registry::{Change, Grant, Registry, Table};
+use rialto_control_plane::{ControlPlane, Projection, signals};
+use rialto_event_store::TailState;
 use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::command::Calendar;
 use rialto_protocol::types::event::LogEvent;
-use rialto_protocol::types::{Date, LINE_BYTES, Nanos, Position};
+use rialto_protocol::types::{Date, Nanos};
 use rialto_runtime::log::{info, warn};
-use rialto_runtime::sys::process::execute_again;
 
 use self::archiver::Archiver;
 use self::step::{LastDay, Step};
@@ -43,41 +41,24 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let config = Config::load(&args.config)?;
     let venue = config.venue().ok_or("the calendar needs a venue: see `rialto init`")?;
-    let grant = Grant::from_environment()?.map_or_else(|| Grant::operator(&config), Ok)?;
-    // The node passes SIGHUP on to all companions. This one has no file to read again.
-    signal_hook::flag::register(signal_hook::consts::SIGHUP, Arc::default())?;
-    let mut tail = loop {
-        match LogTail::open(&config.logs().directory)? {
-            Some(tail) => break tail,
-            None => thread::sleep(POLL_INTERVAL),
-        }
-    };
-    let followed = follow(&config, venue, &grant, &mut tail);
-    // A log that was replaced can look damaged.
-    if tail.state_now() == TailState::Replaced { Err(execute_again().into()) } else { followed }
-}
-
-/// Runs until the logs are replaced.
-fn follow(
-    config: &Config,
-    venue: &Venue,
-    grant: &Grant,
-    tail: &mut LogTail,
-) -> Result<(), Failure> {
-    let (mut events, mut commands) = (at_last_day(tail.events())?, tail.commands());
-    let mut market = Market::new();
-    market.read(&mut events)?;
+    let plane = ControlPlane::companion(&config)?;
+    let plane = plane.map_or_else(|| ControlPlane::operator(&config), Ok)?;
+    signals::reload()?;
+    plane.await_logs(&false.into())?;
+    let mut events = plane.events::<Market>(&[Table::CALENDAR]);
+    events.poll()?;
     let archiver = Archiver::start(&config.logs().directory, &venue.archive)?;
     let (mut status, mut logged, mut not_before) = (None, String::new(), Instant::now());
+    let mut woken_at = (events.openings(), events.projection.days_ended);
     loop {
-        let state = tail.state();
-        if state == TailState::Replaced {
-            return Ok(());
-        }
-        // Schedules run by log time, so the system's clock could end a day before its close.
-        let last = Position(commands.committed().0.saturating_sub(LINE_BYTES as u64));
-        let now = commands.frame_containing(last).map_or(Nanos::ZERO, |frame| frame.header.time);
-        if market.read(&mut events)? {
+        // Schedules run by log time, so the system's clock could end a day before its close. The
+        // time is that of the last poll, so that the events up to it have been read.
+        let now = events.log_time().unwrap_or(Nanos::ZERO);
+        let state = events.poll()?;
+        events.projection.failure.take().map_or(Ok(()), Err)?;
+        let market = &events.projection;
+        let ended = (events.openings(), market.days_ended);
+        if std::mem::replace(&mut woken_at, ended) != ended {
             archiver.wake();
         }
         let step = market.next(now);
@@ -93,9 +74,9 @@ fn follow(
             && (step.due() <= now || !market.wrong_schedules(step).is_empty())
             && state == TailState::Live
             && Instant::now() >= not_before
-            && leads(config)
+            && plane.role().leads()
         {
-            let error = market.carry_out(step, now, venue, grant).err();
+            let error = market.carry_out(step, now, venue, plane.grant()).err();
             let error = error.map(|error| error.to_string()).unwrap_or_default();
             if !error.is_empty() {
                 if error != logged {
@@ -109,69 +90,67 @@ fn follow(
     }
 }
 
-fn leads(config: &Config) -> bool {
-    config.cluster().is_none()
-        || NodeCounters::new(&config.logs().directory).role_in_cluster().leads()
-}
-
 /// The facts of the event log on which the calendar's steps depend.
 #[derive(Debug)]
 struct Market {
-    registry: Registry,
     calendar: Option<TradingCalendar>,
     zone: Zone,
     last: Option<LastDay>,
     /// The times that the engine will give each group at the next start of a day.
     schedules: BTreeMap<u8, [Nanos; 4]>,
+    days_ended: u64,
+    /// Why the calendar cannot be followed.
+    failure: Option<Failure>,
 }
 
-impl Market {
-    fn new() -> Self {
+impl Default for Market {
+    fn default() -> Self {
         Self {
-            registry: Registry::of_tables(Grant::none(), &[Table::CALENDAR]),
             calendar: None,
             zone: Zone::UTC,
             last: None,
             schedules: BTreeMap::new(),
+            days_ended: 0,
+            failure: None,
         }
     }
+}
 
-    /// Reads to the present end of the log, and returns whether a day has ended on the way.
-    fn read(&mut self, events: &mut Reader) -> Result<bool, Failure> {
-        let (end, mut has_ended) = (events.committed(), false);
-        while events.position() < end
-            && let Some(frame) = events.next_frame()?
-        {
-            for record in frame.records() {
-                let (lines, time) = (record?.lines, frame.header.time);
-                if self.registry.learn(lines).is_some() {
-                    self.calendar = calendar::stored(&self.registry)?;
-                }
-                match LogEvent::parse(lines)? {
-                    LogEvent::DayStarted(day) => {
-                        let date = Date::from_number(day.date).expect("the engine takes no other");
-                        let session = day.session;
-                        self.last = Some(LastDay { date, session, started: time, ended: None });
-                    }
-                    LogEvent::DayEnded(_) => {
-                        self.last = self.last.map(|last| LastDay { ended: Some(time), ..last });
-                        has_ended = true;
-                    }
-                    LogEvent::TimeZoneSet(set) => {
-                        let unknown = "this program does not know the market's time zone";
-                        self.zone = Zone::of_record(&set.name).ok_or(unknown)?;
-                    }
-                    LogEvent::CalendarSet(set) => {
-                        let times = [set.opening_auction, set.open, set.closing_auction, set.close];
-                        self.schedules.insert(set.group, times);
-                    }
-                    events_of_version_3!() => {}
-                }
+impl Projection for Market {
+    fn apply(&mut self, event: &LogEvent<'_>, time: Nanos) {
+        match event {
+            LogEvent::DayStarted(day) => {
+                let date = Date::from_number(day.date).expect("the engine takes no other");
+                self.last =
+                    Some(LastDay { date, session: day.session, started: time, ended: None });
             }
+            LogEvent::DayEnded(_) => {
+                self.last = self.last.map(|last| LastDay { ended: Some(time), ..last });
+                self.days_ended += 1;
+            }
+            LogEvent::TimeZoneSet(set) => match Zone::of_record(&set.name) {
+                Some(zone) => self.zone = zone,
+                None => {
+                    self.failure = Some("this program does not know the market's time zone".into());
+                }
+            },
+            LogEvent::CalendarSet(set) => {
+                let times = [set.opening_auction, set.open, set.closing_auction, set.close];
+                self.schedules.insert(set.group, times);
+            }
+            events_of_version_3!() => {}
         }
-        Ok(has_ended)
     }
 
+    fn change(&mut self, _: Change, _: u64, rows: &Registry) {
+        match calendar::stored(rows) {
+            Ok(calendar) => self.calendar = calendar,
+            Err(error) => self.failure = Some(error.into()),
+        }
+    }
+}
+
+impl Market {
     fn next(&self, now: Nanos) -> Option<Step> {
         step::next(self.calendar.as_ref()?, &self.zone, self.last?, now)
     }

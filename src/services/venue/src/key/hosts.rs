@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use rialto_config::Config;
 use rialto_config::secrets::KeyFile;
-use rialto_config::venue::Endpoint;
 use rialto_control_plane::registry::rotation::{Holding, Plan};
 use rialto_control_plane::registry::{
-    Expect, Follower, Grant, Registry, RegistryError, Table, Write, Writer,
+    Expect, Registry, RegistryError, Table, Write, Writer, all_tables,
 };
+use rialto_control_plane::{ControlPlane, Events};
 use rialto_protocol::types::KeyId;
 
 use crate::Failure;
@@ -19,7 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 pub(super) struct Hosts<'a> {
     pub(super) config: &'a Config,
-    follower: Follower,
+    events: Events,
     writer: Writer,
     patience: Duration,
 }
@@ -28,18 +28,19 @@ impl<'a> Hosts<'a> {
     pub(super) fn open(config: &'a Config, patience: Duration) -> Result<Self, Failure> {
         let no_venue = "the cluster key can be rotated only in a venue: the node's configuration \
                         has no [venue]; see `rialto migrate`";
-        let admin = config.venue().ok_or(no_venue)?.leader(Endpoint::Admin);
-        let grant = Grant::operator(config)?;
-        let follower = Follower::open(&config.logs().directory, Registry::new(grant.clone()))?;
-        if !follower.registry().is_active() {
+        config.venue().ok_or(no_venue)?;
+        let plane = ControlPlane::operator(config)?;
+        let mut events = plane.events(&all_tables());
+        events.poll()?;
+        if !events.rows().is_active() {
             return Err("a key ring needs version 3 of the rules: rialto cluster activate 3".into());
         }
-        let writer = Writer::new(admin.into(), grant).patience(patience);
-        Ok(Self { config, follower, writer, patience })
+        let writer = plane.writer().patience(patience);
+        Ok(Self { config, events, writer, patience })
     }
 
     pub(super) const fn registry(&self) -> &Registry {
-        self.follower.registry()
+        self.events.rows()
     }
 
     pub(super) fn key_file(&self) -> Result<KeyFile, Failure> {
@@ -63,9 +64,7 @@ impl<'a> Hosts<'a> {
 
     /// Writes, and waits until this host's log has the write.
     pub(super) fn write(&mut self, write: &Write) -> Result<(), Failure> {
-        let version = self.writer.write(write)?;
-        self.follower.wait_for(version, self.patience)?;
-        Ok(())
+        Ok(self.events.write_and_wait(&mut self.writer, std::slice::from_ref(write))?)
     }
 
     pub(super) fn write_all(&mut self, writes: &[Write]) -> Vec<Result<u64, RegistryError>> {
@@ -103,7 +102,7 @@ impl<'a> Hosts<'a> {
     ) -> Result<Vec<u32>, Failure> {
         let deadline = Instant::now() + self.patience;
         loop {
-            self.follower.poll()?;
+            self.events.poll()?;
             let lacking = self.lacking(&right);
             if lacking.is_empty() || only_here && !lacking.contains(&self.config.node().id) {
                 return Ok(lacking);

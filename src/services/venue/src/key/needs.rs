@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use rialto_control_plane::registry::{Expect, Row, Table, Write, at_last_day};
-use rialto_event_store::Reader;
+use rialto_control_plane::registry::{Expect, Row, Table, Write};
+use rialto_control_plane::{ControlPlane, Projection};
 use rialto_protocol::types::event::LogEvent;
-use rialto_protocol::types::{KeyId, PortName, is_own_port};
+use rialto_protocol::types::{KeyId, Nanos, PortName, is_own_port};
 use serde_json::json;
 
 use super::hosts::{Hosts, listed};
@@ -103,19 +103,21 @@ fn locked_out(port: &str) -> String {
 }
 
 /// The key that each port's verifier names.
-fn verifiers(hosts: &Hosts<'_>) -> Result<BTreeMap<PortName, KeyId>, Failure> {
-    let mut events = at_last_day(Reader::open(&hosts.config.logs().events())?)?;
-    let (end, mut ports) = (events.committed(), BTreeMap::new());
-    while events.position() < end
-        && let Some(frame) = events.next_frame()?
-    {
-        for record in frame.records().map_while(Result::ok) {
-            if let Ok(LogEvent::PortDefined(port)) = LogEvent::parse(record.lines) {
-                ports.insert(port.name, KeyId::of_verifier(&port.verifier));
-            }
+#[derive(Default)]
+struct Verifiers(BTreeMap<PortName, KeyId>);
+
+impl Projection for Verifiers {
+    fn apply(&mut self, event: &LogEvent<'_>, _: Nanos) {
+        if let LogEvent::PortDefined(port) = event {
+            self.0.insert(port.name, KeyId::of_verifier(&port.verifier));
         }
     }
-    Ok(ports)
+}
+
+fn verifiers(hosts: &Hosts<'_>) -> Result<BTreeMap<PortName, KeyId>, Failure> {
+    let mut events = ControlPlane::separate(hosts.config).events::<Verifiers>(&[]);
+    events.poll()?;
+    Ok(events.projection.0)
 }
 
 /// `rialto key list`.

@@ -1,10 +1,9 @@
-//! Follows who leads the cluster, in the counters of this host's node.
+//! Follows who leads the cluster, as this host's node knows.
 
-use std::path::PathBuf;
 use std::time::Duration;
 use std::{io, thread};
 
-use rialto_runtime::counters::CounterReader;
+use rialto_control_plane::ControlPlane;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -18,19 +17,12 @@ pub(super) const ELECTION_WAIT: Duration = Duration::from_secs(1);
 pub(super) struct Leader(watch::Receiver<Option<u32>>);
 
 impl Leader {
-    /// Starts a thread that reads the counters in the directory `logs`.
-    pub(super) fn follow(logs: PathBuf) -> io::Result<Self> {
+    /// Starts a thread that polls the role.
+    pub(super) fn follow(plane: ControlPlane) -> io::Result<Self> {
         let (changes, leader) = watch::channel(None);
-        let mut reader: Option<CounterReader> = None;
         thread::Builder::new().name("leader".to_owned()).spawn(move || {
             loop {
-                // A node that starts again writes another file.
-                let open = || CounterReader::open(&logs).ok().filter(CounterReader::is_running);
-                reader = reader.filter(CounterReader::is_running).or_else(open);
-                let mut counters = reader.iter().flat_map(CounterReader::counters);
-                let found = counters.find(|(name, _)| name == "replica.leader");
-                drop(counters);
-                let now = found.and_then(|(_, host)| host.try_into().ok()).filter(|host| *host > 0);
+                let now = plane.role().leader();
                 changes.send_if_modified(|known| std::mem::replace(known, now) != now);
                 thread::sleep(POLL_INTERVAL);
             }

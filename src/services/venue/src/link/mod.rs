@@ -20,8 +20,8 @@ use std::time::Duration;
 
 use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Venue};
-use rialto_control_plane::registry::Grant;
 use rialto_control_plane::requests::{link_socket, socket};
+use rialto_control_plane::{ControlPlane, signals};
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::listener;
 use rialto_runtime::sys::process::raise_file_limit;
@@ -68,13 +68,15 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let config = Config::load(&args.config)?;
     let venue = config.venue().filter(|_| config.cluster().is_some()).cloned();
     let venue = venue.ok_or("only a venue with a [cluster] has a link")?;
-    let grant = Grant::from_environment()?.ok_or("the node starts the link: run `rialto run`")?;
+    let plane = ControlPlane::companion(&config)?;
+    let plane = plane.ok_or("the node starts the link: run `rialto run`")?;
+    let grant = plane.grant().clone();
     // The list of hosts and the keys are read at each use, so there is nothing to reload.
-    signal_hook::flag::register(signal_hook::consts::SIGHUP, Arc::default())?;
+    signals::reload()?;
     raise_file_limit()?;
     let link = Link {
         tls: Tls::new(move || grant.link_keys()),
-        leader: Leader::follow(config.logs().directory.clone())?,
+        leader: Leader::follow(plane)?,
         dialing: Semaphore::new(admission::HOST_MAX / 2),
         config,
         venue,

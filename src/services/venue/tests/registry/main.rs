@@ -4,8 +4,10 @@
 mod rotation;
 mod rows;
 
-use rialto_config::venue::Endpoint;
-use rialto_control_plane::registry::{Follower, Grant, Registry, Writer};
+use std::time::Duration;
+
+use rialto_control_plane::registry::{Change, Grant, Registry, RegistryError, Writer, all_tables};
+use rialto_control_plane::{ControlPlane, Events, Projection};
 use rialto_site::{SOON, Venue, VenuePlan};
 
 /// A venue without companions but the link.
@@ -19,12 +21,41 @@ fn operator(venue: &Venue, host: u32) -> Grant {
 
 /// A writer on a host, which reaches whichever node leads.
 fn writer(venue: &Venue, host: u32, grant: Grant) -> Writer {
-    let admin = venue.config(host).venue().unwrap().leader(Endpoint::Admin);
-    Writer::new(admin.into(), grant).patience(SOON)
+    ControlPlane::with_grant(&venue.config(host), grant).writer().patience(SOON)
+}
+
+/// The writes that a test has not seen yet.
+#[derive(Default)]
+struct Changes(Vec<Change>);
+
+impl Projection for Changes {
+    fn change(&mut self, change: Change, _: u64, _: &Registry) {
+        self.0.push(change);
+    }
+}
+
+/// Reads the log of a host. Each call returns the new writes.
+struct Follower(Events<Changes>);
+
+impl Follower {
+    fn poll(&mut self) -> Result<Vec<Change>, RegistryError> {
+        self.wait_for(0, SOON)
+    }
+
+    fn wait_for(&mut self, version: u64, time: Duration) -> Result<Vec<Change>, RegistryError> {
+        self.0.wait_for(version, time).map(|()| std::mem::take(&mut self.0.projection.0))
+    }
+
+    fn registry(&self) -> &Registry {
+        self.0.rows()
+    }
 }
 
 fn follower(venue: &Venue, host: u32, grant: Grant) -> Follower {
-    Follower::open(&venue.config(host).logs().directory, Registry::new(grant)).unwrap()
+    let plane = ControlPlane::with_grant(&venue.config(host), grant);
+    let mut follower = Follower(plane.events(&all_tables()));
+    follower.poll().unwrap();
+    follower
 }
 
 /// The output of a command that succeeds.

@@ -1,0 +1,144 @@
+//! Follows a host's event log, and keeps the registry's rows and a program's own state current.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use rialto_event_store::{LogTail, Reader, StoreError, TailState};
+use rialto_protocol::types::Nanos;
+use rialto_protocol::types::event::LogEvent;
+
+use crate::registry::{Change, Registry, RegistryError, Write, Writer, read_on, seek_last_day};
+use crate::wait::within;
+
+/// State that a program derives from the events. It is made anew whenever the log is opened.
+pub trait Projection: Default {
+    /// Whether it needs all events that the log has. Otherwise they begin with the last start of a
+    /// day, which repeats all definitions and rows.
+    const NEEDS_WHOLE_LOG: bool = false;
+
+    /// Applies the next event, which has this log time.
+    fn apply(&mut self, _event: &LogEvent<'_>, _time: Nanos) {}
+
+    /// Applies the write that the event with `sequence` completes. `rows` has it already.
+    fn change(&mut self, _change: Change, _sequence: u64, _rows: &Registry) {}
+}
+
+/// For a program that needs only the rows.
+impl Projection for () {}
+
+/// A reader of a host's events.
+#[derive(Debug)]
+pub struct Events<P = ()> {
+    /// The program's state, as of the last poll.
+    pub projection: P,
+    logs: PathBuf,
+    rows: Registry,
+    /// `None` until the first poll, and after an error.
+    open: Option<(LogTail, Reader)>,
+    openings: u64,
+    sequence: u64,
+}
+
+impl<P: Projection> Events<P> {
+    pub(crate) fn new(logs: PathBuf, rows: Registry) -> Self {
+        Self { projection: P::default(), logs, rows, open: None, openings: 0, sequence: 0 }
+    }
+
+    /// Reads to the present end of the log, and returns whether that shows the present. It begins
+    /// again if the logs were replaced or retention has overtaken it, and after an error;
+    /// [`Events::openings`] then rises.
+    ///
+    /// # Errors
+    /// [`RegistryError::NoLog`], or the log cannot be read.
+    pub fn poll(&mut self) -> Result<TailState, RegistryError> {
+        loop {
+            let is_new = self.open.is_none();
+            let (mut tail, mut events) = self.open.take().map_or_else(|| self.open(), Ok)?;
+            let (first, is_sought) = (events.beginning().end, is_new && !P::NEEDS_WHOLE_LOG);
+            let sought = if is_sought { seek_last_day(&mut events) } else { Ok(()) };
+            let read = sought.and_then(|()| self.read(&mut events));
+            match (tail.state_after(&read), read) {
+                (TailState::Replaced, _) => {}
+                (_, Err(StoreError::Retired { first: now, .. })) if !is_new || now > first => {}
+                (state, read) => {
+                    read?;
+                    self.open = Some((tail, events));
+                    return Ok(state);
+                }
+            }
+        }
+    }
+
+    fn open(&mut self) -> Result<(LogTail, Reader), RegistryError> {
+        let no_log = || RegistryError::NoLog(self.logs.clone());
+        let tail = LogTail::open(&self.logs)?.ok_or_else(no_log)?;
+        self.rows.clear();
+        (self.projection, self.sequence, self.openings) = (P::default(), 0, self.openings + 1);
+        let events = tail.events();
+        Ok((tail, events))
+    }
+
+    fn read(&mut self, events: &mut Reader) -> Result<(), StoreError> {
+        read_on(events, &mut |record, time| {
+            self.sequence = record.sequence;
+            if let Some(change) = self.rows.learn(record.lines) {
+                self.projection.change(change, record.sequence, &self.rows);
+            }
+            // A kind of a later release is skipped: a node starts companions of its own release.
+            if let Ok(event) = LogEvent::parse(record.lines) {
+                self.projection.apply(&event, time);
+            }
+        })
+    }
+
+    /// Commits writes at the leader, and waits until the rows of this host have them.
+    ///
+    /// # Errors
+    /// That of the first write that has failed; others may have been made. Or as
+    /// [`Events::wait_for`].
+    pub fn write_and_wait(
+        &mut self,
+        writer: &mut Writer,
+        batch: &[Write],
+    ) -> Result<(), RegistryError> {
+        let mut versions = writer.write_all(batch).into_iter();
+        let last = versions.try_fold(0, |last, version| version.map(|it| it.max(last)))?;
+        self.wait_for(last, writer.patience)
+    }
+
+    /// Reads until the write with this version.
+    ///
+    /// # Errors
+    /// [`RegistryError::Behind`] after the timeout, or as [`Events::poll`].
+    pub fn wait_for(&mut self, version: u64, timeout: Duration) -> Result<(), RegistryError> {
+        let has_it = || self.poll().map(|_| (self.rows.newest >= version).then_some(()));
+        within(timeout, has_it)?.ok_or(RegistryError::Behind)
+    }
+
+    /// The rows, as of the last poll.
+    pub const fn rows(&self) -> &Registry {
+        &self.rows
+    }
+
+    /// The sequence of the last event that was read.
+    pub const fn sequence(&self) -> u64 {
+        self.sequence
+    }
+
+    /// How often the log was opened. What a program has derived from an earlier opening may be of
+    /// another history.
+    pub const fn openings(&self) -> u64 {
+        self.openings
+    }
+
+    /// A reader after the last event that was read, if the last poll has succeeded.
+    pub fn reader(&self) -> Option<Reader> {
+        self.open.as_ref().map(|(_, events)| events.clone())
+    }
+
+    /// The log time of the newest command, if the last poll has succeeded. Unlike that of the
+    /// events, it also advances while the market is closed.
+    pub fn log_time(&self) -> Option<Nanos> {
+        self.open.as_ref()?.0.log_time()
+    }
+}
