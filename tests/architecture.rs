@@ -15,9 +15,8 @@ const LAYERS: &[&[&str]] = &[
     &["engine", "gateway", "consensus", "client"],
     &["market-data"],
     &["config"],
-    &["control-plane"],
-    &["node"],
-    &["admin"],
+    &["control-plane", "restart"],
+    &["node", "admin"],
     &["lab"],
     &["cli", "replay"],
 ];

@@ -5,8 +5,7 @@ use std::path::{Path, PathBuf};
 
 use rialto_config::{Config, secrets};
 use rialto_engine::{
-    Capacity, EngineAgent, EngineCounters, EngineGauges, FastPathCounters, IndexSeed, OnClose,
-    VERSION_MAX,
+    Capacity, EngineAgent, EngineCounters, EngineGauges, FastPathCounters, OnClose, VERSION_MAX,
 };
 use rialto_event_store::{
     Control, ControlFile, Durability, Landmark, LogKind, Options, Reader, Recovered, Snapshots,
@@ -19,6 +18,7 @@ use rialto_protocol::types::{
     ClusterKey, LINE_BYTES, Line, Nanos, Position, Record, SessionId, Standing, split_record,
 };
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
+use rialto_restart::{Restart, Resumed, index_seed, is_late, resume};
 use rialto_runtime::counters::{CounterFile, CounterSet as _};
 use rialto_runtime::log::{error, info, warn};
 use rialto_runtime::sys::file::{boot_id, is_volatile};
@@ -31,10 +31,8 @@ use super::days::{day_after_loss, first_day, used_by_now};
 use super::durable::{SharedControl, open_control};
 use super::progress::Progress;
 use super::rehearsal::rehearse;
-use super::restart::{Restart, Resumed, resume};
 use super::retention::Held;
 use super::unsynced::{is_cache_lost, open_written_again};
-use super::venue::is_late;
 use super::{NodeError, Start, books, exchange, known_limits};
 
 /// The recovered parts from which the node's stages are made.
@@ -317,7 +315,7 @@ fn open_commands(
         new_incarnation: start.new_incarnation,
     };
     let judged = |is_empty, cache_lost| {
-        judge(evidence(is_empty, cache_lost)).map_err(|gone| NodeError::gone(gone, config))
+        judge(evidence(is_empty, cache_lost)).map_err(|gone| gone.error(config))
     };
     if is_blank_log(&config.logs().commands())? {
         // For a durable log that is missing, this error is more precise than that of opening it.
@@ -480,10 +478,4 @@ pub(super) fn say_opened(kind: LogKind, recovered: &Recovered) {
         None => {}
     }
     info!(log = %kind, frames = recovered.frames, records = recovered.records, "opened");
-}
-
-pub(super) fn index_seed() -> Result<IndexSeed, NodeError> {
-    let mut bytes = [0; IndexSeed::BYTES];
-    secrets::random(&mut bytes)?;
-    Ok(IndexSeed::new(bytes))
 }

@@ -1,8 +1,10 @@
 //! Determines at a node's start whether its log may lack commands that participants have seen.
 //! Pure; `boot` acts on the result.
 
+use rialto_config::Config;
 use rialto_event_store::{Control, Durability, Known};
 use rialto_protocol::types::Position;
+use rialto_restart::NodeError;
 use rialto_runtime::sys::file::BootId;
 
 use crate::sequencer::UNSYNCED_BYTES_MAX;
@@ -68,6 +70,18 @@ pub(super) enum Gone {
     Log(Position),
     /// There is a log, but no control file.
     Control,
+}
+
+impl Gone {
+    pub(super) fn error(self, config: &Config) -> NodeError {
+        let directory = config.logs().directory.clone();
+        match self {
+            Self::Log(durable) => NodeError::LogGone { directory, durable },
+            Self::Control => {
+                NodeError::ControlGone { directory, control: config.control().directory.clone() }
+            }
+        }
+    }
 }
 
 /// Determines the state of the log.

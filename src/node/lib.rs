@@ -14,7 +14,6 @@ mod boot;
 #[cfg(feature = "dpdk")]
 mod capture;
 mod cluster;
-mod current_state;
 mod data_loss;
 mod days;
 #[cfg_attr(not(feature = "dpdk"), path = "no_devices.rs")]
@@ -22,7 +21,6 @@ mod devices;
 mod disk;
 mod durable;
 mod duty;
-mod error;
 mod exchange;
 #[cfg(test)]
 mod explained;
@@ -40,13 +38,11 @@ mod progress;
 mod recovery;
 mod rehearsal;
 mod reload;
-mod restart;
 mod restoring;
 mod retention;
 mod service_address;
 mod threads;
 mod unsynced;
-mod venue;
 #[cfg(test)]
 mod views;
 mod wiring;
@@ -65,14 +61,11 @@ use cluster::Role;
 pub use cluster::{Link, LinkCounters};
 #[doc(hidden)]
 pub use cluster::{answering_host, forget_lone_founding, founds, setting_names};
-#[doc(hidden)]
-pub use current_state::current_state;
 pub use data_loss::CommandLogPast;
 use devices::Devices;
 use disk::DiskGuard;
 use durable::{Background, DurableCounters, SharedControl};
 use duty::Threads;
-pub use error::NodeError;
 use exchange::Exchange;
 #[doc(hidden)]
 pub use exchange::{KEYS_BLOCKED, LAST_BACKUP};
@@ -88,7 +81,6 @@ use recovery::{ServiceCounters, Services};
 use reload::Reload;
 #[doc(hidden)]
 pub use reload::check_certificates;
-pub use restart::{Restart, Resumed, resume_shadow};
 #[doc(hidden)]
 pub use restoring::{MARKET_HALTED, Restored, begin_generation, halted_symbols};
 use retention::Retention;
@@ -106,6 +98,9 @@ pub use rialto_event_store::manifest::{REPORTED_FILE, reported_text};
 pub use rialto_event_store::venue_limits;
 use rialto_event_store::{BackgroundSync, Control, Durability, FailedSyncs, Reader, Watermark};
 use rialto_protocol::types::{Line, Nanos};
+#[doc(hidden)]
+pub use rialto_restart::current_state;
+pub use rialto_restart::{NodeError, Restart, Resumed, known_limits, resume_shadow};
 use rialto_runtime::agent::{ReadyFlag, StopFlag};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, ErrorsFile};
 use rialto_runtime::log::{error, info};
@@ -113,7 +108,6 @@ use rialto_runtime::ring::Producer;
 use rialto_runtime::sys::file::is_volatile;
 use service_address::Addresses;
 use threads::{Running, in_order_of_stopping, start_threads, stop_in_order};
-pub use venue::known_limits;
 
 /// Makes the commands that define a market. Called only once the log is known to be empty.
 pub type MakeMarket = Box<dyn FnOnce() -> Result<Vec<Line>, ConfigError>>;

@@ -17,17 +17,16 @@ use rialto_protocol::types::command::{CommandHeader, SetPhase};
 use rialto_protocol::types::{
     Cause, FrameChain, FrameHeader, FrameKind, Line, Nanos, Phase, Position, Record as _, SessionId,
 };
+use rialto_restart::{Nowhere, current_state, is_late};
 use rialto_runtime::sys::file::{boot_id, is_volatile};
 use zerocopy::FromZeros as _;
 
 use super::NodeError;
 use super::boot::{open_kept_events, open_log, set_aside};
-use super::current_state::{Nowhere, current_state};
 use super::data_loss::CommandLogPast;
 use super::days::{day_around, used_by_now};
 use super::exchange::{self, KEYS_BLOCKED};
 use super::sequencer::Intake;
-use super::venue::is_late;
 
 /// The row among the facts while which the market waits for an operator after a restore. It lists
 /// the symbols that were halted before.

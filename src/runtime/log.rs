@@ -60,6 +60,7 @@ const PREFIXES: &[(&str, &str)] = &[
     ("rialto_control_plane::requests::hosts", "rialto::admin::venue::steward"),
     ("rialto_control_plane::supervisor::process", "rialto::node::companion"),
     ("rialto_control_plane::supervisor", "rialto::cli::companions"),
+    ("rialto_restart::resume", "rialto::node::restart"),
     ("rialto_runtime::", "rialto::"),
     ("rialto_", "rialto::"),
 ];

@@ -24,7 +24,7 @@ pub enum CliError {
     Config(#[from] rialto_config::ConfigError),
     /// The node.
     #[error(transparent)]
-    Node(#[from] rialto_node::NodeError),
+    Node(#[from] rialto_restart::NodeError),
     /// A log.
     #[error(transparent)]
     Store(#[from] rialto_event_store::StoreError),

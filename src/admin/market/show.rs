@@ -10,11 +10,11 @@ use rialto_engine::Engine;
 use rialto_engine::matching::BookSide;
 use rialto_engine::order_manager::{Asset, Balance, Instrument, Port};
 use rialto_event_store::Reader;
-use rialto_node::current_state;
 use rialto_protocol::types::command::{Command, PortUp};
 use rialto_protocol::types::{
     Date, InstrumentId, Nanos, PortKind, Price, SuspensionCauses, is_own_port,
 };
+use rialto_restart::current_state;
 use serde_json::{Value, json};
 
 use crate::units::{show_moment, show_price};

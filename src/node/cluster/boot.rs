@@ -15,6 +15,7 @@ use rialto_event_store::{
 };
 use rialto_protocol::types::command::VenueLimits;
 use rialto_protocol::types::{ClusterKey, Line, Nanos, Position, Standing};
+use rialto_restart::{Restart, Resumed, index_seed, is_late};
 use rialto_runtime::agent::{real_time, steady_time};
 use rialto_runtime::counters::{CounterFile, CounterSet as _};
 use rialto_runtime::log::{info, warn};
@@ -27,18 +28,16 @@ use super::installing::{install, remove_taken};
 use super::peers::Peers;
 use super::{ConsensusNode, KeptControl, ReplicaParts, Role, link};
 use crate::boot::{
-    Booted, Order, TERM_GRACE_MS, books_to, check_place, first_commands, index_seed, is_near,
-    landmarks, open_events, open_kept_events, open_log, say_opened, set_aside,
+    Booted, Order, TERM_GRACE_MS, books_to, check_place, first_commands, is_near, landmarks,
+    open_events, open_kept_events, open_log, say_opened, set_aside,
 };
 use crate::data_loss::LogState;
 use crate::days::{day_after_loss, first_day, used_by_now};
 use crate::durable::{SharedControl, open_control};
 use crate::progress::Progress;
 use crate::rehearsal::rehearse;
-use crate::restart::{Restart, Resumed};
 use crate::retention::Held;
 use crate::unsynced::{is_cache_lost, open_written_again, remove_positions};
-use crate::venue::is_late;
 use crate::{NodeError, Start, exchange, known_limits};
 
 /// Recovers everything. Nothing is sent to other nodes yet.
@@ -66,7 +65,7 @@ pub(crate) fn boot(
         let control = known.as_ref();
         let new_incarnation = start.new_incarnation;
         let evidence = Evidence { control, log_is_empty, cache_lost, new_incarnation, now };
-        life(evidence).map_err(|gone| NodeError::gone(gone, config))
+        life(evidence).map_err(|gone| gone.error(config))
     };
     // For missing files, this error is more precise than that of opening a damaged log.
     life(cache_lost)?;

@@ -90,7 +90,7 @@ pub fn founds(config: &Config, new_incarnation: bool) -> Result<bool, NodeError>
     let (control, now) = (file.state(), real_time());
     let evidence =
         Evidence { control, log_is_empty: true, cache_lost: false, new_incarnation, now };
-    let life = life(evidence).map_err(|gone| NodeError::gone(gone, config))?;
+    let life = life(evidence).map_err(|gone| gone.error(config))?;
     let id = NodeId { host, incarnation: life.incarnation() };
     let mut key = if only_listens() {
         let mut bytes = [0; ClusterKey::BYTES];

@@ -8,12 +8,11 @@ use std::path::Path;
 
 use rialto_config::Config;
 use rialto_event_store::{Reader, Snapshots};
+use rialto_restart::{index_seed, resume};
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::file::{create_directory, sync_directory};
 
 use super::images::{Description, remove};
-use crate::boot::index_seed;
-use crate::restart::resume;
 use crate::{NodeError, known_limits};
 
 /// Directories next to the logs: for an image that is arriving, and for one that is complete.

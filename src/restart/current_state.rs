@@ -3,14 +3,14 @@
 
 use std::convert::Infallible;
 
-use rialto_config::Config;
-use rialto_engine::{ApplyError, Engine};
+use rialto_config::{Config, secrets};
+use rialto_engine::{ApplyError, Engine, IndexSeed};
 use rialto_event_store::{Reader, Snapshots};
 use rialto_protocol::types::{FrameHeader, FrameSink, Line};
 
-use super::boot::index_seed;
-use super::restart::newest_of_use;
-use super::{NodeError, known_limits};
+use super::error::NodeError;
+use super::limits::known_limits;
+use super::resume::newest_of_use;
 
 /// The engine after the last committed command.
 ///
@@ -36,8 +36,19 @@ pub fn current_state(config: &Config) -> Result<Engine, NodeError> {
     Ok(engine)
 }
 
+/// A random seed for the engine's hash tables.
+///
+/// # Errors
+/// The system gives no random bytes.
+pub fn index_seed() -> Result<IndexSeed, NodeError> {
+    let mut bytes = [0; IndexSeed::BYTES];
+    secrets::random(&mut bytes)?;
+    Ok(IndexSeed::new(bytes))
+}
+
 /// Discards events, which the node has already written.
-pub(super) struct Nowhere;
+#[derive(Debug)]
+pub struct Nowhere;
 
 impl FrameSink for Nowhere {
     type Error = Infallible;

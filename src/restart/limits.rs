@@ -5,8 +5,7 @@ use rialto_engine::Engine;
 use rialto_event_store::{Reader, Snapshots, venue_limits};
 use rialto_protocol::types::command::VenueLimits;
 
-use super::NodeError;
-use super::restart::Useless;
+use super::error::{NodeError, Useless};
 
 /// Finds the limits that belong to a command log: in the log itself or, if its first segments were
 /// retired, in `snapshots`. `None` if the log ends before them.
@@ -37,6 +36,7 @@ pub fn known_limits(
 }
 
 /// Whether the first commands of a log were retired.
-pub(super) fn is_late(log: &Reader) -> bool {
+#[must_use]
+pub fn is_late(log: &Reader) -> bool {
     log.beginning().next_sequence > 1
 }

@@ -4,18 +4,14 @@ use std::io;
 use std::net::SocketAddrV4;
 use std::path::PathBuf;
 
-use rialto_config::Config;
 use rialto_consensus::NodeFailure;
 #[cfg(feature = "aeron")]
 use rialto_consensus::aeron::AeronError;
 use rialto_consensus::udp::UdpError;
 use rialto_engine::{CommandError, RecoveryError};
 use rialto_event_store::{ControlError, Reader, SnapshotFileError, Snapshots, StoreError};
-use rialto_protocol::types::Position;
+use rialto_protocol::types::{Position, SnapshotError};
 use rialto_runtime::agent::AgentError;
-
-use super::data_loss::Gone;
-use super::restart::Useless;
 
 /// Why a node does not start, or stopped.
 #[derive(Debug, thiserror::Error)]
@@ -257,10 +253,26 @@ pub enum NodeError {
     Stage(AgentError),
 }
 
+/// Why a snapshot cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[doc(hidden)]
+pub enum Useless {
+    #[error(transparent)]
+    File(#[from] SnapshotFileError),
+    #[error(transparent)]
+    Content(#[from] SnapshotError),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error("its header does not match its content")]
+    Header,
+}
+
+#[doc(hidden)]
 impl NodeError {
     /// The error of a failed stage. An image or a lost quorum also ends the stage, but asks for a
     /// restart.
-    pub(super) fn stage(error: AgentError) -> Self {
+    #[must_use]
+    pub fn stage(error: AgentError) -> Self {
         match error.cause::<NodeFailure>() {
             Some(&NodeFailure::Moved { index }) => Self::Moved { index },
             Some(refounded @ NodeFailure::Refounded { .. }) => {
@@ -271,7 +283,8 @@ impl NodeError {
     }
 
     /// Whether a sync of the command log failed.
-    pub(super) fn is_failed_sync(&self) -> bool {
+    #[must_use]
+    pub fn is_failed_sync(&self) -> bool {
         let store = match self {
             Self::Store(error) => Some(error),
             Self::Stage(error) => match error.cause::<NodeFailure>() {
@@ -283,17 +296,8 @@ impl NodeError {
         matches!(store, Some(StoreError::Unsynced { .. }))
     }
 
-    pub(super) fn gone(gone: Gone, config: &Config) -> Self {
-        let directory = config.logs().directory.clone();
-        match gone {
-            Gone::Log(durable) => Self::LogGone { directory, durable },
-            Gone::Control => {
-                Self::ControlGone { directory, control: config.control().directory.clone() }
-            }
-        }
-    }
-
-    pub(super) fn commands_retired(
+    #[must_use]
+    pub fn commands_retired(
         commands: &Reader,
         snapshots: &Snapshots,
         passed_over: &[(PathBuf, Useless)],
@@ -308,11 +312,13 @@ impl NodeError {
         }
     }
 
-    pub(super) fn front(error: impl std::error::Error + Send + Sync + 'static) -> Self {
+    #[must_use]
+    pub fn front(error: impl std::error::Error + Send + Sync + 'static) -> Self {
         Self::Front(Box::new(error))
     }
 
-    pub(super) fn admin(error: impl std::error::Error + Send + Sync + 'static) -> Self {
+    #[must_use]
+    pub fn admin(error: impl std::error::Error + Send + Sync + 'static) -> Self {
         Self::Admin(Box::new(error))
     }
 }

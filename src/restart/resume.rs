@@ -9,13 +9,12 @@ use std::path::{Path, PathBuf};
 use std::thread::{self, JoinHandle};
 
 use rialto_engine::{Engine, IndexSeed};
-use rialto_event_store::{Reader, SnapshotFileError, SnapshotMark, Snapshots, StoreError};
-use rialto_protocol::types::SnapshotError;
+use rialto_event_store::{Reader, SnapshotFileError, SnapshotMark, Snapshots};
 use rialto_protocol::types::command::VenueLimits;
 use rialto_runtime::log::{info, warn};
 
-use super::NodeError;
-use super::venue::is_late;
+use super::error::{NodeError, Useless};
+use super::limits::is_late;
 
 /// The restored engine, with readers at the position from which the replay continues.
 #[derive(Debug)]
@@ -26,19 +25,6 @@ pub struct Resumed {
     pub commands: Reader,
     /// Positioned before the first event that the engine has not made.
     pub events: Reader,
-}
-
-/// Why a snapshot cannot be used.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum Useless {
-    #[error(transparent)]
-    File(#[from] SnapshotFileError),
-    #[error(transparent)]
-    Content(#[from] SnapshotError),
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    #[error("its header does not match its content")]
-    Header,
 }
 
 /// Restores the newest snapshot in a thread of its own while the node checks its logs, because
@@ -104,7 +90,7 @@ fn is_of(path: &Path, limits: &VenueLimits) -> bool {
 ///
 /// # Errors
 /// The directory of snapshots cannot be read, or [`NodeError::CommandsRetired`].
-pub(super) fn resume(
+pub fn resume(
     snapshots: &Snapshots,
     venue: (&VenueLimits, IndexSeed),
     commands: Reader,
