@@ -24,7 +24,7 @@ const LAYERS: &[&[&str]] = &[
 /// Layers inside crates: a folder, and the only names of its crate that it may import besides
 /// itself.
 const INNER_LAYERS: &[(&str, &[&str])] = &[
-    ("protocol/types", &["events"]),
+    ("protocol/types", &["events", "events_of_version_3"]),
     ("runtime/sys", &["log"]),
     ("runtime/ring", &["log", "sys"]),
     ("runtime/agent", &["log", "sys"]),
@@ -47,10 +47,9 @@ const STAGES: &[(&str, &str)] = &[
 const STRUCTURES: &[&str] = &["matching", "order_manager"];
 
 /// Where `unsafe` may stand, and the files that allow it there.
-const UNSAFE_PLACES: &[&str] = &["src/runtime/sys/", "src/runtime/ring/", "src/net/dpdk/", "dpdk/"];
+const UNSAFE_PLACES: &[&str] = &["src/runtime/sys/", "src/net/dpdk/", "dpdk/"];
 const UNSAFE_OPENED_IN: &[&str] = &[
     "src/runtime/sys/mod.rs",
-    "src/runtime/ring/mod.rs",
     "src/net/dpdk/mod.rs",
     "dpdk/src/lib.rs",
 ];
@@ -152,6 +151,62 @@ fn no_service_links_the_harness_the_lab_or_the_command_line() {
         let used = dependencies(&format!("src/services/{service}")).into_iter();
         let used = used.filter(|used| ["rialto", "site", "lab", "cli"].contains(&used.as_str()));
         broken.extend(used.map(|used| format!("{service} links {used}")));
+    }
+    assert_none(&broken);
+}
+
+#[test]
+fn no_service_but_that_of_backups_and_restores_links_the_node() {
+    let mut broken = Vec::new();
+    for entry in fs::read_dir(root().join("src/services")).unwrap() {
+        let service = entry.unwrap().file_name().into_string().unwrap();
+        // The layers keep all other crates that a service may link from linking it.
+        let used = dependencies(&format!("src/services/{service}"));
+        broken.extend((used.contains("node") && service != "venue").then_some(service));
+    }
+    assert_none(&broken);
+}
+
+#[test]
+fn services_reach_their_node_only_through_the_control_plane() {
+    const OLD_WAYS: &[(&str, &str)] = &[
+        ("\"replica.leads\"", "ControlPlane::role"),
+        ("\"replica.leader\"", "ControlPlane::role"),
+        ("LogTail::open", "ControlPlane::events or logs"),
+        ("Registry::read", "ControlPlane::rows"),
+        ("Grant::from_environment", "ControlPlane::companion"),
+        ("signal_hook", "signals"),
+    ];
+    let mut broken = Vec::new();
+    for file in production_files(&["src/services"]) {
+        let used = OLD_WAYS.iter().filter(|(old, _)| file.text.contains(old));
+        broken.extend(used.map(|(old, new)| format!("{}: {old}; use {new}", file.path)));
+    }
+    assert_none(&broken);
+}
+
+/// The released enums read a new kind as another one, and a wildcard would skip it.
+#[test]
+fn a_new_kind_of_event_breaks_the_build_of_every_reader() {
+    let mut broken = Vec::new();
+    // Workloads read only the answers to their own orders.
+    for file in production_files(&["src"]).filter(|file| !file.path.contains("/workloads/")) {
+        for name in ["Event", "AnyEvent"] {
+            let parsed = file.imports(name).into_iter().filter(|(_, item)| item == "parse");
+            broken.extend(parsed.map(|(line, _)| format!("{}:{line}: use LogEvent", file.path)));
+        }
+        // The indentations of the arms of the open matches on events.
+        let mut arms = BTreeSet::new();
+        for (index, line) in file.code.lines().enumerate() {
+            let Some(depth) = line.find(|c| c != ' ') else { continue };
+            arms.retain(|arm| *arm <= depth);
+            let arm = line[depth..].trim_start_matches("Ok(");
+            if arm.starts_with("LogEvent::") {
+                arms.insert(depth);
+            } else if (arm.starts_with("_ =>") || arm.starts_with("_) ")) && arms.contains(&depth) {
+                broken.push(format!("{}:{}: a wildcard for events", file.path, index + 1));
+            }
+        }
     }
     assert_none(&broken);
 }
@@ -306,7 +361,7 @@ impl RustFile {
 
     fn production_file(&self) -> Self {
         let code = self.production().to_owned();
-        Self { path: self.path.clone(), text: String::new(), code }
+        Self { path: self.path.clone(), text: self.text[..code.len()].to_owned(), code }
     }
 
     /// The identifiers and keywords of the code, each with its line.
@@ -447,6 +502,14 @@ fn rust_files(folders: &[&str]) -> Vec<RustFile> {
         .collect();
     assert!(!files.is_empty(), "no Rust file in {folders:?}");
     files
+}
+
+/// The files in `folders`, without tests.
+fn production_files(folders: &[&str]) -> impl Iterator<Item = RustFile> {
+    let files = rust_files(folders);
+    let tests: Vec<_> = files.iter().flat_map(RustFile::test_modules).collect();
+    let is_test = move |file: &RustFile| file.belongs_to(&tests) || file.path.contains("/tests/");
+    files.into_iter().filter(move |file| !is_test(file)).map(|file| file.production_file())
 }
 
 /// Every file under `folder`, as paths from the root; none if the folder does not exist.

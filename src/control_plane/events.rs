@@ -142,3 +142,83 @@ impl<P: Projection> Events<P> {
         self.open.as_ref()?.0.log_time()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::path::Path;
+
+    use rialto_event_store::{LogKind, Options, Stall, Writer};
+    use rialto_protocol::types::event::{DayStarted, EventHeader, TimePassed};
+    use rialto_protocol::types::{Cause, FrameKind, Position, Record};
+    use zerocopy::FromZeros as _;
+
+    use super::*;
+    use crate::registry::Grant;
+
+    const SEGMENT_BYTES: u64 = 1 << 20;
+
+    #[derive(Default)]
+    struct Dates(Vec<u32>);
+
+    impl Projection for Dates {
+        fn apply(&mut self, event: &LogEvent<'_>, _: Nanos) {
+            if let LogEvent::DayStarted(day) = event {
+                self.0.push(day.date);
+            }
+        }
+    }
+
+    /// The event log of a node, beside a command log without a writer.
+    fn open(logs: &Path) -> Writer {
+        let open = |name, kind| Writer::open(&logs.join(name), Options::new(kind, SEGMENT_BYTES));
+        open("commands", LogKind::Commands).unwrap();
+        open("events", LogKind::Events).unwrap().0
+    }
+
+    fn commit(log: &mut Writer, record: &impl Record, count: u16) {
+        let (mut chain, payload) = (*log.chain(), record.lines().repeat(count.into()));
+        let cause = Cause { index: chain.index + 1, term: 1, time: Nanos(chain.index + 1) };
+        log.append(&chain.seal(FrameKind::Normal, cause, count, &payload), &payload).unwrap();
+        log.commit(chain.end);
+    }
+
+    fn start_day(log: &mut Writer, date: u32) {
+        let header = EventHeader::new::<DayStarted>();
+        commit(log, &DayStarted { header, date, ..DayStarted::new_zeroed() }, 1);
+    }
+
+    #[test]
+    fn a_reader_begins_again_after_retention_and_after_a_replacement() {
+        let scratch = tempfile::tempdir().unwrap();
+        let logs = scratch.path().join("logs");
+        let mut events = Events::<Dates>::new(logs.clone(), Registry::new(Grant::none()));
+        assert_eq!(events.poll(), Err(RegistryError::NoLog(logs.clone())));
+        let mut seen = || {
+            assert_eq!(events.poll(), Ok(TailState::Stalled(Stall::NoWriter)));
+            (events.openings(), events.projection.0.clone())
+        };
+        let mut log = open(&logs);
+        start_day(&mut log, 1);
+        start_day(&mut log, 2);
+        assert_eq!(seen(), (1, vec![2]));
+        start_day(&mut log, 3);
+        assert_eq!(seen(), (1, vec![2, 3]));
+
+        let time =
+            TimePassed { header: EventHeader::new::<TimePassed>(), ..TimePassed::new_zeroed() };
+        log.retirement().below(Position(2 * SEGMENT_BYTES));
+        while log.chain().end.0 < 2 * SEGMENT_BYTES || logs.join("events/00000001.seg").exists() {
+            assert!(log.chain().end.0 < 1_000 * SEGMENT_BYTES, "no segment was removed");
+            commit(&mut log, &time, 1_000);
+        }
+        start_day(&mut log, 4);
+        assert_eq!(seen(), (2, vec![4]));
+
+        drop(log);
+        fs::remove_dir_all(&logs).unwrap();
+        start_day(&mut open(&logs), 5);
+        let replaced = || Ok::<_, ()>(Some(seen()).filter(|(openings, _)| *openings > 2));
+        assert_eq!(within(Duration::from_mins(1), replaced), Ok(Some((3, vec![5]))));
+    }
+}

@@ -3,13 +3,14 @@
 //! The main thread watches their links and reads their counters, because the driver of a network
 //! card takes longer for that than an order may wait.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use rialto_config::{Config, Dpdk};
 use rialto_net::dpdk::DpdkError;
 use rialto_net::{DpdkDevice, PortCounters, PortSettings, Ports};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::CounterFile;
+use rialto_runtime::sync::lock;
 
 use super::capture::Capturing;
 
@@ -27,10 +28,6 @@ pub(super) struct Devices {
 static IDLE: Mutex<Option<DpdkDevice>> = Mutex::new(None);
 /// The counters of that port, until the node watches them.
 static UNWATCHED: Mutex<Option<PortCounters>> = Mutex::new(None);
-
-fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 /// The port for the messages between the nodes, if there is one.
 fn cluster_port(config: &Config) -> Option<&Dpdk> {

@@ -71,6 +71,7 @@ mod raw;
 mod recovery;
 mod released;
 mod replay;
+mod requests;
 mod resumed;
 mod retention;
 mod retired;

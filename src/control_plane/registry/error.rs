@@ -7,7 +7,7 @@ use rialto_config::ConfigError;
 use rialto_event_store::StoreError;
 use rialto_protocol::types::{KeyId, Table};
 
-use super::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
+use super::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 
 /// Why a row cannot be read or written. After every error but [`RegistryError::Unknown`], a write
 /// has changed nothing.
@@ -92,9 +92,6 @@ pub enum RegistryError {
     /// No node has opened the logs since the machine's boot.
     #[error("no node has run with the logs in {} since this machine started", .0.display())]
     NoLog(PathBuf),
-    /// Other logs have taken the place of those that were followed.
-    #[error("the logs were replaced by an image or a restore; start the program again")]
-    Replaced,
     /// The log of this host does not have a write yet.
     #[error("the log of this host is behind the leader's; see `rialto cluster status`")]
     Behind,

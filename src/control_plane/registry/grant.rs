@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{env, fmt, fs, thread};
 
@@ -17,11 +17,12 @@ use rialto_config::secrets::{KeyFile, write_private};
 use rialto_protocol::types::{ClusterKey, KeyId, OwnPort, PortName, PortSecret, SessionId, Table};
 use rialto_protocol::wire::soup::LoginReject;
 use rialto_runtime::log::warn;
+use rialto_runtime::sync::lock;
 use rialto_runtime::sys::file::create_directory;
+use ring::rand::{SystemRandom, generate};
 use serde::{Deserialize, Serialize};
 
 use super::RegistryError;
-use super::seal::random;
 
 /// The environment variable in which the node gives a companion the path of its grant.
 pub const GRANT_VARIABLE: &str = "RIALTO_GRANT";
@@ -321,7 +322,7 @@ impl Grant {
     /// The present contents. If the source has become unreadable, the earlier ones stay.
     fn contents(&self) -> Arc<Contents> {
         let Shared { source, current } = &*self.0;
-        let mut current = current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = lock(current);
         let stamp = source.stamp();
         if std::mem::replace(&mut current.0, stamp) != stamp {
             match source.read() {
@@ -337,6 +338,11 @@ impl fmt::Debug for Grant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Grant(..)")
     }
+}
+
+/// Random bytes from the kernel, by a system call: a confined program may not open its devices.
+pub(crate) fn random<const N: usize>() -> [u8; N] {
+    generate(&SystemRandom::new()).expect("Linux provides random bytes").expose()
 }
 
 /// Ten letters and digits, as in a generated secret.

@@ -13,6 +13,7 @@ pub mod rotation;
 
 mod error;
 mod grant;
+mod limits;
 mod read;
 mod rows;
 mod seal;
@@ -23,9 +24,10 @@ mod writer;
 
 pub use error::RegistryError;
 pub use grant::{GRANT_VARIABLE, Grant, Role, renew_grants, write_grant};
+pub use limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 pub(crate) use read::{read_on, seek_last_day};
 pub use rialto_protocol::types::{TRANSFERS_BLOCKED, Table};
 pub use rotation::check_key;
 pub use rows::{Change, ChangeKind, Registry, Row, all_tables};
-pub use write::{Expect, KEY_BYTES_MAX, VALUE_BYTES_MAX, Write};
+pub use write::{Expect, Write};
 pub use writer::Writer;

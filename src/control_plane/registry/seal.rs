@@ -5,8 +5,8 @@
 
 use rialto_protocol::types::{KeyId, Table};
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
-use ring::rand::{SystemRandom, generate};
 
+use super::grant::random;
 use super::{Grant, RegistryError};
 
 /// The bytes that the log gets for a value.
@@ -51,11 +51,6 @@ pub(crate) fn open(
 /// The cluster key that a sealed value names.
 pub(crate) fn key_of(sealed: &[u8]) -> Option<KeyId> {
     sealed.first_chunk().copied().map(KeyId)
-}
-
-/// Random bytes from the kernel, by a system call: a confined program may not open its devices.
-pub(crate) fn random<const N: usize>() -> [u8; N] {
-    generate(&SystemRandom::new()).expect("Linux provides random bytes").expose()
 }
 
 fn cipher(secret: &[u8; 32]) -> LessSafeKey {

@@ -6,13 +6,9 @@ use rialto_protocol::types::command::Put;
 use rialto_protocol::types::{Line, PutAction, Record, Table};
 use serde::Serialize;
 
+use super::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use super::seal::seal;
 use super::{Grant, RegistryError};
-
-/// The longest key of a row, in bytes.
-pub const KEY_BYTES_MAX: usize = 255;
-/// The longest value, in bytes of JSON.
-pub const VALUE_BYTES_MAX: usize = 60_000;
 
 /// The condition of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -14,7 +14,7 @@ use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{Line, RECORD_LINES_MAX, Refusal};
 use zerocopy::IntoBytes as _;
 
-use super::seal::random;
+use super::grant::random;
 use super::{Grant, RegistryError, Write};
 
 const PATIENCE: Duration = Duration::from_secs(10);

@@ -106,8 +106,8 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Stops a venue's API server and FIX gateway. While the node still leads, they can finish their
-    /// clients' requests and commit their last writes.
+    /// Stops a venue's API server and FIX gateway. While the node still leads, they can finish
+    /// their clients' requests and commit their last writes.
     pub fn stop_gateways(&mut self) {
         if self.starter.is_some() {
             self.stop(|program| matches!(program, Program::Api | Program::Fix));

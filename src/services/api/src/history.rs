@@ -2,7 +2,7 @@
 //! executions and trades.
 
 use std::ops::Range;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
@@ -10,6 +10,7 @@ use axum::http::StatusCode;
 use rialto_event_store::{Cursor, Place, Reader};
 use rialto_protocol::types::{AccountId, InstrumentId, Nanos};
 use rialto_reporter::{Location, Past, Record, ReportError, Reports};
+use rialto_runtime::sync::lock;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
@@ -173,7 +174,7 @@ fn is_of_log(
     foreign: &Mutex<Option<Cursor>>,
 ) -> Result<bool, ReportError> {
     let Some(cursor) = cursor else { return Ok(true) };
-    let foreign = || foreign.lock().unwrap_or_else(PoisonError::into_inner);
+    let foreign = || lock(foreign);
     let was_foreign = *foreign() == Some(cursor);
     let mut place = cursor.find(log)?;
     for _ in 0..CATCH_UP.0 {

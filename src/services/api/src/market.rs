@@ -20,6 +20,7 @@ use rialto_market_data::views::{
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{InstrumentId, Nanos, PortName, Symbol};
 use rialto_runtime::agent::real_time;
+use rialto_runtime::sync::lock;
 
 use crate::error::ApiError;
 use crate::pending::Pending;
@@ -279,14 +280,14 @@ impl Market {
 
     /// The requests that wait for an answer from the log.
     pub(crate) fn pending(&self) -> MutexGuard<'_, Pending> {
-        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.pending)
     }
 
     /// Follows the log until [`Market::stop`] or until the log is replaced, and passes account
     /// changes to `publish`.
     pub(crate) fn follow(&self, publish: impl Fn(&[Change], &State)) -> Result<(), ViewError> {
         let _set_once = self.follower.set(thread::current());
-        let mut tail = self.tail.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tail = lock(&self.tail);
         let mut lacked_day = false;
         while !self.stop.load(Ordering::Relaxed) {
             let stepped = self.step(&publish);

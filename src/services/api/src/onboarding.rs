@@ -1,12 +1,13 @@
 //! The store of KYC onboarding applications, and their rate limits.
 
 use std::net::{IpAddr, Ipv4Addr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use axum::http::StatusCode;
 use rialto_broker::failure::Failure;
 use rialto_reporter::{Location, People, ReportError, SealKey};
+use rialto_runtime::sync::lock;
 use tokio::time::timeout;
 
 use crate::error::ApiError;
@@ -63,13 +64,13 @@ impl ApplicationStore {
 
     /// The public key that encrypts applications.
     pub(crate) fn key(&self) -> Result<SealKey, ApiError> {
-        let venues = || self.venues_key.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let venues = || lock(&self.venues_key).clone();
         let key = self.own_key.clone().or_else(venues);
         key.ok_or_else(|| unavailable("the desk has not made the key for applications yet"))
     }
 
     pub(crate) fn set_venues_key(&self, key: Option<SealKey>) {
-        *self.venues_key.lock().unwrap_or_else(PoisonError::into_inner) = key;
+        *lock(&self.venues_key) = key;
     }
 
     /// Applies both rate limits to an application from this address.

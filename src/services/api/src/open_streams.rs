@@ -3,7 +3,9 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use rialto_runtime::sync::lock;
 
 use crate::hub::{Ending, Outbox};
 use crate::keys::{Denial, Grantor, Keys};
@@ -73,7 +75,7 @@ impl OpenStreams {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<usize, Stream>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 

@@ -2,11 +2,12 @@
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use rialto_net::Rate;
 use rialto_protocol::types::{AccountId, Nanos};
+use rialto_runtime::sync::lock;
 
 /// The state of a client's bucket, as the `RateLimit-*` headers report it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,7 +104,7 @@ impl RateLimiter {
     pub(crate) fn take(&self, payer: impl Into<Payer>, now: Instant) -> Option<Quota> {
         let (rate, limit) = (self.rate?, self.burst);
         let now = self.clock(now);
-        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buckets = lock(&self.buckets);
         let bucket = buckets.of(payer.into(), now);
         let is_granted = rate.take(bucket, now);
         let used = u32::try_from(rate.used(*bucket, now)).unwrap_or(limit);
@@ -120,7 +121,7 @@ impl RateLimiter {
         }
         let (now, burst) = (self.clock(now), u64::from(self.burst));
         let interval = 2 * Nanos::SECOND.0 / burst;
-        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buckets = lock(&self.buckets);
         let bucket = buckets.of(payer.into(), now);
         *bucket = (*bucket).max(now).after(Nanos(interval * count));
         Duration::from_nanos(bucket.since(now).0.saturating_sub(interval * burst))

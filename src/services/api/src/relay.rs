@@ -5,7 +5,7 @@
 //! which this server vouches for the client's address.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use axum::body::{Body, Bytes, to_bytes};
@@ -18,6 +18,7 @@ use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use rialto_control_plane::registry::Grant;
+use rialto_runtime::sync::lock;
 use rialto_text::hex;
 use sha2::Sha256;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, copy, split};
@@ -191,7 +192,7 @@ impl Relay {
     }
 
     fn take_idle(&self) -> Option<SendRequest<Body>> {
-        let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut idle = lock(&self.idle);
         idle.retain(|(since, connection)| since.elapsed() < IDLE_MAX && connection.is_ready());
         idle.pop().map(|(_, connection)| connection)
     }
@@ -201,7 +202,7 @@ impl Relay {
         let idle = Arc::clone(&self.idle);
         tokio::spawn(async move {
             if connection.ready().await.is_ok() {
-                let mut idle = idle.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut idle = lock(&idle);
                 if idle.len() < IDLE_CONNECTIONS_MAX {
                     idle.push((Instant::now(), connection));
                 }

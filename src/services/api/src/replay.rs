@@ -1,7 +1,8 @@
 //! Replay protection: a signature is accepted once. All times are Unix milliseconds.
 
+use rialto_runtime::sync::lock;
 use std::collections::{BTreeMap, HashSet};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 /// The longest validity of a signature after its timestamp. `X-RECV-WINDOW` is not signed, so every
 /// signature is remembered this long.
@@ -46,7 +47,7 @@ impl ReplayCache {
 
     /// Records a signature with the timestamp `time`.
     pub(crate) fn record(&self, signature: &[u8; 32], time: u64, now: u64) -> Use {
-        let mut used = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut used = lock(&self.0);
         let Used { by_second, count, count_max, horizon } = &mut *used;
         while let Some(oldest) = by_second.first_entry() {
             let end = (oldest.key() + 1) * SECOND;

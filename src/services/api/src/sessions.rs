@@ -2,12 +2,13 @@
 //! rights of its own: each names the key that it came from.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use axum::http::HeaderMap;
 use axum::http::header::COOKIE;
 use rialto_broker::failure::Failure;
+use rialto_runtime::sync::lock;
 
 use crate::keys::{Caller, Grantor, random_hex};
 
@@ -62,13 +63,13 @@ impl Sessions {
     /// Ends the session of a request.
     pub(crate) fn sign_out(&self, headers: &HeaderMap) {
         if let Some(session) = cookie(headers) {
-            self.lock().remove(session);
+            lock(&self.grants).remove(session);
         }
     }
 
     /// Ends all sessions.
     pub(crate) fn sign_out_all(&self) {
-        self.lock().retain(|_, grant| grant.kind != Kind::Session);
+        lock(&self.grants).retain(|_, grant| grant.kind != Kind::Session);
     }
 
     /// The grantor of the request's session cookie.
@@ -78,18 +79,18 @@ impl Sessions {
 
     /// The grantor of a session that has not ended.
     pub(crate) fn grantor(&self, session: &str) -> Option<Grantor> {
-        let grants = self.lock();
+        let grants = lock(&self.grants);
         let grant = grants.get(session).filter(|grant| grant.kind == Kind::Session)?;
         (grant.expiry > Instant::now()).then(|| grant.grantor.clone())
     }
 
     /// The grantor of a token, which stays unused.
     pub(crate) fn issuer(&self, token: &str) -> Option<Grantor> {
-        self.lock().get(token).map(|grant| grant.grantor.clone())
+        lock(&self.grants).get(token).map(|grant| grant.grantor.clone())
     }
 
     fn redeem(&self, token: &str) -> Option<Grantor> {
-        let mut grants = self.lock();
+        let mut grants = lock(&self.grants);
         grants.get(token).filter(|grant| grant.kind == Kind::Token)?;
         let grant = grants.remove(token)?;
         (grant.expiry > Instant::now()).then_some(grant.grantor)
@@ -98,7 +99,7 @@ impl Sessions {
     fn issue(&self, grantor: Grantor, kind: Kind, lifetime: Duration) -> Result<String, Failure> {
         let name = random_hex(TOKEN_BYTES)?;
         let now = Instant::now();
-        let mut grants = self.lock();
+        let mut grants = lock(&self.grants);
         grants.retain(|_, grant| grant.expiry > now);
         let is_sibling =
             |grant: &Grant| grant.kind == kind && grant.grantor.account() == grantor.account();
@@ -110,10 +111,6 @@ impl Sessions {
         }
         grants.insert(name.clone(), Grant { grantor, kind, expiry: now + lifetime });
         Ok(name)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, Grant>> {
-        self.grants.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

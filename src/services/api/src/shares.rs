@@ -2,13 +2,14 @@
 //! a whole. So an account may use only a part of each such limit.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Instant;
 
 use axum::http::StatusCode;
 use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::event::{LogEvent, PortDefined};
 use rialto_protocol::types::{AccountId, FirmCode, PortName, RiskKey, Symbol};
+use rialto_runtime::sync::lock;
 
 use crate::error::ApiError;
 
@@ -161,7 +162,7 @@ impl Shares {
     }
 
     fn lock(&self) -> MutexGuard<'_, Usage> {
-        self.usage.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.usage)
     }
 }
 

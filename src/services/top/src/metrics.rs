@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use prometheus_client::collector::Collector;
 pub use prometheus_client::encoding::prometheus_text::CONTENT_TYPE;
@@ -12,6 +12,7 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 use rialto_runtime::counters::{Kind, LoggedError, Meaning, Meanings};
+use rialto_runtime::sync::lock;
 
 use crate::market::{Activity, Market, Session, State, Traffic};
 use crate::reading::Reading;
@@ -169,7 +170,7 @@ struct FamilyCollector(Mutex<Families>);
 
 impl Collector for FamilyCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
-        let families = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let families = lock(&self.0);
         for (name, Family { help, kind, values }) in &families.0 {
             let metric_type = match kind {
                 Kind::Rises => ConstCounter::new(0_u64).metric_type(),

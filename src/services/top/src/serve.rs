@@ -6,7 +6,7 @@ use std::io::{self, Write as _};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use http_body_util::Full;
@@ -21,6 +21,7 @@ use rialto_config::{Config, ConfigError};
 use rialto_control_plane::signals;
 use rialto_net::ipv4::Ipv4Network;
 use rialto_runtime::counters::{Meanings, logged_errors};
+use rialto_runtime::sync::lock;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Builder;
 use tokio::sync::Semaphore;
@@ -181,7 +182,7 @@ async fn serve_connection(stream: TcpStream, peer: SocketAddr, exporter: Arc<Exp
 
 impl Exporter {
     fn watcher(&self) -> MutexGuard<'_, Watcher> {
-        self.watcher.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.watcher)
     }
 
     fn is_allowed(&self, address: IpAddr) -> bool {

@@ -1,9 +1,10 @@
 //! The `host` channel: the results of `rialto hw check`.
 
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::{env, io};
 
+use rialto_runtime::sync::lock;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -37,7 +38,7 @@ impl Default for Checks {
 
 impl Checks {
     pub(super) fn get(&self) -> Value {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.0).clone()
     }
 
     /// Runs the checks, which takes several seconds on a large host.
@@ -47,7 +48,7 @@ impl Checks {
         let output = command.args(["check", "--format", "json"]).stdin(Stdio::null()).output()?;
         let Report { checks } = serde_json::from_slice(&output.stdout)?;
         let rows = checks.into_iter().map(row).collect();
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = rows;
+        *lock(&self.0) = rows;
         Ok(())
     }
 }

@@ -16,7 +16,7 @@ mod tickers;
 mod topic;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use axum::extract::ws::Utf8Bytes;
 use book::Levels;
@@ -27,6 +27,7 @@ pub(crate) use outbox::{Next, Outbox};
 use rialto_broker::ledger::Change;
 use rialto_market_data::views::Instrument;
 use rialto_protocol::types::{AccountId, InstrumentId, Nanos, SessionId, Symbol};
+use rialto_runtime::sync::lock;
 use serde_json::{Value, json};
 pub(crate) use stats::Counters;
 use tape::{Candles, Tape};
@@ -118,7 +119,7 @@ impl Hub {
         outbox: &Arc<Outbox>,
         state: &State,
     ) -> Utf8Bytes {
-        let mut subscriptions = self.lock();
+        let mut subscriptions = lock(&self.subscriptions);
         if subscriptions.by_topic.get(&topic).is_some_and(|old| old.end_if_renamed(topic, state)) {
             subscriptions.by_topic.remove(&topic);
         }
@@ -145,7 +146,7 @@ impl Hub {
 
     /// Ends the outbox's subscription to a topic, and drops its queued messages.
     pub(crate) fn unsubscribe(&self, topic: Topic, outbox: &Arc<Outbox>) {
-        let mut subscriptions = self.lock();
+        let mut subscriptions = lock(&self.subscriptions);
         if let Some(subscription) = subscriptions.by_topic.get_mut(&topic) {
             subscription.subscribers.remove(&outbox.id());
             // All tickers are costly to compute, so they stay until the next second: otherwise one
@@ -164,7 +165,7 @@ impl Hub {
         if is_second {
             self.counters.sample(state);
         }
-        let mut subscriptions = self.lock();
+        let mut subscriptions = lock(&self.subscriptions);
         let session = state.view().day().map(|day| day.session);
         let is_new_day = subscriptions.session != session;
         let first_of_day = subscriptions.first_of_day(state);
@@ -189,7 +190,7 @@ impl Hub {
 
     /// Publishes account changes to their subscribers.
     pub(crate) fn publish_accounts(&self, changes: &[Change], state: &State) {
-        let mut subscriptions = self.lock();
+        let mut subscriptions = lock(&self.subscriptions);
         let first_of_day = subscriptions.first_of_day(state);
         let by_topic = &mut subscriptions.by_topic;
         if changes.contains(&Change::Day) {
@@ -209,10 +210,6 @@ impl Hub {
                 }
             }
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Subscriptions> {
-        self.subscriptions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -6,9 +6,10 @@
 //! is bounded for each topic, however many clients are slow.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use axum::extract::ws::Utf8Bytes;
+use rialto_runtime::sync::lock;
 use tokio::sync::Notify;
 
 use super::ending::Ending;
@@ -127,7 +128,7 @@ impl Outbox {
     }
 
     fn lock(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.queue)
     }
 }
 

@@ -3,13 +3,14 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::path::PathBuf;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Instant;
 
 use rialto_broker::ledger::Totals;
 use rialto_control_plane::Role;
 use rialto_runtime::agent::{STAGES, real_time};
 use rialto_runtime::counters::{CounterReader, sums};
+use rialto_runtime::sync::lock;
 use serde_json::{Value, json};
 
 use crate::market::State;
@@ -59,7 +60,7 @@ impl Counters {
 
     /// The latest sample.
     pub(super) fn snapshot(&self) -> Value {
-        self.lock().snapshot.clone()
+        lock(&self.last).snapshot.clone()
     }
 
     /// Samples the counters. If the counters file is missing, the previous sample stays.
@@ -77,7 +78,7 @@ impl Counters {
             ["messages_in", "messages_out"]
         };
         let frames = names.map(|name| values.order_entry(name));
-        let mut last = self.lock();
+        let mut last = lock(&self.last);
         let nanos = last.at.map_or(u128::MAX, |at| now.duration_since(at).as_nanos().max(1));
         let rate = |count: u64, before: u64| {
             let increase = u128::from(count.saturating_sub(before)) * 1_000_000_000;
@@ -109,10 +110,6 @@ impl Counters {
             },
         });
         (last.at, last.totals, last.frames) = (Some(now), totals, frames);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Sample> {
-        self.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,9 +1,10 @@
 //! Limits the connections that are not authenticated yet. The addresses of the venue's hosts have
 //! places of their own, so a flood from other addresses does not cut the hosts off.
 
+use rialto_runtime::sync::lock;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 /// The limit for the address of each host, for each other address, and for all other addresses.
 pub(super) const HOST_MAX: usize = 128;
@@ -46,7 +47,7 @@ impl Admission {
     }
 
     fn lock(&self) -> MutexGuard<'_, Open> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 

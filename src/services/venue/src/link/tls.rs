@@ -4,8 +4,9 @@
 //! and accepts every key of its ring, so hosts that differ during a rotation still connect.
 
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
+use rialto_runtime::sync::lock;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{AlwaysResolvesClientRawPublicKeys, Resumption};
 use rustls::crypto::{WebPkiSupportedAlgorithms, ring, verify_tls13_signature_with_raw_key};
@@ -53,7 +54,7 @@ impl Tls {
 
     fn sides(&self) -> io::Result<Sides> {
         let seeds = (self.seeds)();
-        let mut built = self.built.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut built = lock(&self.built);
         if let Some((_, sides)) = built.as_ref().filter(|(known, _)| *known == seeds) {
             return Ok(sides.clone());
         }
