@@ -55,17 +55,19 @@ impl CommandIds {
 
     /// Moves to the last segment that begins before this time, or to the beginning of the log.
     fn seek_segment(&mut self, time: Nanos) -> Result<(), StoreError> {
-        let (log, mut start) = (&mut self.commands, None);
-        loop {
-            let mut last = start.unwrap_or_else(|| log.committed());
-            last.0 = last.0.saturating_sub(1);
-            let first = log.segment_start(last).max(log.beginning().end);
-            log.seek(first)?;
-            let is_earlier = log.next_frame()?.is_some_and(|frame| frame.header.time < time);
-            if is_earlier || start.is_some_and(|start| first >= start) {
-                return log.seek(first);
+        let mut start = None;
+        self.commands.despite_retention(|log| {
+            loop {
+                let mut last = start.unwrap_or_else(|| log.committed());
+                last.0 = last.0.saturating_sub(1);
+                let first = log.segment_start(last).max(log.beginning().end);
+                log.seek(first)?;
+                let is_earlier = log.next_frame()?.is_some_and(|frame| frame.header.time < time);
+                if is_earlier || start.is_some_and(|start| first >= start) {
+                    return log.seek(first);
+                }
+                start = Some(first);
             }
-            start = Some(first);
-        }
+        })
     }
 }

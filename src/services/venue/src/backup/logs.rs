@@ -70,7 +70,9 @@ fn check(log: &mut Reader, end: Position) -> Result<(), StoreError> {
         match log.next_frame() {
             Ok(Some(_)) => {}
             Ok(None) => break,
-            Err(StoreError::Retired { sequence, .. }) => log.seek_to_sequence(sequence)?,
+            Err(StoreError::Retired { .. }) => {
+                log.despite_retention(|log| log.seek(log.beginning().end))?;
+            }
             Err(error) => return Err(error),
         }
     }
