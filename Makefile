@@ -61,7 +61,6 @@ bench: setup-bench ## build, then the benchmarks for a short time, in some ten m
 	@$(RIALTO) bench all --quick
 
 check: ## in minutes: format, lints, unit tests of what changed, golden stories, structure
-	@hwconfig/setup.sh check
 	@.ci/check.sh
 
 test: ## everything that a change must pass

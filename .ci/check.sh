@@ -13,7 +13,19 @@ package_of() {
     sed -n '/^name = /{s/name = "\(.*\)"/\1/p;q}' "$folder/Cargo.toml"
 }
 
-changed=$(git diff --name-only "$since" -- src benches; git ls-files --others --exclude-standard src benches)
+changed_in() { git diff --name-only "$since" -- "$@" && git ls-files --others --exclude-standard "$@"; }
+
+# Whether a changed source is about Aeron, or its driver is compiled already: then the build without it
+# would be a second one.
+with_aeron() {
+    local file
+    for file in $(changed_in '*.rs' '*Cargo.toml'); do
+        if [[ $file == *aeron* ]] || grep -qsE '"aeron"|rusteron' "$file"; then return; fi
+    done
+    compgen -G "${CARGO_TARGET_DIR:-target}/debug/deps/librusteron_media_driver-*" >/dev/null
+}
+
+changed=$(changed_in src benches)
 tests='binary(=architecture) | binary(=documents) | (package(=rialto-engine) & test(golden))'
 targets=(--lib --test architecture --test documents)
 # Only these programs have unit tests of their own.
@@ -23,5 +35,11 @@ for package in $(for file in $changed; do package_of "$file"; done | sort -u); d
     [[ $package == rialto-peers ]] || tests+=" | package(=$package)"
 done
 
+if with_aeron; then
+    step "set-up" hwconfig/setup.sh check aeron
+else
+    step "set-up" hwconfig/setup.sh check
+    ALL=(--workspace --locked)
+fi
 lint
 step "tests: $tests" cargo nextest run "${ALL[@]}" "${targets[@]}" --filterset "$tests"

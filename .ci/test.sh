@@ -3,7 +3,7 @@
 # shellcheck source=.ci/steps.sh
 source "$(dirname "$0")/steps.sh"
 
-step "set-up of the tools" hwconfig/setup.sh check
+step "set-up of the tools" hwconfig/setup.sh check aeron
 # It waits for downloads and compiles QuickFIX on one core, so it runs beside the compiler.
 hwconfig/setup.sh test &
 third_parties=$!

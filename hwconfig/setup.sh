@@ -3,17 +3,20 @@
 # argument `aeron`, able to build it with Aeron; with `bench`, able to run every benchmark; with `check`,
 # able to lint it and run unit tests; with `test`, able to test it too: programs of others that speak the
 # same protocols; with `long`, able to run `make test-long`.
-# Changes nothing that is there already; says what it does on stderr. Called by the Makefile.
+# Several arguments add up. `install PACKAGE...` is the part that needs root.
+# Says on stderr what it will install. Called by the Makefile.
 set -eu
 
-PACKAGES="ca-certificates git make build-essential pkg-config libclang-dev libdpdk-dev uuid-dev
-libbsd-dev iproute2 ethtool"
+PACKAGES="ca-certificates make gcc libc6-dev pkg-config libclang-dev libdpdk-dev"
+AERON_PACKAGES="g++ uuid-dev libbsd-dev"
 # The same on Red Hat Enterprise Linux, its relatives and Fedora.
 DNF_PACKAGES="git make gcc pkgconf-pkg-config clang-devel dpdk-devel iproute ethtool"
 # A command and the package that brings it. Node.js and npm often come from elsewhere than Debian.
+RUN_COMMANDS="ip:iproute2 ethtool:ethtool"
 BENCH_COMMANDS="wrk:wrk"
-TEST_COMMANDS="tshark:tshark node:nodejs npm:npm python3:python3 chromium:chromium
-systemd-analyze:systemd valgrind:valgrind shellcheck:shellcheck openssl:openssl curl:curl strace:strace"
+CHECK_COMMANDS="git:git shellcheck:shellcheck"
+TEST_COMMANDS="tshark:tshark node:nodejs npm:npm chromium:chromium
+systemd-analyze:systemd valgrind:valgrind openssl:openssl curl:curl strace:strace"
 GUEST_COMMANDS="modprobe:kmod mkfs.ext4:e2fsprogs udevadm:udev"
 # Where linters and commands of cargo are put that the system lacks.
 TOOLS=$(dirname "$0")/../target/tools
@@ -36,6 +39,8 @@ stop() { say "$@"; exit 1; }
 # A line of its own without our name before it: one to copy.
 stop_for() { printf '\n    %s\n\n' "$*" >&2; exit 1; }
 
+wants() { case " $purposes " in *" $1 "*) ;; *) return 1 ;; esac; }
+
 missing_packages() {
     for package in $PACKAGES; do
         status=$(dpkg-query --show --showformat='${db:Status-Status}' "$package" 2>/dev/null) || status=
@@ -51,19 +56,21 @@ missing_commands() {
 }
 
 missing_other_packages() {
-    [ "$purpose" != bench ] || missing_commands "$BENCH_COMMANDS"
-    case $purpose in run | bench) return 0 ;; esac
-    [ "$purpose" != aeron ] || ! has_cmake || return 0
-    python3 -c 'import ensurepip, venv' 2>/dev/null || printf 'python3-venv '
-    [ "$purpose" != aeron ] || return 0
+    ! wants run || PATH=$PATH:/usr/sbin missing_commands "$RUN_COMMANDS"
+    ! wants bench || missing_commands "$BENCH_COMMANDS"
+    ! wants check || missing_commands "$CHECK_COMMANDS"
+    if wants check || { wants aeron && ! has_cmake; }; then
+        python3 -c 'import ensurepip, venv' 2>/dev/null || printf 'python3-venv '
+    fi
+    wants test || return 0
     missing_commands "$TEST_COMMANDS"
-    [ "$purpose" != long ] || missing_commands perf:linux-perf
+    ! wants long || missing_commands perf:linux-perf
     # The header files with which QuickFIX is compiled.
     python3 -c 'import os, sysconfig; os.stat(sysconfig.get_path("include") + "/Python.h")' \
         2>/dev/null || printf 'python3-dev '
     # Its server is on no path. The tests start one of their own.
     ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || printf 'postgresql '
-    [ "$purpose" != long ] || missing_for_guests
+    ! wants long || missing_for_guests
 }
 
 missing_for_guests() {
@@ -95,10 +102,26 @@ install_cmake() {
     } >&2 || stop "CMake $CMAKE_MIN or newer could not be installed, see above"
 }
 
+# Fails if apt cannot install the packages. Otherwise prints `Inst NAME [OLD] (NEW ...` for each.
+simulate() { apt-get --simulate install --no-install-recommends "$@"; }
+
+# apt takes the newest version of a new package, and upgrades all installed packages of the same source
+# to match: systemd for udev, D-Bus for libdbus-1-dev. Prints NAME=VERSION for the versions that match
+# what is installed, where the archive still has them.
+matching_versions() {
+    simulate "$@" | awk '
+        $1 != "Inst" { next }
+        $3 ~ /^\[/ { old[$4] = substr($3, 2, length($3) - 2); next }
+        { new[$2] = $3 }
+        END { for (name in new) if (new[name] in old) print name, old[new[name]] }' |
+        while read -r name version; do
+            ! apt-cache madison "$name" | grep -qF " $version |" || echo "$name=$version"
+        done
+}
+
 install_packages() {
-    missing=$(missing_packages)
+    missing=${1% }
     [ -n "$missing" ] || return 0
-    missing=${missing% }
     as_root=
     if [ "$(id -u)" -ne 0 ]; then
         as_root="sudo -n"
@@ -107,18 +130,22 @@ install_packages() {
             # Debian has sudo only where its installer was given no root password. A login shell for
             # su: without one PATH stays the user's, and dpkg finds no ldconfig.
             command -v sudo >/dev/null && become_root="sudo sh -c" || become_root="su - -c"
-            stop_for "$become_root" \
-                "'apt-get update && apt-get install -y --no-install-recommends $missing'"
+            stop_for "$become_root" "'\"$(realpath "$0")\" install $missing'"
         fi
     fi
-    say "installing $missing"
+    say "missing: $missing"
+    $as_root apt-get -qq update >&2 || stop "apt-get failed, see above"
     # The names are split into words on purpose.
-    # shellcheck disable=SC2086
+    # shellcheck disable=SC2046,SC2086
     {
-        $as_root apt-get -q update &&
-            $as_root env DEBIAN_FRONTEND=noninteractive \
-                apt-get -q install -y --no-install-recommends $missing
-    } >&2 || stop "apt-get failed, see above"
+        set -- $missing $(matching_versions $missing)
+        plan=$(simulate --no-remove "$@" 2>/dev/null) || { set -- $missing && plan=$(simulate "$@"); }
+    } || stop "apt-get cannot install them: $plan"
+    upgrades=$(echo "$plan" | awk '/^Inst [^ ]* \[/ { printf " %s", $2 }')
+    say "installing $*: $(echo "$plan" | grep -c '^Inst [^ ]* (') packages with their dependencies"
+    say "upgrades that they need:${upgrades:- none}"
+    $as_root env DEBIAN_FRONTEND=noninteractive \
+        apt-get -q install -y --no-install-recommends "$@" >&2 || stop "apt-get failed, see above"
 }
 
 check_other_system() {
@@ -217,26 +244,37 @@ check_rust() {
     stop_for "curl --proto '=https' --tlsv1.2 -sSf https://sh.rustup.rs | sh -s -- -y"
 }
 
-purpose=${1:-run}
-case $purpose in
-    run | aeron | bench | check | test | long) ;;
-    *) stop "usage: setup.sh [run|aeron|bench|check|test|long]" ;;
-esac
+if [ "${1:-}" = install ]; then
+    shift
+    install_packages "$*"
+    exit
+fi
+
+purposes=
+for purpose in "${@:-run}"; do
+    case $purpose in
+        run | check) purposes="$purposes $purpose" ;;
+        aeron | bench) purposes="$purposes run $purpose" ;;
+        test | long) purposes="$purposes run aeron check test $purpose" ;;
+        *) stop "usage: setup.sh [run|aeron|bench|check|test|long]..." ;;
+    esac
+done
+! wants aeron || PACKAGES="$PACKAGES $AERON_PACKAGES"
 
 if command -v dpkg-query >/dev/null && command -v apt-get >/dev/null; then
-    install_packages
+    install_packages "$(missing_packages)"
 else
     check_other_system
 fi
 check_rust
-case $purpose in run | bench) exit 0 ;; esac
-install_cmake
-[ "$purpose" != aeron ] || exit 0
+! wants aeron || install_cmake
+wants check || exit 0
 install_ruff
 install_cargo_command cargo-nextest 0.9.143
-[ "$purpose" != check ] || exit 0
+wants test || exit 0
 install_npm_packages
 install_python_packages
 install_prometheus
-[ "$purpose" != long ] || install_cargo_command cargo-deny 0.19.0
-[ "$purpose" != long ] || install_guest
+wants long || exit 0
+install_cargo_command cargo-deny 0.19.0
+install_guest
