@@ -56,8 +56,16 @@ pub(crate) enum BenchError {
         /// Why it is none.
         source: serde_json::Error,
     },
+    /// A page has no row for the run that the user names.
+    #[error("{}: no key begins with {run:?}; --run takes the first part of a key", page.display())]
+    NoRun {
+        /// The page.
+        page: PathBuf,
+        /// The value of `--run`.
+        run: String,
+    },
     /// A page asks for a figure that the result does not have.
-    #[error("the result has no figure {key:?}; `rialto bench all --json` prints all of them")]
+    #[error("the result has no figure {key:?}; measure with the command that the page names")]
     NoFigure {
         /// What the page has in the column `key`.
         key: String,

@@ -173,17 +173,24 @@ mod tests {
     /// `rialto` hands all arguments on, so its own command line knows nothing of them.
     #[test]
     fn the_command_lines_of_the_documentation_are_valid() {
-        let pages =
-            ["docs/reference/performance.md", "docs/operating/getting-started.md", "README.md"];
+        let pages = [
+            "docs/reference/performance.md",
+            "docs/operating/benchmarks.md",
+            "docs/operating/getting-started.md",
+            "README.md",
+        ];
         let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         let pages = pages.map(|page| fs::read_to_string(root.join(page)).unwrap());
         // The results that some of them read.
         let before = tempfile::NamedTempFile::new().unwrap().into_temp_path();
         let figure = Figure::lower([1.0]);
         fs::write(&before, json!({ "figures": { "a_ns": figure } }).to_string()).unwrap();
+        let (_, runs) = pages[0].split_once("| `rialto bench ...` |").unwrap();
         let mut count = 0;
         for line in pages.iter().flat_map(|page| page.lines()) {
-            let Some(words) = line.strip_prefix("rialto bench ") else { continue };
+            let run =
+                runs.lines().skip(2).find(|row| *row == line).and_then(|row| row.split('`').nth(1));
+            let Some(words) = line.strip_prefix("rialto bench ").or(run) else { continue };
             let words = words.split('#').next().unwrap_or_default();
             let words = words.split('>').next().unwrap_or_default().split('\'').enumerate();
             // Every second part is quoted.
@@ -192,7 +199,7 @@ mod tests {
                 _ => vec![part],
             });
             let words = words.map(|word| match word {
-                "before.json" | "all.json" | "longer.json" => before.to_str().unwrap(),
+                "before.json" | "all.json" | "run.json" => before.to_str().unwrap(),
                 _ => word,
             });
             let parsed = Arguments::try_parse_from(["rialto-bench"].into_iter().chain(words));

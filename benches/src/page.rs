@@ -1,15 +1,15 @@
 //! `rialto bench page`: writes measured figures into the tables of a Markdown page.
 //!
-//! A table takes part if its first line has a column `key` and a column `figure`. A key names a
-//! figure of `rialto bench all --json`: the bench, then the name in its `figures`, or else the way
-//! through its JSON object, joined by dots. The rest of the page stays as it is.
+//! A table takes part if it has a column `key`. A key names a run, then a name in its `figures` or
+//! else a path through its JSON object, joined by dots. Figures go into the column `figure`, and
+//! into each column whose heading ends with the rest of a key, such as `.p50_us` in backticks.
 #![expect(clippy::float_arithmetic, reason = "figures for people")]
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize as _;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::error::BenchError;
 use crate::harness::compare::result_file;
@@ -19,17 +19,23 @@ use crate::harness::figures::Figure;
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     rialto bench all --json > all.json\n  \
-    rialto bench page all.json performance.md\n\n\
+    rialto bench page all.json performance.md\n  \
+    rialto bench commit --only-exchange --json > run.json\n  \
+    rialto bench page run.json performance.md --run commit\n\n\
     A table gets figures if it has a column `key`, with keys such as `engine.a.engine_ns`, and a \
-    column `figure`. Figures of benches that did not run stay as they are. docs/reference/performance.md is \
-    such a page.")]
+    column `figure`. A column whose heading ends with the rest of a key, such as `.engine_ns`, gets \
+    medians, except in cells with `-`. Figures of benches that did not run stay as they are. \
+    docs/reference/performance.md is such a page.")]
 pub(crate) struct Args {
-    /// What `rialto bench all --json` printed.
+    /// What `rialto bench all --json` printed; with `--run`, what a single bench printed.
     #[arg(value_name = "RESULT", value_parser = result_file)]
     result: PathBuf,
     /// The page to change.
     #[arg(value_name = "PAGE")]
     page: PathBuf,
+    /// Write the result of a single bench into the rows whose keys begin with this name.
+    #[arg(long, value_name = "NAME")]
+    run: Option<String>,
 }
 
 /// What a cell says if the bench was skipped or has failed.
@@ -39,9 +45,13 @@ const NOT_MEASURED: &str = "not measured";
 pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
     let read = |path: &Path| fs::read_to_string(path).map_err(BenchError::file(path));
     let (text, page) = (read(&args.result)?, read(&args.page)?);
-    let result = serde_json::from_str(&text)
+    let result: Value = serde_json::from_str(&text)
         .map_err(|source| BenchError::NoResult { path: args.result.clone(), source })?;
+    let result = if let Some(run) = &args.run { json!({ run: result }) } else { result };
     let (page, count) = filled(&page, &result)?;
+    if let (Some(run), 0) = (&args.run, count) {
+        return Err(BenchError::NoRun { page: args.page.clone(), run: run.clone() });
+    }
     // The page is renamed into place, so that no half of it remains if the disk is full.
     let new = args.page.with_extension("md.new");
     fs::write(&new, page).map_err(BenchError::file(&new))?;
@@ -53,35 +63,54 @@ pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
 /// The page with the figures of a result, and how many these are.
 fn filled(page: &str, result: &Value) -> Result<(String, usize), BenchError> {
     let (mut lines, mut count) = (Vec::new(), 0);
-    // The places of the key and the figure in the lines of the current table.
-    let mut columns = None;
+    let mut headings = Vec::new();
     for line in page.split('\n') {
         let mut cells: Vec<_> = line.split('|').map(str::to_owned).collect();
-        let place = |name| cells.iter().position(|cell| cell.trim() == name);
+        let texts: Vec<_> = line.split('|').map(str::trim).collect();
         if !line.starts_with('|') {
-            columns = None;
-        } else if let Some(both) = place("key").zip(place("figure")) {
-            columns = Some(both);
-        } else if let Some((key, figure)) = columns
-            && let Some(name) = cells.get(key).map(|cell| cell.trim().trim_matches('`'))
-            && !name.trim_matches([':', '-']).is_empty()
-            && figure < cells.len()
-            && let Some(text) = figure_of(result, name)?
+            headings.clear();
+        } else if texts.contains(&"key") {
+            headings = texts;
+        } else if let Some((_, key)) = headings.iter().zip(texts).find(|(of, _)| **of == "key")
+            && !key.trim_matches([':', '-', '`']).is_empty()
         {
-            cells[figure] = format!(" {text} ");
-            count += 1;
+            for (heading, cell) in headings.iter().zip(&mut cells) {
+                if let Some(rest) = rest_of_key(heading, cell)
+                    && let key = [key.trim_matches('`'), rest].concat()
+                    && let Some(text) = figure_of(result, &key, rest.is_empty())?
+                {
+                    *cell = format!(" {text} ");
+                    count += 1;
+                }
+            }
         }
         lines.push(cells.join("|"));
     }
     Ok((lines.join("\n"), count))
 }
 
+/// What a column adds to the key of a row; none if this cell takes no figure.
+fn rest_of_key<'a>(heading: &'a str, cell: &str) -> Option<&'a str> {
+    if heading == "figure" {
+        return Some("");
+    }
+    let (_, rest) = heading.strip_suffix('`')?.rsplit_once('`')?;
+    (rest.starts_with('.') && cell.trim() != "-").then_some(rest)
+}
+
 /// The text for a key; none if its bench did not run, or not this part of it.
-fn figure_of<'a>(result: &'a Value, key: &str) -> Result<Option<String>, BenchError> {
+fn figure_of<'a>(
+    result: &'a Value,
+    key: &str,
+    with_range: bool,
+) -> Result<Option<String>, BenchError> {
     let missing = || BenchError::NoFigure { key: key.to_owned() };
     let (bench, name) = key.split_once('.').ok_or_else(missing)?;
     let Some(bench) = result.get(bench) else { return Ok(None) };
-    if bench.get("skipped").or(bench.get("failed")).is_some() {
+    // The commit bench skips the setups that a build lacks.
+    let lacked = bench["exchange"]["not_measured"].as_object();
+    let is_lacked = lacked.is_some_and(|setups| setups.keys().any(|setup| name.starts_with(setup)));
+    if is_lacked || bench.get("skipped").or(bench.get("failed")).is_some() {
         return Ok(Some(NOT_MEASURED.to_owned()));
     }
     if name.split_once('.').is_some_and(|(part, _)| bench.get(part) == Some(&Value::Null)) {
@@ -96,7 +125,8 @@ fn figure_of<'a>(result: &'a Value, key: &str) -> Result<Option<String>, BenchEr
     let unit = Unit::of(name);
     if let Ok(figure) = Figure::deserialize(value) {
         let [value, low, high] = [figure.value, figure.low, figure.high].map(|at| unit.text(at));
-        let text = if low == high { value } else { format!("{value} ({low} to {high})") };
+        let text =
+            if low == high || !with_range { value } else { format!("{value} ({low} to {high})") };
         return Ok(Some(text));
     }
     match value {
@@ -180,8 +210,6 @@ fn scaled(value: f64, units: &[(f64, &str)]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
     use crate::all::BENCHES;
 
@@ -228,6 +256,22 @@ mod tests {
     }
 
     #[test]
+    fn a_heading_completes_the_keys_of_its_column() {
+        let page = |cells| {
+            format!("| key | time `.engine_ns` | `.slab_ns` | `note` |\n| `engine.a` {cells} 1 |")
+        };
+        assert_eq!(filled(&page("| | - |"), &result()).unwrap(), (page("| 507 ns | - |"), 1));
+    }
+
+    #[test]
+    fn a_setup_that_the_build_lacks_is_not_measured() {
+        let lacked = json!({ "exchange.dpdk.aeron": "built without Aeron" });
+        let result = json!({ "commit": { "exchange": { "not_measured": lacked } } });
+        let text = figure_of(&result, "commit.exchange.dpdk.aeron.orders_per_s", false);
+        assert_eq!(text.unwrap().unwrap(), NOT_MEASURED);
+    }
+
+    #[test]
     fn the_figure_of_a_part_that_did_not_run_stays() {
         let page = "| key | figure |\n|---|---|\n| `engine.recorded.engine_ns` | 9 ns |\n";
         assert_eq!(filled(page, &result()).unwrap(), (page.to_owned(), 0));
@@ -241,15 +285,21 @@ mod tests {
     }
 
     #[test]
-    fn the_keys_of_the_documentation_name_benches() {
+    fn the_keys_of_the_documentation_name_benches_whose_commands_it_has() {
         let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/performance.md");
         let page = fs::read_to_string(page).unwrap();
-        let keys = page.lines().filter_map(|line| line.strip_prefix('|')?.split('|').nth(1));
-        let keys = keys.filter_map(|key| key.trim().strip_prefix('`')?.split_once('.'));
-        let (known, unknown): (Vec<_>, Vec<_>) =
-            keys.partition(|(bench, _)| *bench == "host" || BENCHES.contains(bench));
-        assert!(known.len() > 80, "{known:?}");
-        assert_eq!(unknown, []);
+        let (tables, runs) = page.split_once("\n## Runs\n").unwrap();
+        let cells = tables.lines().flat_map(|line| line.split('|').skip(1).take(2));
+        let keys = cells.filter_map(|cell| cell.trim().strip_prefix('`')?.strip_suffix('`'));
+        for run in keys.filter_map(|key| key.split('.').next()) {
+            let bench = run.split('-').next().unwrap();
+            assert!(BENCHES.contains(&bench), "{run}");
+            let row = runs.lines().find(|row| row.contains(&format!("` | `{run}` |")));
+            assert!(row.is_some_and(|row| row.starts_with(&format!("| `{bench}"))), "{run}");
+        }
+        let skipped = BENCHES.iter().map(|&bench| (bench, json!({ "skipped": "" })));
+        let (_, count) = filled(tables, &skipped.collect()).unwrap();
+        assert!(count > 80, "{count} figures");
     }
 
     #[test]

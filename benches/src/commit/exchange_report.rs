@@ -92,6 +92,10 @@ impl Measured {
         if let Some(step) = self.sustained() {
             let rate = Figure::higher([float(step.outcome.per_second())]);
             figures.push(("exchange.sustained_per_s".to_owned(), rate));
+            for (name, quantile) in [("p50", 0.5), ("p99", 0.99)] {
+                let time = Figure::lower(us(step.outcome.times.at(quantile)));
+                figures.push((format!("exchange.sustained_{name}_us"), time));
+            }
         }
         for (name, figure) in figures {
             *name.split('.').fold(&mut parts.json, |json, key| &mut json[key]) =

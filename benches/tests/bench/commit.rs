@@ -6,6 +6,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
+use crate::page::assert_fills;
 use crate::{alone, figures, output, positive};
 
 /// A single short round.
@@ -47,6 +48,7 @@ mod long {
         assert_measured(exchange, "kernel", "alone");
         assert_measured(exchange, "kernel", "udp");
         assert!(positive(&exchange["three_hosts_echo_p50_us"]), "{exchange}");
+        assert_fills("commit-raft", &result);
         // The keys of earlier releases.
         for nodes in ["single_node", "three_nodes"] {
             for key in ["order_ns", "udp_commit_ns"] {
@@ -74,6 +76,7 @@ mod long {
                 assert_measured(exchange, backend, transport);
             }
         }
+        assert_fills("commit", &result);
         // An order that is alone is read and answered, and sent to a follower that answers too.
         let single = &exchange["kernel"]["udp"]["single"];
         assert!(single["leader_calls"].as_f64().unwrap() >= 4.0, "{single}");
@@ -111,6 +114,9 @@ mod long {
         let (last, failed) = steps.split_last().unwrap();
         assert!(failed.iter().all(|step| step["sustained"] == false), "{exchange}");
         assert!(positive(&last["feed_messages"]) && positive(&last["accepted"]), "{last}");
+        if last["sustained"] == true {
+            assert_fills("commit-long", &result);
+        }
         assert_eq!(last["sustained"], positive(&exchange["sustained_per_s"]), "{exchange}");
     }
 }

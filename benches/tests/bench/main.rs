@@ -5,6 +5,7 @@
 #[cfg(feature = "dpdk")]
 mod commit;
 mod feed;
+mod page;
 mod replay;
 mod store;
 #[cfg(feature = "dpdk")]

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::page::assert_fills;
 use crate::{figures, output, positive, positive_integer};
 
 const SHORT: [&str; 4] = ["--rounds", "1", "--shorten", "1000"];
@@ -42,6 +43,7 @@ fn every_figure_is_reported_and_no_file_remains() {
         );
     }
     assert_eq!(figures["host"]["jitter"].as_array().unwrap().len(), 2, "{figures}");
+    assert_fills("store", &figures);
     for parent in ["/dev/shm", disk] {
         let left = Path::new(parent).join(format!("rialto-bench-store-{process}"));
         assert!(!left.exists(), "{}", left.display());

@@ -7,6 +7,7 @@ use std::os::unix::fs::MetadataExt as _;
 
 use serde_json::Value;
 
+use crate::page::assert_fills;
 use crate::{alone, figures, positive};
 
 /// Few samples are enough, because the figures need not be precise.
@@ -48,6 +49,7 @@ fn every_backend_is_measured_and_the_host_is_described() {
     assert_measured(&result, "dpdk", Some("net_af_packet"));
     assert_measured(&result, "kernel", None);
     assert_measured(&result, "memif", Some("net_memif"));
+    assert_fills("wire", &result);
     let host = &result["host"];
     assert_eq!(host["durability"], "memory");
     assert_eq!(host["stamps"], "software");
@@ -92,6 +94,11 @@ fn orders_are_measured_with_one_session_and_with_many() {
         for key in ["ratio_p50", "ratio_p99", "burst_us"] {
             assert!(positive(&beside[key]), "{key} in {beside}");
         }
+    }
+    // The 40 sessions stand for those of the page.
+    for (run, many) in [("sessions", 1_000), ("sessions-many", 10_000)] {
+        let renamed = result.to_string().replace("\"40", &format!("\"{many}"));
+        assert_fills(run, &renamed.parse().unwrap());
     }
     assert_eq!(result["1"]["cpu_ratio"], 1.0);
     assert_eq!(result["40"]["echoed_connections"], 40);
@@ -142,6 +149,10 @@ fn orders_at_fixed_rates_are_all_answered_and_plotted() {
     for key in ["sustained_per_s", "lost", "feed_gaps", "client_cpu_percent"] {
         assert!(result.get(key).is_some(), "{key} in {result}");
     }
+    if positive(&result["sustained_per_s"]) {
+        assert_fills("rate-long", &result);
+        assert_fills("rate-memif", &result);
+    }
     let drawn = fs::read_to_string(&plot).unwrap();
     assert!(drawn.starts_with("<svg ") && drawn.contains("2k</text>"), "{drawn}");
 }
@@ -160,6 +171,7 @@ fn flood_is_dropped_and_counted_while_orders_are_answered() {
     for reason in ["malformed", "denied", "datagrams_unwanted"] {
         assert!(positive(&result["dropped"][reason]), "{reason} in {result}");
     }
+    assert_fills("flood", &result);
     let ring = &result["ring"];
     for (kind, cost) in ring["kinds"].as_object().unwrap() {
         // Only connection requests with allowed source addresses are answered, up to the limit.
