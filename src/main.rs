@@ -1,9 +1,11 @@
 //! The `rialto` command.
 
+pub(crate) mod help;
+
 use std::io::stderr;
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, Parser, Subcommand};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use rialto::cli::logging::{LogArgs, fail};
 use rialto::cli::programs::{API, BENCH, DESK, FIX, HW, METRICS, REPORTER, TOP, run_package};
 use rialto::cli::{self, CliError};
@@ -83,8 +85,7 @@ enum Command {
     Report(cli::programs::Args),
     /// Serve REST, WebSocket and the web page of the exchange.
     Api(cli::programs::Args),
-    /// Open accounts and administer a node as the exchange's staff, with four-eyes approval where
-    /// money or trades change.
+    /// Open accounts and administer the exchange, with four-eyes approval.
     Desk(cli::programs::Args),
     /// Rotate the cluster key while the venue trades.
     Key(cli::programs::Args),
@@ -103,7 +104,12 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    let arguments = Arguments::parse();
+    let rialto = help::grouped(Arguments::command());
+    if let Some(words) = help::of_another_program(&rialto) {
+        return pass_help_on(&words);
+    }
+    let arguments =
+        Arguments::from_arg_matches(&rialto.get_matches()).unwrap_or_else(|error| error.exit());
     // The log is written by a thread of its own, so that a stage never waits for a terminal or a
     // pipe. Lines that do not fit into its queue are dropped.
     let (log, _flush_at_exit) = tracing_appender::non_blocking(stderr());
@@ -118,6 +124,18 @@ fn main() -> ExitCode {
     done.unwrap_or_else(|error| {
         fail("rialto", error);
         ExitCode::FAILURE
+    })
+}
+
+/// Runs `rialto WORDS --help`. If the command's program is missing, says so, and prints the summary
+/// that this program has.
+fn pass_help_on(words: &[String]) -> ExitCode {
+    let line = ["rialto"].into_iter().chain(words.iter().map(String::as_str)).chain(["--help"]);
+    run(Arguments::parse_from(line).command).unwrap_or_else(|error| {
+        fail("rialto", format!("cannot show the options of `{}`: {error}", words.join(" ")));
+        // Clap prints the summary and ends the process.
+        Arguments::parse_from(["rialto", "help", &words[0]]);
+        ExitCode::SUCCESS
     })
 }
 

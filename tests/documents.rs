@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use clap::Parser as _;
+use clap::{CommandFactory as _, Parser as _};
 use rialto::config::market::Market;
 use rialto::config::{Access, Config};
 use toml::{Table, Value};
@@ -43,6 +43,42 @@ fn every_command_line_is_valid() {
     }
     assert!(count > 50, "only {count} commands were found");
     assert_none(&broken);
+}
+
+#[test]
+fn the_help_and_the_table_of_commands_have_every_command() {
+    let mut rialto = program::help::grouped(program::Arguments::command());
+    let shown = rialto.get_subcommands().filter(|command| !command.is_hide_set());
+    let mut commands: Vec<_> = shown.map(|command| command.get_name().to_owned()).collect();
+    commands.sort_unstable();
+
+    let help = rialto.render_help().to_string();
+    let (groups, options) = help.split_once("\nOptions:\n").unwrap();
+    let mut listed: Vec<_> =
+        groups.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).collect();
+    assert_eq!(listed[0], "demo");
+    listed.sort_unstable();
+    assert_eq!(listed, commands, "the groups of src/help.rs (left) and the parser (right)");
+    assert!(["--log-format", "--help", "--version"].iter().all(|name| options.contains(name)));
+
+    let page = Page::read("docs/operating/getting-started.md").text;
+    let cells = page.lines().filter_map(|line| line.strip_prefix('|')?.split('|').next());
+    let named = cells.flat_map(|cell| cell.split("`rialto ").skip(1));
+    let mut listed: Vec<_> = named.filter_map(|rest| rest.split(['`', ' ']).next()).collect();
+    listed.sort_unstable();
+    assert_eq!(listed, commands, "the table of commands (left) and the parser (right)");
+}
+
+#[test]
+fn the_readme_is_short_and_has_the_figures_of_the_performance_page() {
+    let readme = Page::read("README.md").text;
+    assert!(readme.len() <= 6_000, "the README has {} bytes", readme.len());
+    let page = Page::read("docs/reference/performance.md").text;
+    for setup in ["alone", "aeron", "multicast"] {
+        let (_, row) = page.split_once(&format!("`commit.exchange.dpdk.{setup}` |")).unwrap();
+        let figures: String = row.split_inclusive('|').take(4).collect();
+        assert!(readme.contains(&figures), "the README's row for {setup} must end with{figures}");
+    }
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! Tests `rialto archive` and `rialto report` as far as this program does them: it starts the
-//! programs `rialto-archive` and `rialto-reporter` beside it.
+//! programs `rialto-archive` and `rialto-reporter` beside it. So does `rialto help`.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -70,4 +70,38 @@ fn the_reporter_is_found_beside_this_program_too() {
     let Output { status, stdout, .. } = report(&["reconcile", "--logs", "/a b"]);
     assert_eq!(String::from_utf8(stdout).unwrap(), "3: reconcile --logs /a b\n");
     assert_eq!(status.code(), Some(2));
+}
+
+#[test]
+fn help_comes_from_the_program_that_has_the_command() {
+    let installed = Installed::new();
+    let said = |first: &str, words: &[&str]| {
+        let Output { status, stdout, .. } = installed.run(first, words);
+        assert!(status.success(), "{first} {words:?}");
+        String::from_utf8(stdout).unwrap()
+    };
+    installed.add("rialto-venue", 0);
+    for command in ["init", "join", "backup", "restore", "migrate", "key"] {
+        assert_eq!(said("help", &[command]), format!("2: {command} --help\n"));
+    }
+    for command in ["api", "archive", "bench", "desk", "fix", "hw", "metrics", "report", "top"] {
+        installed.add(&format!("rialto-{command}").replace("report", "reporter"), 0);
+        assert_eq!(said("help", &[command]), "1: --help\n");
+    }
+    assert_eq!(said("--log-format=json", &["help", "hw", "nic", "bind"]), "3: nic bind --help\n");
+    assert_eq!(said("help", &["log", "dump"]), said("log", &["dump", "--help"]));
+    assert_eq!(said("help", &[]), said("--help", &[]));
+    assert!(said("help", &[]).contains("For a first look:\n  demo "));
+    for words in [&["nonsense"][..], &["hw", "--", "apply", "--"]] {
+        let Output { status, stdout, .. } = installed.run("help", words);
+        assert_eq!((status.code(), stdout.len()), (Some(2), 0), "{words:?}");
+    }
+}
+
+#[test]
+fn help_without_the_program_has_a_summary_and_the_command_to_build_it() {
+    let Output { status, stdout, stderr } = Installed::new().run("help", &["init"]);
+    let [summary, said] = [stdout, stderr].map(|text| String::from_utf8(text).unwrap());
+    assert!(status.success() && summary.starts_with("Set up a venue"), "{summary}");
+    assert!(said.contains("/rialto-venue: not there") && said.contains("cargo build"), "{said}");
 }
