@@ -373,11 +373,16 @@ fn with_manual_failover_no_node_leads_until_an_operator_promotes_one() {
     let [one, other] = [(leader + 1) % 3, (leader + 2) % 3];
     cluster.comes_to_have(one, leader);
     cluster.comes_to_have(other, leader);
+    let term = cluster.counter(leader, "replica.term");
     cluster.nodes[leader].kill9();
-    // An automatic election would have begun after at most two timeouts.
-    thread::sleep(Duration::from_millis(FAILOVER_MS.into()) * 5 / 2);
+    // A follower gives its leader up after four timeouts. An automatic election would have begun
+    // after at most two.
+    eventually("both followers miss the leader", || {
+        [one, other].iter().all(|&follower| cluster.counter(follower, "replica.leader") == 0)
+    });
     for follower in [one, other] {
         assert_eq!(cluster.counter(follower, "replica.leads"), 0);
+        assert_eq!(cluster.counter(follower, "replica.term"), term);
     }
     // Only the longer log wins.
     let one = max_by_key(one, other, |at| cluster.counter(*at, "replica.last_index"));

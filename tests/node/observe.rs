@@ -3,8 +3,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::thread;
-use std::time::Duration;
 
 use rialto::types::SessionId;
 use rialto_site::{
@@ -94,9 +92,15 @@ fn an_observer_never_votes_or_leads_even_on_request() {
     let observer = cluster.nodes.len() - 1;
     cluster.comes_to_have(observer, leader);
     eventually("the observer is admitted", || cluster.counter(leader, "replica.learners") == 1);
-    // Many times as long as it takes to promote a host that may vote.
-    thread::sleep(Duration::from_secs(3));
+    // A host that may vote joins later, and the leader promotes it past the observer.
+    let voter = (leader + 1) % 3;
+    cluster.nodes[voter].kill9();
+    fs::remove_dir_all(&cluster.nodes[voter].site.logs).unwrap();
+    cluster.rejoin(voter, &["--new-incarnation"]);
+    cluster.comes_to_have(observer, leader);
     for node in [leader, observer] {
+        eventually("the promotion is known", || cluster.counter(node, "replica.voters") >= 3);
+        assert_eq!(cluster.counter(node, "replica.learners"), 1);
         assert_eq!(cluster.counter(node, "replica.voters"), 3);
     }
     assert_eq!(cluster.counter(observer, "replica.votes"), 0);

@@ -280,9 +280,24 @@ fn after_a_power_loss_a_log_without_its_first_segments_keeps_all_durable_data() 
     assert_eq!(witness.agrees_with(&node.site).books(), books);
 }
 
+/// Tells the node that the reporter has read both logs.
+fn report_all(node: &Node) {
+    let [events, commands] = [node.site.events(), node.site.commands()].map(|log| {
+        let reader = Reader::open(&log).unwrap();
+        let mut walk = LogWalk::new(&log, &reader, WalkStart::BEGINNING).unwrap();
+        let mut last = 0;
+        while let Some(frame) = walk.next_frame().unwrap() {
+            last = frame.header.first_sequence + u64::from(frame.header.count) - 1;
+        }
+        (last, walk.last())
+    });
+    fs::write(node.site.logs.join(REPORTED_FILE), reported_text(events, commands)).unwrap();
+}
+
 #[test]
 fn days_that_are_not_archived_are_kept() {
-    let site = Site::new(&setup());
+    // The reporter's counter shows each look of the node at its logs.
+    let site = Site::new(&Setup { retention: "keep = \"needed\"\nreporter = true", ..setup() });
     let archive = site.disk.join("archive");
     site.configure(&format!("retention.archive = '{}'", archive.display()));
     let node = Node::start_at(site);
@@ -291,10 +306,13 @@ fn days_that_are_not_archived_are_kept() {
         flood.burst();
     }
     eventually("two snapshots", || snapshots_of(&node.site).len() == 2);
+    report_all(&node);
     for _ in 0..4 {
+        let behind = node.stat("reporter.behind_bytes");
         flood.burst();
-        thread::sleep(Duration::from_millis(300));
+        eventually("a look at the logs", || node.stat("reporter.behind_bytes") != behind);
     }
+    assert!(!node.site.log_text().contains("released the segments"));
     assert!(!first_is_gone(&node.site.commands()) && !first_is_gone(&node.site.events()));
     // A directory that only looks like an archive does not count.
     fs::create_dir_all(archive.join("2611230001")).unwrap();
@@ -320,18 +338,9 @@ fn segments_are_kept_until_the_reporter_has_read_them() {
     flood.burst();
     assert!(!first_is_gone(&node.site.commands()));
 
-    let [events, commands] = [node.site.events(), node.site.commands()].map(|log| {
-        let reader = Reader::open(&log).unwrap();
-        let mut walk = LogWalk::new(&log, &reader, WalkStart::BEGINNING).unwrap();
-        let mut last = 0;
-        while let Some(frame) = walk.next_frame().unwrap() {
-            last = frame.header.first_sequence + u64::from(frame.header.count) - 1;
-        }
-        (last, walk.last())
-    });
     let mut witness = Witness::new();
     witness.reads_on(&node.site);
-    fs::write(node.site.logs.join(REPORTED_FILE), reported_text(events, commands)).unwrap();
+    report_all(&node);
     eventually("the node has read the file", || behind() < before.0);
     flood.until(&node, &mut witness, |site| first_is_gone(&site.commands()));
 }
