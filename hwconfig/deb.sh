@@ -20,6 +20,7 @@ fi
 cargo build --locked --workspace --features aeron --bins --profile "$PROFILE"
 rm -rf target/share
 "$built/rialto" manual target/share
-package=$(cargo deb --no-build --locked --profile "$PROFILE")
-say "$package"
+packages=$(XZ_DEFAULTS=--threads=0 cargo deb --no-build --locked --profile "$PROFILE" --fast)
+say "$packages"
+package=$(echo "$packages" | grep '\.deb$')
 [ "${TRY:-yes}" = no ] || hwconfig/debian/try.sh "$package"
