@@ -55,6 +55,11 @@ fn logs_of_format_2_are_valid_and_give_the_same_events_byte_for_byte() {
     logs_replay("format-2", 2, "2612260004");
 }
 
+#[test]
+fn logs_of_format_3_are_valid_and_give_the_same_events_byte_for_byte() {
+    logs_replay("format-3", 3, "2612270004");
+}
+
 fn logs_replay(format: &str, version: u32, session: &str) {
     let site = site_of(format);
     for log in [site.commands(), site.events()] {
@@ -73,7 +78,8 @@ fn logs_replay(format: &str, version: u32, session: &str) {
 
 #[test]
 fn a_node_starts_from_each_released_snapshot_and_trades() {
-    for (format, place) in [("format-1", 0), ("format-1", 1), ("format-2", 0), ("format-2", 1)] {
+    let formats = ["format-1", "format-2", "format-3"];
+    for (format, place) in formats.into_iter().flat_map(|format| [(format, 0), (format, 1)]) {
         let site = site_of(format);
         let found = snapshots_of(&site);
         assert_eq!(found.len(), 2);

@@ -8,8 +8,12 @@ use rialto::client::BookBuilder;
 use rialto_archive::{archives, verify};
 
 #[test]
-fn archives_of_both_releases_are_valid() {
-    for (format, days, last) in [("format-1", 1, "2612180001"), ("format-2", 3, "2612260003")] {
+fn archives_of_all_releases_are_valid() {
+    for (format, days, last) in [
+        ("format-1", 1, "2612180001"),
+        ("format-2", 3, "2612260003"),
+        ("format-3", 3, "2612270003"),
+    ] {
         let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/released");
         let found = archives(&released.join(format).join("archive")).unwrap();
         let mut verified: Vec<_> = found.iter().map(|day| verify(day).unwrap().manifest).collect();

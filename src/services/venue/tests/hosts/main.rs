@@ -9,4 +9,5 @@ mod joining;
 mod link;
 mod namespaces;
 mod one_machine;
+mod released;
 mod reload;
