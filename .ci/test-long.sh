@@ -33,7 +33,10 @@ part() {
             cargo nextest run "${ALL[@]}" --features rialto-bench/test-hugepages --test bench huge
             ;;
         fuzz) tests/fuzz/guided.sh ;;
-        released) tests/released/programs.py ;;
+        released)
+            tests/released/program.sh
+            tests/released/programs.py
+            ;;
         package) PROFILE=dev hwconfig/deb.sh ;;
         guests)
             rm -f target/debian/rialto_*.deb

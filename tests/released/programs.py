@@ -1,37 +1,56 @@
 #!/usr/bin/env python3
-"""Compiles the tests and examples of a release against this tree; with --run, also runs them.
+"""Compiles the tests and examples of releases against this tree, and runs the tests.
 
-They are programs written against the release, so they show that its public items are still there.
-The release is unpacked in target/released. Its packages lose their sources and depend on those of
-this tree instead, except for the harness, which the released tests bring with them.
-Further arguments go to nextest.
+usage: programs.py [RELEASE] [ARGUMENTS OF NEXTEST]
+
+They are programs written against a release, so they show that what it promised still holds.
+Each release is unpacked in target/released. Its packages keep only their tests and examples, and
+the harness. They link the libraries and run the programs of this tree's build of the tests.
 """
 
 import json
 import os
 import re
-import shutil
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
-RELEASE = "86137802"
 ROOT = Path(__file__).resolve().parents[2]
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
-TREE = TARGET / "released" / RELEASE
-# The folders of the release that have tests. The first is the package rialto.
-TESTED = [".", "api", "archive", "benches", "desk", "fix", "hosts", "manual", "reporter", "top"]
-# What set-up has installed, by its place in the release.
-INSTALLED = {
-    ".python": ".python",
-    "tests/page/node_modules": "tests/page/node_modules",
-    "tests/parties/soupbintcp/node_modules": "tests/parties/soupbintcp/node_modules",
-    "fix/tests/jspurefix/node_modules": "src/services/fix/tests/jspurefix/node_modules",
+WORKSPACE = TARGET / "released"
+HARNESS = "rialto-site"
+# What set-up has installed.
+INSTALLED = [
+    ".python",
+    "tests/page/node_modules",
+    "tests/parties/soupbintcp/node_modules",
+    "src/services/fix/tests/jspurefix/node_modules",
+]
+# Inner crates are not promised. These replacements, in this order, follow what has moved.
+MOVED = {
+    "rialto_registry": "rialto_control_plane::registry",
+    "rialto_admin::venue::token": "rialto_control_plane::membership::token",
+    "rialto_admin::venue": "rialto_control_plane::requests",
+    "steward_socket(&config)": "socket_path(&config.control().directory)",
+    "steward_socket": "socket_path",
+    '#[path = "../src/main.rs"]': f'#[path = "{ROOT}/src/main.rs"]',
 }
-# The tests that --run leaves out.
+# Files without tests whose helpers use inner items that are gone. This tree's take their place.
+REPLACED = ["src/services/venue/tests/registry/main.rs"]
+# The tests that are left out of every release.
 LEFT_OUT = [
+    # Entry points of child processes.
+    "test(=site::a_node) | test(=onboarding::a_desk) | test(=process::child)",
+]
+# These test programs read only the layout of the sources, and are not compiled.
+OF_LAYOUT = ["tests/architecture.rs"]
+# The releases, and the further tests that are left out of each.
+RELEASES: dict[str, list[str]] = {}
+RELEASES["836a6f34"] = []
+RELEASES["86137802"] = [
     # It reserves huge pages on the host.
-    "test(huge_pages) & package(=released-rialto-bench)",
+    "test(huge_pages) & package(=rialto-bench)",
     # These expect schema 5, shares left of a replaced order, or an unknown cost of 0.
     "test(the_life_of_an_order_has_those_that_it_replaced_and_that_replaced_it)",
     "test(busted_trades_are_in_no_candle_and_no_gain)",
@@ -47,13 +66,18 @@ LEFT_OUT = [
     "test(a_new_incarnation_keeps_the_frames_before_a_hole_left_by_a_power_loss)",
     "test(a_power_loss_in_memory_mode_is_repaired_even_if_the_first_start_after_it_fails)",
     "test(an_emptied_node_does_not_create_its_cluster_a_second_time)",
+    "test(bind_writes_the_files_of_the_kernel_and_verifies_the_driver)",
+    "test(errors_name_the_cause_and_have_their_exit_status)",
+    # These compare the release's pages or fixtures with lists that have grown.
+    "test(the_reference_has_every_configuration_key)",
+    "test(the_documentation_lists_every_check)",
+    "test(every_check_has_a_host_that_passes_and_one_that_does_not)",
     # It expects the suspensions of version 2 of the rules in a new log.
     "test(a_number_that_another_program_overtook_is_replaced)",
     # These compare whole JSON objects, which have gained keys.
     "test(a_trade_is_seen_by_its_buyer_and_by_everybody)",
     "test(yesterday_is_as_it_was)",
-    # These read the layout of the sources or a wording, neither of which is promised.
-    "binary(=architecture)",
+    # These read a wording, which is not promised.
     "test(the_committed_document_is_that_of_the_program)",
     "test(a_desk_that_was_killed_between_approval_and_answer_deposits_once)",
     "test(money_moves_once_when_two_people_agree)",
@@ -65,76 +89,92 @@ LEFT_OUT = [
 ]
 
 
-def cargo(*arguments, cwd=ROOT, **options):
-    return subprocess.run(["cargo", *arguments], cwd=cwd, check=True, **options)
+def build() -> tuple[dict[str, str], float]:
+    """Builds this tree. Returns the environment that links with it, and when it last changed."""
+    command = ["cargo", "test", "--workspace", "--features", "aeron", "--locked", "--no-run"]
+    said = subprocess.check_output([*command, "--message-format=json-render-diagnostics"], cwd=ROOT)
+    environment = {"CARGO_TARGET_DIR": str(TARGET), "RIALTO_BUILD": "released"}
+    flags = ["--cap-lints=allow", f"-Ldependency={TARGET}/debug/deps"]
+    libraries = []
+    for message in map(json.loads, said.splitlines()):
+        flags += [f"-L{path}" for path in message.get("linked_paths", [])]
+        if message["reason"] != "compiler-artifact" or message["profile"]["test"]:
+            continue
+        name, file = message["target"]["name"], message["filenames"][0]
+        if message["target"]["kind"] == ["bin"]:
+            environment[f"CARGO_BIN_EXE_{name}"] = file
+        elif file.endswith(".rlib") and name != "rialto_site":
+            version = [*map(int, re.findall(r"\d+", message["package_id"].split("#")[1]))]
+            libraries.append((name, version, len(message["features"]), file))
+    # Of several builds of a crate, ours is the newest version with the most features.
+    files = {name: file for name, _, _, file in sorted(libraries)}
+    flags = sorted({*flags, *(f"--extern={name}={file}" for name, file in files.items())})
+    changed = max(map(os.path.getmtime, files.values()))
+    return environment | {"CARGO_ENCODED_RUSTFLAGS": "\x1f".join(flags)}, changed
 
 
-def unpack():
-    if TREE.exists():
-        return
-    archive = subprocess.run(
-        ["git", "archive", RELEASE], cwd=ROOT, check=True, stdout=subprocess.PIPE
+def manifest(text: str, harness: Path) -> str:
+    """A package's manifest without its library, programs and dependencies."""
+    old = tomllib.loads(text)
+    name = old["package"]["name"]
+    features = [each for each in ("aeron", "dpdk", "tls") if each in old.get("features", {})]
+    lines = ["[package]", f'name = "{name}"', 'version = "0.1.0"', 'edition = "2024"']
+    lines += ["build = false", "autobins = false", "autobenches = false"]
+    if name != HARNESS:
+        lines += ["autolib = false", "[dependencies]", f'{HARNESS}.path = "{harness}"']
+    lines += ["[features]", f"default = {features}", *(f"{each} = []" for each in features)]
+    for each in old.get("example", []) + old.get("bench", []):
+        lines += ["[[example]]", *(f'{k} = "{each[k]}"' for k in ("name", "path") if k in each)]
+    return "\n".join(lines) + "\n"
+
+
+def unpack(release: str, changed: float) -> None:
+    """Makes the release the workspace. Cargo compiles it again if `changed` is a later time."""
+    tree = WORKSPACE / release
+    archive = subprocess.check_output(["git", "archive", release], cwd=ROOT)
+    tree.mkdir(parents=True, exist_ok=True)
+    names = subprocess.check_output(["tar", "-xv", "-C", tree], input=archive).decode()
+    files = [tree / name for name in names.splitlines()]
+    for file in (file for file in files if file.suffix == ".rs"):
+        name = str(file.relative_to(tree))
+        text = "" if name in OF_LAYOUT else (ROOT / name if name in REPLACED else file).read_text()
+        for old, new in MOVED.items():
+            text = text.replace(old, new)
+        file.write_text(text)
+    for file in files:
+        os.utime(file, (changed, changed))
+    packages = {file.parent: file.read_text() for file in files if file.name == "Cargo.toml"}
+    harness = next(folder for folder, text in packages.items() if f'name = "{HARNESS}"' in text)
+    # Beside a lib.rs, `tests` has unit tests.
+    members = [it for it in packages if (it / "tests").exists() and not (it / "lib.rs").exists()]
+    for folder in {*members, harness}:
+        (folder / "Cargo.toml").write_text(manifest(packages[folder], harness))
+    (WORKSPACE / "Cargo.toml").write_text(
+        f'[workspace]\nresolver = "3"\nmembers = {list(map(str, members))}\n'
+        '[profile.dev]\ndebug = false\nstrip = "debuginfo"\n'
     )
-    TREE.mkdir(parents=True)
-    subprocess.run(["tar", "-x", "-C", TREE], input=archive.stdout, check=True)
+    for ours in INSTALLED:
+        for place in tree / ours, tree / ours.removeprefix("src/services/"):
+            if place.parent.exists() and not place.is_symlink():
+                place.symlink_to(ROOT / ours)
 
 
-def released(path):
-    return subprocess.check_output(["git", "show", f"{RELEASE}:./{path}"], cwd=ROOT, text=True)
-
-
-def redirect(folder, packages):
-    """Makes the dependencies of a released package those of this tree."""
-    text = released(f"{folder}/Cargo.toml")
-    name = re.search(r'^name = "(.*)"', text, re.MULTILINE)[1]
-
-    def place(found):
-        ours = packages[found[1]]
-        return found[0] if found[1] == "rialto-site" else f'{found[1]} = {{ path = "{ours}"'
-
-    text = re.sub(r'^((?:rialto|dpdk)[\w-]*) = \{ path = "[^"]*"', place, text, flags=re.MULTILINE)
-    if folder != "site":
-        only_tests = "autolib = false\nautobins = false\nbuild = false"
-        text = text.replace(f'name = "{name}"', f'name = "released-{name}"\n{only_tests}', 1)
-        if (TREE / folder / "src/lib.rs").exists():
-            itself = f'{name} = {{ path = "{packages[name]}", default-features = false }}'
-            text = text.replace("\n[dependencies]\n", f"\n[dependencies]\n{itself}\n")
-    if folder == ".":
-        members = json.dumps([*TESTED[1:], "site"])
-        text = re.sub(r"^members = .*", f"members = {members}", text, flags=re.MULTILINE)
-        text = re.sub(r'^(\w+) = \["dep:', r'\1 = ["rialto/\1", "dep:', text, flags=re.MULTILINE)
-        text = text.replace('default-run = "rialto"\n', "")
-        # The profiles of this tree, so that dependencies are not compiled again.
-        ours = (ROOT / "Cargo.toml").read_text()
-        text = text[: text.index("[profile.dev]")] + ours[ours.index("[profile.dev]") :]
-    (TREE / folder / "Cargo.toml").write_text(text)
-
-
-def main(arguments):
-    is_run = arguments[:1] == ["--run"]
-    found = cargo("metadata", "--no-deps", "--format-version=1", stdout=subprocess.PIPE).stdout
-    found = json.loads(found)["packages"]
-    packages = {each["name"]: Path(each["manifest_path"]).parent for each in found}
-    unpack()
-    for folder in [*TESTED, "site"]:
-        redirect(folder, packages)
-    shutil.copy(ROOT / "Cargo.lock", TREE)
-
-    environment = os.environ | {"CARGO_TARGET_DIR": str(TARGET), "RIALTO_BUILD": "released"}
-    for target in (target for each in found for target in each["targets"]):
-        if target["kind"] == ["bin"]:
-            environment[f"CARGO_BIN_EXE_{target['name']}"] = str(TARGET / "debug" / target["name"])
-    everything = ["--workspace", "--features", "aeron"]
-    if not is_run:
-        cargo("check", *everything, "--all-targets", cwd=TREE, env=environment)
-        return
-    cargo("nextest", "run", *everything, "--locked", "--no-run")
-    for place, ours in INSTALLED.items():
-        if not (TREE / place).is_symlink():
-            (TREE / place).symlink_to(ROOT / ours)
-    kept = f"not ({' | '.join(LEFT_OUT)})"
-    run = ["nextest", "run", *everything, "--no-fail-fast", "--filterset", kept, *arguments[1:]]
-    cargo(*run, cwd=TREE, env=environment)
+def main(arguments: list[str]) -> None:
+    releases = [arguments.pop(0)] if arguments and arguments[0] in RELEASES else RELEASES
+    environment, changed = build()
+    failed = []
+    for release in releases:
+        unpack(release, max(changed, Path(__file__).stat().st_mtime))
+        kept = f"not ({' | '.join(LEFT_OUT + RELEASES[release])})"
+        command = ["cargo", "nextest", "run", "--workspace", "--filterset", kept]
+        if (settings := WORKSPACE / release / ".config/nextest.toml").exists():
+            command += ["--config-file", str(settings), "--profile", "long"]
+        if "--no-run" not in arguments:
+            command.append("--no-fail-fast")
+        if subprocess.call([*command, *arguments], cwd=WORKSPACE, env=os.environ | environment):
+            failed.append(release)
+    if failed:
+        sys.exit(f"failed: the tests of {' and '.join(failed)}")
 
 
 if __name__ == "__main__":
