@@ -33,7 +33,7 @@ MAKEFLAGS += --no-print-directory
 BUILD := cargo build --release --locked --workspace
 RIALTO := $${CARGO_TARGET_DIR:-target}/release/rialto
 .DEFAULT_GOAL := help
-.PHONY: help run cluster soak bench check test test-long dist deb setup setup-aeron setup-bench setup-test
+.PHONY: help run cluster soak bench check test test-long surface dist deb setup setup-aeron setup-bench setup-test
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-9s %s\n", $$1, $$2 }' Makefile
@@ -68,6 +68,10 @@ test: ## everything that a change must pass
 
 test-long: ## slow tests, new seeds, fuzzing, released programs, the package; PARTS="fuzz seeds"
 	@.ci/test-long.sh $(PARTS)
+
+surface: setup-aeron ## rewrite the lists of public items and options in tests/surface
+	@cargo test --workspace --features aeron --locked --no-run --quiet
+	@tests/surface/check.py --write
 
 dist: setup-aeron ## the programs rialto and rialto-bench, optimised for what they do most often
 	@hwconfig/dist.sh
