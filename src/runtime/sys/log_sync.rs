@@ -168,20 +168,18 @@ fn data_end(file: &File, length: u64) -> io::Result<u64> {
 
 #[cfg(test)]
 mod tests {
-    use std::os::fd::AsRawFd as _;
-
     use super::*;
 
-    /// Pages of the file's first `bytes` that wait for the disk; `None` where the kernel does not
-    /// tell (`cachestat` came with Linux 6.5).
-    fn dirty_pages(file: &File, bytes: u64) -> Option<u64> {
-        const CACHESTAT: libc::c_long = 451;
-        let range = [0, bytes];
-        let mut counts = [0_u64; 5];
-        let (range, counts_at) = (range.as_ptr(), counts.as_mut_ptr());
-        // SAFETY: the kernel reads two words and writes five, all of which live through the call.
-        let status = unsafe { libc::syscall(CACHESTAT, file.as_raw_fd(), range, counts_at, 0) };
-        (status == 0).then(|| counts[1])
+    /// KiB of the file that wait for the disk. The kernel counts them for pages that are mapped.
+    fn dirty_kib(file: &File) -> u64 {
+        let map = MmapOptions::new().populate().map_raw_read_only(file).unwrap();
+        let maps = std::fs::read_to_string("/proc/self/smaps").unwrap();
+        let (_, ours) = maps.split_once(&format!("\n{:08x}-", map.as_ptr().addr())).unwrap();
+        let kib = |name| -> u64 {
+            ours.split_once(name).unwrap().1.split_whitespace().next().unwrap().parse().unwrap()
+        };
+        assert_eq!(kib("Rss:"), kib("Size:"), "some pages are not mapped");
+        kib("Shared_Dirty:") + kib("Private_Dirty:")
     }
 
     #[test]
@@ -189,11 +187,9 @@ mod tests {
         let file = tempfile::NamedTempFile::new_in("/var/tmp").unwrap();
         let (file, path) = file.into_parts();
         io::Write::write_all(&mut &file, &vec![7; 1 << 16]).unwrap();
-        let before = dirty_pages(&file, 1 << 16);
+        assert_ne!(dirty_kib(&file), 0, "nothing waits, so nothing is shown");
         SyncMap::open(&path).unwrap().sync(0..usize::MAX).unwrap();
-        let behind = dirty_pages(&file, 1 << 16);
-        assert_ne!(before, Some(0), "nothing waited, so nothing is shown");
-        assert!(behind.is_none_or(|pages| pages == 0), "{behind:?} pages still wait");
+        assert_eq!(dirty_kib(&file), 0);
     }
 
     #[test]
@@ -210,8 +206,8 @@ mod tests {
             write_rest_again(&path, from).unwrap();
         }
         let (found, file) = (std::fs::read(&path).unwrap(), File::open(&path).unwrap());
-        let dirty = dirty_pages(&file, bytes.len() as u64);
-        assert!(found == bytes && dirty.is_none_or(|pages| pages == 0), "{dirty:?}");
+        assert!(found == bytes);
+        assert_eq!(dirty_kib(&file), 0);
     }
 
     #[test]
