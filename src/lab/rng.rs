@@ -39,7 +39,7 @@ impl Rng {
         ((self.next() >> 32) * end) >> 32
     }
 
-    /// A number below `end`, hashed with `end`, for the demo and the soak.
+    /// A number below `end`, hashed with `end`, for the demo.
     pub(crate) const fn mixed_below(&mut self, end: u64) -> u64 {
         self.0 = self.0.wrapping_add(GOLDEN);
         mix(self.0, end) % end

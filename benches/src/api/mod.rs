@@ -6,7 +6,6 @@
 
 mod broker;
 mod error;
-#[path = "../../../src/services/api/src/soak/http.rs"]
 mod http;
 mod orders;
 mod report;

@@ -29,8 +29,8 @@ const REPLAYED: Duration = Duration::from_secs(1);
 /// Time limit for the remaining acknowledgements when the drill ends.
 const END_MAX: Duration = Duration::from_secs(30);
 
-/// A quoting broker places every so many-th order away from the market, up to this order number
-/// and at one of so many prices.
+/// A broker places every so many-th order away from the market, up to this order number
+/// and at one of so many prices, so that the books that are compared are not empty.
 const QUOTE_EVERY: u32 = 25;
 const QUOTES_UNTIL: u32 = 25_000;
 const QUOTE_LEVELS: u32 = 20;
@@ -47,8 +47,6 @@ pub(crate) struct Broker {
     side: Side,
     /// Whether its orders rest in the book until another broker trades with them.
     rests: bool,
-    /// Whether it also places orders that never trade.
-    quotes: bool,
 }
 
 /// The answers that a broker has received.
@@ -82,13 +80,7 @@ impl Broker {
         let credentials = credentials(secrets, &port(number + 1)).ok_or(CliError::Credentials)?;
         let side = if number.is_multiple_of(2) { Side::Buy } else { Side::Sell };
         let rests = number | 1 < brokers;
-        Ok(Self { credentials, rate, side, rests, quotes: false })
-    }
-
-    /// Makes it leave some orders in the book, so that books that are compared are not empty.
-    pub(crate) const fn quoting(mut self) -> Self {
-        self.quotes = true;
-        self
+        Ok(Self { credentials, rate, side, rests })
     }
 
     /// Trades until `stop` is set and all orders are acknowledged. Sends to `back` the time when
@@ -174,7 +166,7 @@ impl Broker {
     }
 
     fn order(&self, number: u32) -> Enter {
-        let is_quote = self.quotes && number <= QUOTES_UNTIL && number.is_multiple_of(QUOTE_EVERY);
+        let is_quote = number <= QUOTES_UNTIL && number.is_multiple_of(QUOTE_EVERY);
         let away =
             if is_quote { TICK * u64::from(1 + number / QUOTE_EVERY % QUOTE_LEVELS) } else { 0 };
         Enter::new(

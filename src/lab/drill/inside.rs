@@ -24,7 +24,7 @@ use crate::network::nodes::{INSIDE, SERVICE};
 use crate::network::{Said, site};
 
 /// Nodes of the cluster.
-pub(crate) const NODES: u32 = 3;
+pub(super) const NODES: u32 = 3;
 /// Undisturbed trading between two faults.
 const CALM: Duration = Duration::from_millis(500);
 const LOOK: Duration = Duration::from_millis(5);
@@ -44,8 +44,8 @@ pub(super) fn run(args: &Args, logs: &Path) -> Result<(), CliError> {
 }
 
 /// A cluster whose leader is disturbed.
-pub(crate) struct Drill {
-    pub(crate) cluster: Cluster,
+struct Drill {
+    cluster: Cluster,
 }
 
 impl Drill {
@@ -62,9 +62,7 @@ impl Drill {
         let heard_all = Arc::new(AtomicBool::new(false));
         let feed = follow_feed(Arc::clone(&heard_all))?;
         let brokers: Vec<Broker> = (0..args.brokers)
-            .map(|number| {
-                Broker::new(number, args.brokers, args.rate, &secrets).map(Broker::quoting)
-            })
+            .map(|number| Broker::new(number, args.brokers, args.rate, &secrets))
             .collect::<Result<_, _>>()?;
         let trading: Vec<JoinHandle<Traded>> = brokers
             .iter()
@@ -125,7 +123,7 @@ impl Drill {
 
     /// Causes a fault of the leader, and returns the time until every broker had a new order
     /// acknowledged by another leader. Then ends the fault and waits until the node has caught up.
-    pub(crate) fn disturb(
+    fn disturb(
         &mut self,
         fault: Fault,
         brokers: u32,
@@ -162,21 +160,6 @@ impl Drill {
         Ok(gap)
     }
 
-    /// Kills the first node that follows and starts it again. Returns its host once it has caught
-    /// up.
-    pub(crate) fn restart_follower(&mut self) -> Result<u32, CliError> {
-        self.cluster.await_that("a leader", |cluster| cluster.leader().is_some())?;
-        let leader = self.cluster.leader();
-        let Some(at) = (0..self.cluster.sites.len()).find(|at| Some(*at) != leader) else {
-            return Err(slow("a node that follows"));
-        };
-        let (process, times) = self.cluster.running[at];
-        self.cluster.children.kill(process)?;
-        self.restart(at, times + 1)?;
-        self.await_return_of(at)?;
-        Ok(self.cluster.sites[at].host)
-    }
-
     /// Starts a killed node for the `time`-th time.
     fn restart(&mut self, at: usize, time: u32) -> Result<(), CliError> {
         // Discards the message about the expected end of the process.
@@ -201,7 +184,7 @@ impl Drill {
     }
 
     /// Whether all event logs are equal, byte for byte, up to the end of the shortest.
-    pub(crate) fn are_logs_equal(&self) -> Result<bool, CliError> {
+    fn are_logs_equal(&self) -> Result<bool, CliError> {
         let mut readers: Vec<_> = self
             .cluster
             .sites
@@ -222,7 +205,7 @@ impl Drill {
 }
 
 /// Subscribes to the feed, from before the first order until `stop` is set.
-pub(crate) fn follow_feed(stop: Arc<AtomicBool>) -> Result<JoinHandle<FeedOrder>, CliError> {
+fn follow_feed(stop: Arc<AtomicBool>) -> Result<JoinHandle<FeedOrder>, CliError> {
     let mut socket = FeedSocket::join(site::FEED, INSIDE)?;
     Ok(thread::spawn(move || {
         let mut order = FeedOrder::new(false);

@@ -5,10 +5,10 @@
 //! in it, which runs the drill.
 
 mod aeron_feed;
-pub(super) mod broker;
+mod broker;
 mod election;
-pub(super) mod fault;
-pub(super) mod inside;
+mod fault;
+mod inside;
 mod outcome;
 
 use std::ffi::OsStr;
@@ -119,30 +119,30 @@ impl Args {
 /// # Errors
 /// What the cluster lost or did twice, or why the drill could not run.
 pub fn run(args: &Args) -> Result<(), CliError> {
-    match &args.inside_with_logs {
-        None => outside("drill", &args.dir, args.json, || args.options()),
-        Some(logs) => inside::run(args, logs),
+    if let Some(logs) = &args.inside_with_logs {
+        return inside::run(args, logs);
     }
+    let logs = format!("/dev/shm/rialto-drill-{}", std::process::id());
+    let _removed_at_the_end = Scratch::make(Path::new(&logs))?;
+    let words = format!("cluster drill {} --inside-with-logs {logs} --dir", args.options());
+    run_in_lab(&std::env::current_exe()?, &words, &args.dir, args.json)
 }
 
-/// Runs `rialto cluster NAME` with `options` in the lab of a cluster, with its logs in memory. The
-/// new directory `dir` stays if the command fails.
-pub(super) fn outside(
-    name: &str,
+/// Runs `program` in the lab of a cluster. Its arguments are `words` and the new directory `dir`,
+/// which stays if the program fails.
+pub(super) fn run_in_lab(
+    program: &Path,
+    words: &str,
     dir: &Path,
     json: bool,
-    options: impl FnOnce() -> String,
 ) -> Result<(), CliError> {
     network::check(Lab::Nodes(inside::NODES))?;
     fs::create_dir(dir)
         .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", dir.display())))?;
     let absolute = dir.canonicalize()?;
-    let logs = format!("/dev/shm/rialto-{name}-{}", std::process::id());
-    let _removed_at_the_end = Scratch::make(Path::new(&logs))?;
-    let words = format!("cluster {name} {} --inside-with-logs {logs} --dir", options());
     let words = words.split(' ').map(OsStr::new).chain([absolute.as_os_str()]);
     let words = words.chain(json.then(|| OsStr::new("--json")));
-    if !network::run(Lab::Nodes(inside::NODES), words)?.success() {
+    if !network::run_program(Lab::Nodes(inside::NODES), program, words)?.success() {
         return Err(CliError::Drill { dir: dir.to_owned() });
     }
     Ok(fs::remove_dir_all(&absolute)?)

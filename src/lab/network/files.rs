@@ -1,4 +1,4 @@
-//! Writes the node files and market files of the demo, the drill, the soak and the benchmarks.
+//! Writes the node files and market files of the demo, the drill and the benchmarks.
 
 use std::fmt::{Display, Write as _};
 use std::path::Path;

@@ -17,7 +17,7 @@ pub mod site;
 
 use std::ffi::OsString;
 use std::io::{self, Read};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -77,8 +77,17 @@ pub fn run(
     lab: Lab,
     arguments: impl IntoIterator<Item = impl Into<OsString>>,
 ) -> Result<ExitStatus, LabError> {
+    run_program(lab, &exe()?, arguments)
+}
+
+/// As [`run`], for any program that stops at the end of its standard input.
+pub(crate) fn run_program(
+    lab: Lab,
+    program: &Path,
+    arguments: impl IntoIterator<Item = impl Into<OsString>>,
+) -> Result<ExitStatus, LabError> {
     let mut inside = enter(lab);
-    inside.arg(exe()?).args(arguments.into_iter().map(Into::into));
+    inside.arg(program).args(arguments.into_iter().map(Into::into));
     let stop = signals()?;
     let mut inside = inside.stdin(Stdio::piped()).spawn().map_err(LabError::start("unshare"))?;
     loop {

@@ -6,7 +6,7 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::process::Command;
 
-use super::{LabError, ip, rialto_program};
+use super::{LabError, ip};
 
 /// Name of each node's interface to the brokers' network.
 pub(crate) const FRONT: &str = "front";
@@ -36,11 +36,6 @@ pub fn front_address(node: u32) -> Ipv4Addr {
 /// A node's address in the network of the nodes.
 pub fn back_address(node: u32) -> Ipv4Addr {
     Ipv4Addr::from_bits(Ipv4Addr::new(10, 9, 1, 0).to_bits() + node)
-}
-
-/// A command that runs `rialto` in the namespace of a node, numbered from 1.
-pub(crate) fn rialto_on(node: u32) -> Result<Command, LabError> {
-    Ok(program_on(node, &rialto_program()?))
 }
 
 /// A command that runs any program in the namespace of a node.

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Write as _;
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
@@ -14,12 +15,12 @@ use crate::records::now;
 
 pub(crate) const HOSTS: [u32; 3] = [1, 2, 3];
 const UNIT: &str = include_str!("../../../../hwconfig/systemd/rialto.service");
-/// Size of the file system of a host's logs.
-const DISK_MIB: u64 = 384;
 
-/// Gives this mount namespace an `/etc` that has the directory `rialto`.
+/// Gives this mount namespace an `/etc` that has the directory `rialto`, and lacks the package's
+/// user, to whom `rialto init` would give the files.
 const OWN_ETC: &str = "mkdir /run/etc && mount --rbind /etc /run/etc && mount -t tmpfs none /etc \
-    && ln -s /run/etc/* /etc/ && rm -f /etc/rialto && mkdir /etc/rialto";
+    && ln -s /run/etc/* /etc/ && rm -f /etc/rialto /etc/passwd && mkdir /etc/rialto \
+    && sed /^rialto:/d /run/etc/passwd > /etc/passwd";
 /// Runs a command with the directories of the host in `$0`, in the mount namespace that
 /// `ip netns exec` makes.
 const ON_HOST: &str =
@@ -78,7 +79,8 @@ impl Site {
         let mut command = Command::new("ip");
         command.args(["netns", "exec", &format!("node{host}"), "sh", "-c", ON_HOST]);
         command.arg(self.root(host)).arg(self.programs.join("rialto")).args(line.split(' '));
-        command.current_dir(&self.directory);
+        // The variable may name a real venue. Ctrl-C must reach only the checker.
+        command.current_dir(&self.directory).env_remove("RIALTO_CONFIG").process_group(0);
         command
     }
 
@@ -118,13 +120,15 @@ pub(crate) struct Hosts {
     pub(crate) site: Site,
     /// The node of each host whose service runs.
     nodes: BTreeMap<u32, Child>,
+    /// Size of the file system of a host's logs.
+    disk_mib: u64,
 }
 
 impl Hosts {
     /// Makes three empty hosts.
-    pub(crate) fn new(site: Site) -> Result<Self, Failure> {
+    pub(crate) fn new(site: Site, disk_mib: u64) -> Result<Self, Failure> {
         output(Command::new("sh").args(["-c", OWN_ETC]))?;
-        let hosts = Self { site, nodes: BTreeMap::new() };
+        let hosts = Self { site, nodes: BTreeMap::new(), disk_mib };
         HOSTS.into_iter().try_for_each(|host| hosts.give_disk(host))?;
         Ok(hosts)
     }
@@ -133,7 +137,7 @@ impl Hosts {
         let logs = self.site.logs(host);
         fs::create_dir_all(self.site.etc(host))?;
         fs::create_dir_all(&logs)?;
-        tool(&format!("mount -t tmpfs -o size={DISK_MIB}m,mode=750 none"), &[&logs])
+        tool(&format!("mount -t tmpfs -o size={}m,mode=750 none", self.disk_mib), &[&logs])
     }
 
     /// Replaces the disks of a host that does not run by empty ones.
@@ -151,7 +155,7 @@ impl Hosts {
         }
         let used = output(Command::new("df").args(["-k", "--output=used"]).arg(&logs))?;
         let used: u64 = used.split_whitespace().last().unwrap_or_default().parse()?;
-        let more = (DISK_MIB * 1_024 * 96 / 100).saturating_sub(used);
+        let more = (self.disk_mib * 1_024 * 96 / 100).saturating_sub(used);
         tool(&format!("fallocate -l {more}KiB"), &[&logs.join("ballast")])
     }
 

@@ -6,7 +6,6 @@ use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{AccountStatus, Line, OrderState, Price};
 
-use crate::market::OUCH;
 use crate::records::{Time, Wire};
 use crate::script::step_of;
 
@@ -33,7 +32,8 @@ pub(crate) struct Log {
     pub(crate) forks: Vec<(u32, u64)>,
     /// The changes of each chain of replaces, by its first order.
     chains: BTreeMap<u64, Vec<u64>>,
-    ouch_port: Option<u32>,
+    /// The numbers of the ports, by name.
+    pub(crate) ports: BTreeMap<String, u32>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -41,8 +41,8 @@ pub(crate) struct Day {
     pub(crate) session: String,
     pub(crate) began: Time,
     pub(crate) ended: Option<Time>,
-    /// The messages of the OUCH client's port and of the feed, by their numbers.
-    pub(crate) ouch: BTreeMap<u64, Wire>,
+    /// The messages of OUCH by port and number, and those of the feed by number.
+    pub(crate) ouch: BTreeMap<(u32, u64), Wire>,
     pub(crate) feed: BTreeMap<u64, (Time, Wire)>,
 }
 
@@ -134,8 +134,9 @@ impl Log {
             self.chains.entry(root).or_default().push(self.end);
         }
         let Some(day) = self.days.last_mut() else { return };
-        if header.port_sequence != 0 && self.ouch_port == Some(header.port.0) {
-            day.ouch.insert(header.port_sequence.into(), as_ouch(&event, self.end));
+        if header.port_sequence != 0 {
+            day.ouch
+                .insert((header.port.0, header.port_sequence.into()), as_ouch(&event, self.end));
         }
         if header.feed_sequence != 0 {
             day.feed.insert(header.feed_sequence, (time, as_itch(&event, self.end)));
@@ -189,6 +190,12 @@ impl Log {
         self.days.iter().any(|day| day.began <= from && day.ended.is_none_or(|ended| to < ended))
     }
 
+    /// For how much of this time a trading day was open.
+    pub(crate) fn open_ms(&self, from: Time, to: Time) -> Time {
+        let open = |day: &Day| day.ended.unwrap_or(to).min(to).saturating_sub(day.began.max(from));
+        self.days.iter().map(open).sum()
+    }
+
     fn note(&mut self, event: &LogEvent<'_>, time: Time) {
         match event {
             LogEvent::DayStarted(e) => {
@@ -199,8 +206,8 @@ impl Log {
                     day.ended = Some(time);
                 }
             }
-            LogEvent::PortDefined(e) if e.name.text() == OUCH.port => {
-                self.ouch_port = Some(e.port.0);
+            LogEvent::PortDefined(e) => {
+                self.ports.insert(e.name.text(), e.port.0);
             }
             LogEvent::OrderIdentified(e) => {
                 if let Some(step) = step_of(&e.client_order_id.to_string()) {

@@ -15,6 +15,7 @@ mod report;
 mod rules;
 mod run;
 mod script;
+mod soak;
 mod upgrade;
 mod views;
 mod witness;
@@ -33,7 +34,6 @@ use signal_hook::flag;
 use crate::faults::Fault;
 use crate::hosts::Site;
 use crate::records::now;
-use crate::rules::Rule;
 use crate::rules::planted::{self, PLANTED};
 use crate::run::Run;
 
@@ -64,7 +64,7 @@ struct Arguments {
     python: Option<PathBuf>,
     /// A directory with the programs of the last release: begins with their cluster and separate
     /// services, and upgrades them to a venue while clients trade.
-    #[arg(long, value_name = "DIRECTORY")]
+    #[arg(long, value_name = "DIRECTORY", conflicts_with = "brokers")]
     released: Option<PathBuf>,
     /// Length of a trading day.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(5..=600))]
@@ -75,6 +75,18 @@ struct Arguments {
     /// How long to wait for anything before the run fails.
     #[arg(long, value_name = "SECONDS", default_value_t = 240)]
     patience: u64,
+    /// Adds so many OUCH brokers that enter orders at a steady rate.
+    #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u8).range(..=16))]
+    brokers: u8,
+    /// Orders per second of each of these brokers.
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=100_000))]
+    rate: u64,
+    /// Set by `rialto cluster soak`, which has made the directory: the length of the soak test.
+    #[arg(long, hide = true, value_name = "SECONDS", requires = "inside")]
+    soak: Option<u64>,
+    /// Prints the soak's report as JSON.
+    #[arg(long, hide = true, requires = "soak")]
+    json: bool,
     /// Set for the inner process.
     #[arg(long, hide = true)]
     inside: bool,
@@ -82,6 +94,12 @@ struct Arguments {
 
 fn main() -> ExitCode {
     let mut arguments = Arguments::parse();
+    if let Some(seconds) = arguments.soak {
+        return soak::run(&mut arguments, seconds).unwrap_or_else(|error| {
+            eprintln!("soak: {error}");
+            ExitCode::FAILURE
+        });
+    }
     let outcome = if arguments.inside { check(&mut arguments) } else { Err(enter_lab()) };
     match outcome {
         Ok(()) => {
@@ -126,20 +144,10 @@ fn check(arguments: &mut Arguments) -> Result<(), Failure> {
     } else {
         (Run::begin(arguments, &site, seed)?, Ok(()))
     };
-    let ended = upgraded.and_then(|()| disturb(arguments, &mut run)).and_then(|()| run.end());
-
-    if ended.is_err() {
-        // So that requests under way are not reported as unanswered.
-        run.shared.let_send(false);
-        run.venue.pass(3_000)?;
-    }
-    let evidence = run.evidence()?;
-    let mut findings = rules::check(&evidence, arguments.timed);
-    if ended.is_err() {
-        findings.retain(|finding| ![Rule::Views, Rule::Coverage].contains(&finding.rule));
-    }
-    let lines: Vec<_> = findings.iter().map(|finding| format!("{finding}\n")).collect();
-    fs::write(site.directory.join("findings.log"), lines.concat())?;
+    let ended =
+        upgraded.and_then(|()| disturb(arguments, &mut run)).and_then(|()| run.stop_trading());
+    let ended = ended.and_then(|()| run.end());
+    let (evidence, findings) = run.judge(ended.is_ok(), arguments.timed)?;
     report::print(&evidence, &findings);
     ended?;
     if !findings.is_empty() {

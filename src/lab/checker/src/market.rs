@@ -22,6 +22,8 @@ pub(crate) const API_PORT: u16 = 8_080;
 const NIGHT: u64 = 2;
 /// Trading days in the calendar.
 const DAYS: u64 = 90;
+/// Trading days of this length fill 24 hours, so the calendar has no end.
+pub(crate) const DAY_SECONDS_MAX: u64 = 86_400 / DAYS - NIGHT;
 
 /// The brokers' way to a host, or with `None` to the leader.
 pub(crate) fn address(host: Option<u32>, port: u16) -> SocketAddr {
@@ -30,7 +32,7 @@ pub(crate) fn address(host: Option<u32>, port: u16) -> SocketAddr {
 }
 
 /// A client of the venue.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Party {
     pub(crate) name: &'static str,
     pub(crate) port: &'static str,
@@ -51,20 +53,39 @@ pub(crate) const COPY: Party =
 pub(crate) const SPARE: Party =
     Party { name: "spare", port: "ALFA04", firm: "ALFA", account: 1004 };
 
+/// The ports of the brokers that enter orders at a steady rate.
+const LOAD: [&str; 16] = [
+    "LOAD01", "LOAD02", "LOAD03", "LOAD04", "LOAD05", "LOAD06", "LOAD07", "LOAD08", "LOAD09",
+    "LOAD10", "LOAD11", "LOAD12", "LOAD13", "LOAD14", "LOAD15", "LOAD16",
+];
+
+/// The brokers of `--brokers`.
+pub(crate) fn load(arguments: &Arguments) -> impl Iterator<Item = Party> {
+    let party = |(account, port)| Party { name: port, port, firm: "LOAD", account };
+    (3_001..).zip(LOAD).map(party).take(arguments.brokers.into())
+}
+
+/// Size of the file system of a host's logs, with a KiB for each order of those brokers.
+pub(crate) fn disk_mib(arguments: &Arguments) -> u64 {
+    let seconds = arguments.soak.unwrap_or(arguments.minutes * 60);
+    384 + u64::from(arguments.brokers) * arguments.rate * seconds / 1_024
+}
+
 /// The market's administrative port.
 pub(crate) const OPERATOR: &str = "OPER01";
 
 /// Hours east of UTC of the market's time zone. A run begins there between two and three o'clock,
-/// so no date ends during it.
+/// so no date ends in its first 21 hours.
 static EAST: LazyLock<u64> = LazyLock::new(|| (26 - now() / 3_600_000 % 24) % 24);
 
 /// The market file's calendar: short days from now on.
 pub(crate) fn calendar(day_seconds: u64) -> String {
     let local = (now() / 1_000 + *EAST * 3_600) % 86_400;
     let time = |at: u64| format!("{:02}:{:02}:{:02}", at / 3_600, at / 60 % 60, at % 60);
-    let begins = (0..DAYS).map(|day| local + day * (day_seconds + NIGHT));
-    let hours: Vec<_> =
+    let begins = (0..DAYS).map(|day| (local + day * (day_seconds + NIGHT)) % 86_400);
+    let mut hours: Vec<_> =
         begins.map(|at| format!("{}-{}", time(at), time(at + day_seconds))).collect();
+    hours.sort();
     format!(
         "[calendar]\nweekdays = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun']\n\
          hours = {hours:?}\n"
@@ -80,7 +101,7 @@ pub(crate) fn port(Party { port, firm, account, .. }: Party) -> String {
 }
 
 /// The market file without a calendar, and without the port of the API.
-pub(crate) fn market() -> String {
+pub(crate) fn market(arguments: &Arguments) -> String {
     let east = *EAST;
     let zone = if east <= 14 { format!("-{east}") } else { format!("+{}", 24 - east) };
     let mut text = format!(
@@ -90,9 +111,11 @@ pub(crate) fn market() -> String {
          reference_price = '25.00'\n\
          [[firm]]\ncode = 'ALFA'\nopen_orders_max = 40000\n\
          [[firm]]\ncode = 'BETA'\nopen_orders_max = 10000\n\
+         [[firm]]\ncode = 'LOAD'\nopen_orders_max = 10000\n\
          [[port]]\nname = '{OPERATOR}'\nfirm = 'BETA'\nkind = 'admin'\n"
     );
-    for party @ Party { port, firm, account, .. } in [FIX, OUCH, REST, QUICKFIX, SPARE] {
+    let parties = [FIX, OUCH, REST, QUICKFIX, SPARE].into_iter().chain(load(arguments));
+    for party @ Party { port, firm, account, .. } in parties {
         let _infallible = writeln!(
             text,
             "[[account]]\nnumber = {account}\nfirm = '{firm}'\nstatus = 'approved'\n\
@@ -120,6 +143,7 @@ pub(crate) fn settings(arguments: &Arguments) -> String {
          capacity = {{ orders = 65536, ports = 64, accounts = 64, instruments = 64 }}\n\
          feed.group = '{FEED}'\n\
          recovery = {{ requests = '0.0.0.0:{RECOVERY_PORT}', allow = ['{CLIENTS}'] }}\n\
+         order_entry.messages_per_second_max = 1000000\n\
          api.rate = 0\n",
         arguments.election_ms,
         if retires { "needed" } else { "all" },

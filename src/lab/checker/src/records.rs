@@ -6,6 +6,7 @@ use std::time::SystemTime;
 use serde_json::Value;
 
 use crate::log::units_of;
+use crate::market::Party;
 use crate::script::Step;
 
 /// Milliseconds since 1970. All hosts have this machine's clock.
@@ -19,6 +20,8 @@ pub(crate) fn now() -> Time {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Records {
     pub(crate) ouch: Ouch,
+    /// The brokers that enter orders at a steady rate.
+    pub(crate) load: BTreeMap<Party, Ouch>,
     pub(crate) feed: Vec<Numbered>,
     /// By the session's port.
     pub(crate) fix: BTreeMap<&'static str, Fix>,
@@ -42,6 +45,13 @@ pub(crate) struct Records {
     pub(crate) upgraded: Time,
     /// By host, at the end of the run.
     pub(crate) views: BTreeMap<u32, Views>,
+}
+
+impl Records {
+    /// The records of a broker that speaks OUCH.
+    pub(crate) fn ouch_of(&mut self, party: Party) -> &mut Ouch {
+        self.load.get_mut(&party).unwrap_or(&mut self.ouch)
+    }
 }
 
 /// The essence of a message of OUCH or ITCH.

@@ -10,8 +10,8 @@ use crate::clients::{self, Shared};
 use crate::faults::Revoked;
 use crate::hosts::{HOSTS, Hosts, Site};
 use crate::market::{self, COPY, FIX, OUCH, QUICKFIX, REST, SERVICE};
-use crate::records::{Fix, Time, now};
-use crate::rules::{self, Evidence, Rule};
+use crate::records::{Fix, Ouch, Time, now};
+use crate::rules::{self, Evidence, Finding, Rule};
 use crate::script::Random;
 use crate::witness::Witness;
 use crate::{Arguments, Failure, views};
@@ -26,14 +26,17 @@ pub(crate) struct Venue {
     pub(crate) hosts: Hosts,
     pub(crate) witness: Witness,
     /// Bounds every wait. It only ends a run that has failed.
-    patience: Duration,
+    pub(crate) patience: Duration,
     crashes: Vec<String>,
 }
 
 impl Venue {
     /// Three empty hosts.
     pub(crate) fn new(arguments: &Arguments, site: Site) -> Result<Self, Failure> {
-        let (hosts, patience) = (Hosts::new(site)?, Duration::from_secs(arguments.patience));
+        let (hosts, patience) = (
+            Hosts::new(site, market::disk_mib(arguments))?,
+            Duration::from_secs(arguments.patience),
+        );
         Ok(Self { hosts, witness: Witness::new(), patience, crashes: Vec::new() })
     }
 
@@ -141,7 +144,7 @@ impl Run {
     /// Builds the venue by the commands of the manual, and lets the clients trade.
     pub(crate) fn begin(arguments: &Arguments, site: &Site, seed: u64) -> Result<Self, Failure> {
         let file = |name: &str| site.directory.join(name);
-        let market = market::market() + &market::calendar(arguments.day_seconds);
+        let market = market::market(arguments) + &market::calendar(arguments.day_seconds);
         fs::write(file("market.toml"), market)?;
         fs::write(file("settings.toml"), market::settings(arguments))?;
         let mut venue = Venue::new(arguments, site.clone())?;
@@ -177,7 +180,8 @@ impl Run {
         shared.learn_secrets(&text);
         let sessions = [FIX, COPY].into_iter().chain(arguments.python.as_ref().map(|_| QUICKFIX));
         shared.records().fix.extend(sessions.map(|party| (party.port, Fix::default())));
-        clients::start(&shared, arguments.python.clone());
+        shared.records().load.extend(market::load(arguments).map(|party| (party, Ouch::default())));
+        clients::start(&shared, arguments);
         let is_on = |fix: &Fix| fix.heard.iter().any(|message| message.get(35) == "A");
         venue.wait("all sessions of FIX are on", |_| shared.records().fix.values().all(is_on))?;
         shared.let_send(true);
@@ -204,9 +208,8 @@ impl Run {
         })
     }
 
-    /// Lets clients trade until all have done enough, then ends the day and waits until nothing is
-    /// missing in their records or in a host's views.
-    pub(crate) fn end(&mut self) -> Result<(), Failure> {
+    /// Lets clients trade until all have done enough.
+    pub(crate) fn stop_trading(&mut self) -> Result<(), Failure> {
         let shared = &self.shared;
         self.venue.until("all clients have done enough", |venue| {
             venue.pass(500)?;
@@ -214,7 +217,12 @@ impl Run {
             idle.first().map_or(Ok(()), |finding| Err(finding.to_string().into()))
         })?;
         shared.let_send(false);
-        self.venue.pass(500)?;
+        self.venue.pass(500)
+    }
+
+    /// Ends the day, and waits until nothing is missing in the clients' records or a host's views.
+    pub(crate) fn end(&mut self) -> Result<(), Failure> {
+        let shared = &self.shared;
         self.venue.until("the last day with orders is archived", |venue| {
             let log = venue.witness.log();
             let last = log.orders.values().next_back().ok_or("there is no order")?;
@@ -238,8 +246,29 @@ impl Run {
         Ok(())
     }
 
+    /// Applies the rules, and writes `findings.log`. A run that is not complete has no views.
+    pub(crate) fn judge(
+        &mut self,
+        is_complete: bool,
+        is_timed: bool,
+    ) -> Result<(Evidence, Vec<Finding>), Failure> {
+        if !is_complete {
+            // So that requests under way are not reported as unanswered.
+            self.shared.let_send(false);
+            self.venue.pass(3_000)?;
+        }
+        let evidence = self.evidence()?;
+        let mut findings = rules::check(&evidence, is_timed);
+        if !is_complete {
+            findings.retain(|finding| ![Rule::Views, Rule::Coverage].contains(&finding.rule));
+        }
+        let lines: Vec<_> = findings.iter().map(|finding| format!("{finding}\n")).collect();
+        fs::write(self.shared.site.directory.join("findings.log"), lines.concat())?;
+        Ok((evidence, findings))
+    }
+
     /// Everything so far, with the panics in the hosts' journals.
-    pub(crate) fn evidence(&mut self) -> Result<Evidence, Failure> {
+    fn evidence(&mut self) -> Result<Evidence, Failure> {
         let mut evidence = evidence(&self.shared, &mut self.venue)?;
         for host in HOSTS {
             let journal = fs::read(self.shared.site.journal(host))?;
@@ -263,10 +292,11 @@ fn evidence(shared: &Shared, venue: &mut Venue) -> Result<Evidence, Failure> {
 /// Fails unless every client has an answer to an order that it has sent after this time.
 pub(crate) fn all_trade(shared: &Shared, since: Time) -> Result<(), Failure> {
     let records = shared.records();
-    let waits = [OUCH, REST, FIX, QUICKFIX].into_iter().find(|party| {
-        let last = records.traded.get(party.name).and_then(|traded| traded.last());
-        (*party != QUICKFIX || records.fix.contains_key(party.port))
-            && last.is_none_or(|(sent, _)| *sent <= since)
-    });
+    let waits =
+        [OUCH, REST, FIX, QUICKFIX].into_iter().chain(records.load.keys().copied()).find(|party| {
+            let last = records.traded.get(party.name).and_then(|traded| traded.last());
+            (*party != QUICKFIX || records.fix.contains_key(party.port))
+                && last.is_none_or(|(sent, _)| *sent <= since)
+        });
     waits.map_or(Ok(()), |party| Err(format!("{} does not", party.name).into()))
 }

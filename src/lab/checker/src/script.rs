@@ -86,6 +86,13 @@ impl Script {
         (0..count).map(|at| self.step(at == 0)).collect()
     }
 
+    /// An order that trades with the one before or after it, so that the book does not grow.
+    pub(crate) const fn matching_order(&mut self) -> Step {
+        self.steps += 1;
+        let action = Action::Enter { shares: 100, cents: 2_500, is_immediate: false };
+        Step { number: self.steps, is_buy: self.steps.is_multiple_of(2), action }
+    }
+
     /// Most requests name an order or replace right before them, whose answer is still under way.
     fn step(&mut self, is_new_order: bool) -> Step {
         let Self { random, steps, orders } = self;

@@ -24,8 +24,8 @@ fn node_toml(arguments: &Arguments, host: u32, is_migrated: bool) -> String {
     let mut text = format!(
         "{settings}node = {{ id = {host}, name = 'rialto-{host}' }}\n\
          logs.directory = '{DATA}/logs'\ncontrol.directory = '{DATA}'\n\
-         order_entry = {{ backend = 'kernel', listen = '{SERVICE}:{OUCH_PORT}', \
-         interface = 'front', allow = ['10.9.0.0/24'] }}\n\
+         order_entry.backend = 'kernel'\norder_entry.listen = '{SERVICE}:{OUCH_PORT}'\n\
+         order_entry.interface = 'front'\norder_entry.allow = ['10.9.0.0/24']\n\
          feed.source = '10.9.0.1{host}'\ncluster.members = [{}]\n",
         HOSTS.map(member).join(", ")
     );
@@ -75,7 +75,7 @@ impl Run {
         let mut venue = Venue::new(arguments, site.clone())?;
         for host in HOSTS {
             fs::write(site.etc(host).join("node.toml"), node_toml(arguments, host, false))?;
-            let market = market::market() + &market::port(REST);
+            let market = market::market(arguments) + &market::port(REST);
             fs::write(site.etc(host).join("market.toml"), market)?;
         }
         fs::write(site.etc(1).join("fix.toml"), sessions("session"))?;

@@ -45,7 +45,6 @@ mod server;
 mod sessions;
 mod settings;
 mod shares;
-mod soak;
 mod stream;
 mod tape;
 mod term;
@@ -79,9 +78,6 @@ enum Command {
     Migrate(migrate::Args),
     /// Benchmark this server against a node of its own; an alias of `rialto bench api`.
     Bench(bench::Args),
-    /// Run the API clients of `rialto cluster soak` until standard input ends.
-    #[command(hide = true)]
-    Visit(soak::Args),
     /// Print the `OpenAPI` document that `/openapi.json` serves.
     Openapi,
 }
@@ -95,7 +91,6 @@ fn main() -> ExitCode {
             Command::Key(args) => key_commands::run(args),
             Command::Migrate(args) => migrate::run(args),
             Command::Bench(args) => bench::run(args),
-            Command::Visit(args) => soak::run(args),
             Command::Openapi => openapi::print(),
         }
     });
@@ -117,8 +112,7 @@ mod tests {
     const LAYERS: &str = "number request_id error params rejects keys new_key key_store \
         key_commands migrate sessions rate_limit replay term connections proxies relay settings \
         reload host_allowlist onboarding pending tape shares market order_entry history views hub \
-        open_streams app rows admission rest stream openapi page router server serve bench soak \
-        main";
+        open_streams app rows admission rest stream openapi page router server serve bench main";
 
     #[test]
     fn modules_import_in_one_direction() {

@@ -13,27 +13,26 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::fs::File;
 use std::io::Write as _;
-use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
 use self::rest::Key;
-use crate::Failure;
 use crate::hosts::Site;
-use crate::market::{COPY, FIX, Party};
+use crate::market::{self, COPY, FIX, OUCH, Party};
 use crate::records::{Records, Time, now};
 use crate::script::{Script, Step};
+use crate::{Arguments, Failure};
 
 /// A lost host answers no connection, so a client soon tries again.
-const CONNECT: Duration = Duration::from_millis(250);
+pub(crate) const CONNECT: Duration = Duration::from_millis(250);
 /// Pause between two attempts, and the longest wait for a message.
 const PAUSE: Duration = Duration::from_millis(25);
 /// Time between two bursts of a client.
 const BURST_MS: Time = 100;
 /// A connection that is silent for this long counts as lost.
-const SILENCE_MS: Time = 3_000;
+pub(crate) const SILENCE_MS: Time = 3_000;
 
 /// The state that the clients share with the thread that causes faults.
 #[derive(Debug)]
@@ -97,11 +96,11 @@ impl Shared {
     }
 }
 
-/// Starts all clients; `python` has `QuickFIX`. They end with the process.
-pub(crate) fn start(shared: &Arc<Shared>, python: Option<PathBuf>) {
+/// Starts all clients. They end with the process.
+pub(crate) fn start(shared: &Arc<Shared>, arguments: &Arguments) {
     type Client = Box<dyn FnOnce(&Shared) -> Result<(), Failure> + Send>;
     let mut clients: Vec<Client> = vec![
-        Box::new(|shared| ouch::run(shared)),
+        Box::new(|shared| ouch::run(shared, OUCH, None)),
         Box::new(feed::run),
         Box::new(|shared| fix::run(shared, FIX)),
         Box::new(|shared| fix::run(shared, COPY)),
@@ -110,7 +109,11 @@ pub(crate) fn start(shared: &Arc<Shared>, python: Option<PathBuf>) {
         Box::new(|shared| desk::run(shared)),
         Box::new(desk::ask_doctors),
     ];
-    if let Some(python) = python {
+    let rate = arguments.rate;
+    for party in market::load(arguments) {
+        clients.push(Box::new(move |shared| ouch::run(shared, party, Some(rate))));
+    }
+    if let Some(python) = arguments.python.clone() {
         clients.push(Box::new(move |shared| quickfix::run(shared, &python)));
     }
     for client in clients {
@@ -144,6 +147,18 @@ impl Pace {
         }
         (self.sent, self.is_answered) = (now(), false);
         self.script.burst()
+    }
+
+    /// Instead of bursts: the orders that are due at `rate` a second. Those that fall into an
+    /// outage, or exceed two seconds of `unanswered` orders, are skipped.
+    fn due_at(&mut self, shared: &Shared, rate: u64, unanswered: usize) -> Vec<Step> {
+        let to = now();
+        let from = self.sent.max(to - BURST_MS);
+        self.sent = to;
+        if !shared.sends() || unanswered as u64 >= 2 * rate {
+            return Vec::new();
+        }
+        (from * rate / 1_000..to * rate / 1_000).map(|_| self.script.matching_order()).collect()
     }
 }
 

@@ -14,13 +14,14 @@ use rialto_protocol::wire::ouch::{
 use rialto_protocol::wire::soup::{LoginReject, LoginRequest, Packet};
 
 use super::{CONNECT, PAUSE, Pace, SILENCE_MS, Shared, field};
-use crate::market::{OUCH, OUCH_PORT, address};
+use crate::market::{OUCH_PORT, Party, address};
 use crate::records::{Numbered, Time, Wire, now};
 use crate::script::{Action, Step, id};
 
 /// Logs in at the leader. Returns the connection and its session.
 pub(crate) fn log_in(
-    (port, secret): (&str, &str),
+    port: &str,
+    secret: &str,
     session: SessionId,
     sequence: u64,
 ) -> Result<(SoupClient, SessionId), ClientError> {
@@ -81,6 +82,9 @@ fn decode(message: &[u8]) -> Wire {
 
 struct Broker<'a> {
     shared: &'a Shared,
+    party: Party,
+    /// Orders a second; `None` sends random bursts of all kinds of requests.
+    rate: Option<u64>,
     pace: Pace,
     session: SessionId,
     next: u64,
@@ -89,15 +93,16 @@ struct Broker<'a> {
     pending: BTreeMap<u64, (Time, Vec<u8>)>,
 }
 
-pub(super) fn run(shared: &Shared) -> ! {
-    let (pace, session, pending) = (Pace::new(shared, OUCH), SessionId::BLANK, BTreeMap::new());
-    let mut broker = Broker { shared, pace, session, next: 1, has_ended: true, pending };
+pub(super) fn run(shared: &Shared, party: Party, rate: Option<u64>) -> ! {
+    let (pace, session, pending) = (Pace::new(shared, party), SessionId::BLANK, BTreeMap::new());
+    let mut broker =
+        Broker { shared, party, rate, pace, session, next: 1, has_ended: true, pending };
     loop {
         if let Err(error) = broker
-            .connect(&shared.secret(OUCH.port))
+            .connect(&shared.secret(party.port))
             .and_then(|connection| broker.trade(connection))
         {
-            shared.note(OUCH.name, error);
+            shared.note(party.name, error);
         }
         thread::sleep(PAUSE);
     }
@@ -107,12 +112,12 @@ impl Broker<'_> {
     /// Continues the session, or else begins the one that the exchange has now.
     fn connect(&mut self, secret: &str) -> Result<SoupClient, ClientError> {
         if !self.has_ended {
-            match log_in((OUCH.port, secret), self.session, self.next) {
+            match log_in(self.party.port, secret, self.session, self.next) {
                 Err(ClientError::Refused(LoginReject::SessionNotAvailable)) => {}
                 other => return other.map(|(connection, _)| connection),
             }
         }
-        let (connection, session) = log_in((OUCH.port, secret), SessionId::BLANK, 1)?;
+        let (connection, session) = log_in(self.party.port, secret, SessionId::BLANK, 1)?;
         if session == self.session {
             return Err(ClientError::OutOfPlace("that offers a session which it has refused"));
         }
@@ -122,15 +127,19 @@ impl Broker<'_> {
     }
 
     fn trade(&mut self, mut connection: SoupClient) -> Result<(), ClientError> {
-        let (shared, session) = (self.shared, self.session.text());
-        shared.note(OUCH.name, format_args!("logged in to {session} at {}", self.next));
+        let (shared, party, session) = (self.shared, self.party, self.session.text());
+        shared.note(party.name, format_args!("logged in to {session} at {}", self.next));
         self.pending.values().try_for_each(|(_, message)| connection.queue(message))?;
         let mut heard = now();
         loop {
-            for step in self.pace.due(shared) {
+            let due = match self.rate {
+                Some(rate) => self.pace.due_at(shared, rate, self.pending.len()),
+                None => self.pace.due(shared),
+            };
+            for step in due {
                 let Some(message) = message(&step) else { continue };
-                shared.note(OUCH.name, format_args!("> {step:?}"));
-                shared.records().ouch.sent.push((session.clone(), step));
+                shared.note(party.name, format_args!("> {step:?}"));
+                shared.records().ouch_of(party).sent.push((session.clone(), step));
                 connection.queue(&message)?;
                 self.pending.insert(step.number.into(), (now(), message));
             }
@@ -142,14 +151,19 @@ impl Broker<'_> {
                 None => continue,
             };
             heard = now();
-            shared.note(OUCH.name, format_args!("< {} {message:?}", self.next));
+            shared.note(party.name, format_args!("< {} {message:?}", self.next));
             let (session, number) = (session.clone(), self.next);
-            shared.records().ouch.heard.push(Numbered { at: heard, session, number, message });
+            shared.records().ouch_of(party).heard.push(Numbered {
+                at: heard,
+                session,
+                number,
+                message,
+            });
             self.has_ended = message.is_none();
             let Some(Wire { kind, order, .. }) = message else { return Ok(()) };
             (self.next, self.pace.is_answered) = (number + 1, true);
             if let ('A', Some((sent, _))) = (kind, self.pending.get(&order)) {
-                shared.traded(OUCH, *sent);
+                shared.traded(party, *sent);
             }
             if matches!(kind, 'A' | 'U' | 'J') {
                 self.pending = self.pending.split_off(&(order + 1));

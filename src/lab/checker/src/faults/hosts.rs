@@ -75,6 +75,12 @@ impl Run {
         self.venue.hosts.start(leader)
     }
 
+    pub(super) fn kill_follower(&mut self) -> Result<(), Failure> {
+        let (_, [follower, _]) = self.roles()?;
+        self.venue.hosts.stop(follower, "KILL")?;
+        self.venue.hosts.start(follower)
+    }
+
     pub(super) fn pause_leader(&mut self) -> Result<(), Failure> {
         let leader = self.venue.leader()?;
         let node = self.venue.hosts.node(leader);
@@ -133,7 +139,7 @@ impl Run {
         let (leader, [follower, _]) = self.roles()?;
         let host = self.random.pick(&[leader, leader, leader, follower]);
         let name = self.random.pick(&COMPANIONS);
-        println!("    {name} on host {host}, while {leader} leads");
+        eprintln!("    {name} on host {host}, while {leader} leads");
         Ok((host, name, self.await_companion(host, name, None)?))
     }
 
@@ -158,15 +164,12 @@ impl Run {
         Ok(())
     }
 
-    pub(super) fn cut(&mut self, network: Network) -> Result<(), Failure> {
+    pub(super) fn cut(&mut self, networks: &[Network], how: &'static str) -> Result<(), Failure> {
         let leader = self.venue.leader()?;
-        Hosts::plug(leader, network, false)?;
-        let how = match network {
-            Network::Brokers => Loss::OF_LINK,
-            Network::Hosts => "cut off from the hosts",
-        };
+        let plug = |is_in| networks.iter().try_for_each(|each| Hosts::plug(leader, *each, is_in));
+        plug(false)?;
         self.lost(now(), leader, how)?;
-        Hosts::plug(leader, network, true)
+        plug(true)
     }
 
     pub(super) fn fill_disk(&mut self) -> Result<(), Failure> {
@@ -205,7 +208,7 @@ impl Run {
             if commands(leader)?.beginning().end > end && commands(other)?.beginning().end > end {
                 return Ok(());
             }
-            let (mut session, _) = ouch::log_in((SPARE.port, &secret), SessionId::BLANK, 0)?;
+            let (mut session, _) = ouch::log_in(SPARE.port, &secret, SessionId::BLANK, 0)?;
             (0..200).try_for_each(|_| session.queue(&cancel))?;
             session.logout()?;
             Err("they have it".into())

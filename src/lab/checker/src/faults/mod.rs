@@ -9,6 +9,7 @@ use clap::ValueEnum;
 pub(crate) use self::rights::Revoked;
 use crate::Failure;
 use crate::hosts::Network;
+use crate::records::Loss;
 use crate::run::Run;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -19,6 +20,8 @@ pub(crate) enum Fault {
     DestroyFollower,
     /// All programs of the leader are killed and started again.
     KillLeader,
+    /// All programs of a follower are killed and started again.
+    KillFollower,
     /// The leader's node is paused until another leads.
     PauseLeader,
     /// The leader is killed, and its successor as soon as it is elected.
@@ -35,6 +38,8 @@ pub(crate) enum Fault {
     CutHosts,
     /// The leader loses its link to the brokers.
     CutBrokers,
+    /// The leader loses both links.
+    UnplugLeader,
     /// The disk of the leader's logs fills up.
     FillDisk,
     /// A journal of the FIX gateway is damaged.
@@ -72,14 +77,16 @@ impl Run {
             Fault::DestroyLeader => self.destroy(true),
             Fault::DestroyFollower => self.destroy(false),
             Fault::KillLeader => self.kill_leader(),
+            Fault::KillFollower => self.kill_follower(),
             Fault::PauseLeader => self.pause_leader(),
             Fault::DoubleFailover => self.fail_over_twice(),
             Fault::LoseQuorum => self.lose_quorum(),
             Fault::PauseFollower => self.pause_follower(),
             Fault::KillCompanion => self.kill_companion(),
             Fault::PauseCompanion => self.pause_companion(),
-            Fault::CutHosts => self.cut(Network::Hosts),
-            Fault::CutBrokers => self.cut(Network::Brokers),
+            Fault::CutHosts => self.cut(&[Network::Hosts], "cut off from the hosts"),
+            Fault::CutBrokers => self.cut(&[Network::Brokers], Loss::OF_LINK),
+            Fault::UnplugLeader => self.cut(&[Network::Hosts, Network::Brokers], "unplugged"),
             Fault::FillDisk => self.fill_disk(),
             Fault::DamageJournal => self.damage_journal(),
             Fault::Image => self.force_image(),

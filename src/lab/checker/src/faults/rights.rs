@@ -40,7 +40,8 @@ impl Revoked {
             }),
             Self::Secret(old) => {
                 attempt("OUCH".to_owned(), &|| match ouch::log_in(
-                    (SPARE.port, old),
+                    SPARE.port,
+                    old,
                     SessionId::BLANK,
                     0,
                 ) {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Evidence, Finding, SLACK_MS, demand};
 use crate::log::{Change, Kind, Log, is_average, units_of};
-use crate::market::{COPY, FIX, OUCH, Party, QUICKFIX};
+use crate::market::{COPY, FIX, Party, QUICKFIX, REST, SPARE};
 use crate::records::{Fix, Message};
 use crate::script::{Action, Step, step_of};
 
@@ -75,7 +75,9 @@ fn reports(
 ) {
     let (name, log) = (party.name, evidence.log_at(heard[0].at));
     let is_owed = |change: &Change| match log.account(change.order) {
-        account if party == COPY => account != OUCH.account,
+        account if party == COPY => {
+            [FIX, REST, QUICKFIX, SPARE].iter().any(|own| own.account == account)
+        }
         account => account == party.account,
     };
     let mut told = BTreeSet::new();

@@ -4,38 +4,47 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Evidence, Finding, SLACK_MS, demand};
 use crate::log::Day;
-use crate::market::OUCH;
-use crate::records::{Loss, Numbered, Time, Wire};
+use crate::market::{OUCH, Party};
+use crate::records::{Loss, Numbered, Ouch, Time, Wire};
 use crate::script::Action;
 
 /// A subscriber gets a lost message again if its day lasts this much longer.
 const RECOVERY_MS: Time = 10_000;
 
 pub(super) fn check(evidence: &Evidence, is_timed: bool, findings: &mut Vec<Finding>) {
-    ouch(evidence, findings);
-    requests(evidence, findings);
+    let records = &evidence.records;
+    for (party, ouch) in [(&OUCH, &records.ouch)].into_iter().chain(&records.load) {
+        messages(evidence, party, ouch, findings);
+        requests(evidence, party, ouch, findings);
+    }
     feed(evidence, is_timed, findings);
 }
 
-fn ouch(evidence: &Evidence, findings: &mut Vec<Finding>) {
-    let mut last = BTreeMap::new();
-    for heard @ Numbered { at, session, number, message } in &evidence.records.ouch.heard {
+fn messages(evidence: &Evidence, party: &Party, ouch: &Ouch, findings: &mut Vec<Finding>) {
+    let (name, mut last) = (party.name, BTreeMap::new());
+    for heard @ Numbered { at, session, number, message } in &ouch.heard {
         let expected = last.insert(session, *number).unwrap_or(0) + 1;
-        demand!(findings, Once, *number >= expected, "OUCH heard again {heard:?}");
-        demand!(findings, Delivery, *number <= expected, "OUCH lacks {expected} before {heard:?}");
+        demand!(findings, Once, *number >= expected, "{name} heard again {heard:?}");
+        demand!(
+            findings,
+            Delivery,
+            *number <= expected,
+            "{name} lacks {expected} before {heard:?}"
+        );
         let day = evidence.log_at(*at).day(session);
-        let logged = day.and_then(|day| day.ouch.get(number)).copied();
+        let port = evidence.log_at(*at).ports.get(party.port);
+        let logged = day.and_then(|day| day.ouch.get(&(*port?, *number))).copied();
         if message.is_some() {
-            demand!(findings, Truth, *message == logged, "OUCH heard {heard:?}, not {logged:?}");
+            demand!(findings, Truth, *message == logged, "{name} heard {heard:?}, not {logged:?}");
         } else {
             let is_whole = logged.is_none() && day.is_some_and(|day| day.ended.is_some());
-            demand!(findings, Delivery, is_whole, "OUCH's session ended early: {heard:?}");
+            demand!(findings, Delivery, is_whole, "{name}'s session ended early: {heard:?}");
         }
     }
 }
 
-fn requests(evidence: &Evidence, findings: &mut Vec<Finding>) {
-    let ouch = &evidence.records.ouch;
+fn requests(evidence: &Evidence, party: &Party, ouch: &Ouch, findings: &mut Vec<Finding>) {
+    let name = party.name;
     // The exchange takes requests in order, so all orders before an answered one have answers.
     let (mut answers, mut last) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::new());
     for Numbered { session, message, .. } in &ouch.heard {
@@ -46,7 +55,7 @@ fn requests(evidence: &Evidence, findings: &mut Vec<Finding>) {
     }
     for (session, step) in ouch.sent.iter().filter(|(_, step)| step.makes_order()) {
         let answers = answers.get(&step.number.into()).map_or(&[][..], Vec::as_slice);
-        let made = evidence.logs.iter().map(|log| log.made(OUCH.account, step.number).len()).max();
+        let made = evidence.logs.iter().map(|log| log.made(party.account, step.number).len()).max();
         let is_owed = matches!(step.action, Action::Enter { .. })
             && last.get(session).is_some_and(|last| *last > step.number.into());
         let is_sound = match (answers, made) {
@@ -58,7 +67,7 @@ fn requests(evidence: &Evidence, findings: &mut Vec<Finding>) {
             findings,
             Outcome,
             is_sound,
-            "OUCH's {step:?}: answers {answers:?}, orders {made:?}"
+            "{name}'s {step:?}: answers {answers:?}, orders {made:?}"
         );
     }
 }

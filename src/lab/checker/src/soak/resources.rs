@@ -25,7 +25,7 @@ struct Life {
     taken: Vec<Taken>,
 }
 
-/// What a process takes at a moment, those that it started included.
+/// What a process takes at a moment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Taken {
     /// Its own memory, without the logs that it shares.
@@ -76,14 +76,7 @@ impl Taken {
         let anonymous = status.lines().find_map(|line| line.strip_prefix("RssAnon:"))?;
         let memory_kib = anonymous.split_whitespace().next()?.parse().ok()?;
         let files = fs::read_dir(format!("/proc/{pid}/fd")).map_or(0, |files| files.count() as u64);
-        // The shadow engine of a node is a process of its own.
-        let children = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children"));
-        let children = children.unwrap_or_default();
-        let children = children.split_whitespace().filter_map(|child| child.parse().ok());
-        let sum = children.filter_map(Self::now).fold(Self { memory_kib, files }, |sum, child| {
-            Self { memory_kib: sum.memory_kib + child.memory_kib, files: sum.files + child.files }
-        });
-        Some(sum)
+        Some(Self { memory_kib, files })
     }
 }
 

@@ -1,4 +1,4 @@
-//! A minimal HTTP client that signs its requests. The API's benchmark includes this file too.
+//! A minimal HTTP client that signs its requests.
 
 use std::io::{self, Read as _};
 use std::net::{SocketAddr, TcpStream};
