@@ -10,6 +10,7 @@
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
 pub mod files;
+pub mod init;
 pub mod membership;
 pub mod operator;
 pub mod programs;

@@ -10,13 +10,13 @@ use std::time::Duration;
 use rialto_config::venue::Venue;
 use rialto_config::{Config, secrets};
 use rialto_control_plane::files::{about, write_private};
+use rialto_control_plane::init::Place;
 use rialto_control_plane::membership::joining::{ANSWER_BYTES_MAX, Files, GREETING, JoinKey};
 use rialto_control_plane::membership::token::Token;
 use rialto_control_plane::requests::socket::{Answer, encode, receive};
 use rialto_event_store::Identity;
 
 use crate::Failure;
-use crate::place::Place;
 
 /// Arguments of `rialto join`.
 #[derive(Debug, clap::Args)]

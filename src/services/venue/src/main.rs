@@ -12,7 +12,6 @@ mod join;
 mod key;
 mod link;
 mod migrate;
-mod place;
 mod restore;
 
 use std::io::stderr;

@@ -7,11 +7,11 @@ use std::path::Path;
 
 use rialto_config::market::Market;
 use rialto_config::venue::Endpoint;
+use rialto_control_plane::init::{named, network_of};
 use toml_edit::{Array, DocumentMut, InlineTable, Item, TableLike, Value};
 
 use super::Args;
 use crate::Failure;
-use crate::place::{named, network_of};
 
 /// The port of the market through which the API trades.
 const API_PORT: &str = "API";

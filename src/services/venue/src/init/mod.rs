@@ -3,26 +3,16 @@
 
 mod files;
 
-use std::io;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 use rialto_config::Config;
-use rialto_config::market::Market;
-use rialto_config::secrets::{PortSecrets, load_or_create_cluster_key, random, to_hex};
-use rialto_config::venue::{Endpoint, Venue};
-use rialto_control_plane::membership::token;
-use rialto_event_store::Identity;
+use rialto_config::venue::Endpoint;
+use rialto_control_plane::init::{Place, SECRETS_FILE, STAFF, found, tokens};
 use rialto_net::ipv4::Ipv4Network;
-use serde_json::json;
-use sha2::{Digest as _, Sha256};
 
 use self::files::MarketFile;
 use crate::Failure;
-use crate::place::{Place, private_directory, write_new};
-
-/// All scopes of the desk.
-const SCOPES: [&str; 4] = ["compliance", "operations", "treasury", "supervision"];
 
 /// Arguments of `rialto init`.
 #[derive(Debug, clap::Args)]
@@ -56,7 +46,7 @@ pub(crate) struct Args {
     api_firm: Option<String>,
     /// The first staff, who have all scopes. Four-eyes approval needs two.
     #[arg(long, value_name = "NAME,...", value_delimiter = ',', value_parser = person)]
-    #[arg(default_value = "admin1,admin2")]
+    #[arg(default_value = STAFF)]
     staff: Vec<String>,
     /// Use the 13 ports from this one on, instead of the usual ones.
     #[arg(long, value_name = "PORT")]
@@ -85,66 +75,14 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         return Err(format!("--staff has {twice} twice").into());
     }
     let file = MarketFile::read(&args.market, args.api_firm.as_deref())?;
-    let plan = args.place.plan(1, &files::node(args, &file)?, None)?;
-    let market = Market::parse(&args.market, &file.text)?;
-    market.fits(&plan.config)?;
-    let config = plan.install(&file.text, |config| {
-        found(args, config, (&market, &file.text)).map_err(io::Error::other)
-    })?;
+    let settings = files::node(args, &file)?;
+    let config = found(&args.place, &settings, &args.market, &file.text, &args.staff)?;
     tell(args, &config);
     Ok(())
 }
 
-fn venue(config: &Config) -> &Venue {
-    config.venue().expect("the file has [venue]")
-}
-
-/// The other hosts, each with the file of its token.
-fn tokens(config: &Config) -> impl Iterator<Item = (u32, Ipv4Addr, PathBuf)> {
-    let peers = config.cluster().into_iter().flat_map(|cluster| &cluster.peers);
-    peers.filter(|peer| peer.host != config.node().id).map(|peer| {
-        let file = venue(config).directory.join(format!("tokens/{}.token", peer.host));
-        (peer.host, *peer.address.ip(), file)
-    })
-}
-
-/// Writes the keys and secrets, and the files with which the first start founds the venue.
-fn found(args: &Args, config: &Config, (market, text): (&Market, &str)) -> Result<(), Failure> {
-    let (control, data) = (config.control(), &venue(config).directory);
-    load_or_create_cluster_key(&control.cluster_key_file)?;
-    Identity::generate()?.store(&control.directory)?;
-    let founding = control.founding();
-    private_directory(&founding)?;
-    write_new(&founding.join("market.toml"), text, 0o600)?;
-    let secrets = PortSecrets::generate(market.port_names())?;
-    secrets.write_new(&founding.join("secrets"))?;
-    // The node gives the API's port a secret that is derived from the cluster key.
-    let brokers = market.port_names().filter(|port| Some(*port) != venue(config).api.port);
-    secrets.only(&brokers.collect::<Vec<_>>()).write_new(&data.join("secrets.txt"))?;
-    private_directory(&data.join("staff"))?;
-    let mut rows = serde_json::Map::new();
-    for name in &args.staff {
-        let mut bytes = [0; 32];
-        random(&mut bytes)?;
-        let secret = to_hex(&bytes);
-        write_new(
-            &data.join(format!("staff/{name}.secret")),
-            &format!("secret {secret}\n"),
-            0o600,
-        )?;
-        let row =
-            json!({"name": name, "scopes": SCOPES, "sha256": to_hex(&Sha256::digest(secret))});
-        rows.insert(name.to_lowercase(), row);
-    }
-    write_new(&founding.join("staff.json"), &json!(rows).to_string(), 0o600)?;
-    for (host, _, file) in tokens(config) {
-        token::make(config, host, token::VALID_FOR, &file)?;
-    }
-    Ok(())
-}
-
 fn tell(args: &Args, config: &Config) {
-    let (venue, place) = (venue(config), &args.place);
+    let (venue, place) = (config.venue().expect("the file has [venue]"), &args.place);
     let data = venue.directory.display();
     let api = if venue.api.tls.is_some() { "https" } else { "http" };
     println!("The venue is set up.\n");
@@ -152,7 +90,7 @@ fn tell(args: &Args, config: &Config) {
     println!("  OUCH      {}", venue.public(Endpoint::OrderEntry));
     println!("  FIX       {}", venue.public(Endpoint::Fix));
     println!("  API       {api}://{}/", venue.public(Endpoint::Api));
-    println!("  secrets   {data}/secrets.txt for the brokers, {data}/staff for the staff");
+    println!("  secrets   {data}/{SECRETS_FILE} for the brokers, {data}/staff for the staff");
     println!(
         "\nHand the secrets to their owners, and then remove these files: the log cannot show"
     );

@@ -13,6 +13,7 @@ use clap::ArgGroup;
 use rialto_admin::units::show_moment;
 use rialto_config::secrets::load_cluster_key;
 use rialto_config::{Config, locate};
+use rialto_control_plane::init::{Place, Plan};
 use rialto_control_plane::membership::token;
 use rialto_event_store::ControlFile;
 use rialto_node::{Restored, answering_host, begin_generation};
@@ -23,7 +24,6 @@ use self::unpack::{Backup, Made};
 use crate::Failure;
 use crate::backup::describe;
 use crate::backup::manifest::{Manifest, keys_path, name};
-use crate::place::Place;
 
 /// Arguments of `rialto restore`.
 #[derive(Debug, clap::Args)]
@@ -164,7 +164,7 @@ fn from_log(args: &Args, file: &Path) -> Result<(), Failure> {
     };
     check_lost(&config)?;
     let restored = begin_generation(plan.as_ref().map_or(&config, |p| &p.config), 0, real_time())?;
-    let config = plan.map_or(Ok(config), crate::place::Plan::replace)?;
+    let config = plan.map_or(Ok(config), Plan::replace)?;
     make_tokens(&config)?;
     place.as_ref().map_or(Ok(()), Place::give_away)?;
     let start = place.as_ref().map(Place::next_commands);

@@ -19,7 +19,7 @@ const USER: &str = "rialto";
 
 /// Where a host has its files.
 #[derive(Clone, Debug, clap::Args)]
-pub(crate) struct Place {
+pub struct Place {
     /// Keep all files in this directory, instead of /etc/rialto and /var/lib/rialto. Needs no root.
     #[arg(long, value_name = "DIRECTORY", value_parser = absolute)]
     directory: Option<PathBuf>,
@@ -27,9 +27,9 @@ pub(crate) struct Place {
 
 /// The files of a host, checked and not yet written.
 #[derive(Debug)]
-pub(crate) struct Plan {
+pub struct Plan {
     /// The host's configuration.
-    pub(crate) config: Config,
+    pub config: Config,
     place: Place,
     host: Host,
     node_toml: String,
@@ -41,7 +41,7 @@ fn absolute(text: &str) -> io::Result<PathBuf> {
 }
 
 /// Adds the path to an error.
-pub(crate) fn named(path: &Path) -> impl Fn(io::Error) -> io::Error {
+pub fn named(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| {
         let is_denied = error.kind() == io::ErrorKind::PermissionDenied;
         let remedy = if is_denied { "; run this as root, or use --directory" } else { "" };
@@ -50,12 +50,12 @@ pub(crate) fn named(path: &Path) -> impl Fn(io::Error) -> io::Error {
 }
 
 /// Makes a directory that only its owner can enter, and its parents.
-pub(crate) fn private_directory(path: &Path) -> io::Result<()> {
+pub fn private_directory(path: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(named(path))
 }
 
 /// Writes a new file durably.
-pub(crate) fn write_new(path: &Path, text: &str, mode: u32) -> io::Result<()> {
+pub(super) fn write_new(path: &Path, text: &str, mode: u32) -> io::Result<()> {
     let write = || {
         let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
         file.write_all(text.as_bytes())?;
@@ -67,7 +67,7 @@ pub(crate) fn write_new(path: &Path, text: &str, mode: u32) -> io::Result<()> {
 
 /// The interface of this machine in whose network `address` lies, with its own address there. Of
 /// several, the one with the smallest network.
-pub(crate) fn network_of(address: Ipv4Addr) -> io::Result<Option<(Link, Ipv4Network)>> {
+pub fn network_of(address: Ipv4Addr) -> io::Result<Option<(Link, Ipv4Network)>> {
     let networks = links()?.into_iter().filter_map(|link| {
         let network = Ipv4Network::new(link.address?, link.prefix)?;
         network.network().contains(address).then_some((link, network))
@@ -76,8 +76,15 @@ pub(crate) fn network_of(address: Ipv4Addr) -> io::Result<Option<(Link, Ipv4Netw
 }
 
 impl Place {
+    /// All files in one directory, whose path is absolute.
+    #[must_use]
+    pub fn within(directory: &Path) -> Self {
+        Self { directory: Some(directory.to_owned()) }
+    }
+
     /// The place of a host that `init` or `join` has set up, whose node's file is `file`.
-    pub(crate) fn of(file: &Path, config: &Config) -> Option<Self> {
+    #[must_use]
+    pub fn of(file: &Path, config: &Config) -> Option<Self> {
         let data = &config.venue()?.directory;
         let places = [None, Some(data.clone())].map(|directory| Self { directory });
         let place = places.into_iter().find(|it| it.config() == file && it.data() == *data);
@@ -85,28 +92,31 @@ impl Place {
     }
 
     /// Gives the files that root has written to the user of the shipped service.
-    pub(crate) fn give_away(&self) -> io::Result<()> {
+    pub fn give_away(&self) -> io::Result<()> {
         let paths = [self.config(), self.config().with_file_name(HOST_FILE), self.data()];
         if self.directory.is_none() { give_to_service(paths.iter()) } else { Ok(()) }
     }
 
     /// The node's file.
-    pub(crate) fn config(&self) -> PathBuf {
+    #[must_use]
+    pub fn config(&self) -> PathBuf {
         self.directory.as_ref().map_or(PACKAGE_CONFIG.into(), |at| at.join("node.toml"))
     }
 
     /// The market file.
-    pub(crate) fn market(&self) -> PathBuf {
+    #[must_use]
+    pub fn market(&self) -> PathBuf {
         self.config().with_file_name("market.toml")
     }
 
     /// The directory of logs, keys and the companions' state.
-    pub(crate) fn data(&self) -> PathBuf {
+    #[must_use]
+    pub fn data(&self) -> PathBuf {
         self.directory.clone().unwrap_or_else(|| PACKAGE_DATA.into())
     }
 
     /// Checks that no exchange has its files here.
-    pub(crate) fn check_empty(&self) -> io::Result<()> {
+    pub fn check_empty(&self) -> io::Result<()> {
         let (config, data) = (self.config(), self.data());
         let files = [config.clone(), config.with_file_name(HOST_FILE)];
         let folders = ["control", "logs", "commands"].map(|name| data.join(name));
@@ -129,12 +139,8 @@ impl Place {
     }
 
     /// Checks the files of host `id` against this machine. Writes nothing.
-    pub(crate) fn plan(
-        &self,
-        id: u32,
-        node_toml: &str,
-        hosts_toml: Option<&str>,
-    ) -> io::Result<Plan> {
+    #[expect(clippy::missing_panics_doc, reason = "the parser refuses a host without a venue")]
+    pub fn plan(&self, id: u32, node_toml: &str, hosts_toml: Option<&str>) -> io::Result<Plan> {
         let parse = |host: &Host| {
             Config::parse_with_host(&self.config(), node_toml, host, hosts_toml)
                 .map_err(io::Error::other)
@@ -176,7 +182,8 @@ impl Place {
     }
 
     /// A `--directory` for another host, which may be on this machine; none without that flag.
-    pub(crate) fn directory_of(&self, host: u32) -> Option<PathBuf> {
+    #[must_use]
+    pub fn directory_of(&self, host: u32) -> Option<PathBuf> {
         Some(format!("{}-{host}", self.directory.as_ref()?.components().as_path().display()).into())
     }
 
@@ -188,7 +195,8 @@ impl Place {
     }
 
     /// The commands that start the host and let other commands find it, one a line.
-    pub(crate) fn next_commands(&self) -> String {
+    #[must_use]
+    pub fn next_commands(&self) -> String {
         match self.directory {
             None => self.start_command(),
             Some(_) => format!("export {CONFIG_VARIABLE}={}\nrialto run", self.config().display()),
@@ -198,7 +206,7 @@ impl Place {
 
 impl Plan {
     /// Replaces the settings of a host that is set up already.
-    pub(crate) fn replace(self) -> io::Result<Config> {
+    pub fn replace(self) -> io::Result<Config> {
         let (file, hosts) = (self.place.config(), self.config.control().hosts_file());
         if self.hosts_toml.is_none() && hosts.exists() {
             fs::remove_file(&hosts).map_err(named(&hosts))?;
@@ -215,7 +223,7 @@ impl Plan {
     }
 
     /// Writes the host's files. `more` adds the cluster key and whatever else the command has.
-    pub(crate) fn install(
+    pub fn install(
         self,
         market_toml: &str,
         more: impl FnOnce(&Config) -> io::Result<()>,
@@ -323,7 +331,12 @@ impl Undo {
             let mut names = (1..).map(|number| file.with_added_extension(format!("old-{number}")));
             let aside = names.find(|name| !name.exists()).expect("endless");
             fs::rename(file, &aside).map_err(named(file))?;
-            println!("{} differed, and is now {}.", file.display(), aside.display());
+            let _nobody_reads = writeln!(
+                io::stdout(),
+                "{} differed, and is now {}.",
+                file.display(),
+                aside.display()
+            );
             self.moved = Some((file.to_owned(), aside));
         }
         Ok(())

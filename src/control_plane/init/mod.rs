@@ -1,0 +1,98 @@
+//! Founds a venue on its first host, for `rialto init`, the sandbox and the replay. It only writes
+//! files; the first start of the node puts the market and the staff into the log.
+#![expect(clippy::missing_errors_doc, reason = "each error names a file or a setting")]
+
+mod place;
+
+use std::error::Error;
+use std::io;
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
+
+use rialto_config::Config;
+use rialto_config::market::Market;
+use rialto_config::secrets::{PortSecrets, load_or_create_cluster_key, random, to_hex};
+use rialto_config::venue::Venue;
+use rialto_event_store::Identity;
+use serde_json::json;
+use sha2::{Digest as _, Sha256};
+
+use self::place::write_new;
+pub use self::place::{Place, Plan, named, network_of, private_directory};
+use crate::membership::token;
+
+/// The usual names of the first staff, separated by commas.
+pub const STAFF: &str = "admin1,admin2";
+/// The file in the venue's directory that gets the secrets of the brokers' ports.
+pub const SECRETS_FILE: &str = "secrets.txt";
+/// All scopes of the desk.
+const SCOPES: [&str; 4] = ["compliance", "operations", "treasury", "supervision"];
+
+/// Writes all files of the first host, or none. Errors in `market_toml` name `market_file`.
+pub fn found(
+    place: &Place,
+    node_toml: &str,
+    market_file: &Path,
+    market_toml: &str,
+    staff: &[String],
+) -> io::Result<Config> {
+    let plan = place.plan(1, node_toml, None)?;
+    let market = Market::parse(market_file, market_toml).map_err(io::Error::other)?;
+    market.fits(&plan.config).map_err(io::Error::other)?;
+    plan.install(market_toml, |config| {
+        write_secrets(config, &market, market_toml, staff).map_err(io::Error::other)
+    })
+}
+
+fn venue(config: &Config) -> &Venue {
+    config.venue().expect("the file has [venue]")
+}
+
+/// The other hosts, each with the file of its token.
+pub fn tokens(config: &Config) -> impl Iterator<Item = (u32, Ipv4Addr, PathBuf)> {
+    let peers = config.cluster().into_iter().flat_map(|cluster| &cluster.peers);
+    peers.filter(|peer| peer.host != config.node().id).map(|peer| {
+        let file = venue(config).directory.join(format!("tokens/{}.token", peer.host));
+        (peer.host, *peer.address.ip(), file)
+    })
+}
+
+/// Writes the keys and secrets, and the files with which the first start founds the venue.
+fn write_secrets(
+    config: &Config,
+    market: &Market,
+    text: &str,
+    staff: &[String],
+) -> Result<(), Box<dyn Error + Send + Sync>> {
+    let (control, data) = (config.control(), &venue(config).directory);
+    load_or_create_cluster_key(&control.cluster_key_file)?;
+    Identity::generate()?.store(&control.directory)?;
+    let founding = control.founding();
+    private_directory(&founding)?;
+    write_new(&founding.join("market.toml"), text, 0o600)?;
+    let secrets = PortSecrets::generate(market.port_names())?;
+    secrets.write_new(&founding.join("secrets"))?;
+    // The node gives the API's port a secret that is derived from the cluster key.
+    let brokers = market.port_names().filter(|port| Some(*port) != venue(config).api.port);
+    secrets.only(&brokers.collect::<Vec<_>>()).write_new(&data.join(SECRETS_FILE))?;
+    private_directory(&data.join("staff"))?;
+    let mut rows = serde_json::Map::new();
+    for name in staff {
+        let mut bytes = [0; 32];
+        random(&mut bytes)?;
+        let secret = to_hex(&bytes);
+        write_new(
+            &data.join(format!("staff/{name}.secret")),
+            &format!("secret {secret}\n"),
+            0o600,
+        )?;
+        let row =
+            json!({"name": name, "scopes": SCOPES, "sha256": to_hex(&Sha256::digest(secret))});
+        rows.insert(name.to_lowercase(), row);
+    }
+    write_new(&founding.join("staff.json"), &json!(rows).to_string(), 0o600)?;
+    for (host, _, file) in tokens(config) {
+        token::make(config, host, token::VALID_FOR, &file)?;
+    }
+    Ok(())
+}
