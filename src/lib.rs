@@ -31,9 +31,14 @@ pub mod cli {
     pub use rialto_admin::{CliError, market, written};
     pub use rialto_cli::{programs as archive, *};
     pub use rialto_lab::demo;
-    #[doc(hidden)]
-    pub use rialto_replay as replay;
     pub use rialto_runtime::logging;
+
+    /// `rialto replay` and `rialto sandbox`.
+    #[doc(hidden)]
+    pub mod replay {
+        pub use rialto_replay::{Args, count_messages, dry_run, flow, run};
+        pub use rialto_sandbox as sandbox;
+    }
 
     /// What `rialto-bench` uses besides the public interface. Only the names in `engine` stay.
     #[doc(hidden)]

@@ -19,6 +19,7 @@ const LAYERS: &[&[&str]] = &[
     &["node", "admin"],
     &["lab"],
     &["cli", "replay"],
+    &["sandbox"],
 ];
 
 /// Layers inside crates: a folder, and the only names of its crate that it may import besides

@@ -50,7 +50,7 @@ pub(crate) const BENCHES: [&str; 12] = [
 /// Runs the benches, and prints their results.
 pub(crate) fn run(args: &Args) -> Result<(), BenchError> {
     let Args { options, only, recorded } = args;
-    let scratch = scratch(std::env::temp_dir(), "all")?;
+    let scratch = scratch(rialto_lab::scratch::temp_dir_on_disk(), "all")?;
     let host = Host::look(&[0])?;
     let (mut json, mut seconds) = (Map::new(), Map::new());
     let (mut text, mut failed) = (Vec::new(), Vec::new());

@@ -1,7 +1,6 @@
 //! The benches of other programs: that of the reporter, and the drill of a cluster. Each prints its
 //! own JSON object, to which the host and the figures for comparisons are added.
 
-use std::env;
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Stdio};
@@ -103,7 +102,7 @@ impl Other {
     /// Runs the program, and returns its JSON object. Without arguments of the user, its files are
     /// in a directory that is removed afterwards.
     fn result(&self, mut command: Command, is_alone: bool) -> Result<Value, BenchError> {
-        let scratch = scratch(env::temp_dir(), self.program)?;
+        let scratch = scratch(rialto_lab::scratch::temp_dir_on_disk(), self.program)?;
         if is_alone {
             command.current_dir(scratch.path());
         }

@@ -2,6 +2,7 @@
 //!
 //! [`demo`], [`drill`] and [`soak`] run real processes in a private [`network`]. [`sim`] runs a
 //! whole cluster in one thread from a seed. [`workloads`] are the order flows of the benchmarks.
+//! [`local`] is the venue that `rialto replay` and `rialto sandbox` start on this host.
 //! The harness of the tests is the crate in `harness/`.
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
@@ -12,6 +13,7 @@ extern crate rialto_admin;
 
 pub mod demo;
 pub mod drill;
+pub mod local;
 pub mod network;
 mod rng;
 pub mod scratch;

@@ -1,20 +1,34 @@
-//! A directory that is removed when its command ends.
+//! A directory that is removed when its command ends, or by a later command if that one is killed.
 
+use std::fs::File;
+use std::io::Write as _;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::process::exit;
+use std::process::{self, exit};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
-use std::{fs, io};
+use std::{env, fs, io};
 
+use rialto_runtime::agent::real_time;
+use rialto_runtime::sys::file::is_volatile;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::flag;
 
 /// The directory, which is removed when this is dropped.
 #[derive(Debug)]
-pub struct Scratch(PathBuf);
+pub struct Scratch {
+    path: PathBuf,
+    _lock: File,
+}
 
+/// The names of the directories begin with this.
+const PREFIX: &str = "rialto-";
+/// A file in each directory, which its command locks while it lives. It contains the directory's
+/// name, so a copy or a renamed directory is never taken for an abandoned one.
+const LOCK: &str = ".lock";
 /// The directories that exist now.
 static MADE: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 /// How often this process looks whether it is to end: seldom, because that disturbs a measurement.
@@ -25,29 +39,84 @@ const ATTEMPTS: u32 = 10;
 const BY_SIGNAL: i32 = 128;
 
 impl Scratch {
-    /// Makes the directory.
+    /// Makes the directory, after removing the abandoned ones beside it.
     ///
     /// # Errors
     /// It exists or cannot be made.
     pub fn make(path: &Path) -> io::Result<Self> {
+        remove_abandoned(&path.with_file_name("."));
         fs::create_dir(path)?;
+        let mut lock = File::create_new(path.join(LOCK))?;
+        lock.lock()?;
+        lock.write_all(path.file_name().unwrap_or_default().as_bytes())?;
         made().push(path.to_owned());
-        Ok(Self(path.to_owned()))
+        Ok(Self { path: path.to_owned(), _lock: lock })
+    }
+
+    /// Makes a directory with a new name in `parent`.
+    pub(crate) fn within(parent: &Path, purpose: &str) -> io::Result<Self> {
+        // In a container, every run has the same process id.
+        Self::make(&parent.join(format!("{PREFIX}{purpose}-{}-{}", process::id(), real_time().0)))
+    }
+
+    /// A place for a node's control files, which it refuses to keep in memory. `None` if `dir` is
+    /// on a disk, and can have them.
+    pub(crate) fn for_control(dir: &Path) -> io::Result<Option<Self>> {
+        if is_on_disk(dir) {
+            return Ok(None);
+        }
+        let made = disks().find_map(|parent| Self::within(&parent, "control").ok());
+        let why = "a node needs a disk for its control file; set TMPDIR to a directory on one";
+        made.map(Some).ok_or_else(|| io::Error::other(why))
     }
 
     /// The path of the directory.
     #[must_use]
     pub fn path(&self) -> &Path {
-        &self.0
+        &self.path
     }
 }
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        made().retain(|path| *path != self.0);
-        if let Err(error) = fs::remove_dir_all(&self.0) {
-            eprintln!("rialto: cannot remove {}: {error}", self.0.display());
+        made().retain(|path| *path != self.path);
+        if let Err(error) = fs::remove_dir_all(&self.path) {
+            eprintln!("rialto: cannot remove {}: {error}", self.path.display());
         }
+    }
+}
+
+fn is_on_disk(path: &Path) -> bool {
+    is_volatile(path).is_ok_and(|is_volatile| !is_volatile)
+}
+
+/// The directories for temporary files that are not in memory, the best first.
+fn disks() -> impl Iterator<Item = PathBuf> {
+    let places = [env::temp_dir(), "/var/tmp".into()].into_iter().chain(env::home_dir());
+    places.filter_map(|path| path.canonicalize().ok()).filter(|path| is_on_disk(path))
+}
+
+/// The temporary directory, or one on a disk if that is in memory.
+#[must_use]
+pub fn temp_dir_on_disk() -> PathBuf {
+    disks().next().unwrap_or_else(env::temp_dir)
+}
+
+/// Removes the directories that killed commands of this user have left in `parent`.
+pub(crate) fn remove_abandoned(parent: &Path) {
+    let remove = |entry: fs::DirEntry| {
+        let (name, lock) = (entry.file_name(), entry.path().join(LOCK));
+        let own = entry.metadata()?;
+        // The name is written under the lock, so it is read before the lock is tried.
+        let is_abandoned = name.as_bytes().starts_with(PREFIX.as_bytes())
+            && own.is_dir()
+            && own.uid() == fs::metadata("/proc/self")?.uid()
+            && fs::read(&lock)? == name.as_bytes()
+            && File::open(&lock)?.try_lock_shared().is_ok();
+        if is_abandoned { fs::remove_dir_all(entry.path()) } else { Ok(()) }
+    };
+    for entry in fs::read_dir(parent).into_iter().flatten().flatten() {
+        let _stays = remove(entry);
     }
 }
 

@@ -4,19 +4,18 @@ use std::io::{self, IsTerminal as _};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{self, ExitCode};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use std::{env, fs};
 
 use rialto_admin::CliError;
 use rialto_client::Credentials;
+use rialto_lab::local::market::{Market, Participant, USER, WEB};
+use rialto_lab::local::{Local, Plan, SiteArgs, TURN, credentials, stop_flag};
 use serde_json::json;
-use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 
 use crate::error::{Error, Result};
-use crate::local::{Local, SiteArgs};
-use crate::market::{Market, REPLAY, USER, WEB};
+use crate::market::{REPLAY, of_record};
 use crate::player::{Player, Speed};
 use crate::record::{Record, Symbols, check_gzip};
 use crate::session::Session;
@@ -27,8 +26,6 @@ use crate::verify::Verifier;
 
 /// Bytes in both logs for a message of the record, generously.
 const LOG_BYTES_PER_MESSAGE: u64 = 512;
-/// Interval at which an idle command looks at its stop flag.
-pub(crate) const TURN: Duration = Duration::from_millis(100);
 
 /// Arguments of `rialto replay`.
 #[derive(Debug, clap::Args)]
@@ -76,13 +73,13 @@ pub struct Args {
 
 /// Which part of a record is played, and how fast.
 #[derive(Clone, Debug, clap::Args)]
-pub(crate) struct Selection {
+pub struct Selection {
     /// A multiple of the record's speed, or max.
     #[arg(long, value_name = "FACTOR", default_value = "1")]
-    pub(crate) speed: Speed,
+    speed: Speed,
     /// Start at this time of the record, with the orders that rest then.
     #[arg(long, value_name = "HH:MM[:SS]", value_parser = time)]
-    pub(crate) from: Option<u64>,
+    from: Option<u64>,
     /// End before this time of the record.
     #[arg(long, value_name = "HH:MM[:SS]", value_parser = time)]
     to: Option<u64>,
@@ -97,14 +94,15 @@ fn time(text: &str) -> Result<u64, &'static str> {
 
 impl Selection {
     /// Whether none of the options is given.
-    pub(crate) fn is_whole(&self) -> bool {
+    #[must_use]
+    pub fn is_whole(&self) -> bool {
         self.speed == Speed::Permille(1_000)
             && self.from.or(self.to).is_none()
             && self.symbols.is_empty()
     }
 
     /// Checks the whole record, and opens it again for playing.
-    pub(crate) fn survey(&self, files: &[PathBuf]) -> Result<(Survey, Record)> {
+    fn survey(&self, files: &[PathBuf]) -> Result<(Survey, Record)> {
         let from = self.from.unwrap_or(0);
         if self.to.is_some_and(|to| to <= from) {
             return Err("--to must be later than --from".to_owned().into());
@@ -144,18 +142,51 @@ impl Selection {
     }
 }
 
-/// The bytes that a node's logs need for a record.
-pub(crate) const fn log_bytes(survey: &Survey) -> u64 {
-    (survey.actions + survey.resting_max as u64) * LOG_BYTES_PER_MESSAGE
+/// A checked record that `rialto sandbox` plays on its venue.
+#[expect(missing_debug_implementations, reason = "a record has open decoders")]
+pub struct Playback<'a> {
+    /// The record's market, with accounts for the users.
+    pub market: Market,
+    /// The size that the venue's logs may reach.
+    pub log_bytes: u64,
+    selection: &'a Selection,
+    survey: Survey,
+    record: Record,
 }
 
-/// A flag that the signals which end a command set.
-pub(crate) fn stop_flag() -> io::Result<Arc<AtomicBool>> {
-    let stop = Arc::default();
-    for signal in [SIGHUP, SIGINT, SIGTERM] {
-        signal_hook::flag::register(signal, Arc::clone(&stop))?;
+impl<'a> Playback<'a> {
+    /// Checks the whole record.
+    ///
+    /// # Errors
+    /// A file has a fault, or nothing of it is selected.
+    pub fn open(
+        files: &[PathBuf],
+        selection: &'a Selection,
+        users: &[Participant],
+    ) -> Result<Self> {
+        let (survey, record) = selection.survey(files)?;
+        let (market, log_bytes) = (of_record(&survey, users), log_bytes(&survey));
+        Ok(Self { market, log_bytes, selection, survey, record })
     }
-    Ok(stop)
+
+    /// Prints `ready`, plays until the record ends or `stop` is set, and prints the summary.
+    ///
+    /// # Errors
+    /// The node does not answer.
+    pub fn play(self, local: &Local, order_entry: SocketAddr, stop: &AtomicBool) -> Result<()> {
+        let session = Session::open(order_entry, local.login(REPLAY.port)?, &self.survey)?;
+        let mut player = Player::new(self.record, &self.survey, session, stop);
+        self.selection.from.map_or(Ok(()), |from| player.skip_to(from))?;
+        println!("ready");
+        player.play(self.selection.speed)?;
+        print!("{}", Summary::of(&player).text);
+        player.session.close()
+    }
+}
+
+/// The bytes that a node's logs need for a record.
+const fn log_bytes(survey: &Survey) -> u64 {
+    (survey.actions + survey.resting_max as u64) * LOG_BYTES_PER_MESSAGE
 }
 
 /// Plays the record, and prints the summary.
@@ -224,7 +255,7 @@ impl Args {
             Some(file) => rialto_admin::secret_in(file, port)?,
             None => env::var("RIALTO_SECRET").map_err(missing)?,
         };
-        Ok(crate::credentials(port, &secret)?)
+        Ok(credentials(port, &secret)?)
     }
 
     fn verifier(&self, survey: &Survey, record: &mut Record) -> Result<Option<Verifier>> {
@@ -261,12 +292,11 @@ impl Args {
 
 /// Starts an exchange for the record. Also returns where and as whom the replay logs in.
 fn start(site: &SiteArgs, survey: &Survey) -> Result<(Local, (SocketAddr, Credentials))> {
-    let (at, market) = (site.addresses(), Market::of_record(survey, &[USER, WEB]));
-    let mut local = Local::start(site, &at, &market, log_bytes(survey))?;
-    if !site.no_page {
-        local.serve_page(at.api, at.order_entry, &[])?;
-    }
-    local.introduce(&at, &market, &[USER])?;
+    let (at, market) = (site.addresses(), &of_record(survey, &[USER, WEB]));
+    let log_bytes = log_bytes(survey);
+    let plan = Plan { site, at, market, log_bytes, companions: &[], tables: "", names: &[] };
+    let local = Local::start(&plan)?;
+    local.introduce(&at, market, &[USER])?;
     let login = local.login(REPLAY.port)?;
     Ok((local, (at.order_entry.into(), login)))
 }

@@ -1,10 +1,8 @@
 //! `rialto replay`: plays a recorded market through a node, as one of its clients.
 //!
 //! `record` reads the files, twice. The first pass, `survey`, checks them and describes their
-//! `market`, which `local` starts a node with. In the second, `player` hands each message to
+//! `market`, with which a local venue starts. In the second, `player` hands each message to
 //! `convert` at its time, and `session` sends the orders that result. `verify` compares.
-//!
-//! [`sandbox`] is such a local exchange with FIX, the demo's traders, and faults on demand.
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
@@ -15,15 +13,12 @@ extern crate rialto_admin;
 mod book;
 mod command;
 mod convert;
-mod error;
 mod flow;
-mod local;
 mod market;
 mod mending;
 mod player;
 mod progress;
 mod record;
-pub mod sandbox;
 mod session;
 mod summary;
 mod survey;
@@ -34,19 +29,13 @@ use std::io::Cursor;
 use std::path::{Path, PathBuf};
 
 use rialto_admin::CliError;
-use rialto_client::Credentials;
+use rialto_lab::local::error::{self, Result};
 
-pub use self::command::{Args, run};
+pub use self::command::{Args, Playback, Selection, run};
 use self::convert::Converter;
-use self::error::Result;
 pub use self::flow::flow;
 use self::record::{Input, Record, Side, Symbols};
 use self::survey::Survey;
-
-fn credentials(port: &str, secret: &str) -> Result<Credentials> {
-    let why = || "a port's name has up to 6 characters, and its secret up to 10".to_owned();
-    Ok(Credentials::new(port, secret).ok_or_else(why)?)
-}
 
 /// Only reads a record, and counts its messages: the baseline of `rialto bench replay`.
 ///

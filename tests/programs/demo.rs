@@ -75,6 +75,20 @@ fn lost_datagram_is_reported_as_a_gap_and_unequal_books() {
 }
 
 #[test]
+fn a_killed_web_server_is_started_again_with_a_new_link() {
+    let mut demo = Demo::start(&[]);
+    let first = demo.await_line("in your browser");
+    crate::sandbox::kill_api_server(demo.process.id());
+    assert_ne!(demo.await_line("in your browser"), first);
+    assert_eq!(demo.stop()["books_equal"], true);
+}
+
+#[test]
+fn its_directory_can_be_in_memory() {
+    rialto_site::succeeds(&mut command(&Scratch::in_memory(), "1"));
+}
+
+#[test]
 fn failed_process_is_reported_with_its_error() {
     let directory = Scratch::on_disk();
     // The node cannot write its file, because a directory has the name.

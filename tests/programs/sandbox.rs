@@ -1,13 +1,16 @@
 //! Runs `rialto sandbox` as a user does, and causes each of its faults.
 
+use std::fs;
 use std::net::Ipv4Addr;
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
 use rialto::client::{Credentials, FeedItem, FeedOrder, FeedSocket, read_snapshot};
+use rialto::config::Config;
 use rialto::types::SessionId;
 use rialto::wire::itch::Message;
-use rialto_site::{Broker, SOON, eventually, fails, must_say, rialto, succeeds, wait_for};
+use rialto_site::{Broker, SOON, Scratch, eventually, fails, must_say, rialto, succeeds, wait_for};
 
 use crate::replay::{MESSAGES, Place, Started};
 
@@ -140,4 +143,83 @@ fn a_record_can_be_the_flow() {
     assert!(sandbox.next_line().starts_with("played 8 messages"));
     stop(sandbox);
     assert_eq!(place.books(), ["ACME B 249900 70", "ACME S 250200 60"]);
+}
+
+#[test]
+fn a_start_in_memory_removes_the_files_of_a_killed_sandbox_and_of_no_other() {
+    let (memory, places) = (Scratch::in_memory(), [Place::new(), Place::new(), Place::new()]);
+    let start = |place: &Place| {
+        let sandbox =
+            Started::new(place.command("sandbox", &["--rate", "0"]).env("TMPDIR", &*memory));
+        let files = PathBuf::from(sandbox.secret("  files"));
+        assert!(files.starts_with(&memory));
+        let control = Config::load(&files.join("node.toml")).unwrap().control().directory.clone();
+        (sandbox, [files, control])
+    };
+    let ((living, kept), (mut killed, left)) = (start(&places[0]), start(&places[1]));
+    let copy = memory.join("rialto-copy");
+    fs::create_dir(&copy).unwrap();
+    fs::copy(left[0].join(".lock"), copy.join(".lock")).unwrap();
+    killed.process.kill().unwrap();
+    killed.process.wait().unwrap();
+    assert!(left[0].exists());
+
+    succeeds(places[2].command("replay", &[MESSAGES, "--speed", "max"]).env("TMPDIR", &*memory));
+    assert_eq!(left.map(|path| path.exists()), [false; 2]);
+    assert!(kept.iter().chain([&copy]).all(|path| path.exists()));
+    stop(living);
+    assert_eq!(kept.map(|path| path.exists()), [false; 2]);
+}
+
+#[test]
+fn rialto_alone_is_a_venue_that_trades() {
+    let place = Place::new();
+    let program = place.directory.join("rialto");
+    fs::hard_link(env!("CARGO_BIN_EXE_rialto"), &program).unwrap();
+    let mut command = Command::new(program);
+    command.args(["sandbox", "--listen", &place.host.to_string(), "--feed", &place.feed, "--dir"]);
+    let sandbox = Started::new(command.arg(place.directory.join("exchange")));
+    let login = Credentials::new("USER", &sandbox.secret("user USER")).unwrap();
+    let user = Broker::login_to((place.host, 9_001).into(), login, SessionId::BLANK, 0);
+    user.unwrap().bids(1, "GLAS", "80.00");
+    // Only a venue takes commands without a port's secret.
+    let config = place.directory.join("exchange/node.toml");
+    succeeds(rialto().args(["market", "halt", "--symbol", "SALT", "--config"]).arg(config));
+    stop(sandbox);
+}
+
+#[test]
+fn the_node_supervises_the_companions_and_faults_reach_the_api() {
+    let place = Place::new();
+    let (host, files) = (place.host.to_string(), place.directory.join("exchange"));
+    let mut command = rialto();
+    command.args(["sandbox", "--rate", "0", "--listen", &host, "--feed", &place.feed, "--dir"]);
+    let sandbox = Started::new(command.arg(&files));
+    must_say(&sandbox.secret("  page"), &["/sign-in?token="]);
+    let read = |name: &str| fs::read_to_string(files.join(name)).unwrap();
+    must_say(&read("keys.toml"), &[&sandbox.secret("  REST")]);
+    must_say(&read("secrets"), &[&sandbox.secret("  FIX"), "WEB"]);
+    let mut desk = rialto();
+    desk.current_dir(&files).env("RIALTO_CONFIG", "node.toml");
+    succeeds(desk.args(["desk", "actions", "--secret", "staff/admin1.secret"]));
+
+    kill_api_server(sandbox.process.id());
+    eventually("the API server runs again", || read("node.log").matches("/sign-in?").count() == 2);
+    let mut cut = rialto();
+    cut.args(["sandbox", "fault", "--connect", &format!("{host}:9009")]);
+    cut.args(["--secret", &sandbox.secret("  faults"), "cut", "WEB"]);
+    eventually("it trades through the proxy", || rialto_site::run(&mut cut).0);
+    stop(sandbox);
+}
+
+/// Kills the API server among the descendants of a process.
+pub(crate) fn kill_api_server(process: u32) {
+    if fs::read_to_string(format!("/proc/{process}/comm")).is_ok_and(|name| name == "rialto-api\n")
+    {
+        return rialto_site::signal(process, "KILL");
+    }
+    for thread in fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten() {
+        let children = fs::read_to_string(thread.path().join("children")).unwrap_or_default();
+        children.split_whitespace().for_each(|child| kill_api_server(child.parse().unwrap()));
+    }
 }

@@ -185,7 +185,7 @@ fn in_lab() -> Result<Outcome, BenchError> {
 
 /// Makes the directories for the logs, in memory, and for other files, which must be on a disk.
 fn directories() -> Result<[Scratch; 2], BenchError> {
-    Ok([scratch("/dev/shm", "wire")?, scratch(std::env::temp_dir(), "wire")?])
+    Ok([scratch("/dev/shm", "wire")?, scratch(rialto_lab::scratch::temp_dir_on_disk(), "wire")?])
 }
 
 /// The directory for the logs of a bench with this scratch directory.

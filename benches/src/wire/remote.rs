@@ -72,7 +72,7 @@ pub(crate) fn serve() -> Result<(), BenchError> {
              install the same on both"
         )));
     }
-    let files = scratch(std::env::temp_dir(), "remote")?;
+    let files = scratch(rialto_lab::scratch::temp_dir_on_disk(), "remote")?;
     let job = result(line()?.unwrap_or_default())?;
     let program = if let Job::Rialto { .. } = job { network::rialto_program()? } else { exe()? };
     let mut command = tied(&program);

@@ -16,7 +16,7 @@ mod show;
 mod trader;
 mod walk;
 
-use std::io::{self, IsTerminal as _};
+use std::io::{self, IsTerminal as _, Write as _};
 use std::os::fd::RawFd;
 use std::path::PathBuf;
 
@@ -127,4 +127,11 @@ pub fn run(args: &Args) -> Result<(), DemoError> {
         None => outside::run(args),
         Some(logs) => show::run(args, logs),
     }
+}
+
+/// Prints a line. Whether somebody still reads it changes nothing: the demo ends in order either
+/// way.
+fn say(line: &str) {
+    let mut output = io::stdout().lock();
+    let _nobody_reads = writeln!(output, "{line}").and_then(|()| output.flush());
 }

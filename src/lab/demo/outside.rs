@@ -12,7 +12,7 @@ use rialto_runtime::sys::{file, process};
 use super::{Args, DemoError, SHORT, page};
 use crate::network;
 use crate::network::{Lab, LabError};
-use crate::scratch::Scratch;
+use crate::scratch::{Scratch, remove_abandoned};
 
 /// Log bytes for each Enter message, cancels and fills included, and generously.
 const BYTES_PER_ORDER: u64 = 768;
@@ -28,7 +28,7 @@ pub(super) fn run(args: &Args) -> Result<(), DemoError> {
     let (logs, duration) = make_logs(args, &dir)?;
     let listener = page::listen().and_then(|listener| Ok((process::hand_on(&listener)?, listener)));
     let (page, _listener) = listener.map_err(LabError::start("the listener of the web page"))?;
-    let status = network::run(Lab::Wire, arguments(args, &dir, logs.path(), (duration, page)))?;
+    let status = network::run(Lab::Wire, arguments(args, &dir, logs.path(), duration, page))?;
     if !status.success() {
         return Err(DemoError::Inside);
     }
@@ -74,7 +74,7 @@ fn directory(args: &Args) -> Result<PathBuf, DemoError> {
     Ok(state.or_else(home).ok_or(DemoError::NoHome)?.join("rialto/demo"))
 }
 
-fn arguments(args: &Args, dir: &Path, logs: &Path, (duration, page): (u32, RawFd)) -> Vec<String> {
+fn arguments(args: &Args, dir: &Path, logs: &Path, duration: u32, page: RawFd) -> Vec<String> {
     let Args { brokers, symbols, backend, seed, drop, .. } = args;
     let numbers = [
         ("--duration", duration.to_string()),
@@ -102,6 +102,7 @@ fn arguments(args: &Args, dir: &Path, logs: &Path, (duration, page): (u32, RawFd
 /// returns how many seconds of trading fit: an endless demo takes at most half of the memory.
 fn make_logs(args: &Args, dir: &Path) -> Result<(Scratch, u32), DemoError> {
     let memory = Path::new("/dev/shm");
+    remove_abandoned(memory);
     let [in_memory, on_disk] = [memory, dir].map(|path| file::free_bytes(path).unwrap_or(0));
     let (mut duration, rate) = args.pace();
     let bytes_per_second = u64::from(rate).saturating_mul(BYTES_PER_ORDER);
@@ -110,8 +111,8 @@ fn make_logs(args: &Args, dir: &Path) -> Result<(Scratch, u32), DemoError> {
         duration = duration.min(u32::try_from(room).unwrap_or(u32::MAX)).max(SHORT.0);
     }
     let need = bytes_per_second.saturating_mul(duration.into()).saturating_add(RESERVE_BYTES);
-    let path = if in_memory >= need {
-        memory.join(format!("rialto-demo-{}", std::process::id()))
+    let parent = if in_memory >= need {
+        memory
     } else if on_disk >= need {
         eprintln!(
             "demo: the logs may need {} MiB and /dev/shm has {}: they go to {}, expect higher \
@@ -120,7 +121,7 @@ fn make_logs(args: &Args, dir: &Path) -> Result<(Scratch, u32), DemoError> {
             in_memory >> 20,
             dir.display()
         );
-        dir.join("logs")
+        dir
     } else {
         return Err(DemoError::Space {
             need_mib: need >> 20,
@@ -129,8 +130,6 @@ fn make_logs(args: &Args, dir: &Path) -> Result<(Scratch, u32), DemoError> {
             path: dir.to_owned(),
         });
     };
-    if path.exists() {
-        fs::remove_dir_all(&path).map_err(DemoError::file("empty", &path))?;
-    }
-    Ok((Scratch::make(&path).map_err(DemoError::file("make", &path))?, duration))
+    let logs = Scratch::within(parent, "demo").map_err(DemoError::file("write to", parent))?;
+    Ok((logs, duration))
 }

@@ -2,23 +2,29 @@
 //! cannot reach. So this process opens the page's listener on the host, and the program that serves
 //! the page in the private network inherits it.
 
-use std::io;
+use std::fs::File;
+use std::io::{self, BufRead as _, BufReader};
 use std::net::{Ipv4Addr, TcpListener};
 use std::os::fd::RawFd;
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
 use std::process::Stdio;
+use std::sync::mpsc::channel;
+use std::thread;
+use std::time::Duration;
 
+use rialto_control_plane::programs::API;
+use rialto_control_plane::supervisor::Companion;
+use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::sys::process;
 
-use super::DemoError;
 use super::market::DemoMarket;
-use super::show::{Files, ORDER_ENTRY, START_MAX};
-use crate::network;
-use crate::network::{Children, LabError, ProcessId};
+use crate::network::site::ORDER_ENTRY;
+use crate::network::{self, LabError};
 
-/// The program that serves the page.
-const PROGRAM: &str = "rialto-api";
+const START_MAX: Duration = Duration::from_mins(1);
 /// The message if that program is missing.
-pub(super) const MISSING: &str = "demo: rialto-api is missing, so there is no web page; to build \
+const MISSING: &str = "demo: rialto-api is missing, so there is no web page; to build \
     it: cargo build --release --workspace --bin rialto-api";
 /// The first port that is tried for the page, and how many are tried in turn. If all are taken, the
 /// system chooses one.
@@ -33,24 +39,46 @@ pub(super) fn listen() -> io::Result<TcpListener> {
     (PORT..PORT + PORTS).find_map(|port| open(port).ok()).map_or_else(|| open(0), Ok)
 }
 
-/// In the private network: serves the page through the listener with this file descriptor. Returns
-/// a link that signs a browser in to the visitor's account, or `None` if the program is missing.
+/// In the private network: serves the page of the demo in `dir` through the listener with this file
+/// descriptor, under the supervisor of a node's companions. Each start prints a link that signs a
+/// browser in to the visitor's account. `None` if the program is missing.
 pub(super) fn serve(
-    children: &mut Children,
     market: DemoMarket,
-    files: &Files,
+    dir: &Path,
     listener: RawFd,
-) -> Result<Option<(ProcessId, String)>, DemoError> {
-    let Some(mut command) = network::neighbour_beyond_the_wire(PROGRAM)? else { return Ok(None) };
-    let start = |source| LabError::Start { name: PROGRAM.to_owned(), source };
-    let listener = process::inherited(listener).map_err(start)?;
-    command.args(["serve", "--listen", "-"]);
-    command.args(["--connect", ORDER_ENTRY, "--user", DemoMarket::VISITOR]);
-    command.arg("--config").arg(&files.config_file).arg("--secrets").arg(&files.secrets);
+) -> Result<Option<Companion>, LabError> {
+    let Some(mut command) = network::neighbour_beyond_the_wire(API)? else {
+        eprintln!("{MISSING}");
+        return Ok(None);
+    };
+    let log = dir.join("page.log");
+    command.args(["serve", "--listen", "-", "--host-checks"]);
+    command.args(["--connect", &ORDER_ENTRY.to_string(), "--user", DemoMarket::VISITOR]);
+    command.arg("--config").arg(dir.join("node.toml")).arg("--secrets").arg(dir.join("secrets"));
     command.args(["--sign-in", &market.visitors_account().to_string()]);
-    command.arg("--state").arg(files.dir.join("page"));
-    command.arg("--host-checks");
-    let process = children.start_with_input("page", command, Stdio::from(listener))?;
-    let said = children.await_line(process, READY, START_MAX)?;
-    Ok(Some((process, said.trim_start_matches(READY).to_owned())))
+    command.arg("--state").arg(dir.join("page"));
+    command.stdin(process::inherited(listener).map_err(LabError::start(API))?);
+    command.stderr(File::create(&log).map_err(LabError::start(API))?);
+    command.stdout(Stdio::piped()).process_group(0);
+    let (report, is_ready) = channel();
+    let start = move || {
+        let (mut child, report) = (command.spawn()?, report.clone());
+        let output = BufReader::new(child.stdout.take().expect("the output is piped"));
+        thread::spawn(move || {
+            let mut lines = output.lines().map_while(Result::ok);
+            let link = lines.find_map(|line| line.strip_prefix(READY).map(str::to_owned));
+            if let Some(link) = &link {
+                super::say(&format!("the exchange in your browser: {link}"));
+            }
+            let _only_the_first_is_awaited = report.send(link.is_some());
+        });
+        Ok(child)
+    };
+    let server = Companion::start("API server", Box::new(start), CounterBlock::none());
+    let server = server.map_err(LabError::start(API))?;
+    if is_ready.recv_timeout(START_MAX) == Ok(true) {
+        return Ok(Some(server));
+    }
+    let why = format!("{} ends with:{}", log.display(), network::tail(&log));
+    Err(LabError::start(API)(io::Error::other(why)))
 }

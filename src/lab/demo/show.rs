@@ -2,7 +2,7 @@
 //! and brings them to an end in an order that leaves nothing in flight. It trades nothing itself.
 
 use std::fs;
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,12 +10,13 @@ use std::time::{Duration, Instant};
 
 use rialto_config::market::Market;
 use rialto_config::{Config, secrets};
+use rialto_control_plane::supervisor::Companion;
 
 use super::companies::LEADERS;
 use super::history::History;
 use super::market::DemoMarket;
 use super::report::{FeedResult, Summary, Totals};
-use super::{Args, BackendArg, DemoError, broker, page};
+use super::{Args, BackendArg, DemoError, broker, page, say};
 use crate::network;
 use crate::network::files::NodeFile;
 use crate::network::site::FEED;
@@ -23,8 +24,9 @@ use crate::network::{
     BROKERS_ADDRESS, Children, LabError, NODE_ADDRESS, ProcessId, SERVICES_ADDRESS,
     SUBSCRIBERS_ADDRESS, Said,
 };
+use crate::scratch::Scratch;
 
-pub(super) const ORDER_ENTRY: &str = "10.9.0.1:9001";
+const ORDER_ENTRY: &str = "10.9.0.1:9001";
 const FEED_REQUESTS: &str = "10.9.1.1:9101";
 /// What node and brokers say when they may be used, and what the subscriber's line begins with.
 const READY: &str = broker::READY;
@@ -32,7 +34,7 @@ const FEED_READY: &str = "joined ";
 
 const SECOND: Duration = Duration::from_secs(1);
 /// Timeouts of a start, of an end, and of brokers that should have ended.
-pub(super) const START_MAX: Duration = Duration::from_mins(1);
+const START_MAX: Duration = Duration::from_mins(1);
 const END_MAX: Duration = Duration::from_mins(1);
 /// Until the last events have left the node.
 const QUIET: Duration = Duration::from_millis(500);
@@ -75,21 +77,23 @@ pub(super) fn run(args: &Args, logs: &Path) -> Result<(), DemoError> {
 }
 
 /// The files that processes share.
-pub(super) struct Files {
-    pub(super) dir: PathBuf,
+struct Files {
+    dir: PathBuf,
     config: Config,
-    pub(super) config_file: PathBuf,
+    config_file: PathBuf,
     market_file: PathBuf,
-    pub(super) secrets: PathBuf,
+    secrets: PathBuf,
     node_books: PathBuf,
     feed_books: PathBuf,
+    _on_disk: Option<Scratch>,
 }
 
 impl Files {
     /// Writes what the node reads, and removes what is left of a demo before.
     fn write(args: &Args, logs: &Path) -> Result<Self, DemoError> {
         let dir = args.dir.clone().ok_or(DemoError::NoHome)?;
-        let control = dir.join("control");
+        let on_disk = Scratch::for_control(&dir).map_err(DemoError::file("use", &dir))?;
+        let control = on_disk.as_ref().map_or(&*dir, Scratch::path).join("control");
         if control.exists() {
             fs::remove_dir_all(&control).map_err(DemoError::file("remove", &control))?;
         }
@@ -119,7 +123,16 @@ impl Files {
             let written = history.write(&config, &defined, &secrets).map_err(io::Error::other);
             written.map_err(DemoError::file("write the market's history to", logs))?;
         }
-        Ok(Self { dir, config, config_file, market_file, secrets, node_books, feed_books })
+        Ok(Self {
+            dir,
+            config,
+            config_file,
+            market_file,
+            secrets,
+            node_books,
+            feed_books,
+            _on_disk: on_disk,
+        })
     }
 }
 
@@ -154,7 +167,7 @@ struct Show {
     node: ProcessId,
     feed_process: ProcessId,
     /// What serves the web page, if it is there.
-    page: Option<ProcessId>,
+    page: Option<Companion>,
     brokers: Vec<ProcessId>,
     duration: Duration,
     totals: Totals,
@@ -211,13 +224,7 @@ impl Show {
         show.children.await_line(node, READY, START_MAX)?;
         if let Some(listener) = args.page {
             let market = DemoMarket { symbols: args.symbols, brokers: args.brokers };
-            match page::serve(&mut show.children, market, files, listener)? {
-                Some((process, address)) => {
-                    show.page = Some(process);
-                    say(&format!("the exchange in your browser: {address}"));
-                }
-                None => eprintln!("{}", page::MISSING),
-            }
+            show.page = page::serve(market, &files.dir, listener)?;
         }
         for number in 0..args.brokers {
             let command = broker_command(args, files, number)?;
@@ -297,10 +304,7 @@ impl Show {
     /// Brings node and subscriber to an end at the same message, and has their books compared.
     fn end(&mut self, files: &Files) -> Result<bool, DemoError> {
         // First, because it enters what its visitors order.
-        if let Some(page) = self.page.take() {
-            self.children.terminate(page)?;
-            self.await_end(page)?;
-        }
+        self.page = None;
         self.listen(QUIET, |_| false)?;
         self.children.terminate(self.node)?;
         self.await_end(self.node)?;
@@ -382,13 +386,6 @@ fn compare(node: &Path, feed: &Path) -> Result<bool, DemoError> {
         );
     }
     Ok(output.status.success())
-}
-
-/// Prints a line. Whether somebody still reads it changes nothing: the demo ends in order either
-/// way.
-fn say(line: &str) {
-    let mut output = io::stdout().lock();
-    let _nobody_reads = writeln!(output, "{line}").and_then(|()| output.flush());
 }
 
 #[cfg(test)]

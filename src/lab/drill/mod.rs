@@ -122,8 +122,8 @@ pub fn run(args: &Args) -> Result<(), CliError> {
     if let Some(logs) = &args.inside_with_logs {
         return inside::run(args, logs);
     }
-    let logs = format!("/dev/shm/rialto-drill-{}", std::process::id());
-    let _removed_at_the_end = Scratch::make(Path::new(&logs))?;
+    let scratch = Scratch::within(Path::new("/dev/shm"), "drill")?;
+    let logs = scratch.path().display();
     let words = format!("cluster drill {} --inside-with-logs {logs} --dir", args.options());
     run_in_lab(&std::env::current_exe()?, &words, &args.dir, args.json)
 }

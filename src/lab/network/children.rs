@@ -57,21 +57,12 @@ impl Children {
 
     /// Starts a process in a process group of its own, so that an interrupt from the keyboard
     /// reaches only this program.
-    pub fn start(&mut self, name: &str, command: Command) -> Result<ProcessId, LabError> {
-        self.start_with_input(name, command, Stdio::piped())
-    }
-
-    /// The same with another standard input than one that [`Children::tell`] writes to.
-    pub(crate) fn start_with_input(
-        &mut self,
-        name: &str,
-        mut command: Command,
-        input: Stdio,
-    ) -> Result<ProcessId, LabError> {
+    #[expect(clippy::missing_panics_doc, reason = "the output is piped here")]
+    pub fn start(&mut self, name: &str, mut command: Command) -> Result<ProcessId, LabError> {
         let log = self.logs.join(format!("{name}.log"));
         let failed = |source: io::Error| LabError::Start { name: name.to_owned(), source };
         let file = File::create(&log).map_err(failed)?;
-        command.stdin(input).stdout(Stdio::piped()).stderr(file).process_group(0);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(file).process_group(0);
         let mut child = command.spawn().map_err(failed)?;
         let id = ProcessId(self.processes.len());
         let output = child.stdout.take().expect("the output is piped");
@@ -243,7 +234,7 @@ impl Drop for Process {
 }
 
 /// The last lines of a log, indented.
-fn tail(log: &Path) -> String {
+pub(crate) fn tail(log: &Path) -> String {
     let text = fs::read(log).unwrap_or_default();
     let text = String::from_utf8_lossy(&text);
     let lines: Vec<_> = text.lines().collect();

@@ -24,6 +24,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{env, thread};
 
+pub(crate) use children::tail;
 pub use children::{Children, ProcessId, Said};
 pub use rialto_admin::error::LabError;
 use rialto_client::Credentials;

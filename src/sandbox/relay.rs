@@ -6,10 +6,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
 use rialto_client::FeedSocket;
+use rialto_lab::local::TURN;
+use rialto_lab::local::error::Result;
 use rialto_protocol::wire::mold::{Body, Packet};
-
-use crate::command::TURN;
-use crate::error::Result;
 
 /// The group to which the node itself sends. It differs whenever the node's address does.
 pub(super) fn inner_group(node: SocketAddrV4) -> SocketAddrV4 {
@@ -21,7 +20,8 @@ pub(super) fn inner_group(node: SocketAddrV4) -> SocketAddrV4 {
 /// address that sends, and the number of datagrams with messages that are still to be dropped.
 pub(super) fn start(
     inner: SocketAddrV4,
-    (listen, public): (Ipv4Addr, SocketAddrV4),
+    listen: Ipv4Addr,
+    public: SocketAddrV4,
 ) -> Result<(Ipv4Addr, Arc<AtomicU64>)> {
     // The source address selects the interface. Without one, the routes do, if there is any.
     let open = |source: Ipv4Addr| {

@@ -1,4 +1,4 @@
-//! Why a replay failed.
+//! Why a local venue or one of its clients failed.
 
 use std::fmt::Display;
 use std::io;
@@ -6,25 +6,32 @@ use std::path::Path;
 
 use rialto_admin::CliError;
 use rialto_client::ClientError;
-use rialto_lab::network::LabError;
 
-pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
+use crate::network::LabError;
 
+/// A result with an [`Error`].
+pub type Result<T, E = Error> = std::result::Result<T, E>;
+
+/// A failure, with a text for the user.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Error {
+pub enum Error {
     /// A cause and its remedy.
     #[error("{0}")]
     Text(String),
+    /// A session failed.
     #[error(transparent)]
     Client(#[from] ClientError),
+    /// A process failed.
     #[error(transparent)]
     Process(#[from] LabError),
+    /// An error of the operating system.
     #[error(transparent)]
     Io(#[from] io::Error),
 }
 
 impl Error {
-    pub(crate) fn in_file(path: &Path, cause: impl Display) -> Self {
+    /// An error that names a file.
+    pub fn in_file(path: &Path, cause: impl Display) -> Self {
         Self::Text(format!("{}: {cause}", path.display()))
     }
 }

@@ -10,13 +10,13 @@ use std::time::Duration;
 use std::{env, thread};
 
 use clap::Parser as _;
+use rialto_lab::local::error::Result;
+use rialto_lab::local::market::OPERATOR;
 use rialto_lab::network;
 use rialto_protocol::types::Symbol;
 
-use super::USERS;
 use super::proxy::Connections;
-use crate::error::Result;
-use crate::market::OPERATOR;
+use super::users::USERS;
 
 const REQUEST_BYTES_MAX: u64 = 256;
 /// Each request has a thread, which a silent client must not hold for long.

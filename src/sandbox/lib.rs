@@ -1,11 +1,18 @@
 //! `rialto sandbox`: a test venue in one command, with faults on demand.
 //!
-//! The node is the usual one. Faults are made in front of it, by `proxy` for OUCH and FIX and by
+//! The venue is a real one. Faults are made in front of it, by `proxy` for OUCH and FIX and by
 //! `relay` for the feed, so no program of a real venue has a switch for them.
+//!
+//! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
+
+// For `println!` and its like, which do not panic on a closed pipe.
+#[macro_use]
+extern crate rialto_admin;
 
 mod faults;
 mod proxy;
 mod relay;
+mod users;
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
@@ -14,25 +21,19 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use rialto_admin::CliError;
-use rialto_control_plane::programs::FIX;
+use rialto_config::venue::{Endpoint, Program};
 use rialto_lab::demo::brokers_market;
+use rialto_lab::local::error::Result;
+use rialto_lab::local::market::{Market, OPERATOR, USER};
+use rialto_lab::local::{Addresses, Local, Plan, SiteArgs, TURN, bind, reachable, stop_flag};
 use rialto_lab::network;
+use rialto_replay::{Playback, Selection};
 use rialto_runtime::sys::file::free_bytes;
 
 use self::faults::{Control, FaultArgs};
 use self::proxy::{Connections, Protocol};
-use crate::command::{Selection, TURN, log_bytes, stop_flag};
-use crate::error::Result;
-use crate::local::{Addresses, Local, SiteArgs, bind, reachable};
-use crate::market::{Market, OPERATOR, Participant, REPLAY, USER, WEB};
-use crate::player::Player;
-use crate::session::Session;
-use crate::summary::Summary;
+use self::users::{FIX_USER, USER_2, USERS};
 
-/// A counterparty for the user's OUCH client, and the port behind the FIX session.
-const USER_2: Participant = Participant { port: "USR2", account: 103 };
-const FIX_USER: Participant = Participant { port: "FIX", account: 104 };
-const USERS: [Participant; 4] = [USER, WEB, USER_2, FIX_USER];
 /// The demo's named companies, and as many of its brokers as a market needs.
 const SYMBOLS: u64 = 18;
 const BROKERS: u64 = 2;
@@ -89,16 +90,10 @@ pub fn run(args: &Args) -> Result<(), CliError> {
 }
 
 fn with_record(args: &Args) -> Result<()> {
-    let (survey, record) = args.selection.survey(&args.replay)?;
+    let playback = Playback::open(&args.replay, &args.selection, &USERS)?;
     let stop = stop_flag()?;
-    let (local, node) = open(args, &Market::of_record(&survey, &USERS), log_bytes(&survey))?;
-    let session = Session::open(node.into(), local.login(REPLAY.port)?, &survey)?;
-    let mut player = Player::new(record, &survey, session, &stop);
-    args.selection.from.map_or(Ok(()), |from| player.skip_to(from))?;
-    println!("ready");
-    player.play(args.selection.speed)?;
-    print!("{}", Summary::of(&player).text);
-    player.session.close()?;
+    let (local, node) = open(args, &playback.market, playback.log_bytes)?;
+    playback.play(&local, node.into(), &stop)?;
     stay(local, &stop, Duration::MAX)
 }
 
@@ -109,10 +104,11 @@ fn with_traders(args: &Args) -> Result<()> {
     let (file, symbols, orders) = brokers_market(SYMBOLS, BROKERS);
     let [brokers, orders] = [BROKERS, orders].map(|count| usize::try_from(count).expect("small"));
     let (market, stop) =
-        (Market::with_users(file, &symbols, (brokers, orders), &USERS), stop_flag()?);
+        (Market::with_users(file, &symbols, brokers, orders, &USERS), stop_flag()?);
     let (mut local, node) = open(args, &market, 0)?;
-    // Whatever is traded stays in the logs, which may take half of the free space.
-    let room = free_bytes(&local.file(""))? / 2;
+    // Whatever is traded stays in the logs and in the reporter's database, which is no larger.
+    // Together they may take half of the free space.
+    let room = free_bytes(&local.file(""))? / if local.runs(Program::Reporter) { 4 } else { 2 };
     let seconds = room.checked_div(u64::from(args.rate) * LOG_BYTES_PER_ORDER);
     for broker in (0..BROKERS).filter(|_| args.rate > 0) {
         let mut command = network::rialto()?;
@@ -164,24 +160,25 @@ fn open(args: &Args, market: &Market, log_bytes: u64) -> Result<(Local, SocketAd
         source: Ipv4Addr::LOCALHOST,
         ..public
     };
-    let (source, to_drop) = relay::start(inner_feed, (site.listen, public.feed))?;
+    let (source, to_drop) = relay::start(inner_feed, site.listen, public.feed)?;
     public.source = source;
 
-    let mut local = Local::start(site, &node, market, log_bytes)?;
+    // These two have the TCP ports whose numbers the feed uses for UDP.
+    let (desk, metrics) = (site.private(8_090, 2), site.private(9_464, 3));
+    let companions = &mut vec![Program::Fix, Program::Reporter, Program::Days];
+    companions.extend(bind(desk).map(|_| Program::Desk));
+    companions.extend(bind(metrics).map(|_| Program::Metrics));
+    let (inner, port) = (site.private(9_012, 8), FIX_USER.port);
+    let tables = &format!(
+        "[desk]\nlisten = \"{desk}\"\n[metrics]\nlisten = \"{metrics}\"\n[fix]\nlisten = \"{inner}\"\n\
+         [[fix.session]]\ncomp_id = \"{port}\"\nport = \"{port}\"\n"
+    );
     let connections = Arc::new(Connections::default());
     connections.serve(ouch_listener, node.order_entry, Protocol::Ouch);
-    if !site.no_page {
-        local.serve_page(public.api, reachable(public.order_entry), &args.name)?;
-    }
-    if let Some(mut gateway) = local.service("fix", FIX)? {
-        let (inner, port) = (site.private(9_012, 8), FIX_USER.port);
-        let sessions = format!(
-            "[[session]]\ncomp_id = \"{port}\"\nport = \"{port}\"\nversion = \"FIX.4.4\"\n\
-             networks = [\"127.0.0.0/8\"]\n"
-        );
-        gateway.arg("--sessions").arg(local.write("fix.toml", &sessions)?);
-        gateway.args(["--listen", &inner.to_string(), "--connect", &node.order_entry.to_string()]);
-        local.run("fix", gateway)?;
+    let plan = Plan { site, at: node, market, log_bytes, companions, tables, names: &args.name };
+    let mut local = Local::start(&plan)?;
+    local.await_server(Program::Desk, Endpoint::Desk)?;
+    if local.await_server(Program::Fix, Endpoint::Fix)?.is_some() {
         connections.serve(fix_listener, inner, Protocol::Fix);
         let (fix, password) = (reachable(fix), local.secret(port)?);
         println!(

@@ -8,8 +8,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::FIX_USER;
-use crate::command::TURN;
+use rialto_lab::local::TURN;
+
+use super::users::FIX_USER;
 
 /// Further connections are closed at once.
 const CONNECTIONS_MAX: usize = 128;

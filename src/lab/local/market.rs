@@ -1,0 +1,76 @@
+//! The market of a local venue, with funded accounts for its users.
+
+use crate::network::files::MarketFile;
+
+/// A firm with one account and one port, which have its name.
+#[derive(Clone, Copy, Debug)]
+pub struct Participant {
+    /// The name of firm and port.
+    pub port: &'static str,
+    /// The account's number.
+    pub account: u32,
+}
+
+/// For a user's OUCH client.
+pub const USER: Participant = Participant { port: "USER", account: 101 };
+/// For the page and REST.
+pub const WEB: Participant = Participant { port: "WEB", account: 102 };
+
+/// The administrative port that [`MarketFile::operator`] adds.
+pub const OPERATOR: &str = "OPER01";
+
+const USER_ORDERS: usize = 10_000;
+/// The balances for which `capacity.accounts` makes room with each account.
+const BALANCES_PER_ACCOUNT: usize = 64;
+/// Room for orders that are about to be canceled, and for accounts that a user adds.
+pub const SPARE: usize = 1_024;
+
+/// A market file, and the table `[capacity]` that it needs.
+#[derive(Debug)]
+pub struct Market {
+    pub(super) text: String,
+    pub(super) capacity: String,
+    pub(super) first_symbol: String,
+}
+
+impl Market {
+    /// Adds users to a market that has so many accounts and open orders.
+    pub fn with_users(
+        mut file: MarketFile,
+        symbols: &[String],
+        accounts: usize,
+        orders: usize,
+        users: &[Participant],
+    ) -> Self {
+        for &user in users {
+            user.add_to(&mut file, symbols, "100000000.00", 100_000, USER_ORDERS);
+        }
+        let balances = (accounts + users.len()) * (symbols.len() + 1);
+        let capacity = format!(
+            "[capacity]\ninstruments = {}\norders = {}\naccounts = {}\n",
+            symbols.len(),
+            orders + users.len() * USER_ORDERS + SPARE,
+            balances.div_ceil(BALANCES_PER_ACCOUNT) + SPARE,
+        );
+        Self { text: file.0, capacity, first_symbol: symbols.first().cloned().unwrap_or_default() }
+    }
+}
+
+impl Participant {
+    /// Adds it to a market, with `cash`, so many `shares` of each symbol, and room for `orders`.
+    pub fn add_to(
+        self,
+        file: &mut MarketFile,
+        symbols: &[String],
+        cash: &str,
+        shares: u64,
+        orders: usize,
+    ) {
+        let Self { port, account } = self;
+        let shares =
+            symbols.iter().map(|symbol| format!("{} = {shares}", toml::Value::from(&**symbol)));
+        file.firm(port, Some(orders as u64));
+        file.account(account, port, cash, &shares.collect::<Vec<_>>().join(", "));
+        file.port(port, port, account);
+    }
+}

@@ -1,0 +1,266 @@
+//! A venue of one host that lives as long as its command. It is founded as by `rialto init`, and
+//! its node supervises the companions.
+#![expect(
+    clippy::missing_errors_doc,
+    clippy::must_use_candidate,
+    reason = "these functions are public for replay and sandbox alone"
+)]
+
+pub mod error;
+pub mod market;
+mod plan;
+mod site;
+
+use std::net::SocketAddrV4;
+use std::path::{self, Path, PathBuf};
+use std::process::{self, Command};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::{Duration, Instant};
+use std::{env, fs, io};
+
+use rialto_client::Credentials;
+use rialto_config::Config;
+use rialto_config::secrets::PortSecrets;
+use rialto_config::venue::{Endpoint, Program};
+use rialto_control_plane::init::{self, Place, private_directory};
+use rialto_protocol::types::PortName;
+use rialto_runtime::counters::CounterReader;
+use rialto_runtime::sys::file::free_bytes;
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+
+use self::error::{Error, Result};
+use self::market::{Market, Participant, USER, WEB};
+pub use self::plan::Plan;
+use self::plan::{SEGMENT_MIB, WEB_FOLDER};
+pub use self::site::{Addresses, SiteArgs, bind, reachable};
+use crate::network::{self, Children, ProcessId, Said};
+use crate::scratch::Scratch;
+
+/// Interval at which an idle command looks at its stop flag.
+pub const TURN: Duration = Duration::from_millis(100);
+const PATIENCE: Duration = Duration::from_mins(2);
+
+/// The venue. Its processes are killed when it is dropped, and when this process dies.
+#[derive(Debug)]
+pub struct Local {
+    children: Children,
+    node: ProcessId,
+    traders: Vec<ProcessId>,
+    config: Config,
+    dir: PathBuf,
+    /// After the processes, so that they have ended when these are removed.
+    _temporary: [Option<Scratch>; 2],
+}
+
+impl Local {
+    /// Founds and starts the venue. If it has a page and REST, prints how to use them.
+    pub fn start(plan: &Plan<'_>) -> Result<Self> {
+        let Plan { site, at, market, .. } = plan;
+        let ports = [at.order_entry, at.admin, at.snapshots].into_iter();
+        for address in ports.chain((!site.no_page).then_some(at.api)) {
+            bind(address)?;
+        }
+        let (dir, temporary) = make_directory(site.dir.as_deref())?;
+        let (need, free) = (plan.log_bytes + ((4 * SEGMENT_MIB) << 20), free_bytes(&dir)?);
+        if need > free {
+            let why = format!(
+                "the node's logs may need {} MiB, and {} are free; name another --dir, or play \
+                 less with --symbols, --from or --to",
+                need >> 20,
+                free >> 20
+            );
+            return Err(Error::in_file(&dir, why));
+        }
+        let on_disk = Scratch::for_control(&dir)?;
+        let control = on_disk.as_ref().map_or(&*dir, Scratch::path).join("control");
+        let programs = plan.programs(free - need)?;
+        let (place, settings) = (Place::within(&dir), plan.node_file(&dir, &control, &programs));
+        let staff: Vec<_> = init::STAFF.split(',').map(str::to_owned).collect();
+        let config = init::found(&place, &settings, &place.market(), &market.text, &staff)?;
+        fs::rename(dir.join(init::SECRETS_FILE), dir.join("secrets"))?;
+        let key = programs.contains(&Program::Api).then(|| write_web_files(&dir)).transpose()?;
+
+        let mut command = network::rialto()?;
+        command.args(["run", "--child-of", &process::id().to_string()]);
+        command.arg("--config").arg(place.config());
+        if site.dir.is_some() {
+            command.arg("--books-out").arg(dir.join("node.books"));
+        }
+        let mut children = Children::new(&dir);
+        let node = children.start("node", command)?;
+        children.await_line(node, "ready", PATIENCE)?;
+        let mut local = Self {
+            children,
+            node,
+            traders: Vec::new(),
+            config,
+            dir,
+            _temporary: [temporary, on_disk],
+        };
+        if let Some((link, key)) = local.await_server(Program::Api, Endpoint::Api)?.zip(key) {
+            println!("  page   {}", link.replace("//0.0.0.0:", "//127.0.0.1:"));
+            println!("  REST   http://{}/v1  {key}", reachable(at.api));
+        }
+        Ok(local)
+    }
+
+    /// A file in the venue's directory.
+    pub fn file(&self, name: &str) -> PathBuf {
+        self.dir.join(name)
+    }
+
+    /// Whether the node starts this companion.
+    pub fn runs(&self, program: Program) -> bool {
+        self.config.venue().is_some_and(|venue| venue.runs(program))
+    }
+
+    /// Waits until a companion prints `ready URL`, which goes to the node's log, and returns the
+    /// URL. `None` if the venue runs without it.
+    pub fn await_server(&mut self, program: Program, at: Endpoint) -> Result<Option<String>> {
+        let venue = self.config.venue().filter(|venue| venue.runs(program));
+        let Some(address) = venue.map(|venue| venue.listen(at)) else { return Ok(None) };
+        let is_own = |url: &&str| {
+            url.split('/').nth(2).and_then(|at| at.parse::<SocketAddrV4>().ok()) == Some(address)
+        };
+        let (began, restarts) = (Instant::now(), format!("companion.{}.restarts", program.name()));
+        loop {
+            let has_ended = CounterReader::open(&self.config.logs().directory).is_ok_and(|node| {
+                node.counters().any(|(name, count)| name == restarts && count > 0)
+            });
+            let log = fs::read(self.file("node.log"))?;
+            let log = String::from_utf8_lossy(&log);
+            let lines = log.split_inclusive('\n').filter_map(|line| line.strip_suffix('\n'));
+            if let Some(url) = lines.filter_map(|line| line.strip_prefix("ready ")).find(is_own) {
+                return Ok(Some(url.to_owned()));
+            }
+            if has_ended || began.elapsed() > PATIENCE {
+                let name = program.name();
+                return Err(format!("rialto-{name} did not start; the node's log:\n{log}").into());
+            }
+            self.watch(TURN / 4)?;
+        }
+    }
+
+    /// Starts a broker of the demo, which ends with its standard input, and lets it trade.
+    pub fn run_trader(&mut self, name: &str, command: Command) -> Result<()> {
+        let process = self.children.start(name, command)?;
+        self.children.await_line(process, "ready", PATIENCE)?;
+        self.traders.push(process);
+        Ok(self.children.tell(process, "go")?)
+    }
+
+    /// Prints how to trade over OUCH and to follow the feed.
+    pub fn introduce(&self, at: &Addresses, market: &Market, users: &[Participant]) -> Result<()> {
+        let [ouch, requests, snapshots] =
+            [at.order_entry, at.requests, at.snapshots].map(reachable);
+        for Participant { port, .. } in users {
+            println!("  OUCH   {ouch}  user {port}  secret {}", self.secret(port)?);
+        }
+        let (user, secret) = (USER.port, self.secret(USER.port)?);
+        println!(
+            "  feed   {} on {}  requests {requests}  snapshots {snapshots}",
+            at.feed, at.source
+        );
+        if at.order_entry.ip().is_unspecified() {
+            println!("  hosts  others put this host's address in the place of 127.0.0.1");
+            if at.source.is_loopback() {
+                println!("         they get no feed without a default route, or --listen ADDRESS");
+            }
+        }
+        println!("  files  {}", self.dir.display());
+        println!(
+            "  try    rialto client --connect {ouch} --user {user} --secret {secret} 'buy 100 {} market'",
+            market.first_symbol
+        );
+        Ok(())
+    }
+
+    /// The secret of a port.
+    pub fn secret(&self, port: &str) -> Result<String> {
+        Ok(rialto_admin::secret_in(&self.file("secrets"), port).map_err(|why| why.to_string())?)
+    }
+
+    /// The login of a port of this venue.
+    pub fn login(&self, port: &str) -> Result<Credentials> {
+        credentials(port, &self.secret(port)?)
+    }
+
+    /// The node's process id.
+    pub fn node(&self) -> u32 {
+        self.children.pid(self.node)
+    }
+
+    /// Waits so long. Fails if the node has ended. Traders end with the trading day, and the
+    /// exchange goes on without them.
+    pub fn watch(&mut self, time: Duration) -> Result<()> {
+        match self.children.next_said(time) {
+            Some((process, Said::End)) if self.traders.contains(&process) => {
+                self.traders.retain(|trader| *trader != process);
+                eprintln!("the exchange goes on, but {}", self.children.ended(process));
+                Ok(())
+            }
+            Some((process, Said::End)) => Err(self.children.ended(process).into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Stops the traders, and then the node with its companions.
+    pub fn stop(mut self) -> Result<()> {
+        self.traders.iter().for_each(|trader| self.children.close_input(*trader));
+        for trader in &self.traders {
+            if let Err(error) = self.children.join(*trader, PATIENCE) {
+                eprintln!("{error}");
+            }
+        }
+        self.children.terminate(self.node)?;
+        Ok(self.children.join(self.node, PATIENCE)?)
+    }
+}
+
+fn make_directory(named: Option<&Path>) -> Result<(PathBuf, Option<Scratch>)> {
+    let Some(dir) = named else {
+        let parent = path::absolute(env::temp_dir())?;
+        let made = Scratch::within(&parent, "local").map_err(|why| Error::in_file(&parent, why))?;
+        return Ok((made.path().to_owned(), Some(made)));
+    };
+    let failed = |error| Error::in_file(dir, error);
+    fs::create_dir_all(dir).map_err(failed)?;
+    if fs::read_dir(dir).map_err(failed)?.next().is_some() {
+        return Err(Error::in_file(dir, "is not empty; remove it, or name another --dir"));
+    }
+    Ok((fs::canonicalize(dir).map_err(failed)?, None))
+}
+
+/// Gives the API server the secret of its port and a new key. Returns the key as it is printed.
+fn write_web_files(dir: &Path) -> Result<String> {
+    let (folder, port) = (dir.join(WEB_FOLDER), PortName::new(WEB.port));
+    private_directory(&folder)?;
+    PortSecrets::read(&dir.join("secrets"))
+        .and_then(|all| all.only(port.as_slice()).write_new(&folder.join("secrets")))
+        .map_err(io::Error::other)?;
+    let (mut command, keys) = (network::rialto()?, folder.join("keys.toml"));
+    command.args(["api", "key", "--account", &WEB.account.to_string(), "--scope", "trade"]);
+    let made = command.arg("--keys").arg(&keys).output()?;
+    let said = String::from_utf8_lossy(&made.stdout);
+    let ["id", id, "secret", secret] = said.split_whitespace().collect::<Vec<_>>()[..] else {
+        return Err(Error::in_file(&keys, String::from_utf8_lossy(&made.stderr).trim()));
+    };
+    fs::hard_link(&keys, dir.join("keys.toml"))?;
+    Ok(format!("key {id}  secret {secret}"))
+}
+
+/// The login of a port.
+pub fn credentials(port: &str, secret: &str) -> Result<Credentials> {
+    let why = || "a port's name has up to 6 characters, and its secret up to 10".to_owned();
+    Ok(Credentials::new(port, secret).ok_or_else(why)?)
+}
+
+/// A flag that the signals which end a command set.
+pub fn stop_flag() -> io::Result<Arc<AtomicBool>> {
+    let stop = Arc::default();
+    for signal in [SIGHUP, SIGINT, SIGTERM] {
+        signal_hook::flag::register(signal, Arc::clone(&stop))?;
+    }
+    Ok(stop)
+}

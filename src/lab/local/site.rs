@@ -1,0 +1,84 @@
+//! The addresses of a local venue, and the options that choose them.
+
+use std::net::{Ipv4Addr, SocketAddrV4, TcpListener};
+use std::path::PathBuf;
+
+use super::error::Result;
+
+const GROUP: Ipv4Addr = Ipv4Addr::new(239, 9, 9, 9);
+
+/// Where a local exchange listens and keeps its files.
+#[derive(Clone, Debug, clap::Args)]
+#[command(next_help_heading = "The exchange that it starts")]
+pub struct SiteArgs {
+    /// Listen on this address of the host. Any other than loopback is open to everybody who can
+    /// reach it.
+    #[arg(long, value_name = "ADDRESS", default_value_t = Ipv4Addr::LOCALHOST)]
+    pub listen: Ipv4Addr,
+    /// Use the 10 ports from this one on, instead of the usual ones.
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1_024..=65_525))]
+    port_base: Option<u16>,
+    /// Send the feed there [default: 239.9.9.9:9100].
+    #[arg(long, value_name = "GROUP:PORT")]
+    feed: Option<SocketAddrV4>,
+    /// Keep configuration, secrets and logs in this new directory [default: a temporary one].
+    #[arg(long, value_name = "DIR")]
+    pub(super) dir: Option<PathBuf>,
+    /// Start no web page and no REST server.
+    #[arg(long)]
+    pub(super) no_page: bool,
+}
+
+/// The sockets of the node and its API server.
+#[derive(Clone, Copy, Debug)]
+#[expect(missing_docs, reason = "named after the keys of node.toml")]
+pub struct Addresses {
+    pub order_entry: SocketAddrV4,
+    pub admin: SocketAddrV4,
+    pub feed: SocketAddrV4,
+    /// The interface that sends the feed.
+    pub source: Ipv4Addr,
+    pub requests: SocketAddrV4,
+    pub snapshots: SocketAddrV4,
+    pub api: SocketAddrV4,
+}
+
+impl SiteArgs {
+    /// The address with the usual port, or with the one at `offset` from `--port-base`.
+    pub fn public(&self, usual: u16, offset: u16) -> SocketAddrV4 {
+        SocketAddrV4::new(self.listen, self.port_base.map_or(usual, |base| base + offset))
+    }
+
+    /// As [`SiteArgs::public`], on loopback.
+    pub fn private(&self, usual: u16, offset: u16) -> SocketAddrV4 {
+        let host = if self.listen.is_loopback() { self.listen } else { Ipv4Addr::LOCALHOST };
+        SocketAddrV4::new(host, self.public(usual, offset).port())
+    }
+
+    /// The ports are those of a venue.
+    pub fn addresses(&self) -> Addresses {
+        let is_local = self.listen.is_loopback() || self.listen.is_unspecified();
+        Addresses {
+            order_entry: self.public(9_001, 0),
+            admin: self.private(9_002, 1),
+            feed: self.feed.unwrap_or(SocketAddrV4::new(GROUP, self.public(9_100, 2).port())),
+            source: if is_local { Ipv4Addr::LOCALHOST } else { self.listen },
+            requests: self.public(9_101, 3),
+            snapshots: self.public(9_102, 4),
+            api: self.public(8_080, 6),
+        }
+    }
+}
+
+/// Opens a TCP port, with an error that names the remedy.
+pub fn bind(address: SocketAddrV4) -> Result<TcpListener> {
+    let why =
+        |error| format!("cannot listen on {address}: {error}; change --port-base or --listen");
+    Ok(TcpListener::bind(address).map_err(why)?)
+}
+
+/// An address to which a client of this host can connect.
+pub fn reachable(address: SocketAddrV4) -> SocketAddrV4 {
+    let is_any = address.ip().is_unspecified();
+    if is_any { SocketAddrV4::new(Ipv4Addr::LOCALHOST, address.port()) } else { address }
+}
