@@ -39,7 +39,7 @@ help: ## this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-9s %s\n", $$1, $$2 }' Makefile
 
 run: setup ## build, then the demo with its web page; DURATION=60 RATE=20000 BACKEND=dpdk
-	@$(BUILD) --bin rialto --bin rialto-api --bin rialto-hw
+	@$(BUILD) --config .config/demo.toml --bin rialto --bin rialto-api --bin rialto-hw
 	@$(RIALTO) demo $(if $(DURATION),--duration $(DURATION)) \
 		$(if $(RATE),--rate $(RATE)) --backend $(BACKEND) --dir $(DIR)
 
