@@ -57,10 +57,11 @@ impl Preparer {
         let segment = if let Ok(Ok(segment)) = ready.try_recv() {
             segment
         } else {
-            // The segment is not ready, or the last attempt failed earlier. The thread is still
-            // working, or tries again now.
+            // The segment is not ready, or the last attempt has failed. The attempt under way may
+            // have begun before there was room, so only the failure of the next one counts.
             self.late += 1;
-            ready.recv().expect("the thread ends when this does")?
+            let next = || ready.recv().expect("the thread ends when this does");
+            next().or_else(|_| next())?
         };
         assert_eq!(segment.memory.number(), number, "segments are taken in their order");
         Ok(segment)
