@@ -42,8 +42,8 @@ impl Role {
         let [host, term, leader] = values.map(|value| u32::try_from(value?).ok());
         let host = host.unwrap_or(0);
         match term {
-            None => Self::Alone,
-            Some(0) => {
+            None if leader.is_none() => Self::Alone,
+            None | Some(0) => {
                 Self::Follower { leader: leader.filter(|leader| ![0, host].contains(leader)) }
             }
             Some(term) => Self::Leader { host, term },

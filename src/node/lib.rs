@@ -159,6 +159,8 @@ impl fmt::Debug for Start {
 pub struct Node {
     /// In the order in which the threads are stopped.
     threads: Vec<Running>,
+    /// Before `control`, whose lock keeps the next node from its socket.
+    handler: Option<Handler>,
     control: SharedControl,
     /// The access lists of order entry; none for an observer.
     access: Option<AccessFile>,
@@ -201,7 +203,6 @@ pub struct Node {
     ready: Vec<ReadyFlag>,
     /// Operators' requests.
     requests: Queue,
-    handler: Option<Handler>,
     /// Whether the node leads; none without a cluster.
     role: Option<Role>,
     /// Whether the node started with a market file, and no trading day has started yet.

@@ -41,15 +41,17 @@ impl Request {
 /// The refusal, or why there is no answer.
 pub fn ask(config: &Config, task: Task) -> Result<String, Error> {
     let control = &config.control().directory;
-    let has_link = config.venue().is_some() && config.cluster().is_some();
+    let is_earlier_release = !control.join(COOKIE_FILE).exists();
+    let has_socket = !is_earlier_release || socket_path(control).exists();
+    let has_link = has_socket && config.venue().is_some() && config.cluster().is_some();
     let has_missed = |error: &Error| match error {
         Error::Refused(refusal) => matches!(refusal.cause, Cause::NotLeader | Cause::Stopping),
         error => matches!(error, Error::Unreachable { .. }),
     };
     match task {
         _ if !has_link => ask_here(control, &task),
-        // An earlier release has no cookie, and takes simultaneous requests only on its socket.
-        Task::Node(Request::Promote | Request::Peers) if !control.join(COOKIE_FILE).exists() => {
+        // An earlier release takes simultaneous requests only on its socket.
+        Task::Node(Request::Promote | Request::Peers) if is_earlier_release => {
             ask_host(config, config.node().id, &Signed::Task(task))
         }
         Task::Node(Request::Promote | Request::Peers | Request::RecoverQuorum { .. }) => {

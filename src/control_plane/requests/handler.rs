@@ -6,8 +6,8 @@ use std::net::Shutdown;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
-use std::thread;
 use std::time::Duration;
+use std::{fs, thread};
 
 use hmac::Mac as _;
 use rialto_config::Config;
@@ -84,6 +84,8 @@ impl Handler {
 impl Drop for Handler {
     fn drop(&mut self) {
         self.0.queue.close();
+        // A script that copies the files of a stopped node would fail at a socket.
+        let _ = fs::remove_file(socket_path(&self.0.config.control().directory));
         let _wakes_accept = SockRef::from(&self.0.listener).shutdown(Shutdown::Both);
         // The operator whose request has ended the node still waits for the answer.
         let _ =
