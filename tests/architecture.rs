@@ -49,11 +49,8 @@ const STRUCTURES: &[&str] = &["matching", "order_manager"];
 
 /// Where `unsafe` may stand, and the files that allow it there.
 const UNSAFE_PLACES: &[&str] = &["src/runtime/sys/", "src/net/dpdk/", "dpdk/"];
-const UNSAFE_OPENED_IN: &[&str] = &[
-    "src/runtime/sys/mod.rs",
-    "src/net/dpdk/mod.rs",
-    "dpdk/src/lib.rs",
-];
+const UNSAFE_OPENED_IN: &[&str] =
+    &["src/runtime/sys/mod.rs", "src/net/dpdk/mod.rs", "dpdk/src/lib.rs"];
 
 /// Crates whose output depends on their input alone, and the files in them that connect them to the
 /// rest of the node or belong to their tests.
