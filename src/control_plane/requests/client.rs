@@ -78,7 +78,14 @@ pub(super) fn ask_host(config: &Config, host: u32, request: &Signed) -> Result<S
         None => Connection::open(&socket_path(&config.control().directory), None),
         Some(link) => Connection::open(&link, Some(host)),
     };
-    let connection = open().map_err(|source| Error::Unreachable { host, source })?;
+    let connection = open().map_err(|error| {
+        // A read that times out reports EAGAIN.
+        let is_late = error.kind() == ErrorKind::WouldBlock;
+        Error::Unreachable {
+            host,
+            source: if is_late { ErrorKind::TimedOut.into() } else { error },
+        }
+    })?;
     connection.ask(&key.derive(PURPOSE), request)
 }
 

@@ -1,9 +1,10 @@
 //! Asks a node of an earlier release, which polls a file in its control directory and takes one
 //! request at a time.
 
+use std::fs::{self, File};
 use std::path::Path;
 use std::time::Duration;
-use std::{fs, process};
+use std::{io, process};
 
 use serde_json::json;
 
@@ -24,6 +25,7 @@ pub(super) fn ask(
     task: &Task,
     by_socket: impl Fn() -> Result<Option<String>, Error>,
 ) -> Result<String, Error> {
+    let _turn = await_turn(&control.join("request.lock"))?;
     let token = process::id().to_string();
     let request = match task {
         Task::Node(request) => json!(request),
@@ -43,7 +45,7 @@ pub(super) fn ask(
         decode::<Answer>(&text)?.map(Some).map_err(refused)
     };
     let said = within(TAKEN_WITHIN, || by_file()?.map_or_else(&by_socket, |said| Ok(Some(said))));
-    // A node that takes the request removes the file, and another client may have replaced it.
+    // A node that takes the request removes the file, and an earlier client may have replaced it.
     let is_withdrawn = fs::read_to_string(&path).is_ok_and(|found| found == text)
         && fs::remove_file(&path).is_ok();
     match said? {
@@ -51,4 +53,12 @@ pub(super) fn ask(
         None if is_withdrawn => Err(Error::NotTaken),
         None => within(REPLY_TIMEOUT, by_file)?.ok_or(Error::Unanswered),
     }
+}
+
+/// Waits until no other client uses the file, and returns the lock.
+fn await_turn(path: &Path) -> Result<File, Error> {
+    let file =
+        File::open(path).or_else(|_| File::create(path)).map_err(|error| about(path, &error))?;
+    within(REPLY_TIMEOUT, || io::Result::Ok(file.try_lock().ok()))?.ok_or(Error::NotTaken)?;
+    Ok(file)
 }

@@ -30,6 +30,8 @@ const CONNECTIONS_MAX: usize = 64;
 const IO_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause while no further connection can be served.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(20);
+/// Interval between two checks that the socket and the cookie still exist.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a node that stops waits for its last answers to be sent.
 const STOP_MAX: Duration = Duration::from_secs(1);
 
@@ -41,7 +43,8 @@ pub struct Handler(Arc<Server>);
 #[derive(Debug)]
 struct Server {
     config: Config,
-    listener: UnixListener,
+    /// Locked while the socket is made again or removed.
+    listener: Mutex<Arc<UnixListener>>,
     cookie: [u8; 32],
     queue: Queue,
     /// Only a venue with a cluster has one.
@@ -56,11 +59,10 @@ impl Handler {
     #[must_use]
     pub fn start(config: &Config, queue: &Queue) -> Option<Self> {
         let start = || {
-            let (control, cookie) = (&config.control().directory, random_key()?);
-            write_private(&control.join(COOKIE_FILE), &cookie)?;
+            let cookie = random_key()?;
             let server = Arc::new(Server {
                 config: config.clone(),
-                listener: bind(&socket_path(control))?,
+                listener: Mutex::new(listen(&config.control().directory, &cookie)?),
                 cookie,
                 queue: queue.clone(),
                 hosts: HostList::start(config, queue)?,
@@ -84,9 +86,11 @@ impl Handler {
 impl Drop for Handler {
     fn drop(&mut self) {
         self.0.queue.close();
+        let listener = lock(&self.0.listener);
         // A script that copies the files of a stopped node would fail at a socket.
         let _ = fs::remove_file(socket_path(&self.0.config.control().directory));
-        let _wakes_accept = SockRef::from(&self.0.listener).shutdown(Shutdown::Both);
+        let _wakes_accept = SockRef::from(&**listener).shutdown(Shutdown::Both);
+        drop(listener);
         // The operator whose request has ended the node still waits for the answer.
         let _ =
             within(STOP_MAX, || io::Result::Ok((Arc::strong_count(&self.0) == 1).then_some(())));
@@ -95,9 +99,9 @@ impl Drop for Handler {
 
 impl Server {
     fn accept(self: &Arc<Self>) {
-        while !self.queue.is_closed() {
+        while let Some(listener) = self.listener() {
             if Arc::strong_count(self) < CONNECTIONS_MAX + 2
-                && let Ok((stream, _)) = self.listener.accept()
+                && let Ok((stream, _)) = listener.accept()
             {
                 let server = Arc::clone(self);
                 // The client reports a broken connection.
@@ -106,6 +110,22 @@ impl Server {
                 thread::sleep(ACCEPT_PAUSE);
             }
         }
+    }
+
+    /// `None` once the node stops. A cleaner of old files may have removed the socket.
+    fn listener(&self) -> Option<Arc<UnixListener>> {
+        let (mut listener, control) = (lock(&self.listener), &self.config.control().directory);
+        if self.queue.is_closed() {
+            return None;
+        }
+        if !(socket_path(control).exists() && control.join(COOKIE_FILE).exists())
+            && control.exists()
+            && let Ok(new) = listen(control, &self.cookie)
+        {
+            warn!("the socket for requests or its cookie was removed, and is made again");
+            *listener = new;
+        }
+        Some(Arc::clone(&listener))
     }
 
     fn serve(&self, mut stream: UnixStream) -> io::Result<()> {
@@ -160,6 +180,13 @@ impl Server {
             (Signed::Task(task), _) => self.queue.ask(task, REPLY_TIMEOUT),
         }
     }
+}
+
+fn listen(control: &Path, cookie: &[u8; 32]) -> io::Result<Arc<UnixListener>> {
+    write_private(&control.join(COOKIE_FILE), cookie)?;
+    let listener = bind(&socket_path(control))?;
+    SockRef::from(&listener).set_read_timeout(Some(CHECK_INTERVAL))?;
+    Ok(Arc::new(listener))
 }
 
 fn random_key() -> io::Result<[u8; 32]> {

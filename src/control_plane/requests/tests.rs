@@ -84,27 +84,44 @@ fn a_request_waits_for_a_node_that_starts_and_is_answered_by_one_that_stops() {
 }
 
 #[test]
-fn a_node_of_an_earlier_release_gets_a_file_also_after_a_downgrade() {
+fn a_socket_that_was_removed_comes_back_until_the_node_stops() {
+    let scratch = tempfile::tempdir().unwrap();
+    let (control, path) = (scratch.path(), socket_path(scratch.path()));
+    let handler = Handler::start(&config(control), &Queue::default());
+    fs::remove_file(&path).unwrap();
+    let mut stream = wait_for(|| socket::connect(&path).ok());
+    socket::receive::<[u8; 32]>(&mut stream, socket::MESSAGE_BYTES_MAX).unwrap();
+    drop((stream, handler));
+    assert!(!path.exists());
+}
+
+#[test]
+fn a_node_of_an_earlier_release_gets_simultaneous_requests_in_turn_as_files() {
     let scratch = tempfile::tempdir().unwrap();
     let control = scratch.path();
     drop(Handler::start(&config(control), &Queue::default()).unwrap());
-    for (task, text) in [
-        (Task::Node(Request::Transfer), json!("Transfer")),
-        (Task::Node(Request::Remove { host: 3 }), json!({ "Remove": { "host": 3 } })),
-        (Task::TransferTo(2), json!({ "TransferTo": { "host": 2 } })),
-    ] {
-        thread::scope(|scope| {
-            let asked = scope.spawn(|| ask(&config(control), task));
+    let tasks = [
+        (Task::Node(Request::Transfer), r#""Transfer""#),
+        (Task::Node(Request::Remove { host: 3 }), r#"{"Remove":{"host":3}}"#),
+        (Task::TransferTo(2), r#"{"TransferTo":{"host":2}}"#),
+    ];
+    thread::scope(|scope| {
+        for (task, text) in tasks.clone() {
+            scope.spawn(move || {
+                assert_eq!(ask(&config(control), task).unwrap_err().to_string(), text);
+            });
+        }
+        // The node refuses each request with its text.
+        for _ in &tasks {
             let (path, unfinished) = (control.join("request"), control.join("answer.new"));
             let file: Value = serde_json::from_slice(&wait_for(|| fs::read(&path).ok())).unwrap();
-            assert_eq!(file["request"], text);
             fs::remove_file(path).unwrap();
-            fs::write(&unfinished, r#"{"Err":"no"}"#).unwrap();
+            fs::write(&unfinished, json!({ "Err": file["request"].to_string() }).to_string())
+                .unwrap();
             let token = file["token"].as_str().unwrap();
             fs::rename(unfinished, control.join(format!("answer.{token}"))).unwrap();
-            assert_eq!(asked.join().unwrap().unwrap_err().to_string(), "no");
-        });
-    }
+        }
+    });
 }
 
 #[test]

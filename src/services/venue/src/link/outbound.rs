@@ -127,7 +127,8 @@ async fn reach_leader(link: &Link, relay: Relay) -> io::Result<(u32, Stream)> {
 /// Answers the request that the caller has sent, or will send, with status 503.
 async fn refuse_http(mut caller: TcpStream, error: &io::Error) -> io::Result<()> {
     let message = format!("{error}; nothing was sent, so try again");
-    let body = serde_json::json!({ "code": "NO_LEADER", "error": message }).to_string();
+    let body = serde_json::json!({ "code": "NO_LEADER", "error": message, "message": message })
+        .to_string();
     let response = format!(
         "HTTP/1.1 503 Service Unavailable\r\ncontent-type: application/json\r\n\
          content-length: {}\r\nretry-after: 1\r\nx-rialto-link: no-leader\r\n\
