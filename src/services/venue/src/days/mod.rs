@@ -53,8 +53,10 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     loop {
         // Schedules run by log time, so the system's clock could end a day before its close. The
         // time is that of the last poll, so that the events up to it have been read.
-        let now = events.log_time().unwrap_or(Nanos::ZERO);
+        let (time, opening) = (events.log_time(), events.openings());
         let state = events.poll()?;
+        // Logs that were replaced meanwhile may be of another history, with an earlier time.
+        let now = time.filter(|_| opening == events.openings()).unwrap_or(Nanos::ZERO);
         events.projection.failure.take().map_or(Ok(()), Err)?;
         let market = &events.projection;
         let ended = (events.openings(), market.days_ended);
