@@ -89,7 +89,7 @@ fn filled(page: &str, result: &Value) -> Result<(String, usize), BenchError> {
     Ok((lines.join("\n"), count))
 }
 
-/// What a column adds to the key of a row; none if this cell takes no figure.
+/// The column's suffix to the key of a row; none if this cell takes no figure.
 fn rest_of_key<'a>(heading: &'a str, cell: &str) -> Option<&'a str> {
     if heading == "figure" {
         return Some("");

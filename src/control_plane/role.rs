@@ -85,7 +85,7 @@ pub(crate) struct NodeCounters {
 }
 
 impl NodeCounters {
-    /// Those in this directory of logs.
+    /// The counters in this directory of logs.
     pub(crate) fn new(logs: &Path) -> Self {
         Self { logs: logs.to_owned(), reader: Mutex::default() }
     }

@@ -189,7 +189,7 @@ impl Reader {
     /// retired frames.
     ///
     /// # Errors
-    /// Those of a search during which nothing was retired.
+    /// The error of a search during which nothing was retired.
     #[doc(hidden)]
     pub fn despite_retention<T, E>(
         &mut self,

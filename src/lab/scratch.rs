@@ -7,7 +7,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{self, exit};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 use std::time::Duration;
 use std::{env, fs, io};
@@ -121,7 +121,7 @@ pub(crate) fn remove_abandoned(parent: &Path) {
 }
 
 fn made() -> MutexGuard<'static, Vec<PathBuf>> {
-    MADE.lock().unwrap_or_else(PoisonError::into_inner)
+    rialto_runtime::sync::lock(&MADE)
 }
 
 /// Lets the first signal remove all directories before it ends this process. If the system refuses

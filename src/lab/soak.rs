@@ -18,9 +18,10 @@ const CHECKER: &str = "rialto-checker";
     rialto cluster soak\n  \
     rialto cluster soak --seconds 120 --seed 4711 --json\n\n\
     rialto-checker and the programs of a venue must lie beside this one. The checker keeps all \
-    orders in memory: some 4 GB for 30 minutes at the default rate. The seed decides which part \
-    fails, and after how long; it is printed at the start. In the first half of the time processes \
-    are killed. In the second half they are only paused and cut off, so that leaks show.")]
+    orders in memory: an estimated 4 GB for 30 minutes at the default rate. The seed decides \
+    which part fails, and after how long; it is printed at the start. In the first half of the \
+    time processes are killed. In the second half they are only paused and cut off, so \
+    that leaks show.")]
 pub struct Args {
     /// How long brokers trade.
     #[arg(long, default_value_t = 1_800, value_parser = clap::value_parser!(u64).range(10..=604_800))]
@@ -45,7 +46,7 @@ pub struct Args {
 /// Runs the soak and prints its report.
 ///
 /// # Errors
-/// What was found, or why the soak could not run.
+/// The soak has findings, or cannot run.
 pub fn run(args: &Args) -> Result<(), CliError> {
     let this = env::current_exe()?;
     for program in [CHECKER, VENUE, API, FIX, DESK, REPORTER, ARCHIVE, METRICS] {

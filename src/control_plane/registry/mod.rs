@@ -23,6 +23,7 @@ mod write;
 mod writer;
 
 pub use error::RegistryError;
+pub(crate) use grant::random;
 pub use grant::{GRANT_VARIABLE, Grant, Role, renew_grants, write_grant};
 pub use limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 pub(crate) use read::{read_on, seek_last_day};

@@ -11,7 +11,7 @@ use std::{fs, thread};
 
 use hmac::Mac as _;
 use rialto_config::Config;
-use rialto_config::secrets::{load_cluster_key, random};
+use rialto_config::secrets::load_cluster_key;
 use rialto_runtime::log::warn;
 use rialto_runtime::sync::lock;
 use socket2::SockRef;
@@ -23,6 +23,7 @@ use super::socket::{Answer, MESSAGE_BYTES_MAX, bind, encode, receive, send};
 use crate::error::Refusal;
 use crate::files::write_private;
 use crate::membership::admission::admit;
+use crate::registry::random;
 use crate::wait::within;
 
 /// Connections that are served at once, each by a thread. Others wait in the socket's backlog.
@@ -59,7 +60,7 @@ impl Handler {
     #[must_use]
     pub fn start(config: &Config, queue: &Queue) -> Option<Self> {
         let start = || {
-            let cookie = random_key()?;
+            let cookie = random();
             let server = Arc::new(Server {
                 config: config.clone(),
                 listener: Mutex::new(listen(&config.control().directory, &cookie)?),
@@ -131,7 +132,7 @@ impl Server {
     fn serve(&self, mut stream: UnixStream) -> io::Result<()> {
         stream.set_read_timeout(Some(IO_TIMEOUT))?;
         stream.set_write_timeout(Some(IO_TIMEOUT))?;
-        let challenge = random_key()?;
+        let challenge = random();
         send(&mut stream, &challenge)?;
         let reply = match receive(&mut stream, MESSAGE_BYTES_MAX)? {
             Call::Join(application) => match &*lock(&self.config_file) {
@@ -187,10 +188,4 @@ fn listen(control: &Path, cookie: &[u8; 32]) -> io::Result<Arc<UnixListener>> {
     let listener = bind(&socket_path(control))?;
     SockRef::from(&listener).set_read_timeout(Some(CHECK_INTERVAL))?;
     Ok(Arc::new(listener))
-}
-
-fn random_key() -> io::Result<[u8; 32]> {
-    let mut key = [0; 32];
-    random(&mut key).map_err(io::Error::other)?;
-    Ok(key)
 }

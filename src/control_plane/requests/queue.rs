@@ -14,7 +14,7 @@ use crate::error::{Cause, Refusal, UNANSWERED};
 /// Longer than a hand-over, which is the slowest request.
 pub(super) const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What happens now, for the operator; or why the request is refused.
+/// A message for the operator, or the refusal.
 pub type Reply = Result<String, Refusal>;
 
 /// The requests that wait for a node, in their order of arrival.

@@ -129,8 +129,7 @@ pub fn run(args: &Args) -> Result<(), DemoError> {
     }
 }
 
-/// Prints a line. Whether somebody still reads it changes nothing: the demo ends in order either
-/// way.
+/// Prints a line. A closed pipe is ignored, so that the demo still ends in order.
 fn say(line: &str) {
     let mut output = io::stdout().lock();
     let _nobody_reads = writeln!(output, "{line}").and_then(|()| output.flush());

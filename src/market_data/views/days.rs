@@ -9,7 +9,7 @@ use rialto_protocol::types::{Nanos, Position, Record};
 /// the reader is there, `find` is asked again.
 ///
 /// # Errors
-/// Those of `find`, or if the log cannot be read.
+/// `find` fails, or the log cannot be read.
 pub(super) fn seek_found<E: From<StoreError>>(
     events: &mut Reader,
     mut find: impl FnMut(&mut Reader) -> Result<Position, E>,

@@ -1,4 +1,4 @@
-//! What a soak has found, as text and as JSON.
+//! The report of a soak, as text and as JSON.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +38,7 @@ const OUTAGE_MS_MAX: Time = 10_000;
 const REFUSALS_MAX: usize = 10;
 
 impl Report {
-    /// What is wrong, in sentences.
+    /// The findings, as sentences.
     pub(super) fn findings(&self, records: &Records) -> Vec<String> {
         let Reads { answered, refused, outage_ms, .. } = self.reads;
         let (gaps, wrong) = (self.total(|book| book.gaps), self.wrong_books);

@@ -25,7 +25,7 @@ struct Life {
     taken: Vec<Taken>,
 }
 
-/// What a process takes at a moment.
+/// A sample of a process's resource use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Taken {
     /// Its own memory, without the logs that it shares.
