@@ -14,7 +14,6 @@ use rialto_lab::network::site::{self, BackendArg, Site, TransportArg};
 use serde::{Deserialize, Serialize};
 
 use crate::error::BenchError;
-use crate::harness::programs::said;
 use crate::wire::brokers::Brokers;
 use crate::wire::ways::SleepingWire;
 
@@ -97,9 +96,11 @@ impl Setup {
             }
             Err(error) => {
                 let mut check = Command::new(rialto);
-                match said(check.current_dir(dir).args(["config", "check", "node1.toml"])) {
-                    Err(BenchError::Program { said, .. }) if said.contains("node1.toml") => {
-                        Ok(Err(format!("the program refuses it: {}", reason(&said))))
+                check.current_dir(dir).args(["config", "check", "node1.toml"]);
+                match check.output() {
+                    Ok(end) if end.status.code() == Some(1) && dir.join("node1.toml").exists() => {
+                        let said = String::from_utf8_lossy(&end.stderr);
+                        Ok(Err(format!("the program refuses it: {}", reason(said.trim_end()))))
                     }
                     _ => Err(Box::new(error).into()),
                 }

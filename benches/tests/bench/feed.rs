@@ -13,7 +13,6 @@ fn every_figure_is_reported_and_no_file_remains() {
         "read_ns",
         "orders_ns",
         "views_ns",
-        "views_update_ns",
         "depth10_ns",
         "publish_events_per_s",
         "publish_messages",
@@ -22,6 +21,12 @@ fn every_figure_is_reported_and_no_file_remains() {
         "snapshot_published_meanwhile",
     ] {
         assert!(positive_integer(&figures[key]), "{key} in {figures}");
+    }
+    // An update is the difference of two timings, so 0 is a result. Each figure is rounded up.
+    let of = |key: &str| figures[key].as_u64().unwrap();
+    for view in ["orders", "views"] {
+        let difference = of(&format!("{view}_ns")).saturating_sub(of("read_ns"));
+        assert!(of(&format!("{view}_update_ns")).abs_diff(difference) <= 1, "{figures}");
     }
     assert!(figures["host"].is_object(), "{figures}");
     assert!(!left.exists(), "{}", left.display());
