@@ -113,9 +113,9 @@ fn main() -> ExitCode {
     // The log is written by a thread of its own, so that a stage never waits for a terminal or a
     // pipe. Lines that do not fit into its queue are dropped.
     let (log, _flush_at_exit) = tracing_appender::non_blocking(stderr());
-    // A simulation sets its clocks wrong on purpose, and its nodes would warn of that.
+    // A simulation has faults on purpose, and its nodes would log each.
     let is_sim = matches!(arguments.command, Command::Sim(_));
-    let levels = if is_sim { "info,rialto::agent::log_clock=off" } else { "info" };
+    let levels = if is_sim { "info,rialto::agent::log_clock=off,rialto::node=off" } else { "info" };
     if let Err(error) = arguments.log.start_with(levels, log) {
         fail("rialto", error);
         return ExitCode::FAILURE;

@@ -12,7 +12,9 @@ use rialto_control_plane::membership::token;
 use rialto_control_plane::requests::{self, Task};
 use rialto_control_plane::{Cause, Error, Refusal, Role, operator};
 use rialto_lab::{drill, soak};
-use rialto_node::{PeerState, Request, Troubles, setting_names};
+use rialto_node::{PeerState, Request, Troubles, confirm_date, setting_names};
+use rialto_protocol::types::Date;
+use rialto_runtime::agent::real_time;
 use rialto_runtime::counters::CounterReader;
 use serde_json::{Map, Value, json};
 
@@ -89,6 +91,17 @@ enum Command {
     Remove {
         /// The host's number.
         host: u32,
+        #[command(flatten)]
+        node: NodeArgs,
+    },
+    /// Let a venue continue that was stopped for longer than its calendar's longest closure.
+    ///
+    /// Such a start waits, because log time never goes back if the clock was wrong. The command
+    /// works on any one host, also without a cluster.
+    ConfirmDate {
+        /// Today's date, from another source than this host's clock.
+        #[arg(value_name = "YYYY-MM-DD")]
+        today: Date,
         #[command(flatten)]
         node: NodeArgs,
     },
@@ -180,6 +193,11 @@ pub fn run(args: &Args) -> Result<(), CliError> {
         Command::Token { host, token, node } => return token.make(&node.load()?, *host),
         Command::Add { host, learner, token, node } => {
             return add(&node.load()?, *host, !learner, token);
+        }
+        Command::ConfirmDate { today, node } => {
+            confirm_date(&node.load()?, *today, real_time())?;
+            println!("the log may continue on {today}");
+            return Ok(());
         }
         Command::Promote(node) => (node, Task::Node(Request::Promote)),
         Command::Transfer { to, node } => {
@@ -285,7 +303,13 @@ fn status(config: &Config, as_json: bool) -> Result<(), CliError> {
         println!("unfit: {troubles}");
     }
     let (needed, reachable) = (quorum.max(voters / 2 + 1), value("reachable_voters"));
-    if is_running && quorum > 0 && voters > 0 {
+    if is_running && leader == 0 && value("refuses_jump") == 1 {
+        println!(
+            "the clock is far after the log: correct it, or run `rialto cluster confirm-date`"
+        );
+    } else if is_running && value("quorum_lost") == 1 {
+        println!("no quorum: voters have lost their memory; run `rialto cluster recover-quorum`");
+    } else if is_running && quorum > 0 && voters > 0 {
         if is_forming || (leader == 0 && reachable < needed) {
             println!("no quorum: {needed} voters are needed, and {reachable} can be reached");
         } else if leader == 0 && value("manual_failover") == 1 {
@@ -342,5 +366,8 @@ fn peer_text(peer: &PeerState, committed: u64, is_forming: bool) -> String {
     if peer.differing_settings != 0 {
         parts.push(format!("differs in {}", setting_names(peer.differing_settings.into())));
     }
+    // Smaller offsets are those of the measurement.
+    let offset = peer.clock_offset_ms.filter(|ms| ms.abs() >= 1_000);
+    parts.extend(offset.map(|ms| format!("clock {:+} s", ms / 1_000)));
     parts.join("; ")
 }

@@ -29,6 +29,11 @@ impl Troubles {
     pub const DISK_FULL: Self = Self(16);
     /// The interface of order entry or a DPDK port has no link.
     pub const NO_LINK: Self = Self(32);
+    /// The host's clock is far from those of the other voters.
+    pub const CLOCK: Self = Self(64);
+    /// The troubles with which a leader takes no order, or must not.
+    pub(super) const SERVES_NOBODY: Self =
+        Self(Self::DISK_LOW.0 | Self::DISK_FULL.0 | Self::NO_LINK.0 | Self::CLOCK.0);
 
     /// These troubles, and `other` if `is_so`.
     #[must_use]
@@ -46,7 +51,7 @@ impl Troubles {
     /// hand-over disconnects all brokers, so it waits longer for troubles with which they can
     /// trade.
     pub(super) const fn patience(self) -> Option<Nanos> {
-        if self.has(Self::NO_LINK) || self.has(Self::DISK_FULL) {
+        if self.has(Self::SERVES_NOBODY) {
             Some(Nanos::from_secs(2))
         } else if self.has(Self::LAG) || self.has(Self::COMPANION) {
             Some(Nanos::from_secs(10))
@@ -60,7 +65,8 @@ impl fmt::Display for Troubles {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let disk = if self.has(Self::DISK_FULL) { "disk full" } else { "disk nearly full" };
         let names = [
-            (Self(u32::MAX << 6), "a trouble that only a later release knows"),
+            (Self(u32::MAX << 7), "a trouble that only a later release knows"),
+            (Self::CLOCK, "its clock is wrong"),
             (Self::NO_LINK, "no link at one of its ports"),
             (Self::DISK_FULL.with(Self::DISK_LOW, true), disk),
             (Self::LAG, "lags or hangs"),
@@ -104,6 +110,12 @@ pub(super) struct Report {
     pub(super) pause: Nanos,
     pub(super) settings: SettingHashes,
     pub(super) history: History,
+    /// The sender's time of day; 0 from a release that does not tell it.
+    pub(super) clock: Nanos,
+    /// The time that an operator has last confirmed on its host.
+    pub(super) confirmed: Nanos,
+    /// The flags of [`Paths`](super::path_mtu::Paths).
+    pub(super) path: u64,
 }
 
 impl Report {

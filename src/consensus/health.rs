@@ -7,7 +7,7 @@
 //! know.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raft::ProgressState;
 use rialto_protocol::types::Nanos;
@@ -17,8 +17,12 @@ use super::codec::Body;
 use super::fitness::Report;
 use super::log::{Control, FrameLog};
 use super::node::Node;
+use super::path_mtu::{IS_PROBE, Paths};
 use super::strangers::{History, Stranger};
-use super::{Fitness, NodeId, SettingHashes, Transport, Troubles, UNCOMMITTED_FRAMES_MAX};
+use super::{
+    Fitness, MESSAGE_BYTES_MAX, Moment, NodeId, SettingHashes, Transport, Troubles,
+    UNCOMMITTED_FRAMES_MAX,
+};
 
 /// Interval between two requests to each member.
 const SURVEY_INTERVAL: Nanos = Nanos::from_millis(250);
@@ -27,7 +31,8 @@ pub(super) const ANSWER_AGE_MAX: Nanos = Nanos::from_secs(3);
 /// The same for a successor. It is shorter, because a transfer to a dead node stops trading for an
 /// election timeout.
 const SUCCESSOR_AGE_MAX: Nanos = Nanos::SECOND;
-/// Least time between two hand-overs of unfit leaders, in the whole cluster.
+/// Least time between two hand-overs of unfit leaders, in the whole cluster. It does not hold back
+/// a leader that serves nobody, if its successor would.
 const HAND_OVER_PAUSE: Nanos = Nanos::from_secs(60);
 /// Time after which a leader tries again if its successor did not take over.
 const RETRY_PAUSE: Nanos = Nanos::from_secs(10);
@@ -36,7 +41,7 @@ const RETRY_PAUSE: Nanos = Nanos::from_secs(10);
 #[derive(Debug, Default)]
 pub(super) struct Health {
     /// `None` until the node is told its fitness. Until then it neither asks nor reports.
-    own: Option<Report>,
+    pub(super) own: Option<Report>,
     /// The last report of each other host, and when it arrived.
     reports: BTreeMap<u32, (NodeId, Nanos, Report)>,
     next_survey: Nanos,
@@ -47,6 +52,18 @@ pub(super) struct Health {
     /// End of the pause after the last hand-over of another node.
     others_pause: Nanos,
     hand_overs: u64,
+}
+
+impl Health {
+    /// End of the pause after this node's last attempt to hand over.
+    fn pause_end(&self) -> Nanos {
+        self.attempt.map_or(Nanos::ZERO, |(at, _)| at.after(HAND_OVER_PAUSE))
+    }
+
+    /// The times that operators have confirmed on the other hosts.
+    pub(super) fn confirmations(&self) -> impl Iterator<Item = Nanos> {
+        self.reports.values().map(|(.., report)| report.confirmed)
+    }
 }
 
 /// The health of a cluster, as one node sees it.
@@ -67,6 +84,10 @@ pub struct Overview {
     pub differing_host: u32,
     /// How often this node began to hand over because it was unfit.
     pub hand_overs: u64,
+    /// A host that gets this node's small packets, but not those of full size; 0 = none.
+    pub narrow_host: u32,
+    /// Whether so many voters have returned in a new incarnation that no election can succeed.
+    pub is_quorum_lost: bool,
 }
 
 /// Why a leader does not hand over to the host that an operator named.
@@ -94,7 +115,8 @@ pub enum NotHandedOver {
 impl<L: FrameLog, C: Control> Node<L, C> {
     /// Sets what this node reports about itself.
     #[doc(hidden)]
-    pub fn set_health(&mut self, fitness: Fitness, mut settings: SettingHashes) {
+    pub fn set_health(&mut self, mut fitness: Fitness, mut settings: SettingHashes) {
+        fitness.troubles = fitness.troubles.with(Troubles::CLOCK, self.has_wrong_clock());
         // These lists follow `expect` and `dismiss`, unlike the file that the node started with.
         let hash = |seed, hosts: &[u32]| {
             let each = |host: &u32| XxHash3_64::oneshot_with_seed(seed, &host.to_le_bytes());
@@ -102,7 +124,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         };
         let hosts = hash(1, &self.settings.voters) ^ hash(2, &self.settings.learners);
         settings[0] = u32::try_from(hosts >> 32).expect("32 bits") | 1;
-        self.health.own = Some(Report { fitness, settings, ..Report::default() });
+        let report = Report { fitness, settings, ..Report::default() };
+        self.health.own = Some(report).filter(|_| !self.channels.is_earlier_release);
     }
 
     /// The health of the cluster, from the last answers of the members.
@@ -114,6 +137,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let mut overview = Overview {
             leader_troubles: leader.and_then(troubles).unwrap_or_default(),
             hand_overs: self.health.hand_overs,
+            is_quorum_lost: leader.is_none() && self.is_quorum_lost(now),
             ..Overview::default()
         };
         let voters = self.saved.members.voters.iter().copied();
@@ -127,6 +151,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             }
         }
         for member in self.saved.members.all() {
+            if self.report_of(now, member).is_some_and(|report| Paths::is_narrow(report.path)) {
+                overview.narrow_host = member.host;
+            }
             let differences = self.differences(now, member);
             overview.differing_settings |= differences;
             if differences != 0 && !(1..member.host).contains(&overview.differing_host) {
@@ -134,6 +161,23 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             }
         }
         overview
+    }
+
+    fn is_quorum_lost(&self, now: Nanos) -> bool {
+        let answers = |node: &NodeId| self.has_answered(now, *node, ANSWER_AGE_MAX);
+        let is_led =
+            self.statuses.values().any(|(node, stand)| answers(node) && stand.hears.is_some());
+        let nodes = self.heard_of.keys().copied().chain([self.settings.id]).filter(answers);
+        let returned = nodes.filter(|node| {
+            self.settings.voters.contains(&node.host) && !self.saved.members.voters.contains(node)
+        });
+        !is_led && self.log().chain().index > 0 && returned.count() >= self.voters_needed()
+    }
+
+    /// Makes this node test its paths with packets of this size.
+    #[doc(hidden)]
+    pub fn probe_paths(&mut self, mtu: usize) {
+        self.paths.probe_bytes = mtu.min(MESSAGE_BYTES_MAX / 2);
     }
 
     /// Begins to hand leadership to the voter on `host`.
@@ -168,28 +212,31 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let others = self.saved.members.voters.iter().filter(|id| **id != self.settings.id);
         others.copied().max_by_key(|id| {
             let fitness = self.report_of(now, *id).map(|report| report.fitness);
-            let matched = self.raft.raft.prs().get(id.raft()).map(|other| other.matched);
+            let matched = self.progress(*id).map(|other| other.matched);
             (self.can_take_over(now, *id), Reverse(fitness.unwrap_or_default().rank()), matched)
         })
     }
 
     /// Asks the members for their health when that is due, and hands over if this node should not
     /// lead.
-    pub(super) fn care_for_health(&mut self, now: Nanos, transport: &mut impl Transport) {
+    pub(super) fn care_for_health(&mut self, moment: Moment, transport: &mut impl Transport) {
+        let now = moment.monotonic;
         let Some(own) = self.health.own.filter(|_| now >= self.health.next_survey) else { return };
         self.health.next_survey = now.after(SURVEY_INTERVAL);
-        let mut index = 0;
-        while let Some(member) = self.member_at(index) {
-            if member.host != self.settings.id.host {
-                self.send(member, Body::Survey, transport);
-            }
-            index += 1;
+        self.compare_clocks(moment);
+        // Without a leader, hosts that have returned in a new incarnation stay outside.
+        let is_stuck = self.log().chain().index > 0 && self.stand(now).hears.is_none();
+        let outside = self.heard_of.keys().copied().filter(|_| is_stuck);
+        for node in self.saved.members.all().chain(outside).collect::<BTreeSet<_>>() {
+            self.ask_for_report(node, transport);
         }
         self.leave_if_unfit(now, own.fitness);
     }
 
-    fn member_at(&self, index: usize) -> Option<NodeId> {
-        self.saved.members.all().nth(index)
+    pub(super) fn ask_for_report(&mut self, node: NodeId, transport: &mut impl Transport) {
+        if self.health.own.is_some() && node.host != self.settings.id.host {
+            self.send(node, Body::Survey, transport);
+        }
     }
 
     fn leave_if_unfit(&mut self, now: Nanos, own: Fitness) {
@@ -197,22 +244,22 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let borne = self.health.unfit.filter(|(earlier, _)| Some(*earlier) == patience);
         self.health.unfit = borne.or(patience.map(|patience| (patience, now)));
         let Some((patience, since)) = self.health.unfit else { return };
-        let own_pause = self.health.attempt.map_or(Nanos::ZERO, |(at, term)| {
-            at.after(if term == self.term() { RETRY_PAUSE } else { HAND_OVER_PAUSE })
-        });
-        let earliest = since.after(patience).max(own_pause).max(self.health.others_pause);
-        if now < earliest || !self.is_serving() {
+        let failed = self.health.attempt.filter(|(_, term)| *term == self.term());
+        let retry = failed.map_or(Nanos::ZERO, |(at, _)| at.after(RETRY_PAUSE));
+        if now < since.after(patience).max(retry) || !self.is_serving() {
             return;
         }
         let Some(to) = self.successor(now).filter(|to| self.can_take_over(now, *to)) else {
             return;
         };
-        let is_better = match self.report_of(now, to) {
-            Some(report) => report.fitness.rank() < own.rank(),
-            // Nothing is known of an earlier release, but it cannot be worse than no link.
-            None => own.troubles.has(Troubles::NO_LINK),
-        };
-        if is_better {
+        let theirs = self.report_of(now, to).map(|report| report.fitness);
+        // Nothing is known of an earlier release, but it cannot be worse than no link.
+        let is_better =
+            theirs.map_or(own.troubles.has(Troubles::NO_LINK), |theirs| theirs.rank() < own.rank());
+        let serves = |fitness: Fitness| !fitness.troubles.has(Troubles::SERVES_NOBODY);
+        let is_urgent = !serves(own) && theirs.is_some_and(serves);
+        let own_pause = if failed.is_some() { Nanos::ZERO } else { self.health.pause_end() };
+        if is_better && (is_urgent || now >= own_pause.max(self.health.others_pause)) {
             self.health.attempt = Some((now, self.term()));
             self.health.hand_overs += 1;
             self.transfer(to);
@@ -222,11 +269,11 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Answers a status request, with a report too if the request named this node.
     pub(super) fn answer_survey(
         &mut self,
-        now: Nanos,
+        now: Moment,
         (from, wants_report): (NodeId, bool),
         transport: &mut impl Transport,
     ) {
-        let stand = self.stand(now);
+        let stand = self.stand(now.monotonic);
         self.send(from, Body::Stand(stand), transport);
         if wants_report {
             self.report(now, from, None, transport);
@@ -236,23 +283,28 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Sends this node's report, with the reason if it refuses the receiver.
     fn report(
         &mut self,
-        now: Nanos,
+        now: Moment,
         to: NodeId,
         refusal: Option<Stranger>,
         transport: &mut impl Transport,
     ) {
         let Some(own) = self.health.own else { return };
         let history = History { refusal, ..self.history() };
-        let ends = self.health.attempt.map_or(Nanos::ZERO, |(at, _)| at.after(HAND_OVER_PAUSE));
-        let report = Report { pause: ends.since(now), history, ..own };
-        let seal = self.channels.seal_for(to.host);
-        self.codec.encode_report((self.settings.id, to), &report, seal, &mut self.buffer);
-        transport.send(to.host, &self.buffer);
+        let (pause, path) =
+            (self.health.pause_end().since(now.monotonic), self.paths.flags(to.host));
+        let (clock, confirmed) = (now.wall, self.clocks.limit.confirmed);
+        let probe = Some((path | IS_PROBE, self.paths.probe_bytes)).filter(|(_, bytes)| *bytes > 0);
+        for (path, padding) in [(path, 0)].into_iter().chain(probe) {
+            let report = Report { pause, history, clock, confirmed, path, ..own };
+            let (ends, seal) = ((self.settings.id, to), self.channels.seal_for(to.host));
+            self.codec.encode_report(ends, (&report, padding), seal, &mut self.buffer);
+            transport.send(to.host, &self.buffer);
+        }
     }
 
     pub(super) fn note_report(
         &mut self,
-        now: Nanos,
+        now: Moment,
         from: NodeId,
         report: &Report,
         transport: &mut impl Transport,
@@ -260,6 +312,13 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         if let Some(refusal) = self.note_history(from, &report.history) {
             self.report(now, from, Some(refusal), transport);
         }
+        self.paths.note(from.host, report.path);
+        // A report that has waited while this node stood still shows a past time.
+        let is_prompt = now.monotonic.since(self.next_tick) < SURVEY_INTERVAL;
+        if report.clock != Nanos::ZERO && is_prompt {
+            self.note_clock(now, from.host, report.clock);
+        }
+        let now = now.monotonic;
         let ends = now.after(report.pause.min(HAND_OVER_PAUSE));
         self.health.others_pause = self.health.others_pause.max(ends);
         self.health.reports.insert(from.host, (from, now, *report));
@@ -295,7 +354,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// Whether a follower lacks no more frames than may be in flight. Only a leader knows this.
     fn has_caught_up(&self, follower: NodeId) -> bool {
-        self.raft.raft.prs().get(follower.raft()).is_some_and(|progress| {
+        self.progress(follower).is_some_and(|progress| {
             progress.state != ProgressState::Snapshot
                 && progress.matched > 0
                 && progress.matched + UNCOMMITTED_FRAMES_MAX >= self.committed

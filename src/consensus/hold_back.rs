@@ -9,12 +9,10 @@
 
 use std::collections::VecDeque;
 
-use bytes::BytesMut;
-use raft::eraftpb::{Entry, Message, MessageType};
+use raft::eraftpb::{Message, MessageType};
 use rialto_protocol::types::FrameHeader;
-use zerocopy::IntoBytes as _;
 
-use super::codec::{MESSAGE_ENTRIES_MAX, entry_with};
+use super::codec::{MESSAGE_ENTRIES_MAX, entry_of};
 
 /// Maximum number of entries held back. The leader sends the others again.
 pub(super) const HELD_ENTRIES_MAX: usize = 64 * MESSAGE_ENTRIES_MAX;
@@ -25,10 +23,6 @@ pub(super) struct HoldBack {
     run: Option<Run>,
     /// The queue of the last run, for the next one.
     spare: VecDeque<FrameHeader>,
-    /// The data of released entries. Its memory is used again once Raft has dropped them.
-    data: BytesMut,
-    /// The empty vector of the last released entries, for the next ones.
-    released: Vec<Entry>,
 }
 
 #[derive(Debug)]
@@ -102,26 +96,16 @@ impl HoldBack {
         (message.from, message.to, message.term) = (run.from, run.to, run.term);
         (message.index, message.log_term) = run.previous;
         message.commit = run.commit;
-        message.set_entries(std::mem::take(&mut self.released).into());
-        // At once for all: the memory cannot be used again while one of them has a part of it.
-        self.data.reserve(run.entries.len() * size_of::<FrameHeader>());
         while let Some(header) = run.entries.front()
             && present(header)
         {
-            self.data.extend_from_slice(header.as_bytes());
-            message.mut_entries().push(entry_with(header, self.data.split().freeze()));
+            message.mut_entries().push(entry_of(header));
             run.pass();
         }
         if let Some(ended) = self.run.take_if(|run| run.entries.is_empty()) {
             self.spare = ended.entries;
         }
         Some(message)
-    }
-
-    /// Takes back an append that was released.
-    pub(super) fn recycle(&mut self, mut append: Message) {
-        self.released = append.take_entries().into_vec();
-        self.released.clear();
     }
 
     /// Drops entries of leaders of earlier terms.

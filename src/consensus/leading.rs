@@ -3,15 +3,15 @@
 //! learners that have caught up.
 
 use raft::ProgressState;
-use raft::eraftpb::Entry;
-use rialto_protocol::types::{Line, Nanos};
+use rialto_protocol::types::Line;
 
-use super::codec::{Body, PLACEHOLDER};
+use super::codec::Body;
 use super::failure::NodeFailure;
 use super::log::{Control, FrameLog};
 use super::node::Node;
+use super::raft_ext::RaftExt as _;
 use super::samples::Verdict;
-use super::{Change, Moment, NodeId, Refused, Sample, Settings, Transport};
+use super::{Change, Moment, NodeId, Sample, Settings, Transport};
 
 /// Maximum number of frames that the leader has proposed and not committed. At this limit clients
 /// wait, so that the log of a leader without followers does not grow without end.
@@ -48,24 +48,20 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         transport: &mut impl Transport,
     ) -> Result<Result<(u64, u64), NotProposed>, NodeFailure> {
         // Messages that were taken may have ended the term, and what they caused is sent first.
-        if self.release.is_some() || self.has_ready() {
+        if self.release.is_some() || self.raft.has_ready() {
             self.drive(now, transport)?;
         }
-        if !self.is_serving() || self.raft.raft.prs().get(self.settings.id.raft()).is_none() {
+        if !self.is_serving() {
             return Ok(Err(NotProposed::NotServing));
         }
         if !self.may_propose() {
             return Ok(Err(NotProposed::Full));
         }
-        let (term, index) = (self.term(), self.raft.raft.raft_log.last_index() + 1);
-        // What `RawNode::propose` does after the checks above, without its allocations. The header
-        // is computed once Raft has appended the entry, and the appends once the frame is stored.
-        let entry = Entry { data: PLACEHOLDER.into(), ..Entry::default() };
-        if !self.raft.raft.append_entry(&mut [entry]) {
+        let (term, index) = (self.term(), self.log().chain().index + 1);
+        // The entry needs no data: its frame is built when Raft has it stored.
+        if self.raft.propose(Vec::new(), Vec::new()).is_err() {
             return Ok(Err(NotProposed::NotServing));
         }
-        let is_next = (self.term(), self.raft.raft.raft_log.last_index()) == (term, index);
-        assert!(is_next, "raft did not append the proposal as {term}/{index}");
         self.proposed = Some((index, count, payload));
         self.drive(now, transport)?;
         assert!(self.proposed.is_none(), "every proposed payload has its frame");
@@ -88,51 +84,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.propose(now, count, buffer, transport)
     }
 
-    /// The current log time. It continues after the times stamped by the last leader.
-    #[doc(hidden)]
-    pub fn log_time(&mut self, now: Moment) -> Nanos {
-        self.log_clock.at(now.monotonic, now.wall)
-    }
-
-    /// Starts an election, even if a leader is known. The other nodes refuse their votes while they
-    /// hear a leader. A node that is the only voter starts its election by itself, once its log is
-    /// durable.
-    ///
-    /// # Errors
-    /// [`Refused`] for an observer, or the failure after which the node must stop.
-    pub fn campaign(
-        &mut self,
-        now: Moment,
-        transport: &mut impl Transport,
-    ) -> Result<Result<(), Refused>, NodeFailure> {
-        if self.settings.observes {
-            return Ok(Err(Refused::Observes));
-        }
-        if !self.waits_for_disk() {
-            drop(self.raft.campaign());
-        }
-        self.drive(now, transport)?;
-        Ok(Ok(()))
-    }
-
-    /// Stops leading without a successor, because messages to participants have waited too long. An
-    /// election finds the next leader, which can be this node.
-    ///
-    /// # Errors
-    /// [`NodeFailure`]: the node must stop.
-    pub fn resign(
-        &mut self,
-        now: Moment,
-        transport: &mut impl Transport,
-    ) -> Result<(), NodeFailure> {
-        if self.is_leader() {
-            let term = self.term();
-            self.raft.raft.become_follower(term, raft::INVALID_ID);
-            self.draw_election_timeout();
-        }
-        self.drive(now, transport)
-    }
-
     /// Begins to hand leadership to `to`. The attempt is abandoned if it takes longer than an
     /// election.
     pub fn transfer(&mut self, to: NodeId) {
@@ -147,7 +98,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     pub fn hand_over(&mut self) -> Option<NodeId> {
         let to = self.successor(self.next_tick)?;
         self.transfer(to);
-        self.raft.raft.lead_transferee.map(NodeId::from_raft)
+        self.raft.transferee().map(NodeId::from_raft)
     }
 
     /// Frames of the log that the slowest voter has not acknowledged yet; 0 unless this node leads.
@@ -156,8 +107,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         if !self.is_leader() {
             return 0;
         }
-        let progress = self.raft.raft.prs();
-        let has = |id: &NodeId| progress.get(id.raft()).map_or(0, |other| other.matched);
+        let has = |id: &NodeId| self.progress(*id).map_or(0, |other| other.matched);
         let slowest = self.saved.members.voters.iter().map(has).min();
         slowest.map_or(0, |index| self.log().chain().index.saturating_sub(index))
     }
@@ -165,7 +115,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Proposes changes of the membership. Several changes go through a joint membership, and an
     /// empty list leaves it. Returns whether the proposal was accepted.
     pub fn propose_changes(&mut self, changes: &[Change]) -> bool {
-        if !self.is_serving() || self.raft.raft.has_pending_conf() {
+        let is_next = changes.is_empty() == self.saved.members.is_joint();
+        if !self.is_serving() || self.raft.has_pending_change() || !is_next {
             return false;
         }
         let context = Line::bytes(&Change::payload(changes)).to_vec();
@@ -285,7 +236,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     fn promotion(&self) -> Option<Vec<Change>> {
         let members = &self.saved.members;
         let ready = members.learners.iter().find(|learner| {
-            let progress = self.raft.raft.prs().get(learner.raft());
+            let progress = self.progress(**learner);
             let said = self.statuses.get(&learner.host).filter(|said| said.0 == **learner);
             self.settings.voters.contains(&learner.host)
                 && said.is_some_and(|said| !said.1.observes)

@@ -9,14 +9,26 @@
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
+/// Returns `$value` if a test has switched this flaw on.
+macro_rules! sabotage {
+    ($flaw:ident $(, $value:expr)?) => {
+        #[cfg(feature = "sabotage")]
+        if crate::sabotage::FLAW.get() == Some(crate::sabotage::Flaw::$flaw) {
+            return $($value)?;
+        }
+    };
+}
+
 #[cfg(feature = "aeron")]
 pub mod aeron;
 mod catch_up;
 mod channel;
+mod clocks;
 mod codec;
 mod command_log;
 #[cfg(test)]
 mod commit_tests;
+mod elections;
 mod failure;
 mod fitness;
 mod health;
@@ -29,9 +41,14 @@ mod log;
 mod members;
 mod node;
 mod operating;
+mod path_mtu;
+mod raft_ext;
 mod ready;
 mod receiving;
 mod repair;
+#[cfg(feature = "sabotage")]
+#[doc(hidden)]
+pub mod sabotage;
 mod samples;
 mod sending;
 mod settings;
@@ -44,6 +61,8 @@ pub mod udp;
 
 #[doc(hidden)]
 pub use channel::Dropped;
+#[doc(hidden)]
+pub use clocks::JumpLimit;
 pub use codec::{Body, Codec, CodecError, Fetch, Packet};
 pub use command_log::{CommandLog, UNSYNCED_BYTES_MAX};
 pub use failure::NodeFailure;

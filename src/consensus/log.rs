@@ -18,6 +18,7 @@ pub trait FrameLog {
     fn chain(&self) -> &FrameChain;
 
     /// Index and term of the frame before the first one in the log; zeroes if no frame was deleted.
+    /// Only committed frames may be deleted; if commits need the disk, only those that are synced.
     fn base(&self) -> (u64, u32);
 
     /// Index up to which the log knows its frames to be committed; 0 = none.

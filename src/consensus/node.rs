@@ -5,19 +5,21 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddrV4;
 
-use raft::eraftpb::{HardState, Message};
-use raft::{Config, RawNode, StateRole};
+use raft::eraftpb::Message;
+use raft::{Config, Progress, RawNode, StateRole};
 use rialto_protocol::types::{FRAME_HEADER_BYTES, Line, Nanos};
-use rialto_runtime::agent::LogClock;
 
 use super::catch_up::CatchUp;
 use super::channel::{Channels, Dropped};
+use super::clocks::Clocks;
 use super::codec::{Body, Codec, Fetch, MESSAGE_ENTRIES_MAX};
 use super::failure::NodeFailure;
 use super::health::Health;
 use super::hold_back::HoldBack;
 use super::leading::UNCOMMITTED_FRAMES_MAX;
 use super::log::{Control, ControlState, FrameLog};
+use super::path_mtu::Paths;
+use super::raft_ext::RaftExt as _;
 use super::repair::{FETCH_BYTES_MAX, Repair};
 use super::samples::Samples;
 use super::staging::Staging;
@@ -27,6 +29,9 @@ use super::{Images, Members, Moment, NodeId, Place, Sample, Settings, Stand, Tra
 
 /// Maximum number of messages that the leader has in flight to one follower.
 const INFLIGHT_MESSAGES_MAX: usize = 64;
+
+/// Limits the committed entries of one step: after a restart, the whole log may be unapplied.
+const APPLIED_BYTES_MAX: u64 = 1 << 20;
 
 /// A node: Raft over a frame log.
 pub struct Node<L: FrameLog, C> {
@@ -53,9 +58,6 @@ pub struct Node<L: FrameLog, C> {
     pub(super) left_ticks: usize,
     /// The proposal that has no frame yet: index of the future frame, number of commands, payload.
     pub(super) proposed: Option<(u64, u16, Vec<Line>)>,
-    /// Raft's term, vote and commit index at the last step, and the number of that step.
-    pub(super) handled: HardState,
-    pub(super) steps: u64,
     /// Steps whose entries may not be durable yet.
     pub(super) unpersisted: VecDeque<Unpersisted>,
     /// Messages that wait until the step with this number is durable.
@@ -82,9 +84,8 @@ pub struct Node<L: FrameLog, C> {
     /// When the last tick was due, and when the next is. Ticks that a stall missed lie between.
     pub(super) last_tick: Nanos,
     pub(super) next_tick: Nanos,
-    /// The clock with which a leader stamps its frames. On every node it continues from the last
-    /// leader's stamps.
-    pub(super) log_clock: LogClock,
+    pub(super) clocks: Clocks,
+    pub(super) paths: Paths,
     /// Time of the last message from a leader.
     pub(super) heard: Nanos,
     /// Highest commit index that a leader has announced.
@@ -94,12 +95,6 @@ pub struct Node<L: FrameLog, C> {
     pub(super) counters: NodeCounters,
     /// Buffer in which messages are encoded.
     pub(super) buffer: Vec<u8>,
-    #[cfg(feature = "sabotage")]
-    #[doc(hidden)]
-    pub never_holds_back: bool,
-    #[cfg(feature = "sabotage")]
-    #[doc(hidden)]
-    pub forgets_votes: bool,
 }
 
 /// A step that carried out what Raft had ready.
@@ -108,8 +103,6 @@ pub(super) struct Unpersisted {
     pub(super) number: u64,
     /// It is persisted once the log is durable up to this index.
     pub(super) index: u64,
-    /// Index and term of the last entry that it wrote.
-    pub(super) written: Option<(u64, u64)>,
 }
 
 /// What has arrived for the held entries.
@@ -158,7 +151,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let timing = settings.timing;
         let saved = control.state().clone();
         let committed = applied(&log, &saved);
-        let log_clock = LogClock::new(now.monotonic, now.wall, log.chain().time);
         let config = Config {
             id: settings.id.raft(),
             election_tick: timing.election_ticks,
@@ -166,6 +158,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             applied: committed,
             max_size_per_msg: (MESSAGE_ENTRIES_MAX * FRAME_HEADER_BYTES) as u64,
             max_inflight_msgs: INFLIGHT_MESSAGES_MAX,
+            max_committed_size_per_ready: APPLIED_BYTES_MAX,
             check_quorum: true,
             pre_vote: true,
             // The next append announces a commit, or else a notice.
@@ -188,8 +181,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             sampled: None,
             divergence: None,
             left_ticks: 0,
-            handled: raft.raft.hard_state(),
-            steps: 0,
             raft,
             settings,
             control,
@@ -209,25 +200,21 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             heard_of: BTreeMap::new(),
             last_tick: now.monotonic,
             next_tick: now.monotonic.after(timing.tick),
-            log_clock,
+            clocks: Clocks::default(),
+            paths: Paths::default(),
             heard: now.monotonic,
             told: 0,
             elections: 0,
             counters: NodeCounters::default(),
             buffer: Vec::new(),
-            #[cfg(feature = "sabotage")]
-            never_holds_back: false,
-            #[cfg(feature = "sabotage")]
-            forgets_votes: false,
         };
         node.note_members();
         node.check_observes()?;
-        node.draw_election_timeout();
         Ok(node)
     }
 
-    /// Makes this node behave like the releases that know only version 1 of the messages, for
-    /// simulations of mixed clusters.
+    /// Makes this node behave like the releases that know only version 1 of the messages and no
+    /// reports, for simulations of mixed clusters.
     #[doc(hidden)]
     pub fn imitate_earlier_release(&mut self) {
         self.channels.is_earlier_release = true;
@@ -251,10 +238,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             // After a stall a leader counts all missed ticks, so that it notices at once if no node
             // answers. Other nodes count one tick, so that waiting messages can be read before an
             // election starts.
-            let counted = if self.raft.raft.state == StateRole::Leader { late } else { 0 };
+            let counted = if self.is_leader() { late } else { 0 };
             for _ in 0..=counted.min(self.settings.timing.election_ticks as u64) {
-                self.hold_election_off();
-                self.raft.tick();
+                self.tick(now);
                 self.drive(now, transport)?;
             }
             self.last_tick = self.next_tick;
@@ -263,7 +249,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             self.images().rest(now.monotonic);
             self.say_what_it_came_to(transport);
             self.say_where_it_stands(now, transport);
-            self.care_for_health(now.monotonic, transport);
+            self.care_for_health(now, transport);
             self.probe_silent_hosts(now.monotonic, transport);
             self.leave_if_diverged()?;
             self.drive(now, transport)?;
@@ -272,32 +258,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.fetch(now, transport);
         self.catch_up(now, transport);
         Ok(())
-    }
-
-    /// Whether this node would win an election with its own vote alone, while a part of its log is
-    /// not durable: a leader must begin with a durable log. If other nodes vote too, raft requests
-    /// their votes only once the log is durable.
-    pub(super) fn waits_for_disk(&self) -> bool {
-        let Members { voters, outgoing, .. } = &self.saved.members;
-        let is_own = |voter: &NodeId| *voter == self.settings.id;
-        let log = &self.raft.raft.raft_log;
-        log.persisted < log.last_index() && voters.iter().chain(outgoing).all(is_own)
-    }
-
-    /// Prevents an election by a node that waits for an operator or for its disk. The ticks without
-    /// a leader still count, because other nodes may need to know that it hears no leader, but
-    /// never reach the election timeout.
-    fn hold_election_off(&mut self) {
-        let timing = &self.settings.timing;
-        // A node that is the only voter needs no operator, because it takes the lead from no other
-        // node.
-        let asks = !self.settings.campaigns && self.saved.members.voters != [self.settings.id];
-        let waits = asks || self.waits_for_disk();
-        let raft = &mut self.raft.raft;
-        if waits && raft.state == StateRole::Follower {
-            raft.election_elapsed = raft.election_elapsed.min(timing.election_ticks);
-            raft.set_randomized_election_timeout(2 * timing.election_ticks - 1);
-        }
     }
 
     /// Time of the next due work, unless a message arrives or a sync finishes before.
@@ -311,8 +271,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// does it accept proposals.
     #[must_use]
     pub fn is_serving(&self) -> bool {
-        self.raft.raft.state == StateRole::Leader
-            && self.raft.raft.lead_transferee.is_none()
+        self.is_leader()
+            && self.raft.transferee().is_none()
             && self.divergence.is_none()
             && self.log().header(self.committed).is_some_and(|h| u64::from(h.term) == self.term())
     }
@@ -320,27 +280,31 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Whether [`Node::propose`] would accept a frame now.
     #[must_use]
     pub fn may_propose(&self) -> bool {
-        self.is_serving()
-            && self.raft.raft.raft_log.last_index() < self.committed + UNCOMMITTED_FRAMES_MAX
+        self.is_serving() && self.log().chain().index < self.committed + UNCOMMITTED_FRAMES_MAX
     }
 
     /// Whether it is the leader, or still believes to be.
     #[must_use]
     pub fn is_leader(&self) -> bool {
-        self.raft.raft.state == StateRole::Leader
+        self.raft.status().ss.raft_state == StateRole::Leader
+    }
+
+    /// What this node knows of a member's log, if it leads.
+    pub(super) fn progress(&self, member: NodeId) -> Option<&Progress> {
+        self.raft.status().progress?.get(member.raft())
     }
 
     /// The leader, as far as this node knows.
     #[must_use]
     pub fn leader(&self) -> Option<NodeId> {
-        let leader = self.raft.raft.leader_id;
+        let leader = self.raft.status().ss.leader_id;
         (leader != 0).then(|| NodeId::from_raft(leader))
     }
 
     /// The current term of this node.
     #[must_use]
     pub fn term(&self) -> u64 {
-        self.raft.raft.term
+        self.raft.status().hs.term
     }
 
     /// The identity of this node.
@@ -365,7 +329,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// The log.
     #[must_use]
     pub fn log(&self) -> &L {
-        &self.raft.raft.raft_log.store.log
+        &self.raft.store().log
     }
 
     /// The log, for code that syncs it.
@@ -419,7 +383,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// The log and the control file, for the next start.
     #[must_use]
     pub fn into_parts(self) -> (L, C) {
-        (self.raft.raft.r.raft_log.store.log, self.control)
+        (self.raft.into_store().log, self.control)
     }
 
     /// Sends requested frames: committed ones, and as the leader also uncommitted ones. The size of
@@ -461,9 +425,11 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Checks that an observer is not a voter, because no vote must depend on it.
     pub(super) fn check_observes(&self) -> Result<(), NodeFailure> {
         let Settings { id, observes, .. } = self.settings;
-        let Members { voters, outgoing, .. } = &self.saved.members;
-        let has_vote = voters.contains(&id) || outgoing.contains(&id);
-        if observes && has_vote { Err(NodeFailure::HasVote { host: id.host }) } else { Ok(()) }
+        if observes && self.has_vote() {
+            Err(NodeFailure::HasVote { host: id.host })
+        } else {
+            Ok(())
+        }
     }
 
     /// Updates the known incarnations: those of members are the least possible ones.
@@ -485,8 +451,8 @@ impl<L: FrameLog, C> std::fmt::Debug for Node<L, C> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Node")
             .field("id", &self.settings.id)
-            .field("role", &self.raft.raft.state)
-            .field("term", &self.raft.raft.term)
+            .field("role", &self.raft.status().ss.raft_state)
+            .field("term", &self.raft.status().hs.term)
             .field("committed", &self.committed)
             .field("held", &self.held.held().map(|header| header.index).next())
             .field("staged", &self.staging.bytes())

@@ -109,6 +109,10 @@ pub struct PeerState {
     #[doc(hidden)]
     #[serde(default)]
     pub stranger: Option<Stranger>,
+    /// Milliseconds by which its clock is ahead of this host's; `None` if it does not report it.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub clock_offset_ms: Option<i64>,
 }
 
 impl<L: FrameLog, C: Control> Node<L, C> {
@@ -138,6 +142,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 troubles: report.map(|report| report.fitness.troubles),
                 differing_settings: heard.map_or(0, |node| self.differences(now.monotonic, node)),
                 stranger: heard.and_then(|node| self.strangers.finding(node)),
+                clock_offset_ms: self.clock_offsets(now).find(|it| it.0 == host).map(|it| it.1),
             }
         };
         self.others().into_iter().map(state).collect()
@@ -159,7 +164,16 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         Ok(())
     }
 
-    /// Removes a host for good: it is not admitted again.
+    /// The number of voters that must have joined before a leader serves: so many that the other
+    /// listed hosts are no majority.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn voters_needed(&self) -> usize {
+        self.settings.voters.len().div_ceil(2)
+    }
+
+    /// Proposes to remove a host for good: it is not admitted again. The change is committed once
+    /// [`Node::members`] lacks the host.
     ///
     /// # Errors
     /// [`Refused`], or the failure after which the node must stop.
@@ -169,6 +183,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         host: u32,
         transport: &mut impl Transport,
     ) -> Result<Result<(), Refused>, NodeFailure> {
+        self.expected.remove(&host);
         let changes = match self.dismissal(now, host) {
             Ok(changes) => changes,
             Err(refused) => return Ok(Err(refused)),
@@ -263,7 +278,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let term = statuses.values().map(|said| said.1.term).fold(self.term(), u64::max) + 1;
         // Nodes that receive this log later learn the new membership from this frame, whatever
         // members there were before.
-        self.append_change(term, now.wall, &Change::payload(&[Change::Found(next)]))?;
+        self.append_change(term, self.trusted_time(now), &Change::payload(&[Change::Found(next)]))?;
         let index = self.log().chain().index;
         let members = Members { voters: vec![next], ..Members::default() };
         let state = ControlState { term, vote: 0, members, members_index: index };

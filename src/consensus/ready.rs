@@ -1,21 +1,17 @@
 //! Carries out what Raft has ready, in the required order: save the hard state, write frames to the
 //! log, apply commits, and send. Messages that acknowledge frames wait until these are persisted.
 //!
-//! These are the steps of raft's asynchronous `Ready` interface, so commits appear only in the next
-//! step. A `Ready` copies the new and the committed entries into new vectors; here they are read in
-//! place. Therefore `RawNode::ready` and its `advance` methods must not be called.
+//! These are the steps of raft's asynchronous `Ready` interface.
 
-use raft::StateRole;
-use raft::eraftpb::{ConfChangeV2, ConfState, Entry, EntryType, Message, MessageType};
+use raft::eraftpb::{ConfChangeV2, ConfState, Entry, EntryType, HardState, Message, MessageType};
 use rialto_event_store::Durability;
 use rialto_protocol::types::{Cause, FrameHeader, FrameKind, Line, Nanos};
-use twox_hash::XxHash3_64;
-use zerocopy::IntoBytes;
 
 use super::codec::{copy_to_lines, header_of};
 use super::failure::NodeFailure;
 use super::log::{Control, FrameLog};
 use super::node::{Node, Unpersisted};
+use super::storage::is_change;
 use super::{Change, Members, Moment, NodeId, Settings, Transport};
 
 /// Maximum number of steps in one duty cycle.
@@ -31,29 +27,24 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.release();
         for _ in 0..STEPS_MAX {
             self.persisted(transport);
-            if !self.has_ready() {
+            if self.raft.has_ready() {
+                self.carry_out_ready(now, transport)?;
+            } else if !self.sync()? {
                 break;
             }
-            self.carry_out_ready(now, transport)?;
-        }
-        if self.settings.durability == Durability::Disk
-            && self.log().synced() < self.log().chain().index
-        {
-            self.log_mut().sync()?;
         }
         self.held.enter_term(self.term());
-        self.draw_election_timeout();
         self.plan_notice(now.monotonic);
         Ok(())
     }
 
-    /// Whether Raft has anything to save, write, apply or send.
-    pub(super) fn has_ready(&self) -> bool {
-        let raft = &self.raft.raft;
-        !raft.msgs.is_empty()
-            || !raft.raft_log.unstable_entries().is_empty()
-            || raft.raft_log.has_next_entries()
-            || raft.hard_state() != self.handled
+    /// Starts the next sync, if commits need the disk. Returns whether the last one has ended.
+    fn sync(&mut self) -> Result<bool, NodeFailure> {
+        let synced = self.log().synced();
+        if self.settings.durability == Durability::Disk && synced < self.log().chain().index {
+            self.log_mut().sync()?;
+        }
+        Ok(self.log().synced() > synced)
     }
 
     fn carry_out_ready(
@@ -61,63 +52,29 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         now: Moment,
         transport: &mut impl Transport,
     ) -> Result<(), NodeFailure> {
-        self.save_hard_state()?;
-        let (first, is_proposal) =
-            (self.raft.raft.raft_log.unstable.offset, self.proposed.is_some());
-        let written = self.write_entries(now)?;
-        if is_proposal {
-            // Only now, so that Raft gets the entry from the storage, in a vector that is reused.
-            self.raft.raft.bcast_append();
+        let mut ready = self.raft.ready();
+        assert!(ready.snapshot().is_empty(), "Raft gets only snapshots that the log includes");
+        if let Some(hard) = ready.hs() {
+            self.save_vote(hard)?;
         }
-        self.steps += 1;
-        let (number, previous) = (self.steps, self.unpersisted.back().map_or(0, |step| step.index));
-        let index = written.map_or(previous, |(index, _)| index);
-        self.unpersisted.push_back(Unpersisted { number, index, written });
-        let mut messages = std::mem::take(&mut self.raft.raft.msgs);
-        // Only a leader's messages do not wait for its own disk.
-        if !self.is_leader() {
-            self.waiting.extend(messages.drain(..).map(|message| (number, message)));
-        }
-        self.deliver()?;
-        self.deliver_ahead_of_disk();
-        for index in first..=written.map_or(0, |(last, _)| last) {
-            if self.log().header(index).is_some_and(|header| self.is_own(header.term.into())) {
-                self.spread(now.monotonic, index, &mut messages, transport);
+        let (number, entries) = (ready.number(), ready.take_entries());
+        entries.iter().try_for_each(|entry| self.store(entry, now))?;
+        self.unpersisted.push_back(Unpersisted { number, index: self.log().chain().index });
+        self.waiting.extend(ready.take_persisted_messages().into_iter().map(|it| (number, it)));
+        let (mut messages, committed) = (ready.take_messages(), ready.take_committed_entries());
+        self.raft.advance_append_async(ready);
+
+        for entry in &entries {
+            if self.is_own(entry.term) {
+                self.spread(now.monotonic, entry.index, &mut messages, transport);
             }
         }
-        for message in messages.drain(..) {
+        for message in messages {
             self.send_raft(message, transport);
         }
-        // Raft would otherwise allocate another buffer of messages.
-        if self.raft.raft.msgs.is_empty() {
-            self.raft.raft.msgs = messages;
-        }
+        self.apply(&committed)?;
+        self.commit_ahead_of_disk();
         Ok(())
-    }
-
-    /// Writes Raft's new entries to the log, and returns index and term of the last.
-    fn write_entries(&mut self, now: Moment) -> Result<Option<(u64, u64)>, NodeFailure> {
-        let mut last = None;
-        for at in 0..self.raft.raft.raft_log.unstable_entries().len() {
-            // The clone shares the entry's data.
-            let entry = self.raft.raft.raft_log.unstable_entries()[at].clone();
-            self.store(&entry, now)?;
-            last = Some((entry.index, entry.term));
-        }
-        if let Some((index, term)) = last {
-            self.raft.raft.raft_log.stable_entries(index, term);
-        }
-        Ok(last)
-    }
-
-    /// Sets the election timeout. Raft takes a random number of the thread; this replaces it,
-    /// before it is used, by a function of the seed, so that simulations can be repeated.
-    pub(super) fn draw_election_timeout(&mut self) {
-        let ticks = self.settings.timing.election_ticks;
-        let drawn = [self.settings.id.raft(), self.term(), self.elections];
-        let hash = XxHash3_64::oneshot_with_seed(self.settings.seed, drawn.as_bytes());
-        let spread = usize::try_from(hash % ticks as u64).expect("less than a usize");
-        self.raft.raft.set_randomized_election_timeout(ticks + spread);
     }
 
     /// Sends the messages whose entries are durable by now.
@@ -128,9 +85,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         };
         let mut persisted = 0;
         while let Some(step) = self.unpersisted.pop_front_if(|step| step.index <= durable) {
-            if let Some((index, term)) = step.written {
-                self.raft.raft.on_persist_entries(index, term);
-            }
+            self.raft.on_persist_ready(step.number);
             persisted = step.number;
         }
         let is_due = |(number, _): &(u64, Message)| *number <= persisted;
@@ -144,13 +99,12 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         }
     }
 
-    fn save_hard_state(&mut self) -> Result<(), NodeFailure> {
-        let hard = self.raft.raft.hard_state();
-        if hard != self.handled && (hard.term, hard.vote) != (self.saved.term, self.saved.vote) {
+    /// The commit index is not saved; a start derives it from the log.
+    fn save_vote(&mut self, hard: &HardState) -> Result<(), NodeFailure> {
+        if (hard.term, hard.vote) != (self.saved.term, self.saved.vote) {
             (self.saved.term, self.saved.vote) = (hard.term, hard.vote);
             self.control.save(&self.saved)?;
         }
-        self.handled = hard;
         Ok(())
     }
 
@@ -173,7 +127,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             let payload = self.staged(&header);
             if entry.term == self.term() {
                 // Frames of earlier terms can be of any age, so the clock does not follow them.
-                self.log_clock.follow(now.monotonic, now.wall, header.time);
+                self.follow_time(now, header.time);
             }
             (header, payload)
         };
@@ -184,16 +138,15 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// Whether this node makes the entries of `term`.
     fn is_own(&self, term: u64) -> bool {
-        self.raft.raft.state == StateRole::Leader && term == self.term()
+        self.is_leader() && term == self.term()
     }
 
     fn staged(&mut self, header: &FrameHeader) -> Vec<Line> {
         let staged = self.staging.take(header);
-        #[cfg(feature = "sabotage")]
-        if self.never_holds_back {
+        sabotage!(NeverHoldBack, {
             let lines = header.payload_bytes as usize / size_of::<Line>();
-            return staged.unwrap_or_else(|| vec![Line::ZERO; lines]);
-        }
+            staged.unwrap_or_else(|| vec![Line::ZERO; lines])
+        });
         staged.expect("held back until it was staged")
     }
 
@@ -219,37 +172,27 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     /// Handles committed frames that are durable here: marks them as committed in the log, and
     /// applies changes of the membership.
-    fn deliver(&mut self) -> Result<(), NodeFailure> {
-        let log = &self.raft.raft.raft_log;
-        if !log.has_next_entries() {
-            return Ok(());
-        }
-        let first = log.first_index().max(log.applied + 1);
-        let last = log.committed.min(log.persisted);
-        for index in first..=last {
-            let header = self.log().header(index).expect("committed, and so in the log");
-            if is_change(&header) && index > self.saved.members_index {
+    fn apply(&mut self, committed: &[Entry]) -> Result<(), NodeFailure> {
+        let Some(last) = committed.last() else { return Ok(()) };
+        for &Entry { entry_type, index, .. } in committed {
+            if entry_type == EntryType::EntryConfChangeV2 && index > self.saved.members_index {
                 self.change_members(index)?;
             }
         }
-        self.raft.raft.commit_apply(last);
-        self.commit(last);
+        self.raft.advance_apply_to(last.index);
+        self.commit(last.index);
         Ok(())
     }
 
     /// A leader does not wait for its own disk: the frames that Raft has committed are on a quorum
     /// of disks, whether or not its own is among them. A change of the membership still waits,
     /// because the control file must not be ahead of the log.
-    fn deliver_ahead_of_disk(&mut self) {
+    fn commit_ahead_of_disk(&mut self) {
         if !self.is_leader() || self.channels.is_earlier_release {
             return;
         }
-        let decided = self.committed + 1..=self.raft.raft.raft_log.committed;
-        let ahead = decided.take_while(|at| self.log().header(*at).is_some_and(|h| !is_change(&h)));
-        if let Some(last) = ahead.last() {
-            // Retention may now delete these frames, and before an election Raft reads all that it
-            // has not applied. `commit_apply` takes only an index that is durable here.
-            self.raft.raft.raft_log.applied = last;
+        let decided = self.committed + 1..=self.raft.status().hs.commit;
+        if let Some(last) = decided.take_while(|index| !is_change(self.log(), *index)).last() {
             self.commit(last);
         }
     }
@@ -285,6 +228,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.control.save(&self.saved)?;
         self.note_members();
         self.check_observes()?;
+        self.step_down_if_removed();
         // A restore may have given the hosts' numbers to other machines.
         let time = self.log().header(index).map_or(Nanos::MAX, |header| header.time);
         if !self.strangers.is_of_lost_history(time) {
@@ -332,10 +276,6 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             Change::Voter(_) | Change::Remove(_) | Change::Learner(_) | Change::Found(_) => {}
         }
     }
-}
-
-const fn is_change(header: &FrameHeader) -> bool {
-    header.kind == FrameKind::ConfChange as u8
 }
 
 /// Whether `later` acknowledges all that `earlier` is the response to, so that it alone is sent.

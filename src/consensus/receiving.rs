@@ -3,7 +3,6 @@
 //! responses change no log. Before any other message the node catches up with Raft, so that the
 //! checks here see the log that Raft sees.
 
-use raft::StateRole;
 use raft::eraftpb::{Message, MessageType};
 use rialto_protocol::types::FrameHeader;
 
@@ -12,6 +11,7 @@ use super::codec::{Body, Contents, Fetch, Incoming, Seal, copy_to_lines, header_
 use super::failure::NodeFailure;
 use super::log::{Control, FrameLog};
 use super::node::{Node, Release, has};
+use super::sending::NOTICE;
 use super::{Change, Moment, NodeId, Transport};
 
 impl<L: FrameLog, C: Control> Node<L, C> {
@@ -41,8 +41,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         transport: &mut impl Transport,
     ) -> Result<(), NodeFailure> {
         #[cfg(feature = "sabotage")]
-        if self.forgets_votes {
-            self.raft.raft.vote = 0;
+        if crate::sabotage::FLAW.get() == Some(crate::sabotage::Flaw::ForgetVotes) {
+            crate::raft_ext::RaftExt::forget_vote(&mut self.raft);
         }
         self.codec.follow(&self.settings.key);
         let is_known = |seal| seal == Seal::Version1 || !self.channels.is_earlier_release;
@@ -138,10 +138,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         transport: &mut impl Transport,
     ) -> Result<(), NodeFailure> {
         match contents {
-            Contents::Report(report) => self.note_report(now.monotonic, from, &report, transport),
+            Contents::Report(report) => self.note_report(now, from, &report, transport),
             Contents::Notice(heartbeat) => {
-                self.step(heartbeat, now)?;
-                self.raft.raft.msgs.pop_if(|m| m.msg_type == MessageType::MsgHeartbeatResponse);
+                self.step(Message { context: NOTICE.into(), ..heartbeat }, now)?;
             }
             Contents::Body(Body::Raft(message)) => self.step(message, now)?,
             // A hello, and a frame, have had their effect.
@@ -152,7 +151,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             }
             Contents::Body(Body::Join) => self.note_join(from, transport),
             Contents::Body(Body::Survey) => {
-                self.answer_survey(now.monotonic, (from, to.is_some()), transport);
+                self.answer_survey(now, (from, to.is_some()), transport);
             }
             Contents::Body(Body::Stand(stand)) => {
                 self.statuses.insert(from.host, (from, stand));
@@ -172,7 +171,12 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 self.is_told_where_the_log_begins(message);
                 return Ok(());
             }
-            MessageType::MsgTimeoutNow if self.waits_for_disk() => return Ok(()),
+            MessageType::MsgTimeoutNow if !self.may_campaign(now) => return Ok(()),
+            MessageType::MsgRequestPreVoteResponse | MessageType::MsgRequestVoteResponse
+                if !self.may_count_vote(now, NodeId::from_raft(message.from)) =>
+            {
+                return Ok(());
+            }
             // The leader commits only what this node acknowledged, so frames are missing here. Raft
             // itself would panic.
             MessageType::MsgHeartbeat if message.commit > last && message.term >= self.term() => {
@@ -214,7 +218,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             // Raft answers an old leader with its own, higher term.
             self.step_raft(message);
         } else if self.fits(&message, entries) {
-            let log = &self.raft.raft.raft_log.store.log;
+            let log = &self.raft.store().log;
             match self.held.offer(message, entries, |index, term| has(log, index, term)) {
                 None => self.release = Some(Release::Append),
                 Some(rejected) => self.step_raft(rejected),
@@ -226,28 +230,17 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Passes held entries whose payloads have arrived to raft.
     pub(super) fn release(&mut self) {
         let Some(why) = self.release.take() else { return };
-        let log = &self.raft.raft.raft_log.store.log;
+        let log = &self.raft.store().log;
         let present = |header: &FrameHeader| {
-            #[cfg(feature = "sabotage")]
-            if self.never_holds_back {
-                return true;
-            }
+            sabotage!(NeverHoldBack, true);
             self.staging.holds(header)
         };
         let Some(message) = self.held.release(|index, term| has(log, index, term), present) else {
             return;
         };
         if why == Release::Append || !message.get_entries().is_empty() {
-            let raft = &mut self.raft.raft;
-            let following = (StateRole::Follower, message.term, message.from);
-            if (raft.state, raft.term, raft.leader_id) != following {
-                return self.step_raft(message);
-            }
-            // All that `Raft::step` does with an append of the known leader, except to drop it.
-            raft.election_elapsed = 0;
-            raft.handle_append_entries(&message);
+            self.step_raft(message);
         }
-        self.held.recycle(message);
     }
 
     fn stage(&mut self, header: FrameHeader, payload: &[u8]) {

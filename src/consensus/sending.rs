@@ -19,6 +19,10 @@ use super::{NodeId, PayloadMode, Transport};
 /// last frame of a burst this much later than the leader.
 const NOTICE_DELAY: Nanos = Nanos::from_micros(200);
 
+/// The context of a heartbeat that only announces a commit. Raft copies it into the response, which
+/// is not sent.
+pub(super) const NOTICE: &[u8] = b"notice";
+
 impl<L: FrameLog, C: Control> Node<L, C> {
     /// Sends this leader's new frame together with those of its appends in `messages` that can
     /// travel with it, and removes them. The others remain for [`Node::send_raft`].
@@ -47,10 +51,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         };
         let (mut receivers, mut count) = ([Receiver::default(); PEERS_MAX], 0);
         let (mut log_term, mut commit) = (0, 0);
-        for mut append in messages.extract_if(.., joins).take(room) {
+        for append in messages.extract_if(.., joins).take(room) {
             receivers[count] = append.to.to_le_bytes();
             (count, log_term, commit) = (count + 1, append.log_term, append.commit.max(commit));
-            raft.store().recycle(append.take_entries().into_vec());
         }
         if count == 0 {
             if is_multicast && !payload.is_empty() {
@@ -81,7 +84,12 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     pub(super) fn send_raft(&mut self, mut message: Message, transport: &mut impl Transport) {
         let to = NodeId::from_raft(message.to);
         match message.get_msg_type() {
-            MessageType::MsgRequestPreVote | MessageType::MsgRequestVote => self.elections += 1,
+            MessageType::MsgRequestPreVote | MessageType::MsgRequestVote => {
+                self.elections += 1;
+                // The voter's clock then arrives before its vote.
+                self.ask_for_report(to, transport);
+            }
+            MessageType::MsgHeartbeatResponse if message.context == NOTICE => return,
             MessageType::MsgAppend => {
                 let mut entries = message.take_entries().into_vec();
                 entries.truncate(MESSAGE_ENTRIES_MAX);
@@ -110,10 +118,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// A follower that has acknowledged committed frames and was not told of their commit, with the
     /// index to tell it.
     fn untold(&self) -> Option<(NodeId, u64)> {
-        let raft = &self.raft.raft;
-        let followers = raft.prs().iter().filter(|(id, _)| self.is_leader() && **id != raft.id);
+        let status = self.raft.status();
+        let followers = status.progress?.iter().filter(|(id, _)| **id != status.id);
         followers
-            .map(|(id, other)| (NodeId::from_raft(*id), other.matched.min(raft.raft_log.committed)))
+            .map(|(id, other)| (NodeId::from_raft(*id), other.matched.min(status.hs.commit)))
             .find(|(follower, commit)| *commit > self.channels.told(follower.host))
     }
 

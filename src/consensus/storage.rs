@@ -1,15 +1,12 @@
 //! Raft's view of the command log. Entries are built from the frames' headers, so there is no
 //! second log to keep consistent.
 
-use std::cell::RefCell;
-
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
-use rialto_protocol::types::FRAME_HEADER_BYTES;
+use rialto_protocol::types::{FRAME_HEADER_BYTES, FrameKind};
 
 use super::codec::{PLACEHOLDER, entry_with};
-use super::udp::PEERS_MAX;
-use super::{ControlState, FrameLog, Images};
+use super::{Change, ControlState, FrameLog, Images};
 
 /// Approximate size of an entry in a message, as raft measures it when it limits messages.
 pub(super) const ENTRY_BYTES: u64 = FRAME_HEADER_BYTES as u64 + 16;
@@ -20,8 +17,6 @@ pub(super) struct LogStorage<L> {
     pub(super) log: L,
     pub(super) images: Box<dyn Images>,
     initial: (HardState, ConfState),
-    /// Empty vectors for the entries of appends: Raft asks for one for each follower.
-    spare: RefCell<Vec<Vec<Entry>>>,
 }
 
 impl<L: FrameLog> LogStorage<L> {
@@ -36,17 +31,8 @@ impl<L: FrameLog> LogStorage<L> {
         let mut hard = HardState::default();
         hard.term = control.term.max(log.chain().term.into());
         hard.vote = if hard.term == control.term { control.vote } else { 0 };
-        hard.commit = applied;
-        Self { log, images, initial: (hard, control.members.to_raft()), spare: RefCell::default() }
-    }
-
-    /// Takes back the entries of an append that was sent.
-    pub(super) fn recycle(&self, mut entries: Vec<Entry>) {
-        let mut spare = self.spare.borrow_mut();
-        if spare.len() < PEERS_MAX {
-            entries.clear();
-            spare.push(entries);
-        }
+        hard.commit = proven_commit(&log, applied);
+        Self { log, images, initial: (hard, control.members.to_raft()) }
     }
 }
 
@@ -59,6 +45,25 @@ pub(super) fn applied<L: FrameLog>(log: &L, control: &ControlState) -> u64 {
         return base;
     }
     log.committed().max(control.members_index).min(log.chain().index).max(base)
+}
+
+/// The commit index with which Raft starts. Raft expects it to be stored with the entries: it
+/// campaigns with the applied members, and only those one change apart share a quorum. The log
+/// tells enough without that sync, because a leader proposes a change only after the one before
+/// is committed.
+fn proven_commit<L: FrameLog>(log: &L, applied: u64) -> u64 {
+    sabotage!(StaleMembers, applied);
+    let changes = (applied + 1..=log.chain().index).rev().filter(|index| is_change(log, *index));
+    // No leader has proposed the change that gives up a quorum.
+    let is_founding = |index: &u64| {
+        matches!(log.payload(*index).and_then(Change::read).as_deref(), Some([Change::Found(_)]))
+    };
+    changes.skip_while(is_founding).nth(1).unwrap_or(applied)
+}
+
+/// Whether the frame with this index changes the membership.
+pub(super) fn is_change<L: FrameLog>(log: &L, index: u64) -> bool {
+    log.header(index).is_some_and(|header| header.kind == FrameKind::ConfChange as u8)
 }
 
 /// Raft's snapshot message for a log that begins after this index and term.
@@ -97,7 +102,7 @@ impl<L: FrameLog> Storage for LogStorage<L> {
         let size = max_size.into().unwrap_or(u64::MAX);
         let count = (size / ENTRY_BYTES).max(1);
         let high = high.min(low.saturating_add(count));
-        let mut entries = self.spare.borrow_mut().pop().unwrap_or_default();
+        let mut entries = Vec::new();
         for index in low..high {
             let header = self.log.header(index).ok_or_else(|| self.lacks(low))?;
             entries.push(entry_with(&header, PLACEHOLDER.into()));

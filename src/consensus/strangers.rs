@@ -91,7 +91,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     /// Sets this node's identity, as far as it is known. From then on it refuses strangers.
     #[doc(hidden)]
     pub fn set_identity(&mut self, identity: Option<Identity>) {
-        (self.strangers.are_checked, self.strangers.identity) = (true, identity);
+        self.strangers.are_checked = !self.channels.is_earlier_release;
+        self.strangers.identity = identity;
     }
 
     /// Returns the hosts that were found to be strangers since the last call.

@@ -33,7 +33,7 @@ use super::progress::Progress;
 use super::rehearsal::rehearse;
 use super::retention::Held;
 use super::unsynced::{is_cache_lost, open_written_again};
-use super::{NodeError, Start, books, exchange, known_limits};
+use super::{NodeError, Start, books, exchange, known_limits, time_jump};
 
 /// The recovered parts from which the node's stages are made.
 pub(super) struct Booted {
@@ -192,6 +192,7 @@ pub(super) fn boot(
     engine = engine.counting_fast_path(fast_path);
     drop(progress);
     info!(?replayed, term, "recovered");
+    time_jump::check(config, engine.engine(), (commands.chain().time, now), time_jump::CONFIRM)?;
     if cut {
         // A control file that is new, or comes from a backup, knows nothing of the lost days.
         let is_restored = start.new_incarnation || known.session == SessionId::BLANK;

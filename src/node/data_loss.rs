@@ -65,7 +65,7 @@ pub(super) enum LogState {
 
 /// Why the node does not start without the operator's consent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Gone {
+pub enum Gone {
     /// The log was durable up to this position, and is now missing.
     Log(Position),
     /// There is a log, but no control file.

@@ -33,7 +33,7 @@ fn zone_of(market: &[Line]) -> Zone {
     zone
 }
 
-fn zone_in(engine: &Engine) -> Zone {
+pub(super) fn zone_in(engine: &Engine) -> Zone {
     Zone::of_record(engine.time_zone()).unwrap_or_else(|| {
         let name = String::from_utf8_lossy(engine.time_zone());
         warn!(

@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use rialto_config::Config;
+use rialto_config::market::TradingCalendar;
+use rialto_config::{Config, Zone};
 use rialto_control_plane::registry::{Expect, Grant, Registry, TRANSFERS_BLOCKED, Table, Write};
 use rialto_engine::Engine;
 use rialto_event_store::Identity;
@@ -16,6 +17,7 @@ use rialto_runtime::ring::Producer;
 use serde::Serialize;
 
 use super::boot::{Booted, Order};
+use super::days::zone_in;
 use super::{MARKET_HALTED, NodeError};
 
 /// The row among the facts with the log time of the last command in the newest backup.
@@ -27,6 +29,9 @@ pub const KEYS_BLOCKED: &str = "keys-blocked";
 
 /// A leader proposes a missing identity again after this time.
 const PROPOSE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The daily tasks are overdue once trading has ended on this many dates without them.
+const OVERDUE_DATES: usize = 3;
 
 counter_set! {
     /// The history of the exchange.
@@ -59,6 +64,9 @@ impl KnownIdentity {
 #[derive(Debug)]
 pub(super) struct Exchange {
     rows: Registry,
+    calendar: Option<TradingCalendar>,
+    /// The market's time zone when the node started.
+    zone: Zone,
     known: KnownIdentity,
     /// The control directory, and the logs' directory.
     copies: [PathBuf; 2],
@@ -71,6 +79,8 @@ impl Exchange {
     pub(super) fn new(config: &Config, booted: &mut Booted) -> Result<Self, NodeError> {
         let mut exchange = Self {
             rows: rows_of(booted.engine.engine()),
+            calendar: None,
+            zone: zone_in(booted.engine.engine()),
             known: KnownIdentity::default(),
             copies: [config.control().directory.clone(), config.logs().directory.clone()],
             proposed: None,
@@ -131,7 +141,14 @@ impl Exchange {
         Ok(())
     }
 
+    /// A backup, archive or reconciliation from before this time is overdue; `None` without a
+    /// calendar.
+    pub(super) fn overdue_before(&self, now: Nanos) -> Option<Nanos> {
+        self.calendar.as_ref()?.past_ends(now, &self.zone).nth(OVERDUE_DATES - 1)
+    }
+
     fn publish(&mut self) {
+        self.calendar = calendar_in(&self.rows);
         let has = |table, key| u64::from(self.rows.version(table, key).is_some());
         let backup = self.rows.get(Table::FACTS, LAST_BACKUP).ok().flatten();
         let counters = ExchangeCounters {
@@ -187,7 +204,12 @@ pub(super) fn put(
 }
 
 pub(super) fn rows_of(engine: &Engine) -> Registry {
-    Registry::of_tables(Grant::none(), &[Table::EXCHANGE, Table::FACTS]).with_rows_of(engine)
+    Registry::of_tables(Grant::none(), &[Table::EXCHANGE, Table::FACTS, Table::CALENDAR])
+        .with_rows_of(engine)
+}
+
+pub(super) fn calendar_in(rows: &Registry) -> Option<TradingCalendar> {
+    Some(rows.get(Table::CALENDAR, TradingCalendar::ROW).ok()??.value)
 }
 
 /// The copy beside the control file.

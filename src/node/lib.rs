@@ -42,6 +42,7 @@ mod restoring;
 mod retention;
 mod service_address;
 mod threads;
+mod time_jump;
 mod unsynced;
 #[cfg(test)]
 mod views;
@@ -58,9 +59,12 @@ use access::{AccessCounters, AccessFile};
 #[doc(hidden)]
 pub use boot::has_begun;
 use cluster::Role;
-pub use cluster::{Link, LinkCounters};
 #[doc(hidden)]
-pub use cluster::{answering_host, forget_lone_founding, founds, setting_names};
+pub use cluster::{
+    Evidence, Replica, ReplicaLog, answering_host, forget_lone_founding, founds, life, members_of,
+    setting_names,
+};
+pub use cluster::{Link, LinkCounters};
 pub use data_loss::CommandLogPast;
 use devices::Devices;
 use disk::DiskGuard;
@@ -108,6 +112,8 @@ use rialto_runtime::ring::Producer;
 use rialto_runtime::sys::file::is_volatile;
 use service_address::Addresses;
 use threads::{Running, in_order_of_stopping, start_threads, stop_in_order};
+#[doc(hidden)]
+pub use time_jump::confirm_date;
 
 /// Makes the commands that define a market. Called only once the log is known to be empty.
 pub type MakeMarket = Box<dyn FnOnce() -> Result<Vec<Line>, ConfigError>>;

@@ -6,7 +6,7 @@ use rialto_event_store::Control;
 use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{LINE_BYTES, Position};
-use rialto_runtime::agent::steady_time;
+use rialto_runtime::agent::{real_time, steady_time};
 use rialto_runtime::log::info;
 
 use super::cluster::Role;
@@ -55,6 +55,7 @@ impl Node {
             disk: &self.disk,
             port_has_link: self.devices.has_link(),
             committed: self.commands.committed(),
+            overdue_before: self.exchange.overdue_before(real_time()),
             has_joined: self.role.as_ref().is_none_or(Role::has_joined),
         });
     }

@@ -21,12 +21,12 @@ use rialto_restart::{Nowhere, current_state, is_late};
 use rialto_runtime::sys::file::{boot_id, is_volatile};
 use zerocopy::FromZeros as _;
 
-use super::NodeError;
 use super::boot::{open_kept_events, open_log, set_aside};
 use super::data_loss::CommandLogPast;
 use super::days::{day_around, used_by_now};
 use super::exchange::{self, KEYS_BLOCKED};
 use super::sequencer::Intake;
+use super::{NodeError, time_jump};
 
 /// The row among the facts while which the market waits for an operator after a restore. It lists
 /// the symbols that were halted before.
@@ -79,6 +79,7 @@ pub fn begin_generation(
     let kept = *log.chain();
     log.commit(kept.end);
     let mut engine = current_state(config)?;
+    time_jump::check(config, &engine, (kept.time, now), "add --today with today's date")?;
     if was.is_some_and(|was| !was.clean && was.boot_id != boot_id) {
         cut_events(config, &log, now)?;
     }

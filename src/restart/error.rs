@@ -10,7 +10,7 @@ use rialto_consensus::aeron::AeronError;
 use rialto_consensus::udp::UdpError;
 use rialto_engine::{CommandError, RecoveryError};
 use rialto_event_store::{ControlError, Reader, SnapshotFileError, Snapshots, StoreError};
-use rialto_protocol::types::{Position, SnapshotError};
+use rialto_protocol::types::{Date, Position, SnapshotError};
 use rialto_runtime::agent::AgentError;
 
 /// Why a node does not start, or stopped.
@@ -245,6 +245,21 @@ pub enum NodeError {
     /// The identity of the exchange cannot be made or recorded.
     #[error("identity of the exchange: {0}")]
     Identity(#[source] io::Error),
+    /// The clock is further after the end of the log than the calendar explains.
+    #[error(
+        "the log ends on {last}, but this host's clock shows {now}, later than any closure of the \
+         calendar explains. Log time never goes back, so nothing was written: correct the clock \
+         or, if it is right, {remedy}"
+    )]
+    #[doc(hidden)]
+    ClockJump {
+        /// The date of the last frame, in UTC.
+        last: Date,
+        /// The date by the clock.
+        now: Date,
+        /// How an operator confirms the date.
+        remedy: &'static str,
+    },
     /// A thread could not be started.
     #[error("cannot start a thread: {0}")]
     Thread(#[source] io::Error),

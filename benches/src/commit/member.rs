@@ -3,18 +3,18 @@
 use std::path::Path;
 
 use rialto::consensus::{
-    CommandLog, ControlState, Images, Members, Moment, Node, NodeId, Offer, PayloadMode,
-    STAGING_BYTES_MAX, Settings, StoreFailure, Timing,
+    CommandLog, Images, Members, Moment, Node, NodeId, Offer, PayloadMode, STAGING_BYTES_MAX,
+    Settings, StoreFailure, Timing,
 };
 use rialto::event_store::{Durability, LogKind, Options};
 use rialto::types::{ClusterKey, Nanos};
-use rialto_lab::sim::SimControl;
+use rialto_lab::sim::ControlFile;
 
 use crate::error::BenchError;
 use crate::harness::nanos_since;
 
 /// A node of the benchmark.
-pub(super) type Member = Node<CommandLog, SimControl>;
+pub(super) type Member = Node<CommandLog, ControlFile>;
 
 const SEGMENT_BYTES: u64 = 64 << 20;
 
@@ -30,7 +30,7 @@ pub(super) fn member(
     let (log, _) = CommandLog::open(&path, options, Durability::Memory, &mut |_, _| ())?;
     let voters: Vec<u32> = (1..=hosts).collect();
     let members = Members::first(&voters, &[]);
-    let control = SimControl(ControlState { term: 0, vote: 0, members, members_index: 0 });
+    let control = ControlFile::of(members);
     let settings = Settings {
         cluster: 1,
         key: ClusterKey::new([7; ClusterKey::BYTES]),

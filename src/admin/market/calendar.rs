@@ -20,7 +20,6 @@ use super::day;
 use super::operator::Requests;
 use crate::CliError;
 
-const ROW: &str = "calendar";
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The calendar in force, if there is one.
@@ -28,7 +27,7 @@ const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// # Errors
 /// The row cannot be read.
 pub fn stored(registry: &Registry) -> Result<Option<TradingCalendar>, RegistryError> {
-    Ok(registry.get(Table::CALENDAR, ROW)?.map(|row| row.value))
+    Ok(registry.get(Table::CALENDAR, TradingCalendar::ROW)?.map(|row| row.value))
 }
 
 /// The commands that give a new log the calendar of `market`.
@@ -43,8 +42,10 @@ pub fn first_commands(market: &Market) -> Vec<Line> {
 
 fn write(calendar: Option<&TradingCalendar>) -> Write {
     match calendar {
-        Some(calendar) => Write::store(Table::CALENDAR, ROW, Expect::Any, calendar),
-        None => Write::delete(Table::CALENDAR, ROW, Expect::Any),
+        Some(calendar) => {
+            Write::store(Table::CALENDAR, TradingCalendar::ROW, Expect::Any, calendar)
+        }
+        None => Write::delete(Table::CALENDAR, TradingCalendar::ROW, Expect::Any),
     }
 }
 

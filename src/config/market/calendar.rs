@@ -65,6 +65,9 @@ pub struct TradingDay {
 }
 
 impl TradingCalendar {
+    /// The key of its row in the registry.
+    pub const ROW: &str = "calendar";
+
     pub(super) fn check(
         source: &Source<'_>,
         table: &CalendarTable,
@@ -159,6 +162,23 @@ impl TradingCalendar {
         let dates = (0..20 * 366).map(move |days| first.after(Nanos::from_secs(days * DAY_S)));
         let days = dates.flat_map(|date| self.days_of(Date::of(date), zone));
         days.filter(move |day| day.end > now)
+    }
+
+    /// The longest time without an open day, from a month before `now` to a year after it.
+    #[must_use]
+    pub fn longest_closure(&self, now: Nanos, zone: &Zone) -> Nanos {
+        let until = now.after(Nanos::from_secs(366 * DAY_S));
+        let days = || self.days_from(now.since(Nanos::from_secs(31 * DAY_S)), zone);
+        let pairs = days().zip(days().skip(1)).take_while(|(day, _)| day.end < until);
+        pairs.map(|(day, next)| next.start.since(day.end)).max().unwrap_or_default()
+    }
+
+    /// When trading ended on each date of the year before `now`, the latest first.
+    pub fn past_ends<'a>(&'a self, now: Nanos, zone: &'a Zone) -> impl Iterator<Item = Nanos> + 'a {
+        let today = zone.date_of(now).midnight();
+        let dates = (0..366).map(move |days| Date::of(today.since(Nanos::from_secs(days * DAY_S))));
+        let ends = dates.filter_map(|date| Some(self.days_of(date, zone).last()?.end));
+        ends.filter(move |end| *end <= now)
     }
 
     /// The commands that set the schedules of `date`; for `None`, the usual ones.

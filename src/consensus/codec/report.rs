@@ -27,11 +27,11 @@ struct Payload {
 }
 
 impl Codec {
-    /// Encodes a report into `out`, replacing its contents.
+    /// Encodes a report and `padding` zero bytes into `out`, replacing its contents.
     pub(crate) fn encode_report(
         &self,
         (from, to): (NodeId, NodeId),
-        report: &Report,
+        (report, padding): (&Report, usize),
         seal: Seal,
         out: &mut Vec<u8>,
     ) {
@@ -40,6 +40,9 @@ impl Codec {
             wanted: report.fitness.troubles.0.into(),
             index: report.fitness.companions.into(),
             commit: report.pause.0,
+            term: report.clock.0,
+            log_term: report.confirmed.0,
+            reject_hint: report.path,
             payload_bytes: u32::try_from(size_of::<Payload>()).expect("small"),
             ..self.envelope(&Packet { from, to: Some(to), body: Body::Survey })
         };
@@ -54,6 +57,7 @@ impl Codec {
             refusal: refusal.map_or(0, |why| why as u64),
         };
         out.extend_from_slice(payload.as_bytes());
+        out.resize(out.len() + padding, 0);
         self.sign(out);
     }
 }
@@ -72,6 +76,9 @@ pub(super) fn read(envelope: &Envelope, payload: &[u8]) -> Option<Report> {
         pause: Nanos(envelope.commit),
         settings,
         history: History { identity, committed, mark, refusal },
+        clock: Nanos(envelope.term),
+        confirmed: Nanos(envelope.log_term),
+        path: envelope.reject_hint,
     })
 }
 
@@ -88,6 +95,7 @@ mod tests {
         fn a_report_is_read_back_also_with_more_bytes_but_not_cut_or_changed(
             (troubles, companions, pause, settings) in any::<(u32, u32, u64, SettingHashes)>(),
             (id, generation, committed, mark) in any::<(u128, u64, u64, u64)>(),
+            (clock, confirmed, path) in any::<(u64, u64, u64)>(),
             at in 0..ENVELOPE_BYTES + size_of::<Payload>(),
         ) {
             let codec = Codec::new(7, &ClusterKey::new([7; ClusterKey::BYTES]));
@@ -96,9 +104,10 @@ mod tests {
             let identity = Some(Identity { exchange, generation });
             let refusal = (mark % 2 == 0).then_some(Stranger::OtherHistory);
             let history = History { identity, committed, mark, refusal };
-            let report = Report { fitness, pause: Nanos(pause), settings, history };
+            let [pause, clock, confirmed] = [pause, clock, confirmed].map(Nanos);
+            let report = Report { fitness, pause, settings, history, clock, confirmed, path };
             let (from, to, mut bytes) = (NodeId::first(1), NodeId::first(2), Vec::new());
-            codec.encode_report((from, to), &report, Seal::Version1, &mut bytes);
+            codec.encode_report((from, to), (&report, 0), Seal::Version1, &mut bytes);
             let contents = Contents::Report(report);
             let sent = Ok(Incoming { from, to: Some(to), seal: Seal::Version1, contents });
             prop_assert_eq!(&codec.receive(&bytes), &sent);

@@ -4,7 +4,6 @@ use std::collections::VecDeque;
 
 use rialto_event_store::{Durability, LogKind, Options};
 use rialto_protocol::types::{ClusterKey, Line, Nanos};
-use rialto_runtime::sys::alloc_count::{counted, uncounted};
 use tempfile::TempDir;
 
 use crate::{
@@ -39,11 +38,11 @@ pub(super) struct Outbox(Vec<(Option<u32>, Vec<u8>)>);
 
 impl Transport for Outbox {
     fn send(&mut self, host: u32, message: &[u8]) {
-        uncounted(|| self.0.push((Some(host), message.to_vec())));
+        self.0.push((Some(host), message.to_vec()));
     }
 
     fn publish(&mut self, message: &[u8]) {
-        uncounted(|| self.0.push((None, message.to_vec())));
+        self.0.push((None, message.to_vec()));
     }
 }
 
@@ -60,7 +59,6 @@ pub(super) struct Cluster {
     pub(super) timing: Timing,
     pub(super) now: Moment,
     pub(super) sent: Vec<Sent>,
-    pub(super) allocations: [u64; 3],
     /// A host that the multicast does not reach.
     pub(super) deaf: Option<u32>,
     _logs: TempDir,
@@ -85,7 +83,6 @@ impl Cluster {
             timing: Timing::DEFAULT,
             now: Moment { monotonic: Nanos::SECOND, wall: Nanos::from_secs(1_772_461_800) },
             sent: Vec::new(),
-            allocations: [0; 3],
             deaf: None,
             _logs: logs,
         };
@@ -138,7 +135,7 @@ impl Cluster {
     pub(super) fn act(&mut self, host: u32, what: impl FnOnce(&mut Member, Moment, &mut Outbox)) {
         let Some(node) = &mut self.nodes[place(host)] else { return };
         let mut out = Outbox::default();
-        self.allocations[place(host)] += counted(|| what(node, self.now, &mut out)).1;
+        what(node, self.now, &mut out);
         for (to, bytes) in out.0 {
             for other in HOSTS.into_iter().filter(|other| *other != host) {
                 if to.map_or(self.deaf != Some(other), |to| to == other) {

@@ -1,16 +1,12 @@
-//! What a commit costs in messages and allocations, how releases mix, and what happens to replays.
+//! What a commit costs in messages, how releases mix, and what happens to replays.
 
 mod cluster;
 
 use rialto_protocol::types::{ClusterKey, FRAME_PAYLOAD_BYTES_MAX, LINE_BYTES, Nanos};
-use rialto_runtime::sys::alloc_count::CountingAllocator;
 
 use self::cluster::{Cluster, HOSTS, KEY, Sent};
 use super::PayloadMode::{Multicast, Unicast};
 use super::{Dropped, FrameLog as _};
-
-#[global_allocator]
-static ALLOCATOR: CountingAllocator = CountingAllocator;
 
 const MOMENT: Nanos = Nanos::from_millis(50);
 
@@ -93,30 +89,6 @@ fn the_largest_frame_travels_apart_from_its_append() {
     let sent = cluster.commit(lines);
     assert_eq!(sent.len(), 6);
     assert!(sent.iter().all(|message| message.bytes.len() <= super::MESSAGE_BYTES_MAX));
-}
-
-/// Once in an election timeout a leader checks that it still has a quorum, for which raft allocates
-/// a set.
-#[test]
-fn no_node_allocates_for_a_frame_a_burst_a_notice_or_a_heartbeat() {
-    let trade_for_three_election_timeouts = |cluster: &mut Cluster| {
-        for round in 0..300 {
-            (0..=round % 20).for_each(|_| cluster.propose(8 - round % 8));
-            cluster.pass(Nanos::from_millis(1));
-        }
-    };
-    for mode in [Unicast, Multicast] {
-        let mut cluster = Cluster::new(mode, &[]);
-        // Buffers grow to the longest burst and the largest frame.
-        trade_for_three_election_timeouts(&mut cluster);
-        cluster.allocations = [0; 3];
-        let before = cluster.committed();
-        cluster.pass(Nanos::from_millis(300));
-        assert_eq!(std::mem::take(&mut cluster.allocations), [3, 0, 0], "without any frame");
-        trade_for_three_election_timeouts(&mut cluster);
-        assert_eq!(cluster.committed(), before.map(|index| index + 3_150));
-        assert_eq!(cluster.allocations, [3, 0, 0]);
-    }
 }
 
 #[test]

@@ -221,6 +221,13 @@ impl<W: Wire> UdpTransport<W> {
         Ok(())
     }
 
+    /// Sends packets of at most [`MTU_MIN`] bytes from now on.
+    #[doc(hidden)]
+    pub fn use_small_packets(&mut self) {
+        self.flush();
+        self.batch = Batch::new(MTU_MIN - IP_AND_UDP_BYTES);
+    }
+
     /// Runs the timers, and sends the collected messages.
     #[doc(hidden)]
     pub fn do_work(&mut self, now: Nanos) {

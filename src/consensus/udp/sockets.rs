@@ -23,6 +23,8 @@ pub struct Sockets {
     group: Option<UdpSocket>,
     /// Whether the kernel splits a parcel into its datagrams.
     segments: bool,
+    /// The size at which it was last asked to.
+    datagram_bytes: usize,
 }
 
 impl Sockets {
@@ -40,9 +42,9 @@ impl Sockets {
         let SocketAddr::V4(address) = own.local_addr().map_err(failed)? else {
             unreachable!("the socket is of IPv4")
         };
-        let segments = u16::try_from(config.datagram_bytes())
-            .is_ok_and(|bytes| datagrams::segment_at(&own, bytes).is_ok());
-        Ok(Self { own, address, group: None, segments })
+        let datagram_bytes = config.datagram_bytes();
+        let segments = segment_at(&own, datagram_bytes);
+        Ok(Self { own, address, group: None, segments, datagram_bytes })
     }
 
     /// Sends to and receives `group` at the interface of the host's address. A failure is logged:
@@ -78,6 +80,10 @@ impl Sockets {
     }
 }
 
+fn segment_at(socket: &UdpSocket, bytes: usize) -> bool {
+    u16::try_from(bytes).is_ok_and(|bytes| datagrams::segment_at(socket, bytes).is_ok())
+}
+
 /// A socket filter (classic BPF) that drops the datagrams of `sender`.
 fn all_but_from(sender: SocketAddrV4) -> [SockFilter; 6] {
     const LOAD_WORD: u16 = 0x20;
@@ -100,6 +106,9 @@ fn all_but_from(sender: SocketAddrV4) -> [SockFilter; 6] {
 impl Wire for Sockets {
     fn send(&mut self, batch: &Batch, mut lost: impl FnMut(usize, Loss)) {
         let datagram_bytes = batch.datagram_bytes();
+        if std::mem::replace(&mut self.datagram_bytes, datagram_bytes) != datagram_bytes {
+            self.segments = segment_at(&self.own, datagram_bytes);
+        }
         // The next parcel, and how many of its bytes are sent.
         let (mut parcel, mut offset) = (0, 0);
         while parcel < batch.parcels().len() {

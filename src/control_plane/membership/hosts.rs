@@ -69,7 +69,7 @@ impl Hosts {
 
     /// The number of voters that a leader needs before it serves.
     pub(crate) const fn quorum(&self) -> usize {
-        self.members.len() / 2 + 1
+        self.members.len().div_ceil(2)
     }
 
     const fn list(&mut self, votes: bool) -> &mut Vec<Host> {

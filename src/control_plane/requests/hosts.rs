@@ -79,7 +79,7 @@ impl HostList {
             *hosts = hosts.without(host);
             match self.ask(Request::Remove { host }) {
                 Err(Refusal { cause: Cause::NotMember, .. }) if is_listed => Ok(format!(
-                    "host {host} had not joined, and was removed from the list of hosts"
+                    "host {host} had not joined or has left, and was removed from the list of hosts"
                 )),
                 reply => reply,
             }

@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rialto_consensus::NodeId;
+use rialto_consensus::{FrameLog as _, NodeId};
 use rialto_protocol::types::{FrameHeader, FrameKind, Line, chain_hash};
 
+use super::host::SimNode;
 use super::machine::{order_number, records};
 
 /// Maximum number of recorded violations.
@@ -45,6 +46,16 @@ impl Checks {
         let first = *self.leaders.entry(term).or_insert(node);
         if first != node {
             self.violation(format!("term {term} has two leaders, {first} and {node}"));
+        }
+    }
+
+    /// Checks that a candidate's members are at most one change behind its log. Otherwise its
+    /// quorum need not share a voter with the cluster's.
+    pub(super) fn campaigns(&mut self, node: &SimNode) {
+        let unapplied = node.members_index().max(node.committed()) + 1..=node.log().chain().index;
+        let headers = unapplied.filter_map(|index| node.log().header(index));
+        if let count @ 2.. = headers.filter(|it| it.kind == FrameKind::ConfChange as u8).count() {
+            self.violation(format!("node {} campaigns with {count} changes unapplied", node.id()));
         }
     }
 
@@ -111,7 +122,7 @@ impl Checks {
         self.given_up.intersection(&self.acknowledged).count() as u64
     }
 
-    pub(super) fn acknowledge(&mut self, orders: &[u64]) {
+    pub(super) fn acknowledge(&mut self, orders: impl Iterator<Item = u64>) {
         self.acknowledged.extend(orders);
     }
 

@@ -35,7 +35,7 @@ fn a_leader_with_a_stalled_disk_trades_on_and_a_power_loss_of_all_loses_nothing(
     let (mut world, leader) = on_disks();
     stall(&mut world, leader, 3);
     assert!(acknowledged_in(&mut world, 2) > 100);
-    let node = world.host(leader).node.as_ref().unwrap();
+    let node = world.host(leader).node().unwrap();
     let committed = node.committed();
     assert!(node.is_serving() && committed > node.log().synced() + 50);
 

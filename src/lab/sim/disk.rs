@@ -4,9 +4,12 @@
 
 use std::collections::VecDeque;
 use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use crate::rng::Rng;
-use rialto_consensus::{Control, ControlState, FrameLog, NodeId, StoreFailure};
+use rialto_consensus::{Control, ControlState, FrameLog, Members, NodeId, StoreFailure};
+use rialto_node::ReplicaLog;
 use rialto_protocol::types::{FrameChain, FrameHeader, Line, chain_hash};
 use zerocopy::IntoBytes;
 
@@ -32,6 +35,7 @@ pub(super) struct SimLog {
     committed: u64,
     /// Whether the disk is full, so that no frame can be appended.
     pub(super) is_full: bool,
+    pub(super) fuse: Fuse,
     /// Whether a sync was requested that the simulation has not scheduled yet.
     pub(super) wants_sync: bool,
     /// Index of the first appended frame that does not match its header or does not continue the
@@ -55,6 +59,7 @@ impl SimLog {
             chain: base,
             committed: base.index,
             is_full: false,
+            fuse: Fuse::default(),
             wants_sync: false,
             breach: None,
         }
@@ -163,6 +168,8 @@ impl SimLog {
     }
 }
 
+impl ReplicaLog for SimLog {}
+
 impl FrameLog for SimLog {
     fn chain(&self) -> &FrameChain {
         &self.chain
@@ -185,6 +192,7 @@ impl FrameLog for SimLog {
     }
 
     fn append(&mut self, header: &FrameHeader, payload: &[Line]) -> Result<(), StoreFailure> {
+        self.fuse.burn()?;
         if self.is_full {
             return Err("no space left on device".into());
         }
@@ -200,6 +208,7 @@ impl FrameLog for SimLog {
     }
 
     fn cut(&mut self, last: u64) -> Result<(), StoreFailure> {
+        self.fuse.burn()?;
         assert!(last >= self.committed, "cuts frame {} which is committed", last + 1);
         let keep = usize::try_from(last - self.base.index).expect("an index in memory");
         self.frames.truncate(keep);
@@ -249,21 +258,59 @@ fn flipped(frame: &Frame, rng: &mut Rng) -> (FrameHeader, Vec<Line>) {
     (header, payload)
 }
 
+/// Kills a process within a step: counts its next writes down, and fails the last.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Fuse(Arc<AtomicU64>);
+
+impl Fuse {
+    /// 0 = never.
+    pub(super) fn set(&self, writes: u64) {
+        self.0.store(writes, Relaxed);
+    }
+
+    fn burn(&self) -> Result<(), StoreFailure> {
+        let left = self.0.swap(self.0.load(Relaxed).saturating_sub(1), Relaxed);
+        if left == 1 { Err("killed".into()) } else { Ok(()) }
+    }
+}
+
 /// A simulated control file.
 #[derive(Debug)]
-pub struct SimControl(pub ControlState);
+pub struct ControlFile {
+    pub(super) state: ControlState,
+    /// 0 before the first start.
+    pub(super) incarnation: u32,
+    pub(super) fuse: Fuse,
+}
 
-impl Control for SimControl {
+impl ControlFile {
+    /// The file of a node that knows these members, and has never voted.
+    #[must_use]
+    pub fn of(members: Members) -> Self {
+        let state = ControlState { term: 0, vote: 0, members, members_index: 0 };
+        Self { state, incarnation: 0, fuse: Fuse::default() }
+    }
+}
+
+impl Default for ControlFile {
+    fn default() -> Self {
+        Self::of(Members::default())
+    }
+}
+
+impl Control for ControlFile {
     fn state(&self) -> &ControlState {
-        &self.0
+        &self.state
     }
 
     fn save(&mut self, state: &ControlState) -> Result<(), StoreFailure> {
-        self.0 = state.clone();
-        Ok(())
+        self.fuse.burn()?;
+        self.state = state.clone();
+        self.fuse.burn()
     }
 
-    fn refound(&mut self, state: &ControlState, _: NodeId) -> Result<(), StoreFailure> {
-        self.save(state)
+    fn refound(&mut self, state: &ControlState, next: NodeId) -> Result<(), StoreFailure> {
+        (self.state, self.incarnation) = (state.clone(), next.incarnation);
+        Ok(())
     }
 }

@@ -6,11 +6,13 @@ use rialto_consensus::{Change, Troubles};
 use rialto_event_store::Durability;
 use rialto_protocol::types::Nanos;
 
-use super::host::Host;
+use super::host::{Host, Loss, SimNode};
 use super::network::Network;
-use super::world::{Event, SimNode, World};
-use super::{Sabotage, Trouble};
+use super::world::{Event, World};
+use super::{Plan, Sabotage, Trouble};
 use crate::rng::Rng;
+
+pub(super) const YEAR: Nanos = Nanos::from_secs(365 * 86_400);
 
 /// A fault with a duration.
 #[derive(Clone, Debug)]
@@ -79,7 +81,7 @@ impl World {
         let any = u32::try_from(self.rng.between(1, hosts.into())).expect("few");
         let leader = self.leader();
         let host = if self.rng.permille(400) { leader.unwrap_or(any) } else { any };
-        match self.rng.below(16) {
+        match self.rng.below(19) {
             0 | 1 => self.crash(host),
             2 => self.lose_power(host),
             3 => self.flip_bit(host),
@@ -87,11 +89,7 @@ impl World {
                 let span = self.rng.millis(10, 1500);
                 self.host_mut(host).paused_until = self.now.after(span);
             }
-            5 => {
-                let others = (1..=hosts).filter(|other| *other != host);
-                let pairs = others.flat_map(|other| [(host, other), (other, host)]).collect();
-                self.suffer(Fault::Blocked(pairs));
-            }
+            5 => self.isolate(&[host]),
             6 => {
                 let inbound = self.rng.permille(500);
                 let others = (1..=hosts).filter(|other| *other != host);
@@ -125,8 +123,57 @@ impl World {
                     self.schedule(meanwhile, Event::PowerLoss { host });
                 }
             }
+            15 => {
+                let group: Vec<_> = (1..=hosts).filter(|_| self.rng.permille(500)).collect();
+                self.isolate(&group);
+            }
+            16 => {
+                let writes = self.rng.between(1, 40);
+                self.host(host).fuse.set(writes);
+            }
+            17 => self.restart_with_wrong_clock(host),
             _ => self.set_clock(host),
         }
+    }
+
+    /// Cuts these hosts off from the others.
+    fn isolate(&mut self, group: &[u32]) {
+        let others = self.numbers().filter(|other| !group.contains(other));
+        let pairs = others.flat_map(|a| group.iter().flat_map(move |&b| [(a, b), (b, a)]));
+        self.suffer(Fault::Blocked(pairs.collect()));
+    }
+
+    /// While several changes of the membership pass, the disk of `host` stalls, and its node is
+    /// often killed before the disk has them.
+    pub(super) fn disturb_changes(&mut self, host: u32) {
+        let span = self.rng.millis(100, 2000);
+        self.host_mut(host).stalled_until = self.now.after(span);
+        if self.rng.permille(500) {
+            self.schedule(span, Event::KillAndIsolate { host });
+        }
+    }
+
+    /// The node is likely to return before its network does.
+    pub(super) fn kill_and_isolate(&mut self, host: u32) {
+        self.crash(host);
+        self.isolate(&[host]);
+    }
+
+    /// Sets one clock a year ahead, and restarts all nodes. Only other voters that report their
+    /// clocks can tell, so there must always be some.
+    fn restart_with_wrong_clock(&mut self, host: u32) {
+        let Plan { mixes_releases, resizes, blackout, voters, .. } = self.plan;
+        let is_second = self.hosts.iter().any(|other| other.ahead == YEAR);
+        if !(mixes_releases || resizes || blackout || is_second || voters < 3) {
+            self.host_mut(host).ahead = YEAR;
+            self.numbers().for_each(|host| self.crash(host));
+        }
+    }
+
+    /// The serving leader of the highest term.
+    pub(super) fn serving(&mut self) -> Option<&mut SimNode> {
+        let nodes = self.hosts.iter_mut().filter_map(Host::node_mut);
+        nodes.filter(|node| node.is_serving()).max_by_key(|node| node.term())
     }
 
     /// Sets the wall clock of a host to a random time ahead of the simulated time.
@@ -136,7 +183,7 @@ impl World {
     }
 
     pub(super) fn leader(&self) -> Option<u32> {
-        let leads = |host: &&Host| host.node.as_ref().is_some_and(SimNode::is_leader);
+        let leads = |host: &&Host| host.node().is_some_and(SimNode::is_leader);
         self.hosts.iter().find(leads).map(|host| host.id.host)
     }
 
@@ -149,7 +196,7 @@ impl World {
             }
             Fault::Weather(..) | Fault::Unfit(_) => {}
             Fault::Full(host) => {
-                if let Some(node) = &mut self.host_mut(*host).node {
+                if let Some(node) = self.host_mut(*host).node_mut() {
                     node.log_mut().is_full = true;
                 }
             }
@@ -173,7 +220,7 @@ impl World {
                 (network.doubled, network.late) = (doubled, late);
             }
             Fault::Full(host) => {
-                if let Some(node) = &mut self.host_mut(host).node {
+                if let Some(node) = self.host_mut(host).node_mut() {
                     node.log_mut().is_full = false;
                 }
             }
@@ -188,8 +235,9 @@ impl World {
         self.network.slow.clear();
         self.network.loss = 0;
         self.network.payload_loss = self.network.payload_loss.min(50);
-        for host in 1..=u32::try_from(self.hosts.len()).expect("few") {
+        for host in self.numbers() {
             self.host_mut(host).paused_until = Nanos::ZERO;
+            self.host(host).fuse.set(0);
             self.heal(Fault::Full(host));
             self.heal(Fault::Unfit(host));
             self.start(host);
@@ -207,7 +255,7 @@ impl World {
 
     /// Kills the process. Written data stays in the page cache.
     fn crash(&mut self, host: u32) {
-        if self.host(host).node.is_some() {
+        if self.host(host).process.is_some() {
             self.stop(host);
             let span = self.rng.millis(20, 2000);
             self.schedule(span, Event::Start { host });
@@ -251,42 +299,31 @@ impl World {
     pub(super) fn cut_power(&mut self, hosts: RangeInclusive<u32>) {
         let is_durable = self.plan.durability == Durability::Disk;
         for host in hosts {
-            if self.host(host).node.is_none() || !(is_durable || self.may_lose(host)) {
-                continue;
-            }
-            self.crash(host);
-            let mut rng = self.rng.clone();
-            if let Some((log, _)) = &mut self.host_mut(host).disk {
-                log.lose_power(&mut rng);
-            }
-            self.rng = rng;
-            if !is_durable {
-                self.lose_identity(host);
+            if self.host(host).process.is_some() && (is_durable || self.may_lose(host)) {
+                self.lose_cache(host);
             }
         }
+    }
+
+    fn lose_cache(&mut self, host: u32) {
+        self.crash(host);
+        let Host { disk, loss, .. } = &mut self.hosts[host as usize - 1];
+        disk.as_mut().expect("it was stopped").0.lose_power(&mut self.rng);
+        *loss = Loss::Cache.max(*loss);
     }
 
     /// Simulates a power loss of all machines that keep commits in memory. Every node returns as a
     /// new incarnation.
     fn black_out(&mut self) {
         (self.operator.may_go_dark, self.operator.is_dark) = (false, true);
-        for host in 1..=u32::try_from(self.hosts.len()).expect("few") {
-            if self.host(host).is_away {
-                continue;
-            }
-            self.crash(host);
-            let mut rng = self.rng.clone();
-            if let Some((log, _)) = &mut self.host_mut(host).disk {
-                log.lose_power(&mut rng);
-            }
-            self.rng = rng;
-            self.lose_identity(host);
+        for host in self.numbers() {
+            self.lose_cache(host);
         }
     }
 
     /// Kills the node and flips a bit on its disk.
     fn flip_bit(&mut self, host: u32) {
-        if self.host(host).node.is_none() || !self.may_lose(host) {
+        if self.host(host).process.is_none() || !self.may_lose(host) {
             return;
         }
         self.crash(host);
@@ -294,53 +331,42 @@ impl World {
         let flipped = self.host_mut(host).disk.as_mut().is_some_and(|d| d.0.flip_bit(&mut rng));
         self.rng = rng;
         if flipped {
-            self.lose_identity(host);
+            self.host_mut(host).loss = Loss::Log;
         }
     }
 
     /// Whether enough other voters still have all that they acknowledged, so that this host can
     /// lose data.
     fn may_lose(&self, host: u32) -> bool {
-        let nodes = self.hosts.iter().filter_map(|host| host.node.as_ref());
+        let nodes = self.hosts.iter().filter_map(|host| host.node());
         let Some(latest) = nodes.max_by_key(|node| node.committed()) else { return false };
         let members = latest.members();
         let others = self.hosts.iter().filter(|other| {
-            other.id.host != host && !other.has_lost && members.voters.contains(&other.id)
+            other.id.host != host && other.loss == Loss::None && members.voters.contains(&other.id)
         });
         let voters = members.voters.len().max(self.plan.voters as usize);
         let enough = others.count() > voters / 2;
-        enough && !members.is_joint() && !self.plan.removes_voters
+        enough && !members.is_joint() && !self.plan.removes_voters && !self.plan.resizes
     }
 
     fn hand_over(&mut self) {
-        let leader = self
-            .hosts
-            .iter_mut()
-            .find_map(|host| host.node.as_mut().filter(|node| node.is_serving()));
-        let Some(node) = leader else { return };
-        let voters = node.members().voters.clone();
-        node.transfer(self.rng.pick(&voters));
+        let Some(voters) = self.serving().map(|node| node.members().voters.clone()) else { return };
+        let to = self.rng.pick(&voters);
+        self.serving().expect("seen above").transfer(to);
     }
 
     /// Removes a member, which then asks to join again.
     fn change_members(&mut self, host: u32) {
-        let id = self.host(host).id;
-        let voters = self.plan.voters;
-        let leader = self
-            .hosts
-            .iter_mut()
-            .find_map(|host| host.node.as_mut().filter(|node| node.is_serving()));
-        let Some(node) = leader.filter(|node| node.id() != id) else { return };
-        let members = node.members();
+        let (id, voters) = (self.host(host).id, self.plan.voters);
+        let (removes_voters, resizes) = (self.plan.removes_voters, self.plan.resizes);
+        let Some(node) = self.serving().filter(|node| node.id() != id && !resizes) else { return };
+        let (members, leader) = (node.members(), node.id().host);
         let is_complete = members.voters.len() == voters as usize;
-        let may = members.learners.contains(&id)
-            || (self.plan.removes_voters && is_complete && members.voters.contains(&id));
-        let leads = node.id().host;
-        if may {
-            self.act(leads, |node, now, out| {
-                node.propose_changes(&[Change::Remove(id)]);
-                node.do_work(now, out)
-            });
+        if members.learners.contains(&id)
+            || (removes_voters && is_complete && members.voters.contains(&id))
+        {
+            node.propose_changes(&[Change::Remove(id)]);
+            self.cycle(leader);
         }
     }
 }

@@ -2,10 +2,13 @@
 //! and has no other faults.
 
 use rialto_consensus::{Fitness, NotHandedOver, Troubles};
+use rialto_event_store::Durability;
 use rialto_protocol::types::Nanos;
 
 use super::Plan;
-use super::world::{SimNode, World};
+use super::faults::YEAR;
+use super::host::{Loss, SimNode};
+use super::world::World;
 
 /// A cluster of three voters and a learner, host 4. Returns it, its leader and the other voters.
 fn cluster() -> (World, u32, [u32; 2]) {
@@ -24,7 +27,7 @@ fn after(world: &mut World, seconds: u64) -> u32 {
 }
 
 fn node(world: &mut World, host: u32) -> &mut SimNode {
-    world.host_mut(host).node.as_mut().unwrap()
+    world.host_mut(host).node_mut().unwrap()
 }
 
 fn restart(world: &mut World, host: u32, fitness: Option<Fitness>) {
@@ -68,7 +71,7 @@ fn the_cluster_waits_a_minute_between_hand_overs_even_if_the_first_leader_restar
     world.host_mut(first).suffer(Troubles::NO_LINK);
     let second = after(&mut world, 3);
     assert_ne!(second, first);
-    world.host_mut(second).suffer(Troubles::NO_LINK);
+    world.host_mut(second).suffer(Troubles::LAG);
     restart(&mut world, first, Some(Fitness::default()));
     assert_eq!(after(&mut world, 58), second);
     assert_ne!(after(&mut world, 3), second);
@@ -130,4 +133,78 @@ fn an_operator_names_a_successor_that_votes_answers_and_is_not_worse_off() {
     after(&mut world, 2);
     assert_eq!(ask(&mut world, leader, other), Ok(()));
     assert_eq!(after(&mut world, 1), other);
+}
+
+#[test]
+fn a_leader_that_serves_nobody_hands_over_within_seconds_however_often() {
+    let (mut world, mut leader, _) = cluster();
+    for troubles in [Troubles::NO_LINK, Troubles::DISK_LOW, Troubles::NO_LINK, Troubles::DISK_FULL]
+    {
+        world.host_mut(leader).suffer(troubles);
+        let next = after(&mut world, 3);
+        assert_ne!(next, leader, "{troubles}");
+        world.host_mut(std::mem::replace(&mut leader, next)).suffer(Troubles::NONE);
+    }
+}
+
+#[test]
+fn a_leader_whose_clock_is_set_a_year_ahead_hands_over() {
+    let (mut world, leader, [one, _]) = cluster();
+    world.host_mut(leader).ahead = YEAR;
+    assert_ne!(after(&mut world, 3), leader);
+    let now = world.moment(one);
+    let (_, offset) = node(&mut world, one).clock_offsets(now).find(|it| it.0 == leader).unwrap();
+    assert!(offset.unsigned_abs().abs_diff(YEAR.0 / 1_000_000) <= 1, "{offset}");
+}
+
+#[test]
+fn the_longest_log_on_a_host_with_a_wrong_clock_reaches_the_only_other_voter() {
+    let (mut world, leader, [behind, dead]) = cluster();
+    world.stop(behind);
+    after(&mut world, 1);
+    world.stop(dead);
+    world.host_mut(leader).ahead = YEAR;
+    restart(&mut world, leader, Some(Fitness::default()));
+    world.start(behind);
+    let acknowledged = world.checks.acknowledged();
+    assert_eq!(after(&mut world, 1), leader);
+    assert_eq!(world.checks.acknowledged(), acknowledged, "it serves nobody");
+    assert_eq!(after(&mut world, 3), behind);
+    assert!(world.checks.acknowledged() > acknowledged);
+}
+
+#[test]
+fn nodes_change_to_small_packets_only_if_a_path_drops_large_ones() {
+    let (mut world, leader, _) = cluster();
+    world.numbers().for_each(|host| node(&mut world, host).probe_paths(1_500));
+    for (mtu, expected) in [(None, false), (Some(1_400), true)] {
+        world.network.mtu = mtu;
+        assert_eq!(after(&mut world, 6), leader);
+        for host in &world.hosts {
+            assert_eq!(host.process.as_ref().unwrap().link.queues().has_small_packets, expected);
+            assert_eq!(host.node().unwrap().overview(world.now).narrow_host, 0);
+        }
+    }
+}
+
+#[test]
+fn only_a_power_cut_of_most_voters_is_reported_as_a_lost_quorum() {
+    for (cut, expected) in [(1, false), (2, true), (3, true)] {
+        let mut world = World::new(Plan {
+            voters: 3,
+            learners: 0,
+            durability: Durability::Memory,
+            ..Plan::lags(1, 0)
+        });
+        world.calm = true;
+        after(&mut world, 2);
+        for host in 1..=cut {
+            world.host_mut(host).loss = Loss::Cache;
+            restart(&mut world, host, Some(Fitness::default()));
+        }
+        world.run_until(Nanos::from_secs(4));
+        for host in &world.hosts {
+            assert_eq!(host.node().unwrap().overview(world.now).is_quorum_lost, expected, "{cut}");
+        }
+    }
 }

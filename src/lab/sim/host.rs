@@ -1,22 +1,47 @@
-//! A simulated host: its node, its disk and its engine.
+//! A simulated host: its replica, its disk and its engine.
 
-use std::collections::VecDeque;
-
-use rialto_consensus::{Fitness, NodeId, SettingHashes, Troubles};
+use rialto_consensus::{Fitness, Node, NodeId, Troubles};
+use rialto_node::Replica;
 use rialto_protocol::types::Nanos;
+use rialto_runtime::ring::Producer;
 
-use super::disk::{SimControl, SimLog};
+use super::disk::{ControlFile, Fuse, SimLog};
 use super::images::SimImages;
 use super::machine::{Machine, MachineState};
-use super::world::SimNode;
+use super::network::SimLink;
+
+pub(super) type SimNode = Node<SimLog, ControlFile>;
+
+/// A running node: the real replica, and the other ends of its link and its rings.
+#[derive(Debug)]
+pub(super) struct Process {
+    pub(super) replica: Replica<SimLog, ControlFile>,
+    pub(super) link: SimLink,
+    pub(super) commands: Producer,
+    pub(super) samples: Producer,
+    /// The last term in which the brokers have logged in here.
+    pub(super) login_term: u32,
+}
+
+/// What has happened to a disk since its node last ran, the worst last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Loss {
+    None,
+    /// A power cut has taken the page cache.
+    Cache,
+    /// The log is damaged or wiped, so the operator passes `--new-incarnation`.
+    Log,
+}
 
 /// A host, and the node on it while it is up.
 #[derive(Debug)]
 pub(super) struct Host {
     pub(super) id: NodeId,
-    pub(super) node: Option<SimNode>,
+    pub(super) process: Option<Process>,
     /// Log and control file while the node is stopped.
-    pub(super) disk: Option<(SimLog, SimControl)>,
+    pub(super) disk: Option<(SimLog, ControlFile)>,
+    pub(super) loss: Loss,
+    pub(super) fuse: Fuse,
     pub(super) images: SimImages,
     pub(super) machine: Machine,
     /// The state for the next image, if a sabotage makes images stale.
@@ -29,12 +54,6 @@ pub(super) struct Host {
     pub(super) stalled_until: Nanos,
     /// How far the host's wall clock is ahead of the simulated time.
     pub(super) ahead: Nanos,
-    /// Whether the host lost frames that it may have acknowledged.
-    pub(super) has_lost: bool,
-    /// Proposed frames: index, term and order numbers.
-    pub(super) proposed: VecDeque<(u64, u64, Vec<u64>)>,
-    /// The last term that the host announced or has proposed to announce.
-    pub(super) announced: u64,
     pub(super) wake: Nanos,
     /// Number of starts, to recognise events that were meant for an earlier process.
     pub(super) life: u32,
@@ -49,11 +68,14 @@ pub(super) struct Host {
 }
 
 impl Host {
-    pub(super) fn new(host: u32, disk: (SimLog, SimControl)) -> Self {
+    /// A host with an empty disk.
+    pub(super) fn new(host: u32, is_away: bool) -> Self {
         Self {
             id: NodeId::first(host),
-            node: None,
-            disk: Some(disk),
+            process: None,
+            disk: Some((SimLog::new(), ControlFile::default())),
+            loss: Loss::None,
+            fuse: Fuse::default(),
             images: SimImages::default(),
             machine: Machine::new(),
             stale: None,
@@ -61,23 +83,28 @@ impl Host {
             paused_until: Nanos::ZERO,
             stalled_until: Nanos::ZERO,
             ahead: Nanos::ZERO,
-            has_lost: false,
-            proposed: VecDeque::new(),
-            announced: 0,
             wake: Nanos::ZERO,
             life: 0,
             cuts: 0,
             fetches: 0,
             has_halted: false,
-            is_away: false,
+            is_away,
             fitness: Some(Fitness::default()),
         }
     }
 
+    pub(super) fn node(&self) -> Option<&SimNode> {
+        self.process.as_ref().map(|process| process.replica.node())
+    }
+
+    pub(super) fn node_mut(&mut self) -> Option<&mut SimNode> {
+        self.process.as_mut().map(|process| process.replica.node_mut())
+    }
+
     /// Tells the node, if it runs, how fit its host is.
     pub(super) fn tell_fitness(&mut self) {
-        if let (Some(node), Some(fitness)) = (&mut self.node, self.fitness) {
-            node.set_health(fitness, SettingHashes::default());
+        if let Some(process) = &mut self.process {
+            process.replica.set_fitness(self.fitness.unwrap_or_default());
         }
     }
 

@@ -40,10 +40,6 @@ const CAPACITY: Capacity = Capacity {
 pub(super) struct Machine {
     engine: Engine,
     pub(super) applied: u64,
-    /// Number of applied records that define the market. They are the first records of the log,
-    /// except for starts of terms.
-    market: usize,
-    market_records: usize,
     epochs: [Epoch; BROKERS as usize],
     /// The last announced term.
     term: u32,
@@ -63,7 +59,6 @@ const SAMPLES_MAX: usize = 16;
 pub(super) struct MachineState {
     engine: Vec<u8>,
     applied: u64,
-    market: usize,
     epochs: [u64; BROKERS as usize],
     term: u32,
 }
@@ -74,7 +69,6 @@ impl Machine {
         MachineState {
             engine: self.engine.snapshot(),
             applied: self.applied,
-            market: self.market,
             epochs: self.epochs.map(|epoch| epoch.0),
             term: self.term,
         }
@@ -87,8 +81,6 @@ impl Machine {
         Self {
             engine: engine.expect("what an engine wrote"),
             applied: state.applied,
-            market: state.market,
-            market_records: market().len(),
             epochs: state.epochs.map(Epoch),
             term: state.term,
             samples: VecDeque::new(),
@@ -105,8 +97,6 @@ impl Machine {
         Self {
             engine: Engine::new(&CAPACITY.limits(EVENT_SEGMENT_BYTES), IndexSeed::new([0; 16])),
             applied: 0,
-            market: 0,
-            market_records: market().len(),
             epochs: [Epoch::NONE; BROKERS as usize],
             term: 0,
             samples: VecDeque::new(),
@@ -140,28 +130,22 @@ impl Machine {
         self.events()
     }
 
-    /// The last hash of the engine's state.
-    pub(super) fn sample(&self) -> Option<Sample> {
-        self.samples.back().copied()
-    }
-
-    /// The command with the state hash on which most nodes agree.
-    pub(super) fn agreement(sample: Sample) -> Vec<Line> {
-        let Sample { at: at_sequence, hash } = sample;
+    /// The record with the hash of the engine's state, if one was taken after the last frame.
+    pub(super) fn new_sample(&self) -> Option<Vec<Line>> {
+        let &Sample { at: at_sequence, hash } =
+            self.samples.back().filter(|it| it.at == self.applied)?;
         let header = CommandHeader::internal::<StateHash>(Nanos::ZERO);
-        StateHash { header, at_sequence, hash, reserved: [0; 24] }.lines().to_vec()
+        Some(StateHash { header, at_sequence, hash, reserved: [0; 24] }.lines().to_vec())
     }
 
     fn note(&mut self, sequence: u64, record: &[Line]) {
         if let Some(start) = TermStart::view(record).filter(|_| kind(record) == TermStart::KIND) {
-            self.term = start.term;
+            (self.term, self.epochs) = (start.term, [Epoch::NONE; BROKERS as usize]);
         } else if let Some(agreed) =
             StateHash::view(record).filter(|_| kind(record) == StateHash::KIND)
         {
             let ours = self.samples.iter().find(|sample| sample.at == agreed.at_sequence);
             self.has_diverged |= ours.is_some_and(|ours| ours.hash != agreed.hash);
-        } else if self.market < self.market_records {
-            self.market += 1;
         } else if kind(record) == PortUp::KIND {
             let port = CommandHeader::view(record).expect("whole lines").port;
             self.epochs[port.0 as usize - 1] = Epoch(sequence);
@@ -173,22 +157,17 @@ impl Machine {
         self.engine.full_state_hash()
     }
 
-    /// The records that the leader of `term` proposes before it serves brokers. Empty once they are
-    /// applied.
-    pub(super) fn preparation(&self, term: u32, node: u32) -> Vec<Vec<Line>> {
-        if self.term == term {
-            return Vec::new();
-        }
-        let header = CommandHeader::internal::<TermStart>(Nanos::ZERO);
-        let start = TermStart { header, term, node, ..TermStart::new_zeroed() };
-        let mut records = vec![start.lines().to_vec()];
-        records.extend(market().into_iter().skip(self.market));
-        let logins = (1..=BROKERS).map(|port| {
+    /// The logins of all brokers.
+    pub(super) fn logins() -> impl Iterator<Item = Vec<Line>> {
+        (1..=BROKERS).map(|port| {
             let header = CommandHeader::new::<PortUp>(PortId(port), Epoch::NONE, Nanos::ZERO);
             PortUp { header, ..PortUp::new_zeroed() }.lines().to_vec()
-        });
-        records.extend(logins);
-        records
+        })
+    }
+
+    /// Whether all brokers have logged in since the start of `term`.
+    pub(super) fn has_sessions(&self, term: u32) -> bool {
+        self.term == term && !self.epochs.contains(&Epoch::NONE)
     }
 
     /// A broker's order with the unique number `number`.
@@ -197,7 +176,7 @@ impl Machine {
         let epoch = self.epochs[broker as usize];
         let side = rng.pick(&[Side::Buy, Side::Sell]);
         let time = rng.pick(&[TimeInForce::Day, TimeInForce::ImmediateOrCancel]);
-        let header = CommandHeader::new::<NewOrder>(PortId(broker + 1), epoch, Nanos(number));
+        let header = CommandHeader::new::<NewOrder>(PortId(broker + 1), epoch, Nanos::ZERO);
         let order = NewOrder {
             header,
             price: Price(99_0000 + rng.below(200) * 100),
@@ -227,8 +206,8 @@ pub(super) fn records(mut payload: &[Line]) -> impl Iterator<Item = &[Line]> {
 
 /// The number of an order that [`Machine::order`] built.
 pub(super) fn order_number(record: &[Line]) -> Option<u64> {
-    let header = CommandHeader::view(record)?;
-    (header.kind == NewOrder::KIND).then_some(header.receive_time.0)
+    let order = NewOrder::view(record).filter(|_| kind(record) == NewOrder::KIND)?;
+    Some(order.user_ref_num.0.into())
 }
 
 fn kind(record: &[Line]) -> u8 {
@@ -240,11 +219,11 @@ fn symbol() -> Symbol {
 }
 
 /// The records that define the market, in order.
-fn market() -> Vec<Vec<Line>> {
+pub(super) fn market() -> Vec<Line> {
     let now = Nanos::from_secs(1_772_461_800);
     let usd = CurrencyCode::new("USD").expect("a code");
     let mut records = Vec::new();
-    let mut add = |lines: &[Line]| records.push(lines.to_vec());
+    let mut add = |lines: &[Line]| records.extend_from_slice(lines);
     add(CAPACITY.limits(EVENT_SEGMENT_BYTES).lines());
     add(CurrencyDefine {
         header: CommandHeader::internal::<CurrencyDefine>(now),

@@ -1,4 +1,4 @@
-//! The simulator runs the real consensus nodes of a cluster, with the real engine on their
+//! The simulator runs the real replicas of a cluster, with the real engine on their
 //! committed frames, in one thread. Clock, network and disks are simulated, with faults.
 //!
 //! Every choice comes from a seed, so a run that found a defect can be repeated with its number.
@@ -19,6 +19,9 @@ mod images;
 mod machine;
 mod network;
 mod operator;
+#[cfg(test)]
+mod raft_tests;
+mod startup;
 mod world;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -28,12 +31,13 @@ use rialto_event_store::Durability;
 use rialto_protocol::types::Nanos;
 
 #[doc(hidden)]
-pub use self::disk::SimControl;
+pub use self::disk::ControlFile;
 use self::world::World;
 use crate::rng::Rng;
 
 /// The plan of a simulation.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent choices")]
 pub struct Plan {
     /// Seed of every choice.
     pub seed: u64,
@@ -61,6 +65,8 @@ pub struct Plan {
     /// Whether each start of a node may be one of a release that knows only version 1 of the
     /// messages, so that hosts are upgraded and taken back.
     pub(crate) mixes_releases: bool,
+    /// Whether an operator keeps changing the number of voters, between one and five.
+    pub(crate) resizes: bool,
     /// A protection that is disabled, to test that the checks notice it.
     pub(crate) sabotage: Option<Sabotage>,
 }
@@ -79,12 +85,9 @@ pub enum Trouble {
 /// Protections that tests can disable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Sabotage {
-    /// Entries go into the log before their payloads have arrived.
+    /// A flaw in consensus itself.
     #[cfg(test)]
-    NeverHoldBack,
-    /// A node forgets its vote with the next message.
-    #[cfg(test)]
-    ForgetVotes,
+    Flaw(rialto_consensus::sabotage::Flaw),
     /// A node that lost data keeps its incarnation.
     KeepIdentity,
     /// Orders are acknowledged before their commit.
@@ -167,6 +170,7 @@ impl Plan {
             blackout: false,
             replaces: false,
             mixes_releases: false,
+            resizes: false,
             sabotage: None,
         }
         .with_operators(&mut rng)
@@ -176,13 +180,15 @@ impl Plan {
     fn with_operators(self, rng: &mut Rng) -> Self {
         let blackout = self.durability == Durability::Memory && rng.permille(250);
         let replaces = !self.removes_voters && rng.permille(300);
-        Self { blackout, replaces, mixes_releases: rng.permille(400), ..self }
+        let mixes_releases = rng.permille(400);
+        let resizes = !blackout && !replaces && rng.permille(500);
+        Self { blackout, replaces, mixes_releases, resizes, ..self }
     }
 
     /// A plan in which the leader is killed repeatedly, without other faults.
     #[must_use]
     pub fn kills(seed: u64, seconds: u64) -> Self {
-        let plan = Self { mixes_releases: false, ..Self::new(seed, seconds) };
+        let plan = Self { mixes_releases: false, resizes: false, ..Self::new(seed, seconds) };
         Self { only: Some(Trouble::Kills), blackout: false, replaces: false, ..plan }
     }
 

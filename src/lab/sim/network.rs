@@ -1,11 +1,15 @@
 //! The simulated network between the nodes: it can delay, lose, duplicate and block messages, also
 //! in one direction only.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
+use std::net::SocketAddrV4;
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use crate::rng::Rng;
 use rialto_consensus::Transport;
+use rialto_node::{Link, NodeError};
 use rialto_protocol::types::Nanos;
+use rialto_runtime::sync::lock;
 
 /// Offset of the kind byte in an envelope, and its value for a request for frames.
 const FETCH_KIND: (usize, u8) = (5, 33);
@@ -27,6 +31,8 @@ pub(super) struct Network {
     pub(super) deaf: BTreeSet<u32>,
     /// Hosts to which all messages are delayed.
     pub(super) slow: BTreeSet<u32>,
+    /// Longer messages are lost, unless their sender has changed to small packets.
+    pub(super) mtu: Option<usize>,
     /// Whether all requests for frames are lost: a sabotage.
     pub(super) no_repair: bool,
 }
@@ -58,16 +64,49 @@ impl Network {
     }
 }
 
-/// The messages that a node sent in a duty cycle.
-#[derive(Debug, Default)]
-pub(super) struct Outbox(pub(super) Vec<(Option<u32>, Vec<u8>)>);
+/// A node's end of the network. The simulation keeps a clone.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SimLink(Arc<Mutex<Queues>>);
 
-impl Transport for Outbox {
+#[derive(Debug, Default)]
+pub(super) struct Queues {
+    pub(super) received: VecDeque<Vec<u8>>,
+    /// Each with its receiver; `None` = all.
+    pub(super) sent: Vec<(Option<u32>, Vec<u8>)>,
+    pub(super) has_small_packets: bool,
+}
+
+impl SimLink {
+    pub(super) fn queues(&self) -> MutexGuard<'_, Queues> {
+        lock(&self.0)
+    }
+}
+
+impl Transport for SimLink {
     fn send(&mut self, host: u32, message: &[u8]) {
-        self.0.push((Some(host), message.to_vec()));
+        self.queues().sent.push((Some(host), message.to_vec()));
     }
 
     fn publish(&mut self, message: &[u8]) {
-        self.0.push((None, message.to_vec()));
+        self.queues().sent.push((None, message.to_vec()));
     }
+}
+
+impl Link for SimLink {
+    fn receive(&mut self, message: &mut Vec<u8>) -> bool {
+        self.queues().received.pop_front().map(|next| *message = next).is_some()
+    }
+
+    fn reach(&mut self, _: u32, _: SocketAddrV4) -> Result<(), NodeError> {
+        Ok(())
+    }
+
+    fn use_small_packets(&mut self) {
+        self.queues().has_small_packets = true;
+    }
+}
+
+/// Whether a message asks for a vote or a pre-vote.
+pub(super) fn asks_for_vote(message: &[u8]) -> bool {
+    matches!(message.get(FETCH_KIND.0), Some(5 | 7))
 }

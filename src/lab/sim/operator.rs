@@ -1,43 +1,55 @@
 //! Simulated operators. They give up a quorum that was lost in a power loss of all machines, and
-//! replace a host by another one. They repeat their commands until these succeed, whichever node
+//! add and remove hosts. They repeat their commands until these succeed, whichever node
 //! leads.
 
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
-use rialto_consensus::{FrameLog as _, NodeId, Place};
+use rialto_consensus::{FrameLog as _, Members};
+use rialto_control_plane::requests::{Request, Task};
 use rialto_protocol::types::Nanos;
 
-use super::world::{Event, SimNode, World};
+use super::disk::SimLog;
+use super::host::Loss;
+use super::images::SimImages;
+use super::world::{Event, World};
 use super::{Plan, Sabotage};
+
+/// Interval between two attempts.
+const INTERVAL: Nanos = Nanos::from_millis(200);
+const VOTERS_MAX: u32 = 5;
 
 /// Progress of the operators.
 #[derive(Debug)]
 pub(super) struct Operator {
     /// The voting hosts in the nodes' configuration files.
     pub(super) voters: Vec<u32>,
+    /// Number of hosts that are not in the cluster at first.
+    pub(super) spares: u32,
     /// Whether all machines lost their power, so that the quorum is lost.
     pub(super) is_dark: bool,
     /// Whether this power loss is still to come.
     pub(super) may_go_dark: bool,
     pub(super) refounded: u64,
     pub(super) replaced: u64,
-    /// The new host, and the host to remove once it is chosen.
-    replacing: Option<(u32, Option<u32>)>,
+    /// Hosts that were added and do not vote yet.
+    coming: Vec<u32>,
+    /// Hosts to remove after that, the last first.
+    going: Vec<u32>,
 }
-
-/// Interval between two attempts.
-const INTERVAL: Nanos = Nanos::from_millis(200);
 
 impl Operator {
     pub(super) fn new(plan: &Plan) -> Self {
+        let to_grow = if plan.resizes { VOTERS_MAX.saturating_sub(plan.voters) } else { 0 };
         Self {
             voters: (1..=plan.voters).collect(),
+            spares: to_grow.max(plan.replaces.into()),
             is_dark: false,
             may_go_dark: plan.blackout,
             refounded: 0,
             replaced: 0,
-            replacing: plan.replaces.then_some((plan.voters + plan.learners + 1, None)),
+            coming: Vec::new(),
+            going: Vec::new(),
         }
     }
 }
@@ -47,29 +59,89 @@ impl World {
     pub(super) fn operate(&mut self) {
         self.schedule(INTERVAL, Event::Operate);
         if self.operator.is_dark {
-            self.give_up_quorum();
-        } else if let Some((comes, goes)) = self.operator.replacing {
-            self.replace(comes, goes);
+            return self.give_up_quorum();
+        }
+        let Some(node) = self.serving() else { return };
+        let (leader, members) = (node.id().host, node.members().clone());
+        self.operator.coming.retain(|host| members.voters.iter().all(|voter| voter.host != *host));
+        if !self.operator.coming.is_empty() {
+            for host in self.operator.coming.clone() {
+                let address = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 9_200);
+                self.request(leader, Request::Add { host, address, votes: true });
+            }
+        } else if let Some(&host) = self.operator.going.last() {
+            self.remove(host, leader, &members);
+        } else if self.plan.replaces && self.operator.replaced == 0 {
+            self.plan_change(1, 1);
+        } else if self.plan.resizes && !self.calm && self.rng.permille(200) {
+            let (now, wanted) =
+                (self.operator.voters.len(), self.rng.pick(&[1_usize, 2, 3, 3, 5, 5]));
+            self.plan_change(wanted.saturating_sub(now), now.saturating_sub(wanted));
         }
     }
 
-    /// Asks every node in turn to give up the quorum. The one with the longest log does it.
-    fn give_up_quorum(&mut self) {
-        let hosts = u32::try_from(self.hosts.len()).expect("few");
-        for host in 1..=hosts {
-            let up = |other: &u32| self.host(*other).node.is_some();
-            let in_haste = self.plan.sabotage == Some(Sabotage::Haste);
-            let is_lost = |other: &u32| self.host(*other).is_away || (in_haste && !up(other));
-            let down = (1..=hosts).filter(|other| is_lost(other) && *other != host);
-            let lost: BTreeSet<_> = down.collect();
-            self.act(host, |node, _, out| {
-                node.survey(out);
-                Ok(())
-            });
-            self.act(host, |node, now, _| node.give_up_quorum(now, &lost).map(drop));
-            if !self.operator.is_dark {
-                return;
+    /// A refusal is not read: the operator looks at the members, and asks again.
+    pub(super) fn request(&mut self, host: u32, request: Request) {
+        if let Some(process) = &self.host(host).process {
+            process.replica.request(Task::Node(request));
+        }
+    }
+
+    /// Starts this many spare hosts, and chooses voters to remove once they vote.
+    fn plan_change(&mut self, more: usize, fewer: usize) {
+        let mut staying = self.operator.voters.clone();
+        for _ in 0..fewer {
+            let host = self.rng.pick(&staying);
+            staying.retain(|other| *other != host);
+            self.operator.going.push(host);
+        }
+        if more + fewer > 1 {
+            let host = self.rng.pick(&staying);
+            self.disturb_changes(host);
+        }
+        let spares = self.numbers().filter(|host| self.host(*host).is_away);
+        self.operator.coming = spares.take(more).collect();
+        self.operator.voters.extend(&self.operator.coming);
+        for host in self.operator.coming.clone() {
+            self.host_mut(host).is_away = false;
+            self.start(host);
+        }
+    }
+
+    fn remove(&mut self, host: u32, leader: u32, members: &Members) {
+        self.operator.voters.retain(|voter| *voter != host);
+        if host == leader {
+            // The leader refuses its own removal, and tells the operator to do this.
+            self.request(leader, Request::Transfer);
+        } else if members.all().any(|member| member.host == host) {
+            self.request(leader, Request::Remove { host });
+            if !self.calm && self.rng.permille(300) {
+                let writes = self.rng.between(2, 3);
+                self.host(leader).fuse.set(writes);
             }
+        } else {
+            self.stop(host);
+            let gone = self.host_mut(host);
+            (gone.is_away, gone.loss, gone.images) = (true, Loss::Log, SimImages::default());
+            gone.disk.as_mut().expect("it was stopped").0 = SimLog::new();
+            self.operator.going.pop();
+            self.operator.replaced += u64::from(self.plan.replaces);
+        }
+    }
+
+    /// Asks the node with the longest log to give up the quorum, and one that must refuse.
+    fn give_up_quorum(&mut self) {
+        let in_haste = self.plan.sabotage == Some(Sabotage::Haste);
+        let end = |host| self.host(host).node().map(|node| node.stand(self.now).last);
+        let is_lost = |host: &u32| self.host(*host).is_away || (in_haste && end(*host).is_none());
+        let lost: BTreeSet<_> = self.numbers().filter(is_lost).collect();
+        if self.numbers().any(|host| end(host).is_none() && !lost.contains(&host)) {
+            return;
+        }
+        let longest = self.numbers().max_by_key(|host| end(*host)).expect("there are hosts");
+        let shorter = self.numbers().find(|host| end(*host) < end(longest));
+        for host in shorter.into_iter().chain([longest]) {
+            self.request(host, Request::RecoverQuorum { lost: lost.clone() });
         }
     }
 
@@ -78,8 +150,8 @@ impl World {
         self.operator.is_dark = false;
         self.operator.refounded += 1;
         let target = self.host_mut(host);
-        target.id = NodeId::next(target.id);
-        target.has_lost = false;
+        // The replica syncs its log when it closes.
+        target.disk.as_mut().expect("it was stopped").0.sync_now();
         // Ignore the frame that records the new membership.
         let (log, before) = (&target.disk.as_ref().expect("it was stopped").0, index - 1);
         let ours = (log.chain_at(before).map(|chain| chain.term), before);
@@ -87,7 +159,7 @@ impl World {
         let others = self.hosts.iter().filter(|other| other.id.host != host && !other.is_away);
         let ends = others.map(|other| {
             let disk = other.disk.as_ref().map(|disk| *disk.0.chain());
-            let chain = other.node.as_ref().map(|node| *node.log().chain()).or(disk);
+            let chain = other.node().map(|node| *node.log().chain()).or(disk);
             chain.map_or((None, 0), |chain| (Some(chain.term), chain.index))
         });
         if let Some(longer) = ends.filter(|theirs| *theirs > ours).max() {
@@ -97,48 +169,5 @@ impl World {
             ));
         }
         self.checks.give_up_behind(before);
-    }
-
-    /// Adds one host, and removes another one when the new host votes.
-    fn replace(&mut self, comes: u32, goes: Option<u32>) {
-        let serving = |node: &&mut SimNode| node.is_serving();
-        let leader = self.hosts.iter_mut().find_map(|host| host.node.as_mut().filter(serving));
-        let Some(node) = leader else { return };
-        let (leads, members) = (node.id().host, node.members().clone());
-        let votes = members.voters.iter().any(|voter| voter.host == comes);
-        match goes {
-            None if votes => {
-                let others = self.operator.voters.iter().copied();
-                let others: Vec<_> = others.filter(|host| ![comes, leads].contains(host)).collect();
-                let goes = self.rng.pick(&others);
-                self.operator.voters.retain(|host| *host != goes);
-                self.operator.replacing = Some((comes, Some(goes)));
-            }
-            None => {
-                let address = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 9_200);
-                // This fails if the host is already a member or the leader has changed.
-                drop(node.expect(comes, Place { address, votes: true }));
-                if !self.operator.voters.contains(&comes) {
-                    self.operator.voters.push(comes);
-                }
-                if self.host(comes).is_away {
-                    self.host_mut(comes).is_away = false;
-                    self.start(comes);
-                }
-            }
-            // The leader refuses its own removal, and tells the operator to do this.
-            Some(goes) if goes == leads => {
-                node.hand_over();
-            }
-            Some(goes) if members.all().any(|member| member.host == goes) => {
-                self.act(leads, |node, now, out| node.dismiss(now, goes, out).map(drop));
-            }
-            Some(goes) => {
-                self.stop(goes);
-                self.host_mut(goes).is_away = true;
-                self.operator.replacing = None;
-                self.operator.replaced += 1;
-            }
-        }
     }
 }

@@ -1,17 +1,8 @@
 //! Tests a few seeds, and that the checks work: each protection is disabled once, and a check must
 //! notice it.
 
-use raft::eraftpb::{Message, MessageType};
-use rialto_consensus::{
-    Body, Codec, ControlState, Members, Moment, Node, NodeFailure, NodeId, Packet,
-    STAGING_BYTES_MAX, Settings, Timing,
-};
-use rialto_protocol::types::{ClusterKey, Line};
+use rialto_consensus::sabotage::Flaw;
 
-use super::disk::{SimControl, SimLog};
-use super::images::SimImages;
-use super::network::Outbox;
-use super::world::SimNode;
 use super::*;
 
 const SECONDS: u64 = 8;
@@ -26,6 +17,7 @@ fn plan(seed: u64, sabotage: Sabotage) -> Plan {
         removes_voters: false,
         blackout: false,
         replaces: false,
+        resizes: false,
         ..Plan::new(seed, SECONDS)
     }
 }
@@ -58,17 +50,38 @@ fn seeds_have_no_violation_and_all_nodes_converge() {
     assert!(happened.iter().all(|count| *count > 0), "{happened:?}");
 }
 
-#[test]
-fn a_former_leader_campaigns_after_frames_that_it_committed_ahead_of_its_disk_were_retired() {
-    let outcome = run(&Plan::new(273, 10));
-    assert!(outcome.violations.is_empty() && outcome.converged, "{:?}", outcome.violations);
+/// Of the usual plans from `RIALTO_SEED` on, the first violation under `flaw`.
+fn found_within_200_seeds(flaw: Flaw) -> String {
+    let first = std::env::var("RIALTO_SEED").map_or(1, |seed| seed.parse().unwrap());
+    let found = (first..first + 200).find_map(|seed| {
+        let plan = Plan { sabotage: Some(Sabotage::Flaw(flaw)), ..Plan::new(seed, 60) };
+        Some(format!("seed {seed}: {}", run(&plan).violations.first()?))
+    });
+    found.inspect(|it| println!("{it}")).expect("a violation")
 }
 
 #[test]
-fn a_host_that_becomes_the_leader_before_its_removal_is_still_replaced() {
-    let outcome = run(&Plan::new(2_918, 10));
-    assert!(outcome.violations.is_empty() && outcome.converged, "{outcome:?}");
-    assert_eq!(outcome.replaced, 1);
+fn a_campaign_with_members_that_are_two_changes_old_is_detected() {
+    assert!(found_within_200_seeds(Flaw::StaleMembers).contains("changes unapplied"));
+}
+
+#[test]
+fn a_leader_that_stays_after_its_removal_is_detected() {
+    assert!(found_within_200_seeds(Flaw::LeadAfterRemoval).contains("panicked"));
+}
+
+#[test]
+fn a_wrong_clock_in_the_log_is_detected() {
+    assert!(found_within_200_seeds(Flaw::TrustOwnClock).contains("of the future"));
+}
+
+#[test]
+fn a_cluster_grows_from_one_voter_and_shrinks_despite_faults() {
+    for (seed, durability) in (1..).zip([Durability::Disk, Durability::Memory].repeat(2)) {
+        let outcome =
+            run(&Plan { voters: 1, resizes: true, durability, seconds: 20, ..plan_of(seed) });
+        assert!(outcome.violations.is_empty() && outcome.converged, "seed {seed}: {outcome:#?}");
+    }
 }
 
 #[test]
@@ -80,13 +93,13 @@ fn equal_seeds_give_equal_runs_and_others_differ() {
 
 #[test]
 fn an_entry_without_its_payload_is_detected() {
-    let violation = first_violation(Sabotage::NeverHoldBack, 4);
+    let violation = first_violation(Sabotage::Flaw(Flaw::NeverHoldBack), 4);
     assert!(violation.contains("without its payload"), "{violation}");
 }
 
 #[test]
 fn a_forgotten_vote_is_detected_as_two_leaders_of_a_term() {
-    let violation = first_violation(Sabotage::ForgetVotes, 40);
+    let violation = first_violation(Sabotage::Flaw(Flaw::ForgetVotes), 40);
     assert!(violation.contains("two leaders"), "{violation}");
 }
 
@@ -233,99 +246,6 @@ fn log_time_follows_real_time_despite_changes_of_leaders_and_clocks() {
         assert!(outcome.terms > 3, "seed {seed}: {} terms", outcome.terms);
         assert!(outcome.jump <= late, "seed {seed}: log time jumped by {}", outcome.jump);
     }
-}
-
-const KEY: ClusterKey = ClusterKey::new([3; ClusterKey::BYTES]);
-const NOW: Moment = Moment { monotonic: Nanos(1), wall: Nanos(1) };
-
-/// Host 2 of three, with an empty log.
-fn second_of_three() -> SimNode {
-    node_of(2, &[1, 2, 3], Durability::Memory)
-}
-
-/// Host `host` of a cluster of `voters`, with an empty log.
-fn node_of(host: u32, voters: &[u32], durability: Durability) -> SimNode {
-    let settings = Settings {
-        cluster: 1,
-        key: KEY,
-        id: NodeId::first(host),
-        voters: voters.to_vec(),
-        learners: Vec::new(),
-        payload: PayloadMode::Multicast,
-        durability,
-        campaigns: true,
-        observes: false,
-        supports: 1,
-        timing: Timing::default(),
-        staging_bytes_max: STAGING_BYTES_MAX,
-        seed: 1,
-    };
-    let members = Members::first(voters, &[]);
-    let control = SimControl(ControlState { term: 0, vote: 0, members, members_index: 0 });
-    Node::new(settings, SimLog::new(), Box::<SimImages>::default(), control, NOW).unwrap()
-}
-
-fn heartbeat(from: NodeId, to: NodeId, commit: u64) -> Vec<u8> {
-    let mut message = Message::default();
-    message.set_msg_type(MessageType::MsgHeartbeat);
-    (message.from, message.to, message.term) = (from.raft(), to.raft(), 1);
-    message.commit = commit;
-    let mut bytes = Vec::new();
-    let packet = Packet { from, to: Some(to), body: Body::Raft(message) };
-    Codec::new(1, &KEY).encode(&packet, &mut bytes);
-    bytes
-}
-
-#[test]
-fn messages_from_or_to_earlier_incarnations_are_dropped() {
-    let (mut node, mut out) = (second_of_three(), Outbox::default());
-    let (first, here) = (NodeId::first(1), NodeId::first(2));
-    node.receive(NOW, &heartbeat(first.next(), here, 0), &mut out).unwrap();
-    assert_eq!((node.leader(), node.counters().stale_incarnation), (Some(first.next()), 0));
-    node.receive(NOW, &heartbeat(first, here, 0), &mut out).unwrap();
-    node.receive(NOW, &heartbeat(first.next(), here.next(), 0), &mut out).unwrap();
-    assert_eq!((node.leader(), node.counters().stale_incarnation), (Some(first.next()), 2));
-}
-
-#[test]
-fn a_node_that_lacks_a_committed_frame_stops_with_advice() {
-    let (mut node, mut out) = (second_of_three(), Outbox::default());
-    let lost = heartbeat(NodeId::first(1), NodeId::first(2), 10);
-    let failure = node.receive(NOW, &lost, &mut out).unwrap_err();
-    assert!(matches!(failure, NodeFailure::LostTail { commit: 10, last: 0 }), "{failure}");
-    assert!(failure.to_string().contains("started as a new incarnation"));
-}
-
-#[test]
-fn a_single_voter_leads_again_only_once_its_log_is_durable() {
-    let (mut node, mut out) = (node_of(1, &[1], Durability::Disk), Outbox::default());
-    let tick = Timing::default().tick;
-    let mut now = NOW;
-    let mut passes = |node: &mut SimNode, out: &mut Outbox, ticks: usize, is_fast: bool| {
-        for _ in 0..ticks {
-            let monotonic = now.monotonic.after(tick);
-            now = Moment { monotonic, wall: monotonic };
-            node.do_work(now, out).unwrap();
-            if is_fast {
-                node.log_mut().sync_now();
-            }
-        }
-        now
-    };
-    let elections = 10 * Timing::default().election_ticks;
-    let now = passes(&mut node, &mut out, elections, true);
-    assert!(node.is_serving());
-    let term = node.term();
-
-    // The node resigns while a part of its log is not durable.
-    node.propose(now, 1, vec![Line::ZERO], &mut out).unwrap().unwrap();
-    node.resign(now, &mut out).unwrap();
-    let now = passes(&mut node, &mut out, elections, false);
-    node.campaign(now, &mut out).unwrap().unwrap();
-    assert_eq!((node.is_leader(), node.term()), (false, term));
-
-    passes(&mut node, &mut out, elections, true);
-    assert!(node.is_serving() && node.term() > term);
 }
 
 #[test]

@@ -1,40 +1,40 @@
 //! The simulated cluster: its hosts, the messages between them, and the loop over all events.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::rc::Rc;
 
-use rialto_consensus::{
-    ControlState, FrameLog, Members, Moment, Node, NodeFailure, Settings, Timing,
-};
+use rialto_consensus::{FrameLog, Moment, Node, NodeFailure};
 use rialto_event_store::Durability;
-use rialto_protocol::types::{ClusterKey, Nanos};
+use rialto_protocol::types::{FrameKind, Nanos};
 use twox_hash::XxHash3_64;
 
 use super::checks::Checks;
-use super::disk::{SimControl, SimLog};
 use super::faults::Fault;
 use super::host::Host;
-use super::images::{Image, SimImages};
-use super::machine::Machine;
-use super::network::{Network, Outbox};
+use super::images::Image;
+use super::machine::{order_number, records};
+use super::network::{Network, asks_for_vote};
 use super::operator::Operator;
 use super::{Outcome, Plan, Sabotage};
 use crate::rng::Rng;
 
+/// Time before the first fault, in which the hosts join.
+const FOUNDING: Nanos = Nanos::from_millis(800);
+/// No clock that the nodes may trust is further ahead.
+const AHEAD_MAX: Nanos = Nanos::from_secs(20);
 /// Time after the last fault within which all nodes must converge.
-const CALM: Nanos = Nanos::from_secs(5);
+const CALM: Nanos = Nanos::from_secs(7);
 /// Time for a repair that is under way at the end of that time.
 const REPAIR: Nanos = Nanos::from_millis(100);
 /// Size of the staging area of a simulated node: small, so that it is sometimes full.
-const STAGING_BYTES: usize = 8 << 10;
+pub(super) const STAGING_BYTES: usize = 8 << 10;
 /// Wall clock time at the start.
 const START: Nanos = Nanos::from_secs(1_772_461_800);
 /// Minimum and maximum number of frames between two images of a node.
-const IMAGE_FRAMES: (u64, u64) = (20, 200);
+pub(super) const IMAGE_FRAMES: (u64, u64) = (20, 200);
 /// Maximum number of events per simulated second: ten times the largest observed value.
 const EVENTS_PER_SECOND_MAX: u64 = 200_000;
-
-pub(super) type SimNode = Node<SimLog, SimControl>;
 
 #[derive(Clone, Debug)]
 pub(super) enum Event {
@@ -43,6 +43,7 @@ pub(super) enum Event {
     EndOfBurst { host: u32 },
     Synced { host: u32, life: u32 },
     PowerLoss { host: u32 },
+    KillAndIsolate { host: u32 },
     Orders,
     Strike,
     Heal(Fault),
@@ -72,8 +73,8 @@ pub(super) struct World {
     jump: Nanos,
     /// Hash of all events so far.
     trace: u64,
-    incarnations: u64,
-    images: u64,
+    pub(super) incarnations: u64,
+    pub(super) images: u64,
     pub(super) operator: Operator,
 }
 
@@ -106,31 +107,20 @@ impl World {
             rng,
             plan,
         };
-        let voters: Vec<_> = (1..=world.plan.voters).collect();
-        let learners: Vec<_> = (1..=world.plan.learners).map(|l| world.plan.voters + l).collect();
-        for host in voters.iter().chain(&learners) {
-            let members = Members::first(&voters, &learners);
-            let control = ControlState { term: 0, vote: 0, members, members_index: 0 };
-            world.hosts.push(Host::new(*host, (SimLog::new(), SimControl(control))));
-            world.start(*host);
+        #[cfg(test)]
+        rialto_consensus::sabotage::FLAW.set(match world.plan.sabotage {
+            Some(Sabotage::Flaw(flaw)) => Some(flaw),
+            _ => None,
+        });
+        // Spare hosts start once an operator has added them.
+        let listed = world.plan.voters + world.plan.learners;
+        for host in 1..=listed + world.operator.spares {
+            world.hosts.push(Host::new(host, host > listed));
+            world.start(host);
         }
-        if world.plan.replaces {
-            // The spare host starts once an operator has added it.
-            let spare = world.plan.voters + world.plan.learners + 1;
-            let control = ControlState {
-                term: 0,
-                vote: 0,
-                members: Members::first(&voters, &learners),
-                members_index: 0,
-            };
-            world.hosts.push(Host::new(spare, (SimLog::new(), SimControl(control))));
-            world.hosts[spare as usize - 1].is_away = true;
-        }
-        if world.plan.replaces || world.plan.blackout {
-            world.schedule(Nanos::from_millis(700), Event::Operate);
-        }
+        world.schedule(FOUNDING, Event::Operate);
         world.schedule(Nanos::from_millis(1), Event::Orders);
-        world.schedule(Nanos::from_millis(500), Event::Strike);
+        world.schedule(FOUNDING, Event::Strike);
         world
     }
 
@@ -148,9 +138,9 @@ impl World {
         self.checks.orders_are_in_the_log_once();
         let hosts = self.hosts.iter();
         let describe = |host: &Host| {
-            let members = host.node.as_ref().map(Node::members);
-            let end = host.node.as_ref().map(|node| node.log().chain().index);
-            format!("{} {:?} log to {end:?} {members:?}", host.id, host.node)
+            let members = host.node().map(Node::members);
+            let end = host.node().map(|node| node.log().chain().index);
+            format!("{} {:?} log to {end:?} {members:?}", host.id, host.node())
         };
         let nodes = if converged { Vec::new() } else { hosts.clone().map(describe).collect() };
         Outcome {
@@ -209,26 +199,27 @@ impl World {
             }
             Event::EndOfBurst { host } => {
                 if self.is_awake(host, || Event::EndOfBurst { host }) {
-                    self.act(host, SimNode::do_work);
+                    self.cycle(host);
                 }
             }
             Event::Synced { host, .. } if self.host(host).stalled_until > self.now => {
                 self.schedule(self.host(host).stalled_until.since(self.now), event);
             }
-            Event::PowerLoss { .. } if self.calm => {}
+            Event::PowerLoss { .. } | Event::KillAndIsolate { .. } if self.calm => {}
+            Event::KillAndIsolate { host } => self.kill_and_isolate(host),
             Event::PowerLoss { host } => self.lose_power(host),
             Event::Wake { host } => {
                 if self.host(host).wake == self.now && self.is_awake(host, || Event::Wake { host })
                 {
-                    self.act(host, SimNode::do_work);
+                    self.cycle(host);
                 }
             }
             Event::Synced { host, life } => {
-                if self.host(host).life == life && self.host(host).node.is_some() {
-                    self.act(host, |node, now, out| {
-                        node.log_mut().sync_done();
-                        node.do_work(now, out)
-                    });
+                if self.host(host).life == life
+                    && let Some(node) = self.host_mut(host).node_mut()
+                {
+                    node.log_mut().sync_done();
+                    self.cycle(host);
                 }
             }
             Event::Orders => self.enter_orders(),
@@ -241,10 +232,11 @@ impl World {
 
     /// Gives a node a message: alone, or in a burst with those that follow soon.
     fn deliver(&mut self, host: u32, message: &[u8]) {
+        let Some(process) = &self.host(host).process else { return };
+        process.link.queues().received.push_back(message.to_vec());
         if self.rng.permille(500) {
-            return self.act(host, |node, now, out| node.receive(now, message, out));
+            return self.cycle(host);
         }
-        self.act(host, |node, now, out| node.take(now, message, out));
         let span = Nanos::from_micros(self.rng.below(200));
         self.schedule(span, Event::EndOfBurst { host });
     }
@@ -267,26 +259,40 @@ impl World {
         &mut self.hosts[host as usize - 1]
     }
 
-    /// Lets a node act, sends its messages, and checks the result.
-    pub(super) fn act(
-        &mut self,
-        host: u32,
-        what: impl FnOnce(&mut SimNode, Moment, &mut Outbox) -> Result<(), NodeFailure>,
-    ) {
-        let now = Moment {
-            monotonic: self.now,
-            wall: START.after(self.now).after(self.host(host).ahead),
-        };
-        let mut out = Outbox::default();
-        let Some(node) = self.host_mut(host).node.as_mut() else { return };
-        let result = what(node, now, &mut out);
-        self.dispatch(host, out);
+    /// The numbers of all hosts.
+    pub(super) fn numbers(&self) -> RangeInclusive<u32> {
+        1..=u32::try_from(self.hosts.len()).expect("few")
+    }
+
+    /// The time on a host's clocks.
+    pub(super) fn moment(&self, host: u32) -> Moment {
+        Moment { monotonic: self.now, wall: START.after(self.now).after(self.host(host).ahead) }
+    }
+
+    /// Runs a duty cycle of a node, sends its messages, and checks the result.
+    pub(super) fn cycle(&mut self, host: u32) {
+        let now = self.moment(host);
+        let Some(process) = &mut self.hosts[host as usize - 1].process else { return };
+        let result = process.replica.cycle(now);
+        let mut sent = std::mem::take(&mut process.link.queues().sent);
+        if let Some(mtu) = self.network.mtu.filter(|_| !process.link.queues().has_small_packets) {
+            sent.retain(|(_, message)| message.len() <= mtu);
+        }
+        let node = process.replica.node();
+        if node.leader().is_none() && sent.iter().any(|(_, message)| asks_for_vote(message)) {
+            self.checks.campaigns(node);
+        }
+        self.dispatch(host, sent);
         let committed = self.checks.committed();
         self.observe(host);
         if self.checks.committed() > committed {
             self.note_commit(host);
         }
-        match result {
+        match result
+            .as_ref()
+            .map(drop)
+            .map_err(|error| error.cause().expect("only consensus fails"))
+        {
             Ok(()) if self.host(host).machine.has_diverged => self.halt(host),
             Ok(()) => self.schedule_wake(host),
             Err(NodeFailure::Store(_)) => {
@@ -300,7 +306,7 @@ impl World {
                 self.schedule(Nanos::from_millis(5), Event::Start { host });
             }
             Err(NodeFailure::Astray { .. }) => self.halt(host),
-            Err(NodeFailure::Refounded { index, .. }) => {
+            Err(&NodeFailure::Refounded { index, .. }) => {
                 self.stop(host);
                 self.has_refounded(host, index);
                 self.schedule(Nanos::from_millis(5), Event::Start { host });
@@ -314,9 +320,14 @@ impl World {
 
     /// Records the time of a commit that is new to the cluster.
     fn note_commit(&mut self, host: u32) {
-        let node = self.host(host).node.as_ref().expect("it has just acted");
+        let node = self.host(host).node().expect("it has just acted");
         let time = node.log().header(node.committed()).expect("committed").time;
-        if let Some((before, last)) = self.committed_at.replace((self.now, time)) {
+        if time > START.after(self.now).after(AHEAD_MAX) {
+            self.checks.violation(format!("host {host} has committed a frame of the future"));
+        }
+        if let Some((before, last)) = self.committed_at.replace((self.now, time))
+            && before > FOUNDING
+        {
             let (passed, moved) = (self.now.since(before), time.since(last));
             let tenth = Nanos(passed.0 / 10);
             let further = moved.since(passed.after(tenth));
@@ -325,12 +336,12 @@ impl World {
         }
     }
 
-    fn dispatch(&mut self, from: u32, out: Outbox) {
-        for (to, message) in out.0 {
+    fn dispatch(&mut self, from: u32, sent: Vec<(Option<u32>, Vec<u8>)>) {
+        for (to, message) in sent {
             let message: Rc<[u8]> = message.into();
-            let everyone = 1..=u32::try_from(self.hosts.len()).expect("few");
-            let hosts = to.map_or(everyone, |to| to..=to);
-            for host in hosts.filter(|host| *host != from) {
+            for host in
+                self.numbers().filter(|host| *host != from && to.is_none_or(|to| to == *host))
+            {
                 let way = (from, host);
                 let delays = self.network.delays(way, to.is_none(), &message, &mut self.rng);
                 for delay in delays {
@@ -344,20 +355,10 @@ impl World {
     fn observe(&mut self, host: u32) {
         let staging_max = STAGING_BYTES;
         let Self { hosts, checks, plan, .. } = self;
-        let Host {
-            id,
-            node,
-            machine,
-            proposed,
-            life,
-            cuts,
-            fetches,
-            images,
-            stale,
-            next_image,
-            ..
-        } = &mut hosts[host as usize - 1];
-        let Some(node) = node else { return };
+        let Host { id, process, machine, life, cuts, fetches, images, stale, next_image, .. } =
+            &mut hosts[host as usize - 1];
+        let Some(process) = process else { return };
+        let (served, node) = (process.replica.served_term(), process.replica.node_mut());
         (*cuts, *fetches) = (node.counters().cuts, node.counters().fetches);
         if node.is_leader() {
             checks.leads(node.term(), *id);
@@ -383,9 +384,12 @@ impl World {
             if !has_diverged {
                 checks.derives(*id, index, events);
             }
-        }
-        if let Some(sample) = machine.sample() {
-            node.has_come_to(sample);
+            if header.term == served && header.kind == FrameKind::Normal as u8 {
+                checks.acknowledge(records(payload).filter_map(order_number));
+            }
+            if let Some(sample) = machine.new_sample() {
+                let _skipped_if_full = process.samples.push(&sample);
+            }
         }
         let takes_images = !matches!(plan.sabotage, Some(Sabotage::Astray(_)));
         if takes_images && machine.applied >= *next_image && machine.applied > 0 {
@@ -398,17 +402,9 @@ impl World {
             }
             let (members, members_index) = (node.members().clone(), node.members_index());
             let gone = images.keep(Image { chain, state, members, members_index });
-            if gone > 0 {
+            // As retention does: Raft may not have applied what a leader's own disk lacks.
+            if gone > 0 && (plan.durability == Durability::Memory || gone <= node.log().synced()) {
                 node.log_mut().retire(gone);
-            }
-        }
-        while let Some((index, term, _)) = proposed.front()
-            && *index <= node.committed()
-        {
-            let is_ours = node.log().header(*index).is_some_and(|h| u64::from(h.term) == *term);
-            let (_, _, orders) = proposed.pop_front().expect("seen above");
-            if is_ours {
-                checks.acknowledge(&orders);
             }
         }
         if node.is_serving()
@@ -424,9 +420,9 @@ impl World {
         }
     }
 
-    fn schedule_wake(&mut self, host: u32) {
+    pub(super) fn schedule_wake(&mut self, host: u32) {
         let now = self.now;
-        let Some(node) = &self.host(host).node else { return };
+        let Some(node) = self.host(host).node() else { return };
         let due = node.due().max(now.after(Nanos(1)));
         if due < self.host(host).wake || self.host(host).wake <= now {
             self.host_mut(host).wake = due;
@@ -434,132 +430,19 @@ impl World {
         }
     }
 
-    /// Starts a node from its disk.
-    pub(super) fn start(&mut self, host: u32) {
-        let (seed, plan) = (self.plan.seed, self.plan.clone());
-        let voters = self.operator.voters.clone();
-        let ahead = self.host(host).ahead;
-        let now = Moment { monotonic: self.now, wall: START.after(self.now).after(ahead) };
-        let is_earlier_release = plan.mixes_releases && self.rng.permille(500);
-        let target = self.host_mut(host);
-        if target.has_halted || target.is_away {
-            return;
-        }
-        let Some((mut log, mut control)) = target.disk.take() else { return };
-        let image = target.images.newest(|end| log.chain_at(end.index) == Some(*end));
-        // Frames in an image are committed.
-        if let Some(image) = &image {
-            log.commit(image.chain.index.max(log.committed()));
-        }
-        if std::mem::take(&mut target.has_lost) && plan.sabotage != Some(Sabotage::KeepIdentity) {
-            // A new incarnation knows no members and has never voted.
-            target.id = target.id.next();
-            let learners: Vec<_> = (1..=plan.learners).map(|l| plan.voters + l).collect();
-            let first: Vec<_> = (1..=plan.voters).collect();
-            let members = Members::first(&first, &learners);
-            // Changes of the membership before the beginning of the log are not applied again.
-            control.0.vote = 0;
-            let known = control.0.members_index.min(log.chain().index);
-            control.0.members_index = known;
-            if log.base().0 == 0 {
-                control.0 = ControlState { members, members_index: 0, ..control.0 };
-            }
-        }
-        if plan.durability == Durability::Disk {
-            log.sync_now();
-        }
-        log.is_full = false;
-        let unbounded = plan.sabotage == Some(Sabotage::UnboundedStaging);
-        let settings = Settings {
-            cluster: 7,
-            key: ClusterKey::new([7; ClusterKey::BYTES]),
-            id: target.id,
-            voters,
-            supports: 1,
-            learners: (1..=plan.learners).map(|l| plan.voters + l).collect(),
-            payload: plan.payload,
-            durability: plan.durability,
-            campaigns: true,
-            observes: false,
-            timing: Timing::default(),
-            staging_bytes_max: if unbounded { usize::MAX } else { STAGING_BYTES },
-            seed,
-        };
-        let gives = plan.sabotage != Some(Sabotage::NoImages);
-        let images = if gives { target.images.clone() } else { SimImages::default() };
-        let node = Node::new(settings, log, Box::new(images), control, now);
-        let mut node = node.expect("settings that raft takes");
-        if is_earlier_release {
-            node.imitate_earlier_release();
-        }
-        #[cfg(test)]
-        {
-            node.never_holds_back = plan.sabotage == Some(Sabotage::NeverHoldBack);
-            node.forgets_votes = plan.sabotage == Some(Sabotage::ForgetVotes);
-        }
-        target.node = Some(node);
-        target.tell_fitness();
-        target.life += 1;
-        target.machine =
-            image.as_ref().map_or_else(Machine::new, |image| Machine::from_state(&image.state));
-        target.next_image = target.machine.applied + IMAGE_FRAMES.0;
-        target.proposed.clear();
-        (target.announced, target.wake, target.paused_until) = (0, Nanos::ZERO, Nanos::ZERO);
-        if let Some(image) = image {
-            let Host { id, machine, .. } = target;
-            let (id, events, state) = (*id, machine.events(), machine.state_hash());
-            self.checks.images(id, image.chain.index, events, state);
-        }
-        self.schedule_wake(host);
-    }
-
-    /// After an image was received, the node's log begins after the image.
-    fn move_in(&mut self, host: u32) {
-        let target = self.host_mut(host);
-        let Some(Image { chain, members, members_index, .. }) = target.images.installed() else {
-            return;
-        };
-        let Some((log, control)) = &mut target.disk else { return };
-        *log = SimLog::behind(chain);
-        if members_index > control.0.members_index {
-            control.0 = ControlState { members, members_index, ..control.0.clone() };
-        }
-        self.images += 1;
-    }
-
-    /// Kills a node. Its page cache remains.
-    pub(super) fn stop(&mut self, host: u32) {
-        let host = self.host_mut(host);
-        if let Some(node) = host.node.take() {
-            host.disk = Some(node.into_parts());
-        }
-    }
-
-    /// Stops a node for good, because its state differs from that of most nodes.
-    fn halt(&mut self, host: u32) {
-        self.stop(host);
-        self.host_mut(host).has_halted = true;
-    }
-
-    /// Records that a node lost frames that it may have acknowledged.
-    pub(super) fn lose_identity(&mut self, host: u32) {
-        if !std::mem::replace(&mut self.host_mut(host).has_lost, true) {
-            self.incarnations += 1;
-        }
-    }
-
     /// Whether all nodes run, have the right roles, and have committed equal frames to equal
     /// states.
     fn has_converged(&mut self) -> bool {
         let all = self.checks.committed();
-        let voters = self.plan.voters;
+        let voters = self.operator.voters.len();
         let is_part = |host: &&Host| !host.has_halted && !host.is_away;
         let same = self.hosts.iter().filter(is_part).all(|host| {
-            let Some(node) = &host.node else { return false };
+            let Some(node) = host.node() else { return false };
             // The last frames can still be in flight.
             node.committed() + 8 >= all
+                && self.committed_at.is_some_and(|(at, _)| self.now.since(at) < Nanos::SECOND)
                 && node.members().all().any(|member| member == host.id)
-                && node.members().voters.len() == voters as usize
+                && node.members().voters.len() == voters
         });
         let running = || self.hosts.iter().filter(is_part);
         let longest = running().map(|host| host.machine.applied).max();

@@ -2,7 +2,7 @@
 //! and restores the engine up to the last command known to be committed.
 
 use rialto_config as config;
-use rialto_config::{Config, Failover, secrets};
+use rialto_config::{ClusterTransport, Config, Failover, secrets};
 use rialto_consensus as consensus;
 use rialto_consensus::{
     CommandLog, FrameLog as _, Members, Moment, NodeId, STAGING_BYTES_MAX, Settings, Timing,
@@ -10,8 +10,8 @@ use rialto_consensus::{
 use rialto_control_plane::requests::Queue;
 use rialto_engine::{EngineAgent, EngineCounters, EngineGauges, FastPathCounters, VERSION_MAX};
 use rialto_event_store::{
-    Control, Durability, Landmark, LogKind, MEMBERS_MAX, MemberRecord, Options, SnapshotMark,
-    Snapshots, StoreError, Writer, is_blank_log,
+    Control, Durability, Landmark, LogKind, Options, SnapshotMark, Snapshots, StoreError, Writer,
+    is_blank_log,
 };
 use rialto_protocol::types::command::VenueLimits;
 use rialto_protocol::types::{ClusterKey, Line, Nanos, Position, Standing};
@@ -22,11 +22,11 @@ use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::file::boot_id;
 
 use super::heap::HeapReserve;
-use super::identity::{Evidence, Life, life};
+use super::identity::{Evidence, Life, life, members_of};
 use super::images::NodeImages;
 use super::installing::{install, remove_taken};
-use super::peers::Peers;
-use super::{ConsensusNode, KeptControl, ReplicaParts, Role, link};
+use super::peers::{PeerCounters, Peers};
+use super::{ConsensusNode, KeptControl, ReplicaParts, Role, SharedSettings, link};
 use crate::boot::{
     Booted, Order, TERM_GRACE_MS, books_to, check_place, first_commands, is_near, landmarks,
     open_events, open_kept_events, open_log, say_opened, set_aside,
@@ -38,7 +38,7 @@ use crate::progress::Progress;
 use crate::rehearsal::rehearse;
 use crate::retention::Held;
 use crate::unsynced::{is_cache_lost, open_written_again, remove_positions};
-use crate::{NodeError, Start, exchange, known_limits};
+use crate::{NodeError, Start, exchange, known_limits, time_jump};
 
 /// Recovers everything. Nothing is sent to other nodes yet.
 #[allow(clippy::too_many_lines, reason = "a start is one sequence of steps")]
@@ -158,7 +158,16 @@ pub(crate) fn boot(
     let readers = (commands_reader.clone(), reader.clone());
     let images = NodeImages::new(config, snapshots, readers, control.clone());
     let kept = KeptControl::new(control.clone());
-    let node = ConsensusNode::new(settings, commands, Box::new(images), kept, moment)?;
+    let mut node = ConsensusNode::new(settings, commands, Box::new(images), kept, moment)?;
+    // Aeron repeats a lost packet for ever, so a probe would block all messages after it.
+    if matches!(cluster.transport, ClusterTransport::Udp) {
+        node.probe_paths(cluster.mtu);
+    }
+    let published = counters.block("replica", PeerCounters::NAMES);
+    let mut peers = Peers::new(SharedSettings::new(config), published);
+    peers.is_manual = cluster.failover == Failover::Manual;
+    peers.jump_limit = time_jump::limit(config, engine.engine(), node.log().chain().time, now);
+    peers.tell(&mut node);
     let booted = Booted {
         order: Order::Replicated(Box::new(ReplicaParts {
             node,
@@ -166,10 +175,9 @@ pub(crate) fn boot(
             heap: HeapReserve::new(config.prefaults()),
             role: Role::default(),
             requests: Queue::default(),
-            peers: Peers::new(config, cluster, &mut counters),
+            peers,
             market,
             again,
-            quorum: cluster.quorum(),
             stall_max: stall_max(cluster),
             grace_ms: TERM_GRACE_MS,
         })),
@@ -197,31 +205,6 @@ fn check_past(config: &Config, known: Option<&Control>, start: &Start) -> Result
         return Err(NodeError::MarketNotWanted { directory: directory() });
     }
     Ok(())
-}
-
-/// The node's vote and the members of the cluster, as far as this node knows.
-fn members_of(
-    life: Life,
-    founds: bool,
-    id: NodeId,
-    (was, commands): (&mut Control, &CommandLog),
-) -> (u64, [MemberRecord; MEMBERS_MAX]) {
-    match life {
-        Life::Goes(_) => (was.vote, was.members),
-        // Only the founder starts as a member; other nodes learn the members from the log.
-        Life::Begins(_) if founds => {
-            (0, Members { voters: vec![id], ..Members::default() }.to_records())
-        }
-        Life::Begins(_) if commands.base().0 == 0 => {
-            // The node reads the members from the log.
-            was.members_index = 0;
-            (0, Members::default().to_records())
-        }
-        Life::Begins(_) => {
-            was.members_index = was.members_index.min(commands.chain().index);
-            (0, was.members)
-        }
-    }
 }
 
 /// Warns of members that are missing in the configuration, because this node's transport cannot

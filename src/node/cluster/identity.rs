@@ -2,29 +2,30 @@
 //! frames returns under a new incarnation, which has promised nothing yet; otherwise it could
 //! contradict its own votes. Pure; `boot` acts on the result.
 
-use rialto_event_store::{Control, Durability};
+use rialto_consensus::{FrameLog, Members, NodeId};
+use rialto_event_store::{Control, Durability, MEMBERS_MAX, MemberRecord};
 use rialto_protocol::types::{Nanos, Position};
 
 use crate::data_loss::Gone;
 
 /// What is known when a node of a cluster starts.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Evidence<'a> {
+pub struct Evidence<'a> {
     /// The contents of the control file, if there is one.
-    pub(super) control: Option<&'a Control>,
+    pub control: Option<&'a Control>,
     /// Whether the command log has no frame.
-    pub(super) log_is_empty: bool,
+    pub log_is_empty: bool,
     /// Whether data was lost that was only in memory when the control file was written.
-    pub(super) cache_lost: bool,
+    pub cache_lost: bool,
     /// Whether the operator passed `--new-incarnation`.
-    pub(super) new_incarnation: bool,
+    pub new_incarnation: bool,
     /// The current time.
-    pub(super) now: Nanos,
+    pub now: Nanos,
 }
 
 /// Whether the node continues its incarnation, with its number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Life {
+pub enum Life {
     /// The node continues: it has everything that it acknowledged.
     Goes(u32),
     /// The node returns as a new member: the promises of its earlier incarnation do not bind it.
@@ -33,7 +34,7 @@ pub(super) enum Life {
 
 impl Life {
     /// The number of the incarnation.
-    pub(super) const fn incarnation(self) -> u32 {
+    pub const fn incarnation(self) -> u32 {
         match self {
             Self::Goes(incarnation) | Self::Begins(incarnation) => incarnation,
         }
@@ -45,7 +46,7 @@ impl Life {
 ///
 /// # Errors
 /// The missing part, if the operator should look for it first.
-pub(super) fn life(evidence: Evidence<'_>) -> Result<Life, Gone> {
+pub fn life(evidence: Evidence<'_>) -> Result<Life, Gone> {
     let Evidence { control, log_is_empty, cache_lost, new_incarnation, now } = evidence;
     let Some(known) = control else {
         let first = u32::try_from(now.second()).unwrap_or(u32::MAX);
@@ -66,6 +67,31 @@ pub(super) fn life(evidence: Evidence<'_>) -> Result<Life, Gone> {
     }
     let lost = cache_lost && !known.clean && known.durability == Durability::Memory;
     Ok(if lost { Life::Begins(next) } else { Life::Goes(known.incarnation) })
+}
+
+/// The node's vote and the members of the cluster, as far as this node knows.
+pub fn members_of(
+    life: Life,
+    founds: bool,
+    id: NodeId,
+    (was, commands): (&mut Control, &impl FrameLog),
+) -> (u64, [MemberRecord; MEMBERS_MAX]) {
+    match life {
+        Life::Goes(_) => (was.vote, was.members),
+        // Only the founder starts as a member; other nodes learn the members from the log.
+        Life::Begins(_) if founds => {
+            (0, Members { voters: vec![id], ..Members::default() }.to_records())
+        }
+        Life::Begins(_) if commands.base().0 == 0 => {
+            // The node reads the members from the log.
+            was.members_index = 0;
+            (0, Members::default().to_records())
+        }
+        Life::Begins(_) => {
+            was.members_index = was.members_index.min(commands.chain().index);
+            (0, was.members)
+        }
+    }
 }
 
 #[cfg(test)]

@@ -64,6 +64,10 @@ pub trait Link: Transport + Send {
     /// The host cannot be reached at this address.
     fn reach(&mut self, host: u32, address: SocketAddrV4) -> Result<(), NodeError>;
 
+    /// Sends the smallest packets that the transport can from now on.
+    #[doc(hidden)]
+    fn use_small_packets(&mut self) {}
+
     /// What was moved and lost so far; zeroes for a transport that does not count.
     fn moved(&self) -> LinkCounters {
         LinkCounters::default()
@@ -71,6 +75,10 @@ pub trait Link: Transport + Send {
 }
 
 impl<W: Wire + Send> Link for UdpTransport<W> {
+    fn use_small_packets(&mut self) {
+        Self::use_small_packets(self);
+    }
+
     fn do_work(&mut self) -> WorkResult {
         Self::do_work(self, steady_time());
         Ok(0)
@@ -153,6 +161,10 @@ impl Transport for InNetwork {
 }
 
 impl Link for InNetwork {
+    fn use_small_packets(&mut self) {
+        self.link.use_small_packets();
+    }
+
     fn do_work(&mut self) -> WorkResult {
         self.link.do_work()
     }

@@ -21,13 +21,16 @@ mod settings;
 
 pub(super) use boot::boot;
 pub use founding::{answering_host, forget_lone_founding, founds};
+pub use identity::{Evidence, life, members_of};
 pub use link::{Link, LinkCounters};
 #[cfg(test)]
 pub(super) use peers::PeerCounters;
-pub(super) use replica::{Replica, ReplicaCounters, ReplicaParts};
+pub use replica::Replica;
+pub(super) use replica::{ReplicaCounters, ReplicaParts};
 use rialto_consensus as consensus;
-use rialto_consensus::{CommandLog, ControlState, Members, NodeId, StoreFailure};
+use rialto_consensus::{CommandLog, ControlState, FrameLog, Members, NodeId, StoreFailure};
 use rialto_event_store::Control;
+use rialto_protocol::types::Position;
 pub(super) use role::{Led, Role};
 pub(crate) use settings::SharedSettings;
 pub use settings::setting_names;
@@ -36,6 +39,29 @@ use super::durable::SharedControl;
 
 /// The consensus node over a real command log and control file.
 pub(super) type ConsensusNode = consensus::Node<CommandLog, KeptControl>;
+
+/// What the replica publishes of its log. A simulated log has neither segments nor other readers.
+pub trait ReplicaLog: FrameLog {
+    /// The end of the frames that are committed and, if commits need the disk, durable here.
+    fn durable_end(&self) -> Position {
+        Position::FIRST
+    }
+
+    /// Segments that were not prepared in time.
+    fn segments_late(&self) -> u64 {
+        0
+    }
+}
+
+impl ReplicaLog for CommandLog {
+    fn durable_end(&self) -> Position {
+        self.committed_and_durable()
+    }
+
+    fn segments_late(&self) -> u64 {
+        self.writer().segments_late()
+    }
+}
 
 /// The persistent state of consensus, in the node's control file.
 #[derive(Debug)]

@@ -1,16 +1,16 @@
 //! The replica's part in health: gives consensus this node's fitness, publishes what the other
 //! nodes report, and logs what changes.
 
-use rialto_config::{Cluster, Config, Failover};
-use rialto_consensus::{Overview, Stranger};
+use rialto_consensus::{Control, FrameLog, JumpLimit, Moment, Node, Stranger, Troubles};
 use rialto_protocol::types::Nanos;
-use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _, counter_set};
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
 use rialto_runtime::log::{error, info, warn};
 
-use super::ConsensusNode;
+use super::Link;
 use super::settings::{SharedSettings, setting_names};
 use crate::exchange::KnownIdentity;
 use crate::health::SharedFitness;
+use crate::time_jump::CONFIRM;
 
 counter_set! {
     /// The cluster as a node sees it.
@@ -35,6 +35,20 @@ counter_set! {
         differing_host,
         /// Times that the node began to hand over because it was unfit.
         hand_overs,
+        /// The greatest difference between this host's clock and another's.
+        clock_offset_ms,
+        /// The host with that clock; 0 = none reports its clock.
+        clock_host,
+        /// Whether this host's clock is far from those of the other voters.
+        wrong_clock,
+        /// Whether the node calls no election until an operator confirms the date.
+        refuses_jump,
+        /// Whether only `recover-quorum` gives the cluster a leader again.
+        quorum_lost,
+        /// A host that the node's largest packets do not reach now; 0 = none.
+        narrow_host,
+        /// The host for which the node has changed to smaller packets; 0 = none.
+        small_packets_for,
     }
 }
 
@@ -46,30 +60,43 @@ pub(crate) struct Peers {
     pub(crate) settings: SharedSettings,
     /// The identity of the exchange, which the main thread follows.
     pub(crate) identity: KnownIdentity,
-    quorum: u64,
-    is_manual: bool,
-    last: Overview,
+    pub(super) is_manual: bool,
+    pub(super) jump_limit: JumpLimit,
+    last: PeerCounters,
     published: CounterBlock,
 }
 
 impl Peers {
-    pub(super) fn new(config: &Config, cluster: &Cluster, counters: &mut CounterFile) -> Self {
+    pub(super) fn new(settings: SharedSettings, published: CounterBlock) -> Self {
         Self {
             fitness: SharedFitness::default(),
-            settings: SharedSettings::new(config),
+            settings,
             identity: KnownIdentity::default(),
-            quorum: cluster.quorum() as u64,
-            is_manual: cluster.failover == Failover::Manual,
-            last: Overview::default(),
-            published: counters.block("replica", PeerCounters::NAMES),
+            is_manual: false,
+            jump_limit: JumpLimit::default(),
+            last: PeerCounters::default(),
+            published,
         }
     }
 
-    /// Called whenever the replica publishes its counters.
-    pub(super) fn look(&mut self, node: &mut ConsensusNode, now: Nanos) {
-        let fitness = self.fitness.get();
-        node.set_health(fitness, self.settings.get());
+    /// Tells consensus what the main thread has found.
+    pub(super) fn tell(&mut self, node: &mut Node<impl FrameLog, impl Control>) {
+        node.set_health(self.fitness.get(), self.settings.get());
         node.set_identity(self.identity.get());
+        if self.fitness.confirmed() != Nanos::ZERO {
+            self.jump_limit.confirmed = self.fitness.confirmed();
+        }
+        node.set_jump_limit(self.jump_limit);
+    }
+
+    /// Called whenever the replica publishes its counters.
+    pub(super) fn look(
+        &mut self,
+        node: &mut Node<impl FrameLog, impl Control>,
+        link: &mut dyn Link,
+        now: Moment,
+    ) {
+        self.tell(node);
         for (host, why) in node.new_strangers() {
             let remedy = match why {
                 Stranger::EarlierRelease => "upgrade that host",
@@ -80,12 +107,36 @@ impl Peers {
             };
             error!(host, "host {host} {why}, so it shares no cluster with this one: {remedy}");
         }
-        let seen = node.overview(now);
-        let last = std::mem::replace(&mut self.last, seen);
-        if seen.hand_overs > last.hand_overs {
-            warn!(troubles = %fitness.troubles, "unfit to lead: handing over to a fitter voter");
+        let seen = node.overview(now.monotonic);
+        let mut last = self.last;
+        if seen.narrow_host != 0 && last.small_packets_for == 0 {
+            warn!(
+                host = seen.narrow_host,
+                "packets of full size do not reach this host, so smaller ones are sent from now \
+                 on: repair the MTU of that path, or lower cluster.mtu"
+            );
+            link.use_small_packets();
+            last.small_packets_for = seen.narrow_host.into();
         }
-        if seen.differing_settings & !last.differing_settings != 0 {
+        let refuses_jump = node.refuses_jump(now);
+        if refuses_jump && last.refuses_jump == 0 {
+            warn!(
+                "the clock is further after the end of the log than the calendar explains, so this \
+                 node calls no election. If no host leads, correct the clocks or, if they are \
+                 right, {CONFIRM}"
+            );
+        }
+        if seen.is_quorum_lost && last.quorum_lost == 0 {
+            warn!(
+                "too many voters have lost their memory: if no host leads, run `rialto cluster recover-quorum`"
+            );
+        }
+        if seen.hand_overs > last.hand_overs {
+            let troubles =
+                self.fitness.get().troubles.with(Troubles::CLOCK, node.has_wrong_clock());
+            warn!(%troubles, "unfit to lead: handing over to a fitter voter");
+        }
+        if u64::from(seen.differing_settings) & !last.differing_settings != 0 {
             warn!(
                 settings = setting_names(seen.differing_settings.into()),
                 host = seen.differing_host,
@@ -95,9 +146,11 @@ impl Peers {
         } else if seen.differing_settings == 0 && last.differing_settings != 0 {
             info!("the settings of all hosts that answer are equal again");
         }
-        let counters = PeerCounters {
+        let offsets = node.clock_offsets(now).map(|(host, ms)| (ms.unsigned_abs(), host.into()));
+        let (clock_offset_ms, clock_host) = offsets.max().unwrap_or_default();
+        self.last = PeerCounters {
             elected: node.is_leader().into(),
-            quorum: self.quorum,
+            quorum: node.voters_needed() as u64,
             manual_failover: self.is_manual.into(),
             reachable_voters: seen.reachable_voters,
             fit_voters: seen.fit_voters,
@@ -106,8 +159,15 @@ impl Peers {
             differing_settings: seen.differing_settings.into(),
             differing_host: seen.differing_host.into(),
             hand_overs: seen.hand_overs,
+            clock_offset_ms,
+            clock_host,
+            wrong_clock: node.has_wrong_clock().into(),
+            refuses_jump: refuses_jump.into(),
+            quorum_lost: seen.is_quorum_lost.into(),
+            narrow_host: seen.narrow_host.into(),
+            small_packets_for: last.small_packets_for,
         };
         self.published.is_due(Nanos::MAX);
-        counters.publish(&mut self.published);
+        self.last.publish(&mut self.published);
     }
 }

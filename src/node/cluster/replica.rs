@@ -2,18 +2,20 @@
 //! while the node leads, it has waiting commands ordered by consensus. Commands are applied only
 //! after they are committed.
 
+mod simulated;
+
 use std::collections::VecDeque;
 use std::fmt;
 
-use rialto_consensus::{FrameLog as _, Moment, Sample};
+use rialto_consensus::{CommandLog, Control, FrameLog, Moment, Node, Sample};
 use rialto_control_plane::requests::Queue;
 use rialto_engine::VERSION_MAX;
 use rialto_protocol::types::command::{CommandHeader, StateHash, TermStart};
 use rialto_protocol::types::{Line, Nanos, Record as _};
 use rialto_runtime::agent::{
-    Agent, AgentError, Alarm, SystemClock, Tracer, WorkResult, steady_time,
+    Agent, AgentError, Alarm, SystemClock, Tracer, WorkResult, real_time, steady_time,
 };
-use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
+use rialto_runtime::counters::{CounterBlock, CounterSet as _, PUBLISH_INTERVAL, counter_set};
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::ring::Consumer;
 use zerocopy::FromZeros as _;
@@ -21,7 +23,7 @@ use zerocopy::FromZeros as _;
 use super::heap::HeapReserve;
 use super::peers::Peers;
 use super::requests::{Context, Pending, SURVEY_INTERVAL};
-use super::{ConsensusNode, Link, Role};
+use super::{KeptControl, Link, ReplicaLog, Role};
 use crate::boot::lowered;
 use crate::sequencer::{FRAMES_PER_CYCLE_MAX, Intake, is_tick_due};
 
@@ -34,9 +36,9 @@ const SILENCE_MAX: Nanos = Nanos::from_millis(100);
 const MESSAGES_PER_CYCLE_MAX: usize = 64;
 
 /// The parts of a replica.
-pub(crate) struct ReplicaParts {
+pub(crate) struct ReplicaParts<L: FrameLog = CommandLog, C = KeptControl> {
     /// Consensus over the command log.
-    pub(crate) node: ConsensusNode,
+    pub(crate) node: Node<L, C>,
     /// The transport to the other nodes.
     pub(crate) link: Box<dyn Link>,
     /// Memory for the buffers of consensus.
@@ -52,9 +54,6 @@ pub(crate) struct ReplicaParts {
     /// Commands that restart the trading day after the start of the first term, if commits may have
     /// been lost.
     pub(crate) again: Vec<Line>,
-    /// Number of voters that the cluster needs before this node serves as its leader: the founder
-    /// is alone at first.
-    pub(crate) quorum: usize,
     /// A stage that stood still for this long no longer leads.
     pub(crate) stall_max: Nanos,
     /// Minimum time that every port has to reconnect after a change of the leader.
@@ -62,8 +61,8 @@ pub(crate) struct ReplicaParts {
 }
 
 /// The stage that replaces the sequencer in a cluster.
-pub(crate) struct Replica {
-    parts: ReplicaParts,
+pub struct Replica<L: FrameLog, C> {
+    parts: ReplicaParts<L, C>,
     intake: Intake,
     /// The clock that log time follows.
     system: SystemClock,
@@ -80,6 +79,7 @@ pub(crate) struct Replica {
     tracer: Tracer,
     counters: ReplicaCounters,
     published: CounterBlock,
+    publish_at: Nanos,
     /// For the counters of the link.
     moved: CounterBlock,
 }
@@ -145,17 +145,17 @@ counter_set! {
     }
 }
 
-impl Replica {
+impl<L: ReplicaLog, C: Control> Replica<L, C> {
     /// Orders the commands of `inputs` while the node leads. `samples` brings hashes of the
     /// engine's state, and `alarm` the time of its next timer. The counters of the link go to
     /// `moved`.
     pub(crate) fn new(
-        parts: ReplicaParts,
+        parts: ReplicaParts<L, C>,
         inputs: Vec<Consumer>,
         (samples, alarm): (Consumer, Alarm),
         (published, moved): (CounterBlock, CounterBlock),
     ) -> Self {
-        parts.role.set_durable(parts.node.log().committed_and_durable());
+        parts.role.set_durable(parts.node.log().durable_end());
         Self {
             parts,
             intake: Intake::new(inputs),
@@ -169,6 +169,7 @@ impl Replica {
             tracer: Tracer::default(),
             counters: ReplicaCounters::default(),
             published,
+            publish_at: Nanos::ZERO,
             moved,
         }
     }
@@ -176,6 +177,38 @@ impl Replica {
     /// Reports to `tracer` when the traced order is proposed.
     pub(crate) fn traced(self, tracer: Tracer) -> Self {
         Self { tracer, ..self }
+    }
+
+    /// One duty cycle.
+    ///
+    /// # Errors
+    /// The node must stop.
+    pub fn cycle(&mut self, moment: Moment) -> WorkResult {
+        let now = moment.monotonic;
+        self.parts.heap.make();
+        let mut work = self.parts.link.do_work()?;
+        work += self.listen(moment)?;
+        let ReplicaParts { node, link, .. } = &mut self.parts;
+        node.do_work(moment, link)?;
+        for (host, address) in node.newcomers() {
+            if let Err(error) = link.reach(host, address) {
+                warn!(%error, host, "cannot reach a new host");
+            }
+        }
+        self.obey(moment)?;
+        self.ask_for_versions(now);
+        self.resign(moment)?;
+        self.follow_or_lead(moment);
+        self.compare();
+        if self.term != 0 {
+            work += self.propose(moment)?;
+        }
+        // Sends the messages of this cycle before it ends.
+        work += self.parts.link.do_work()?;
+        if now >= self.publish_at {
+            self.publish(moment);
+        }
+        Ok(work)
     }
 
     /// Takes a burst of messages from other nodes. The node responds in its `do_work`.
@@ -258,26 +291,28 @@ impl Replica {
 
     /// Tells the stages when the leadership changes, and begins a new term when this node becomes
     /// the leader.
-    fn follow_or_lead(&mut self, now: Nanos) {
-        let ReplicaParts { node, role, quorum, .. } = &self.parts;
+    fn follow_or_lead(&mut self, now: Moment) {
+        let ReplicaParts { node, role, .. } = &self.parts;
         let term = u32::try_from(node.term()).expect("terms count elections");
         if self.term != 0 && (self.term != term || !node.is_leader()) {
             warn!(was = self.term, term, leader = ?node.leader(), "no longer leads");
             self.term = 0;
             role.set(0);
         }
-        let may_lead = node.is_serving() && node.members().voters.len() >= *quorum;
+        let may_lead = node.is_serving()
+            && node.members().voters.len() >= node.voters_needed()
+            && !node.has_wrong_clock();
         if self.term == 0 && may_lead {
             info!(term, id = %node.id(), "leads");
             self.term = term;
             // The stages must know before the log can have the start of the term.
             role.set(term);
             self.intake.discard();
-            let beginning = self.beginning(term, now);
+            let beginning = self.beginning(term, now.wall);
             self.intake.put_first(beginning);
         }
         let ReplicaParts { node, role, .. } = &self.parts;
-        let follows = || !node.is_leader() && node.stand(now).hears.is_some();
+        let follows = || !node.is_leader() && node.stand(now.monotonic).hears.is_some();
         if !role.has_joined() && (self.term != 0 || follows()) {
             role.join();
         }
@@ -352,10 +387,12 @@ impl Replica {
         Ok(())
     }
 
-    fn publish(&mut self, now: Nanos) {
-        self.parts.peers.look(&mut self.parts.node, now);
+    fn publish(&mut self, moment: Moment) {
+        let now = moment.monotonic;
+        self.publish_at = now.after(PUBLISH_INTERVAL);
+        self.parts.peers.look(&mut self.parts.node, &mut *self.parts.link, moment);
         let node = &self.parts.node;
-        self.parts.role.set_durable(node.log().committed_and_durable());
+        self.parts.role.set_durable(node.log().durable_end());
         let (members, counted) = (node.members(), node.counters());
         self.counters = ReplicaCounters {
             host: node.id().host.into(),
@@ -379,59 +416,36 @@ impl Replica {
             frames_served: counted.frames_served,
             cuts: counted.cuts,
             staged_bytes: node.staged_bytes() as u64,
-            segments_late: node.log().writer().segments_late(),
+            segments_late: node.log().segments_late(),
             behind_frames: node.told_committed().saturating_sub(node.committed()),
             slowest_behind_frames: node.slowest_behind(),
             ..self.counters
         };
+        self.published.is_due(Nanos::MAX);
         self.counters.publish(&mut self.published);
         self.moved.is_due(Nanos::MAX);
         self.parts.link.moved().publish(&mut self.moved);
     }
 }
 
-impl Agent for Replica {
+impl Agent for Replica<CommandLog, KeptControl> {
     fn name(&self) -> &'static str {
         "replica"
     }
 
     fn do_work(&mut self, now: Nanos) -> WorkResult {
-        let moment = Moment { monotonic: now, wall: self.system.at(now) };
-        self.parts.heap.make();
-        let mut work = self.parts.link.do_work()?;
-        work += self.listen(moment)?;
-        let ReplicaParts { node, link, .. } = &mut self.parts;
-        node.do_work(moment, link)?;
-        for (host, address) in node.newcomers() {
-            if let Err(error) = link.reach(host, address) {
-                warn!(%error, host, "cannot reach a new host");
-            }
-        }
-        self.obey(moment)?;
-        self.ask_for_versions(now);
-        self.resign(moment)?;
-        self.follow_or_lead(moment.wall);
-        self.compare();
-        if self.term != 0 {
-            work += self.propose(moment)?;
-        }
-        // Sends the messages of this cycle before it ends.
-        work += self.parts.link.do_work()?;
-        if self.published.is_due(now) {
-            self.publish(now);
-        }
-        Ok(work)
+        let wall = self.system.at(now);
+        self.cycle(Moment { monotonic: now, wall })
     }
 
     fn on_close(&mut self) -> Result<(), AgentError> {
-        self.published.is_due(Nanos::MAX);
-        self.publish(steady_time());
+        self.publish(Moment { monotonic: steady_time(), wall: real_time() });
         info!(counters = ?self.counters, "replica closed");
         Ok(self.parts.node.log_mut().sync_all()?)
     }
 }
 
-impl fmt::Debug for Replica {
+impl<L: FrameLog, C> fmt::Debug for Replica<L, C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Replica")
             .field("node", &self.parts.node)

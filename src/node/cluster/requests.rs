@@ -3,16 +3,18 @@
 
 use std::collections::BTreeSet;
 
-use rialto_consensus::{Moment, NodeFailure, NotHandedOver, Place, Refused};
+use rialto_consensus::{
+    Control, FrameLog, Moment, Node, NodeFailure, NotHandedOver, Place, Refused,
+};
 use rialto_control_plane::requests::{Reply, Request, Responder, Task};
 use rialto_control_plane::{Cause, Refusal};
-use rialto_protocol::types::command::{ActivateVersion, CommandHeader};
 use rialto_protocol::types::{Nanos, Record as _};
 use rialto_runtime::agent::AgentError;
-use zerocopy::FromZeros as _;
 
-use super::{ConsensusNode, Link};
+use super::Link;
+use crate::boot::activation;
 use crate::sequencer::Intake;
+use crate::time_jump::CONFIRM;
 
 /// Before a quorum is given up, the other hosts are asked for their state at this interval, and for
 /// this time: several election timeouts in ordinary configurations.
@@ -22,10 +24,12 @@ const SURVEY_TIME: Nanos = Nanos::from_secs(2);
 const PEERS_TIME: Nanos = Nanos::from_millis(250);
 /// How long an operator waits to hear that the host that it named leads.
 const TRANSFER_TIME: Nanos = Nanos::from_secs(20);
+/// How long an operator waits for the commit of a change.
+const COMMIT_TIME: Nanos = Nanos::from_secs(10);
 
 /// The parts of the replica that requests act on, in one duty cycle.
-pub(super) struct Context<'a> {
-    pub(super) node: &'a mut ConsensusNode,
+pub(super) struct Context<'a, L: FrameLog, C> {
+    pub(super) node: &'a mut Node<L, C>,
     pub(super) link: &'a mut Box<dyn Link>,
     pub(super) intake: &'a mut Intake,
     /// The host that leads: one that this node hears, or its own once it serves.
@@ -45,11 +49,15 @@ enum Awaited {
     Peers,
     /// That this host leads.
     Leader(u32),
+    /// The commit of this host's removal.
+    Removal(u32),
+    /// The commit of an activation. Once it is proposed, `index` is its frame or a later one.
+    Activation { version: u32, term: u64, index: Option<u64> },
     /// The end of the survey after which the quorum is given up.
     Survey { lost: BTreeSet<u32>, asked: Nanos },
 }
 
-impl Context<'_> {
+impl<L: FrameLog, C: Control> Context<'_, L, C> {
     /// Carries out a request and answers it, or begins it.
     pub(super) fn begin(
         &mut self,
@@ -75,14 +83,26 @@ impl Context<'_> {
                     Err(why) => Err(Refusal::other(why)),
                 },
             },
+            Task::Node(Request::Promote | Request::RecoverQuorum { .. })
+                if node.refuses_jump(now) =>
+            {
+                Err(Refusal::other(format!(
+                    "the clock is further after the end of the log than the calendar explains: \
+                     correct it or, if it is right, {CONFIRM}"
+                )))
+            }
             Task::Node(Request::Promote) => {
                 let called = node.campaign(now, link)?.map_err(refusal);
-                called.map(|()| "the node calls an election".to_owned())
+                let no_vote =
+                    Refusal::other("this node does not vote, so it cannot lead: ask a voter");
+                called.and(
+                    node.has_vote().then(|| "the node calls an election".to_owned()).ok_or(no_vote),
+                )
             }
             Task::Node(Request::Transfer) => {
                 let text = "this node does not lead, or no other node votes";
                 let to = node.hand_over().ok_or_else(|| Refusal::new(Cause::NotLeader, text));
-                to.map(|to| format!("the node hands over to node {to}"))
+                to.map(|to| format!("the node hands over to host {}", to.host))
             }
             Task::Node(Request::Add { host, address, votes }) => {
                 let reached = link.reach(host, address).map_err(Refusal::other);
@@ -90,19 +110,22 @@ impl Context<'_> {
                     .and_then(|()| node.expect(host, Place { address, votes }).map_err(refusal));
                 expected.map(|()| format!("host {host} will join as soon as its node is started"))
             }
-            Task::Node(Request::Remove { host }) => {
-                let dismissed = node.dismiss(now, host, link)?.map_err(refusal);
-                dismissed.map(|()| format!("host {host} was removed: stop its node"))
+            Task::Node(Request::Remove { host }) => match node.dismiss(now, host, link)? {
+                Ok(()) => return wait(Awaited::Removal(host), responder),
+                Err(refused) => Err(refusal(refused)),
+            },
+            // The intake of a node that does not serve is discarded.
+            Task::Node(Request::Activate { .. }) if *leader != Some(node.id().host) => {
+                Err(refusal(Refused::NotLeading))
             }
-            Task::Node(Request::Activate { version }) => {
-                node.may_activate(now, version).map_err(refusal).map(|()| {
-                    let header = CommandHeader::internal::<ActivateVersion>(now.wall);
-                    let activate =
-                        ActivateVersion { header, version, ..ActivateVersion::new_zeroed() };
-                    intake.put_next(activate.lines());
-                    format!("all nodes use version {version} of the rules from now on")
-                })
-            }
+            Task::Node(Request::Activate { version }) => match node.may_activate(now, version) {
+                Ok(()) => {
+                    intake.put_next(activation(version).lines());
+                    let term = node.term();
+                    return wait(Awaited::Activation { version, term, index: None }, responder);
+                }
+                Err(refused) => Err(refusal(refused)),
+            },
             Task::Node(Request::Peers) => {
                 node.survey(link);
                 return wait(Awaited::Peers, responder);
@@ -122,6 +145,23 @@ impl Context<'_> {
             Awaited::Peers => (waited >= PEERS_TIME)
                 .then(|| serde_json::to_string(&self.node.peers(now)).map_err(Refusal::other)),
             Awaited::Leader(host) => self.transferred(*host, waited),
+            Awaited::Removal(host) => {
+                let is_done = self.node.members().all().all(|member| member.host != *host);
+                committed(
+                    is_done.then(|| format!("host {host} was removed: stop its node")),
+                    waited,
+                )
+            }
+            Awaited::Activation { version, term, index } => {
+                let node = &*self.node;
+                let leads = node.is_leader() && node.term() == *term;
+                if leads && !self.intake.has_first() {
+                    index.get_or_insert(node.log().chain().index);
+                }
+                let is_done = leads && index.is_some_and(|index| index <= node.committed());
+                let text = || format!("all nodes use version {version} of the rules from now on");
+                committed(is_done.then(text), waited)
+            }
             Awaited::Survey { asked, .. } if waited < SURVEY_TIME => {
                 if now.monotonic.since(*asked) >= SURVEY_INTERVAL {
                     *asked = now.monotonic;
@@ -157,6 +197,13 @@ impl Context<'_> {
         };
         Some(Err(Refusal::other(text)))
     }
+}
+
+/// The answer to a change: `done` once it is committed, or in the end that its outcome is unknown.
+fn committed(done: Option<String>, waited: Nanos) -> Option<Reply> {
+    let unknown = "the change was proposed, but no quorum has confirmed it; it may still take \
+                   effect: repeat the command when `rialto cluster status` shows a leader";
+    done.map(Ok).or_else(|| (waited >= COMMIT_TIME).then(|| Err(Refusal::other(unknown))))
 }
 
 fn refusal(refused: Refused) -> Refusal {

@@ -112,7 +112,7 @@ fn moving(config: &Config) -> Option<&Service> {
 }
 
 /// The hashes of the settings in force, written by the main thread and read by the replica.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct SharedSettings(Arc<[AtomicU32; 32]>);
 
 impl SharedSettings {

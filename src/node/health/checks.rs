@@ -24,6 +24,8 @@ const CHECKS: &[(&str, Question, Check)] = &[
     ("successor", Question::Failover, successor),
     ("settings", Question::Failover, settings),
     ("election", Question::Failover, election),
+    ("clock", Question::Host, clock),
+    ("mtu", Question::Host, mtu),
     ("interface", Question::Host, interface),
     ("cables", Question::Host, cables),
     ("disk", Question::Host, disk),
@@ -47,8 +49,10 @@ const CERTIFICATE_WARNING_S: u64 = 30 * DAY_S;
 /// A snapshot may be late by this many intervals, and by this time, while the node is busy.
 const SNAPSHOTS_MISSED_MAX: u64 = 2;
 const SNAPSHOT_PATIENCE_S: u64 = 600;
-/// The longest ordinary time without a trading day: a weekend between two holidays.
-const ARCHIVE_AGE_MAX_S: u64 = 5 * DAY_S;
+/// Signed requests and FIX messages are refused a few seconds beyond this.
+const CLOCK_OFFSET_MAX_MS: u64 = 1_000;
+/// Without a calendar, the longest time without a trading day: a weekend between two holidays.
+const CLOSURE_MAX_S: u64 = 5 * DAY_S;
 /// The calendar may be late by a failover.
 const CALENDAR_PATIENCE_S: u64 = 15;
 /// A host that has joined cannot archive until the link has brought it the earlier days.
@@ -84,6 +88,12 @@ impl Facts {
     /// Seconds since a time in seconds since 1970.
     const fn since(&self, seconds: u64) -> u64 {
         self.now.saturating_sub(seconds)
+    }
+
+    /// Whether a daily task is overdue that was last done this many seconds ago.
+    fn is_overdue(&self, age: u64) -> bool {
+        let before = self.find("health.overdue_before_s").filter(|before| *before != 0);
+        age > before.map_or(CLOSURE_MAX_S, |before| self.since(before))
     }
 
     fn is_in_cluster(&self) -> bool {
@@ -237,7 +247,14 @@ fn leader(facts: &Facts) -> Option<Outcome> {
         .map(|name| facts.get(&format!("replica.{name}")));
     let needed = quorum.max(voters / 2 + 1);
     let troubles = facts.serving_troubles();
-    Some(if voters == 0 {
+    Some(if leader == 0 && facts.is("replica.refuses_jump") {
+        let remedy = "correct the clocks or, if they are right, run `rialto cluster confirm-date` \
+                      with today's date";
+        failed("the clock is further after the end of the log than the calendar explains", remedy)
+    } else if facts.is("replica.quorum_lost") {
+        let remedy = "start all hosts that are left, and run `rialto cluster recover-quorum`";
+        failed("no quorum: too many voters have lost their memory, as in a power cut", remedy)
+    } else if voters == 0 {
         let remedy = "start the other nodes; announce a new host with `rialto cluster add`";
         failed("this node has not joined its cluster", remedy)
     } else if voters < quorum || (leader == 0 && reachable < needed) {
@@ -363,6 +380,35 @@ fn election(facts: &Facts) -> Option<Outcome> {
     is_manual.then(|| warning("failover is manual: no node takes over by itself", remedy))
 }
 
+fn clock(facts: &Facts) -> Option<Outcome> {
+    let host = facts.find("replica.clock_host").filter(|host| *host != 0)?;
+    let offset = facts.get("replica.clock_offset_ms");
+    let by = if offset < 10_000 { format!("{offset} ms") } else { span(offset / 1_000) };
+    let text = format!("the clock furthest from this one is that of host {host}, by {by}");
+    let remedy = "synchronise the clocks by NTP or PTP; `rialto cluster status` shows each offset";
+    Some(if facts.is("replica.wrong_clock") {
+        failed(format!("this host's clock is wrong, so it does not lead: {text}"), remedy)
+    } else if offset > CLOCK_OFFSET_MAX_MS {
+        warning(text, remedy)
+    } else {
+        ok(text)
+    })
+}
+
+fn mtu(facts: &Facts) -> Option<Outcome> {
+    let host = facts.find("replica.small_packets_for").filter(|host| *host != 0)?;
+    let remedy = "repair the MTU of that path, or lower cluster.mtu on all hosts; then restart";
+    Some(match facts.get("replica.narrow_host") {
+        0 => warning(
+            format!("host {host} got no packets of full MTU, so smaller ones are sent"),
+            remedy,
+        ),
+        host => {
+            failed(format!("the MTU of the path to host {host} is too small for bursts"), remedy)
+        }
+    })
+}
+
 fn interface(facts: &Facts) -> Option<Outcome> {
     let remedy = "repair the cable, the switch port or the interface";
     let is_down = facts.find("health.link_up")? == 0;
@@ -446,7 +492,7 @@ fn archive(facts: &Facts) -> Option<Outcome> {
         let text = format!("archiving has failed for {}", span(seconds));
         let remedy = "the node's log has the cause; retention keeps these days in the logs";
         if seconds > ARCHIVE_PATIENCE_S { failed(text, remedy) } else { warning(text, remedy) }
-    } else if age > ARCHIVE_AGE_MAX_S {
+    } else if facts.is_overdue(age) {
         failed(text, "run `rialto archive eod`; until then retention keeps these days in the logs")
     } else {
         ok(text)
@@ -464,7 +510,7 @@ fn reconciliation(facts: &Facts) -> Option<Outcome> {
         failed(format!("a day has not reconciled for {}", span(facts.since(failing))), remedy)
     } else if passed == 0 {
         ok("no day has been reconciled on this host yet")
-    } else if age > ARCHIVE_AGE_MAX_S {
+    } else if facts.is_overdue(age) {
         failed(text, "end the day, or see the node's log for errors of the reporter")
     } else {
         ok(text)
@@ -475,7 +521,7 @@ fn backup(facts: &Facts) -> Option<Outcome> {
     let remedy = "run `rialto backup` every day, and keep the copy at another site";
     Some(match Nanos(facts.find("exchange.backup_ns")?).second() {
         0 => warning("no backup has been made", remedy),
-        at if facts.since(at) > ARCHIVE_AGE_MAX_S => {
+        at if facts.is_overdue(facts.since(at)) => {
             failed(format!("the newest backup is {} old", span(facts.since(at))), remedy)
         }
         at => ok(format!("the newest backup is {} old", span(facts.since(at)))),

@@ -7,6 +7,7 @@ mod services;
 mod upkeep;
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -26,8 +27,8 @@ use rialto_runtime::sys::interface;
 pub(crate) use services::Services;
 pub(crate) use upkeep::{RenewedCertificate, Upkeep, UpkeepCounters};
 
-use crate::NodeError;
 use crate::disk::DiskGuard;
+use crate::{NodeError, time_jump};
 
 /// Interval between two checks.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -61,6 +62,8 @@ counter_set! {
         entry_refused,
         /// Time since the last commit.
         commit_age_ms,
+        /// Daily tasks that were last done before this time are overdue; 0 without a calendar.
+        overdue_before_s,
     }
 }
 
@@ -77,24 +80,35 @@ counter_set! {
 /// A node's fitness, written by its main thread and read by the replica. Until the first check the
 /// node lags.
 #[derive(Clone, Debug)]
-pub(crate) struct SharedFitness(Arc<AtomicU64>);
+pub(crate) struct SharedFitness {
+    fitness: Arc<AtomicU64>,
+    /// The time that an operator has last confirmed.
+    confirmed: Arc<AtomicU64>,
+}
 
 impl Default for SharedFitness {
     fn default() -> Self {
-        Self(Arc::new(AtomicU64::new(Troubles::LAG.0.into())))
+        Self {
+            fitness: Arc::new(AtomicU64::new(Troubles::LAG.0.into())),
+            confirmed: Arc::default(),
+        }
     }
 }
 
 impl SharedFitness {
     pub(crate) fn get(&self) -> Fitness {
-        let both = self.0.load(Ordering::Relaxed);
+        let both = self.fitness.load(Ordering::Relaxed);
         let [troubles, companions] =
             [both << 32 >> 32, both >> 32].map(|half| u32::try_from(half).expect("32 bits"));
         Fitness { troubles: Troubles(troubles), companions }
     }
 
-    fn set(&self, Fitness { troubles, companions }: Fitness) {
-        self.0.store(u64::from(companions) << 32 | u64::from(troubles.0), Ordering::Relaxed);
+    pub(crate) fn confirmed(&self) -> Nanos {
+        Nanos(self.confirmed.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn set(&self, Fitness { troubles, companions }: Fitness) {
+        self.fitness.store(u64::from(companions) << 32 | u64::from(troubles.0), Ordering::Relaxed);
     }
 }
 
@@ -108,6 +122,7 @@ pub(crate) struct Seen<'a> {
     pub(crate) committed: Position,
     /// Whether a node of a cluster has led or followed a leader; `true` without a cluster.
     pub(crate) has_joined: bool,
+    pub(crate) overdue_before: Option<Nanos>,
 }
 
 /// Checks the node regularly.
@@ -116,6 +131,7 @@ pub(crate) struct Health {
     /// Whether a trading day is open, according to the event log.
     pub(crate) day_open: bool,
     fitness: SharedFitness,
+    confirmation_file: PathBuf,
     /// Order entry, if it uses an interface of the kernel.
     entry: Option<OrderEntry>,
     /// The interface of a venue's service address, if order entry does not hold that.
@@ -148,6 +164,7 @@ impl Health {
         Ok(Self {
             day_open,
             fitness,
+            confirmation_file: time_jump::confirmation_file(config),
             entry: entry.filter(|entry| entry.backend == Backend::Kernel),
             leases_on: config.venue().and_then(|venue| Some(venue.lease.clone()?.0)),
             companions: Vec::new(),
@@ -192,6 +209,12 @@ impl Health {
             .with(Troubles::COMPANION, failing > 0);
         let companions = u32::try_from(self.companions.len() - failing).expect("few");
         self.fitness.set(Fitness { troubles, companions });
+        if facts.get("replica.refuses_jump") != 0 {
+            let confirmed = time_jump::confirmed(&self.confirmation_file);
+            self.fitness.confirmed.store(confirmed.0, Ordering::Relaxed);
+        }
+        // Consensus knows this one first, and adds it by itself.
+        let troubles = troubles.with(Troubles::CLOCK, facts.get("replica.wrong_clock") != 0);
         if seen.has_joined && std::mem::replace(&mut self.logged, troubles) != troubles {
             if troubles == Troubles::NONE {
                 info!("the node is fit again");
@@ -201,6 +224,7 @@ impl Health {
         }
         let counters = HealthCounters {
             checked_s: now.second(),
+            overdue_before_s: seen.overdue_before.map_or(0, Nanos::second),
             troubles: troubles.0.into(),
             link_up: link_up.into(),
             disk_percent: seen.disk.used(),

@@ -38,6 +38,11 @@ impl Intake {
         self.first.extend_from_slice(record);
     }
 
+    /// Whether records wait that precede those in the rings.
+    pub(crate) const fn has_first(&self) -> bool {
+        self.first_taken < self.first.len()
+    }
+
     /// Fills the batch with waiting commands, at most [`FRAME_COMMANDS_MAX`], and returns their
     /// number.
     pub fn gather(&mut self) -> usize {

@@ -113,3 +113,44 @@ fn a_night_by_the_calendar_is_no_fault_until_the_morning_is_late() {
     assert_eq!(closed(NOW + 3_600), "false true");
     assert_eq!(closed(NOW - 16), "false true day:Failed");
 }
+
+#[test]
+fn clocks_and_paths_are_findings_of_the_host() {
+    let clock = |ms, wrong| {
+        summary(&[
+            ("replica.clock_host", 2),
+            ("replica.clock_offset_ms", ms),
+            ("replica.wrong_clock", wrong),
+        ])
+    };
+    assert_eq!(clock(3, 0), "true true");
+    assert_eq!(clock(60_000, 0), "true true clock:Warning");
+    assert_eq!(clock(60_000, 1), "true true clock:Failed");
+    let small = ("replica.small_packets_for", 2);
+    assert_eq!(summary(&[small]), "true true mtu:Warning");
+    assert_eq!(summary(&[small, ("replica.narrow_host", 2)]), "true true mtu:Failed");
+}
+
+#[test]
+fn a_cluster_that_waits_for_an_operator_names_the_command() {
+    for (fact, command) in
+        [("replica.quorum_lost", "recover-quorum"), ("replica.refuses_jump", "confirm-date")]
+    {
+        let found = diagnosis(&[("replica.leader", 0), ("replica.voters", 0), (fact, 1)]);
+        assert!(found.findings[0].remedy.unwrap().contains(command), "{found:?}");
+    }
+}
+
+#[test]
+fn a_week_of_holidays_makes_nothing_overdue_and_three_trading_days_do() {
+    let aged = |days: u64, third_last_end: u64| {
+        summary(&[
+            ("health.archive_age_s", days * DAY_S),
+            ("health.reconciled_s", NOW - days * DAY_S),
+            ("exchange.backup_ns", Nanos::from_secs(NOW - days * DAY_S).0),
+            ("health.overdue_before_s", NOW - third_last_end * DAY_S),
+        ])
+    };
+    assert_eq!(aged(9, 11), "true true");
+    assert_eq!(aged(4, 3), "true true archive:Failed reconcile:Failed backup:Failed");
+}

@@ -1,0 +1,24 @@
+//! Puts faults back into consensus, so that tests can show that the simulator finds them.
+
+use std::cell::Cell;
+
+/// A protection that is switched off.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Flaw {
+    /// Entries go into the log before their payloads have arrived.
+    NeverHoldBack,
+    /// A node forgets its vote with the next message.
+    ForgetVotes,
+    /// A restarted node campaigns with the members that it last applied.
+    StaleMembers,
+    /// A leader stays after its own removal.
+    LeadAfterRemoval,
+    /// A leader stamps frames by its own clock, whatever the others show.
+    TrustOwnClock,
+}
+
+thread_local! {
+    /// The flaw of all nodes on this thread.
+    pub static FLAW: Cell<Option<Flaw>> = const { Cell::new(None) };
+}

@@ -1,0 +1,150 @@
+//! Starts and stops the simulated nodes. The node's own rules decide on incarnation and members:
+//! host 1 founds the cluster, and the others join it.
+
+use rialto_consensus::{ControlState, FrameLog as _, Members, Node, Settings, Timing};
+use rialto_engine::VERSION_MAX;
+use rialto_event_store::{Control, Durability};
+use rialto_node::{Evidence, Replica, life, members_of};
+use rialto_protocol::types::{ClusterKey, Nanos, RECORD_LINES_MAX};
+use rialto_runtime::ring::ring;
+
+use super::Sabotage;
+use super::disk::{ControlFile, SimLog};
+use super::host::{Host, Loss, Process};
+use super::images::{Image, SimImages};
+use super::machine::{Machine, market};
+use super::network::SimLink;
+use super::world::{IMAGE_FRAMES, STAGING_BYTES, World};
+
+const RING_LINES: usize = 1_024;
+/// The last version of the rules whose releases send no reports.
+const EARLIER_VERSION: u32 = 2;
+
+impl World {
+    /// Starts a node from its disk.
+    pub(super) fn start(&mut self, host: u32) {
+        let target = self.host_mut(host);
+        let may_run = !target.has_halted && !target.is_away;
+        let Some((mut log, mut file)) = target.disk.take_if(|_| may_run) else { return };
+        let image = target.images.newest(|end| log.chain_at(end.index) == Some(*end));
+        // Frames in an image are committed.
+        if let Some(image) = &image {
+            log.commit(image.chain.index.max(log.committed()));
+        }
+        target.fuse.set(0);
+        (log.is_full, log.fuse, file.fuse) = (false, target.fuse.clone(), target.fuse.clone());
+        if self.plan.durability == Durability::Disk {
+            log.sync_now();
+        }
+        self.begin_life(host, &log, &mut file);
+        let process = self.process(host, log, file);
+        let target = self.host_mut(host);
+        target.process = Some(process);
+        target.tell_fitness();
+        target.life += 1;
+        target.machine =
+            image.as_ref().map_or_else(Machine::new, |image| Machine::from_state(&image.state));
+        target.next_image = target.machine.applied + IMAGE_FRAMES.0;
+        (target.wake, target.paused_until) = (Nanos::ZERO, Nanos::ZERO);
+        if let Some(image) = image {
+            let Host { id, machine, .. } = target;
+            let (id, events, state) = (*id, machine.events(), machine.state_hash());
+            self.checks.images(id, image.chain.index, events, state);
+        }
+        self.schedule_wake(host);
+    }
+
+    /// Writes the incarnation of this start into the control file, with its vote and members.
+    fn begin_life(&mut self, host: u32, log: &SimLog, file: &mut ControlFile) {
+        let mut loss = std::mem::replace(&mut self.host_mut(host).loss, Loss::None);
+        if self.plan.sabotage == Some(Sabotage::KeepIdentity) {
+            loss = Loss::None;
+        }
+        let mut was = Control {
+            incarnation: file.incarnation,
+            vote: file.state.vote,
+            members: file.state.members.to_records(),
+            members_index: file.state.members_index,
+            durability: self.plan.durability,
+            ..Control::default()
+        };
+        let (log_is_empty, has_run) = (log.chain().index == 0, was.incarnation != 0);
+        let life = life(Evidence {
+            control: has_run.then_some(&was),
+            log_is_empty,
+            cache_lost: loss != Loss::None,
+            new_incarnation: loss == Loss::Log,
+            now: self.moment(host).wall,
+        });
+        let life = life.expect("no file is missing without the operator's consent");
+        self.incarnations += u64::from(has_run && life.incarnation() != was.incarnation);
+        file.incarnation = life.incarnation();
+        self.host_mut(host).id.incarnation = life.incarnation();
+        let founds = host == 1 && log_is_empty && self.checks.committed() == 0;
+        let (vote, members) = members_of(life, founds, self.host(host).id, (&mut was, log));
+        let (members, members_index) = (Members::from_records(&members), was.members_index);
+        file.state = ControlState { vote, members, members_index, term: file.state.term };
+    }
+
+    fn process(&mut self, host: u32, log: SimLog, file: ControlFile) -> Process {
+        let is_taken_back = self.plan.mixes_releases && self.rng.permille(500);
+        let (plan, target) = (&self.plan, self.host(host));
+        let is_earlier_release = is_taken_back || target.fitness.is_none();
+        let unbounded = plan.sabotage == Some(Sabotage::UnboundedStaging);
+        let settings = Settings {
+            cluster: 7,
+            key: ClusterKey::new([7; ClusterKey::BYTES]),
+            id: target.id,
+            voters: self.operator.voters.clone(),
+            supports: if is_earlier_release { EARLIER_VERSION } else { VERSION_MAX },
+            learners: (1..=plan.learners).map(|l| plan.voters + l).collect(),
+            payload: plan.payload,
+            durability: plan.durability,
+            campaigns: true,
+            observes: false,
+            timing: Timing::default(),
+            staging_bytes_max: if unbounded { usize::MAX } else { STAGING_BYTES },
+            seed: plan.seed,
+        };
+        let gives = plan.sabotage != Some(Sabotage::NoImages);
+        let images = if gives { target.images.clone() } else { SimImages::default() };
+        let node = Node::new(settings, log, Box::new(images), file, self.moment(host));
+        let mut node = node.expect("settings that raft takes");
+        if is_earlier_release {
+            node.imitate_earlier_release();
+        }
+        let [(commands, input), (samples, hashes)] =
+            [(); 2].map(|()| ring(RING_LINES, RECORD_LINES_MAX));
+        let link = SimLink::default();
+        let replica = Replica::simulated(node, Box::new(link.clone()), market(), (input, hashes));
+        Process { replica, link, commands, samples, login_term: 0 }
+    }
+
+    /// After an image was received, the node's log begins after the image.
+    pub(super) fn move_in(&mut self, host: u32) {
+        let target = self.host_mut(host);
+        let Some(Image { chain, members, members_index, .. }) = target.images.installed() else {
+            return;
+        };
+        let Some((log, control)) = &mut target.disk else { return };
+        *log = SimLog::behind(chain);
+        if members_index > control.state.members_index {
+            control.state = ControlState { members, members_index, ..control.state.clone() };
+        }
+        self.images += 1;
+    }
+
+    /// Kills a node. Its page cache remains.
+    pub(super) fn stop(&mut self, host: u32) {
+        let host = self.host_mut(host);
+        if let Some(process) = host.process.take() {
+            host.disk = Some(process.replica.into_node().into_parts());
+        }
+    }
+
+    /// Stops a node for good, because its state differs from that of most nodes.
+    pub(super) fn halt(&mut self, host: u32) {
+        self.stop(host);
+        self.host_mut(host).has_halted = true;
+    }
+}
