@@ -38,6 +38,21 @@ pub fn archive(
     logs: &Path,
     directory: &Path,
     cut: Cut,
+    say: impl FnMut(&Outcome),
+) -> Result<(), ArchiveError> {
+    archive_days(logs, directory, cut, false, say)
+}
+
+/// As [`archive`]. With `anew`, days that neither the archive nor the logs have are left out.
+///
+/// # Errors
+/// Those of [`archive`].
+#[doc(hidden)]
+pub fn archive_days(
+    logs: &Path,
+    directory: &Path,
+    cut: Cut,
+    anew: bool,
     mut say: impl FnMut(&Outcome),
 ) -> Result<(), ArchiveError> {
     let (events, commands) = (logs.join("events"), logs.join("commands"));
@@ -54,6 +69,15 @@ pub fn archive(
     if let Some((_, manifest)) = &newest {
         event_start = manifest.events.next();
         command_start = manifest.commands.next();
+    }
+    if event_start.frame < event_log.beginning().end
+        || command_start.frame < command_log.beginning().end
+    {
+        if !anew {
+            return Err(ArchiveError::Detached { archive: directory.into(), logs: logs.into() });
+        }
+        let first = first_day_end(event_log.clone(), command_log.clone())?;
+        (event_start, command_start) = first.ok_or(ArchiveError::NoDay { path: events.clone() })?;
     }
     let walk = |path: &Path, log: &Reader, start: WalkStart| {
         let (frame, sequence) = (start.frame, start.after);
@@ -97,6 +121,34 @@ pub fn archive(
             Ok(())
         }
     }
+}
+
+/// The first end of a day that both logs have, as the starts of the next day's walks.
+fn first_day_end(
+    mut events: Reader,
+    mut commands: Reader,
+) -> Result<Option<(WalkStart, WalkStart)>, ArchiveError> {
+    let retained = commands.beginning().index + 1;
+    while let Some(frame) = events.next_frame()? {
+        let end = frame.records().map_while(Result::ok).find_map(|record| {
+            let Ok(LogEvent::DayEnded(ended)) = LogEvent::parse(record.lines) else { return None };
+            Some((record.sequence, ended.header.cause))
+        });
+        let Some((event, ordinal)) = end.filter(|_| frame.header.index >= retained) else {
+            continue;
+        };
+        while let Some(cause) = commands.next_frame()? {
+            if cause.header.index == frame.header.index {
+                let command = cause.header.first_sequence + u64::from(ordinal);
+                let start = |frame, after| WalkStart { frame, after, hash: None };
+                return Ok(Some((
+                    start(frame.header.start, event),
+                    start(cause.header.start, command),
+                )));
+            }
+        }
+    }
+    Ok(None)
 }
 
 /// Prefix of the directory of an incomplete archive.

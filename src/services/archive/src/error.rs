@@ -94,6 +94,29 @@ pub enum ArchiveError {
         /// Path of the directory.
         path: PathBuf,
     },
+    /// The logs no longer have the records after the newest archived day.
+    #[error(
+        "{0} does not reach to where the logs begin, whose older segments are retired: put its \
+         newest day back. If that is lost, and no other host has it, run `rialto archive eod {0} \
+         --logs {1} --anew`", archive.display(), logs.display()
+    )]
+    Detached {
+        /// Directory of the archives.
+        archive: PathBuf,
+        /// Directory of the logs.
+        logs: PathBuf,
+    },
+    /// A day does not continue the one before it.
+    #[error(
+        "{} does not continue {}: a day between them is missing, or one is of another log; restore \
+         it from a backup or from another host", later.display(), earlier.display()
+    )]
+    Gap {
+        /// The day before the gap.
+        earlier: PathBuf,
+        /// The day after it.
+        later: PathBuf,
+    },
     /// An archive differs from what was written.
     #[error(
         "{}: damaged: {what}; restore it from a copy, or move it away and archive the day again \

@@ -10,8 +10,8 @@ use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::{Parser, Subcommand};
-use rialto_archive::eod::{Outcome, archive};
-use rialto_archive::{ArchiveError, Cut, Verified, archives, verify};
+use rialto_archive::eod::{Outcome, archive_days};
+use rialto_archive::{ArchiveError, Cut, Verified, verify_all};
 
 /// Archives trading days as Parquet files, and verifies archives.
 #[derive(Debug, Parser)]
@@ -38,12 +38,15 @@ enum Command {
         /// The node's logs: the directory with commands/ and events/.
         #[arg(long)]
         logs: PathBuf,
+        /// If the archive was lost or moved, begin with the first whole day that the logs have.
+        #[arg(long)]
+        anew: bool,
     },
     /// Verify archives: read every byte and value again, and check all sums.
     #[command(after_help = "Examples:\n  \
         rialto archive verify /srv/archive\n  \
         rialto archive verify /srv/archive/2611230001\n\n\
-        Needs no log. With exit status 1 the output names the damage.")]
+        Needs no log. With exit status 1 the output names the damage, or a missing day.")]
     Verify {
         /// An archive, or the directory of the archives.
         dir: PathBuf,
@@ -93,24 +96,23 @@ fn say(words: impl Display) {
 
 fn run(command: &Command) -> Result<(), ArchiveError> {
     match command {
-        Command::Eod { dir, logs } => archive(logs, dir, Cut::USUAL, |outcome| match outcome {
-            Outcome::Archived(day) => {
-                say(format_args!("archived and verified: {}", describe(day)));
-            }
-            Outcome::WasArchived(day) => {
-                say(format_args!("nothing new; verified again: {}", describe(day)));
-            }
-        }),
+        Command::Eod { dir, logs, anew } => {
+            archive_days(logs, dir, Cut::USUAL, *anew, |outcome| match outcome {
+                Outcome::Archived(day) => {
+                    say(format_args!("archived and verified: {}", describe(day)));
+                }
+                Outcome::WasArchived(day) => {
+                    say(format_args!("nothing new; verified again: {}", describe(day)));
+                }
+            })
+        }
         Command::Feed { day, file, decimals } => {
             let messages = feed::export(day, file, *decimals)?;
             say(format_args!("{}: {messages} messages", file.display()));
             Ok(())
         }
         Command::Verify { dir } => {
-            for path in archives(dir)? {
-                say(format_args!("verified: {}", describe(&verify(&path)?)));
-            }
-            Ok(())
+            verify_all(dir, |day| say(format_args!("verified: {}", describe(day))))
         }
     }
 }

@@ -3,7 +3,7 @@
 //!
 //! Only the archive is needed. One row group and one sum for each balance are in memory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use crate::file::read;
@@ -12,7 +12,7 @@ use crate::rows::{
     TradeRow,
 };
 use crate::table::Row;
-use crate::{ArchiveError, MANIFEST, Manifest, copy};
+use crate::{ArchiveError, LogPart, MANIFEST, Manifest, copy};
 
 /// A verified archive.
 #[derive(Clone, Debug)]
@@ -175,4 +175,36 @@ pub fn archives(directory: &Path) -> Result<Vec<PathBuf>, ArchiveError> {
         return Err(ArchiveError::NoArchive { path: directory.to_owned() });
     }
     Ok(below)
+}
+
+/// Verifies all [`archives`] in `directory`, passes each to `say`, and checks that none is missing
+/// between them. The oldest may have been moved elsewhere.
+///
+/// # Errors
+/// Those of [`verify`], and [`ArchiveError::Gap`].
+#[doc(hidden)]
+pub fn verify_all(directory: &Path, mut say: impl FnMut(&Verified)) -> Result<(), ArchiveError> {
+    let name = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    // Only an unfinished day, whose name begins with a dot, may lack its manifest.
+    let is_day = |path: &PathBuf| name(path).len() == 10 && name(path).parse::<u64>().is_ok();
+    let mut paths = BTreeSet::from_iter(archives(directory)?);
+    paths.extend(crate::eod::entries(directory)?.into_iter().filter(is_day));
+    let days = paths.iter().map(|path| verify(path).inspect(&mut say));
+    let mut days = days.collect::<Result<Vec<_>, _>>()?;
+    days.sort_by_key(|day| day.manifest.events.first_sequence);
+    let follows = |a: &LogPart, b: &LogPart| {
+        // If they share a frame, their hashes are of different places.
+        b.first_sequence == a.last_sequence + 1
+            && (b.first_frame == a.sealed_below || b.hash_before == a.hash_after)
+    };
+    for (earlier, later) in days.iter().zip(&days[1..]) {
+        let (a, b) = (&earlier.manifest, &later.manifest);
+        if !follows(&a.events, &b.events) || !follows(&a.commands, &b.commands) {
+            return Err(ArchiveError::Gap {
+                earlier: earlier.path.clone(),
+                later: later.path.clone(),
+            });
+        }
+    }
+    Ok(())
 }

@@ -68,6 +68,21 @@ fn archived_days_can_go_from_the_logs() {
     assert!(exchange.event_reader().beginning().next_sequence > 1);
     assert_eq!(scratch.eod(SMALL_FILES).unwrap(), ["archived 2611240001"]);
     verify(&archive).unwrap();
+
+    // An archive that is begun anew gets the same day.
+    let second = || Manifest::read(&scratch.archive_of("2611240001")).unwrap().unwrap();
+    let before = second();
+    std::fs::remove_dir_all(scratch.archives()).unwrap();
+    assert!(scratch.eod(SMALL_FILES).unwrap_err().to_string().contains("--anew"));
+    rialto_archive::eod::archive_days(
+        &scratch.logs(),
+        &scratch.archives(),
+        SMALL_FILES,
+        true,
+        |_| (),
+    )
+    .unwrap();
+    assert_eq!(second(), before);
 }
 
 /// Some thousand records in a file.
