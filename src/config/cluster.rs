@@ -103,6 +103,7 @@ pub(super) struct ClusterTable {
     aeron: Option<AeronTable>,
     group: Option<String>,
     ttl: Option<u8>,
+    refuse_old_messages: Option<bool>,
     network: Option<String>,
     dpdk: Option<ClusterPortTable>,
     #[serde(default = "ClusterTable::mtu")]
@@ -175,6 +176,7 @@ impl ClusterTable {
         ReplicationKeys {
             group: group.take(),
             ttl: *ttl,
+            refuse_old_messages: self.refuse_old_messages,
             network: network.take(),
             dpdk: dpdk.take(),
         }

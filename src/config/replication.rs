@@ -23,6 +23,9 @@ pub struct Replication {
     pub network: Option<Ipv4Network>,
     /// The DPDK port; `None` = kernel sockets.
     pub port: Option<ClusterPort>,
+    /// Whether messages of version 1, which can be replayed, are refused.
+    #[doc(hidden)]
+    pub refuses_old_messages: bool,
 }
 
 /// The DPDK port for the messages between the nodes. It owns the host's replication address.
@@ -59,6 +62,7 @@ const PREFIX_DEFAULT: u8 = 24;
 pub(super) struct ReplicationKeys {
     pub(super) group: Option<String>,
     pub(super) ttl: Option<u8>,
+    pub(super) refuse_old_messages: Option<bool>,
     pub(super) network: Option<String>,
     pub(super) dpdk: Option<ClusterPortTable>,
 }
@@ -113,7 +117,13 @@ impl ReplicationKeys {
         let network = self.network.map(|text| {
             text.parse().map_err(|rule| source.broken("cluster.network", quoted(&text), rule))
         });
-        let path = Replication { group, ttl, network: network.transpose()?, port: None };
+        let path = Replication {
+            refuses_old_messages: self.refuse_old_messages.unwrap_or(false),
+            group,
+            ttl,
+            network: network.transpose()?,
+            port: None,
+        };
         if let Some(network) = path.network {
             check_network(source, network, &path, cluster)?;
         }

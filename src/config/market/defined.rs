@@ -12,8 +12,8 @@ use rialto_protocol::types::event::{
     InstrumentDefined, LogEvent, PortDefined, PriceBandSet,
 };
 use rialto_protocol::types::{
-    AccountId, CurrencyCode, CurrencyId, FirmCode, InstrumentId, Nanos, PortName, Rules, Symbol,
-    TickTable,
+    AccountId, CurrencyCode, CurrencyId, FirmCode, InstrumentId, Nanos, PortKind, PortName, Rules,
+    Symbol, TickTable,
 };
 
 use super::OPENING_BIT;
@@ -186,6 +186,13 @@ impl Defined {
     #[must_use]
     pub fn has_port(&self, port: PortName) -> bool {
         self.ports.contains_key(&port.upper())
+    }
+
+    /// Whether the port exists, and takes administrative commands.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_admin_port(&self, port: PortName) -> bool {
+        self.ports.get(&port.upper()).is_some_and(|port| port.kind == PortKind::Admin.byte())
     }
 
     /// Records an instrument. If it was renamed, its limits and fees continue under the new symbol.

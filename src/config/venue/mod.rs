@@ -1,6 +1,7 @@
 //! A venue: a node whose file has `[venue]`, and which runs all services of an exchange as its
 //! companions. The file is equal on all hosts; `host.toml` beside it has the rest.
 
+mod database;
 mod host;
 pub(super) mod tables;
 #[cfg(test)]
@@ -10,6 +11,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+pub use database::ServerUrl;
 pub(super) use host::parse;
 pub use host::{HOST_FILE, Host, merge};
 use rialto_net::ipv4::Ipv4Network;

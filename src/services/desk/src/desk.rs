@@ -189,7 +189,8 @@ impl Desk {
     fn needs_approval(&self, action: &Action) -> bool {
         let makes_trading_key = self.has_keys()
             && matches!(action, Action::Admit { .. } | Action::Key { read_only: false, .. });
-        action.needs_approval() || (self.settings().four_eyes_keys && makes_trading_key)
+        let lets_trade = makes_trading_key || matches!(action, Action::Secret { .. });
+        action.needs_approval() || (self.settings().four_eyes_keys && lets_trade)
     }
 
     /// Records an action, and executes it unless it needs four-eyes approval.
@@ -218,7 +219,8 @@ impl Desk {
         let number =
             self.audit_log().propose(&proposal, (&person.name, reason), needs_approval, log_end)?;
         if needs_approval {
-            return Ok(ActionResponse { case: self.audit_log().case(number)?, shown: None });
+            // A port's secret is stored nowhere, so it is shown now. It works once it is approved.
+            return Ok(ActionResponse { case: self.audit_log().case(number)?, shown: secret });
         }
         let mut response = self.execute_and_show(number, secret)?;
         if let (Some(why), Action::StopFirm { .. }) = (stall, &proposal.action)

@@ -178,6 +178,12 @@ impl Desk {
                  `rialto key`"
             )));
         }
+        if defined.is_admin_port(name) {
+            return Err(DeskError::Forbidden(format!(
+                "port {name} is administrative, and can do more than any scope: an operator \
+                 rotates its secret, with `rialto market secret`"
+            )));
+        }
         let secrets = PortSecrets::generate([name]).map_err(CliError::from)?;
         let secret = secrets.get(name).expect("generated for this port");
         let verifier = if let Some(grant) = &self.grant {

@@ -30,8 +30,8 @@ impl Day {
         let files = manifests(archive).map_err(|(path, e)| ReportError::io("read", &path)(e))?;
         for (path, file) in files {
             let directory = path.parent().unwrap_or(archive).to_owned();
-            let sealed = Sealed::<Summary>::parse(&file);
-            let manifest = sealed.map_err(|what| ReportError::Archive { path, what })?.manifest;
+            let sealed = Sealed::<Summary>::parse(&file).and_then(|sealed| sealed.checked(&file));
+            let manifest = sealed.map_err(|what| ReportError::Archive { path, what })?;
             if (manifest.events.first_sequence..=manifest.events.last_sequence).contains(&sequence)
             {
                 return Ok(Some(Self { directory, manifest }));

@@ -14,6 +14,12 @@ use crate::{Location, LocationError, SealError};
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ReportError {
+    /// Erased data is still in the files of a SQLite database.
+    #[error(
+        "{0}: the data is erased, but stays in the files while another program has a transaction \
+         open: end that, and erase again"
+    )]
+    NotOverwritten(Location),
     /// A log cannot be read.
     #[error(transparent)]
     Log(#[from] WalkError),

@@ -1,10 +1,19 @@
 //! The location of a database: a file or a server.
 
+use std::ffi::OsStr;
 use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
+use clap::builder::{TypedValueParser, ValueParser, ValueParserFactory};
+use clap::error::ErrorKind;
+use clap::{Arg, Command};
+use rialto_config::venue::ServerUrl;
+
+/// Precedes `sslrootcert` at the end of the driver's `options`: neither the driver's settings nor
+/// the released [`Location`] have a field for it.
+const ROOT_CERTIFICATE: &str = " -c rialto.sslrootcert=";
 /// For each host of an address.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a server's host may leave TCP segments and keepalives unanswered.
@@ -22,18 +31,60 @@ pub enum Location {
 /// The text is no valid address of a PostgreSQL server.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}; write postgres://USER@HOST/DATABASE, or the path of a SQLite file")]
-pub struct LocationError(postgres::Error);
+pub struct LocationError(Box<dyn std::error::Error + Send + Sync>);
 
 impl FromStr for Location {
     type Err = LocationError;
 
     fn from_str(text: &str) -> Result<Self, LocationError> {
-        if text.starts_with("postgres://") || text.starts_with("postgresql://") {
-            Ok(Self::Server(Box::new(text.parse().map_err(LocationError)?)))
-        } else {
-            Ok(Self::File(text.into()))
+        let Some(url) = ServerUrl::parse(text).map_err(|why| LocationError(why.into()))? else {
+            return Ok(Self::File(text.into()));
+        };
+        let config = url.for_driver.parse::<postgres::Config>();
+        let mut config = config.map_err(|error| LocationError(error.into()))?;
+        if let Some(path) = url.root_certificate {
+            let options = config.get_options().unwrap_or_default();
+            config.options(&format!("{options}{ROOT_CERTIFICATE}{}", path.display()));
         }
+        Ok(Self::Server(Box::new(config)))
     }
+}
+
+/// Parses an argument. Unlike clap's own parser, it does not repeat an invalid one.
+#[derive(Clone)]
+struct QuietParser;
+
+impl TypedValueParser for QuietParser {
+    type Value = Location;
+
+    fn parse_ref(
+        &self,
+        command: &Command,
+        _: Option<&Arg>,
+        value: &OsStr,
+    ) -> Result<Location, clap::Error> {
+        let parsed = value.to_str().map_or_else(|| Ok(Location::File(value.into())), str::parse);
+        parsed.map_err(|why| {
+            command.clone().error(ErrorKind::ValueValidation, format!("invalid database: {why}"))
+        })
+    }
+}
+
+#[doc(hidden)]
+impl ValueParserFactory for Location {
+    type Parser = ValueParser;
+
+    fn value_parser() -> ValueParser {
+        ValueParser::new(QuietParser)
+    }
+}
+
+/// Takes the file of `sslrootcert` out of a server's settings.
+pub(crate) fn take_root_certificate(config: &mut postgres::Config) -> Option<PathBuf> {
+    let all = config.get_options()?.to_owned();
+    let (options, path) = all.split_once(ROOT_CERTIFICATE)?;
+    config.options(options);
+    Some(path.into())
 }
 
 impl Location {
@@ -84,6 +135,17 @@ impl fmt::Debug for Location {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_invalid_argument_is_not_repeated() {
+        let command =
+            Command::new("x").arg(Arg::new("database").value_parser(clap::value_parser!(Location)));
+        let error = command
+            .try_get_matches_from(["x", "postgres://me:hunter2@db:port/"])
+            .unwrap_err()
+            .to_string();
+        assert!(error.contains("a port") && !error.contains("hunter2"), "{error}");
+    }
 
     #[test]
     fn a_server_is_shown_without_its_password() {

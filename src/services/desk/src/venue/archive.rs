@@ -25,7 +25,7 @@ pub(super) struct Day {
 /// The days with a readable manifest, oldest first. The others stay missing from the audit.
 pub(super) fn days(archive: &Path) -> Vec<Day> {
     let day = |(path, file): (PathBuf, Vec<u8>)| {
-        let manifest = Sealed::<Summary>::parse(&file).ok()?.manifest;
+        let manifest = Sealed::<Summary>::parse(&file).ok()?.checked(&file).ok()?;
         Some(Day { directory: path.parent()?.to_owned(), manifest })
     };
     let mut days: Vec<_> = manifests(archive).into_iter().flatten().filter_map(day).collect();

@@ -241,13 +241,13 @@ impl Migration {
             let events = [Event::Proposed, Event::Approved, Event::Declined];
             !entry.text.is_empty() && events.into_iter().any(|event| entry.is(event))
         };
-        let mut reasons = Vec::new();
+        let (applicant, mut reasons) = (self.audit_log.applicant_of(&action)?, Vec::new());
         for entry in entries.iter_mut().filter(is_reason) {
             let left = "left in the audit log of the separate desk".to_owned();
             let text = if database.is_some() { reference(entry.time) } else { left };
-            reasons.push((entry.time, std::mem::replace(&mut entry.text, text)));
+            reasons.push((entry.time, (applicant, std::mem::replace(&mut entry.text, text))));
         }
-        let keep = |database| People::open(&database)?.keep_reasons(&reasons);
+        let keep = |database| People::open(&database)?.keep_reasons_about(&reasons);
         database.map_or(Ok(()), keep).map_err(DeskError::from)
     }
 

@@ -14,8 +14,8 @@ use crate::error::DeskError;
 
 const KEPT: &str = "kept in the database of applications as reason ";
 
-/// Reasons that the database does not have yet, by their numbers.
-pub(crate) type Reasons = BTreeMap<u64, String>;
+/// Reasons that the database does not have yet, by their numbers, each with its applicant.
+pub(crate) type Reasons = BTreeMap<u64, (Option<u64>, String)>;
 
 /// The text in the audit for the reason with this number.
 pub(super) fn reference(number: u64) -> String {
@@ -27,6 +27,16 @@ fn number_in(text: &str) -> Option<u64> {
 }
 
 impl AuditLog {
+    /// The applicant whom an action concerns, if that is known.
+    pub(super) fn applicant_of(&self, action: &Action) -> Result<Option<u64>, DeskError> {
+        match *action {
+            Action::Admit { application, .. } | Action::Reject { application } => {
+                Ok(Some(application))
+            }
+            _ => action.account().map_or(Ok(None), |account| self.admitted(account)),
+        }
+    }
+
     /// Whether an action concerns an applicant, or an account that may have been opened for one.
     pub(super) fn is_about_applicant(&self, action: &Action) -> Result<bool, DeskError> {
         match action.account() {
@@ -50,7 +60,8 @@ impl Desk {
             return Ok(reason.to_owned());
         }
         let number = real_time().0;
-        lock(&self.reasons).insert(number, reason.to_owned());
+        let applicant = self.audit_log().applicant_of(action)?;
+        lock(&self.reasons).insert(number, (applicant, reason.to_owned()));
         if action.decides_application() {
             self.store_reasons().inspect_err(|_| drop(lock(&self.reasons).remove(&number)))?;
         }
@@ -61,8 +72,8 @@ impl Desk {
     pub(crate) fn store_reasons(&self) -> Result<(), DeskError> {
         let waiting: Vec<_> = lock(&self.reasons).clone().into_iter().collect();
         if !waiting.is_empty() {
-            let stored =
-                self.with_people(move |people| people.keep_reasons(&waiting).map(|()| waiting))?;
+            let stored = self
+                .with_people(move |people| people.keep_reasons_about(&waiting).map(|()| waiting))?;
             lock(&self.reasons).retain(|number, _| stored.iter().all(|(kept, _)| kept != number));
         }
         Ok(())
@@ -75,7 +86,8 @@ impl Desk {
         if texts.is_empty() || self.grant.is_none() {
             return;
         }
-        let mut known: HashMap<_, _> = lock(&self.reasons).clone().into_iter().collect();
+        let mut known: HashMap<_, _> =
+            lock(&self.reasons).iter().map(|(at, (_, text))| (*at, text.clone())).collect();
         let numbers: Vec<_> = texts.iter().map(|(number, _)| *number).collect();
         let read = || self.with_people(move |people| people.reasons(&numbers));
         known.extend(self.store_reasons().and_then(|()| read()).unwrap_or_default());

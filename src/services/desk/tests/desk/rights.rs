@@ -135,3 +135,15 @@ fn an_applicant_of_a_stopped_firm_gets_no_key_until_the_firm_is_started() {
     site.done("Bob", &["start-firm", "BETA"]);
     assert!(site.done("Ann", &["key", "2017"])["shown"]["secret"].is_string());
 }
+
+#[test]
+fn no_clerk_gets_an_administrative_secret_nor_alone_that_of_a_broker() {
+    let mut site = Site::new();
+    site.hire("Di", &["operations"]);
+    site.restart_desk_with(&["--four-eyes-keys"]);
+    site.refuses("Cy", &["secret", "oper01"], "is administrative");
+    assert!(site.say("Cy", &["secret", "BETA01"]).unwrap()["shown"]["secret"].is_string());
+    let number = site.proposed("Cy", &["secret", "ALFA01"]);
+    site.refuses("Cy", &["approve", &number], "another person must approve it");
+    assert!(site.done("Di", &["approve", &number])["shown"].is_null());
+}

@@ -185,15 +185,17 @@ impl People {
         self.of_applicant(applicant, sql, values)
     }
 
-    /// Erases the personal data of an applicant for good. The hashes of documents and the decisions
-    /// remain.
+    /// Erases the personal data of an applicant for good, and the reasons given about them. The
+    /// hashes of documents and the decisions remain.
     ///
     /// # Errors
     /// [`ReportError::NoApplicant`], and errors of the database.
     pub fn erase(&mut self, applicant: u64) -> Result<(), ReportError> {
         let sql = "UPDATE applicants SET personal = '' WHERE applicant = $1 \
                    RETURNING applicant AS number";
-        self.of_applicant(applicant, sql, vec![number(applicant)])
+        self.of_applicant(applicant, sql, vec![number(applicant)])?;
+        self.erase_reasons(applicant)?;
+        self.store.empty_wal()
     }
 
     /// The personal data of an applicant; `None` if it was erased.

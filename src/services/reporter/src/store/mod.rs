@@ -53,6 +53,14 @@ impl Store {
         }
     }
 
+    /// Removes the earlier versions of all pages of a SQLite file.
+    pub(crate) fn empty_wal(&self) -> Result<(), ReportError> {
+        match self {
+            Self::Sqlite(database) => database.empty_wal(),
+            Self::Postgres(_) => Ok(()),
+        }
+    }
+
     /// The position up to which the logs were read; `None` in a new database.
     pub(crate) fn position(&mut self) -> Result<Option<PositionRow>, ReportError> {
         match self {

@@ -74,6 +74,15 @@ impl Sqlite {
         done.map_err(ReportError::sqlite(&self.location))
     }
 
+    pub(super) fn empty_wal(&self) -> Result<(), ReportError> {
+        let sql = "PRAGMA wal_checkpoint(TRUNCATE)";
+        let is_busy = self.connection.query_row(sql, [], |row| row.get(0));
+        if is_busy.map_err(ReportError::sqlite(&self.location))? {
+            return Err(ReportError::NotOverwritten(self.location.clone()));
+        }
+        Ok(())
+    }
+
     fn migrate(&mut self) -> Result<(), ReportError> {
         let failed = ReportError::sqlite(&self.location);
         self.connection.busy_timeout(BUSY).map_err(&failed)?;

@@ -94,3 +94,56 @@ fn an_address_with_two_hosts_follows_the_one_that_accepts_writes() {
     people.keep_reasons(&[(2, "after".to_owned())]).unwrap();
     assert_eq!(promoted.reasons(&[1, 2]).unwrap(), [(2, "after".to_owned())]);
 }
+
+#[test]
+fn an_erasure_takes_the_reasons_and_leaves_nothing_in_the_files_of_an_open_database() {
+    let (scratch, server) = (Scratch::new(), Server::start());
+    for database in [scratch.file(), server.database("people")] {
+        let (mut api, key) = (People::open(&database).unwrap(), OpenKey::generate().seal_key());
+        let [ada, bob] = [1, 2].map(|at| api.apply(&Map::new(), &key, Nanos(at)).unwrap());
+        let decision = Decision {
+            decision: "refused",
+            account: 0,
+            decided_by: "clerk",
+            reason: "Lovelace lied",
+        };
+        api.decide(ada, &decision, Nanos(3)).unwrap();
+        api.keep_reasons(&[(1, "Lovelace lied".to_owned())]).unwrap();
+        api.keep_reasons_about(&[
+            (2, (Some(ada), "Lovelace rang".into())),
+            (3, (Some(bob), "fine".into())),
+        ])
+        .unwrap();
+        People::open(&database).unwrap().erase(ada).unwrap();
+        let left = api.reasons(&[1, 2, 3]).unwrap();
+        assert_eq!(left.iter().map(|it| &it.1).collect::<Vec<_>>(), ["erased", "erased", "fine"]);
+        if let Location::File(path) = &database {
+            let bytes =
+                ["", "-wal"].map(|end| std::fs::read(format!("{}{end}", path.display())).unwrap());
+            let text = String::from_utf8_lossy(&bytes.concat()).into_owned();
+            assert!(text.contains("clerk") && !text.contains("Lovelace"));
+        }
+    }
+}
+
+#[test]
+fn verify_full_trusts_only_the_root_certificate_and_only_for_its_names() {
+    let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/tls/certificate.pem");
+    let (_server, port) = Server::with_tls(root.as_ref());
+    let open = |host: &str, more: &str| {
+        let url = format!(
+            "postgres://reporter@{host}:{port}/postgres?hostaddr=127.0.0.1&sslmode=verify-full{more}"
+        );
+        People::open(&url.parse().unwrap()).map(drop).map_err(|error| error.to_string())
+    };
+    let trusting = format!("&sslrootcert={root}");
+    assert_eq!(open("localhost", &trusting), Ok(()));
+    for (host, more, words) in [
+        ("localhost", "", "TLS"),
+        ("db.invalid", &trusting, "TLS"),
+        ("localhost", "&sslrootcert=/no/such", "/no/such"),
+    ] {
+        let error = open(host, more).unwrap_err();
+        assert!(error.contains(words), "{error}");
+    }
+}

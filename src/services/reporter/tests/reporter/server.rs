@@ -13,6 +13,8 @@ use crate::until;
 pub(crate) struct Server {
     directory: TempDir,
     process: Option<Child>,
+    /// The TCP port on loopback, which takes TLS; by default there is none.
+    port: Option<u16>,
 }
 
 impl Server {
@@ -21,7 +23,7 @@ impl Server {
         if let Some((user, group)) = other_user() {
             chown(&directory, Some(user), Some(group)).unwrap();
         }
-        let mut server = Self { directory, process: None };
+        let mut server = Self { directory, process: None, port: None };
         let made = server
             .command("initdb")
             .args(["--auth=trust", "--username=reporter", "--encoding=UTF8", "--locale=C"])
@@ -34,6 +36,24 @@ impl Server {
         server
     }
 
+    /// A server with this certificate, whose key lies beside it, and its port.
+    pub(crate) fn with_tls(certificate: &std::path::Path) -> (Self, u16) {
+        let mut server = Self::start();
+        server.crash();
+        for (from, to) in [
+            (certificate, "data/server.crt"),
+            (&certificate.with_file_name("key.pem"), "data/server.key"),
+        ] {
+            let (to, (user, group)) = (server.directory.path().join(to), other_user().unzip());
+            rialto_control_plane::files::write_private(&to, &fs::read(from).unwrap()).unwrap();
+            chown(&to, user, group).unwrap();
+        }
+        let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        server.port = Some(port);
+        server.begin();
+        (server, port)
+    }
+
     /// Starts the server, again if it was stopped.
     pub(crate) fn begin(&mut self) {
         let sockets = format!("unix_socket_directories={}", self.directory.path().display());
@@ -42,6 +62,9 @@ impl Server {
         // No network at all; and what a test writes need not survive the machine.
         for setting in ["listen_addresses=", &sockets, "fsync=off"] {
             command.args(["-c", setting]);
+        }
+        if let Some(port) = self.port {
+            command.args(["-h", "127.0.0.1", "-l", "-p", &port.to_string()]);
         }
         let log = fs::File::create(self.directory.path().join("log")).unwrap();
         self.process = Some(command.stderr(log).stdout(Stdio::null()).spawn().unwrap());
@@ -69,6 +92,9 @@ impl Server {
     pub(crate) fn config(&self, database: &str) -> postgres::Config {
         let mut config = postgres::Config::new();
         config.host_path(&self.directory).user("reporter").dbname(database);
+        if let Some(port) = self.port {
+            config.port(port);
+        }
         config
     }
 

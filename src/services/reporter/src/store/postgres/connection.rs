@@ -1,11 +1,15 @@
 //! A connection to a PostgreSQL server, made when it is needed.
 
+use std::io;
+use std::path::Path;
 use std::time::Duration;
 
 use postgres::config::{Host, SslMode, TargetSessionAttrs};
 use postgres::{Client, Config, NoTls, Transaction};
+use rustls::{ClientConfig, RootCertStore};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
+use crate::location::take_root_certificate;
 use crate::{Location, ReportError};
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -67,7 +71,11 @@ impl Connection {
             client.is_closed() || (has_spare && client.is_valid(PROBE_TIMEOUT).is_err())
         };
         if self.client.as_mut().is_none_or(is_dead) {
-            let client = connect(&self.config).map_err(ReportError::postgres(&self.location))?;
+            let mut config = self.config.clone();
+            let tls = take_root_certificate(&mut config)
+                .map(|path| trusting(&path).map_err(ReportError::io("read", &path)));
+            let client = connect(&config, tls.transpose()?)
+                .map_err(ReportError::postgres(&self.location))?;
             self.client = Some(client);
         }
         Ok(())
@@ -78,16 +86,27 @@ impl Connection {
     }
 }
 
+/// TLS that trusts only the certificates in this file.
+fn trusting(path: &Path) -> io::Result<MakeRustlsConnect> {
+    let mut roots = RootCertStore::empty();
+    for certificate in rialto_text::pem::certificates(path)? {
+        roots.add(certificate).map_err(io::Error::other)?;
+    }
+    Ok(MakeRustlsConnect::new(
+        ClientConfig::builder().with_root_certificates(roots).with_no_client_auth(),
+    ))
+}
+
 /// Connects over TLS if the server offers it. `sslmode` in the address can require TLS or turn it
 /// off.
-fn connect(config: &Config) -> Result<Client, postgres::Error> {
+fn connect(config: &Config, tls: Option<MakeRustlsConnect>) -> Result<Client, postgres::Error> {
     let is_local = config.get_hosts().iter().all(|host| matches!(host, Host::Unix(_)));
     if is_local || config.get_ssl_mode() == SslMode::Disable {
         return config.connect(NoTls);
     }
-    match MakeRustlsConnect::with_native_certs() {
-        Ok((tls, _)) => config.connect(tls),
+    match tls.or_else(|| Some(MakeRustlsConnect::with_native_certs().ok()?.0)) {
+        Some(tls) => config.connect(tls),
         // The system has no trusted certificates.
-        Err(_) => config.connect(NoTls),
+        None => config.connect(NoTls),
     }
 }
