@@ -322,6 +322,24 @@ static uint16_t fill_table(uint16_t port, uint16_t places, uint16_t queues)
 	return rte_eth_dev_rss_reta_update(port, table, places) < 0 ? 0 : places;
 }
 
+static int reset_wanted;
+
+/* Runs on EAL's interrupt thread, where no port may be reset. */
+static int note_reset(uint16_t port, enum rte_eth_event_type event, void *argument, void *result)
+{
+	(void)port;
+	(void)event;
+	(void)argument;
+	(void)result;
+	__atomic_store_n(&reset_wanted, 1, __ATOMIC_RELAXED);
+	return 0;
+}
+
+int rialto_reset_wanted(void)
+{
+	return __atomic_load_n(&reset_wanted, __ATOMIC_RELAXED);
+}
+
 int rialto_port_start(uint16_t port, struct rialto_pool *pool,
 		      const struct rialto_port_setup *setup, uint32_t *offloads, uint16_t *places)
 {
@@ -371,6 +389,10 @@ int rialto_port_start(uint16_t port, struct rialto_pool *pool,
 		conf.rx_adv_conf.rss_conf.rss_key_len = info.hash_key_size;
 		conf.rx_adv_conf.rss_conf.rss_hf = info.flow_type_rss_offloads & kinds;
 	}
+	/* For all ports, because a bond does not pass on the events of its members. */
+	result = rte_eth_dev_callback_register(RTE_ETH_ALL, RTE_ETH_EVENT_INTR_RESET, note_reset, NULL);
+	if (result < 0)
+		return result;
 	result = rte_eth_dev_configure(port, queues, queues, &conf);
 	if (result < 0)
 		return result;

@@ -205,6 +205,9 @@ int rialto_port_clock(uint16_t port, uint64_t *ticks);
 /** Stops and closes a port, unless it is closed. */
 int rialto_port_close(uint16_t port);
 
+/* Whether a driver has reported that its device was reset, and moves no frames any more. */
+int rialto_reset_wanted(void);
+
 /** Stores the port's Ethernet address, six bytes, in `mac`. */
 int rialto_port_mac(uint16_t port, uint8_t *mac);
 

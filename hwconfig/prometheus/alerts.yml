@@ -73,9 +73,9 @@ groups:
         annotations:
           summary: "snapshots are overdue; restarts take longer"
       - alert: RialtoArchiveOld
-        expr: rialto_health_archive_age_s > 5 * 86400
+        expr: time() - rialto_health_archive_age_s < ((rialto_health_overdue_before_s > 0) or (rialto_health_checked_s - 5 * 86400))
         annotations:
-          summary: "no day was archived for 5 days"
+          summary: "no day was archived for 3 trading days, or without a calendar for 5 days"
       - alert: RialtoArchiveFails
         expr: rialto_health_archive_failing_s > 0
         for: 10m
@@ -91,14 +91,14 @@ groups:
         annotations:
           summary: "the reporter's database differs from the log, or cannot be compared"
       - alert: RialtoReconciliationOld
-        expr: rialto_health_reconciled_s > 0 and time() - rialto_health_reconciled_s > 5 * 86400
+        expr: rialto_health_reconciled_s > 0 and rialto_health_reconciled_s < ((rialto_health_overdue_before_s > 0) or (rialto_health_checked_s - 5 * 86400))
         annotations:
-          summary: "no day was reconciled for 5 days"
+          summary: "no day was reconciled for 3 trading days, or without a calendar for 5 days"
       - alert: RialtoBackupOld
-        expr: time() - rialto_exchange_backup_ns / 1e9 > 5 * 86400
+        expr: rialto_exchange_backup_ns / 1e9 < ((rialto_health_overdue_before_s > 0) or (rialto_health_checked_s - 5 * 86400))
         for: 1h
         annotations:
-          summary: "no backup was made for 5 days"
+          summary: "no backup was made for 3 trading days, or without a calendar for 5 days"
       - alert: RialtoRestoreNotReleased
         expr: rialto_exchange_blocked > 0
         annotations:
@@ -136,6 +136,15 @@ groups:
         for: 10s
         annotations:
           summary: "the node hears no leader"
+      - alert: RialtoClocksDiffer
+        expr: rialto_replica_clock_offset_ms > 1000
+        for: 1m
+        annotations:
+          summary: "this host's clock and another's differ by {{ $value }} ms: see rialto cluster status"
+      - alert: RialtoPathMtu
+        expr: rialto_replica_small_packets_for > 0
+        annotations:
+          summary: "packets of full size did not reach host {{ $value }}"
       - alert: RialtoFramesLost
         expr: rate(rialto_link_abandoned_total[5m]) > 1
         annotations:

@@ -323,7 +323,7 @@ fn status(config: &Config, as_json: bool) -> Result<(), CliError> {
 }
 
 /// The state of the other hosts, as the node on this machine sees it.
-fn peers(config: &Config) -> Result<Vec<PeerState>, CliError> {
+pub(crate) fn peers(config: &Config) -> Result<Vec<PeerState>, CliError> {
     let ask = || requests::ask(config, Task::Node(Request::Peers));
     let said = ask().or_else(|error| match error {
         // The node stops, or starts again with an image. The question changes nothing.

@@ -47,6 +47,7 @@ pub fn run(args: &Args) -> Result<(), CliError> {
         line.fits(file, &cores())?;
     }
     rialto_node::check_certificates(&config)?;
+    config.venue().map_or(Ok(()), Venue::check_servers).map_err(std::io::Error::other)?;
     print!("{}", describe(&config));
     for (topic, text) in networks(&config) {
         println!("{topic:<13}{text}");

@@ -1,5 +1,7 @@
 //! `rialto doctor`: says whether a broker can trade, now and after a failover, and what to do if
-//! not. It only reads the counters of this machine's node.
+//! not. It reads the counters of this machine's node, and tries its connections.
+
+mod trials;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -33,7 +35,7 @@ pub struct Args {
 /// The configuration or the counters cannot be read.
 pub fn run(args: &Args) -> Result<ExitCode, CliError> {
     let config = Config::load(&rialto_config::locate(args.config.as_deref())?)?;
-    let diagnosis = match CounterReader::open(&config.logs().directory) {
+    let mut diagnosis = match CounterReader::open(&config.logs().directory) {
         Ok(counters) if counters.is_running() => Diagnosis::of(&Facts::new(&counters, real_time())),
         Ok(_) | Err(CountersError::Missing { .. }) => Diagnosis::without_node(
             "the node of this host does not run",
@@ -41,6 +43,14 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
         ),
         Err(error) => return Err(error.into()),
     };
+    // A node that hangs would only make the trials wait.
+    if diagnosis.findings.iter().all(|found| found.check != "node") {
+        for found in trials::connection(&config).into_iter().chain(trials::hosts(&config)) {
+            diagnosis.ok &= found.level != Level::Failed;
+            diagnosis.can_trade &= (found.level, found.question) != (Level::Failed, Question::Now);
+            diagnosis.findings.push(found);
+        }
+    }
     if args.json {
         println!("{}", json!(diagnosis));
     } else {

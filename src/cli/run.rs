@@ -8,7 +8,7 @@ use std::process::Command;
 
 use rialto_admin::CliError;
 use rialto_config::{Config, locate};
-use rialto_control_plane::signals;
+use rialto_control_plane::{files, signals};
 use rialto_node::{Bench, Node, NodeError, Start};
 use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::real_time;
@@ -112,6 +112,7 @@ pub(super) fn run_to_end(
     again: (&str, &Path),
     beginning: Option<&Beginning<'_>>,
 ) -> Result<(), CliError> {
+    files::keep_private(config);
     if !config.prefaults() {
         memory::spare();
     }
@@ -136,7 +137,9 @@ pub(super) fn run_to_end(
         beginning.hand_over_if_valid()?;
     }
     match ended {
-        Err(NodeError::Moved { .. } | NodeError::Refounded(_)) if !stop.is_set() => {
+        Err(NodeError::Moved { .. } | NodeError::Refounded(_) | NodeError::PortReset)
+            if !stop.is_set() =>
+        {
             Err(begin_anew(again, books_out.as_deref()).into())
         }
         ended => Ok(ended?),

@@ -52,6 +52,8 @@ pub(super) struct Channels {
     pub(super) dropped: Dropped,
     /// Whether this node imitates a release that knows only version 1.
     pub(super) is_earlier_release: bool,
+    /// Whether version 1, which has no protection against replays, is refused.
+    pub(super) refuses_version_1: bool,
 }
 
 #[derive(Debug, Default)]
@@ -85,7 +87,15 @@ impl Channels {
     pub(super) fn new(wall: Nanos, election_timeout: Nanos) -> Self {
         let (hosts, dropped) = Default::default();
         let pause = election_timeout.clamp(PAUSE_MIN, PAUSE_MAX);
-        Self { hosts, serial: wall.0, pause, now: Nanos::ZERO, dropped, is_earlier_release: false }
+        Self {
+            hosts,
+            serial: wall.0,
+            pause,
+            now: Nanos::ZERO,
+            dropped,
+            is_earlier_release: false,
+            refuses_version_1: false,
+        }
     }
 
     /// Judges a message of `host`, and learns its version.
@@ -96,6 +106,15 @@ impl Channels {
         seal: Seal,
         contents: &Contents<'_>,
     ) -> Admission {
+        if self.refuses_version_1 && seal == Seal::Version1 {
+            // A host that is starting only asks, and needs the answer so as not to found a cluster.
+            let is_fresh = matches!(contents, Contents::Body(Body::Survey));
+            self.dropped.outdated += u64::from(!is_fresh);
+            let channel = self.hosts.entry(host).or_default();
+            let hello = Fetch { index: channel.window.highest, wanted: 0 };
+            let hello = is_due(&mut channel.next_hello, now).then(|| (self.seal(true), hello));
+            return Admission { is_fresh, hello };
+        }
         // A frame of version 1 tells nothing of its sender: it may be a multicast that earlier
         // releases must read too. Its copies are harmless.
         let is_frame = matches!(contents, Contents::Body(Body::Frame { .. }));
@@ -140,7 +159,9 @@ impl Channels {
     /// The seal of the next message to `host`.
     pub(super) fn seal_for(&mut self, host: u32) -> Seal {
         let upgraded = self.hosts.get_mut(&host).filter(|channel| channel.is_upgraded);
-        let Some(channel) = upgraded else { return Seal::Version1 };
+        let Some(channel) = upgraded.filter(|_| !self.refuses_version_1) else {
+            return self.seal(self.refuses_version_1);
+        };
         channel.unanswered.get_or_insert(self.now);
         self.seal(true)
     }

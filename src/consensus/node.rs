@@ -221,6 +221,12 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.raft.skip_bcast_commit(false);
     }
 
+    /// Makes this node drop messages of version 1, except requests for its status.
+    #[doc(hidden)]
+    pub const fn refuse_version_1(&mut self) {
+        self.channels.refuses_version_1 = true;
+    }
+
     /// Does all due work: taken messages, ticks, syncs, repair, and as a leader the management of
     /// members.
     ///

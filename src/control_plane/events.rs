@@ -136,10 +136,15 @@ impl<P: Projection> Events<P> {
         self.open.as_ref().map(|(_, events)| events.clone())
     }
 
-    /// The log time of the newest command, if the last poll has succeeded. Unlike that of the
-    /// events, it also advances while the market is closed.
-    pub fn log_time(&self) -> Option<Nanos> {
-        self.open.as_ref()?.0.log_time()
+    /// Polls, and returns a log time up to which the events have been read: that of the newest
+    /// command at the poll before, so it also advances while the market is closed. It is 0 for logs
+    /// that were just opened, which may be of another history with an earlier time.
+    ///
+    /// # Errors
+    /// As [`Events::poll`].
+    pub fn poll_with_time(&mut self) -> Result<(TailState, Nanos), RegistryError> {
+        let (time, opening) = (self.open.as_ref().and_then(|it| it.0.log_time()), self.openings);
+        Ok((self.poll()?, time.filter(|_| opening == self.openings).unwrap_or(Nanos::ZERO)))
     }
 }
 
@@ -149,6 +154,7 @@ mod tests {
     use std::path::Path;
 
     use rialto_event_store::{LogKind, Options, Stall, Writer};
+    use rialto_protocol::types::command::{CommandHeader, Tick};
     use rialto_protocol::types::event::{DayStarted, EventHeader, TimePassed};
     use rialto_protocol::types::{Cause, FrameKind, Position, Record};
     use zerocopy::FromZeros as _;
@@ -186,6 +192,30 @@ mod tests {
     fn start_day(log: &mut Writer, date: u32) {
         let header = EventHeader::new::<DayStarted>();
         commit(log, &DayStarted { header, date, ..DayStarted::new_zeroed() }, 1);
+    }
+
+    #[test]
+    fn the_time_of_replaced_logs_is_never_that_of_the_new_ones() {
+        let scratch = tempfile::tempdir().unwrap();
+        let logs = scratch.path().join("logs");
+        let mut events = Events::<Dates>::new(logs.clone(), Registry::new(Grant::none()));
+        for (opening, last) in [(1, 9), (2, 2)] {
+            start_day(&mut open(&logs), 1);
+            let options = Options::new(LogKind::Commands, SEGMENT_BYTES);
+            let mut commands = Writer::open(&logs.join("commands"), options).unwrap().0;
+            let tick =
+                Tick { header: CommandHeader::internal::<Tick>(Nanos::ZERO), ..Tick::new_zeroed() };
+            (0..last).for_each(|_| commit(&mut commands, &tick, 1));
+            let first_time = || {
+                let (_, time) = events.poll_with_time()?;
+                Ok::<_, RegistryError>(
+                    (events.openings() == opening && time != Nanos::ZERO).then_some(time),
+                )
+            };
+            assert_eq!(within(Duration::from_mins(1), first_time), Ok(Some(Nanos(last))));
+            drop(commands);
+            fs::remove_dir_all(&logs).unwrap();
+        }
     }
 
     #[test]

@@ -1,11 +1,15 @@
 //! Writes the private files of a host.
 
-use std::fs::{self, OpenOptions};
+use std::fs::{self, OpenOptions, Permissions};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, lchown};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, lchown};
 use std::path::{Path, PathBuf};
 
+use rialto_config::Config;
+use rialto_config::venue::Program;
+use rialto_runtime::log::warn;
 use rialto_runtime::sys::file::{create_directory, sync_directory};
+use rialto_runtime::sys::process::keep_files_private;
 
 /// Replaces `path` by a file that only its owner can read, atomically and durably. Creates its
 /// directory. If root writes for the node's user, both get the owner of the directory above them.
@@ -58,4 +62,23 @@ pub(crate) fn write_for(path: &Path, bytes: &[u8], is_for_node: bool) -> io::Res
 #[must_use]
 pub fn about(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
+/// Keeps other users from the files of a venue: those that this process and its children make, and
+/// those that an earlier release has left in the venue's directory.
+pub fn keep_private(config: &Config) {
+    let Some(venue) = config.venue() else { return };
+    keep_files_private();
+    let data = [&config.logs().directory, &config.snapshots().directory, &venue.archive];
+    let folders = Program::ALL.map(|program| venue.state(program)).into_iter();
+    let folders =
+        folders.chain(data.map(PathBuf::clone)).chain([venue.directory.join("applications")]);
+    for folder in folders.filter(|folder| folder.starts_with(&venue.directory)) {
+        let Ok(mode) = fs::metadata(&folder).map(|it| it.mode()) else { continue };
+        if mode & 0o007 != 0
+            && let Err(error) = fs::set_permissions(&folder, Permissions::from_mode(mode & !0o007))
+        {
+            warn!(%error, folder = %folder.display(), "other users can enter it: run chmod o-rwx");
+        }
+    }
 }

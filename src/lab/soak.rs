@@ -1,8 +1,8 @@
 //! `rialto cluster soak`: runs the checker's soak test in a private network. The checker is a
 //! program of its own, in `checker/`.
 
-use std::env;
 use std::path::PathBuf;
+use std::{env, io};
 
 use rialto_admin::CliError;
 use rialto_control_plane::programs::{API, ARCHIVE, DESK, FIX, METRICS, REPORTER, TOP, VENUE};
@@ -11,6 +11,10 @@ use rialto_runtime::agent::real_time;
 use crate::drill::run_in_lab;
 
 const CHECKER: &str = "rialto-checker";
+/// An estimated 15 GB.
+const ORDERS_MAX: u64 = 3_000_000;
+/// An allowance for the orders a second of the checker's own clients.
+const OTHERS_RATE: u32 = 50;
 
 /// Arguments of `rialto cluster soak`.
 #[derive(Clone, Debug, clap::Args)]
@@ -57,6 +61,14 @@ pub fn run(args: &Args) -> Result<(), CliError> {
         }
     }
     let Args { seconds, brokers, rate, .. } = args;
+    let seconds_max = ORDERS_MAX / u64::from(brokers * rate + OTHERS_RATE);
+    if *seconds > seconds_max {
+        return Err(io::Error::other(format!(
+            "the checker keeps every order in memory, so at this rate a soak lasts at most \
+             {seconds_max} s: lower --seconds, --brokers or --rate, and run it several times"
+        ))
+        .into());
+    }
     let seed = args.seed.unwrap_or(real_time().second());
     eprintln!("soak: {seconds} s with seed {seed}; to repeat its faults: --seed {seed}");
     let words = format!(

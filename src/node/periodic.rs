@@ -26,6 +26,12 @@ impl Node {
         }
         self.latency.look();
         self.devices.look(steady_time());
+        // A new process opens the port from the beginning, and shares its queues with no thread.
+        #[cfg(feature = "dpdk")]
+        if rialto_net::dpdk::Port::any_was_reset() {
+            rialto_runtime::log::warn!("{}", NodeError::PortReset);
+            return Err(NodeError::PortReset);
+        }
         self.duties.look();
         self.errors.look();
         if let Some(observing) = &mut self.observing {

@@ -260,6 +260,9 @@ pub enum NodeError {
         /// How an operator confirms the date.
         remedy: &'static str,
     },
+    /// A network card was reset under its DPDK port.
+    #[error("the device of a DPDK port was reset: the node must start again to open it")]
+    PortReset,
     /// A thread could not be started.
     #[error("cannot start a thread: {0}")]
     Thread(#[source] io::Error),

@@ -297,3 +297,19 @@ fn the_key_is_rotated_host_by_host_and_the_old_one_is_then_refused() {
     cluster.cycle(2);
     assert_eq!(cluster.node(2).counters().unreadable, 1);
 }
+
+#[test]
+fn a_leader_that_refuses_version_1_hears_a_restarted_host_but_no_earlier_release() {
+    let mut cluster = Cluster::new(Unicast, &[]);
+    cluster.act(1, |node, _, _| node.refuse_version_1());
+    for (host, is_earlier) in [(2, false), (3, true)] {
+        let disk = cluster.stop(host);
+        cluster.start(host, disk, is_earlier);
+    }
+    let sent = cluster.record(|cluster| cluster.pass(Nanos::SECOND));
+    assert!(sent.iter().all(|message| message.from != 1 || message.version() == 2));
+    cluster.commit(1);
+    cluster.pass(Nanos::from_millis(50));
+    let [leader, restarted, earlier] = cluster.committed();
+    assert!(restarted == leader && earlier < leader && cluster.node(1).dropped().outdated > 0);
+}

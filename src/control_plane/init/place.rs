@@ -1,9 +1,11 @@
 //! Lays down the files of a new host, for `init`, `join` and `restore`: all of them or none.
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
 use std::io::{self, Write as _};
 use std::net::Ipv4Addr;
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{
+    DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _,
+};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -230,8 +232,9 @@ impl Plan {
     ) -> io::Result<Config> {
         let mut undo = Undo::default();
         let (settings, data) = (self.place.config().with_file_name(""), self.place.data());
-        undo.make(&settings, 0o755)?;
+        // First, because both may be one directory.
         undo.make(&data, 0o750)?;
+        undo.make(&settings, 0o755)?;
         // Of two commands at once, the second finds the files of the first.
         let lock = File::open(&data).map_err(named(&data))?;
         lock.lock()?;
@@ -311,8 +314,11 @@ fn entries(folder: &Path) -> io::Result<Vec<PathBuf>> {
 impl Undo {
     fn make(&mut self, folder: &Path, mode: u32) -> io::Result<()> {
         let missing: Vec<_> = folder.ancestors().take_while(|above| !above.exists()).collect();
-        self.made.extend(missing.into_iter().rev().map(Path::to_owned));
-        DirBuilder::new().recursive(true).mode(mode).create(folder).map_err(named(folder))
+        self.made.extend(missing.iter().rev().map(|made| made.to_path_buf()));
+        DirBuilder::new().recursive(true).mode(mode).create(folder).map_err(named(folder))?;
+        // Whatever root's umask is, the service's user must reach its settings.
+        let set = |made: &Path| fs::set_permissions(made, Permissions::from_mode(mode));
+        missing.into_iter().try_for_each(set).map_err(named(folder))
     }
 
     fn watch(&mut self, folder: &Path) -> io::Result<()> {

@@ -71,6 +71,14 @@ pub fn link_socket(config: &Config) -> Option<PathBuf> {
     Some(config.venue()?.state(Program::Link).join("link.sock"))
 }
 
+/// Sends a request without an effect through the link to the node of `host`.
+///
+/// # Errors
+/// Why there is no answer.
+pub fn cross_link(config: &Config, host: u32) -> Result<(), Error> {
+    ask_host(config, host, &Signed::Task(Task::Node(Request::Peers))).map(drop)
+}
+
 /// Asks the node of any host of a venue.
 pub(super) fn ask_host(config: &Config, host: u32, request: &Signed) -> Result<String, Error> {
     let key = load_cluster_key(&config.control().cluster_key_file)?;

@@ -19,7 +19,7 @@ mod queue;
 #[cfg(test)]
 mod tests;
 
-pub use client::{ask, link_socket};
+pub use client::{ask, cross_link, link_socket};
 pub use handler::Handler;
 pub use message::{Call, Request, Task, socket_path};
 pub use queue::{Queue, Reply, Responder};

@@ -80,6 +80,7 @@ impl Rights {
         rights.folder(logs, false)?;
         rights.folder(&venue.archive, matches!(program, Program::Days | Program::Link))?;
         rights.folder(&venue.state(program), true)?;
+        rights.read.extend(venue.servers().filter_map(|(_, url)| url.ok()?.root_certificate));
         let reports = file_of(&venue.reporter.database);
         let applications = venue.applications.as_deref().and_then(file_of);
         match program {

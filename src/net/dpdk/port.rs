@@ -265,13 +265,24 @@ impl Port {
     pub fn hear(&self, groups: &[[u8; 6]]) {
         let bytes = groups.as_flattened();
         let count = u32::try_from(groups.len()).expect("a handful");
-        // SAFETY: the port is open, and `bytes` has `count` addresses of six bytes, which are
-        // copied.
-        let result = unsafe { dpdk_sys::rialto_port_hear(self.number, bytes.as_ptr(), count) };
-        if result < 0 {
-            let reason = reason(result);
-            debug!(target: "dpdk", port = self.number, reason, "no multicast filter");
+        // Each member: a bond tells only the one in use, and nothing at a failback.
+        for &Card { number, .. } in &self.started.cards {
+            // SAFETY: the port is open, and `bytes` has `count` addresses of six bytes, which are
+            // copied.
+            let result = unsafe { dpdk_sys::rialto_port_hear(number, bytes.as_ptr(), count) };
+            if result < 0 {
+                let reason = reason(result);
+                debug!(target: "dpdk", port = number, reason, "no multicast filter");
+            }
         }
+    }
+
+    /// Whether the device of any port was reset, as a virtual function is with its physical one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn any_was_reset() -> bool {
+        // SAFETY: only reads an atomic flag.
+        unsafe { dpdk_sys::rialto_reset_wanted() != 0 }
     }
 
     /// The driver's counters; zeroes if it has none.

@@ -21,6 +21,7 @@ use rialto_runtime::counters::{CounterFile, CounterSet as _};
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::file::boot_id;
 
+use super::address_check::AddressCheck;
 use super::heap::HeapReserve;
 use super::identity::{Evidence, Life, life, members_of};
 use super::images::NodeImages;
@@ -159,6 +160,9 @@ pub(crate) fn boot(
     let images = NodeImages::new(config, snapshots, readers, control.clone());
     let kept = KeptControl::new(control.clone());
     let mut node = ConsensusNode::new(settings, commands, Box::new(images), kept, moment)?;
+    if config.replication().refuses_old_messages {
+        node.refuse_version_1();
+    }
     // Aeron repeats a lost packet for ever, so a probe would block all messages after it.
     if matches!(cluster.transport, ClusterTransport::Udp) {
         node.probe_paths(cluster.mtu);
@@ -176,6 +180,7 @@ pub(crate) fn boot(
             role: Role::default(),
             requests: Queue::default(),
             peers,
+            address: AddressCheck::start(config).map_err(NodeError::Thread)?,
             market,
             again,
             stall_max: stall_max(cluster),

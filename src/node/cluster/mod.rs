@@ -4,6 +4,7 @@
 //!
 //! `docs/operating/cluster.md` describes the operation.
 
+mod address_check;
 mod boot;
 mod founding;
 mod heap;

@@ -11,7 +11,7 @@ use rialto_consensus::{CommandLog, Control, FrameLog, Moment, Node, Sample};
 use rialto_control_plane::requests::Queue;
 use rialto_engine::VERSION_MAX;
 use rialto_protocol::types::command::{CommandHeader, StateHash, TermStart};
-use rialto_protocol::types::{Line, Nanos, Record as _};
+use rialto_protocol::types::{FrameHeader, Line, Nanos, Record as _};
 use rialto_runtime::agent::{
     Agent, AgentError, Alarm, SystemClock, Tracer, WorkResult, real_time, steady_time,
 };
@@ -20,6 +20,7 @@ use rialto_runtime::log::{info, warn};
 use rialto_runtime::ring::Consumer;
 use zerocopy::FromZeros as _;
 
+use super::address_check::AddressCheck;
 use super::heap::HeapReserve;
 use super::peers::Peers;
 use super::requests::{Context, Pending, SURVEY_INTERVAL};
@@ -49,6 +50,7 @@ pub(crate) struct ReplicaParts<L: FrameLog = CommandLog, C = KeptControl> {
     pub(crate) requests: Queue,
     /// The health of this node and of the others.
     pub(crate) peers: Peers,
+    pub(crate) address: AddressCheck,
     /// The first commands of an empty log; empty if another node has founded the cluster.
     pub(crate) market: Vec<Line>,
     /// Commands that restart the trading day after the start of the first term, if commits may have
@@ -142,6 +144,8 @@ counter_set! {
         behind_frames,
         /// Frames that the slowest voter lacks, as its leader knows.
         slowest_behind_frames,
+        /// Whether the node was elected, and waits because another venue has the service address.
+        address_taken,
     }
 }
 
@@ -301,7 +305,8 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         }
         let may_lead = node.is_serving()
             && node.members().voters.len() >= node.voters_needed()
-            && !node.has_wrong_clock();
+            && !node.has_wrong_clock()
+            && self.parts.address.is_free();
         if self.term == 0 && may_lead {
             info!(term, id = %node.id(), "leads");
             self.term = term;
@@ -387,9 +392,30 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         Ok(())
     }
 
+    fn check_address(&mut self, now: Nanos) {
+        let ReplicaParts { node, address, .. } = &mut self.parts;
+        let has_served =
+            |frame: FrameHeader| frame.count > 0 && u64::from(frame.term) == node.term();
+        let is_led = node.stand(now).hears.is_some();
+        if !address.is_free()
+            && is_led
+            && node.log().header(node.committed()).is_some_and(has_served)
+        {
+            *address = AddressCheck::default();
+        }
+        let waits = node.is_leader() && address.is_taken();
+        if waits && self.counters.address_taken == 0 {
+            warn!(
+                "another venue answers at the service address, so this one does not serve: stop the one that was given up"
+            );
+        }
+        self.counters.address_taken = waits.into();
+    }
+
     fn publish(&mut self, moment: Moment) {
         let now = moment.monotonic;
         self.publish_at = now.after(PUBLISH_INTERVAL);
+        self.check_address(now);
         self.parts.peers.look(&mut self.parts.node, &mut *self.parts.link, moment);
         let node = &self.parts.node;
         self.parts.role.set_durable(node.log().durable_end());

@@ -251,6 +251,9 @@ fn leader(facts: &Facts) -> Option<Outcome> {
         let remedy = "correct the clocks or, if they are right, run `rialto cluster confirm-date` \
                       with today's date";
         failed("the clock is further after the end of the log than the calendar explains", remedy)
+    } else if facts.is("replica.address_taken") {
+        let remedy = "stop all hosts of the venue that was given up, or change venue.address";
+        failed("another venue answers at the service address", remedy)
     } else if facts.is("replica.quorum_lost") {
         let remedy = "start all hosts that are left, and run `rialto cluster recover-quorum`";
         failed("no quorum: too many voters have lost their memory, as in a power cut", remedy)

@@ -45,6 +45,16 @@ pub fn ignore_hang_ups() {
     unsafe { libc::signal(libc::SIGHUP, libc::SIG_IGN) };
 }
 
+/// Keeps other users from all files that this process and its children make, and its group from
+/// writing them. A stricter umask stays.
+#[doc(hidden)]
+pub fn keep_files_private() {
+    // SAFETY: takes only a number, and cannot fail.
+    let before = unsafe { libc::umask(0o077) };
+    // SAFETY: as above.
+    unsafe { libc::umask(before | 0o027) };
+}
+
 /// Keeps the calling thread, and every program that it becomes, from gaining capabilities or
 /// another user by `execve`.
 ///

@@ -7,7 +7,7 @@ use rialto_runtime::agent::Alarm;
 use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::ring::Consumer;
 
-use super::{HeapReserve, Link, Peers, Replica, ReplicaLog, ReplicaParts, Role};
+use super::{AddressCheck, HeapReserve, Link, Peers, Replica, ReplicaLog, ReplicaParts, Role};
 use crate::boot::TERM_GRACE_MS;
 use crate::cluster::SharedSettings;
 
@@ -27,6 +27,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             role: Role::default(),
             requests: Queue::default(),
             peers: Peers::new(SharedSettings::default(), CounterBlock::none()),
+            address: AddressCheck::default(),
             market,
             again: Vec::new(),
             stall_max: Nanos::MAX,

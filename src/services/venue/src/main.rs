@@ -65,6 +65,7 @@ fn main() -> ExitCode {
 
 fn run(Arguments { log, command }: Arguments) -> Result<ExitCode, Failure> {
     log.start_with("info", stderr)?;
+    rialto_runtime::sys::process::keep_files_private();
     match command {
         Command::Init(args) => init::run(&args)?,
         Command::Join(args) => join::run(&args)?,

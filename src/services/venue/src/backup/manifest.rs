@@ -68,7 +68,7 @@ pub(crate) struct Manifest {
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Sum {
     pub(crate) bytes: u64,
-    sha256: String,
+    pub(super) sha256: String,
 }
 
 /// The secrets that belong to a backup. The file changes only when they do.

@@ -61,6 +61,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
             manifest.keys(path)?;
         }
         describe(&args.backup, &manifest);
+        check_archive(&args.backup, &manifest)?;
         println!("every file matches its checksum");
         return Ok(());
     }
@@ -103,11 +104,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         );
     }
     // It is kept, because it is better than none.
-    if manifest.left_out.iter().any(|what| what == MISSING_DAYS) {
-        return Err("a venue that is restored from this backup trades, but cannot archive: make \
-                    another one on another host, or when this host has fetched the archive"
-            .into());
-    }
+    check_archive(&args.backup, &manifest)?;
     if let Some(Err(error)) = config.venue().map(|_| record(&config, &manifest)) {
         eprintln!("warning: the backup is complete, but `rialto doctor` does not know it: {error}");
     }
@@ -232,6 +229,26 @@ fn fill(
         left_out: filling.left_out,
         files: filling.files,
     })
+}
+
+/// Fails if the backup's archive lacks a day, or has a file that differs from its day's manifest.
+pub(crate) fn check_archive(backup: &Path, manifest: &Manifest) -> Result<(), Failure> {
+    if manifest.left_out.iter().any(|what| what == MISSING_DAYS) {
+        return Err("a venue that is restored from this backup trades, but cannot archive the days \
+                    that it lacks: make another one on another host, or when this host has fetched the archive"
+            .into());
+    }
+    for (day, _) in days_of(&backup.join(name::ARCHIVE))? {
+        for file in rialto_archive::Manifest::read(&day)?.into_iter().flat_map(|it| it.files) {
+            let name = day.strip_prefix(backup)?.join(file.name);
+            if manifest.files.get(&name).is_none_or(|sum| sum.sha256 != file.sha256) {
+                let what = "was damaged or missing on the host; the rest of the backup is sound. \
+                            Replace that day by a sound copy, and make another backup";
+                return Err(format!("{} {what}", name.display()).into());
+            }
+        }
+    }
+    Ok(())
 }
 
 /// The finished days of an archive, each with its directory.

@@ -51,12 +51,8 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let (mut status, mut logged, mut not_before) = (None, String::new(), Instant::now());
     let mut woken_at = (events.openings(), events.projection.days_ended);
     loop {
-        // Schedules run by log time, so the system's clock could end a day before its close. The
-        // time is that of the last poll, so that the events up to it have been read.
-        let (time, opening) = (events.log_time(), events.openings());
-        let state = events.poll()?;
-        // Logs that were replaced meanwhile may be of another history, with an earlier time.
-        let now = time.filter(|_| opening == events.openings()).unwrap_or(Nanos::ZERO);
+        // Schedules run by log time, so the system's clock could end a day before its close.
+        let (state, now) = events.poll_with_time()?;
         events.projection.failure.take().map_or(Ok(()), Err)?;
         let market = &events.projection;
         let ended = (events.openings(), market.days_ended);

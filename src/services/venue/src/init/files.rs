@@ -125,6 +125,9 @@ pub(super) fn node(args: &Args, market: &MarketFile) -> Result<String, Failure> 
         }
         text.push_str("]\n");
     }
+    if let Some(durability) = &args.durability {
+        writeln!(text, "\n[logs]\ndurability = \"{durability}\"")?;
+    }
     let allow = Array::from_iter(allowed(args)?);
     writeln!(text, "\n[order_entry]\nallow = {allow}    # where OUCH and FIX may come from")?;
     text.push_str(
@@ -144,6 +147,12 @@ pub(super) fn node(args: &Args, market: &MarketFile) -> Result<String, Failure> 
     let settings = rialto_text::file::read(path).map_err(named(path))?;
     let settings: toml::Table = rialto_text::toml::parse(&settings)
         .map_err(|error| format!("{}: {error}", path.display()))?;
+    let durability = settings.get("logs").and_then(|logs| logs.get("durability")?.as_str());
+    if durability.zip(args.durability.as_deref()).is_some_and(|(file, flag)| file != flag) {
+        return Err(
+            format!("--durability contradicts logs.durability in {}", path.display()).into()
+        );
+    }
     let mut document: DocumentMut = text.parse()?;
     // Keeping everything has no other keys.
     if settings.get("retention").is_some_and(|table| table.get("keep").is_some()) {

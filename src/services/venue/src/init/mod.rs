@@ -6,8 +6,8 @@ mod files;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
-use rialto_config::Config;
 use rialto_config::venue::Endpoint;
+use rialto_config::{Config, Durability};
 use rialto_control_plane::init::{Place, SECRETS_FILE, STAFF, found, tokens};
 use rialto_net::ipv4::Ipv4Network;
 
@@ -48,6 +48,10 @@ pub(crate) struct Args {
     #[arg(long, value_name = "NAME,...", value_delimiter = ',', value_parser = person)]
     #[arg(default_value = STAFF)]
     staff: Vec<String>,
+    /// Whether an order is acknowledged once a quorum of hosts has it in memory, or on their disks,
+    /// which is slower and survives a power cut of all [default: memory].
+    #[arg(long, value_parser = ["memory", "disk"])]
+    durability: Option<String>,
     /// Use the 13 ports from this one on, instead of the usual ones.
     #[arg(long, value_name = "PORT")]
     port_base: Option<u16>,
@@ -81,6 +85,22 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     Ok(())
 }
 
+/// What the venue's durability loses.
+fn durability(config: &Config) -> &'static str {
+    match (config.logs().durability, config.cluster()) {
+        (Durability::Disk, _) => "Durability is \"disk\": a power cut loses no acknowledged order.",
+        (Durability::Memory, None) => {
+            "Durability is \"memory\": a power cut loses the last acknowledged orders and trades.\n\
+             \"disk\" loses none (--durability, or logs.durability)."
+        }
+        (Durability::Memory, Some(_)) => {
+            "Durability is \"memory\": a power cut of most hosts can lose the last acknowledged\n\
+             orders and trades, and stops trading until `rialto cluster recover-quorum`.\n\
+             \"disk\" does neither (--durability, or logs.durability)."
+        }
+    }
+}
+
 fn tell(args: &Args, config: &Config) {
     let (venue, place) = (config.venue().expect("the file has [venue]"), &args.place);
     let data = venue.directory.display();
@@ -95,6 +115,7 @@ fn tell(args: &Args, config: &Config) {
         "\nHand the secrets to their owners, and then remove these files: the log cannot show"
     );
     println!("them again, and the venue does not need them.");
+    println!("{}", durability(config));
     if venue.applications.is_none() {
         println!(
             "Onboarding is off: a cluster keeps applications in PostgreSQL (venue.applications)."

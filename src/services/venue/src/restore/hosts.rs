@@ -3,6 +3,8 @@
 use std::net::Ipv4Addr;
 
 use rialto_config::venue::Endpoint;
+use rialto_control_plane::init::network_of;
+use rialto_net::ipv4::Ipv4Network;
 use toml_edit::{Array, DocumentMut, InlineTable, Item, table, value};
 
 use crate::Failure;
@@ -42,10 +44,27 @@ pub(super) fn moved(
         cluster.remove("learners");
         cluster.insert("members", value(members.collect::<Array>()));
     }
+    let has_address = file["venue"].get("address").is_some();
     if let Some(node) = file.get_mut("node").and_then(Item::as_table_like_mut)
         && !hosts.is_empty()
     {
         node.remove("id");
+    }
+    if let Some(allow) =
+        file.get_mut("order_entry").and_then(|it| it.get_mut("allow")?.as_array_mut())
+    {
+        // The venue's own programs connect from the address at which their host serves, or from
+        // the host's own in that network. As with `init`, the whole network may.
+        for served in address.map_or_else(|| hosts.to_vec(), |address| vec![address]) {
+            let mut networks =
+                allow.iter().filter_map(|it| it.as_str()?.parse::<Ipv4Network>().ok());
+            let is_allowed = networks.any(|it| it.network().contains(served));
+            drop(networks);
+            if !is_allowed && (address.is_some() || !has_address || alone.is_some()) {
+                let around = network_of(served)?;
+                allow.push(around.map_or(served.to_string(), |(_, at)| at.network().to_string()));
+            }
+        }
     }
     Ok(file.to_string())
 }

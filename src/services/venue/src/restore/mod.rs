@@ -1,7 +1,9 @@
 //! `rialto restore`: continues an exchange whose hosts are lost, from a backup or from the log of
 //! an observer, as a new generation that is closed until an operator releases it.
 
+mod drill;
 mod hosts;
+mod living;
 mod release;
 mod unpack;
 
@@ -11,14 +13,15 @@ use std::{fs, io};
 
 use clap::ArgGroup;
 use rialto_admin::units::show_moment;
-use rialto_config::secrets::load_cluster_key;
 use rialto_config::{Config, locate};
 use rialto_control_plane::init::{Place, Plan};
 use rialto_control_plane::membership::token;
 use rialto_event_store::ControlFile;
-use rialto_node::{Restored, answering_host, begin_generation};
+use rialto_node::{Restored, begin_generation, confirm_date};
+use rialto_protocol::types::Date;
 use rialto_runtime::agent::real_time;
 
+use self::living::{check_address, check_former, check_lost};
 use self::release::Part;
 use self::unpack::{Backup, Made};
 use crate::Failure;
@@ -31,6 +34,7 @@ use crate::backup::manifest::{Manifest, keys_path, name};
 #[command(after_help = "Examples:\n  \
     rialto restore /mnt/backups/monday --hosts 10.9.1.1,10.9.1.2,10.9.1.3    on an empty host\n  \
     rialto restore --from-log --hosts 10.8.1.1,10.8.1.2,10.8.1.3             on an observer\n  \
+    rialto restore /mnt/backups/monday --drill                               beside the venue\n  \
     rialto restore --release all\n\n\
     A restore undoes everything after the last command that it has. The market is halted, and API \
     keys and transfers are blocked, until they are released.")]
@@ -41,6 +45,12 @@ pub(crate) struct Args {
     /// The file of the backup's keys; by default DIR.keys.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["from_log", "release"])]
     keys: Option<PathBuf>,
+    /// Only try the backup: run it on loopback, in a temporary directory below TMPDIR or /var/tmp.
+    #[arg(long, conflicts_with_all = ["from_log", "release", "hosts", "address", "config", "directory"])]
+    drill: bool,
+    /// Today's date, if the log is older than the longest closure of its calendar explains.
+    #[arg(long, value_name = "YYYY-MM-DD", conflicts_with = "release")]
+    today: Option<Date>,
     /// Continue with the log of this host, whose node is stopped.
     #[arg(long, conflicts_with = "directory")]
     from_log: bool,
@@ -69,6 +79,13 @@ pub(crate) struct Args {
 }
 
 impl Args {
+    fn begin_generation(&self, config: &Config, incarnation: u32) -> Result<Restored, Failure> {
+        if let Some(today) = self.today {
+            confirm_date(config, today, real_time())?;
+        }
+        Ok(begin_generation(config, incarnation, real_time())?)
+    }
+
     fn moves(&self) -> bool {
         !self.hosts.is_empty() || self.address.is_some()
     }
@@ -88,7 +105,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
 }
 
 fn from_backup(args: &Args, directory: &Path) -> Result<(), Failure> {
-    if args.config.is_none() {
+    if args.config.is_none() && !args.drill {
         args.place.check_empty()?;
     } else if args.moves() {
         return Err("with --config that file names the hosts and the address: change it".into());
@@ -96,15 +113,23 @@ fn from_backup(args: &Args, directory: &Path) -> Result<(), Failure> {
     let manifest = Manifest::verified(directory)?;
     let keys = manifest.keys(&keys_path(directory, args.keys.as_deref()))?;
     let backup = Backup { directory, manifest, keys };
+    if args.drill {
+        return drill::run(&backup);
+    }
     let (mut made, mut restored) = (Made::default(), None);
     let mut restore = |config: &Config| -> Result<(), Failure> {
         backup.unpack_keys(config, &mut made)?;
         check_lost(config)?;
+        if let Some(node_toml) = backup.text(name::NODE)?.filter(|_| backup.manifest.is_venue) {
+            let hosts_toml = backup.text(name::HOSTS)?;
+            check_former((backup.manifest.host, &node_toml, hosts_toml.as_deref()), config)?;
+        }
+        check_address(config)?;
         backup.unpack(config, &mut made)?;
-        for name in ["control", "identity", "tokens"] {
+        for name in ["control", "identity", "tokens", "confirmed-time"] {
             made.note(&config.control().directory.join(name));
         }
-        restored = Some(begin_generation(config, backup.manifest.incarnation, real_time())?);
+        restored = Some(args.begin_generation(config, backup.manifest.incarnation)?);
         make_tokens(config)
     };
     let (config, start) = if let Some(file) = &args.config {
@@ -163,25 +188,15 @@ fn from_log(args: &Args, file: &Path) -> Result<(), Failure> {
         }
     };
     check_lost(&config)?;
-    let restored = begin_generation(plan.as_ref().map_or(&config, |p| &p.config), 0, real_time())?;
+    let new = plan.as_ref().map_or(&config, |plan| &plan.config);
+    check_address(new)?;
+    let restored = args.begin_generation(new, 0)?;
     let config = plan.map_or(Ok(config), Plan::replace)?;
     make_tokens(&config)?;
     place.as_ref().map_or(Ok(()), Place::give_away)?;
     let start = place.as_ref().map(Place::next_commands);
     tell(&config, &restored, &start.unwrap_or(format!("rialto run --config {}", file.display())));
     Ok(())
-}
-
-/// Fails if another host of the cluster still has the exchange.
-fn check_lost(config: &Config) -> Result<(), Failure> {
-    let key = load_cluster_key(&config.control().cluster_key_file)?;
-    let Some(host) = answering_host(config, &key)? else { return Ok(()) };
-    Err(format!(
-        "host {host} answers with a log, so the exchange is not lost, and nothing was changed. To \
-         continue with that log, use `rialto join` or `rialto cluster recover-quorum`; to give it \
-         up, stop that node first"
-    )
-    .into())
 }
 
 /// The other hosts of a venue, each with the file of its token.
@@ -208,6 +223,14 @@ fn tell(config: &Config, restored: &Restored, start: &str) {
     println!("Restored {what}.\nThe last command is of {time} UTC; everything later is undone.");
     let day = restored.session.map(|session| format!(" The day continues as session {session}."));
     println!("All orders are canceled, and the market is halted.{}", day.unwrap_or_default());
+    if let Some(service) = config.service() {
+        let allow: Vec<_> = service.order_entry.allow.iter().map(ToString::to_string).collect();
+        println!(
+            "Brokers may connect from {} (order_entry.allow).\nAll others are shut out, and so are \
+             ports, FIX sessions and API keys outside their own networks.",
+            allow.join(", ")
+        );
+    }
     println!("\nStart this host:");
     start.lines().for_each(|line| println!("  {line}"));
     let peers = config.cluster().into_iter().flat_map(|cluster| &cluster.peers);

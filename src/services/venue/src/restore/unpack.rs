@@ -137,7 +137,10 @@ impl Backup<'_> {
     }
 
     /// The databases of the backup for which the configuration has a file.
-    fn databases<'c>(&self, config: &'c Config) -> impl Iterator<Item = (&'static str, &'c Path)> {
+    pub(super) fn databases<'c>(
+        &self,
+        config: &'c Config,
+    ) -> impl Iterator<Item = (&'static str, &'c Path)> {
         let venue = config.venue();
         let applications = venue.and_then(|venue| venue.applications.as_deref());
         let reports = venue.map(|venue| venue.reporter.database.as_str());

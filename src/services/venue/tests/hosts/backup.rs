@@ -270,3 +270,61 @@ fn a_node_without_a_venue_whose_first_commands_were_retired_is_restored_from_a_s
     node.market(&["resume"]).must_succeed();
     assert!(Broker::login(&node, "ALFA01").client.session() > session);
 }
+
+#[test]
+fn beside_a_living_venue_a_restore_is_refused_and_a_drill_passes() {
+    let venue = Venue::start(&VenuePlan::new(3).only(&[Program::Link]));
+    let (session, backup) = (trade(&venue, "25.03"), back_up(&venue, 1));
+    let (to, spare) = (venue.folder.join("spare"), venue.ip(4).to_string());
+    must_say(&fails(restore(&backup, &to).args(["--hosts", &spare])), &["answers", "--drill"]);
+    assert!(!to.exists());
+    fs::create_dir(&to).unwrap();
+    let said = succeeds(rialto().arg("restore").arg(&backup).arg("--drill").env("TMPDIR", &to));
+    must_say(&said, &["served on loopback", "has passed"]);
+    assert_eq!(fs::read_dir(&to).unwrap().count(), 0);
+    assert_eq!(trade(&venue, "25.07"), session);
+}
+
+#[test]
+fn no_leader_serves_while_another_program_answers_at_its_address() {
+    let mut venue = Venue::start(&VenuePlan::new(3).only(&[Program::Link]));
+    (1..=3).for_each(|host| venue.stop(host));
+    let other = std::net::TcpListener::bind(venue.public(Endpoint::OrderEntry)).unwrap();
+    (1..=3).for_each(|host| venue.start_host(host));
+    eventually("the doctor names it", || {
+        (1..=3).any(|host| venue.run(host, &["doctor"]).1.contains("another venue answers"))
+    });
+    assert!((1..=3).all(|host| venue.counter(host, "replica.leads").unwrap_or(0) == 0));
+    drop(other);
+    trade(&venue, "25.03");
+}
+
+#[test]
+fn a_changed_file_and_a_missing_day_of_the_archive_fail_every_check() {
+    let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Days]));
+    for step in ["day-end", "day-start"].repeat(3) {
+        venue.run(1, &["market", step]).must_succeed();
+    }
+    let archive = venue.config(1).venue().unwrap().archive.clone();
+    let days = || rialto_event_store::manifest::manifests(&archive).unwrap_or_default();
+    eventually("three days are archived", || days().len() == 3);
+    let mut days = days();
+    days.sort();
+    let second = days[1].0.parent().unwrap();
+    let checks = |name: &str| {
+        let backup = venue.folder.file(name);
+        let commands = [
+            &["archive", "verify", archive.to_str().unwrap()][..],
+            &["backup", &backup],
+            &["backup", &backup, "--verify"],
+            &["restore", &backup, "--drill"],
+        ];
+        commands.map(|command| venue.run(1, command).0)
+    };
+    assert_eq!(checks("whole"), [true; 4]);
+    let file = &rialto_archive::Manifest::read(second).unwrap().unwrap().files[0];
+    fs::write(second.join(&file.name), "changed").unwrap();
+    assert_eq!(checks("changed"), [false; 4]);
+    fs::remove_dir_all(second).unwrap();
+    assert_eq!(checks("missing"), [false; 4]);
+}

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 
-use rialto_config::venue::Endpoint;
+use rialto_config::venue::{Endpoint, Program};
 use rialto_control_plane::membership::token;
 use rialto_site::{Running, Venue, VenuePlan, eventually, must_say, rialto, run};
 
@@ -173,4 +173,38 @@ fn a_host_is_replaced_across_a_change_of_leader_and_no_file_needs_an_edit() {
     venue.start_host(2);
     let deposit = ["market", "deposit", "1001", "1.00", "USD", "--reference", "1"];
     eventually("a command is committed", || venue.run(2, &deposit).0);
+}
+
+#[test]
+fn a_cluster_shrinks_to_one_voter_and_grows_from_there() {
+    let mut venue = Venue::start(&VenuePlan::new(3).only(&[Program::Link]));
+    for host in [3, 2] {
+        change(&venue, 1, "transfer --to 1");
+        change(&venue, 1, &format!("remove {host}"));
+        venue.wipe(host);
+    }
+    eventually("one voter is a quorum", || venue.run(1, &["doctor"]).1.contains("trade now? yes"));
+    let port = venue.address(1, Endpoint::Cluster).port();
+    for (host, voters) in [(4, 2), (5, 3)] {
+        change(&venue, 1, &format!("add {host}@{}:{port}", venue.ip(host)));
+        // A host that is listed and has not joined must not keep the others from serving.
+        venue.stop(1);
+        venue.start_host(1);
+        venue.await_ready(1);
+        venue.join(host);
+        venue.start_host(host);
+        eventually("it votes", || {
+            [1, host].map(|at| venue.counter(at, "replica.voters")) == [Some(voters); 2]
+        });
+    }
+}
+
+#[test]
+fn a_removal_that_no_quorum_confirms_is_not_reported_as_done() {
+    let plan = VenuePlan::new(3).only(&[Program::Link]).settings("cluster.election_ms = 2000");
+    let venue = Venue::start(&plan);
+    (2..=3).for_each(|host| venue.signal(host, "STOP"));
+    let (is_done, said) = venue.run(1, &["cluster", "remove", "3"]);
+    (2..=3).for_each(|host| venue.signal(host, "CONT"));
+    assert!(!is_done, "{said}");
 }

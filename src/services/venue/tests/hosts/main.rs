@@ -11,3 +11,4 @@ mod namespaces;
 mod one_machine;
 mod released;
 mod reload;
+mod safeguards;

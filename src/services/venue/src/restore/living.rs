@@ -1,0 +1,65 @@
+//! Refuses a restore beside a venue that still runs: two of them would trade the same accounts.
+
+use std::net::{SocketAddrV4, TcpStream};
+use std::path::Path;
+use std::time::Duration;
+
+use rialto_config::Config;
+use rialto_config::secrets::load_cluster_key;
+use rialto_config::venue::{Endpoint, Host};
+use rialto_node::answering_host;
+
+use crate::Failure;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Fails if another host of the cluster still has the exchange.
+pub(super) fn check_lost(config: &Config) -> Result<(), Failure> {
+    let key = load_cluster_key(&config.control().cluster_key_file)?;
+    let Some(host) = answering_host(config, &key)? else { return Ok(()) };
+    Err(format!(
+        "host {host} answers with a log, so the exchange is not lost, and nothing was changed. To \
+         continue with that log, use `rialto join` or `rialto cluster recover-quorum`; to give it \
+         up, stop that node first"
+    )
+    .into())
+}
+
+/// Fails if a program takes orders at the address of `config`.
+pub(super) fn check_address(config: &Config) -> Result<(), Failure> {
+    let entry = config.venue().map(|venue| venue.public(Endpoint::OrderEntry));
+    entry.map_or(Ok(()), |address| check_silent("order entry", address))
+}
+
+/// Fails if the venue of these files still answers at an address that `new` does not have. Its nodes
+/// ignore a host that they do not list, so this asks their links.
+pub(super) fn check_former(
+    (host, node_toml, hosts_toml): (u32, &str, Option<&str>),
+    new: &Config,
+) -> Result<(), Failure> {
+    let host = Host::new(host, "/former".into());
+    let parse =
+        |host: &Host| Config::parse_with_host(Path::new("node.toml"), node_toml, host, hosts_toml);
+    // A backup has no host.toml. Any interface does, because only the addresses are read.
+    let mut with_interface = host.clone();
+    with_interface.interface = Some("lo".to_owned());
+    let former = parse(&host).or_else(|_| parse(&with_interface))?;
+    let peers = |config: &Config| config.cluster().map(|it| it.peers.clone()).unwrap_or_default();
+    if peers(&former) != peers(new) {
+        for peer in peers(&former) {
+            check_silent(&format!("host {} of the backup", peer.host), peer.address)?;
+        }
+    }
+    check_address(&former)
+}
+
+fn check_silent(what: &str, address: SocketAddrV4) -> Result<(), Failure> {
+    if TcpStream::connect_timeout(&address.into(), CONNECT_TIMEOUT).is_err() {
+        return Ok(());
+    }
+    Err(format!(
+        "{what} answers at {address}, so a venue still runs, and nothing was changed. To try a \
+         backup beside it, use --drill; to give that venue up, stop all its hosts first"
+    )
+    .into())
+}

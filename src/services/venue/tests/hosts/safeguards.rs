@@ -1,0 +1,69 @@
+//! What a venue does about a wrong clock, a wide umask and settings that shut it out.
+
+use std::fs;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::process::Command;
+
+use rialto_protocol::types::{Date, Nanos};
+use rialto_runtime::agent::real_time;
+use rialto_site::{Outcome as _, Running, Venue, VenuePlan, eventually, fails, must_say, succeeds};
+
+/// A library that sets the system's clock 400 days ahead.
+const AHEAD: &str = include_str!("../../../../lab/checker/src/faults/clock_ahead.c");
+
+#[test]
+fn a_start_long_after_the_log_waits_until_an_operator_confirms_the_date() {
+    let market = include_str!("../../../../../hwconfig/market-small.toml");
+    let market = format!("{market}\n[calendar]\nhours = ['07:00:00-17:00:00']\n");
+    let mut venue = Venue::start(&VenuePlan::new(1).only(&[]).market(market));
+    venue.stop(1);
+    let (source, library) = (venue.folder.file("ahead.c"), venue.folder.file("ahead.so"));
+    fs::write(&source, AHEAD).unwrap();
+    succeeds(Command::new("cc").args(["-shared", "-fPIC", "-o", &library, &source]));
+    let ahead = |arguments: &[&str]| {
+        let mut command = venue.command(1, arguments);
+        command.env("LD_PRELOAD", &library);
+        command
+    };
+    let [today, later] = [0, 400]
+        .map(|days| Date::of(real_time().after(Nanos::from_secs(days * 86_400))).to_string());
+    must_say(&fails(&mut ahead(&["cluster", "confirm-date", &today])), &["correct the clock"]);
+    // The second start would pass if the first had written its time.
+    for _ in 0..2 {
+        must_say(&fails(&mut ahead(&["run"])), &["nothing was written", "confirm-date"]);
+    }
+    succeeds(&mut ahead(&["cluster", "confirm-date", &later]));
+    Running::start(&mut ahead(&["run"]), &venue.folder.join("later.log")).unwrap().stop();
+}
+
+#[test]
+fn other_users_get_no_file_whatever_the_umask_and_an_earlier_release_allowed() {
+    let venue = Venue::prepare(&VenuePlan::new(1).only(&[]));
+    let logs = venue.config(1).logs().directory.clone();
+    fs::create_dir_all(&logs).unwrap();
+    fs::set_permissions(&logs, fs::Permissions::from_mode(0o755)).unwrap();
+    let mut run = Command::new("sh");
+    run.args(["-c", r#"umask 0; exec "$0" run --config "$1""#]);
+    run.arg(rialto_site::rialto().get_program()).arg(venue.config_file(1));
+    Running::start(&mut run, &venue.folder.join("umask.log")).unwrap().stop();
+    for name in ["", "commands", "events/00000000.seg"] {
+        assert_eq!(logs.join(name).metadata().unwrap().mode() & 0o027, 0, "{name}");
+    }
+}
+
+#[test]
+fn the_doctor_finds_that_order_entry_shuts_the_venue_out() {
+    let venue =
+        Venue::start(&VenuePlan::new(1).only(&[]).settings("order_entry.allow = ['192.0.2.0/24']"));
+    eventually("it says so", || venue.run(1, &["doctor"]).1.contains("FAILED   connection"));
+}
+
+#[test]
+fn init_takes_the_durability_and_config_check_refuses_a_url_without_repeating_it() {
+    let venue = Venue::prepare(&VenuePlan::new(1).init_arguments(&["--durability", "disk"]));
+    assert_eq!(venue.config(1).logs().durability, rialto_config::Durability::Disk);
+    venue.configure(1, "venue.applications = 'postgres://me:hunter2@db/people?sslmode=on'");
+    let checked = venue.run(1, &["config", "check", venue.config_file(1).to_str().unwrap()]);
+    assert!(!checked.1.contains("hunter2"));
+    checked.must_fail_with("venue.applications: sslmode");
+}
