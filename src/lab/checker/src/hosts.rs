@@ -14,6 +14,8 @@ use crate::Failure;
 use crate::records::now;
 
 pub(crate) const HOSTS: [u32; 3] = [1, 2, 3];
+/// Hosts that are empty, except during a fault.
+pub(crate) const SPARES: [u32; 2] = [4, 5];
 const UNIT: &str = include_str!("../../../../hwconfig/systemd/rialto.service");
 
 /// Gives this mount namespace an `/etc` that has the directory `rialto`, and lacks the package's
@@ -22,9 +24,10 @@ const OWN_ETC: &str = "mkdir /run/etc && mount --rbind /etc /run/etc && mount -t
     && ln -s /run/etc/* /etc/ && rm -f /etc/rialto /etc/passwd && mkdir /etc/rialto \
     && sed /^rialto:/d /run/etc/passwd > /etc/passwd";
 /// Runs a command with the directories of the host in `$0`, in the mount namespace that
-/// `ip netns exec` makes.
-const ON_HOST: &str =
-    r#"mount --bind "$0/etc" /etc/rialto && mount --rbind "$0/lib" /var/lib && exec "$@""#;
+/// `ip netns exec` makes. A fault may have given the host a clock or a boot id of its own.
+const ON_HOST: &str = r#"[ ! -e "$0/clock.so" ] || export LD_PRELOAD="$0/clock.so"
+    [ ! -e "$0/boot" ] || mount --bind "$0/boot" /proc/sys/kernel/random/boot_id
+    mount --bind "$0/etc" /etc/rialto && mount --rbind "$0/lib" /var/lib && exec "$@""#;
 
 /// The hosts' files and command lines, for any thread.
 #[derive(Clone, Debug)]
@@ -51,7 +54,7 @@ fn tool(line: &str, paths: &[&Path]) -> Result<(), Failure> {
 }
 
 impl Site {
-    fn root(&self, host: u32) -> PathBuf {
+    pub(crate) fn root(&self, host: u32) -> PathBuf {
         self.directory.join(format!("host{host}"))
     }
 
@@ -125,11 +128,11 @@ pub(crate) struct Hosts {
 }
 
 impl Hosts {
-    /// Makes three empty hosts.
+    /// Makes the empty hosts.
     pub(crate) fn new(site: Site, disk_mib: u64) -> Result<Self, Failure> {
         output(Command::new("sh").args(["-c", OWN_ETC]))?;
         let hosts = Self { site, nodes: BTreeMap::new(), disk_mib };
-        HOSTS.into_iter().try_for_each(|host| hosts.give_disk(host))?;
+        HOSTS.into_iter().chain(SPARES).try_for_each(|host| hosts.give_disk(host))?;
         Ok(hosts)
     }
 

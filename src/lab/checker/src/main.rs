@@ -118,7 +118,7 @@ fn enter_lab() -> Failure {
     match env::current_exe() {
         Ok(this) => {
             let mut lab = Command::new("sh");
-            lab.args(["-c", LAB, "lab", "--nodes", "3"]).arg(this).args(env::args_os().skip(1));
+            lab.args(["-c", LAB, "lab", "--nodes", "5"]).arg(this).args(env::args_os().skip(1));
             lab.arg("--inside").exec().into()
         }
         Err(error) => error.into(),

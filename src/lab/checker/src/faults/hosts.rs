@@ -32,7 +32,7 @@ impl Run {
         self.await_successor(leader)
     }
 
-    fn await_successor(&mut self, leader: u32) -> Result<(), Failure> {
+    pub(super) fn await_successor(&mut self, leader: u32) -> Result<(), Failure> {
         self.venue.wait("another host leads", |v| v.hosts.leader().is_some_and(|h| h != leader))?;
         self.await_trading()
     }
@@ -48,7 +48,7 @@ impl Run {
     }
 
     /// Puts an empty host in the place of one that is switched off.
-    fn replace(&mut self, host: u32) -> Result<(), Failure> {
+    pub(super) fn replace(&mut self, host: u32) -> Result<(), Failure> {
         self.venue.look()?;
         self.venue.hosts.wipe(host)?;
         self.venue.witness.forget(host);
@@ -232,11 +232,7 @@ impl Run {
         let (kept, host) = (self.venue.witness.log().end, self.random.pick(&HOSTS));
         let backup = format!("backup{}", self.venue.witness.logs.len());
         self.venue.await_whole()?;
-        // A host that has just joined refuses until it has fetched the archive.
-        self.venue.until("the backup is complete", |venue| {
-            let _none_yet = fs::remove_dir_all(venue.hosts.site.directory.join(&backup));
-            venue.hosts.site.rialto(host, &format!("backup {backup}"))
-        })?;
+        self.back_up(host, &backup)?;
         self.await_trading()?;
         self.venue.pass(2_000)?;
         HOSTS.into_iter().try_for_each(|host| self.switch_off(host).map(drop))?;

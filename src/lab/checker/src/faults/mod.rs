@@ -3,6 +3,7 @@
 
 mod hosts;
 mod rights;
+mod venue;
 
 use clap::ValueEnum;
 
@@ -60,6 +61,14 @@ pub(crate) enum Fault {
     RotateKey,
     /// All hosts are lost some time after a backup, and the venue is restored from it.
     Restore,
+    /// All hosts restart, the leader with a clock that is 400 days ahead. Needs a C compiler.
+    WrongClock,
+    /// All hosts restart as after a power cut, and an operator recovers the quorum.
+    PowerCut,
+    /// The cluster shrinks to one voter, grows to five, and returns to three.
+    Resize,
+    /// A backup is tried beside the venue, and its restore is refused.
+    Drill,
 }
 
 impl Fault {
@@ -70,7 +79,10 @@ impl Fault {
 
 impl Run {
     pub(crate) fn cause(&mut self, fault: Fault) -> Result<(), Failure> {
-        if matches!(fault, Fault::DestroyLeader | Fault::DestroyFollower | Fault::Image) {
+        if matches!(
+            fault,
+            Fault::DestroyLeader | Fault::DestroyFollower | Fault::Image | Fault::Resize
+        ) {
             self.await_copies()?;
         }
         match fault {
@@ -97,6 +109,10 @@ impl Run {
             Fault::RepeatTransfer => self.repeat_transfer(),
             Fault::RotateKey => self.rotate_key(),
             Fault::Restore => self.restore(),
+            Fault::WrongClock => self.restart_with_wrong_clock(),
+            Fault::PowerCut => self.cut_power(),
+            Fault::Resize => self.resize(),
+            Fault::Drill => self.drill(),
         }?;
         self.venue.await_whole()?;
         self.await_trading()?;

@@ -1,0 +1,91 @@
+//! Faults and tasks that concern all hosts at once.
+
+use std::fs;
+use std::process::Command;
+
+use crate::Failure;
+use crate::hosts::{HOSTS, SPARES, output};
+use crate::run::Run;
+
+impl Run {
+    pub(super) fn restart_with_wrong_clock(&mut self) -> Result<(), Failure> {
+        let (wrong, site) = (self.venue.leader()?, self.shared.site.clone());
+        let [source, library] = ["clock.c", "clock.so"].map(|name| site.root(wrong).join(name));
+        self.kill_all()?;
+        fs::write(&source, include_str!("clock_ahead.c"))?;
+        output(Command::new("cc").args(["-shared", "-fPIC", "-o"]).args([&library, &source]))?;
+        HOSTS.into_iter().try_for_each(|host| self.venue.hosts.start(host))?;
+        self.venue
+            .wait("it knows of its clock", |_| site.counter(wrong, "replica.wrong_clock") == 1)?;
+        self.await_successor(wrong)?;
+        self.venue.hosts.stop(wrong, "TERM")?;
+        fs::remove_file(library)?;
+        self.venue.hosts.start(wrong)
+    }
+
+    fn kill_all(&mut self) -> Result<(), Failure> {
+        HOSTS.into_iter().try_for_each(|host| self.venue.hosts.stop(host, "KILL"))
+    }
+
+    /// The logs stay whole, but with a new boot id no node can know that.
+    pub(super) fn cut_power(&mut self) -> Result<(), Failure> {
+        let site = self.shared.site.clone();
+        self.kill_all()?;
+        // Clients read what they were sent.
+        self.venue.pass(4_000)?;
+        let kept = self.venue.witness.log().end;
+        for host in HOSTS {
+            fs::write(site.root(host).join("boot"), fs::read("/proc/sys/kernel/random/uuid")?)?;
+            self.venue.hosts.start(host)?;
+        }
+        let knows = |host| site.counter(host, "replica.quorum_lost") == 1;
+        self.venue.wait("all know that the quorum is lost", |_| HOSTS.into_iter().all(knows))?;
+        self.venue.witness.begin_generation(kept);
+        self.venue.until("the longest log continues", |_| {
+            let recover = |host| site.rialto(host, "cluster recover-quorum").map(drop);
+            recover(1).or_else(|_| recover(2)).or_else(|_| recover(3))
+        })
+    }
+
+    pub(super) fn resize(&mut self) -> Result<(), Failure> {
+        let (first, followers) = self.roles()?;
+        followers.into_iter().try_for_each(|host| self.remove(host, first))?;
+        self.await_trading()?;
+        for (host, voters) in followers.into_iter().chain(SPARES).zip(2..) {
+            self.venue
+                .insist(first, &format!("cluster add {host}@10.9.1.{host}:9200 --token token"))?;
+            self.venue.join(host, first)?;
+            self.venue
+                .wait("it votes", |v| v.hosts.site.counter(first, "replica.voters") == voters)?;
+        }
+        self.await_trading()?;
+        SPARES.into_iter().try_for_each(|host| self.remove(host, first))
+    }
+
+    fn remove(&mut self, host: u32, leader: u32) -> Result<(), Failure> {
+        self.venue.until("the host is removed", |venue| {
+            venue.hosts.site.rialto(leader, &format!("cluster transfer --to {leader}"))?;
+            venue.hosts.site.rialto(leader, &format!("cluster remove {host}"))
+        })?;
+        self.venue.hosts.stop(host, "TERM")?;
+        self.replace(host)
+    }
+
+    pub(super) fn drill(&mut self) -> Result<(), Failure> {
+        let (site, host, spare) = (self.shared.site.clone(), self.random.pick(&HOSTS), SPARES[0]);
+        self.back_up(host, "drill")?;
+        if site.rialto(spare, &format!("restore drill --hosts 10.9.1.{spare}")).is_ok() {
+            return Err("a restore beside the venue was not refused".into());
+        }
+        site.rialto(host, "restore drill --drill")?;
+        Ok(fs::remove_file(site.directory.join("drill.keys"))?)
+    }
+
+    /// A host that has just joined refuses until it has fetched the archive.
+    pub(super) fn back_up(&mut self, host: u32, name: &str) -> Result<(), Failure> {
+        self.venue.until("the backup is complete", |venue| {
+            let _none_yet = fs::remove_dir_all(venue.hosts.site.directory.join(name));
+            venue.hosts.site.rialto(host, &format!("backup {name}")).map(drop)
+        })
+    }
+}
