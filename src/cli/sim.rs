@@ -143,6 +143,10 @@ fn simulate_all(args: &Args) -> Sum {
         let mut sum = Sum::default();
         let mut said = Instant::now();
         for (count, (seed, outcome)) in (1..).zip(outcomes) {
+            let unconverged = (!outcome.converged).then_some("the nodes do not converge");
+            if let Some(what) = outcome.violations.first().map(String::as_str).or(unconverged) {
+                eprintln!("sim: seed {seed}: {what}");
+            }
             sum.add(seed, outcome);
             if said.elapsed() > PROGRESS_INTERVAL {
                 said = Instant::now();

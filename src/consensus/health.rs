@@ -34,8 +34,6 @@ const SUCCESSOR_AGE_MAX: Nanos = Nanos::SECOND;
 /// Least time between two hand-overs of unfit leaders, in the whole cluster. It does not hold back
 /// a leader that serves nobody, if its successor would.
 const HAND_OVER_PAUSE: Nanos = Nanos::from_secs(60);
-/// Time after which a leader tries again if its successor did not take over.
-const RETRY_PAUSE: Nanos = Nanos::from_secs(10);
 
 /// A node's own health, and the latest reports of its peers.
 #[derive(Debug, Default)]
@@ -245,7 +243,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         self.health.unfit = borne.or(patience.map(|patience| (patience, now)));
         let Some((patience, since)) = self.health.unfit else { return };
         let failed = self.health.attempt.filter(|(_, term)| *term == self.term());
-        let retry = failed.map_or(Nanos::ZERO, |(at, _)| at.after(RETRY_PAUSE));
+        let retry = failed.map_or(Nanos::ZERO, |(at, _)| at.after(patience));
         if now < since.after(patience).max(retry) || !self.is_serving() {
             return;
         }

@@ -193,6 +193,17 @@ impl Change {
         all
     }
 
+    /// The node whose role changes.
+    pub(super) const fn node(self) -> NodeId {
+        let (Self::Voter(node)
+        | Self::Remove(node)
+        | Self::Learner(node)
+        | Self::Dismiss(node)
+        | Self::Newcomer(node, _)
+        | Self::Found(node)) = self;
+        node
+    }
+
     fn line(&self) -> Line {
         let (kind, node) = match self {
             Self::Voter(node) => (1, node),

@@ -3,7 +3,7 @@
 //!
 //! These are the steps of raft's asynchronous `Ready` interface.
 
-use raft::eraftpb::{ConfChangeV2, ConfState, Entry, EntryType, HardState, Message, MessageType};
+use raft::eraftpb::{Entry, EntryType, HardState, Message, MessageType};
 use rialto_event_store::Durability;
 use rialto_protocol::types::{Cause, FrameHeader, FrameKind, Line, Nanos};
 
@@ -212,18 +212,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     fn change_members(&mut self, index: u64) -> Result<(), NodeFailure> {
         let changes = self.log().payload(index).and_then(Change::read);
         let changes = changes.ok_or(NodeFailure::UnknownChange { index })?;
-        // A new incarnation can know members of a later time than its log, and then applies the
-        // same changes again. The last change that names a node decides its role.
-        let state = match (&changes[..], self.saved.members.is_joint()) {
-            (&[Change::Found(node)], _) => self.found(node)?,
-            ([], false) => self.saved.members.to_raft(),
-            ([_, ..], true) => {
-                self.raft.apply_conf_change(&ConfChangeV2::default())?;
-                self.raft.apply_conf_change(&Change::to_raft(&changes))?
-            }
-            _ => self.raft.apply_conf_change(&Change::to_raft(&changes))?,
-        };
-        self.saved.members = Members::from_raft(&state);
+        match changes[..] {
+            [Change::Found(node)] => self.found(node)?,
+            _ => self.replay(&changes)?,
+        }
         self.saved.members_index = index;
         self.control.save(&self.saved)?;
         self.note_members();
@@ -239,20 +231,41 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         Ok(())
     }
 
-    /// Makes `node` the only member, in as many steps as Raft needs for it.
-    fn found(&mut self, node: NodeId) -> Result<ConfState, NodeFailure> {
-        let leave = ConfChangeV2::default();
-        if self.saved.members.is_joint() {
-            self.saved.members = Members::from_raft(&self.raft.apply_conf_change(&leave)?);
+    /// Applies `changes`, after the end of a joint membership if there is one.
+    fn reconfigure(&mut self, changes: &[Change]) -> Result<(), NodeFailure> {
+        let leave = self.saved.members.is_joint().then_some(&[][..]);
+        for step in leave.into_iter().chain((!changes.is_empty()).then_some(changes)) {
+            let state = self.raft.apply_conf_change(&Change::to_raft(step))?;
+            self.saved.members = Members::from_raft(&state);
         }
+        Ok(())
+    }
+
+    /// A new incarnation can know members of a later time than its log, and then applies the same
+    /// changes again. The last change that names a node decides its role. In between no voter may be
+    /// left, which Raft refuses, so an incarnation that never exists stands in.
+    fn replay(&mut self, changes: &[Change]) -> Result<(), NodeFailure> {
+        let stand_in = NodeId { incarnation: 0, ..self.settings.id };
+        let adds_voter = changes.iter().any(|change| matches!(change, Change::Voter(_)));
+        let is_named = |voter: &NodeId| changes.iter().any(|change| change.node() == *voter);
+        if !adds_voter && self.saved.members.voters.iter().all(is_named) {
+            self.reconfigure(&[Change::Voter(stand_in)])?;
+        }
+        self.reconfigure(changes)?;
+        let members = &self.saved.members;
+        if !members.is_joint() && members.voters.len() > 1 && members.voters.contains(&stand_in) {
+            self.reconfigure(&[Change::Remove(stand_in)])?;
+        }
+        Ok(())
+    }
+
+    /// Makes `node` the only member.
+    fn found(&mut self, node: NodeId) -> Result<(), NodeFailure> {
         let others = self.saved.members.all().filter(|member| *member != node);
         let changes: Vec<_> =
             [Change::Voter(node)].into_iter().chain(others.map(Change::Remove)).collect();
-        let state = self.raft.apply_conf_change(&Change::to_raft(&changes))?;
-        if state.voters_outgoing.is_empty() {
-            return Ok(state);
-        }
-        Ok(self.raft.apply_conf_change(&leave)?)
+        self.reconfigure(&changes)?;
+        self.reconfigure(&[])
     }
 
     /// Updates the known hosts after a host was admitted or removed for good.

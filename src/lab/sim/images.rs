@@ -59,6 +59,11 @@ impl SimImages {
         if kept.images.len() < IMAGES_KEPT { 0 } else { kept.images[0].chain.index }
     }
 
+    /// The last frame in the newest image; 0 = none.
+    pub(super) fn newest_index(&self) -> u64 {
+        self.lock().images.last().map_or(0, |image| image.chain.index)
+    }
+
     /// The newest image that belongs to the log, as `is_of` decides. Drops all others.
     pub(super) fn newest(&self, is_of: impl Fn(&FrameChain) -> bool) -> Option<Image> {
         let mut kept = self.lock();

@@ -1,11 +1,12 @@
 //! The duties that raft-rs leaves to its caller, one in each test.
 
-use raft::eraftpb::{Message, MessageType};
+use raft::eraftpb::{Entry, Message, MessageType};
 use rialto_consensus::{
     Body, Change, Codec, FrameLog as _, JumpLimit, Members, Moment, Node, NodeFailure, NodeId,
     Packet, STAGING_BYTES_MAX, Settings, Timing,
 };
-use rialto_protocol::types::{ClusterKey, Line};
+use rialto_protocol::types::{Cause, ClusterKey, FrameKind, Line};
+use zerocopy::IntoBytes as _;
 
 use super::disk::SimLog;
 use super::host::SimNode;
@@ -211,4 +212,30 @@ fn a_jump_beyond_the_limit_waits_for_a_confirmation_of_that_time() {
         node.campaign(Moment { wall: day(100), ..NOW }, &mut out).unwrap().unwrap();
         assert_eq!((node.is_leader(), node.log().chain().index > 0), (leads, leads));
     }
+}
+
+#[test]
+fn changes_that_are_applied_again_may_pass_through_a_membership_without_voters() {
+    let [one, two] = [1, 2].map(NodeId::first);
+    let (mut node, mut out) = (node_of(3, &[2], Durability::Memory), SimLink::default());
+    let (codec, mut chain, mut bytes) = (Codec::new(1, &KEY), *node.log().chain(), Vec::new());
+    for (index, change) in
+        (1..).zip([Change::Learner(two), Change::Voter(two), Change::Remove(one)])
+    {
+        let (cause, lines) =
+            (Cause { index, term: 1, time: Nanos(index) }, Change::payload(&[change]));
+        let header = chain.seal(FrameKind::ConfChange, cause, 0, &lines);
+        let mut append = Message::default();
+        append.set_msg_type(MessageType::MsgAppend);
+        (append.term, append.index, append.log_term, append.commit) =
+            (1, index - 1, (index > 1).into(), index);
+        append
+            .mut_entries()
+            .push(Entry { data: header.as_bytes().to_vec().into(), ..Entry::default() });
+        for body in [Body::Frame { header, payload: Line::bytes(&lines) }, Body::Raft(append)] {
+            codec.encode(&Packet { from: two, to: Some(node.id()), body }, &mut bytes);
+            node.receive(NOW, &bytes, &mut out).unwrap();
+        }
+    }
+    assert_eq!((node.committed(), node.members()), (3, &Members::first(&[2], &[])));
 }

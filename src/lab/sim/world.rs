@@ -392,7 +392,11 @@ impl World {
             }
         }
         let takes_images = !matches!(plan.sabotage, Some(Sabotage::Astray(_)));
-        if takes_images && machine.applied >= *next_image && machine.applied > 0 {
+        // An image retires the frames of the one before. Retention waits until the disk has them.
+        let may_retire = || {
+            plan.durability == Durability::Memory || images.newest_index() <= node.log().synced()
+        };
+        if takes_images && machine.applied >= *next_image && machine.applied > 0 && may_retire() {
             *next_image = machine.applied + self.rng.between(IMAGE_FRAMES.0, IMAGE_FRAMES.1);
             checks.images(*id, machine.applied, machine.events(), machine.state_hash());
             let chain = node.log().chain_at(machine.applied).expect("just applied");
@@ -402,8 +406,7 @@ impl World {
             }
             let (members, members_index) = (node.members().clone(), node.members_index());
             let gone = images.keep(Image { chain, state, members, members_index });
-            // As retention does: Raft may not have applied what a leader's own disk lacks.
-            if gone > 0 && (plan.durability == Durability::Memory || gone <= node.log().synced()) {
+            if gone > 0 {
                 node.log_mut().retire(gone);
             }
         }
