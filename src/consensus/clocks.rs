@@ -117,7 +117,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             && !self.health.confirmations().chain([limit.confirmed]).any(allows)
     }
 
-    /// A node without log time takes it from a clock when it wins, so it must have seen the voter's.
+    /// A node without log time takes it from a clock when it wins, so it must know the voter's.
     /// Its own may also have been set since the campaign began.
     pub(super) fn may_count_vote(&self, now: Moment, voter: NodeId) -> bool {
         let has_asked = self.health.own.is_some() && self.channels.is_upgraded(voter.host);

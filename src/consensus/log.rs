@@ -87,4 +87,13 @@ pub trait Control {
     /// # Errors
     /// If the disk fails.
     fn refound(&mut self, state: &ControlState, next: NodeId) -> Result<(), StoreFailure>;
+
+    /// Makes the next start take an incarnation above that of `known`. Returns whether it can.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    #[doc(hidden)]
+    fn supersede(&mut self, _known: NodeId) -> Result<bool, StoreFailure> {
+        Ok(false)
+    }
 }

@@ -1,4 +1,4 @@
-//! All that this crate needs of raft-rs beyond the methods of `RawNode`, each with its reason. Check
+//! All that we need of raft-rs beyond the methods of `RawNode`, each with its reason. Check
 //! these before another version of the library is used.
 
 use raft::{INVALID_ID, RawNode, Storage};

@@ -242,8 +242,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// A new incarnation can know members of a later time than its log, and then applies the same
-    /// changes again. The last change that names a node decides its role. In between no voter may be
-    /// left, which Raft refuses, so an incarnation that never exists stands in.
+    /// changes again. The last change that names a node decides its role. In between no voter may
+    /// be left, which Raft refuses, so an incarnation that never exists stands in.
     fn replay(&mut self, changes: &[Change]) -> Result<(), NodeFailure> {
         let stand_in = NodeId { incarnation: 0, ..self.settings.id };
         let adds_voter = changes.iter().any(|change| matches!(change, Change::Voter(_)));

@@ -99,7 +99,14 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let highest = *self.incarnations.entry(from.host).or_default();
         if from.incarnation < highest || to.is_some_and(|to| to != self.settings.id) {
             self.counters.stale_incarnation += 1;
-            return self.check_founding(to).map(|()| false);
+            if from.incarnation < highest
+                && self.is_leader()
+                && matches!(contents, Contents::Body(Body::Join))
+            {
+                self.send(NodeId { incarnation: highest, ..from }, Body::Survey, transport);
+            }
+            self.check_founding(to)?;
+            return self.check_incarnation(to).map(|()| false);
         }
         let Admission { is_fresh, hello } =
             self.channels.admit(now.monotonic, from.host, seal, contents);
@@ -114,6 +121,18 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             self.heard_of.insert(from, now.monotonic);
         }
         Ok(is_fresh)
+    }
+
+    /// A wiped host takes its incarnation from the clock, so after a wrong clock the cluster may
+    /// know a higher one, and ignore it. It then starts again, as it would after an empty image.
+    fn check_incarnation(&mut self, to: Option<NodeId>) -> Result<(), NodeFailure> {
+        let own = self.settings.id;
+        let higher =
+            to.filter(|to| to.host == own.host && *to > own && self.log().chain().index == 0);
+        match higher {
+            Some(known) if self.control.supersede(known)? => Err(NodeFailure::Moved { index: 0 }),
+            _ => Ok(()),
+        }
     }
 
     /// Detects a second founding of the cluster, by a message `to` another incarnation of this

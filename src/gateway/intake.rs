@@ -17,6 +17,7 @@ use rialto_protocol::wire::soup::LoginReject;
 use rialto_runtime::log::{debug, info, warn};
 use zerocopy::FromZeros as _;
 
+use super::PROBE_SESSION;
 use super::admission::Unheard;
 use super::connection::{ClientConnection, LoginState};
 use super::core::{Core, TURNS_PER_CYCLE_MAX};
@@ -298,6 +299,12 @@ impl Core {
             return self.refuse_login(slot, login.name, Refusal::NotAuthorized, transport);
         };
         self.admission.accepted(login.name, source);
+        if Some(login.session) == SessionId::new(PROBE_SESSION) {
+            if let Some(connection) = self.take_connection(slot) {
+                connection.link.reject(Refusal::NoDay(None), transport);
+            }
+            return;
+        }
         let id = port.id;
         let next = self.ports.stream_of(port).last_sequence() + 1;
         let open = self.day.is_some_and(|day| day.open) || serves == PortKind::Admin;

@@ -158,3 +158,8 @@ counter_set! {
         ring_lines,
     }
 }
+
+/// A login for this session only tests its secret. It is refused like any unknown session, without
+/// ending the port's own, but is neither counted nor logged.
+#[doc(hidden)]
+pub const PROBE_SESSION: &str = "PROBE";

@@ -74,6 +74,36 @@ fn a_session_goes_on_over_the_standby_link_and_back() {
     });
 }
 
+/// Reports a reset of the first port as its driver would, when the file `reset` appears.
+const RESET: &str = r#"
+    #define _GNU_SOURCE
+    #include <dlfcn.h>
+    #include <unistd.h>
+    enum { RTE_ETH_EVENT_INTR_RESET = 3 };
+    int rte_eth_link_get_nowait(unsigned short port, void *link) {
+        int (*report)(void *, int, void *) = dlsym(RTLD_NEXT, "rte_eth_dev_callback_process");
+        int (*real)(unsigned short, void *) = dlsym(RTLD_NEXT, "rte_eth_link_get_nowait");
+        if (unlink("reset") == 0)
+            report(dlsym(RTLD_DEFAULT, "rte_eth_devices"), RTE_ETH_EVENT_INTR_RESET, 0);
+        return real(port, link);
+    }"#;
+
+#[test]
+fn a_node_opens_its_port_again_after_a_reset_of_the_device() {
+    as_brokers(BEYOND_THE_WIRE, || {
+        let files = Files::new("");
+        let [source, library] = ["reset.c", "reset.so"].map(|name| files.0.file(name));
+        fs::write(&source, RESET).unwrap();
+        run(&format!("cc -shared -fPIC -o {library} {source}"));
+        let _node = files.start_with(&[&format!("LD_PRELOAD={library}")]);
+        fs::write(files.0.join("reset"), "").unwrap();
+        logs(&files, "was reset");
+        reach(&files, "sequencer", &[("term", 2)]);
+        reach(&files, "node", &[("ready", 1)]);
+        trade(&mut files.log_in("ALFA01", 1), &mut files.log_in("BETA01", 1));
+    });
+}
+
 #[test]
 fn a_standby_that_could_never_take_over_is_refused() {
     as_brokers(BEYOND_THE_WIRE, || {

@@ -160,7 +160,13 @@ impl Files {
 
     /// Starts the node in the network of the lab's first process.
     pub(crate) fn start(&self) -> Running {
-        let mut command = self.command(&["nsenter", "--target", "1", "--net"]);
+        self.start_with(&[])
+    }
+
+    /// The same, with these variables in its environment.
+    pub(crate) fn start_with(&self, variables: &[&str]) -> Running {
+        let prefix = ["nsenter", "--target", "1", "--net", "env"];
+        let mut command = self.command(&[&prefix, variables].concat());
         Running::start(&mut command, &self.0.join("log")).unwrap()
     }
 

@@ -5,19 +5,23 @@ use std::net::{SocketAddrV4, TcpStream};
 use std::thread;
 use std::time::Duration;
 
+use rialto_client::{ClientError, Credentials, SessionClient};
 use rialto_config::venue::{Endpoint, Program};
 use rialto_config::{Backend, Config};
 use rialto_control_plane::ControlPlane;
+use rialto_control_plane::registry::Grant;
 use rialto_control_plane::requests::cross_link;
+use rialto_gateway::PROBE_SESSION;
 use rialto_node::PeerState;
 use rialto_node::checks::{Finding, Level, Question};
+use rialto_protocol::types::SessionId;
+use rialto_protocol::wire::soup::LoginReject;
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Order entry closes the connection of a source that it does not allow well within this time.
 const DENIAL_TIME: Duration = Duration::from_millis(300);
 
-/// Connects to order entry as FIX gateway and API do, if this host leads a venue. It does not log
-/// in: every port is somebody's, and a wrong secret would delay their logins.
+/// Tries order entry as FIX gateway and API use it, if this host leads a venue.
 pub(super) fn connection(config: &Config) -> Option<Finding> {
     let address = config.venue()?.own(Endpoint::OrderEntry);
     let entry = &config.service()?.order_entry;
@@ -27,11 +31,25 @@ pub(super) fn connection(config: &Config) -> Option<Finding> {
     }
     let remedy = "order_entry.allow and the access file must let this host in: FIX and API enter \
                   their orders from it";
-    let (level, text, remedy) = match connect(address) {
+    let (level, text, remedy) = match try_entry(config, address) {
         Ok(()) => (Level::Ok, format!("order entry at {address} lets this host in"), None),
         Err(why) => (Level::Failed, format!("order entry at {address}: {why}"), Some(remedy)),
     };
     Some(Finding { check: "connection", question: Question::Now, level, text, remedy })
+}
+
+/// Logs in with the API's port. Without that port or the cluster key, it only connects.
+fn try_entry(config: &Config, address: SocketAddrV4) -> io::Result<()> {
+    let credentials = || {
+        let secret = Grant::operator(config).ok()?.order_secret()?;
+        Credentials::new(&config.venue()?.api.port?.text(), &secret.reveal())
+    };
+    let Some(credentials) = credentials() else { return connect(address) };
+    let probe = SessionId::new(PROBE_SESSION).expect("short");
+    match SessionClient::login(address.into(), credentials, probe, 0, CONNECT_TIMEOUT) {
+        Ok(_) | Err(ClientError::Refused(LoginReject::SessionNotAvailable)) => Ok(()),
+        Err(error) => Err(io::Error::other(error)),
+    }
 }
 
 fn connect(address: SocketAddrV4) -> io::Result<()> {
@@ -70,7 +88,16 @@ fn host(config: &Config, peer: &PeerState) -> Option<Finding> {
         return Some(warning("observer", text, "run `rialto doctor` on that host"));
     }
     config.venue().filter(|venue| peer.is_there && venue.runs(Program::Link))?;
-    let text = format!("the link does not reach host {host}: {}", cross_link(config, host).err()?);
+    cross_link(config, host, config.cluster()?.mtu).err()?;
+    let Err(error) = cross_link(config, host, 0) else {
+        let text = format!("small packets reach host {host}, but none of full size");
+        return Some(warning(
+            "relay",
+            text,
+            "repair the MTU of that path, or lower that of the hosts' interfaces and cluster.mtu",
+        ));
+    };
+    let text = format!("the link does not reach host {host}: {error}");
     let remedy = "open the cluster's TCP port between the hosts: operators' commands, the desk and \
                   the API need it to reach a leader there";
     Some(warning("relay", text, remedy))

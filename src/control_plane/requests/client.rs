@@ -22,6 +22,8 @@ use crate::operator::{leader, retry};
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longer than a node takes to give up on a request.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(45);
+/// Fills a jumbo frame.
+const PADDING_MAX: usize = 9_000;
 
 impl Request {
     /// Sends the request to the node whose control file is in `directory`, and waits for the
@@ -71,30 +73,36 @@ pub fn link_socket(config: &Config) -> Option<PathBuf> {
     Some(config.venue()?.state(Program::Link).join("link.sock"))
 }
 
-/// Sends a request without an effect through the link to the node of `host`.
+/// Sends a request without an effect, and `padding` bytes, through the link to `host`.
 ///
 /// # Errors
 /// Why there is no answer.
-pub fn cross_link(config: &Config, host: u32) -> Result<(), Error> {
-    ask_host(config, host, &Signed::Task(Task::Node(Request::Peers))).map(drop)
+pub fn cross_link(config: &Config, host: u32, padding: usize) -> Result<(), Error> {
+    let key = load_cluster_key(&config.control().cluster_key_file)?;
+    let connection = Connection { padding: padding.min(PADDING_MAX), ..open_host(config, host)? };
+    connection.stream.set_read_timeout(Some(CONNECT_TIMEOUT))?;
+    connection.ask(&key.derive(PURPOSE), &Signed::Task(Task::Node(Request::Peers))).map(drop)
 }
 
 /// Asks the node of any host of a venue.
 pub(super) fn ask_host(config: &Config, host: u32, request: &Signed) -> Result<String, Error> {
     let key = load_cluster_key(&config.control().cluster_key_file)?;
+    open_host(config, host)?.ask(&key.derive(PURPOSE), request)
+}
+
+fn open_host(config: &Config, host: u32) -> Result<Connection, Error> {
     let open = || match link_socket(config).filter(|_| host != config.node().id) {
         None => Connection::open(&socket_path(&config.control().directory), None),
         Some(link) => Connection::open(&link, Some(host)),
     };
-    let connection = open().map_err(|error| {
+    open().map_err(|error| {
         // A read that times out reports EAGAIN.
         let is_late = error.kind() == ErrorKind::WouldBlock;
         Error::Unreachable {
             host,
             source: if is_late { ErrorKind::TimedOut.into() } else { error },
         }
-    })?;
-    connection.ask(&key.derive(PURPOSE), request)
+    })
 }
 
 /// Asks the node with this control directory. Without a socket, it is of an earlier release, or
@@ -129,6 +137,8 @@ fn ask_here(control: &Path, task: &Task) -> Result<String, Error> {
 struct Connection {
     stream: UnixStream,
     challenge: [u8; 32],
+    /// Spaces after the request.
+    padding: usize,
 }
 
 impl Connection {
@@ -142,12 +152,12 @@ impl Connection {
         }
         let challenge = receive(&mut stream, MESSAGE_BYTES_MAX)?;
         stream.set_read_timeout(Some(ANSWER_TIMEOUT))?;
-        Ok(Self { stream, challenge })
+        Ok(Self { stream, challenge, padding: 0 })
     }
 
     fn ask(self, key: &[u8], request: &Signed) -> Result<String, Error> {
-        let Self { mut stream, challenge } = self;
-        let task = serde_json::to_string(request).map_err(io::Error::from)?;
+        let Self { mut stream, challenge, padding } = self;
+        let task = serde_json::to_string(request).map_err(io::Error::from)? + &" ".repeat(padding);
         let proof = mac(key, &challenge, &task).finalize().into_bytes().into();
         let answer = send(&mut stream, &Call::Task { task, proof })
             .and_then(|()| receive::<Answer>(&mut stream, MESSAGE_BYTES_MAX));

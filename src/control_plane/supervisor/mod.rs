@@ -70,6 +70,11 @@ impl Supervisor {
             let starter = Arc::clone(&starter);
             self.supervise(program, Box::new(move || starter.start(program)));
         }
+        for (program, companion) in &self.running {
+            if matches!(program, Program::Fix | Program::Api | Program::Desk) {
+                companion.set_probed();
+            }
+        }
         if !self.running.is_empty() && !confined::has_landlock() {
             warn!(
                 "the companions can read all files of the node, the cluster key included: \

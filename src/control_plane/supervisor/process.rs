@@ -34,6 +34,8 @@ const STEADY_AFTER: Duration = Duration::from_mins(1);
 /// has run for [`RECOVERED_AFTER`]. So a single crash does not make its node unfit.
 const FAILING_AFTER: u32 = 3;
 const RECOVERED_AFTER: Duration = Duration::from_secs(3);
+/// A process that is paused for this long counts as failing too.
+const PAUSED_SECONDS: u32 = 10;
 /// SIGHUP waits until the process has run this long.
 const HANG_UP_AFTER: Duration = Duration::from_secs(1);
 /// How long the process may take to stop in order. It loses nothing if it is killed instead.
@@ -60,6 +62,7 @@ struct Flags {
     stop: StopFlag,
     failing: Arc<AtomicBool>,
     hangs_up: Arc<AtomicBool>,
+    is_probed: Arc<AtomicBool>,
 }
 
 impl Companion {
@@ -80,10 +83,15 @@ impl Companion {
         Ok(Self { thread: Some(thread), flags })
     }
 
-    /// A flag that is set while the process ends again and again.
+    /// A flag that is set while the process ends again and again, or is paused.
     #[must_use]
     pub fn failing(&self) -> Arc<AtomicBool> {
         Arc::clone(&self.flags.failing)
+    }
+
+    /// Leaves it to the node's probes to notice that this server is paused.
+    pub(super) fn set_probed(&self) {
+        self.flags.is_probed.store(true, Ordering::Relaxed);
     }
 
     /// Makes the thread send SIGHUP to the process.
@@ -143,12 +151,22 @@ fn supervise(name: &str, mut start: StartCompanion, mut published: CounterBlock,
 
 /// Waits until the process ends, and returns its exit status. `None` if the node stops.
 fn watch(name: &str, mut child: Child, flags: &Flags) -> io::Result<Option<String>> {
-    let Flags { stop, failing, hangs_up } = flags;
+    let Flags { stop, failing, hangs_up, is_probed } = flags;
     info!(pid = child.id(), "started the {name}");
     let begun = Instant::now();
+    let (mut check_at, mut paused) = (RECOVERED_AFTER, 0);
     while !stop.is_set() {
-        if begun.elapsed() >= RECOVERED_AFTER {
-            failing.store(false, Ordering::Relaxed);
+        if begun.elapsed() >= check_at {
+            check_at = begun.elapsed() + Duration::from_secs(1);
+            paused = if !is_probed.load(Ordering::Relaxed) && is_paused(&child) {
+                paused + 1
+            } else {
+                0
+            };
+            if paused == PAUSED_SECONDS {
+                warn!(companion = name, "a companion hangs: kill it, and it restarts");
+            }
+            failing.store(paused >= PAUSED_SECONDS, Ordering::Relaxed);
         }
         // A process that has just been started has not set the signal aside yet.
         if begun.elapsed() >= HANG_UP_AFTER && hangs_up.swap(false, Ordering::Relaxed) {
@@ -170,6 +188,12 @@ fn watch(name: &str, mut child: Child, flags: &Flags) -> io::Result<Option<Strin
         thread::sleep(POLL_INTERVAL);
     }
     Ok(None)
+}
+
+/// Whether a signal or a debugger has stopped the process.
+fn is_paused(child: &Child) -> bool {
+    let stat = std::fs::read_to_string(format!("/proc/{}/stat", child.id())).unwrap_or_default();
+    stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with(['T', 't']))
 }
 
 /// A subcommand of this program, in a process that ends with the node.

@@ -309,6 +309,11 @@ impl Control for ControlFile {
         self.fuse.burn()
     }
 
+    fn supersede(&mut self, known: NodeId) -> Result<bool, StoreFailure> {
+        self.incarnation = known.incarnation;
+        Ok(true)
+    }
+
     fn refound(&mut self, state: &ControlState, next: NodeId) -> Result<(), StoreFailure> {
         (self.state, self.incarnation) = (state.clone(), next.incarnation);
         Ok(())

@@ -7,7 +7,7 @@ use rialto_protocol::types::Nanos;
 
 use super::Plan;
 use super::faults::YEAR;
-use super::host::{Loss, SimNode};
+use super::host::{Host, Loss, SimNode};
 use super::world::World;
 
 /// A cluster of three voters and a learner, host 4. Returns it, its leader and the other voters.
@@ -206,5 +206,18 @@ fn only_a_power_cut_of_most_voters_is_reported_as_a_lost_quorum() {
         for host in &world.hosts {
             assert_eq!(host.node().unwrap().overview(world.now).is_quorum_lost, expected, "{cut}");
         }
+    }
+}
+
+#[test]
+fn a_host_that_once_joined_with_a_clock_ahead_joins_again_after_a_wipe() {
+    let (mut world, leader, [host, _]) = cluster();
+    for ahead in [YEAR, Nanos::ZERO] {
+        *world.host_mut(host) =
+            Host { ahead, life: world.host(host).life, ..Host::new(host, false) };
+        world.start(host);
+        assert_eq!(after(&mut world, 3), leader);
+        let id = world.host(host).id;
+        assert!(node(&mut world, leader).members().voters.contains(&id), "{ahead}");
     }
 }

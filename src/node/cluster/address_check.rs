@@ -1,5 +1,5 @@
-//! Keeps a node from taking a service address at which another venue answers, such as the hosts that
-//! a restore has replaced.
+//! Keeps a node from taking a service address at which another venue answers, such as the hosts
+//! that a restore has replaced.
 //!
 //! Whoever answers there is a stranger as long as this node has seen no leader of its own cluster
 //! serve. Later it may be a deposed leader, for which a failover must not wait.

@@ -32,6 +32,7 @@ use rialto_consensus as consensus;
 use rialto_consensus::{CommandLog, ControlState, FrameLog, Members, NodeId, StoreFailure};
 use rialto_event_store::Control;
 use rialto_protocol::types::Position;
+use rialto_runtime::log::warn;
 pub(super) use role::{Led, Role};
 pub(crate) use settings::SharedSettings;
 pub use settings::setting_names;
@@ -93,6 +94,13 @@ impl consensus::Control for KeptControl {
         self.file.update(|was| Control { term, vote, members, members_index, ..was })?;
         self.state = state.clone();
         Ok(())
+    }
+
+    fn supersede(&mut self, known: NodeId) -> Result<bool, StoreFailure> {
+        warn!(%known, "the cluster knows a higher incarnation of this host: starting again above it");
+        // A start with an empty log takes the next one.
+        self.file.update(|was| Control { incarnation: known.incarnation, ..was })?;
+        Ok(true)
     }
 
     fn refound(&mut self, state: &ControlState, next: NodeId) -> Result<(), StoreFailure> {

@@ -31,8 +31,8 @@ pub(super) fn check_address(config: &Config) -> Result<(), Failure> {
     entry.map_or(Ok(()), |address| check_silent("order entry", address))
 }
 
-/// Fails if the venue of these files still answers at an address that `new` does not have. Its nodes
-/// ignore a host that they do not list, so this asks their links.
+/// Fails if the venue of these files still answers. If `new` has other hosts, it tries the links,
+/// because the nodes ignore a host that they do not list.
 pub(super) fn check_former(
     (host, node_toml, hosts_toml): (u32, &str, Option<&str>),
     new: &Config,

@@ -4,9 +4,12 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::process::Command;
 
+use rialto_config::venue::Program;
 use rialto_protocol::types::{Date, Nanos};
 use rialto_runtime::agent::real_time;
-use rialto_site::{Outcome as _, Running, Venue, VenuePlan, eventually, fails, must_say, succeeds};
+use rialto_site::{
+    Outcome as _, Running, Venue, VenuePlan, eventually, fails, must_say, signal, succeeds,
+};
 
 /// A library that sets the system's clock 400 days ahead.
 const AHEAD: &str = include_str!("../../../../lab/checker/src/faults/clock_ahead.c");
@@ -66,4 +69,18 @@ fn init_takes_the_durability_and_config_check_refuses_a_url_without_repeating_it
     let checked = venue.run(1, &["config", "check", venue.config_file(1).to_str().unwrap()]);
     assert!(!checked.1.contains("hunter2"));
     checked.must_fail_with("venue.applications: sslmode");
+}
+
+#[test]
+fn the_doctor_logs_in_without_a_trace_and_notices_a_paused_calendar() {
+    let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Days]));
+    let says = |words: &str| eventually(words, || venue.run(1, &["doctor"]).1.contains(words));
+    says("ok       connection");
+    let rejected = venue.counter(1, "order_entry.logins_rejected");
+    let days = venue.companion(1, Program::Days);
+    signal(days, "STOP");
+    says("FAILED   companions");
+    signal(days, "CONT");
+    says("in order? yes");
+    assert_eq!(venue.counter(1, "order_entry.logins_rejected").unwrap(), rejected.unwrap());
 }
