@@ -75,6 +75,8 @@ pub struct Node<L: FrameLog, C> {
     pub(super) strangers: Strangers,
     /// Hosts that an operator wants to admit.
     pub(super) expected: BTreeMap<u32, Place>,
+    /// Removed hosts that were listed, and whether as voters. The log may admit them again.
+    pub(super) dismissed: BTreeMap<u32, bool>,
     /// Hosts that were admitted since the last call of [`Node::newcomers`], with their addresses.
     pub(super) newcomers: Vec<(u32, SocketAddrV4)>,
     /// The last reported status of each other host.
@@ -195,6 +197,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             examined: BTreeMap::new(),
             strangers: Strangers::default(),
             expected: BTreeMap::new(),
+            dismissed: BTreeMap::new(),
             newcomers: Vec::new(),
             statuses: BTreeMap::new(),
             heard_of: BTreeMap::new(),

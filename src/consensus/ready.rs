@@ -272,7 +272,18 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     fn note_host(&mut self, change: &Change) {
         let Settings { voters, learners, id, .. } = &mut self.settings;
         match *change {
+            Change::Learner(node) => {
+                if let Some(votes) = self.dismissed.remove(&node.host) {
+                    if votes { voters } else { learners }.push(node.host);
+                }
+            }
             Change::Dismiss(node) => {
+                if voters.contains(&node.host) || learners.contains(&node.host) {
+                    self.dismissed.insert(node.host, voters.contains(&node.host));
+                }
+                // A new machine with this number may have an earlier clock.
+                self.incarnations.remove(&node.host);
+                self.heard_of.remove(&node);
                 voters.retain(|host| *host != node.host);
                 learners.retain(|host| *host != node.host);
             }
@@ -282,11 +293,12 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                     hosts.push(node.host);
                 }
                 self.expected.remove(&node.host);
+                self.dismissed.remove(&node.host);
                 if node.host != id.host {
                     self.newcomers.push((node.host, place.address));
                 }
             }
-            Change::Voter(_) | Change::Remove(_) | Change::Learner(_) | Change::Found(_) => {}
+            Change::Voter(_) | Change::Remove(_) | Change::Found(_) => {}
         }
     }
 }

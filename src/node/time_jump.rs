@@ -41,7 +41,8 @@ pub(crate) fn confirmed(file: &Path) -> Nanos {
 pub fn confirm_date(config: &Config, today: Date, now: Nanos) -> io::Result<()> {
     if !(Date::of(now.since(ZONE_MAX))..=Date::of(now.after(ZONE_MAX))).contains(&today) {
         return Err(io::Error::other(format!(
-            "this host's clock shows {}, not {today}, so nothing was confirmed: correct the clock",
+            "this host's clock shows {} in UTC, not {today}, so nothing was confirmed: correct \
+             the clock",
             Date::of(now)
         )));
     }

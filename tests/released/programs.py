@@ -47,7 +47,10 @@ LEFT_OUT = [
 OF_LAYOUT = ["tests/architecture.rs"]
 # The releases, and the further tests that are left out of each.
 RELEASES: dict[str, list[str]] = {}
-RELEASES["836a6f34"] = []
+RELEASES["836a6f34"] = [
+    # It expects a port's new secret without the second person of `four_eyes_keys`.
+    "test(the_log_has_no_usable_secret_and_nothing_about_an_applicant)",
+]
 RELEASES["86137802"] = [
     # It reserves huge pages on the host.
     "test(huge_pages) & package(=rialto-bench)",

@@ -30,7 +30,9 @@ impl ServerUrl {
     pub fn parse(text: &str) -> Result<Option<Self>, &'static str> {
         let Some(rest) = text.strip_prefix("postgres://").or(text.strip_prefix("postgresql://"))
         else {
-            let is_file = !text.contains("://") && !text.contains("password=");
+            let has_login = !text.starts_with(['/', '.'])
+                && text.split_once('@').is_some_and(|(login, _)| login.contains(':'));
+            let is_file = !has_login && !text.contains("://") && !text.contains("password=");
             return if is_file {
                 Ok(None)
             } else {
@@ -126,6 +128,8 @@ mod tests {
     fn each_mistake_is_named() {
         for (text, words) in [
             ("postgress://me:pw@db/x", "must begin"),
+            ("postgres:/me:pw@db/x", "must begin"),
+            ("me:pw@db/x", "must begin"),
             ("host=db password=pw", "must begin"),
             ("postgres://me:p@w@db/x", "%40"),
             ("postgres://me:pw/x", "port"),

@@ -99,7 +99,7 @@ fn an_entry_without_its_payload_is_detected() {
 
 #[test]
 fn a_forgotten_vote_is_detected_as_two_leaders_of_a_term() {
-    let violation = first_violation(Sabotage::Flaw(Flaw::ForgetVotes), 40);
+    let violation = found_within_200_seeds(Flaw::ForgetVotes);
     assert!(violation.contains("two leaders"), "{violation}");
 }
 

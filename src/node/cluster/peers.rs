@@ -128,7 +128,8 @@ impl Peers {
         }
         if seen.is_quorum_lost && last.quorum_lost == 0 {
             warn!(
-                "too many voters have lost their memory: if no host leads, run `rialto cluster recover-quorum`"
+                "too many voters have lost their memory: if no host leads, run `rialto cluster \
+                 recover-quorum`"
             );
         }
         if seen.hand_overs > last.hand_overs {

@@ -394,19 +394,18 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
 
     fn check_address(&mut self, now: Nanos) {
         let ReplicaParts { node, address, .. } = &mut self.parts;
-        let has_served =
-            |frame: FrameHeader| frame.count > 0 && u64::from(frame.term) == node.term();
-        let is_led = node.stand(now).hears.is_some();
-        if !address.is_free()
-            && is_led
-            && node.log().header(node.committed()).is_some_and(has_served)
-        {
-            *address = AddressCheck::default();
+        if !address.is_free() {
+            let last = node.stand(now).hears.and_then(|_| node.log().header(node.committed()));
+            match last.filter(|frame| u64::from(frame.term) == node.term()) {
+                Some(FrameHeader { count: 1.., .. }) => *address = AddressCheck::default(),
+                last => address.note(now, last.is_some()),
+            }
         }
         let waits = node.is_leader() && address.is_taken();
         if waits && self.counters.address_taken == 0 {
             warn!(
-                "another venue answers at the service address, so this one does not serve: stop the one that was given up"
+                "another venue answers at the service address, so this one does not serve: stop \
+                 the one that was given up; if that is the other, then restart these hosts"
             );
         }
         self.counters.address_taken = waits.into();

@@ -187,7 +187,11 @@ impl Diagnosis {
             }
             Some(_) => {}
         }
-        let findings = CHECKS.iter().filter_map(|&(check, question, run)| {
+        // These would judge by the doubtful clock, and name remedies that do harm.
+        let by_clock = ["day", "snapshot", "archive", "reconcile", "backup"];
+        let doubts = facts.is("replica.wrong_clock") || facts.is("replica.refuses_jump");
+        let checks = CHECKS.iter().filter(|(check, ..)| !(doubts && by_clock.contains(check)));
+        let findings = checks.filter_map(|&(check, question, run)| {
             let (level, text, remedy) = run(facts)?;
             Some(Finding { check, question, level, text, remedy })
         });
@@ -252,7 +256,7 @@ fn leader(facts: &Facts) -> Option<Outcome> {
                       with today's date";
         failed("the clock is further after the end of the log than the calendar explains", remedy)
     } else if facts.is("replica.address_taken") {
-        let remedy = "stop all hosts of the venue that was given up, or change venue.address";
+        let remedy = "stop the venue that was given up; if that is the other, restart these hosts";
         failed("another venue answers at the service address", remedy)
     } else if facts.is("replica.quorum_lost") {
         let remedy = "start all hosts that are left, and run `rialto cluster recover-quorum`";
@@ -384,6 +388,11 @@ fn election(facts: &Facts) -> Option<Outcome> {
 }
 
 fn clock(facts: &Facts) -> Option<Outcome> {
+    let ahead = Nanos(facts.get("sequencer.log_time_ns")).second().saturating_sub(facts.now);
+    if ahead > CHECKED_AGE_MAX_S {
+        let text = format!("this host's clock is {} behind log time", span(ahead));
+        return Some(warning(text, "correct the clock; until they agree, log time runs slower"));
+    }
     let host = facts.find("replica.clock_host").filter(|host| *host != 0)?;
     let offset = facts.get("replica.clock_offset_ms");
     let by = if offset < 10_000 { format!("{offset} ms") } else { span(offset / 1_000) };
@@ -496,7 +505,7 @@ fn archive(facts: &Facts) -> Option<Outcome> {
         let remedy = "the node's log has the cause; retention keeps these days in the logs";
         if seconds > ARCHIVE_PATIENCE_S { failed(text, remedy) } else { warning(text, remedy) }
     } else if facts.is_overdue(age) {
-        failed(text, "run `rialto archive eod`; until then retention keeps these days in the logs")
+        failed(text, "run `rialto archive eod DIR --logs LOGS`; retention keeps these days")
     } else {
         ok(text)
     })

@@ -126,6 +126,11 @@ fn clocks_and_paths_are_findings_of_the_host() {
     assert_eq!(clock(3, 0), "true true");
     assert_eq!(clock(60_000, 0), "true true clock:Warning");
     assert_eq!(clock(60_000, 1), "true true clock:Failed");
+    assert_eq!(
+        summary(&[("sequencer.log_time_ns", Nanos::from_secs(NOW + 60).0)]),
+        "true true clock:Warning"
+    );
+    assert_eq!(summary(&[("replica.wrong_clock", 1), ("health.calendar_due_s", 1)]), "true true");
     let small = ("replica.small_packets_for", 2);
     assert_eq!(summary(&[small]), "true true mtu:Warning");
     assert_eq!(summary(&[small, ("replica.narrow_host", 2)]), "true true mtu:Failed");

@@ -96,6 +96,7 @@ pub fn archive_days(
         let of_commands = walk(&commands, &command_log, command_start)?;
         let day = match next_day(&of_events)? {
             NextDay::None => break,
+            NextDay::Open(_) if anew && found_any => break,
             NextDay::Open(session) => {
                 return Err(ArchiveError::DayOpen { session: session.text() });
             }

@@ -98,7 +98,7 @@ pub enum ArchiveError {
     #[error(
         "{0} does not reach to where the logs begin, whose older segments are retired: put its \
          newest day back. If that is lost, and no other host has it, run `rialto archive eod {0} \
-         --logs {1} --anew`", archive.display(), logs.display()
+         --logs {1} --anew` as the node's user, once a day has ended", archive.display(), logs.display()
     )]
     Detached {
         /// Directory of the archives.

@@ -62,7 +62,9 @@ fn the_log_has_no_usable_secret_and_nothing_about_an_applicant() {
     let suspension = office.done(1, ann, &["suspend", "1017", "--reason", "sanctions"]);
     let suspension = office.ends_done(1, &suspension["number"].to_string());
     assert_eq!(suspension["reason"], "sanctions");
-    let port = office.done(1, ann, &["secret", "BETA01", "--reason", "it was in an e-mail"]);
+    let port =
+        office.say(1, ann, &["secret", "BETA01", "--reason", "it was in an e-mail"]).unwrap();
+    office.done(1, bob, &["approve", &port["number"].to_string()]);
     office.refuses(1, ann, &["secret", "@DESK"], "derived from the cluster key");
 
     let keys = api_keys::of_account(&office.registry(1), 1017).unwrap();

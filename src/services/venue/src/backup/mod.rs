@@ -234,9 +234,12 @@ fn fill(
 /// Fails if the backup's archive lacks a day, or has a file that differs from its day's manifest.
 pub(crate) fn check_archive(backup: &Path, manifest: &Manifest) -> Result<(), Failure> {
     if manifest.left_out.iter().any(|what| what == MISSING_DAYS) {
-        return Err("a venue that is restored from this backup trades, but cannot archive the days \
-                    that it lacks: make another one on another host, or when this host has fetched the archive"
-            .into());
+        return Err(
+            "a venue that is restored from this backup trades, but cannot archive the days \
+                    that it lacks: make another one on another host, or when this host has \
+                    fetched the archive"
+                .into(),
+        );
     }
     for (day, _) in days_of(&backup.join(name::ARCHIVE))? {
         for file in rialto_archive::Manifest::read(&day)?.into_iter().flat_map(|it| it.files) {

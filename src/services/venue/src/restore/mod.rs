@@ -224,6 +224,7 @@ fn tell(config: &Config, restored: &Restored, start: &str) {
     let day = restored.session.map(|session| format!(" The day continues as session {session}."));
     println!("All orders are canceled, and the market is halted.{}", day.unwrap_or_default());
     if let Some(service) = config.service() {
+        println!("Order entry is at {}.", service.order_entry.listen);
         let allow: Vec<_> = service.order_entry.allow.iter().map(ToString::to_string).collect();
         println!(
             "Brokers may connect from {} (order_entry.allow).\nAll others are shut out, and so are \

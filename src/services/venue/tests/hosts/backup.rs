@@ -296,6 +296,8 @@ fn no_leader_serves_while_another_program_answers_at_its_address() {
     });
     assert!((1..=3).all(|host| venue.counter(host, "replica.leads").unwrap_or(0) == 0));
     drop(other);
+    (1..=3).for_each(|host| venue.stop(host));
+    (1..=3).for_each(|host| venue.start_host(host));
     trade(&venue, "25.03");
 }
 
