@@ -129,6 +129,9 @@ fn each_alert_of_health_fires_for_its_fault_alone(prometheus: SocketAddr) {
         ("health_snapshots_missed", "0", "3", Some("SnapshotOverdue")),
         ("health_snapshot_age_s", "9e5", "0", None),
         ("health_archive_age_s", "9e4", "9e5", Some("ArchiveOld")),
+        ("health_overdue_before_s", "0", "time() - 8e4", Some("ArchiveOld")),
+        ("replica_clock_offset_ms", "2", "5000", Some("ClocksDiffer")),
+        ("replica_small_packets_for", "0", "3", Some("PathMtu")),
         ("replica_leader", "1", "0", Some("NoLeader")),
         ("up", "1", "0", Some("NodeDown")),
     ];
