@@ -169,7 +169,12 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         let returned = nodes.filter(|node| {
             self.settings.voters.contains(&node.host) && !self.saved.members.voters.contains(node)
         });
-        !is_led && self.log().chain().index > 0 && returned.count() >= self.voters_needed()
+        let voters = &self.saved.members.voters;
+        let can_elect = voters.iter().copied().filter(answers).count() > voters.len() / 2;
+        !is_led
+            && !can_elect
+            && self.log().chain().index > 0
+            && returned.count() >= self.voters_needed()
     }
 
     /// Makes this node test its paths with packets of this size.

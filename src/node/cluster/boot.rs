@@ -85,7 +85,14 @@ pub(crate) fn boot(
     let last_run = (known.as_ref(), file.failed_syncs(), cache_lost);
     let (commands, cache_lost) = open_written_again(config, last_run, open)?;
     let life = life(cache_lost)?;
-    let commands = committed_as_snapshots_know(commands, &snapshots)?;
+    let mut commands = committed_as_snapshots_know(commands, &snapshots)?;
+    if was.cut
+        && matches!(life, Life::Goes(_))
+        && let Some(refounded) = commands.chain_at(was.members_index)
+    {
+        // Giving up a quorum commits the whole log, and the new session must follow its last day.
+        commands.commit_below(refounded.end);
+    }
 
     let id = NodeId { host: config.node().id, incarnation: life.incarnation() };
     let founds = start.market.is_some();

@@ -24,9 +24,8 @@ const OWN_ETC: &str = "mkdir /run/etc && mount --rbind /etc /run/etc && mount -t
     && ln -s /run/etc/* /etc/ && rm -f /etc/rialto /etc/passwd && mkdir /etc/rialto \
     && sed /^rialto:/d /run/etc/passwd > /etc/passwd";
 /// Runs a command with the directories of the host in `$0`, in the mount namespace that
-/// `ip netns exec` makes. A fault may have given the host a clock or a boot id of its own.
+/// `ip netns exec` makes. A fault may have given the host's node a clock of its own.
 const ON_HOST: &str = r#"[ ! -e "$0/clock.so" ] || export LD_PRELOAD="$0/clock.so"
-    [ ! -e "$0/boot" ] || mount --bind "$0/boot" /proc/sys/kernel/random/boot_id
     mount --bind "$0/etc" /etc/rialto && mount --rbind "$0/lib" /var/lib && exec "$@""#;
 
 /// The hosts' files and command lines, for any thread.

@@ -1,7 +1,8 @@
 //! Faults and tasks that concern all hosts at once.
 
-use std::fs;
 use std::process::Command;
+use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use crate::Failure;
 use crate::hosts::{HOSTS, SPARES, output};
@@ -34,15 +35,27 @@ impl Run {
         // Clients read what they were sent.
         self.venue.pass(4_000)?;
         let kept = self.venue.witness.log().end;
-        for host in HOSTS {
-            fs::write(site.root(host).join("boot"), fs::read("/proc/sys/kernel/random/uuid")?)?;
-            self.venue.hosts.start(host)?;
-        }
+        // In the checker's own mount namespace, because readers of the logs compare it too.
+        let boot = site.directory.join(format!("boot{kept}"));
+        fs::write(&boot, fs::read("/proc/sys/kernel/random/uuid")?)?;
+        output(
+            Command::new("mount").arg("--bind").arg(boot).arg("/proc/sys/kernel/random/boot_id"),
+        )?;
+        HOSTS.into_iter().try_for_each(|host| self.venue.hosts.start(host))?;
         let knows = |host| site.counter(host, "replica.quorum_lost") == 1;
-        self.venue.wait("all know that the quorum is lost", |_| HOSTS.into_iter().all(knows))?;
+        // Without a look at the logs: after a boot, a reader would keep the node from opening them.
+        let began = Instant::now();
+        while !HOSTS.into_iter().all(knows) {
+            if began.elapsed() > self.venue.patience {
+                return Err("a host does not know that the quorum is lost".into());
+            }
+            thread::sleep(Duration::from_millis(100));
+        }
         self.venue.witness.begin_generation(kept);
         self.venue.until("the longest log continues", |_| {
-            let recover = |host| site.rialto(host, "cluster recover-quorum").map(drop);
+            // The nodes may no longer know that the removal of a spare host was committed.
+            let recover =
+                |host| site.rialto(host, "cluster recover-quorum --lost 4 --lost 5").map(drop);
             recover(1).or_else(|_| recover(2)).or_else(|_| recover(3))
         })
     }
