@@ -106,7 +106,10 @@ impl<L: FrameLog, C: Control> Node<L, C> {
                 self.send(NodeId { incarnation: highest, ..from }, Body::Survey, transport);
             }
             self.check_founding(to)?;
-            return self.check_incarnation(to).map(|()| false);
+            if matches!(contents, Contents::Body(Body::Survey)) {
+                self.check_incarnation(to)?;
+            }
+            return Ok(false);
         }
         let Admission { is_fresh, hello } =
             self.channels.admit(now.monotonic, from.host, seal, contents);
@@ -124,7 +127,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
     }
 
     /// A wiped host takes its incarnation from the clock, so after a wrong clock the cluster may
-    /// know a higher one, and ignore it. It then starts again, as it would after an empty image.
+    /// know a higher one. The leader answers its Join with a survey `to` that one, and the host
+    /// starts again, as it would after an empty image.
     fn check_incarnation(&mut self, to: Option<NodeId>) -> Result<(), NodeFailure> {
         let own = self.settings.id;
         let higher =
