@@ -121,7 +121,8 @@ mod long {
     struct Cluster {
         nodes: Vec<Node>,
         switches: Switches,
-        _shared: Scratch,
+        #[cfg_attr(not(feature = "aeron"), expect(dead_code, reason = "deleted when dropped"))]
+        shared: Scratch,
     }
 
     impl Drop for Cluster {
@@ -194,7 +195,7 @@ mod long {
                 Node::launch_at(site)
             };
             let nodes = (1..=4).map(launch).collect();
-            let cluster = Self { nodes, switches, _shared: shared };
+            let cluster = Self { nodes, switches, shared };
             let founder = &cluster.nodes[0].site;
             let is_set = |name| counter(&founder.logs, name).is_some_and(|value| value > 0);
             // Its own first election would take long. A request before the start would be lost.
@@ -336,6 +337,12 @@ mod long {
                  cluster.transport = 'aeron'
                  cluster.aeron = {{ group = '239.9.8.1:9300', directory = 'SHARED/aeron-HOST' }}"
             ));
+            // The founder looked for a log over streams that have ended. Its peers unmap those
+            // after a timeout, which is a system call, but not one of an order.
+            eventually("each host maps three streams of each peer, and no more", || {
+                let images = |host| cluster.shared.join(&format!("aeron-{host}/images"));
+                (1..=4).all(|host| fs::read_dir(images(host)).unwrap().count() == 3 * 3)
+            });
             cluster.trade_without_system_calls();
         });
     }
