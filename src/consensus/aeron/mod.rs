@@ -34,6 +34,9 @@ pub const MTU_MIN: usize = 1_280;
 const IP_AND_UDP_BYTES: usize = 20 + 8;
 /// Maximum number of parts that one call reads in search of a complete message.
 const PARTS_AT_ONCE_MAX: usize = 64;
+/// Messages that are read from a stream before the next has its turn. A leader has no more appends
+/// in flight, so its payloads are read before the messages that follow them.
+const STREAK_MAX: usize = 64;
 /// Attempts to offer a message while the driver switches to its next term.
 const OFFERS_MAX: usize = 3;
 /// Time for which payloads go to each host directly until the log says so.
@@ -131,6 +134,8 @@ pub struct AeronCounters {
 pub struct AeronTransport {
     payload: AeronExclusivePublication,
     sending: Sending,
+    /// End position of the last payload that flow control lets leave at once.
+    released: i64,
     /// End position of the last payload that the stream accepted but holds back.
     held_back: i64,
     route: Route,
@@ -138,6 +143,8 @@ pub struct AeronTransport {
     sources: Vec<Source>,
     /// Index of the source to read next, in round-robin order.
     turn: usize,
+    /// Messages that this source has given in its turn.
+    streak: usize,
     counters: AeronCounters,
     config: AeronConfig,
     // Dropped last, because the streams belong to the driver.
@@ -209,11 +216,13 @@ impl AeronTransport {
         let mut transport = Self {
             payload,
             sending,
+            released: 0,
             held_back: 0,
             route: Route::Stream,
             peers: Vec::new(),
             sources: Vec::new(),
             turn: 0,
+            streak: 0,
             counters: AeronCounters::default(),
             config: config.clone(),
             driver,
@@ -240,7 +249,7 @@ impl AeronTransport {
             Ok(Source { host, subscription, inlet: Inlet::new() })
         };
         let (consensus, repair) = (publication(Stream::Consensus)?, publication(Stream::Repair)?);
-        let sources = [Stream::Consensus, Stream::Payload, Stream::Repair].map(subscription);
+        let sources = [Stream::Payload, Stream::Repair, Stream::Consensus].map(subscription);
         let sources = sources.into_iter().collect::<Result<Vec<_>, AeronError>>()?;
         self.peers.push(Peer { host, consensus, repair });
         self.sources.extend(sources);
@@ -275,11 +284,23 @@ impl AeronTransport {
     /// # Errors
     /// [`AeronError::Stopped`]: the transport cannot be used any more.
     pub fn do_work(&mut self) -> Result<usize, AeronError> {
-        let work = self.driver.step()?;
+        let work = self.driver.step()? + self.drain()?;
         for error in self.driver.new_errors() {
             warn!(error, "Aeron's media driver reports an error");
         }
         Ok(work)
+    }
+
+    /// Steps the driver until the payloads have left, or the network takes no more.
+    fn drain(&self) -> Result<usize, AeronError> {
+        let (mut work, mut before) = (0, None);
+        loop {
+            let sent = self.sending.position();
+            if sent >= self.released || before.replace(sent) == Some(sent) {
+                return Ok(work);
+            }
+            work += self.driver.step()?;
+        }
     }
 
     /// The next complete message, and the host whose stream it came from. `None` if there is none
@@ -307,8 +328,9 @@ impl AeronTransport {
                 1,
             );
             let is_silent = !taken.is_ok_and(|parts| parts > 0);
-            if is_whole || is_silent {
-                self.turn = (at + 1) % self.sources.len();
+            self.streak += usize::from(is_whole);
+            if is_silent || self.streak == STREAK_MAX {
+                (self.turn, self.streak) = ((at + 1) % self.sources.len(), 0);
             }
             if is_whole {
                 return Some(at);
@@ -345,6 +367,8 @@ impl AeronTransport {
     }
 
     fn send_to(&mut self, peer: usize, stream: Stream, message: &[u8]) {
+        // An append that overtook its payload would make the follower fetch it.
+        let _reported_by_do_work = self.drain();
         let Peer { consensus, repair, .. } = &self.peers[peer];
         let publication = if stream == Stream::Consensus { consensus } else { repair };
         match offer(publication, message) {
@@ -386,6 +410,7 @@ impl Transport for AeronTransport {
         {
             self.counters.published += 1;
             if position <= self.sending.limit() {
+                self.released = position;
                 if std::mem::replace(&mut self.route, Route::Stream) == Route::Warned {
                     info!("the voters take Aeron's stream again");
                 }

@@ -23,6 +23,9 @@ use crate::dpdk::aeron::{Bindings, Datagrams};
 /// flight: a quarter of a second of payloads at 8 MB/s. The window must fit into the socket's
 /// buffer.
 pub const WINDOW_BYTES: usize = 2 << 20;
+/// Datagrams that a step sends for each stream, and receives from each socket. With the default of
+/// 4, a frame of 64 orders takes two steps.
+const DATAGRAMS_PER_STEP: u32 = 32;
 /// Size of the driver's counters: room for 8,192 of them.
 const COUNTERS_BYTES: usize = 1 << 20;
 /// Shared memory that the driver itself needs, besides the streams.
@@ -154,6 +157,9 @@ impl Driver {
             context.set_socket_so_rcvbuf(window)?;
             context.set_socket_so_sndbuf(window)?;
             context.set_rcv_initial_window_length(window)?;
+            context.set_sender_io_vector_capacity(DATAGRAMS_PER_STEP)?;
+            context.set_receiver_io_vector_capacity(DATAGRAMS_PER_STEP)?;
+            context.set_network_publication_max_messages_per_send(DATAGRAMS_PER_STEP)?;
             context.set_stream_session_limit(PUBLISHERS_MAX)?;
             context.set_timer_interval_ns(nanos(TIMER))?;
             context.set_image_liveness_timeout_ns(nanos(silence))?;
