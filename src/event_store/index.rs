@@ -2,54 +2,70 @@
 //! position by reading a few frame headers from the nearest hint.
 //!
 //! Readers and the writer add a hint for each frame that they pass; all readers of a process share
-//! them. A wrong hint does no harm, because every header is checked. Hints take 4 bytes per 16 KiB
-//! of log that was read: 256 MiB for a terabyte.
+//! them. A wrong hint does no harm, because every header is checked. Segments that were not
+//! used lately keep one hint per MiB: 4 MiB for a terabyte.
 
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex};
 
 use rialto_protocol::types::{LINE_BYTES, Position, SEGMENT_HEADER_BYTES};
+use rialto_runtime::sync::lock;
 
 /// Bytes of log per hint: a quarter of the longest frame, so some steps have no hint.
 const STEP_BYTES: u64 = 16 * 1024;
+/// Segments that keep all their hints, besides those in use.
+const RECENT_MAX: usize = 32;
+/// An older segment keeps one of this many.
+const THINNING: usize = 64;
 
 /// The hints of a log.
 #[derive(Debug)]
 pub(super) struct FrameIndex {
     segment_bytes: u64,
-    segments: RwLock<Vec<Option<Arc<Hints>>>>,
+    segments: Mutex<Segments>,
+}
+
+#[derive(Debug, Default)]
+struct Segments {
+    recent: VecDeque<Arc<Hints>>,
+    /// Some of [`Hints::lines`], by the segment's start.
+    thinned: BTreeMap<u64, Box<[u32]>>,
 }
 
 impl FrameIndex {
     /// An index without hints.
     pub(super) fn new(segment_bytes: u64) -> Self {
-        Self { segment_bytes, segments: RwLock::new(Vec::new()) }
+        Self { segment_bytes, segments: Mutex::default() }
     }
 
     /// The hints of segment `number`.
     pub(super) fn segment(&self, number: u64) -> Arc<Hints> {
-        let place = usize::try_from(number).expect("a 64-bit machine");
-        let known = self.segments.read().unwrap_or_else(PoisonError::into_inner);
-        if let Some(Some(hints)) = known.get(place) {
+        let Segments { recent, thinned } = &mut *lock(&self.segments);
+        let start = number * self.segment_bytes;
+        if let Some(hints) = recent.iter().rfind(|hints| hints.segment_start == start) {
             return Arc::clone(hints);
         }
-        drop(known);
-        let mut segments = self.segments.write().unwrap_or_else(PoisonError::into_inner);
-        if segments.len() <= place {
-            segments.resize(place + 1, None);
+        let hints = Arc::new(Hints::new(number, self.segment_bytes));
+        for line in thinned.remove(&start).unwrap_or_default() {
+            hints.note(Position(start + u64::from(line) * LINE_BYTES as u64));
         }
-        Arc::clone(
-            segments[place].get_or_insert_with(|| Arc::new(Hints::new(number, self.segment_bytes))),
-        )
+        if recent.len() >= RECENT_MAX
+            && let Some(unused) = recent.iter().position(|hints| Arc::strong_count(hints) == 1)
+            && let Some(old) = recent.remove(unused)
+        {
+            thinned.insert(old.segment_start, old.thinned());
+        }
+        recent.push_back(Arc::clone(&hints));
+        hints
     }
-}
 
-impl FrameIndex {
     /// Drops the hints of all segments before `number`, which were retired.
     pub(super) fn forget_below(&self, number: u64) {
-        let mut segments = self.segments.write().unwrap_or_else(PoisonError::into_inner);
-        let gone = usize::try_from(number).expect("a 64-bit machine").min(segments.len());
-        segments[..gone].fill(None);
+        let Segments { recent, thinned } = &mut *lock(&self.segments);
+        let start = number * self.segment_bytes;
+        recent.retain(|hints| hints.segment_start >= start);
+        *thinned = thinned.split_off(&start);
     }
 }
 
@@ -66,6 +82,13 @@ impl Hints {
     fn new(number: u64, segment_bytes: u64) -> Self {
         let lines = (0..segment_bytes / STEP_BYTES).map(|_| AtomicU32::new(0)).collect();
         Self { segment_start: number * segment_bytes, lines }
+    }
+
+    fn thinned(&self) -> Box<[u32]> {
+        let first = |hints: &[AtomicU32]| {
+            hints.iter().map(|hint| hint.load(Ordering::Relaxed)).find(|line| *line != 0)
+        };
+        self.lines.chunks(THINNING).filter_map(first).collect()
     }
 
     /// Records that a frame starts at `start`, unless an earlier frame in the same step is known.
@@ -125,5 +148,18 @@ mod tests {
         assert_eq!(index.segment(2).at_or_before(at(900_032)), at(700_032));
         hints.forget_from(at(71_000));
         assert_eq!(hints.at_or_before(at(900_032)), at(70_016));
+    }
+
+    #[test]
+    fn an_old_segment_keeps_a_hint_for_each_mebibyte() {
+        const MIB: u64 = 1 << 20;
+        let index = FrameIndex::new(4 * MIB);
+        for start in (64..400 * MIB).step_by(1 << 15) {
+            index.segment(start / (4 * MIB)).note(Position(start));
+        }
+        assert_eq!(lock(&index.segments).recent.len(), RECENT_MAX);
+        let hint = |at: u64| index.segment(at / (4 * MIB)).at_or_before(Position(at)).0;
+        assert_eq!(hint(7 * MIB - 64), 6 * MIB + 64);
+        assert_eq!(hint(399 * MIB - 64), 399 * MIB - (1 << 15) + 64);
     }
 }

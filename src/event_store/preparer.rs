@@ -28,15 +28,16 @@ pub(super) struct Preparer {
 }
 
 impl Preparer {
-    /// Starts the thread with `first` as the next segment.
-    pub(super) fn start(log: &Arc<Log>, first: LogSegment) -> Result<Self, StoreError> {
+    /// Starts the thread for the segments after `current`, the first of which is prepared here.
+    pub(super) fn start(log: &Arc<Log>, current: LogSegment) -> Result<Self, StoreError> {
+        let first = prepare(log, current.memory.number() + 1)?;
         // Without a buffer, the thread prepares only one segment ahead.
         let (sender, ready) = sync_channel(0);
         let retirement = Retirement::default();
         let ahead = Ahead { log: Arc::clone(log), retirement: retirement.clone() };
         let thread = thread::Builder::new()
             .name("segments".to_owned())
-            .spawn(move || ahead.run(first, &sender))
+            .spawn(move || ahead.run(current, first, &sender))
             .map_err(StoreError::io("start a thread for", log.memory.directory()))?;
         let (log, ready, thread) = (Arc::clone(log), Some(ready), Some(thread));
         Ok(Self { log, ready, thread, retirement, late: 0 })
@@ -102,9 +103,14 @@ struct Ahead {
 }
 
 impl Ahead {
-    fn run(&self, first: LogSegment, ready: &SyncSender<Result<LogSegment, StoreError>>) {
+    fn run(
+        &self,
+        current: LogSegment,
+        first: LogSegment,
+        ready: &SyncSender<Result<LogSegment, StoreError>>,
+    ) {
         let mut number = first.memory.number();
-        let mut held: Vec<LogSegment> = Vec::new();
+        let mut held = vec![current];
         let mut sync = SegmentSync::default();
         let mut next = Ok(first);
         loop {

@@ -152,8 +152,7 @@ impl Writer {
             frozen.thaw(end).map_err(StoreError::allocating(&positions, POSITIONS_BYTES))?;
         let log = Arc::new(log);
         let segment = resume(&log, &mut memory, &recovered)?;
-        let next = prepare(&log, segment.memory.number() + 1)?;
-        let preparer = Preparer::start(&log, next)?;
+        let preparer = Preparer::start(&log, segment.clone())?;
         let chain = recovered.chain;
         let (blank, room) = (Vec::new(), Position::default());
         Ok((
@@ -499,7 +498,6 @@ fn resume(
             *line = Line::ZERO;
         }
         // After a power loss, complete frames must not return. Other lines would be removed again.
-        // A sync writes the whole segment, because mapping it for writes has touched every page.
         if torn.frames > 0 {
             segment.sync().map_err(StoreError::unsynced(&path))?;
         }

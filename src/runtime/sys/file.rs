@@ -159,15 +159,15 @@ pub fn allocate(file: &File, bytes: u64) -> io::Result<()> {
     }
 }
 
-/// Sets a range of `file` to zero without writing it, and keeps its storage allocated. Does nothing
-/// if the file system does not support this.
+/// Sets a range of `file` to zero without writing it, and keeps its storage allocated. Returns
+/// whether the file system supports this.
 ///
 /// # Errors
 /// An error of the operating system.
-pub(super) fn zero(file: &File, range: Range<u64>) -> io::Result<()> {
+pub(super) fn zero(file: &File, range: Range<u64>) -> io::Result<bool> {
     let length = range.end.saturating_sub(range.start);
     if length == 0 {
-        return Ok(());
+        return Ok(true);
     }
     let [from, length] = [range.start, length].map(libc::off_t::try_from);
     let (from, length) = (from.map_err(io::Error::other)?, length.map_err(io::Error::other)?);
@@ -176,7 +176,7 @@ pub(super) fn zero(file: &File, range: Range<u64>) -> io::Result<()> {
         unsafe { libc::fallocate(file.as_raw_fd(), libc::FALLOC_FL_ZERO_RANGE, from, length) };
     match io::Error::last_os_error() {
         error if status != 0 && error.raw_os_error() != Some(libc::EOPNOTSUPP) => Err(error),
-        _ => Ok(()),
+        _ => Ok(status == 0),
     }
 }
 
@@ -253,8 +253,15 @@ pub fn is_volatile(path: &Path) -> io::Result<bool> {
 /// # Errors
 /// An error of the operating system.
 pub fn drop_cached(file: &File) -> io::Result<()> {
+    drop_cached_from(file, 0)
+}
+
+/// As [`drop_cached`], for the pages that lie wholly after `offset`.
+pub(super) fn drop_cached_from(file: &File, offset: u64) -> io::Result<()> {
+    let offset = libc::off_t::try_from(offset).map_err(io::Error::other)?;
     // SAFETY: `posix_fadvise` takes no pointer; the descriptor is open while `file` is borrowed.
-    let status = unsafe { libc::posix_fadvise(file.as_raw_fd(), 0, 0, libc::POSIX_FADV_DONTNEED) };
+    let status =
+        unsafe { libc::posix_fadvise(file.as_raw_fd(), offset, 0, libc::POSIX_FADV_DONTNEED) };
     if status == 0 { Ok(()) } else { Err(io::Error::from_raw_os_error(status)) }
 }
 

@@ -23,6 +23,7 @@
 
 use std::fs::{self, File, TryLockError};
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -33,6 +34,7 @@ use zerocopy::FromBytes;
 
 use super::file::{self, DirectoryLock, Presence};
 use super::log_positions::{APPEND_WORD, COMMIT_WORD, Positions, WriterState};
+use super::log_prefault::Prefaulter;
 use super::memory::{is_sparing, prefetch_at};
 
 /// The name of a retired segment's file that will be reused.
@@ -50,6 +52,8 @@ pub struct LogMemory {
     directory: PathBuf,
     segment_bytes: u64,
     bound: Bound,
+    /// Whether the file system is in memory, so that nothing is written back.
+    is_volatile: bool,
     mapped: Mutex<Vec<Weak<Segment>>>,
 }
 
@@ -90,8 +94,29 @@ impl LogMemory {
     }
 
     fn new(directory: &Path, segment_bytes: u64, bound: Bound) -> Arc<Self> {
+        let is_volatile = file::is_volatile(directory).unwrap_or(false);
         let directory = directory.to_owned();
-        Arc::new(Self { directory, segment_bytes, bound, mapped: Mutex::new(Vec::new()) })
+        Arc::new(Self { directory, segment_bytes, bound, is_volatile, mapped: Mutex::default() })
+    }
+
+    /// Whether segments are prefaulted whole, with huge pages if possible. On a disk that would
+    /// write each segment twice, and a sync would write 2 MiB for one order.
+    fn is_prefaulted_whole(&self) -> bool {
+        self.is_volatile && !is_sparing()
+    }
+
+    /// Prefaults the pages of these positions for writing, as far as the writer has mapped them.
+    /// It changes no byte, and a failure only leaves the page faults to the writer.
+    pub(super) fn prefault(&self, range: Range<u64>) {
+        let numbers = range.start / self.segment_bytes..range.end.div_ceil(self.segment_bytes);
+        for segment in numbers.filter_map(|number| self.mapped(number)) {
+            let within =
+                |at: u64| to_usize(at.saturating_sub(segment.start)).min(segment.map.len());
+            let (from, to) = (within(range.start), within(range.end));
+            if from < to {
+                let _ = segment.map.advise_range(Advice::PopulateWrite, from, to - from);
+            }
+        }
     }
 
     /// The directory of the log.
@@ -152,14 +177,15 @@ impl LogMemory {
         let length = file.metadata()?.len().next_multiple_of(LINE_BYTES as u64);
         let length = length.min(self.segment_bytes);
         let map = MmapOptions::new().len(to_usize(length)).map_raw_read_only(&file)?;
-        want_huge_pages(&map);
+        if self.is_prefaulted_whole() {
+            let _only_for_speed = map.advise(Advice::HugePage);
+        }
         Ok(self.register(Segment::new(self, number, file, map, false)))
     }
 
-    /// Creates segment `number` with `header`: its storage is allocated, its file is durable, and
-    /// its pages are prefaulted, unless the process saves memory. Reuses the spare file if no
-    /// process maps it. Called by the thread that prepares segments. After an error, no file
-    /// remains.
+    /// Creates segment `number` with `header`: its storage is allocated, and its file is durable.
+    /// Reuses the spare file if no process maps it. Called by the thread that prepares segments.
+    /// After an error, no file remains.
     ///
     /// # Errors
     /// An error of the operating system: [`io::ErrorKind::StorageFull`] if there is not enough
@@ -192,6 +218,9 @@ impl LogMemory {
         static ZEROES: [u8; 1 << 16] = [0; 1 << 16];
 
         file.set_len(self.segment_bytes)?;
+        if file::zero(file, 0..self.segment_bytes)? {
+            return Ok(());
+        }
         for at in (0..self.segment_bytes).step_by(ZEROES.len()) {
             file.write_all_at(&ZEROES, at)?;
         }
@@ -200,8 +229,13 @@ impl LogMemory {
 
     fn map_to_write(self: &Arc<Self>, number: u64, file: File) -> io::Result<Arc<Segment>> {
         let map = MmapOptions::new().len(to_usize(self.segment_bytes)).map_raw(&file)?;
-        want_huge_pages(&map);
-        let populated = if is_sparing() { Ok(()) } else { map.advise(Advice::PopulateWrite) };
+        let populated = if self.is_prefaulted_whole() {
+            let _only_for_speed = map.advise(Advice::HugePage);
+            map.advise(Advice::PopulateWrite)
+        } else {
+            // Readahead makes large folios, and a sync writes whole folios.
+            map.advise(Advice::Random)
+        };
         match populated {
             // Linux before 5.14 does not support this. Then pages are mapped when they are first
             // written.
@@ -222,14 +256,6 @@ impl LogMemory {
         mapped.retain(|other| other.strong_count() > 0);
         mapped.push(Arc::downgrade(&segment));
         segment
-    }
-}
-
-/// Requests huge pages. Not all file systems support them (see `docs/reference/formats/log.md`);
-/// they only affect speed.
-fn want_huge_pages(map: &MmapRaw) {
-    if !is_sparing() {
-        let _ = map.advise(Advice::HugePage);
     }
 }
 
@@ -336,6 +362,7 @@ impl Segment {
 /// The only writer of a log.
 #[derive(Debug)]
 pub struct LogWriter {
+    _prefaulter: Option<Prefaulter>,
     log: Arc<LogMemory>,
     // Both are held until the last write is done. The lock is declared last, so that it is released
     // last.
@@ -360,11 +387,10 @@ impl LogWriter {
     ) -> io::Result<Self> {
         assert!(lock.is_exclusive(), "a writer needs an exclusive lock");
         let (positions, presence) = Positions::start(lock.path(), begin, end)?;
-        Ok(Self {
-            log: LogMemory::new(lock.path(), segment_bytes, Bound::Live(positions)),
-            _presence: presence,
-            _lock: lock,
-        })
+        let log = LogMemory::new(lock.path(), segment_bytes, Bound::Live(positions));
+        let prefaulter =
+            (!log.is_prefaulted_whole()).then(|| Prefaulter::start(&log)).transpose()?;
+        Ok(Self { _prefaulter: prefaulter, log, _presence: presence, _lock: lock })
     }
 
     /// The log, for readers and for preparing segments.
@@ -384,6 +410,9 @@ impl LogWriter {
         let file = File::options().read(true).write(true).open(path)?;
         file.try_lock_shared()?;
         file::allocate(&file, self.log.segment_bytes)?;
+        // Recovery has read the blank rest, and so brought it into the cache in large folios.
+        let used = self.appended().0.saturating_sub(number * self.log.segment_bytes);
+        file::drop_cached_from(&file, used)?;
         self.log.map_to_write(number, file)
     }
 

@@ -16,6 +16,7 @@ pub mod interface;
 pub mod listener;
 pub mod log_memory;
 pub mod log_positions;
+mod log_prefault;
 pub mod log_sync;
 pub mod memory;
 pub mod prefault;

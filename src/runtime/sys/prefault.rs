@@ -61,6 +61,13 @@ pub fn prefaulted_part<T: Clone>(value: T, count: usize, room: usize) -> Vec<T> 
     memory
 }
 
+/// Maps all pages for which `memory` has room, and changes no byte. Needs Linux 5.14.
+#[doc(hidden)]
+pub fn prefault<T>(memory: &mut Vec<T>) {
+    prefer_huge_pages(memory);
+    map_pages(memory, usize::MAX);
+}
+
 #[cfg(test)]
 mod tests {
     use std::fs;

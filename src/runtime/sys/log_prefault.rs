@@ -1,0 +1,59 @@
+//! A thread that takes a log's page faults just ahead of its writer.
+//!
+//! The first write to a page of a file can wait for the file system's journal. A prefaulted page
+//! is dirty, and writeback protects it again, so the lead is short and follows the writer's speed.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use super::log_memory::LogMemory;
+
+/// The length of a round while the log grows, and while it is nearly idle.
+const ROUND: Duration = Duration::from_millis(5);
+const IDLE_ROUND: Duration = Duration::from_millis(50);
+/// A log that grows by less in a round is nearly idle.
+const PAGE_BYTES: u64 = 4096;
+/// The lead, in rounds at the last round's speed, and its limits in bytes.
+const LEAD_ROUNDS: u64 = 16;
+const LEAD_MIN: u64 = 1 << 20;
+const LEAD_MAX: u64 = 8 << 20;
+
+#[derive(Debug)]
+pub(super) struct Prefaulter(Option<(Sender<()>, JoinHandle<()>)>);
+
+impl Prefaulter {
+    pub(super) fn start(log: &Arc<LogMemory>) -> io::Result<Self> {
+        let (log, (stop, stopped)) = (Arc::clone(log), channel());
+        let thread = thread::Builder::new().name("prefault".to_owned());
+        Ok(Self(Some((stop, thread.spawn(move || run(&log, &stopped))?))))
+    }
+}
+
+impl Drop for Prefaulter {
+    fn drop(&mut self) {
+        if let Some((stop, thread)) = self.0.take() {
+            drop(stop);
+            let _ = thread.join();
+        }
+    }
+}
+
+fn run(log: &LogMemory, stopped: &Receiver<()>) {
+    let appended = || log.appended().map_or(0, |position| position.0);
+    let (mut last, mut ready, mut round) = (appended(), 0, ROUND);
+    while stopped.recv_timeout(round) == Err(RecvTimeoutError::Timeout) {
+        let end = appended();
+        let grown = end.saturating_sub(std::mem::replace(&mut last, end));
+        round = if grown < PAGE_BYTES { IDLE_ROUND } else { ROUND };
+        if grown > 0 {
+            let lead = (grown * LEAD_ROUNDS).clamp(LEAD_MIN, LEAD_MAX);
+            // The pages of the next two rounds again, in case they were written back.
+            log.prefault(end.next_multiple_of(PAGE_BYTES)..end + lead.min(2 * grown));
+            log.prefault(ready.max(end)..end + lead);
+            ready = ready.max(end + lead);
+        }
+    }
+}
