@@ -111,6 +111,12 @@ pub struct Replayed {
 }
 
 impl EngineAgent {
+    /// Maps the pages of the tables that only orders with ids, channels or a long life use.
+    #[doc(hidden)]
+    pub fn prefault(&mut self) {
+        self.engine.manager.prefault();
+    }
+
     /// Whether the node refuses the new orders of all firms.
     #[must_use]
     pub fn refuses_orders(&self) -> bool {

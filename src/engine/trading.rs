@@ -127,7 +127,7 @@ impl Engine {
         reference: OrderRef,
         out: &mut dyn Outlet,
     ) {
-        self.manager.use_client_order_id(admission, identity);
+        self.manager.use_client_order_id(order, admission, identity);
         let identified = || OrderIdentified {
             header: header_of::<OrderIdentified>(admission.instrument),
             order: reference,

@@ -15,8 +15,8 @@
 //!   Without room the order is rejected with 0F, or the transfer is refused.
 //! - References of transfers: when a transfer is carried out. There is room for twice as many as
 //!   the venue has balances. Then the lowest is dropped, and references up to it are refused.
-//! - Client order ids: when an order that has one is checked. In a day a firm has room for eight
-//!   per order that it may have open; further orders with an id are rejected with 0F.
+//! - Client order ids: a firm has a window of eight per order that it may have open, and older ids
+//!   are forgotten. Before version 4 further orders with an id are rejected with 0F.
 //! - Busts and corrections: when one is carried out. After 16,384 in a day further ones are
 //!   refused.
 //! - Definitions: when one is added. It is refused if its table is full.
@@ -37,6 +37,8 @@
 use rialto_protocol::types::Nanos;
 use rialto_protocol::types::command::{CommandHeader, VenueLimits};
 use serde::{Deserialize, Serialize};
+
+use super::OrderManager;
 
 /// The capacity of the engine. All memory is reserved at the start, and nearly all of it is touched
 /// then. Exceptions are touched when they are first used: the rows of definitions, price levels
@@ -65,8 +67,8 @@ pub struct Capacity {
 /// wait, and the size of the command's events: two records for each fill, some 2.5 MB.
 pub(crate) const FILLS_MAX: usize = 10_000;
 
-/// Client order ids that a firm can use per day, for each order that it may have open. The memory
-/// suffices for all firms, so no firm can use up another's share. A used id takes about 56 bytes.
+/// The size of a firm's window of client order ids, for each order that it may have open. The
+/// memory suffices for all firms. An id takes about 80 bytes.
 pub(super) const CLIENT_ORDER_IDS_PER_ORDER: u32 = 8;
 
 /// The most open orders of a firm whose definition sets no limit, if the venue has room for several
@@ -127,6 +129,14 @@ impl Capacity {
             instruments,
             reserved: [0; 74],
         }
+    }
+}
+
+impl OrderManager {
+    /// Maps the pages of the large tables that are otherwise mapped as they are used.
+    pub(crate) fn prefault(&mut self) {
+        self.client_order_ids.prefault();
+        self.orders.prefault();
     }
 }
 

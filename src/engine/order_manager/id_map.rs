@@ -11,7 +11,7 @@
 use std::fmt;
 
 use rialto_runtime::sys::memory::prefetch_in;
-use rialto_runtime::sys::prefault::{spare_zeroes, zeroes};
+use rialto_runtime::sys::prefault::{prefault, spare_zeroes, zeroes};
 use zerocopy::FromZeros;
 
 /// An index from keys to numbers of rows; 0 is not a valid number.
@@ -117,6 +117,10 @@ impl IdMap {
     #[must_use]
     pub(super) fn with_spare_capacity(count: usize, seed: IndexSeed) -> Self {
         Self { lines: spare_zeroes(lines_for(count)), len: 0, seed }
+    }
+
+    pub(super) fn prefault(&mut self) {
+        prefault(&mut self.lines);
     }
 
     /// The number of the row with this key. `is_key` says whether the key is that of the row with a

@@ -48,6 +48,10 @@ impl OrderNumbers {
         Self { places: zeroes(window * ports), window, others }
     }
 
+    pub(super) fn prefault(&mut self) {
+        self.others.prefault();
+    }
+
     /// The order with this key. `key_of` returns the key of an order.
     pub(super) fn get(&self, key: Key, key_of: impl Fn(u32) -> Key) -> Option<u32> {
         let order = self.places.get(self.place(key)).copied().unwrap_or(0);

@@ -193,6 +193,10 @@ impl OpenOrders {
         self.get_mut(handle).port = PortId::NONE;
     }
 
+    pub(super) fn prefault(&mut self) {
+        self.numbers.prefault();
+    }
+
     /// The open order that a port identifies by this channel and number.
     #[must_use]
     #[inline(always)]

@@ -129,7 +129,7 @@ impl OrderManager {
             fees,
             groups: _,
             references,
-            client_order_ids,
+            client_order_ids: _,
             busts,
             orders_max: _,
             ports_max: _,
@@ -161,7 +161,7 @@ impl OrderManager {
             out.put(&middles.collect::<Vec<_>>());
             let disabled = ports.rows().iter().map(|port| port.entry_disabled);
             out.put(&disabled.collect::<Vec<_>>());
-            client_order_ids.write(out);
+            self.write_client_order_ids(out);
         }
         if out.format() >= 9 {
             self.write_suspensions(out);

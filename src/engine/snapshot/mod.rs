@@ -21,6 +21,7 @@
 //! - Fees and references: the account that fees go to; the references of transfers, before format
 //!   9 those of two days.
 //! - Busts: the prints of the day that were busted or replaced by a correction.
+//! - Client order ids, since format 8; since format 10 with their places in the windows.
 //! - Suspensions, since format 9: the defined status of each account, and whether compliance has
 //!   suspended it.
 //! - Listings, since format 9: the tick tables; the listing rules, reference price of the day and
@@ -52,7 +53,7 @@ use super::{Capacity, Day, Engine, IndexSeed, VERSION_MAX};
 
 /// The newest format, which an engine writes under the newest version of its rules. A version that
 /// changes the content of snapshots raises it: see `Rules::snapshot_format`.
-pub const SNAPSHOT_FORMAT: u16 = 9;
+pub const SNAPSHOT_FORMAT: u16 = 10;
 
 /// The oldest format that can be read.
 const SNAPSHOT_FORMAT_MIN: u16 = 7;

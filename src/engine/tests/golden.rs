@@ -196,6 +196,12 @@ fn version_2_still_gives_the_same_events() {
     assert_eq!(tell_all_of(2), 31);
 }
 
+/// Only the stories that version 4 tells differently.
+#[test]
+fn version_3_still_gives_the_same_events() {
+    assert_eq!(tell_all_of(3), 1);
+}
+
 /// Plays the stories of an earlier version of the rules, and returns the number of their files.
 /// Its logs must be replayed forever, so its stories never change.
 fn tell_all_of(version: u32) -> usize {

@@ -25,6 +25,8 @@ mod fuzz;
 mod golden;
 #[cfg(test)]
 mod hostile;
+#[cfg(test)]
+mod id_window;
 mod invariants;
 mod listing;
 #[cfg(test)]

@@ -83,6 +83,7 @@ pub enum RecordError {
 ///
 /// # Errors
 /// [`RecordError`] when the size byte is out of range or larger than the number of lines.
+#[inline]
 pub fn split_record(lines: &[Line]) -> Result<(&[Line], &[Line]), RecordError> {
     let first = lines.first().ok_or(RecordError::Short)?;
     let (kind, count) = (first.0[0], first.0[1]);

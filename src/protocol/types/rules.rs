@@ -156,6 +156,13 @@ impl Rules {
         self.version >= 3
     }
 
+    /// A firm's oldest client order ids are forgotten. Before version 4 it had a quota for the day.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn ids_have_a_window(self) -> bool {
+        self.version >= 4
+    }
+
     /// The number of decimals that an instrument's prices have on a feed configured for `feed`
     /// decimals. Before version 2 the feed had the decimals of each instrument, `own`.
     #[doc(hidden)]
@@ -206,7 +213,8 @@ impl Rules {
         match self.version {
             0 | 1 => 7,
             2 => 8,
-            _ => 9,
+            3 => 9,
+            _ => 10,
         }
     }
 }

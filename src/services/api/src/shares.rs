@@ -8,14 +8,14 @@ use std::time::Instant;
 use axum::http::StatusCode;
 use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::event::{LogEvent, PortDefined};
-use rialto_protocol::types::{AccountId, FirmCode, PortName, RiskKey, Symbol};
+use rialto_protocol::types::{AccountId, FirmCode, PortName, RiskKey, Rules, Symbol};
 use rialto_runtime::sync::lock;
 
 use crate::error::ApiError;
 
 /// An account's share is the whole divided by this, and at least 1.
 const DIVISOR: u64 = 4;
-/// The engine keeps this many client order ids a day for each open order that a firm may have.
+/// Before version 4 a firm has this many client order ids a day for each order it may have open.
 const IDS_PER_OPEN_ORDER: u64 = 8;
 
 /// The limits of the server's port and of its firm, folded from the event log.
@@ -27,6 +27,7 @@ pub(crate) struct Limits {
     set: HashMap<(u8, Subject), u64>,
     /// The client order ids that each account has used today.
     ids: HashMap<AccountId, u64>,
+    rules: Rules,
 }
 
 /// For whom a risk limit is set. With all fields blank it is for everyone.
@@ -78,7 +79,10 @@ impl Limits {
             LogEvent::RiskLimitSet(e) => {
                 self.set.insert((e.key, (e.firm, e.port.upper(), e.account, e.symbol)), e.value);
             }
-            LogEvent::OrderIdentified(e) => *self.ids.entry(e.account).or_default() += 1,
+            LogEvent::VersionActivated(e) => self.rules = Rules::of(e.version),
+            LogEvent::OrderIdentified(e) if !self.rules.ids_have_a_window() => {
+                *self.ids.entry(e.account).or_default() += 1;
+            }
             events_of_version_3!() => {}
         }
     }
@@ -104,7 +108,7 @@ impl Limits {
         let senders = [all, firm, of_port, in_symbol[0], in_symbol[1]];
         [
             self.tightest(RiskKey::OpenOrders, &[firm], &defined).filter(|_| !is_bounded),
-            Some(firm_orders * IDS_PER_OPEN_ORDER),
+            (!self.rules.ids_have_a_window()).then_some(firm_orders * IDS_PER_OPEN_ORDER),
             self.tightest(RiskKey::MessageRate, &senders[..3], &[port.message_rate_max.into()]),
             self.tightest(RiskKey::SymbolMessageRate, &senders, &[]),
         ]
