@@ -66,6 +66,7 @@ pub struct Config {
     logs: Logs,
     snapshots: Snapshots,
     retention: Retention,
+    is_load_test: bool,
     control: Control,
     service: Option<Service>,
     network: Network,
@@ -411,6 +412,13 @@ impl Config {
     #[must_use]
     pub const fn retention(&self) -> &Retention {
         &self.retention
+    }
+
+    /// Whether retention removes segments of the open day, and of days that are not archived.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_load_test(&self) -> bool {
+        self.is_load_test
     }
 
     /// The directory of the archived days: the venue's, or the one that retention waits for.

@@ -129,12 +129,21 @@ struct RetentionTable {
     disk_percent: Option<u8>,
     archive: Option<PathBuf>,
     reporter: Option<bool>,
+    load_test: Option<bool>,
 }
 
 impl Default for RetentionTable {
     fn default() -> Self {
         let keep = "all".to_owned();
-        Self { keep, hours: None, gib: None, disk_percent: None, archive: None, reporter: None }
+        Self {
+            keep,
+            hours: None,
+            gib: None,
+            disk_percent: None,
+            archive: None,
+            reporter: None,
+            load_test: None,
+        }
     }
 }
 
@@ -222,6 +231,7 @@ impl File {
         let snapshots = self.snapshots.prove(source, &logs)?;
         let host_checks = self.node.host_checks(source)?;
         let node = self.node.prove(source)?;
+        let is_load_test = self.retention.load_test == Some(true);
         let retention = self.retention.prove(source, &snapshots)?;
         let keys = self.cluster.as_mut().map(ClusterTable::take_replication);
         let cluster = self.cluster.map(|table| table.prove(source, &node)).transpose()?;
@@ -246,6 +256,7 @@ impl File {
             node,
             host_checks,
             retention,
+            is_load_test,
             snapshots,
             logs,
             control: self.control.prove(source)?,
@@ -327,7 +338,7 @@ impl SnapshotsTable {
 
 impl RetentionTable {
     fn prove(self, source: &Source, snapshots: &Snapshots) -> Result<Retention, ConfigError> {
-        let Self { keep, hours, gib, disk_percent, archive, reporter } = self;
+        let Self { keep, hours, gib, disk_percent, archive, reporter, load_test } = self;
         let is_all = match keep.as_str() {
             "all" => true,
             "needed" => false,
@@ -342,6 +353,7 @@ impl RetentionTable {
             ("retention.disk_percent", disk_percent.map(|percent| percent.to_string())),
             ("retention.archive", archive.as_ref().map(|path| path.display().to_string())),
             ("retention.reporter", reporter.map(|keeps| keeps.to_string())),
+            ("retention.load_test", load_test.map(|drops| drops.to_string())),
         ];
         for (key, value) in more.into_iter().filter(|_| is_all) {
             let rule = "is only for retention.keep = \"needed\"";

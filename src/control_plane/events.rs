@@ -16,7 +16,7 @@ pub trait Projection: Default {
     /// day, which repeats all definitions and rows.
     const NEEDS_WHOLE_LOG: bool = false;
 
-    /// Applies the next event, which has this log time.
+    /// Applies the next event, which has this log time. The order flow is left out.
     fn apply(&mut self, _event: &LogEvent<'_>, _time: Nanos) {}
 
     /// Applies the write that the event with `sequence` completes. `rows` has it already.
@@ -79,8 +79,7 @@ impl<P: Projection> Events<P> {
     }
 
     fn read(&mut self, events: &mut Reader) -> Result<(), StoreError> {
-        read_on(events, &mut |record, time| {
-            self.sequence = record.sequence;
+        let last = read_on(events, &mut |record, time| {
             if let Some(change) = self.rows.learn(record.lines) {
                 self.projection.change(change, record.sequence, &self.rows);
             }
@@ -88,7 +87,9 @@ impl<P: Projection> Events<P> {
             if let Ok(event) = LogEvent::parse(record.lines) {
                 self.projection.apply(&event, time);
             }
-        })
+        })?;
+        self.sequence = last.unwrap_or(self.sequence);
+        Ok(())
     }
 
     /// Commits writes at the leader, and waits until the rows of this host have them.

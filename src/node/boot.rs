@@ -9,7 +9,7 @@ use rialto_engine::{
 };
 use rialto_event_store::{
     Control, ControlFile, Durability, Landmark, LogKind, Options, Reader, Recovered, Snapshots,
-    StoreError, Writer, check_space, is_blank_log,
+    StoreError, Syncer, Writer, check_space, is_blank_log,
 };
 use rialto_protocol::types::command::{
     ActivateVersion, AnyCommand, Command, CommandHeader, DayStart, TermStart, VenueLimits,
@@ -66,6 +66,8 @@ pub(super) enum Order {
 /// What the sequencer of a node without a cluster starts with.
 pub(super) struct Alone {
     pub(super) log: Writer,
+    /// If commits wait for the disk.
+    pub(super) syncer: Option<Syncer>,
     /// The command that starts the node's term.
     pub(super) start: TermStart,
     /// Commands that the sequencer proposes after `start`.
@@ -218,6 +220,9 @@ pub(super) fn boot(
         term_grace_ms: TERM_GRACE_MS,
         ..TermStart::new_zeroed()
     };
+    let syncer =
+        || Syncer::start(&config.logs().directory.join("commands"), commands.chain().segment_bytes);
+    let syncer = (durability == Durability::Disk).then(syncer).transpose()?;
     let booted = Booted {
         engine,
         commands: commands.reader(),
@@ -228,7 +233,13 @@ pub(super) fn boot(
         cluster_key,
         counters,
         session: day_begins,
-        order: Order::Alone(Box::new(Alone { log: commands, start, proposals, day: day_begins })),
+        order: Order::Alone(Box::new(Alone {
+            log: commands,
+            syncer,
+            start,
+            proposals,
+            day: day_begins,
+        })),
     };
     Ok((booted, SharedControl::new(control)))
 }

@@ -301,6 +301,9 @@ impl Node {
         let behind = booted.durability == Durability::Memory && !volatile;
         let known = control.state();
         let session = booted.session;
+        if config.prefaults() {
+            booted.engine.prefault();
+        }
         let refuses = booted.engine.refuses_orders();
         let (mut stages, access) = match config.service() {
             None => (wiring::wire_observer(booted), None),

@@ -289,12 +289,12 @@ fn ordering(
 ) -> Ordering {
     match order {
         Order::Alone(alone) => {
-            let Alone { log, start, proposals, day } = *alone;
+            let Alone { log, syncer, start, proposals, day } = *alone;
             let published = counters.block(Stage::Sequencer.name(), SequencerCounters::NAMES);
             inputs.push(hashes);
             let sequencer = Sequencer::new(log, durability, &start, &proposals, inputs, published);
             let sequencer = sequencer.keeping_time(SystemClock::default(), alarm.clone());
-            let agent = Box::new(sequencer.traced(tracer.clone()));
+            let agent = Box::new(sequencer.syncing_with(syncer).traced(tracer.clone()));
             Ordering { agent, term: start.term, day, role: None }
         }
         Order::Replicated(parts) => {

@@ -340,7 +340,7 @@ mod long {
             // The founder looked for a log over streams that have ended. Its peers unmap those
             // after a timeout, which is a system call, but not one of an order.
             eventually("each host maps three streams of each peer, and no more", || {
-                let images = |host| cluster.shared.join(&format!("aeron-{host}/images"));
+                let images = |host| cluster.shared.join(format!("aeron-{host}/images"));
                 (1..=4).all(|host| fs::read_dir(images(host)).unwrap().count() == 3 * 3)
             });
             cluster.trade_without_system_calls();

@@ -29,18 +29,20 @@ impl Registry {
     }
 }
 
-/// Reads to the present end of the log, and not on: a busy log would never end.
+/// Reads to the present end of the log, and not on: a busy log would never end. Leaves out the
+/// order flow. Returns the sequence of the last event, if there was one.
 pub(crate) fn read_on(
     events: &mut Reader,
     see: &mut dyn FnMut(LogRecord<'_>, Nanos),
-) -> Result<(), StoreError> {
-    let end = events.committed();
+) -> Result<Option<u64>, StoreError> {
+    let (end, mut last) = (events.committed(), None);
     while events.position() < end
         && let Some(frame) = events.next_frame()?
     {
-        frame.records().map_while(Result::ok).for_each(|record| see(record, frame.header.time));
+        frame.rare_events().for_each(|record| see(record, frame.header.time));
+        last = Some(frame.header.first_sequence + u64::from(frame.header.count) - 1);
     }
-    Ok(())
+    Ok(last)
 }
 
 /// Moves a reader to the last start of a day, which repeats all rows. The search goes backwards
@@ -56,7 +58,7 @@ pub(crate) fn seek_last_day(events: &mut Reader) -> Result<(), StoreError> {
         while let Some(frame) = search.next_frame()?
             && frame.header.first_sequence < end
         {
-            let records = frame.records().map_while(Result::ok);
+            let records = frame.rare_events();
             let days = records.filter(|record| record.lines[0].0[0] == DayStarted::KIND);
             found = days.last().map(|day| day.sequence).or(found);
         }

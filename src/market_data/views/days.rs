@@ -102,6 +102,6 @@ fn last(
 }
 
 fn begins_day(frame: &Frame<'_>) -> bool {
-    let mut records = frame.records().map_while(Result::ok);
+    let mut records = frame.rare_events();
     records.any(|record| record.lines[0].0[0] == DayStarted::KIND)
 }

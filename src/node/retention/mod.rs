@@ -76,8 +76,13 @@ impl Retention {
         let (commands, events) =
             (Reader::open(&config.logs().commands())?, Reader::open(&config.logs().events())?);
         let venue = config.venue().filter(|venue| venue.runs(Program::Reporter));
+        let is_load_test = config.is_load_test();
+        if is_load_test {
+            warn!("retention.load_test removes events that are in no archive: never trade with it");
+        }
         let keeper = Keeper {
-            kept,
+            kept: Kept { archive: kept.archive.filter(|_| !is_load_test), ..kept },
+            is_load_test,
             held,
             control,
             is_behind,
@@ -131,6 +136,7 @@ enum NotNow {
 
 struct Keeper {
     kept: Kept,
+    is_load_test: bool,
     held: Held,
     control: SharedControl,
     /// Whether commands are committed before they are durable.
@@ -234,7 +240,7 @@ impl Keeper {
         while !stop.is_set() {
             for _ in 0..FOLLOWED_FRAMES_MAX {
                 let Some(frame) = self.day.next_frame()? else { return Ok(()) };
-                let mut events = frame.records().map_while(Result::ok);
+                let mut events = frame.rare_events();
                 let begins = events.any(|event| {
                     matches!(LogEvent::parse(event.lines), Ok(LogEvent::DayStarted(_)))
                 });
@@ -250,6 +256,7 @@ impl Keeper {
     fn unneeded(&mut self) -> Result<Option<Below>, NotNow> {
         let reported = if self.kept.reporter { self.reported()? } else { None };
         let Some(day_began) = self.day_began else { return Ok(None) };
+        let day_began = if self.is_load_test { self.day.position() } else { day_began };
         let Some(oldest) = self.oldest_snapshot()? else { return Ok(None) };
         let durable = self.is_behind.then(|| self.control.durable());
         // The last frames in the snapshot are kept, because they prove that it belongs to these

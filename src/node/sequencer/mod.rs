@@ -10,7 +10,7 @@
 mod intake;
 
 pub use intake::Intake;
-use rialto_event_store::{Durability, Writer};
+use rialto_event_store::{Durability, Syncer, Writer};
 use rialto_protocol::types::command::TermStart;
 use rialto_protocol::types::{Cause, FRAME_BYTES_MAX, FrameKind, Line, Nanos, Record};
 use rialto_runtime::agent::{Agent, AgentError, Alarm, LogClock, SystemClock, Tracer, WorkResult};
@@ -33,6 +33,8 @@ pub const UNSYNCED_BYTES_MAX: u64 = (FRAMES_PER_CYCLE_MAX as u64 + 1) * FRAME_BY
 pub struct Sequencer {
     log: Writer,
     durability: Durability,
+    /// Waits for the disk in place of this thread, which other stages may share.
+    syncer: Option<Syncer>,
     term: u32,
     intake: Intake,
     /// Log time; set in the first duty cycle.
@@ -86,6 +88,7 @@ impl Sequencer {
         Self {
             log,
             durability,
+            syncer: None,
             term: start.term,
             intake,
             clock: None,
@@ -108,6 +111,11 @@ impl Sequencer {
     #[must_use]
     pub(crate) fn keeping_time(self, system: SystemClock, alarm: Alarm) -> Self {
         Self { system: Some(system), alarm, ..self }
+    }
+
+    /// Leaves the syncs of [`Durability::Disk`] to another thread.
+    pub(crate) fn syncing_with(self, syncer: Option<Syncer>) -> Self {
+        Self { syncer, ..self }
     }
 
     /// Advances log time to its value at `now`.
@@ -145,7 +153,10 @@ impl Sequencer {
     /// Commits all frames of this duty cycle at once, because on disk one sync costs as much for
     /// four frames as for one.
     fn commit(&mut self) -> Result<(), AgentError> {
-        if self.durability == Durability::Disk {
+        if let Some(syncer) = &mut self.syncer {
+            syncer.begin(self.log.committed()..self.log.chain().end);
+            return Ok(());
+        } else if self.durability == Durability::Disk {
             self.log.sync()?;
         }
         self.log.commit(self.log.chain().end);
@@ -167,6 +178,14 @@ impl Agent for Sequencer {
 
     fn do_work(&mut self, now: Nanos) -> WorkResult {
         let (mut work, time) = (0, self.time(now));
+        // Commands wait in the rings meanwhile, so `UNSYNCED_BYTES_MAX` holds.
+        if let Some(syncer) = self.syncer.as_mut().filter(|syncer| syncer.is_busy()) {
+            let Some(synced) = syncer.poll() else { return Ok(0) };
+            synced?;
+            self.log.commit(self.log.chain().end);
+            self.publish(now);
+            return Ok(1);
+        }
         for _ in 0..FRAMES_PER_CYCLE_MAX {
             let count = self.intake.gather();
             if count == 0 {
@@ -189,6 +208,10 @@ impl Agent for Sequencer {
     }
 
     fn on_close(&mut self) -> Result<(), AgentError> {
+        if let Some(syncer) = self.syncer.as_mut().filter(|syncer| syncer.is_busy()) {
+            syncer.wait()?;
+            self.log.commit(self.log.chain().end);
+        }
         self.publish(Nanos::MAX);
         Ok(self.log.sync()?)
     }

@@ -28,7 +28,7 @@ impl LogWatch {
             _ => Reader::open(events).map(|log| (log.clone(), log.beginning().time))?,
         };
         while let Some(frame) = log.next_frame()? {
-            let mut events = frame.records().flatten().map(|record| LogEvent::parse(record.lines));
+            let mut events = frame.rare_events().map(|record| LogEvent::parse(record.lines));
             if events
                 .any(|event| matches!(event, Ok(LogEvent::DayStarted(_) | LogEvent::DayEnded(_))))
             {
