@@ -7,8 +7,9 @@ use std::thread;
 use std::time::Duration;
 
 use axum::http::StatusCode;
+use rialto_broker::ledger::Selection;
 use rialto_event_store::{Cursor, Place, Reader};
-use rialto_protocol::types::{AccountId, InstrumentId, Nanos};
+use rialto_protocol::types::{AccountId, InstrumentId, Nanos, OrderRef};
 use rialto_reporter::{Location, Past, Record, ReportError, Reports};
 use rialto_runtime::sync::lock;
 use tokio::sync::Semaphore;
@@ -202,6 +203,13 @@ pub(crate) fn unavailable(message: &str) -> ApiError {
 }
 
 impl PageQuery {
+    /// Today's part of the page, with one more row that shows whether another page follows.
+    pub(crate) fn of_today(&self) -> Selection {
+        let &Self { account, instrument, after, .. } = self;
+        let (order, limit) = (self.order.map(OrderRef), self.limit + 1);
+        Selection { account, instrument, order, after, times: self.times(), limit }
+    }
+
     pub(crate) fn times(&self) -> Range<Nanos> {
         self.start.map_or(Nanos::ZERO, nanos)..self.end.map_or(Nanos::MAX, nanos)
     }

@@ -9,7 +9,7 @@ use std::thread::{self, Thread};
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use rialto_broker::ledger::{Answer, Change, Ledger};
+use rialto_broker::ledger::{Answer, Change, Ledger, Scope};
 use rialto_broker::session::is_barrier;
 use rialto_control_plane::ControlPlane;
 use rialto_event_store::{LogTail, Reader, TailState};
@@ -103,7 +103,8 @@ impl Source {
             ..TradeSettings::default()
         };
         let follower = Follower::with_trades(tail.events(), settings)?;
-        let ledger = Ledger::new(self.port, self.tracks_accounts);
+        let ledger = Ledger::new(self.port, self.tracks_accounts)
+            .spilling(self.candles.clone(), Scope::Account);
         let limits = Limits::of_port(self.port);
         // This server's own predecessor has used the port too.
         let term = self.shares_port.then(|| Term::default().next(real_time(), real_time()));
@@ -201,6 +202,8 @@ impl State {
 
     fn follow(&mut self) -> Result<Batch, ViewError> {
         let Self { follower, ledger, tape, limits, term, logged_term } = self;
+        // The changes of the last batch are published by now.
+        ledger.spill(|_| true);
         let (mut barriers, mut of_last_term) = (0, None);
         let frames = follower.follow_records(BATCH_FRAMES, |event, header, record, time| {
             let sequence = record.sequence;

@@ -243,7 +243,7 @@ impl SessionHandler for Dispatcher {
         }
         // A request may have waited here for the next day's session, in which its order's
         // `UserRefNum` belongs to another order.
-        if request.order().is_some_and(|order| self.market.read().ledger.order(order).is_none()) {
+        if request.order().is_some_and(|order| self.market.read().ledger.find(order).is_none()) {
             return Ok(());
         }
         {

@@ -124,7 +124,7 @@ impl Handler<'_, '_> {
                 session.rejected_count.fetch_add(1, Ordering::Relaxed);
                 self.query(id, QueryKind::Duplicate, orders::echo_of(message));
             } else if let Some(known) = known {
-                self.answer_known(known);
+                self.answer_known(&known);
             }
             return Ok(());
         }
@@ -158,7 +158,7 @@ impl Handler<'_, '_> {
             let order = reports.order(session, original);
             if let Some(order) = order.filter(|order| is_done(reports.latest(order).end)) {
                 session.session_state().requests.refusals.note_cancel(id, original);
-                self.answer(reports.status_with_ids(session, order, Vec::new(), (id, original)));
+                self.answer(reports.status_with_ids(session, &order, Vec::new(), (id, original)));
                 return Ok(());
             }
         }
@@ -186,7 +186,7 @@ impl Handler<'_, '_> {
                 return Err(DUPLICATE);
             }
             if let Some(known) = known {
-                self.answer_known(known);
+                self.answer_known(&known);
             }
             return Ok(());
         }

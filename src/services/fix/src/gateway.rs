@@ -241,8 +241,12 @@ impl Gateway {
         }
         let candles = stored.map(|_| state.join("candles"));
         let cursor_file = Arc::clone(&self.cursor_file);
-        let log_follower =
-            Arc::new(LogFollower::open(tail, candles, cursor_file, sessions.clone())?);
+        let log_follower = Arc::new(LogFollower::open(
+            tail,
+            (state.clone(), candles),
+            cursor_file,
+            sessions.clone(),
+        )?);
         // A venue's gateway starts despite one session's fault, and refuses its logons.
         if self.options.host.is_none() || stored.is_none() {
             for (session, policy) in sessions.iter().zip(&policies) {

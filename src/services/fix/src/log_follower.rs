@@ -131,8 +131,9 @@ impl State {
             *has_skipped |= (1..sequence - 1).contains(&reports.sequence);
             reports.apply(event, header, sequence, time);
         });
-        // Reports are built from the events, so the ledger's own notifications are not needed.
-        drop((reports.ledger.take_answers(), reports.ledger.take_changes()));
+        if !matches!(count, Ok(0)) {
+            reports.end_batch();
+        }
         count
     }
 }
@@ -186,7 +187,7 @@ fn catch_up(
     while first.is_some_and(|first| reports.sequence + 1 < first)
         && apply_frame(reports, &mut earlier)? > 0
     {
-        drop((reports.ledger.take_answers(), reports.ledger.take_changes()));
+        reports.end_batch();
     }
     Ok(())
 }
@@ -195,7 +196,7 @@ impl LogFollower {
     /// Reads the log to its end.
     pub(crate) fn open(
         mut tail: LogTail,
-        candles: Option<PathBuf>,
+        (directory, candles): (PathBuf, Option<PathBuf>),
         cursor_file: Arc<CursorFile>,
         sessions: Vec<Arc<Session>>,
     ) -> Result<Self, Failure> {
@@ -205,7 +206,7 @@ impl LogFollower {
         let follower = Follower::with_trades(reader.clone(), settings)?;
         let served = || sessions.iter().filter(|session| !session.stands_by());
         let new: Vec<_> = served().filter(|session| session.last_reported().is_none()).collect();
-        let mut reports = ReportBuilder::new(sessions.clone(), tail.commands());
+        let mut reports = ReportBuilder::new(sessions.clone(), tail.commands(), directory);
         let mut rows = Rows::default();
         catch_up((&mut reports, &mut rows), reader, &follower)?;
         let mut state = State {
@@ -304,7 +305,8 @@ impl LogFollower {
                 return failure.into();
             }
             let (day, has_skipped) = {
-                let mut state = self.read();
+                let state = &mut *self.read();
+                state.reports.backfill(state.follower.events());
                 (state.day_start(), std::mem::take(&mut state.has_skipped))
             };
             // A gateway without reports must keep its cursor within the log too.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rialto_broker::ledger::{Account, Change};
+use rialto_broker::ledger::{Change, Fill};
 use rialto_protocol::types::{AccountId, OrderRef};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
@@ -64,9 +64,7 @@ pub(super) fn snapshot(topic: Topic, state: &State) -> Value {
             json!({ "orders": open.collect::<Vec<_>>() })
         }
         Topic::Fills(number) => {
-            let account = state.ledger.account(number);
-            let fills = account.map(|account| &account.fills[..]).unwrap_or_default();
-            let last = &fills[fills.len().saturating_sub(SNAPSHOT_FILLS)..];
+            let last = state.ledger.last_fills(number, SNAPSHOT_FILLS);
             let last = last.iter().filter(|fill| !fill.is_busted);
             let last = last.filter_map(|fill| views::execution(state, fill));
             json!({ "fills": last.collect::<Vec<_>>() })
@@ -87,11 +85,12 @@ pub(super) fn updates(topic: Topic, news: &News, state: &State) -> Vec<Update> {
         }
         Topic::Fills(number) => {
             let Some(account) = state.ledger.account(number) else { return Vec::new() };
-            let mut updates = changes("fills", &executions(state, account, &news.fills));
+            let fills = news.fills.iter().filter_map(|index| account.fills.get(*index));
+            let mut updates = changes("fills", &executions(state, fills));
             if news.amendments > 0 {
-                let amended = &account.amended[account.amended.len() - news.amendments..];
+                let amended = state.ledger.last_amended(number, news.amendments);
                 let mut snapshot = snapshot(topic, state);
-                snapshot["amended"] = json!(executions(state, account, amended));
+                snapshot["amended"] = json!(executions(state, amended));
                 updates.push(Update::Snapshot(snapshot));
             }
             updates
@@ -100,8 +99,7 @@ pub(super) fn updates(topic: Topic, news: &News, state: &State) -> Vec<Update> {
     }
 }
 
-fn executions(state: &State, account: &Account, indices: &[usize]) -> Vec<Execution> {
-    let fills = indices.iter().filter_map(|index| account.fills.get(*index));
+fn executions<'a>(state: &State, fills: impl Iterator<Item = &'a Fill>) -> Vec<Execution> {
     fills.filter_map(|fill| views::execution(state, fill)).collect()
 }
 

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use rialto_broker::ledger::{self, Fill};
 use rialto_market_data::views::Instrument;
-use rialto_protocol::types::{AccountStatus, OrderRef};
+use rialto_protocol::types::AccountStatus;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -129,24 +128,9 @@ pub(crate) async fn executions(
         )
         .await?;
     let state = app.market.read();
-    let account = state.ledger.account(number).into_iter();
-    let fills = account.flat_map(|account| fills(account, &page));
-    let fills = fills.filter_map(|fill| Some((fill.sequence, views::execution(&state, fill)?)));
+    let fills = state.ledger.select_fills(&page.of_today());
+    let fills =
+        fills.iter().filter_map(|fill| Some((fill.sequence, views::execution(&state, fill)?)));
     let (executions, next_cursor) = earlier.append_today(&state, fills, limit)?;
     Ok(Json(Executions { executions, next_cursor }))
-}
-
-/// Today's fills that a query selects, found through the ledger's indexes.
-fn fills<'a>(account: &'a ledger::Account, page: &PageQuery) -> impl Iterator<Item = &'a Fill> {
-    let (times, instrument) = (page.times(), page.instrument);
-    let is_before = |fill: &Fill| fill.sequence <= page.after || fill.time < times.start;
-    let first = account.fills.partition_point(is_before);
-    let fills: Box<dyn Iterator<Item = &Fill>> = match (page.order, instrument) {
-        (Some(order), _) => Box::new(account.fills_of(OrderRef(order), first)),
-        (None, Some(instrument)) => Box::new(account.fills_in(instrument, first)),
-        (None, None) => Box::new(account.fills[first..].iter()),
-    };
-    fills.take_while(move |fill| {
-        fill.time < times.end && instrument.is_none_or(|wanted| fill.instrument == wanted)
-    })
 }

@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use futures_util::future::join_all;
-use rialto_broker::ledger::{self, Ledger, Status};
+use rialto_broker::ledger::Status;
 use rialto_market_data::views::Instrument;
 use rialto_protocol::types::{InstrumentId, OrderRef};
 use serde::{Deserialize, Serialize};
@@ -93,39 +93,15 @@ pub(crate) async fn list(
         .await?;
     let state = app.market.read();
     let page = PageQuery { start: query.start_time, end: query.end_time, ..page };
-    let orders = of_today(&state.ledger, &page, query.open);
-    let orders = orders.filter_map(|order| Some((order.reference.0, views::order(&state, order)?)));
+    let orders = state.ledger.select_orders(&page.of_today(), query.open);
+    let orders =
+        orders.iter().filter_map(|order| Some((order.reference.0, views::order(&state, order)?)));
     let (orders, next) = earlier.append_today(&state, orders, limit)?;
     Ok(Json(Orders { orders, next }))
 }
 
 fn instrument(app: &App, symbol: Option<&str>) -> Result<Option<InstrumentId>, ApiError> {
     symbol.map(|symbol| app.market.read().find(symbol).map(Instrument::id)).transpose()
-}
-
-/// Today's orders that a query selects, found through the ledger's indexes.
-fn of_today<'a>(
-    ledger: &'a Ledger,
-    page: &PageQuery,
-    only_open: bool,
-) -> impl Iterator<Item = &'a ledger::Order> {
-    let (after, times, instrument) = (OrderRef(page.after), page.times(), page.instrument);
-    let references: Box<dyn Iterator<Item = OrderRef>> = match ledger.account(page.account) {
-        None => Box::new(std::iter::empty()),
-        Some(account) if only_open => Box::new(account.open_after(after)),
-        Some(account) => {
-            let orders = instrument.map_or(&account.orders[..], |id| account.orders_in(id));
-            let first = orders.partition_point(|order| {
-                *order <= after || ledger.order(*order).is_none_or(|order| order.time < times.start)
-            });
-            Box::new(orders[first..].iter().copied())
-        }
-    };
-    references
-        .filter_map(|order| ledger.order(order))
-        .take_while(move |order| order.time < times.end)
-        .filter(move |order| order.time >= times.start)
-        .filter(move |order| instrument.is_none_or(|wanted| order.instrument == wanted))
 }
 
 #[derive(Debug, Deserialize, IntoParams)]
@@ -189,7 +165,7 @@ pub(crate) async fn cancel_all(
             }
             let state = app.market.read();
             for &order in chunk {
-                let last = state.ledger.last_of(order).ok_or_else(incomplete)?;
+                let last = state.ledger.find_last(order).ok_or_else(incomplete)?;
                 match last.end {
                     Some(Status::Canceled | Status::Expired) => {
                         outcome.canceled.push(last.reference.to_string());

@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::header::LOCATION;
 use axum::http::{HeaderName, StatusCode};
-use rialto_broker::ledger::{self, Details, Status};
+use rialto_broker::ledger::{self, Details, Selection, Status};
 use rialto_protocol::types::{AccountId, CancelReason, ClientOrderId, OrderRef, RejectReason};
 use rialto_runtime::agent::real_time;
 use serde::{Deserialize, Serialize};
@@ -102,13 +102,13 @@ fn find_duplicate(
     (account, id): (AccountId, ClientOrderId),
     is_same: impl Fn((&ledger::Order, &Details)) -> bool,
 ) -> Result<Option<Placed>, ApiError> {
-    let Some(existing) = state.ledger.order_of_client(account, id) else { return Ok(None) };
-    if !is_same(known(state, existing.reference)?) {
+    let Some(existing) = state.ledger.find_by_id(account.0, id) else { return Ok(None) };
+    if !is_same((&existing, &known(state, existing.reference)?.1)) {
         let message =
             "clientOrderId is used by another order of today; see GET /v1/order/client:ID";
         return Err(ApiError::new(StatusCode::CONFLICT, "DUPLICATE_CLIENT_ORDER_ID", message));
     }
-    with_fills(state, existing, 0).map(Some)
+    with_fills(state, &existing, 0).map(Some)
 }
 
 /// The response for the exchange's answer: the accepted order, or its reject.
@@ -119,7 +119,7 @@ fn placed(state: &MarketState, Reply { outcome, latency }: Reply) -> Result<Plac
         Outcome::Closed | Outcome::Ignored | Outcome::Unknown => return Err(status_unknown()),
     };
     let exchange_ns = u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX);
-    with_fills(state, known(state, reference)?.0, exchange_ns)
+    with_fills(state, &known(state, reference)?.0, exchange_ns)
 }
 
 /// An order with its executions.
@@ -129,8 +129,9 @@ fn with_fills(
     exchange_ns: u64,
 ) -> Result<Placed, ApiError> {
     let order = views::order(state, existing).ok_or_else(status_unknown)?;
-    let fills = state.ledger.fills_of(existing);
-    let fills = fills.filter_map(|fill| views::execution(state, fill)).collect();
+    let own = Selection { order: Some(existing.reference), ..Selection::all(existing.account) };
+    let fills = if existing.executed > 0 { state.ledger.select_fills(&own) } else { Vec::new() };
+    let fills = fills.iter().filter_map(|fill| views::execution(state, fill)).collect();
     Ok(Placed { order, fills, exchange_ns })
 }
 
@@ -140,19 +141,15 @@ fn status_unknown() -> ApiError {
 }
 
 /// An order that the request has already seen in the ledger.
-fn known(state: &MarketState, order: OrderRef) -> Result<(&ledger::Order, &Details), ApiError> {
-    state.ledger.order(order).zip(state.ledger.details(order)).ok_or_else(status_unknown)
+fn known(state: &MarketState, order: OrderRef) -> Result<(ledger::Order, Details), ApiError> {
+    state.ledger.find(order).ok_or_else(status_unknown)
 }
 
 /// Finds one of the account's orders by `orderId` or `client:` id.
-fn find<'a>(
-    state: &'a MarketState,
-    account: AccountId,
-    id: &str,
-) -> Result<&'a ledger::Order, ApiError> {
+fn find(state: &MarketState, account: AccountId, id: &str) -> Result<ledger::Order, ApiError> {
     let order = match id.strip_prefix("client:") {
-        Some(id) => ClientOrderId::new(id).and_then(|id| state.ledger.order_of_client(account, id)),
-        None => parse(id, 0).and_then(|reference| state.ledger.order(OrderRef(reference))),
+        Some(id) => ClientOrderId::new(id).and_then(|id| state.ledger.find_by_id(account.0, id)),
+        None => parse(id, 0).and_then(|reference| Some(state.ledger.find(OrderRef(reference))?.0)),
     };
     order.filter(|order| order.account == account).ok_or_else(|| {
         let message = "the account has no such order today";
@@ -198,7 +195,7 @@ pub(crate) async fn show(
     confirm_absence(&app, account, &id).await?;
     let today = {
         let state = app.market.live()?;
-        find(&state, account, &id).and_then(|order| view(&state, order))
+        find(&state, account, &id).and_then(|order| view(&state, &order))
     };
     let Some(number) = parse(&id, 0).filter(|_| today.is_err()) else { return today };
     match history::order(&app.market, app.history.as_ref(), account, number, views::past_order)
@@ -234,14 +231,14 @@ pub(crate) async fn cancel(
             Err(error)
         })?;
         if order.end.is_some() {
-            return canceled(&state, order);
+            return canceled(&state, &order);
         }
-        check_port(&state, order)?;
+        check_port(&state, &order)?;
         (order.reference, order.number.0)
     };
     order_entry.submit(OrderRequest::Cancel { order, number }).await?;
     let state = app.market.read();
-    canceled(&state, known(&state, order)?.0)
+    canceled(&state, &known(&state, order)?.0)
 }
 
 /// The response to a cancel that the exchange has dealt with, from the state of its order.
@@ -299,11 +296,11 @@ pub(crate) async fn replace(
         let state = app.market.live()?;
         let order = find(&state, account, &id)?;
         let instrument = state.view().instrument(order.instrument).ok_or_else(status_unknown)?;
-        (order.reference, terms.parse(order, instrument)?)
+        (order.reference, terms.parse(&order, instrument)?)
     };
     // The answer if the replace has become impossible: an equal request may have made it.
     let settled = |state: &MarketState| {
-        let (original, _) = known(state, order)?;
+        let (original, _) = &known(state, order)?;
         let id = (account, amendment.client_order_id);
         match find_duplicate(state, id, |existing| amendment.has_made(existing, original))? {
             None if original.end.is_some() => Err(not_open(original)),
@@ -315,12 +312,12 @@ pub(crate) async fn replace(
         if let Some(made) = settled(&state)? {
             return Ok(made);
         }
-        let original = known(&state, order)?;
-        check_port(&state, original.0)?;
-        let instrument = state.view().instrument(original.0.instrument);
+        let (original, details) = &known(&state, order)?;
+        check_port(&state, original)?;
+        let instrument = state.view().instrument(original.instrument);
         let instrument = instrument.ok_or_else(status_unknown)?;
         let replace = amendment.message(
-            original,
+            (original, details),
             (instrument, state.view().ticks(instrument)),
             real_time(),
         )?;

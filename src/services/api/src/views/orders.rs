@@ -143,7 +143,7 @@ fn unless_zero(number: u64) -> Option<String> {
 /// An order of today. `None` if its instrument is unknown, which a valid event log rules out.
 pub(crate) fn order(state: &State, order: &ledger::Order) -> Option<Order> {
     let instrument = state.view().instrument(order.instrument)?;
-    let (details, scale) = (state.ledger.details(order.reference)?, Scale::of(instrument));
+    let (details, scale) = (state.ledger.find(order.reference)?.1, Scale::of(instrument));
     let status = match order.status() {
         Status::PartiallyFilled if order.net_executed() == 0 => Status::New,
         status => status,

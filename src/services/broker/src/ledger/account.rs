@@ -6,6 +6,7 @@ use std::ops::Bound;
 use rialto_protocol::types::{
     AccountStatus, CurrencyId, FirmId, InstrumentId, MatchNumber, Nanos, OrderRef, Price, Quantity,
 };
+use serde::{Deserialize, Serialize};
 
 use super::Order;
 use super::holds::Held;
@@ -26,6 +27,8 @@ pub struct Account {
     pub fills: Vec<Fill>,
     /// The index in `fills` of each bust and correction, oldest first.
     pub amended: Vec<usize>,
+    /// The sequences of those fills, which stay when the fills are spilled.
+    pub(super) amendments: Vec<u64>,
     /// The orders that are open. This and the other indexes keep queries from walking the day.
     pub(super) open: BTreeSet<OrderRef>,
     orders_by_instrument: HashMap<InstrumentId, Vec<OrderRef>>,
@@ -67,21 +70,19 @@ impl Account {
         indexes.map(|(_, index)| &self.fills[*index])
     }
 
-    pub(super) fn add_order(&mut self, order: &Order) {
+    pub(super) fn list_order(&mut self, order: &Order) {
         self.orders.push(order.reference);
         self.orders_by_instrument.entry(order.instrument).or_default().push(order.reference);
-        if order.end.is_none() {
-            self.open.insert(order.reference);
-        }
     }
 
-    /// Returns the fill's index.
-    pub(super) fn add_fill(&mut self, fill: Fill) -> usize {
-        let index = self.fills.len();
-        self.fills_by_instrument.entry(fill.instrument).or_default().push(index);
-        self.fills_by_order.insert((fill.order, index));
-        self.fills.push(fill);
-        index
+    pub(super) fn list_fill(&mut self, index: usize) {
+        let Fill { instrument, order, .. } = self.fills[index];
+        self.fills_by_instrument.entry(instrument).or_default().push(index);
+        self.fills_by_order.insert((order, index));
+    }
+
+    pub(super) fn forget_fills(&mut self) {
+        (self.fills, self.amended) = (Vec::new(), Vec::new());
     }
 
     /// The index of an order's side of a trade. An account that traded with itself has both sides.
@@ -93,7 +94,7 @@ impl Account {
 }
 
 /// An execution of an order of the account.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fill {
     /// The sequence of its `Executed` event.
     pub sequence: u64,

@@ -2,8 +2,9 @@
 //! engine's rule: a sale holds its open shares, and a buy their value at its limit plus the fee
 //! that they would cost as a resting order.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 
+use foldhash::HashMap;
 use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{

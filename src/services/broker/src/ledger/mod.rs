@@ -7,12 +7,13 @@
 mod account;
 mod holds;
 mod order;
+mod spill;
+mod store;
 #[cfg(test)]
 mod tests;
 
-use std::collections::HashMap;
-
 pub use account::{Account, Fill};
+use foldhash::HashMap;
 use holds::{Hold, Tariff};
 pub use order::{Details, Order, Status};
 use rialto_protocol::events_of_version_3;
@@ -24,6 +25,10 @@ use rialto_protocol::types::{
     FirmId, InstrumentId, Liquidity, MatchNumber, Nanos, OrderRef, PortId, PortName, Price,
     Quantity, Side,
 };
+use serde::{Deserialize, Serialize};
+use spill::Spill;
+#[doc(hidden)]
+pub use spill::{Scope, Selection};
 
 /// The accounts and orders of the tracked firms on one trading day.
 #[derive(Debug, Default)]
@@ -41,8 +46,15 @@ pub struct Ledger {
     orders: HashMap<OrderRef, Entry>,
     /// The sequence and time of the day's first event.
     day: (u64, Nanos),
-    /// Orders by account and client order id.
-    by_client_id: HashMap<(AccountId, ClientOrderId), OrderRef>,
+    /// Orders by [`Scope::id_of`].
+    by_client_id: HashMap<(u32, ClientOrderId), OrderRef>,
+    /// The last order of each replace chain, by its first.
+    chains: HashMap<OrderRef, OrderRef>,
+    /// The busted and corrected fills, by sequence. The engine limits their number.
+    amended: HashMap<u64, Fill>,
+    spill: Spill,
+    /// Whether further events of the current command follow.
+    is_within_command: bool,
     /// Responses held back until the last event of their command.
     held_back: Vec<Answer>,
     answers: Vec<Answer>,
@@ -51,14 +63,14 @@ pub struct Ledger {
 }
 
 /// All that the ledger knows of an order.
-#[derive(Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Entry {
     order: Order,
     details: Details,
+    #[serde(skip)]
     hold: Hold,
-    /// The first order of its replace chain, whose entry alone has the chain's `last` order.
+    /// The first order of its replace chain.
     first: OrderRef,
-    last: OrderRef,
 }
 
 /// Market-wide counts since the program started.
@@ -168,7 +180,7 @@ impl Ledger {
             LogEvent::OrderIdentified(e) => {
                 if let Some(Entry { order, .. }) = self.orders.get_mut(&e.order) {
                     order.client_id = e.client_order_id;
-                    self.by_client_id.insert((e.account, e.client_order_id), e.order);
+                    self.by_client_id.insert(self.spill.scope.id_of(order), e.order);
                 }
             }
             LogEvent::Replaced(e) => self.replace(e, header, sequence, time),
@@ -213,7 +225,8 @@ impl Ledger {
             }
             events_of_version_3!() => {}
         }
-        if header.flags & EventHeader::LAST != 0 {
+        self.is_within_command = header.flags & EventHeader::LAST == 0;
+        if !self.is_within_command {
             self.answers.append(&mut self.held_back);
         }
     }
@@ -250,7 +263,11 @@ impl Ledger {
 
     /// The open orders of all tracked accounts, in no particular order.
     pub fn all_open_orders(&self) -> impl Iterator<Item = &Order> {
-        self.accounts.keys().flat_map(|account| self.open_orders(*account))
+        let orders = self.orders.values().map(|entry| &entry.order);
+        let listed = self.accounts.keys().flat_map(|account| self.open_orders(*account));
+        // Accounts list their open orders only in their own scope.
+        let unlisted = (self.spill.scope == Scope::Port).then_some(orders).into_iter().flatten();
+        listed.chain(unlisted.filter(|order| order.end.is_none()))
     }
 
     /// An order's own fills, oldest first, without those of the orders it replaced.
@@ -263,13 +280,13 @@ impl Ledger {
     #[must_use]
     pub fn last_of(&self, order: OrderRef) -> Option<&Order> {
         let first = self.orders.get(&order)?.first;
-        self.order(self.orders.get(&first)?.last)
+        self.order(*self.chains.get(&first).unwrap_or(&order))
     }
 
     /// The account's order with this client order id today.
     #[must_use]
     pub fn order_of_client(&self, account: AccountId, id: ClientOrderId) -> Option<&Order> {
-        self.order(*self.by_client_id.get(&(account, id))?)
+        self.order(*self.by_client_id.get(&(account.0, id))?)
     }
 
     /// The sequence and time of the day's first event; 0 before the first day.
@@ -309,9 +326,15 @@ impl Ledger {
     fn begin_day(&mut self, sequence: u64, time: Nanos) {
         let (day, changes, totals) = ((sequence, time), vec![Change::Day], self.totals);
         // Responses of the day before that were not taken yet are still owed.
-        let answers = self.take_answers();
-        *self =
-            Self { day, answers, changes, totals, ..Self::new(self.port, self.tracks_accounts) };
+        let (answers, spill) = (self.take_answers(), self.spill.next_day());
+        *self = Self {
+            day,
+            spill,
+            answers,
+            changes,
+            totals,
+            ..Self::new(self.port, self.tracks_accounts)
+        };
     }
 
     fn tracks_accounts_of(&self, firm: FirmId) -> bool {
@@ -359,16 +382,24 @@ impl Ledger {
 
     fn enter(&mut self, order: Order, details: Details) {
         let Some(account) = self.accounts.get_mut(&order.account) else { return };
-        let hold = self.tariff.hold(account.firm, order.instrument);
-        account.add_order(&order);
-        account.held.add(&order, &hold);
+        let mut hold = Hold::default();
+        if self.spill.directory.is_none() {
+            account.list_order(&order);
+        }
+        if order.end.is_some() {
+            self.spill.note_closed(order.reference);
+        } else if self.spill.scope == Scope::Account {
+            hold = self.tariff.hold(account.firm, order.instrument);
+            account.open.insert(order.reference);
+            account.held.add(&order, &hold);
+        }
         self.changes.push(Change::Order(order.account, order.reference));
         let last = order.reference;
         let first = self.orders.get(&details.predecessor).map_or(last, |entry| entry.first);
         if first != last {
-            self.orders.entry(first).and_modify(|entry| entry.last = last);
+            self.chains.insert(first, last);
         }
-        self.orders.insert(last, Entry { order, details, hold, first, last });
+        self.orders.insert(last, Entry { order, details, hold, first });
     }
 
     fn execute(&mut self, event: &Executed, instrument: InstrumentId, sequence: u64, time: Nanos) {
@@ -378,7 +409,8 @@ impl Ledger {
         let (sign, shares) = (if is_buy { 1 } else { -1 }, i64::from(event.quantity.0));
         *account.cash.entry(event.currency).or_default() -= sign * event.notional + event.fee;
         *account.shares.entry(instrument).or_default() += sign * shares;
-        let index = account.add_fill(Fill {
+        let index = account.fills.len();
+        account.fills.push(Fill {
             sequence,
             match_number: event.match_number,
             order: event.order,
@@ -392,6 +424,10 @@ impl Ledger {
             is_maker: is_maker(event.liquidity),
             is_busted: false,
         });
+        if self.spill.directory.is_none() {
+            account.list_fill(index);
+        }
+        self.spill.note_fill(event.account);
         self.changes.push(Change::Fill(event.account, index));
         self.changes.push(Change::Balances(event.account));
         self.reduce(event.order, event.leaves, Status::Filled, |entry| {
@@ -420,7 +456,8 @@ impl Ledger {
         change: impl FnOnce(&mut Entry),
     ) {
         let Some(entry) = self.orders.get_mut(&reference) else { return };
-        let mut account = self.accounts.get_mut(&entry.order.account);
+        let owner = (self.spill.scope == Scope::Account).then_some(entry.order.account);
+        let mut account = owner.and_then(|owner| self.accounts.get_mut(&owner));
         if let Some(account) = &mut account {
             account.held.remove(&entry.order, &entry.hold);
         }
@@ -429,6 +466,7 @@ impl Ledger {
         self.changes.push(Change::Order(entry.order.account, reference));
         if leaves.is_zero() {
             entry.order.end = Some(end);
+            self.spill.note_closed(reference);
             if entry.order.port == self.port_id {
                 self.held_back.push(Answer::Closed { order: reference });
             }
@@ -456,7 +494,14 @@ impl Ledger {
     /// Amends an order and its replacements, whose totals include its fills.
     fn amend_orders(&mut self, order: OrderRef, change: impl Fn(&mut Order)) {
         let mut next = order;
-        while let Some(Entry { order, .. }) = self.orders.get_mut(&next) {
+        while !next.is_none() {
+            if !self.orders.contains_key(&next)
+                && let Some(spilled) = self.spill.order(next)
+            {
+                self.orders.insert(next, spilled);
+                self.spill.note_closed(next);
+            }
+            let Some(Entry { order, .. }) = self.orders.get_mut(&next) else { break };
             change(order);
             self.changes.push(Change::Order(order.account, next));
             next = order.successor;
@@ -470,11 +515,15 @@ impl Ledger {
         (number, order): (MatchNumber, OrderRef),
         change: impl FnOnce(&mut Fill),
     ) {
+        let Some(mut fill) = self.find_fill(account, number, order) else { return };
         let Some(known) = self.accounts.get_mut(&account) else { return };
+        change(&mut fill);
         if let Some(index) = known.find_fill(number, order) {
-            change(&mut known.fills[index]);
+            known.fills[index] = fill;
             known.amended.push(index);
-            self.changes.push(Change::Amended(account));
         }
+        known.amendments.push(fill.sequence);
+        self.amended.insert(fill.sequence, fill);
+        self.changes.push(Change::Amended(account));
     }
 }

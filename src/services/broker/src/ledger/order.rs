@@ -5,9 +5,10 @@ use rialto_protocol::types::{
     AccountId, CancelReason, ClOrdId, ClientOrderId, InstrumentId, Nanos, OrderRef, OrderState,
     PortId, Price, Quantity, Side, Symbol, UserRefNum,
 };
+use serde::{Deserialize, Serialize};
 
 /// An order.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Order {
     /// The sequence of the event that accepted it.
     pub reference: OrderRef,
@@ -58,7 +59,7 @@ pub struct Order {
 }
 
 /// The terms and the history of an order that [`Order`] has no fields for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Details {
     /// The order that it replaced, if any.
@@ -114,7 +115,7 @@ fn reason_at_entry(order_state: u8) -> Option<CancelReason> {
 }
 
 /// The status of an order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Status {
     /// Open, with no fills.
     New,

@@ -3,14 +3,17 @@
 //! The events of one command belong together: an order's `ClOrdID` follows its acceptance, and a
 //! mass cancel is followed by its cancels. So reports stay drafts until the command's last event.
 
+mod backfill;
 mod orders;
 mod queries;
 mod rejects;
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, VecDeque};
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use rialto_broker::ledger::{Answer, Ledger};
+use foldhash::{HashMap, HashSet};
+use rialto_broker::ledger::{self, Answer, Ledger};
 use rialto_broker::number::Scale;
 use rialto_broker::session::is_barrier;
 use rialto_event_store::Reader;
@@ -24,6 +27,7 @@ use rialto_protocol::types::{
     PortName, Symbol,
 };
 
+use self::backfill::Backfill;
 pub(crate) use self::queries::stamp;
 pub(crate) use self::rejects::{DAY_OVER, DUPLICATE, Named, UNKNOWN};
 use crate::command_ids::CommandIds;
@@ -39,6 +43,10 @@ use crate::takeover::Rows;
 /// The released name, which `RUST_LOG` filters match.
 const LOG_TARGET: &str = "rialto_fix::scribe";
 
+/// The resend of an order of an earlier day is ignored if it is among so many last ones, and
+/// otherwise rejected as stale.
+const LAST_IDS_MAX: usize = 16_384;
+
 /// The port of one of this gateway's sessions.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Port {
@@ -52,6 +60,9 @@ pub(crate) struct Port {
 pub(crate) struct ReportBuilder {
     sessions: Vec<Arc<Session>>,
     pub(crate) ledger: Ledger,
+    /// Where ledgers spill.
+    directory: PathBuf,
+    backfill: Backfill,
     command_ids: Option<CommandIds>,
     /// By session index.
     ports: HashMap<usize, Port>,
@@ -63,10 +74,12 @@ pub(crate) struct ReportBuilder {
     drop_copies: Vec<(FirmId, usize)>,
     scales: HashMap<InstrumentId, Scale>,
     scales_by_symbol: HashMap<Symbol, Scale>,
-    /// Today's orders by port and `ClOrdID`.
-    ids: HashMap<(PortId, ClientOrderId), OrderRef>,
-    /// The ids of each port's last earlier day with orders: they may be resent to fill a gap.
-    previous_day_ids: HashSet<(PortId, ClientOrderId)>,
+    /// The last accepted order of an own request: see [`ReportBuilder::take_id`].
+    newest: Option<((PortId, ClientOrderId), OrderRef)>,
+    /// The last `ClOrdID`s of each port's orders that may have come over FIX today.
+    last_ids: HashMap<PortId, VecDeque<ClientOrderId>>,
+    /// Those of each port's last earlier day with orders: they may be resent to fill a gap.
+    previous_day_ids: HashMap<PortId, HashSet<ClientOrderId>>,
     /// The exact expiry of each replacement that has one. OUCH counts whole seconds, which would
     /// drift with each replace.
     expiries: HashMap<OrderRef, Nanos>,
@@ -93,9 +106,10 @@ pub(crate) struct ReportBuilder {
 }
 
 impl ReportBuilder {
-    pub(crate) fn new(sessions: Vec<Arc<Session>>, commands: Reader) -> Self {
+    pub(crate) fn new(sessions: Vec<Arc<Session>>, commands: Reader, directory: PathBuf) -> Self {
         let command_ids = Some(CommandIds::new(commands));
-        Self { sessions, command_ids, ledger: Ledger::new(None, true), ..Self::default() }
+        let ledger = Ledger::new(None, true).spilling(directory.clone(), ledger::Scope::Port);
+        Self { sessions, ledger, directory, command_ids, ..Self::default() }
     }
 
     /// The lowest last reported event among the sessions that had a journal at startup.
@@ -226,9 +240,9 @@ impl ReportBuilder {
                 (Refusals::default(), MassCancels::default());
         }
         // A broker that was away for days may still resend requests of its last one.
-        let traded: HashSet<_> = self.ids.keys().map(|(port, _)| *port).collect();
-        self.previous_day_ids.retain(|(port, _)| !traded.contains(port));
-        self.previous_day_ids.extend(self.ids.drain().map(|(id, _)| id));
+        let traded = self.last_ids.drain().map(|(port, ids)| (port, ids.into_iter().collect()));
+        self.previous_day_ids.extend(traded);
+        self.backfill = Backfill::default();
         self.ports.clear();
         self.order_entry.clear();
         self.drop_copies.clear();
@@ -319,12 +333,20 @@ impl ReportBuilder {
         answered: Option<&Closed>,
     ) -> Option<RequestKey> {
         let (key, pending) = answered?;
-        self.ids.insert((header.port, pending.id), OrderRef(at.0));
+        self.newest = Some(((header.port, pending.id), OrderRef(at.0)));
         Some(*key)
     }
 
     fn identify(&mut self, event: &OrderIdentified, header: &EventHeader) {
-        self.ids.insert((header.port, event.client_order_id), event.order);
+        self.newest = None;
+        let session = self.order_entry_session(header.port).filter(|_| event.user_ref_idx == 0);
+        if session.is_some_and(|session| !session.is_unmarked()) {
+            let ids = self.last_ids.entry(header.port).or_default();
+            if ids.len() == LAST_IDS_MAX {
+                ids.pop_front();
+            }
+            ids.push_back(event.client_order_id);
+        }
         for execution in self.drafts_from(0) {
             if execution.order.reference == event.order {
                 execution.order.client_id = event.client_order_id;
@@ -341,6 +363,7 @@ impl ReportBuilder {
     ) {
         let Some(original) = self.ledger.order(event.original) else { return };
         let (original, latest) = (original.client_id, OrderRef(at.0));
+        self.expiries.remove(&event.original);
         if let Some((_, PendingRequest { request: Request::Replace(_, _, terms), .. })) = answered {
             self.expiries.extend(terms.expires.map(|expires| (latest, expires)));
         }
@@ -483,6 +506,10 @@ impl ReportBuilder {
         answers: Option<RequestKey>,
     ) {
         let Some(order) = self.ledger.order(order) else { return };
+        if order.end.is_some() {
+            self.expiries.remove(&order.reference);
+            self.cancel_pending.remove(&order.reference);
+        }
         let mut drafts = std::mem::take(&mut self.drafts);
         let order_entry_session =
             self.order_entry.get(&header.port).map(|index| (*index, None, answers));

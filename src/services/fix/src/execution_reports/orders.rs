@@ -15,18 +15,22 @@ use crate::session::Session;
 
 impl ReportBuilder {
     /// Today's order with this `ClOrdID` on a session's port.
-    pub(crate) fn order(&self, session: &Session, id: ClientOrderId) -> Option<&Order> {
-        self.ledger.order(*self.ids.get(&(self.port(session)?.id, id))?)
+    pub(crate) fn order(&self, session: &Session, id: ClientOrderId) -> Option<Order> {
+        let port = self.port(session)?.id;
+        match self.newest {
+            Some((newest, order)) if newest == (port, id) => self.ledger.order(order).cloned(),
+            _ => self.ledger.find_by_id(port.0, id),
+        }
     }
 
     /// Today's order that a status request means: on a session's port by any id of its chain, and
     /// for a drop copy the firm's latest with this `ClOrdID`.
-    pub(super) fn asked_order(&self, session: &Session, id: ClientOrderId) -> Option<&Order> {
+    pub(super) fn asked_order(&self, session: &Session, id: ClientOrderId) -> Option<Order> {
         let port = self.port(session)?;
         if port.kind == Some(PortKind::DropCopy) {
             let ports = self.firms.iter().filter(|(_, firm)| **firm == port.firm);
-            let orders = ports.filter_map(|(port, _)| self.ids.get(&(*port, id)));
-            return self.ledger.order(*orders.max()?);
+            let orders = ports.filter_map(|(port, _)| self.ledger.find_by_id(port.0, id));
+            return orders.max_by_key(|order| order.reference);
         }
         ids_of_chain(&session.session_state().requests, id).find_map(|id| self.order(session, id))
     }
@@ -42,9 +46,7 @@ impl ReportBuilder {
             }
             _ => port == own.id,
         };
-        self.ids.iter().any(|((port, _), order)| {
-            is_witness(*port) && self.ledger.order(*order).is_some_and(|order| order.channel == 0)
-        })
+        self.last_ids.keys().copied().any(is_witness)
     }
 
     /// Whether a session's port has an open order that meets the condition.
@@ -55,12 +57,13 @@ impl ReportBuilder {
 
     /// Whether an order had this `ClOrdID` on the previous day. All its reports are sent or queued.
     pub(crate) fn is_from_previous_day(&self, session: &Session, id: ClientOrderId) -> bool {
-        self.port(session).is_some_and(|port| self.previous_day_ids.contains(&(port.id, id)))
+        let ids = self.port(session).and_then(|port| self.previous_day_ids.get(&port.id));
+        ids.is_some_and(|ids| ids.contains(&id))
     }
 
     /// The last order of this one's chain of replaces.
-    pub(crate) fn latest<'a>(&'a self, order: &'a Order) -> &'a Order {
-        self.ledger.last_of(order.reference).unwrap_or(order)
+    pub(crate) fn latest(&self, order: &Order) -> Order {
+        self.ledger.find_last(order.reference).unwrap_or_else(|| order.clone())
     }
 
     /// The terms of an open order.
@@ -113,10 +116,10 @@ impl ReportBuilder {
 
     /// A bust names the fill that it undoes.
     pub(super) fn bust(&mut self, event: &FillBusted, header: &EventHeader, at: (u64, Nanos)) {
-        let Some(order) = self.ledger.order(event.order).map(|order| self.latest(order)) else {
-            return;
-        };
-        let (order, is_closed) = (order.reference, order.end.is_some());
+        self.backfill.note_amendment(header.port);
+        let last = self.ledger.find_last(event.order);
+        let (order, is_closed) =
+            last.map_or((event.order, true), |it| (it.reference, it.end.is_some()));
         if is_closed {
             *self.late_busts.entry(order).or_default() += event.quantity.0;
         }
@@ -137,8 +140,10 @@ impl ReportBuilder {
         header: &EventHeader,
         at: (u64, Nanos),
     ) {
-        let Some(order) = self.ledger.order(event.order) else { return };
-        let order = self.latest(order).reference;
+        self.backfill.note_amendment(header.port);
+        let Some(Order { reference: order, .. }) = self.ledger.find_last(event.order) else {
+            return;
+        };
         let fill = self.exec_id_of_fill(event.account, event.match_number, event.order);
         let corrected = self.corrections.insert(fill, at.0).unwrap_or(fill);
         let exec_type = ExecType::Corrected {
@@ -152,10 +157,7 @@ impl ReportBuilder {
 
     /// The `ExecID` of one of today's fills.
     fn exec_id_of_fill(&self, account: AccountId, number: MatchNumber, order: OrderRef) -> u64 {
-        let fills = self.ledger.account(account).map_or(&[][..], |account| &account.fills);
-        // A match number is the sequence of the trade's first fill.
-        let later = &fills[fills.partition_point(|fill| fill.sequence < number.0)..];
-        let fill = later.iter().find(|fill| fill.match_number == number && fill.order == order);
+        let fill = self.ledger.find_fill(account, number, order);
         fill.map_or(number.0, |fill| fill.sequence)
     }
 }

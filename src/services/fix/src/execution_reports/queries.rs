@@ -81,11 +81,16 @@ impl ReportBuilder {
             QueryKind::Duplicate => {
                 self.order_reject(session, pending.id, echo, stamp(session), DUPLICATE)
             }
-            QueryKind::Status => match self.asked_order(session, pending.id) {
+            QueryKind::Status => match &self.asked_order(session, pending.id) {
                 Some(order) if order.client_id != pending.id => {
                     self.status_with_ids(session, order, echo, (ClientOrderId::NONE, pending.id))
                 }
                 Some(order) => self.status(session, order, echo),
+                None if self.lacks_orders(session) => {
+                    let text = "the orders from before this session's first logon are not read \
+                                yet; ask again later";
+                    return self.refuse_query(session, &(key, pending.clone()), text);
+                }
                 None => no_order(session, pending.id, echo, "no order of today has this ClOrdID"),
             },
             QueryKind::MassStatus { .. } if session.session_state().backlog().1 > BACKLOG_MAX => {
@@ -108,7 +113,7 @@ impl ReportBuilder {
     /// The present state of the chain of replaces that this order belongs to.
     pub(crate) fn status(&self, session: &Session, order: &Order, mut echo: Echo) -> Report {
         let latest = self.latest(order);
-        let mut execution = self.execution(latest, stamp(session), ExecType::Status);
+        let mut execution = self.execution(&latest, stamp(session), ExecType::Status);
         if latest.reference != order.reference {
             execution.original = order.client_id;
         }

@@ -61,7 +61,7 @@ impl ReportBuilder {
     ) -> Result<Named<'a>, Rejection> {
         if let Some(order) = self.order(session, original) {
             return match order.end {
-                None => Ok(Named::Open(order)),
+                None => self.ledger.order(order.reference).map(Named::Open).ok_or(UNKNOWN),
                 Some(Status::Replaced) => Err(REPLACED),
                 Some(_) => Err(TOO_LATE),
             };
@@ -82,8 +82,9 @@ impl ReportBuilder {
         key: RequestKey,
     ) -> Result<Named<'a>, Rejection> {
         for id in ids_of_chain(requests, original) {
-            if let Some(order) = self.order(session, id).map(|order| self.latest(order)) {
-                return if order.end.is_none() { Ok(Named::Open(order)) } else { Err(TOO_LATE) };
+            if let Some(order) = self.order(session, id).map(|order| self.latest(&order)) {
+                let open = self.ledger.order(order.reference).filter(|it| it.end.is_none());
+                return open.map(Named::Open).ok_or(TOO_LATE);
             }
             if let Ok(under_way) = self.to_replace(session, requests, id, key) {
                 return Ok(under_way);
@@ -286,7 +287,7 @@ impl ReportBuilder {
             let reject = OrderReject { id, time, order, echo, reason, text, is_status: false };
             return Report::OrderReject(Box::new(reject));
         };
-        let mut execution = self.execution(self.latest(known), (id, time), ExecType::Duplicate);
+        let mut execution = self.execution(&self.latest(&known), (id, time), ExecType::Duplicate);
         (execution.request, execution.text) = (order, text);
         Report::Execution(Box::new(execution))
     }
@@ -303,7 +304,8 @@ impl ReportBuilder {
         let Rejection { reason, text } = rejection;
         let state = session.session_state();
         let order = ids_of_chain(&state.requests, original).find_map(|id| self.order(session, id));
-        let order = order.map(|order| self.latest(order));
+        let order = order.map(|order| self.latest(&order));
+        let order = order.as_ref();
         let is_pending = ids_of_chain(&state.requests, original)
             .any(|id| state.requests.under_way(id).is_some());
         let (reason, text) = match reason {

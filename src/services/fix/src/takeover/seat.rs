@@ -186,6 +186,11 @@ impl Session {
         self.seat.as_ref().is_some_and(|seat| !seat.is_open())
     }
 
+    /// Whether this is a venue's session that has never logged on.
+    pub(crate) fn is_unmarked(&self) -> bool {
+        self.seat.as_ref().is_some_and(|seat| seat.is_unmarked.load(Ordering::Relaxed))
+    }
+
     /// The log has this mark of the session.
     pub(crate) fn on_mark(&self, seat: &Seat, version: u64, mark: Mark) {
         let mut state = lock(&seat.state);

@@ -1,0 +1,183 @@
+//! A scratch database for the closed orders and the fills of one day.
+//!
+//! The file is unlinked and never synced: a restart derives it from the log again.
+
+use std::error::Error;
+use std::fmt::Display;
+use std::path::Path;
+use std::sync::Mutex;
+
+use rialto_protocol::types::{AccountId, ClientOrderId, Nanos, OrderRef};
+use rialto_runtime::sync::lock;
+use rusqlite::types::Null;
+use rusqlite::{Connection, Params};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::{Entry, Fill, Scope, Selection};
+
+/// The columns of both tables. `parent` is the order of a fill, or the first order of a
+/// replacement's chain. `id` is the client order id with its owner.
+const COLUMNS: &str = "(sequence INTEGER PRIMARY KEY, account, instrument, parent, id, value)";
+
+/// A row of one of the tables.
+pub(super) trait Row: Serialize + DeserializeOwned {
+    const TABLE: &str;
+
+    /// The sequence and the log time of its event, which rise together.
+    fn place(&self) -> (u64, Nanos);
+}
+
+impl Row for Entry {
+    const TABLE: &str = "orders";
+
+    fn place(&self) -> (u64, Nanos) {
+        (self.order.reference.0, self.order.time)
+    }
+}
+
+impl Row for Fill {
+    const TABLE: &str = "fills";
+
+    fn place(&self) -> (u64, Nanos) {
+        (self.sequence, self.time)
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Store(Mutex<Connection>);
+
+fn integer(sequence: u64) -> i64 {
+    sequence.try_into().unwrap_or(i64::MAX)
+}
+
+fn id_key((owner, id): (u32, ClientOrderId)) -> String {
+    format!("{owner} {id}")
+}
+
+/// Without its rows the gateway would deny orders that exist, and could enter one twice.
+fn or_exit<T>(read: Result<T, impl Display>) -> T {
+    read.unwrap_or_else(|error| {
+        tracing::error!("cannot read the day's closed orders: {error}; a restart rebuilds them");
+        std::process::exit(1)
+    })
+}
+
+impl Store {
+    pub(super) fn create(directory: &Path, scope: Scope) -> Result<Self, Box<dyn Error>> {
+        let file = tempfile::NamedTempFile::new_in(directory)?.into_temp_path();
+        let database = Connection::open(&file)?;
+        // The journal lets a write to a full disk be rolled back.
+        database.execute_batch(&format!(
+            "PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF;
+             PRAGMA locking_mode = EXCLUSIVE; PRAGMA temp_store = MEMORY;
+             CREATE TABLE orders {COLUMNS}; CREATE TABLE fills {COLUMNS};
+             CREATE INDEX chains ON orders (parent) WHERE parent IS NOT NULL;
+             CREATE INDEX ids ON orders (id) WHERE id IS NOT NULL;"
+        ))?;
+        if scope == Scope::Account {
+            database.execute_batch(
+                "CREATE INDEX orders_of ON orders (account);
+                 CREATE INDEX orders_in ON orders (account, instrument);
+                 CREATE INDEX fills_of ON fills (account);
+                 CREATE INDEX fills_in ON fills (account, instrument);
+                 CREATE INDEX fills_for ON fills (account, parent);",
+            )?;
+        }
+        Ok(Self(Mutex::new(database)))
+    }
+
+    /// Stores all of these rows or none.
+    pub(super) fn write(
+        &self,
+        scope: Scope,
+        orders: &[&Entry],
+        fills: &[(AccountId, &Fill)],
+    ) -> Result<(), Box<dyn Error>> {
+        let mut database = lock(&self.0);
+        let batch = database.transaction()?;
+        let insert = |table| {
+            batch.prepare_cached(&format!("REPLACE INTO {table} VALUES (?, ?, ?, ?, ?, ?)"))
+        };
+        let (mut add_order, mut add_fill) = (insert(Entry::TABLE)?, insert(Fill::TABLE)?);
+        let mut bytes = [0; 512];
+        for entry @ Entry { order, first, .. } in orders {
+            let parent = (*first != order.reference).then(|| integer(first.0));
+            let id = (!order.client_id.is_none()).then(|| id_key(scope.id_of(order)));
+            let (sequence, value) =
+                (integer(order.reference.0), &*postcard::to_slice(entry, &mut bytes)?);
+            add_order.execute((
+                sequence,
+                order.account.0,
+                order.instrument.0,
+                parent,
+                id,
+                value,
+            ))?;
+        }
+        for (account, fill) in fills {
+            let [sequence, parent] = [fill.sequence, fill.order.0].map(integer);
+            let value = &*postcard::to_slice(fill, &mut bytes)?;
+            add_fill.execute((sequence, account.0, fill.instrument.0, parent, Null, value))?;
+        }
+        drop((add_order, add_fill));
+        Ok(batch.commit()?)
+    }
+
+    fn read<T: Row>(&self, condition: &str, values: impl Params, limit: usize) -> Vec<T> {
+        let database = lock(&self.0);
+        let query = format!("SELECT value FROM {} WHERE {condition}", T::TABLE);
+        let mut query = or_exit(database.prepare_cached(&query));
+        let rows =
+            query.query_map(values, |row| Ok(postcard::from_bytes(row.get_ref(0)?.as_blob()?)));
+        or_exit(rows).take(limit).map(or_exit).map(or_exit).collect()
+    }
+
+    /// The first rows from this sequence on.
+    pub(super) fn rows_from<T: Row>(&self, sequence: u64, limit: usize) -> Vec<T> {
+        self.read("sequence >= ? ORDER BY sequence", [integer(sequence)], limit)
+    }
+
+    pub(super) fn order(&self, order: OrderRef) -> Option<Entry> {
+        self.read("sequence = ?", [integer(order.0)], 1).pop()
+    }
+
+    pub(super) fn last_with_id(&self, id: (u32, ClientOrderId)) -> Option<Entry> {
+        self.read("id = ? ORDER BY sequence DESC", [id_key(id)], 1).pop()
+    }
+
+    pub(super) fn last_of_chain(&self, first: OrderRef) -> Option<Entry> {
+        self.read("parent = ? ORDER BY sequence DESC", [integer(first.0)], 1).pop()
+    }
+
+    /// Newest first.
+    pub(super) fn last_fills(&self, account: AccountId, limit: usize) -> Vec<Fill> {
+        self.read("account = ? ORDER BY sequence DESC", [account.0], limit)
+    }
+
+    /// The first rows of a selection, perhaps with some after its end.
+    pub(super) fn select<T: Row>(&self, selection: &Selection) -> Vec<T> {
+        let &Selection { account, instrument, order, after, ref times, limit } = selection;
+        let first = integer(self.first_at::<T>(times.start).max(after.saturating_add(1)));
+        let (key, value) = match (order, instrument) {
+            (Some(order), _) => ("parent", integer(order.0)),
+            (None, Some(instrument)) => ("instrument", instrument.0.into()),
+            (None, None) => ("0", 0),
+        };
+        let condition = format!("account = ? AND {key} = ? AND sequence >= ? ORDER BY sequence");
+        self.read(&condition, (account.0, value, first), limit)
+    }
+
+    /// The sequence after the last row before `time`, by bisection.
+    fn first_at<T: Row>(&self, time: Nanos) -> u64 {
+        let (mut low, mut high) = (0, if time == Nanos::ZERO { 0 } else { u64::MAX });
+        while low < high {
+            let middle = u64::midpoint(low, high);
+            match self.rows_from::<T>(middle, 1).pop().map(|row| row.place()) {
+                Some((sequence, at)) if at < time => low = sequence + 1,
+                _ => high = middle,
+            }
+        }
+        low
+    }
+}
