@@ -133,6 +133,19 @@ pub(crate) enum BenchError {
     /// The directory for the disk measurements is in memory.
     #[error("{} is in memory, not on a disk; choose another directory with --disk", .0.display())]
     NoDisk(PathBuf),
+    /// The disk is too small for the day.
+    #[error(
+        "{}: the day needs {} GB, and {} are free; use fewer --orders, another --disk, or \
+         --drop-segments", path.display(), need.div_ceil(1_000_000_000), free / 1_000_000_000
+    )]
+    NoRoom {
+        /// The directory.
+        path: PathBuf,
+        /// Bytes needed.
+        need: u64,
+        /// Bytes free.
+        free: u64,
+    },
     /// The reader of the store bench failed.
     #[error("the reader of the log failed: {0}")]
     Reader(String),

@@ -12,6 +12,7 @@ extern crate rialto_admin;
 mod all;
 mod api;
 mod commit;
+mod day;
 mod engine;
 mod error;
 mod feed;
@@ -84,6 +85,8 @@ enum Bench {
     #[cfg(feature = "dpdk")]
     #[command(hide = true)]
     FloodRing(wire::FloodRingArgs),
+    /// Run a whole venue through a trading day, and measure what each program takes.
+    Day(day::Args),
     /// Measure the REST and WebSocket interfaces beside a node of their own.
     Api(api::Args),
     /// Measure orders over FIX next to the same orders over OUCH.
@@ -139,6 +142,7 @@ fn run(bench: &Bench) -> Result<(), BenchError> {
         Bench::Rate(args) => wire::run_rate(args)?.finish("rate", &args.options),
         #[cfg(feature = "dpdk")]
         Bench::Flood(args) => wire::run_flood(args)?.finish("flood", &args.options),
+        Bench::Day(args) => day::run(args)?.finish("day", &args.options),
         Bench::Api(args) => api::run(args),
         Bench::Fix(args) => fix::run(args),
         Bench::Replay(args) => replay::run(args)?.finish("replay", &args.options),

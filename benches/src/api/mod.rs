@@ -6,7 +6,7 @@
 
 mod broker;
 mod error;
-mod http;
+pub(crate) mod http;
 mod orders;
 mod report;
 mod site;

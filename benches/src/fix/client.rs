@@ -2,30 +2,41 @@
 
 use std::fmt::Write as _;
 use std::io::{self, Read as _, Write as _};
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpStream};
+use std::time::Duration;
 
 use jiff::Timestamp;
 
 use super::site::{self, Site};
 use crate::harness::PATIENCE;
 
-pub(super) struct Client {
+pub(crate) struct Client {
     stream: TcpStream,
     comp_id: String,
     /// The next outbound `MsgSeqNum`.
     next: u64,
+    /// That of the last order, which is also its id.
+    last_order: u64,
     read: Vec<u8>,
 }
 
 impl Client {
     /// Logs on to the session with this index.
     pub(super) fn log_on(site: &Site, index: u16) -> io::Result<Self> {
-        let stream = TcpStream::connect(site.fix)?;
-        stream.set_nodelay(true)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
-        let comp_id = site::comp_id(index);
         let password = site.exchange.secret(&site::port(index))?;
-        let mut client = Self { stream, comp_id, next: 1, read: Vec::new() };
+        Self::connect(site.fix, site::comp_id(index), &password, PATIENCE)
+    }
+
+    pub(crate) fn connect(
+        gateway: SocketAddr,
+        comp_id: String,
+        password: &str,
+        timeout: Duration,
+    ) -> io::Result<Self> {
+        let stream = TcpStream::connect(gateway)?;
+        stream.set_nodelay(true)?;
+        stream.set_read_timeout(Some(timeout))?;
+        let mut client = Self { stream, comp_id, next: 1, last_order: 0, read: Vec::new() };
         let logon = client.encode("A", &format!("98=0|108=30|141=Y|554={password}|"));
         client.stream.write_all(logon.as_bytes())?;
         client.await_message(b"\x0135=A\x01")?;
@@ -33,21 +44,21 @@ impl Client {
     }
 
     /// Sends `count` orders to buy one share, in a single write.
-    pub(super) fn enter(&mut self, count: u32, time_in_force: &str) -> io::Result<()> {
+    pub(crate) fn enter(&mut self, count: u32, time_in_force: &str) -> io::Result<()> {
         let orders: String = (0..count).map(|_| self.order(time_in_force)).collect();
         self.stream.write_all(orders.as_bytes())
     }
 
     /// Cancels the last order.
-    pub(super) fn cancel(&mut self) -> io::Result<()> {
-        let (id, order, now) = (self.next, self.next - 1, now());
+    pub(crate) fn cancel(&mut self) -> io::Result<()> {
+        let (id, order, now) = (self.next, self.last_order, now());
         let comp_id = &self.comp_id;
         let ids = format!("11={comp_id}-{id}|41={comp_id}-{order}");
         let cancel = self.encode("F", &format!("{ids}|55=ACME|54=1|60={now}|"));
         self.stream.write_all(cancel.as_bytes())
     }
 
-    pub(super) fn await_reports(&mut self, count: u32) -> io::Result<()> {
+    pub(crate) fn await_reports(&mut self, count: u32) -> io::Result<()> {
         for _ in 0..count {
             self.await_message(b"\x0135=8\x01")?;
         }
@@ -64,6 +75,12 @@ impl Client {
                 if contains(&message, kind) {
                     return Ok(());
                 }
+                // A venue's gateway learns from the answer to a TestRequest what has arrived.
+                let text = String::from_utf8_lossy(&message);
+                if let Some(id) = text.split('\x01').find(|field| field.starts_with("112=")) {
+                    let heartbeat = self.encode("0", &format!("{id}|"));
+                    self.stream.write_all(heartbeat.as_bytes())?;
+                }
             }
             let mut bytes = [0; 4_096];
             match self.stream.read(&mut bytes)? {
@@ -74,6 +91,7 @@ impl Client {
     }
 
     fn order(&mut self, time_in_force: &str) -> String {
+        self.last_order = self.next;
         let (id, now, comp_id) = (self.next, now(), &self.comp_id);
         let order = format!(
             "11={comp_id}-{id}|55=ACME|54=1|60={now}|38=1|40=2|44=24.00|59={time_in_force}|"

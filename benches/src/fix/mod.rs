@@ -1,7 +1,7 @@
 //! `rialto bench fix`: order latency through the FIX gateway compared with OUCH, and the gateway's
 //! throughput. It starts its own node on the loopback interface.
 
-mod client;
+pub(crate) mod client;
 mod relay;
 mod site;
 

@@ -61,7 +61,7 @@ impl Common {
 }
 
 /// Refuses a file that cannot be made before the measurement, not after it.
-fn report_file(text: &str) -> Result<PathBuf, String> {
+pub(crate) fn report_file(text: &str) -> Result<PathBuf, String> {
     let path = std::path::absolute(text).map_err(|error| error.to_string())?;
     if path.is_dir() || !path.parent().is_some_and(Path::is_dir) {
         return Err("name a file in a directory that exists".to_owned());

@@ -46,7 +46,17 @@ struct Drawing {
 impl Drawing {
     /// Draws the frame, the titles and the time axis, which reaches from `least` to `longest`
     /// nanoseconds.
-    fn begin(title: &str, host: &str, (least, longest): (u64, u64)) -> Self {
+    fn begin(title: &str, host: &str, range: (u64, u64)) -> Self {
+        Self::with_labels(title, host, range, label)
+    }
+
+    /// As [`Drawing::begin`], for another unit.
+    fn with_labels(
+        title: &str,
+        host: &str,
+        (least, longest): (u64, u64),
+        label: fn(u64) -> String,
+    ) -> Self {
         let text = format!(
             "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{WIDTH}\" height=\"{HEIGHT}\" \
              font-family=\"sans-serif\" font-size=\"12\">\n\
@@ -125,6 +135,24 @@ pub(crate) fn rates(points: &[Point], title: &str, host: &str) -> String {
         drawing.series(name, color, (LEFT + 10 + 50 * place, TOP - 4), &points);
     }
     drawing.end("orders per second, sent on a fixed schedule")
+}
+
+/// Plots the memory of programs in KiB, with a value for each hundredth of a day.
+pub(crate) fn memory(programs: &[(&str, &[u64])], title: &str, host: &str) -> String {
+    let most = programs.iter().flat_map(|(_, kib)| kib.iter().copied()).max().unwrap_or(0);
+    let label = |kib| format!("{} MiB", kib >> 10);
+    let mut drawing = Drawing::with_labels(title, host, (1_024, most.next_power_of_two()), label);
+    let x = |percent: u64| LEFT + (RIGHT - LEFT) * percent / 100;
+    for percent in (0..=100).step_by(10) {
+        drawing.mark(x(percent), &format!("{percent} %"));
+    }
+    for (place, ((name, kib), color)) in (0..).zip(programs.iter().zip(COLORS.into_iter().cycle()))
+    {
+        let points: Vec<_> = (0..).map(x).zip(kib.iter().copied()).collect();
+        let label = (x(2 + 11 * place), drawing.y(kib.last().copied().unwrap_or(0)) - 4);
+        drawing.series(name, color, label, &points);
+    }
+    drawing.end("share of the day's orders")
 }
 
 /// Plots the time of each percentile. The axis has as much space for the last 10 % as for the 9 %

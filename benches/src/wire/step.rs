@@ -1,8 +1,8 @@
 //! A step of a search for the highest sustained rate: orders at one rate, and a subscriber of the
 //! feed.
 //!
-//! A rate is sustained if every order is accepted, the last acceptance is not late, and the feed
-//! has no gap.
+//! A rate is sustained if every order is accepted, the last acceptance is not late, the 99th
+//! percentile is below 25 ms, and the feed has no gap.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -18,6 +18,7 @@ use crate::harness::programs::result;
 /// The achieved rate may be lower by a hundredth, because the last answers arrive after the
 /// schedule ends.
 const LATE_DIVISOR: u64 = 100;
+const P99_MAX_NS: u64 = 25_000_000;
 /// Time for the feed's last datagrams to arrive.
 pub(crate) const SETTLE: Duration = Duration::from_millis(200);
 const GROUP: &str = "239.9.9.9:9100";
@@ -47,7 +48,8 @@ impl Step {
     pub(crate) fn is_sustained(&self) -> bool {
         let asked = self.rate - self.rate / LATE_DIVISOR;
         let is_all = self.lost() == 0 && self.outcome.refused == 0 && !self.outcome.gave_up;
-        is_all && self.feed_gaps() == 0 && self.outcome.per_second() >= asked
+        let is_quick = self.outcome.times.at(0.99) < P99_MAX_NS;
+        is_all && is_quick && self.feed_gaps() == 0 && self.outcome.per_second() >= asked
     }
 
     fn feed_gaps(&self) -> u64 {

@@ -1,0 +1,183 @@
+//! The brokers of the day. Those with OUCH follow a schedule, and their times count from when an
+//! order was due. FIX and REST have one order in flight, and up to a fixed share of all.
+
+use std::io::Write as _;
+use std::net::TcpStream;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use rialto::agent::real_time;
+use rialto::client::{Credentials, SoupClient};
+use rialto::types::SessionId;
+use rialto::wire::soup::LoginRequest;
+
+use super::flow::Flow;
+use super::site::{FIX_FIRM, OUCH_FIRMS, PATIENCE, Site, port, retry};
+use super::{Args, Failure};
+use crate::api::http::{read_response, signed_request};
+use crate::fix::client::Client;
+use crate::harness::distribution::Distribution;
+use crate::harness::nanos_since;
+
+/// Unanswered orders of an OUCH session.
+const IN_FLIGHT_MAX: usize = 256;
+/// The pause between two rounds of the OUCH sessions, which is part of their times.
+const ROUND: Duration = Duration::from_micros(250);
+/// One order in so many comes over FIX, and over REST.
+const FIX_SHARE: u64 = 200;
+const REST_SHARE: u64 = 2_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Progress {
+    /// Accepted orders and replaces.
+    pub(super) orders: AtomicU64,
+    pub(super) cancels: AtomicU64,
+    pub(super) must_wait: AtomicBool,
+    pub(super) is_over: AtomicBool,
+}
+
+pub(super) struct Rest {
+    stream: TcpStream,
+    key: [String; 2],
+}
+
+/// Logs all brokers in, as soon as the gateways serve.
+pub(super) fn connect(site: &Site) -> Result<(Vec<Flow>, Client, Rest), Failure> {
+    let key = site.api_key()?;
+    let rest = retry(|| {
+        let mut rest = Rest { stream: TcpStream::connect(site.api)?, key: key.clone() };
+        rest.stream.set_nodelay(true)?;
+        rest.stream.set_read_timeout(Some(PATIENCE))?;
+        rest.trade(0).map(|_| rest)
+    })?;
+    let password = site.secret(FIX_FIRM)?;
+    let fix = retry(|| Ok(Client::connect(site.fix, port(FIX_FIRM), &password, PATIENCE)?))?;
+    let log_in = |firm| {
+        let credentials = Credentials::new(&port(firm), &site.secret(firm)?);
+        let Credentials { name, secret } = credentials.ok_or("an invalid secret")?;
+        let session = SessionId::BLANK;
+        let login = LoginRequest { name, secret, session, sequence: 0, heartbeat_timeout_ms: None };
+        let mut connection = SoupClient::connect(site.ouch, PATIENCE)?;
+        connection.login(&login, PATIENCE)?;
+        Ok(Flow::new(connection, firm))
+    };
+    Ok(((0..OUCH_FIRMS).map(log_in).collect::<Result<_, Failure>>()?, fix, rest))
+}
+
+/// When the order with this number is due: of every 20 seconds, the last has a quarter of them.
+fn due(order: u64, rate: u64) -> Duration {
+    let (period, within) = (order / (20 * rate), order % (20 * rate));
+    let calm = within.min(15 * rate);
+    let nanos = (19 * calm + 3 * (within - calm)) * 1_000_000_000 / (15 * rate);
+    Duration::from_secs(20 * period) + Duration::from_nanos(nanos)
+}
+
+pub(super) fn ouch(
+    mut flows: Vec<Flow>,
+    args: &Args,
+    progress: &Progress,
+) -> Result<Distribution, Failure> {
+    let (start, mut times) = (Instant::now(), Distribution::default());
+    let mut poll = |flows: &mut [Flow]| {
+        for flow in flows {
+            progress.orders.fetch_add(flow.poll(&mut times)?, Relaxed);
+        }
+        thread::sleep(ROUND);
+        Ok::<_, Failure>(!progress.is_over.load(Relaxed))
+    };
+    let (mut sent, mut turn) = (0, 0);
+    while poll(&mut flows)? && progress.orders.load(Relaxed) < args.orders {
+        let now = start.elapsed();
+        while due(sent, args.rate) <= now
+            && flows[turn].pending.len() < IN_FLIGHT_MAX
+            && !progress.must_wait.load(Relaxed)
+        {
+            flows[turn].send(start + due(sent, args.rate))?;
+            (sent, turn) = (sent + 1, (turn + 1) % flows.len());
+        }
+    }
+    // An answer to a last order shows that all before it are carried out.
+    flows.iter_mut().try_for_each(|flow| flow.enter(None, Instant::now()))?;
+    while poll(&mut flows)? && flows.iter().any(|flow| !flow.pending.is_empty()) {}
+    progress.cancels.fetch_add(flows.iter().map(|flow| flow.cancels).sum(), Relaxed);
+    Ok(times)
+}
+
+pub(super) fn fix(mut client: Client, progress: &Progress) -> Result<Distribution, Failure> {
+    with_share(FIX_SHARE, progress, |_| {
+        let start = Instant::now();
+        client.enter(1, "0")?;
+        client.await_reports(1)?;
+        let time = nanos_since(start);
+        client.cancel()?;
+        client.await_reports(1)?;
+        Ok(time)
+    })
+}
+
+pub(super) fn rest(mut client: Rest, progress: &Progress) -> Result<Distribution, Failure> {
+    with_share(REST_SHARE, progress, |number| client.trade(number))
+}
+
+/// `trade` enters an order, cancels it, and returns the time until its acceptance. It runs at least
+/// once a second, which keeps its connection alive.
+fn with_share(
+    share: u64,
+    progress: &Progress,
+    mut trade: impl FnMut(u64) -> Result<u64, Failure>,
+) -> Result<Distribution, Failure> {
+    let (mut times, mut count, mut last) = (Distribution::default(), 0, Instant::now());
+    while !progress.is_over.load(Relaxed) {
+        if count * share > progress.orders.load(Relaxed) && last.elapsed().as_secs() == 0 {
+            thread::sleep(Duration::from_millis(5));
+            continue;
+        }
+        (count, last) = (count + 1, Instant::now());
+        times.record(trade(count)?);
+        progress.orders.fetch_add(1, Relaxed);
+        progress.cancels.fetch_add(1, Relaxed);
+    }
+    Ok(times)
+}
+
+impl Rest {
+    fn trade(&mut self, number: u64) -> Result<u64, Failure> {
+        let (id, start) = (format!("rest-{number}"), Instant::now());
+        let order = serde_json::json!({
+            "symbol": "ACME", "side": "BUY", "quantity": "1", "price": "24.00", "clientOrderId": id,
+        });
+        self.call(("POST", "/v1/order", &order.to_string()))?;
+        let time = nanos_since(start);
+        self.call(("DELETE", &format!("/v1/order/client:{id}"), ""))?;
+        Ok(time)
+    }
+
+    /// Both requests are idempotent, so one that a busy server has not answered is repeated.
+    fn call(&mut self, request: (&str, &str, &str)) -> Result<(), Failure> {
+        let start = Instant::now();
+        loop {
+            let (time, server) =
+                ((real_time().0 / 1_000_000).to_string(), self.stream.peer_addr()?);
+            self.stream.write_all(&signed_request(server, &self.key, &time, request))?;
+            match read_response(&mut self.stream)? {
+                (200 | 201, _) => return Ok(()),
+                (503 | 504, _) if start.elapsed() < PATIENCE => thread::sleep(super::LOOK),
+                (status, body) => return Err(format!("{status} {body}").into()),
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_second_in_twenty_has_five_times_the_mean_rate() {
+        let in_second = |second| (0..50_000).filter(|&n| due(n, 1_000).as_secs() == second).count();
+        assert_eq!([0, 19, 20, 39].map(in_second), [790, 5_000, 790, 5_000]);
+        assert_eq!(due(40_000, 1_000), Duration::from_secs(40));
+    }
+}

@@ -1,0 +1,190 @@
+//! An OUCH broker's endless flow, after the ordinary market of the engine bench.
+//!
+//! Of 100 messages about 50 are passive orders, 6 immediate orders, 35 cancels, 8 replaces that
+//! rest and one a replace that trades. Half of the orders have a client order id, a tenth are
+//! post-only, and they use four channels. The n-th symbol has 1/n of the first one's activity.
+
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+use fastrand::Rng;
+use foldhash::HashMap;
+use rialto::client::SoupClient;
+use rialto::types::{
+    AccountId, ClientOrderId, Price, Quantity, Side, Symbol, TimeInForce, UserRefNum,
+};
+use rialto::wire::ouch::{
+    CANCEL_BYTES_MAX, Cancel, ENTER_BYTES_MAX, Enter, Options, REPLACE_BYTES_MAX, Replace,
+};
+use rialto::wire::soup::Packet;
+
+use super::Failure;
+use super::site::{ACCOUNTS, SYMBOLS, account, symbol};
+use crate::harness::distribution::Distribution;
+use crate::harness::nanos;
+
+/// Places for resting orders. About half are taken: 200 orders a book from all brokers together.
+const PLACES: usize = 5_000;
+const MID_CENTS: u64 = 2_500;
+const LOT: u32 = 100;
+
+#[derive(Clone, Copy)]
+struct Resting {
+    number: u32,
+    side: Side,
+    quantity: u32,
+    executed: u32,
+}
+
+pub(super) struct Flow {
+    connection: SoupClient,
+    firm: u32,
+    random: Rng,
+    /// Each symbol as often as it is active.
+    symbols: Vec<Symbol>,
+    places: Vec<Option<Resting>>,
+    place_of: HashMap<u32, usize>,
+    last_number: u32,
+    /// The unanswered orders, with the times at which they were due.
+    pub(super) pending: VecDeque<(u32, Instant)>,
+    pub(super) cancels: u64,
+}
+
+impl Flow {
+    pub(super) fn new(connection: SoupClient, firm: u32) -> Self {
+        let copies = |rank| vec![Symbol::new(&symbol(rank)); 10 * SYMBOLS / (rank + 1)];
+        Self {
+            connection,
+            firm,
+            random: Rng::with_seed(firm.into()),
+            symbols: (0..SYMBOLS).flat_map(copies).flatten().collect(),
+            places: vec![None; PLACES],
+            place_of: HashMap::default(),
+            last_number: 0,
+            pending: VecDeque::new(),
+            cancels: 0,
+        }
+    }
+
+    /// Queues an order or a replace, and the cancels before it.
+    pub(super) fn send(&mut self, due: Instant) -> Result<(), Failure> {
+        loop {
+            if self.random.u8(..100) < 6 {
+                return self.enter(None, due);
+            }
+            let place = self.random.usize(..PLACES);
+            let Some(old) = self.places[place].take() else { return self.enter(Some(place), due) };
+            self.place_of.remove(&old.number);
+            if self.random.u8(..44) < 9 {
+                return self.replace(place, old, due);
+            }
+            let mut bytes = [0; CANCEL_BYTES_MAX];
+            let size =
+                Cancel::new(UserRefNum(old.number), Quantity(0)).emit(&channel(place), &mut bytes);
+            self.connection.queue(&bytes[..size])?;
+            self.cancels += 1;
+        }
+    }
+
+    /// Queues an order that rests in this place, or an immediate one.
+    pub(super) fn enter(&mut self, place: Option<usize>, due: Instant) -> Result<(), Failure> {
+        let side = if self.random.bool() { Side::Buy } else { Side::Sell };
+        let (price, quantity) = self.terms(side, place.is_none());
+        let (number, mut options) = self.begin(place, (side, quantity, 0), due);
+        options.account = AccountId(account(self.firm, self.random.u32(..ACCOUNTS)));
+        if place.is_some() && self.random.u8(..9) == 0 {
+            options.post_only = b'P';
+        }
+        let symbol = self.symbols[self.random.usize(..self.symbols.len())];
+        let duration = place.map_or(TimeInForce::ImmediateOrCancel, |_| TimeInForce::Day);
+        let order = Enter::new(number, side, Quantity(quantity), symbol, price, duration);
+        let mut bytes = [0; ENTER_BYTES_MAX];
+        let length = order.emit(&options, &mut bytes);
+        Ok(self.connection.queue(&bytes[..length])?)
+    }
+
+    fn replace(&mut self, place: usize, old: Resting, due: Instant) -> Result<(), Failure> {
+        let trades = self.random.u8(..9) == 0;
+        let (price, open) = self.terms(old.side, trades);
+        let quantity = old.executed + open;
+        let (number, options) = self.begin(Some(place), (old.side, quantity, old.executed), due);
+        let replace = Replace::new(UserRefNum(old.number), number, Quantity(quantity), price);
+        let mut bytes = [0; REPLACE_BYTES_MAX];
+        let size = replace.emit(&options, &mut bytes);
+        Ok(self.connection.queue(&bytes[..size])?)
+    }
+
+    fn begin(
+        &mut self,
+        place: Option<usize>,
+        (side, quantity, executed): (Side, u32, u32),
+        due: Instant,
+    ) -> (UserRefNum, Options) {
+        self.last_number += 1;
+        let (number, mut options) = (self.last_number, channel(place.unwrap_or(0)));
+        self.pending.push_back((number, due));
+        if let Some(place) = place {
+            self.places[place] = Some(Resting { number, side, quantity, executed });
+            self.place_of.insert(number, place);
+        }
+        if self.random.bool() {
+            options.client_order_id =
+                ClientOrderId::new(&format!("order-{number:010}")).unwrap_or_default();
+        }
+        (UserRefNum(number), options)
+    }
+
+    fn terms(&mut self, side: Side, trades: bool) -> (Price, u32) {
+        let away = (1..90).find(|_| self.random.u8(..8) == 0).unwrap_or(90);
+        let (cents, lots) = if trades { (8, 24) } else { (away, 10) };
+        let cents =
+            if (side == Side::Buy) == trades { MID_CENTS + cents } else { MID_CENTS - cents };
+        (Price(100 * cents), LOT * self.random.u32(1..=lots))
+    }
+
+    /// Sends what is queued, and takes what has arrived. Returns the number of accepted orders.
+    pub(super) fn poll(&mut self, times: &mut Distribution) -> Result<u64, Failure> {
+        let mut accepted = 0;
+        while let Some(packet) = self.connection.receive(Duration::ZERO)? {
+            let Packet::SequencedData(message) = packet else {
+                return Err("the session has ended".into());
+            };
+            // Offsets of OUCH 5.0: after type and time, a `UserRefNum`, then another or a quantity.
+            let word = |at: usize| Some(u32::from_be_bytes(*message.get(at..)?.first_chunk()?));
+            let Some((first, second)) = word(9).zip(word(13)) else { continue };
+            match message[0] {
+                kind @ (b'A' | b'U') => {
+                    let number = if kind == b'A' { first } else { second };
+                    // The replace of an order that was filled meanwhile gets no answer.
+                    while let Some((sent, due)) = self.pending.pop_front_if(|it| it.0 <= number) {
+                        if sent == number {
+                            times.record(nanos(due.elapsed()));
+                        }
+                    }
+                    accepted += 1;
+                }
+                kind @ (b'E' | b'C') => {
+                    let Some(&place) = self.place_of.get(&first) else { continue };
+                    let is_done = |order: &mut Resting| {
+                        order.executed += second;
+                        kind == b'C' || order.executed >= order.quantity
+                    };
+                    if self.places[place].take_if(is_done).is_some() {
+                        self.place_of.remove(&first);
+                    }
+                }
+                b'J' => {
+                    return Err(
+                        format!("order {first} was rejected with {:04X}", second >> 16).into()
+                    );
+                }
+                _ => {}
+            }
+        }
+        Ok(accepted)
+    }
+}
+
+fn channel(place: usize) -> Options {
+    Options { user_ref_idx: place.to_le_bytes()[0] % 4, ..Options::default() }
+}

@@ -1,0 +1,130 @@
+//! `rialto bench day`: a venue as `rialto init` makes it lives through a trading day.
+
+mod brokers;
+mod flow;
+mod processes;
+mod report;
+mod site;
+
+use std::error::Error;
+use std::path::PathBuf;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
+use std::{fs, thread};
+
+use rialto_lab::scratch::temp_dir_on_disk;
+use rialto_runtime::sys::file::{free_bytes, is_volatile};
+
+use self::brokers::Progress;
+use self::processes::{LOOK, Processes};
+use self::report::Day;
+use self::site::Site;
+use crate::error::BenchError;
+use crate::harness::host::Host;
+use crate::harness::outcome::Outcome;
+use crate::harness::{Common, report_file, scratch};
+
+type Failure = Box<dyn Error + Send + Sync>;
+
+/// The brokers wait while a gateway is further behind, so that their sessions do not time out.
+const LAG_MAX: Duration = Duration::from_secs(3);
+/// Disk space for an order in logs, database and archive, with a margin.
+const ORDER_BYTES: u64 = 1_200;
+/// What `--drop-segments` keeps of each log.
+const KEPT_GIB: u64 = 2;
+
+/// Arguments of `rialto bench day`.
+#[derive(Clone, Debug, clap::Args)]
+#[command(after_help = "Examples:\n  \
+    rialto bench day --orders 20000000 --plot day.svg\n  \
+    rialto bench day --orders 1000000000 --rate 200000 --drop-segments")]
+pub(crate) struct Args {
+    /// New orders and replaces of the day. Cancels come on top.
+    #[arg(long, value_name = "N", default_value_t = 2_000_000, value_parser = clap::value_parser!(u64).range(1_000..=10_000_000_000))]
+    orders: u64,
+    /// Mean orders a second. One second in twenty has five times as many.
+    #[arg(long, value_name = "N", default_value_t = 43_000, value_parser = clap::value_parser!(u64).range(100..=10_000_000))]
+    rate: u64,
+    /// Open orders that each of the ten firms may have. Its window of client order ids has eight
+    /// times as many.
+    #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(6_000..=100_000))]
+    open_orders: u32,
+    /// A directory on the disk for the venue's files.
+    #[arg(long, value_name = "DIR", default_value_os_t = temp_dir_on_disk())]
+    disk: PathBuf,
+    /// For a day that the disk cannot hold: drop old segments, and leave out reporter, archive,
+    /// desk and restarts.
+    #[arg(long)]
+    drop_segments: bool,
+    /// Measure the programs in this directory, such as those of an earlier release.
+    #[arg(long, value_name = "DIR")]
+    programs: Option<PathBuf>,
+    /// Write a plot of each program's memory over the day to this SVG file.
+    #[arg(long, value_name = "FILE", value_parser = report_file)]
+    plot: Option<PathBuf>,
+    #[command(flatten)]
+    pub(crate) options: Common,
+}
+
+pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
+    let args = &Args { orders: args.options.at_most(args.orders, 200_000), ..args.clone() };
+    if is_volatile(&args.disk).map_err(BenchError::file(&args.disk))? {
+        return Err(BenchError::NoDisk(args.disk.clone()));
+    }
+    let most = if args.drop_segments { 4 * (KEPT_GIB << 30) } else { u64::MAX };
+    let need = (args.orders * ORDER_BYTES).min(most);
+    let free = free_bytes(&args.disk).map_err(BenchError::file(&args.disk))?;
+    if free < need {
+        return Err(BenchError::NoRoom { path: args.disk.clone(), need, free });
+    }
+    let (host, folder) = (Host::look(&[])?, scratch(&args.disk, "day")?);
+    let day =
+        Site::start(args, folder.path()).and_then(|site| live(args, site)).map_err(|why| {
+            let said = format!("{why}\n{}", site::last_warnings(folder.path()));
+            BenchError::Program { program: "the day".to_owned(), said: said.trim_end().to_owned() }
+        })?;
+    if let Some(path) = &args.plot {
+        fs::write(path, day.plot(&host)).map_err(BenchError::file(path))?;
+    }
+    Ok(day.outcome(args, &host))
+}
+
+fn live(args: &Args, mut site: Site) -> Result<Day, Failure> {
+    let (ouch, fix, rest) = brokers::connect(&site)?;
+    let mut processes = Processes::of(&site)?;
+    let (progress, start) = (Progress::default(), Instant::now());
+    let brokers = thread::scope(|scope| {
+        let threads = [
+            ("ouch", scope.spawn(|| brokers::ouch(ouch, args, &progress))),
+            ("fix", scope.spawn(|| brokers::fix(fix, &progress))),
+            ("rest", scope.spawn(|| brokers::rest(rest, &progress))),
+        ];
+        let mut watched = Ok(());
+        while watched.is_ok() && !threads.iter().any(|(_, thread)| thread.is_finished()) {
+            thread::sleep(LOOK);
+            watched = processes.look((100 * progress.orders.load(Relaxed) / args.orders).min(99));
+            let is_awaited = |name: &str| args.drop_segments || matches!(name, "fix" | "api");
+            progress.must_wait.store(processes.lag(is_awaited) > LAG_MAX, Relaxed);
+        }
+        progress.is_over.store(true, Relaxed);
+        let times = threads.map(|(name, thread)| match thread.join().expect("it does not panic") {
+            Ok(times) => Ok((name.to_owned(), times)),
+            Err(error) => Err(Failure::from(format!("the {name} broker: {error}"))),
+        });
+        watched.and_then(|()| times.into_iter().collect())
+    })?;
+    let trading = start.elapsed();
+    processes.end_trading()?;
+    let feed_messages = site.stop_subscriber()?;
+    if !args.drop_segments {
+        processes.restart_companions()?;
+    }
+    site.stop_and_compare_books()?;
+    if !args.drop_segments {
+        processes.restart_node(&mut site)?;
+        processes.close(&site)?;
+    }
+    let [orders, cancels] = [progress.orders, progress.cancels].map(|count| count.load(Relaxed));
+    let (stored, programs) = (site.stored(), processes.measured());
+    Ok(Day { orders, cancels, feed_messages, trading, brokers, programs, stored })
+}
