@@ -174,8 +174,11 @@ fn requests(evidence: &Evidence, party: Party, record: &Fix, findings: &mut Vec<
         let is_once = unmarked <= 1 || record.resent.contains(number);
         demand!(findings, Outcome, is_once, "{name}'s {step:?} has the answers {answers:?}");
         let made = log.made(party.account, *number);
-        let agrees =
-            |answer: &&Message| !step.makes_order() || is_refusal(answer) == made.is_empty();
+        // Giving up a quorum commits requests that the generation before had not carried out.
+        let agrees = |answer: &&Message| {
+            let made = evidence.log_at(answer.at).made(party.account, *number);
+            !step.makes_order() || (made.len() <= 1 && is_refusal(answer) == made.is_empty())
+        };
         let holds = made.len() <= 1 && answers.iter().all(agrees);
         demand!(findings, Outcome, holds, "{name}'s {step:?} made {made:?}, and got {answers:?}");
     }
