@@ -27,7 +27,7 @@ use serde_json::{Map, Value, json};
     rialto cluster add 4@10.9.1.4:9200     then `rialto join` on host 4\n  \
     rialto cluster token 3                 then `rialto join` on the wiped host 3\n  \
     rialto cluster remove 3                then stop host 3\n  \
-    rialto cluster activate 3              after all hosts were upgraded\n  \
+    rialto cluster activate 4              after all hosts were upgraded\n  \
     rialto cluster recover-quorum --lost 3\n\n\
     The commands work on every host of a venue. If the node is no venue, run transfer, add, remove \
     and activate on the leader's machine, and after add or remove change the list of hosts in \
@@ -112,6 +112,11 @@ enum Command {
         #[command(flatten)]
         node: NodeArgs,
     },
+    /// Raise the exchange's capacity to that of this host's configuration, between two days.
+    ///
+    /// It can never be lowered again, and every host needs the memory for it. The command also
+    /// works without a cluster.
+    RaiseCapacity(NodeArgs),
     /// Continue without a quorum that is permanently lost: this machine's node continues alone with
     /// its log until other hosts have joined it.
     ///
@@ -199,6 +204,7 @@ pub fn run(args: &Args) -> Result<(), CliError> {
             println!("the log may continue on {today}");
             return Ok(());
         }
+        Command::RaiseCapacity(node) => return crate::capacity::raise(&node.load()?),
         Command::Promote(node) => (node, Task::Node(Request::Promote)),
         Command::Transfer { to, node } => {
             (node, to.map_or(Task::Node(Request::Transfer), Task::TransferTo))

@@ -7,6 +7,7 @@
 extern crate rialto_admin;
 
 mod beginning;
+mod capacity;
 pub mod client;
 pub mod cluster;
 pub mod config;

@@ -16,7 +16,7 @@ use rialto_protocol::types::{
     OwnPort, Phase, PortKind, Record, Refusal, Rules, Side, SystemCode, TradingState,
 };
 
-use super::administration::{Asker, refused};
+use super::administration::Asker;
 use super::calendar::Schedule;
 use super::changes::time_zone_set;
 use super::events::{EventWriter, Outlet, Route};
@@ -30,24 +30,6 @@ use crate::order_manager::{
 };
 
 impl Engine {
-    /// Sets the venue's limits. They hold for the life of the log, because commands have been
-    /// refused for them.
-    pub(super) fn set_limits(&mut self, limits: &VenueLimits, out: &mut dyn Outlet) {
-        if !limits.header.port.is_none() {
-            self.counters.not_allowed += 1;
-            return;
-        }
-        let same = limits.says_the_same_as(&self.limits);
-        if !same && self.limits_set {
-            let refused = refused::<VenueLimits>(0, Refusal::Exists);
-            self.emit(Route::NONE, &refused, out);
-            return;
-        }
-        assert!(same, "the log has other limits than the engine: {:?} {limits:?}", self.limits);
-        self.limits_set = true;
-        self.emit(Route::NONE, &limits_set(limits), out);
-    }
-
     pub(super) fn define_currency(
         &mut self,
         define: &CurrencyDefine,
@@ -326,7 +308,7 @@ pub(super) fn system_message(code: SystemCode) -> SystemMessage {
     }
 }
 
-fn limits_set(limits: &VenueLimits) -> VenueLimitsSet {
+pub(super) fn limits_set(limits: &VenueLimits) -> VenueLimitsSet {
     let &VenueLimits { event_segment_bytes, orders, balances, .. } = limits;
     let &VenueLimits { ports, accounts, currencies, firms, instruments, .. } = limits;
     VenueLimitsSet {

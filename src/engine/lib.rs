@@ -44,6 +44,7 @@ mod state_hash;
 mod suspending;
 mod timers;
 mod trading;
+mod venue_limits;
 mod version;
 
 use std::mem;
@@ -215,8 +216,9 @@ pub struct Engine {
     deadlines: Deadlines,
     /// Trading phases: calendar, timers and auctions.
     phases: Phases,
-    /// The limits that the engine was created for.
+    /// The limits in force.
     limits: VenueLimits,
+    sizing: venue_limits::Sizing,
     /// Whether the command log has set these limits.
     limits_set: bool,
     day: Option<Day>,
@@ -294,6 +296,7 @@ impl Engine {
         let Capacity { orders, instruments, .. } = capacity;
         Self {
             limits: *limits,
+            sizing: venue_limits::Sizing { founded: capacity, is_due: false, seed },
             limits_set: false,
             manager: OrderManager::new(&capacity, seed),
             books: Books::new(orders, instruments),
@@ -326,8 +329,8 @@ impl Engine {
     ///
     /// # Panics
     /// If the frame is not the next one, because applying a command twice would move money twice.
-    /// If the log's limits differ from those that the engine was created for. If cash or shares are
-    /// not conserved.
+    /// If the log's first limits exceed those that the engine was created for. If cash or shares
+    /// are not conserved.
     pub fn apply<S: FrameSink>(
         &mut self,
         header: &FrameHeader,
@@ -373,6 +376,9 @@ impl Engine {
         self.events.buffer = mem::take(&mut out.buffer);
         self.sample_state(header.first_sequence);
         self.manager.wallet.audit_after(header.count.into());
+        if self.sizing.is_due && out.result.is_ok() {
+            self.resize();
+        }
         out.result.map_err(ApplyError::Sink)
     }
 

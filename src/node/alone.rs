@@ -10,6 +10,11 @@ use super::boot::activation;
 
 /// Carries out a request. Returns a message about what happens now, or why the request is refused.
 pub(super) fn carry_out(task: &Task, proposals: &mut Producer) -> Reply {
+    let busy = |_| Refusal::other("the node is busy with earlier requests: try again");
+    if let Task::Limits(capacity, segment_bytes) = *task {
+        proposals.push(capacity.limits(segment_bytes).lines()).map_err(busy)?;
+        return Ok(String::new());
+    }
     let &Task::Node(Request::Activate { version }) = task else {
         return Err(Refusal::other(
             "this node is in no cluster: its configuration has no [cluster] section",
@@ -20,12 +25,10 @@ pub(super) fn carry_out(task: &Task, proposals: &mut Producer) -> Reply {
             "this program knows versions 1 to {VERSION_MAX} of the rules"
         )));
     }
-    match proposals.push(activation(version).lines()) {
-        Ok(()) => Ok(format!(
-            "version {version} of the rules is active from now on, unless a later one already was"
-        )),
-        Err(_) => Err(Refusal::other("the node is busy with earlier requests: try again")),
-    }
+    proposals.push(activation(version).lines()).map_err(busy)?;
+    Ok(format!(
+        "version {version} of the rules is active from now on, unless a later one already was"
+    ))
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use rialto_config::{Config, secrets};
 use rialto_engine::{
-    Capacity, EngineAgent, EngineCounters, EngineGauges, FastPathCounters, OnClose, VERSION_MAX,
+    EngineAgent, EngineCounters, EngineGauges, FastPathCounters, OnClose, VERSION_MAX,
 };
 use rialto_event_store::{
     Control, ControlFile, Durability, Landmark, LogKind, Options, Reader, Recovered, Snapshots,
@@ -135,14 +135,6 @@ pub(super) fn boot(
             (limits, Vec::new())
         }
     };
-    if !limits.says_the_same_as(&configured) {
-        let (log, node) = (Capacity::from(&limits), Capacity::from(&configured));
-        warn!(
-            ?log,
-            ?node,
-            "the configured capacity differs from the log's limits, which stay in force"
-        );
-    }
     let cluster_key = secrets::load_cluster_key(&config.control().cluster_key_file)?;
     let (mut events, existing) = if is_late(&commands.reader()) {
         // An event log that has events of lost commands must end with the events of the remaining

@@ -107,7 +107,7 @@ pub use rialto_restart::current_state;
 pub use rialto_restart::{NodeError, Restart, Resumed, known_limits, resume_shadow};
 use rialto_runtime::agent::{ReadyFlag, StopFlag};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, ErrorsFile};
-use rialto_runtime::log::{error, info};
+use rialto_runtime::log::{error, info, warn};
 use rialto_runtime::ring::Producer;
 use rialto_runtime::sys::file::is_volatile;
 use service_address::Addresses;
@@ -301,6 +301,15 @@ impl Node {
         let behind = booted.durability == Durability::Memory && !volatile;
         let known = control.state();
         let session = booted.session;
+        let (log, node) = (booted.engine.engine().capacity(), config.capacity().tables());
+        if log != node {
+            warn!(
+                ?log,
+                ?node,
+                "the configured capacity differs from the log's limits, which stay in force: see \
+                 `rialto cluster raise-capacity`"
+            );
+        }
         if config.prefaults() {
             booted.engine.prefault();
         }

@@ -30,6 +30,7 @@ pub(super) fn ask(
     let request = match task {
         Task::Node(request) => json!(request),
         Task::TransferTo(host) => json!({ "TransferTo": { "host": host } }),
+        Task::Limits(..) => json!(task),
     };
     let (path, answer) = (control.join("request"), control.join(format!("answer.{token}")));
     let _ = fs::remove_file(&answer);

@@ -62,6 +62,9 @@ pub enum Task {
     Node(Request),
     /// Hand leadership over to this host, and answer when it leads.
     TransferTo(u32),
+    /// Propose these limits, with this size of the event log's segments. The event log has the
+    /// outcome.
+    Limits(rialto_engine::Capacity, u64),
 }
 
 /// The text of a [`Call::Task`].

@@ -8,7 +8,8 @@
 //! from commands alone or from an older snapshot and the commands since. The full-state hash is the
 //! hash of these bytes.
 //!
-//! After the format number and the venue's limits follow these parts:
+//! After the format number and the venue's first limits (since format 10 also the raised ones, if
+//! any) follow these parts:
 //!
 //! - Engine: version of the rules, day, log time, sequence, samples of the state hash; since format
 //!   8 the time zone.
@@ -49,6 +50,7 @@ use twox_hash::XxHash3_64;
 use super::due::Deadlines;
 use super::phases::{AUCTION_MS_MAX, BAND_BPS_MAX, Phases, owner};
 use super::state_hash::Samples;
+use super::venue_limits::raises;
 use super::{Capacity, Day, Engine, IndexSeed, VERSION_MAX};
 
 /// The newest format, which an engine writes under the newest version of its rules. A version that
@@ -102,6 +104,7 @@ impl Engine {
             deadlines,
             phases,
             limits,
+            sizing,
             limits_set,
             day,
             time_zone,
@@ -125,7 +128,10 @@ impl Engine {
         let format = manager.rules.snapshot_format();
         out.set_format(format);
         out.put(&format);
-        out.put(&(Capacity::from(limits), limits.event_segment_bytes));
+        out.put(&(sizing.founded, limits.event_segment_bytes));
+        if format >= 10 {
+            out.put(&Some(Capacity::from(limits)).filter(|raised| *raised != sizing.founded));
+        }
         out.put(&(limits_set, version, day, last_day, next_command, now));
         if format >= 8 {
             out.put(time_zone.as_slice());
@@ -163,20 +169,38 @@ impl Engine {
     /// As [`Engine::from_snapshot`].
     #[doc(hidden)]
     pub fn restored(self, bytes: &[u8]) -> Result<Self, SnapshotError> {
-        let (mut engine, mut input) = (self, SnapshotReader::new(bytes));
-        check_venue(&mut input, &engine.limits)?;
-        engine.restore_all_but_orders(&mut input)?;
-        let (before, _) = bytes.split_at(bytes.len() - input.rest().len());
-        orders::read(&mut engine, &mut input)?;
+        let mut engine = self;
+        let [before, rest] = engine.read_snapshot(bytes)?;
         engine.check_streams()?;
         let mut again = SnapshotWriter::comparing(before);
         engine.write_all_but_orders(&mut again);
-        let is_canonical = again.is_as_expected() && input.rest().is_empty();
+        let is_canonical = again.is_as_expected() && rest.is_empty();
         consistent(is_canonical, "it is not in canonical form")?;
         Ok(engine)
     }
 
-    /// The limits of the venue that a snapshot is of.
+    /// Reads a snapshot into this engine, which is new. Returns the bytes before and after the
+    /// orders.
+    pub(super) fn read_snapshot<'a>(
+        &mut self,
+        bytes: &'a [u8],
+    ) -> Result<[&'a [u8]; 2], SnapshotError> {
+        let (mut input, segment_bytes) =
+            (SnapshotReader::new(bytes), self.limits.event_segment_bytes);
+        check_venue(&mut input, &self.sizing.founded.limits(segment_bytes))?;
+        let raised: Option<Capacity> = if input.format() >= 10 { input.take()? } else { None };
+        if let Some(raised) = raised.filter(|raised| *raised != self.capacity()) {
+            let raised = raised.limits(segment_bytes);
+            consistent(raises(&raised, &self.limits), "the capacity was lowered")?;
+            *self = self.sized_for(&raised);
+        }
+        self.restore_all_but_orders(&mut input)?;
+        let (before, _) = bytes.split_at(bytes.len() - input.rest().len());
+        orders::read(self, &mut input)?;
+        Ok([before, input.rest()])
+    }
+
+    /// The limits with which the log of a snapshot's venue begins.
     ///
     /// # Errors
     /// [`SnapshotError`] if the bytes are no snapshot or have an unsupported format.

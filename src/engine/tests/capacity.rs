@@ -4,8 +4,8 @@ use rialto_protocol::types::command::NewOrder;
 use rialto_protocol::types::{Price, Quantity, Symbol, UserRefNum};
 use zerocopy::FromZeros;
 
-use super::super::Capacity;
-use super::world::World;
+use super::super::{Capacity, Engine, FrameList};
+use super::world::{SEED, SEGMENT_BYTES, World};
 use super::{invariants, script};
 use crate::order_manager::FILLS_MAX;
 
@@ -288,4 +288,38 @@ fn offered(shares: usize) -> World {
         });
     }
     world
+}
+
+#[test]
+fn capacity_rises_between_two_days_and_never_falls() {
+    let small = Capacity { orders: 2, accounts: 2, ..Capacity::SMALL };
+    let large = Capacity { orders: 4, accounts: 3, ..small };
+    let [first, raised] = [small, large].map(|capacity| capacity.limits(SEGMENT_BYTES));
+    let is_refused = |said: Vec<String>| said[0].starts_with("refused");
+    let [mut earlier, mut world] = [3, 4].map(|version| {
+        let mut world = World::of(version, small);
+        script::lines(MARKET).for_each(|line| drop(script::run(&mut world, line)));
+        script::run(&mut world, "A1 buy 1 10 ACME @10.00 id=a");
+        assert!(is_refused(world.apply(&raised)), "the day is open");
+        script::run(&mut world, "day end");
+        world
+    });
+    assert!(is_refused(earlier.apply(&raised)));
+    assert!(is_refused(world.apply(&Capacity { accounts: 1, ..large }.limits(SEGMENT_BYTES))));
+    assert!(is_refused(world.apply(&Capacity { accounts: 33, ..large }.limits(SEGMENT_BYTES))));
+    assert!(is_refused(script::run(&mut world, "account 3 ALFA")));
+    assert!(!is_refused(world.apply(&raised)));
+    for line in ["account 3 ALFA", "firm BETA open=2", "day start 20260303"] {
+        assert!(!is_refused(script::run(&mut world, line)), "{line}");
+    }
+    assert!(is_refused(script::run(&mut world, "account 4 ALFA")));
+
+    let snapshot = world.engine.snapshot();
+    assert_eq!(Engine::from_snapshot(&snapshot, &first, SEED).unwrap().capacity(), large);
+    // A host that joins now has the raised limits in its configuration.
+    let (mut joined, mut events) = (Engine::new(&raised, SEED), FrameList::default());
+    for (header, payload) in &world.command_log.0 {
+        joined.apply(header, payload, &mut events).unwrap();
+    }
+    assert!(events == world.events && joined.snapshot() == snapshot);
 }

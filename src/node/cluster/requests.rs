@@ -115,7 +115,9 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
                 Err(refused) => Err(refusal(refused)),
             },
             // The intake of a node that does not serve is discarded.
-            Task::Node(Request::Activate { .. }) if *leader != Some(node.id().host) => {
+            Task::Node(Request::Activate { .. }) | Task::Limits(..)
+                if *leader != Some(node.id().host) =>
+            {
                 Err(refusal(Refused::NotLeading))
             }
             Task::Node(Request::Activate { version }) => match node.may_activate(now, version) {
@@ -126,6 +128,10 @@ impl<L: FrameLog, C: Control> Context<'_, L, C> {
                 }
                 Err(refused) => Err(refusal(refused)),
             },
+            Task::Limits(capacity, segment_bytes) => {
+                intake.put_next(capacity.limits(segment_bytes).lines());
+                Ok(String::new())
+            }
             Task::Node(Request::Peers) => {
                 node.survey(link);
                 return wait(Awaited::Peers, responder);

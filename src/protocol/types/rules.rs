@@ -163,6 +163,13 @@ impl Rules {
         self.version >= 4
     }
 
+    /// The venue's limits can be raised between two days. Before version 4 they never changed.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn capacity_can_rise(self) -> bool {
+        self.version >= 4
+    }
+
     /// The number of decimals that an instrument's prices have on a feed configured for `feed`
     /// decimals. Before version 2 the feed had the decimals of each instrument, `own`.
     #[doc(hidden)]

@@ -10,7 +10,7 @@ use super::companies::{Company, Import, ONE, show};
 /// expensive one.
 const SHARES: u64 = 1_000_000;
 
-/// Room for the instruments that are listed later, since the capacity never changes.
+/// Room for the instruments that are listed later.
 fn capacity(import: &Import) -> usize {
     let count = import.companies.len();
     (count + count / 4).next_multiple_of(1_024).min(u16::MAX.into())

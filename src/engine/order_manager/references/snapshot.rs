@@ -29,8 +29,12 @@ impl References {
         if input.format() >= 9 {
             let numbers: Vec<u64>;
             (numbers, self.displaced) = input.take()?;
-            let is_full = numbers.len() == 2 * self.day_max;
-            consistent(is_full || self.displaced == 0, "a transfer reference displaced too early")?;
+            // From format 10 on the room may have grown since.
+            let was_full = numbers.len() == 2 * self.day_max || input.format() >= 10;
+            consistent(
+                was_full || self.displaced == 0,
+                "a transfer reference displaced too early",
+            )?;
             return self.restore(&numbers, 2 * self.day_max);
         }
         let (today, yesterday): (Vec<u64>, Vec<u64>) = input.take()?;

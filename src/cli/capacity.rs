@@ -1,0 +1,110 @@
+//! `rialto cluster raise-capacity`: makes the configured `[capacity]` that of the log.
+
+use std::time::{Duration, Instant};
+use std::{fs, io, thread};
+
+use rialto_admin::CliError;
+use rialto_config::Config;
+use rialto_control_plane::requests::{self, Task};
+use rialto_control_plane::{ControlPlane, Projection};
+use rialto_engine::Capacity;
+use rialto_protocol::events_of_version_3;
+use rialto_protocol::types::event::{LogEvent, VenueLimitsSet};
+use rialto_protocol::types::{Nanos, Rules};
+
+/// Includes the time in which the engine makes its new tables.
+const TIMEOUT: Duration = Duration::from_mins(1);
+
+#[derive(Default)]
+struct Logged {
+    limits: Option<VenueLimitsSet>,
+    rules: Rules,
+    is_day_open: bool,
+}
+
+impl Projection for Logged {
+    fn apply(&mut self, event: &LogEvent<'_>, _: Nanos) {
+        match event {
+            LogEvent::VenueLimitsSet(set) => self.limits = Some(**set),
+            LogEvent::VersionActivated(set) => self.rules = Rules::of(set.version),
+            LogEvent::DayStarted(_) => self.is_day_open = true,
+            LogEvent::DayEnded(_) => self.is_day_open = false,
+            events_of_version_3!() => {}
+        }
+    }
+}
+
+impl Logged {
+    /// The request that leads to `wanted`; `None` if that is in force.
+    fn step(&self, wanted: Capacity) -> Result<Option<Task>, String> {
+        let set = self
+            .limits
+            .ok_or("this host's log lacks the start of the last day: use another host")?;
+        let keys = [
+            ("orders", wanted.orders, set.orders),
+            ("ports", wanted.ports, set.ports),
+            ("accounts", wanted.accounts, set.accounts),
+            ("instruments", wanted.instruments.into(), set.instruments.into()),
+        ];
+        let is_leap = |new: u32, old: u32| new > old.saturating_mul(16);
+        if let Some((key, new, old)) = keys.iter().find(|(_, new, old)| new < old) {
+            Err(format!(
+                "capacity.{key} = {new} is below the {old} in force, and cannot be lowered"
+            ))
+        } else if keys.iter().all(|(_, new, old)| new == old) {
+            Ok(None)
+        } else if keys.iter().any(|&(_, new, old)| is_leap(new, old))
+            || is_leap(wanted.balances, set.balances)
+        {
+            Err("one step may multiply each size, and the balances of all accounts, by at most 16: \
+                 raise the capacity in several steps".to_owned())
+        } else if !self.rules.capacity_can_rise() {
+            Err("this needs version 4 of the rules: run `rialto cluster activate 4`".to_owned())
+        } else if self.is_day_open {
+            Err("the capacity can be raised only between two days, and a day is open".to_owned())
+        } else {
+            Ok(Some(Task::Limits(wanted, set.event_segment_bytes)))
+        }
+    }
+}
+
+/// A capacity that no host has the memory for would end the venue, so an estimate must fit.
+fn check_memory(Capacity { orders, balances, ports, accounts, .. }: Capacity) -> io::Result<()> {
+    let bytes_of_each = [(orders, 1_000), (balances, 200), (ports, 2_000), (accounts, 1_000)];
+    let engine: u64 = bytes_of_each.iter().map(|&(count, bytes)| u64::from(count) * bytes).sum();
+    let text = fs::read_to_string("/proc/meminfo")?;
+    let total = text.strip_prefix("MemTotal:").and_then(|rest| rest.split_whitespace().next());
+    let has = total.and_then(|kib| kib.parse::<u64>().ok()).unwrap_or(0) >> 10;
+    let needs = (2 * engine) >> 20;
+    let why = format!(
+        "with full tables the engine and its shadow need about {needs} MiB, and this host has \
+         {has}: choose a smaller [capacity]"
+    );
+    if needs <= has { Ok(()) } else { Err(io::Error::other(why)) }
+}
+
+pub(crate) fn raise(config: &Config) -> Result<(), CliError> {
+    let wanted = config.capacity().tables();
+    let mut events = ControlPlane::separate(config).events::<Logged>(&[]);
+    let mut step = || {
+        events.poll().map_err(io::Error::other)?;
+        events.projection.step(wanted).map_err(io::Error::other)
+    };
+    if let Some(task) = step()? {
+        check_memory(wanted)?;
+        requests::ask(config, task)?;
+    }
+    let start = Instant::now();
+    while step()?.is_some() {
+        if start.elapsed() > TIMEOUT {
+            let why = "the change was proposed, but is not in the log yet: repeat the command";
+            return Err(io::Error::other(why).into());
+        }
+        thread::sleep(Duration::from_millis(20));
+    }
+    let Capacity { orders, ports, accounts, instruments, .. } = wanted;
+    println!(
+        "room for {orders} orders, {ports} ports, {accounts} accounts and {instruments} instruments"
+    );
+    Ok(())
+}
