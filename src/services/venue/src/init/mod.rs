@@ -2,6 +2,7 @@
 //! node puts the market and the staff into the log.
 
 mod files;
+mod sizing;
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
@@ -79,7 +80,12 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         return Err(format!("--staff has {twice} twice").into());
     }
     let file = MarketFile::read(&args.market, args.api_firm.as_deref())?;
-    let settings = files::node(args, &file)?;
+    let mut settings = files::node(args, &file)?;
+    // Hosts on loopback are a trial, and share their machine.
+    if args.hosts.iter().chain(&args.address).any(|address| !address.is_loopback()) {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        settings += sizing::placement(cores, &settings.parse()?);
+    }
     let config = found(&args.place, &settings, &args.market, &file.text, &args.staff)?;
     tell(args, &config);
     Ok(())
@@ -116,6 +122,9 @@ fn tell(args: &Args, config: &Config) {
     );
     println!("them again, and the venue does not need them.");
     println!("{}", durability(config));
+    if let Some(advice) = sizing::jumbo_frames(config) {
+        println!("{advice}");
+    }
     if venue.applications.is_none() {
         println!(
             "Onboarding is off: a cluster keeps applications in PostgreSQL (venue.applications)."
