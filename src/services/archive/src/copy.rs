@@ -8,9 +8,10 @@
 use std::fs::File;
 use std::io::{BufReader, Write as _};
 use std::path::Path;
+use std::sync::mpsc::Receiver;
 
-use rialto_event_store::{Frame, FrameStream, LogWalk, Reader, WalkStart};
-use rialto_protocol::types::{Line, Position};
+use rialto_event_store::{Frame, FrameStream, LogWalk, WalkStart};
+use rialto_protocol::types::{FRAME_BYTES_MAX, Line};
 use rialto_text::hex;
 use zerocopy::IntoBytes as _;
 
@@ -22,42 +23,57 @@ use crate::manifest::{FileEntry, LogPart, Manifest};
 pub(crate) const EVENTS: &str = "events";
 pub(crate) const COMMANDS: &str = "commands";
 
-/// Writes the frames of `part` into files in `directory`, each with some `records_max` records.
+/// zstd's fastest usual level.
+const LEVEL: i32 = 1;
+
+/// How far a copy may go.
+pub(crate) enum Reach {
+    /// The day goes on: up to the last frame of this part, which may yet turn out to be shared.
+    Open(LogPart),
+    Ended(LogPart),
+}
+
+/// Writes the frames of a day into files in `directory`, each with some `records_max` records. It
+/// gives up, with no file, if `reaches` end before the day.
 ///
 /// # Errors
 /// Errors of the log and the operating system.
 pub(crate) fn write(
-    (path, log): (&Path, &Reader),
-    part: &LogPart,
+    mut walk: LogWalk,
+    reaches: Receiver<Reach>,
     (directory, name): (&Path, &str),
     records_max: u64,
 ) -> Result<Vec<FileEntry>, ArchiveError> {
-    let after = part.first_sequence - 1;
-    let start = WalkStart { frame: Position(part.first_frame), after, hash: None };
-    let mut walk = LogWalk::new(path, log, start)?;
     let (mut files, mut open) = (Vec::new(), None::<Open>);
-    loop {
-        let Some(frame) = walk.next_frame()? else {
-            let (path, sequence) = (path.to_owned(), part.last_sequence);
-            let what = "the log ends before this record".to_owned();
-            return Err(ArchiveError::Log { path, sequence, what });
-        };
-        let mut file = match open.take() {
-            Some(file) => file,
-            None => Open::create(directory, format!("{name}-{:04}.frames.zst", files.len()))?,
-        };
-        file.put(&frame).map_err(ArchiveError::io("write", &directory.join(&file.name)))?;
-        file.rows += records_of(&frame, part);
-        let is_last = frame.header.start.0 == part.sealed_below;
-        if is_last || file.rows >= records_max {
-            files.push(file.finish(directory, walk.last().1)?);
-        } else {
-            open = Some(file);
-        }
-        if is_last {
-            return Ok(files);
+    for reach in reaches {
+        let (Reach::Open(part) | Reach::Ended(part)) = &reach;
+        // A frame that ends just before the last one may be followed by the rest of its segment.
+        let margin = if matches!(reach, Reach::Open(_)) { 2 * FRAME_BYTES_MAX } else { 0 };
+        while walk.reader().position().0 + margin <= part.sealed_below {
+            let Some(frame) = walk.next_frame()? else {
+                let (path, sequence) = (walk.path().to_owned(), part.last_sequence);
+                let what = "the log ends before this record".to_owned();
+                return Err(ArchiveError::Log { path, sequence, what });
+            };
+            let mut file = match open.take() {
+                Some(file) => file,
+                None => Open::create(directory, format!("{name}-{:04}.frames.zst", files.len()))?,
+            };
+            file.put(&frame)
+                .map_err(|error| ArchiveError::io("write", &directory.join(&file.name))(error))?;
+            file.rows += records_of(&frame, part);
+            let is_last = frame.header.start.0 == part.sealed_below;
+            if is_last || file.rows >= records_max {
+                files.push(file.finish(directory, walk.last().1)?);
+            } else {
+                open = Some(file);
+            }
+            if is_last {
+                return Ok(files);
+            }
         }
     }
+    Ok(Vec::new())
 }
 
 /// The number of records of a frame that belong to the part: the first and the last frame may also
@@ -79,7 +95,7 @@ impl Open {
     fn create(directory: &Path, name: String) -> Result<Self, ArchiveError> {
         let path = directory.join(&name);
         let file = File::create_new(&path).map_err(ArchiveError::io("create", &path))?;
-        let encoder = zstd::Encoder::new(HashingFile::new(file), zstd::DEFAULT_COMPRESSION_LEVEL);
+        let encoder = zstd::Encoder::new(HashingFile::new(file), LEVEL);
         let encoder = encoder.map_err(ArchiveError::io("write", &path))?;
         Ok(Self { name, encoder, rows: 0 })
     }

@@ -1,22 +1,19 @@
 //! Archives days: finds those that have ended and are not archived yet, and archives each.
 //!
-//! An open day is never archived, and an existing archive is never changed.
+//! The files of an open day stay hidden, and an existing archive is never changed.
 
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
+use std::{fs, thread};
 
-use rialto_event_store::trades::Origin;
-use rialto_event_store::{Causes, Cursor, LogWalk, Place, Reader, WalkStart};
-use rialto_protocol::types::event::{EventHeader, LogEvent};
-use rialto_protocol::types::{Date, SessionId};
+use rialto_event_store::{Cursor, LogWalk, Place, Reader, WalkStart};
+use rialto_protocol::types::event::LogEvent;
 use rialto_runtime::sys::file::{DirectoryLock, create_directory, sync_directory};
 
-use crate::extract::{Extractor, Refused};
+use crate::day::Day;
 use crate::file::Cut;
-use crate::names::Names;
-use crate::tables::Tables;
-use crate::verify::{Verified, verify, verify_files};
-use crate::{ArchiveError, LogPart, Manifest, copy};
+use crate::verify::{Verified, verify};
+use crate::{ArchiveError, Manifest};
 
 /// The result for one day.
 #[derive(Debug)]
@@ -55,72 +52,144 @@ pub fn archive_days(
     anew: bool,
     mut say: impl FnMut(&Outcome),
 ) -> Result<(), ArchiveError> {
-    let (events, commands) = (logs.join("events"), logs.join("commands"));
-    let (event_log, command_log) = (Reader::open(&events)?, Reader::open(&commands)?);
-    create_directory(directory).map_err(ArchiveError::io("create", directory))?;
-    let lock = DirectoryLock::exclusive(directory).map_err(ArchiveError::io("lock", directory))?;
-    let _lock = lock.ok_or_else(|| ArchiveError::Busy { path: directory.to_owned() })?;
+    let logs = Logs::open(logs, directory)?;
+    let _lock = lock(directory)?;
     remove_unfinished(directory)?;
     // An earlier attempt may have renamed an archive without making the new name durable.
     sync_directory(directory).map_err(ArchiveError::io("sync", directory))?;
 
     let newest = newest(directory)?;
-    let (mut event_start, mut command_start) = (WalkStart::BEGINNING, WalkStart::BEGINNING);
-    if let Some((_, manifest)) = &newest {
-        event_start = manifest.events.next();
-        command_start = manifest.commands.next();
-    }
-    if event_start.frame < event_log.beginning().end
-        || command_start.frame < command_log.beginning().end
-    {
-        if !anew {
-            return Err(ArchiveError::Detached { archive: directory.into(), logs: logs.into() });
-        }
-        let first = first_day_end(event_log.clone(), command_log.clone())?;
-        (event_start, command_start) = first.ok_or(ArchiveError::NoDay { path: events.clone() })?;
-    }
-    let walk = |path: &Path, log: &Reader, start: WalkStart| {
-        let (frame, sequence) = (start.frame, start.after);
-        let cursor = start.hash.map(|hash| Cursor { frame, sequence, hash });
-        match cursor.map(|cursor| cursor.find(log)).transpose()? {
-            Some(Place::Shorter | Place::Diverged) => Err(other_log(path, directory)),
-            // The cursor's frame may have records of the next day. If it is gone, the log says so.
-            None | Some(Place::Found(_) | Place::Retired { .. }) => {
-                Ok(LogWalk::new(path, log, start)?)
+    let (mut last, mut found_any) = (newest.as_ref().map(|(_, manifest)| manifest.clone()), false);
+    while let Some(day) = logs.day_after(last.as_ref(), anew)? {
+        if !day.has_ended()? {
+            if anew && found_any {
+                break;
             }
+            return Err(ArchiveError::DayOpen { session: day.session.text() });
         }
-    };
-    let mut found_any = false;
-    loop {
-        let of_events = walk(&events, &event_log, event_start)?;
-        let of_commands = walk(&commands, &command_log, command_start)?;
-        let day = match next_day(&of_events)? {
-            NextDay::None => break,
-            NextDay::Open(_) if anew && found_any => break,
-            NextDay::Open(session) => {
-                return Err(ArchiveError::DayOpen { session: session.text() });
-            }
-            NextDay::Ended(day) => day,
-        };
         let partial = directory.join(format!("{PARTIAL}{}", day.session));
-        let archived = write(day, of_events, Causes::new(of_commands), &partial, cut)
+        let archived = day
+            .write(&partial, cut, &mut || false)
             .and_then(|verified| publish(directory, &partial, verified));
         let archived = archived.inspect_err(|_| {
             // If this fails, the next attempt removes the directory.
             let _ = fs::remove_dir_all(&partial);
         })?;
-        event_start = archived.manifest.events.next();
-        command_start = archived.manifest.commands.next();
+        (last, found_any) = (Some(archived.manifest.clone()), true);
         say(&Outcome::Archived(archived));
-        found_any = true;
     }
     match newest {
         _ if found_any => Ok(()),
-        None => Err(ArchiveError::NoDay { path: events }),
+        None => Err(ArchiveError::NoDay { path: logs.path.join("events") }),
         Some((path, _)) => {
             say(&Outcome::WasArchived(verify(&path)?));
             Ok(())
         }
+    }
+}
+
+/// Archives the day after the newest archive, if it has begun. With `wait` it follows a day that is
+/// open: at the end of the log `wait` pauses, and says whether to go on. Returns the day's path,
+/// if it is in the archive now.
+///
+/// Only one process may call this for a directory. Others can add days meanwhile.
+///
+/// # Errors
+/// Errors of the logs, the existing archives or the disk.
+#[doc(hidden)]
+pub fn archive_next(
+    logs: &Path,
+    directory: &Path,
+    wait: Option<&mut dyn FnMut() -> bool>,
+) -> Result<Option<PathBuf>, ArchiveError> {
+    let (logs, folder) = (Logs::open(logs, directory)?, directory.join(OPEN));
+    let _may_be_missing = fs::remove_dir_all(&folder);
+    if let Ok(_lock) = lock(directory) {
+        remove_unfinished(directory)?;
+    }
+    sync_directory(directory).map_err(ArchiveError::io("sync", directory))?;
+    let last = newest(directory)?.map(|(_, manifest)| manifest);
+    let Some(day) = logs.day_after(last.as_ref(), false)? else { return Ok(None) };
+    let path = directory.join(day.session.text());
+    // A reader that is not live would keep the node from opening its log.
+    let written = match wait.filter(|_| logs.events.is_live()) {
+        Some(wait) => day.write(&folder, Cut::USUAL, wait),
+        None if day.has_ended()? => day.write(&folder, Cut::USUAL, &mut || false),
+        None => return Ok(None),
+    };
+    let published = written.and_then(|verified| {
+        let _lock = loop {
+            match lock(directory) {
+                Err(ArchiveError::Busy { .. }) => thread::sleep(LOCK_RETRY),
+                other => break other?,
+            }
+        };
+        let is_there =
+            Manifest::read(&path)?.is_some_and(|it| it.events == verified.manifest.events);
+        if is_there { Ok(()) } else { publish(directory, &folder, verified).map(drop) }
+    });
+    let _gone_if_published = fs::remove_dir_all(&folder);
+    match published {
+        Err(ArchiveError::DayOpen { .. }) => Ok(None),
+        published => published.map(|()| Some(path)),
+    }
+}
+
+fn lock(directory: &Path) -> Result<DirectoryLock, ArchiveError> {
+    let lock = DirectoryLock::exclusive(directory).map_err(ArchiveError::io("lock", directory))?;
+    lock.ok_or_else(|| ArchiveError::Busy { path: directory.to_owned() })
+}
+
+/// Both logs below `path`, and their archive.
+struct Logs<'a> {
+    path: &'a Path,
+    archive: &'a Path,
+    events: Reader,
+    commands: Reader,
+}
+
+impl<'a> Logs<'a> {
+    fn open(path: &'a Path, archive: &'a Path) -> Result<Self, ArchiveError> {
+        let (events, commands) =
+            (Reader::open(&path.join("events"))?, Reader::open(&path.join("commands"))?);
+        create_directory(archive).map_err(ArchiveError::io("create", archive))?;
+        Ok(Self { path, archive, events, commands })
+    }
+
+    /// The day after the `last` archived one. With `anew`, the first whole one if that is gone.
+    fn day_after(&self, last: Option<&Manifest>, anew: bool) -> Result<Option<Day>, ArchiveError> {
+        let next = last.map(|last| (last.events.next(), last.commands.next()));
+        let (mut events, mut commands) =
+            next.unwrap_or((WalkStart::BEGINNING, WalkStart::BEGINNING));
+        if events.frame < self.events.beginning().end
+            || commands.frame < self.commands.beginning().end
+        {
+            if !anew {
+                return Err(ArchiveError::Detached {
+                    archive: self.archive.into(),
+                    logs: self.path.into(),
+                });
+            }
+            let first = first_day_end(self.events.clone(), self.commands.clone())?;
+            (events, commands) =
+                first.ok_or(ArchiveError::NoDay { path: self.path.join("events") })?;
+        }
+        let walk = |name, log: &Reader, start: WalkStart| {
+            let (path, frame, sequence) = (self.path.join(name), start.frame, start.after);
+            let cursor = start.hash.map(|hash| Cursor { frame, sequence, hash });
+            match cursor.map(|cursor| cursor.find(log)).transpose()? {
+                Some(Place::Shorter | Place::Diverged) => Err(other_log(&path, self.archive)),
+                // The cursor's frame may have records of the next day. If it is gone, the log says
+                // so.
+                None | Some(Place::Found(_) | Place::Retired { .. }) => {
+                    Ok(LogWalk::new(&path, log, start)?)
+                }
+            }
+        };
+        Day::next(
+            walk("events", &self.events, events)?,
+            walk("commands", &self.commands, commands)?,
+        )
     }
 }
 
@@ -154,124 +223,9 @@ fn first_day_end(
 
 /// Prefix of the directory of an incomplete archive.
 const PARTIAL: &str = ".partial-";
-
-/// A day that has ended.
-struct Day {
-    session: SessionId,
-    date: Date,
-    /// Sequence of the day's last event.
-    last: u64,
-    names: Names,
-}
-
-enum NextDay {
-    /// No further day has begun.
-    None,
-    Open(SessionId),
-    Ended(Day),
-}
-
-/// Finds the first day after the current position of `walk`.
-fn next_day(walk: &LogWalk) -> Result<NextDay, ArchiveError> {
-    let mut reader = walk.reader().clone();
-    let (mut names, mut begun) = (Names::new(), None);
-    while let Some(frame) = reader.next_frame()? {
-        let first = frame.header.first_sequence;
-        let wrong = |what: String| ArchiveError::Log {
-            path: walk.path().to_owned(),
-            sequence: first,
-            what,
-        };
-        for record in frame.records() {
-            let record = record.map_err(|error| wrong(error.to_string()))?;
-            if record.sequence <= walk.after() {
-                continue;
-            }
-            let event = LogEvent::parse(record.lines).map_err(|error| wrong(error.to_string()))?;
-            names.learn(&event);
-            match (event, begun) {
-                (LogEvent::DayStarted(started), None) => {
-                    let date = Date::from_number(started.date);
-                    let date =
-                        date.ok_or_else(|| wrong("the day has an invalid date".to_owned()))?;
-                    begun = Some((started.session, date));
-                }
-                (LogEvent::DayEnded(_), Some((session, date))) => {
-                    return Ok(NextDay::Ended(Day { session, date, last: record.sequence, names }));
-                }
-                (LogEvent::DayStarted(_), Some(_)) | (LogEvent::DayEnded(_), None) => {
-                    return Err(wrong("starts and ends of days do not alternate".to_owned()));
-                }
-                _ => {}
-            }
-        }
-    }
-    Ok(begun.map_or(NextDay::None, |(session, _)| NextDay::Open(session)))
-}
-
-/// Writes the files of the day into `partial`, and reads them back.
-fn write(
-    day: Day,
-    mut events: LogWalk,
-    mut commands: Causes,
-    partial: &Path,
-    cut: Cut,
-) -> Result<Verified, ArchiveError> {
-    fs::create_dir(partial).map_err(ArchiveError::io("create", partial))?;
-    let Day { session, date, last, names } = day;
-    let mut extractor = Extractor::new(Tables::new(partial, cut), names);
-    let path = events.path().to_owned();
-    let refused = |sequence, refused| match refused {
-        Refused::Archive(error) => error,
-        Refused::Event(what) => ArchiveError::Log { path: path.clone(), sequence, what },
-    };
-    let (after, mut last_command) = (events.after(), 0);
-    let mut done = after;
-    while done < last {
-        let Some(frame) = events.next_frame()? else {
-            return Err(refused(
-                last,
-                Refused::Event("the log ends before this record".to_owned()),
-            ));
-        };
-        commands.follow(frame.header)?;
-        for record in frame.records() {
-            let record = record.map_err(|error| {
-                refused(frame.header.first_sequence, Refused::Event(error.to_string()))
-            })?;
-            if record.sequence <= after || record.sequence > last {
-                continue;
-            }
-            done = record.sequence;
-            let taken = (|| {
-                let event = LogEvent::parse(record.lines).map_err(|error| error.to_string())?;
-                let header = EventHeader::view(record.lines);
-                let header = header.ok_or_else(|| "the event has no header".to_owned())?;
-                let cause = commands.cause(header.cause)?;
-                last_command = cause.sequence;
-                let (sequence, time, lines) = (record.sequence, frame.header.time, record.lines);
-                extractor.take(&event, Origin { sequence, time, header, cause, lines })
-            })();
-            taken.map_err(|error| refused(record.sequence, error))?;
-        }
-    }
-    let tables = extractor.finish().map_err(|error| refused(last, error))?;
-    let mut files = tables.finish()?;
-    let logs = [(copy::EVENTS, &events, last), (copy::COMMANDS, commands.walk(), last_command)];
-    // As many records in a file of frames as rows in a file of a table.
-    let records_max = (cut.group_rows * cut.file_groups) as u64;
-    let mut parts = Vec::new();
-    for (name, walk, last) in logs {
-        let part = LogPart::of(walk, last);
-        let log = (walk.path(), walk.reader());
-        files.extend(copy::write(log, &part, (partial, name), records_max)?);
-        parts.push(part);
-    }
-    sync_directory(partial).map_err(ArchiveError::io("sync", partial))?;
-    let [events, commands] = <[LogPart; 2]>::try_from(parts).expect("one of each log");
-    let manifest = Manifest::new(session.text(), date.to_string(), events, commands, files);
-    verify_files(partial, manifest)
-}
+/// The directory of [`archive_next`], which writes without the lock.
+const OPEN: &str = ".open";
+const LOCK_RETRY: Duration = Duration::from_millis(100);
 
 /// Completes an archive: writes the manifest, and renames the directory.
 fn publish(directory: &Path, partial: &Path, verified: Verified) -> Result<Verified, ArchiveError> {
@@ -296,7 +250,7 @@ fn remove_unfinished(directory: &Path) -> Result<(), ArchiveError> {
 /// The newest archive in `directory`.
 fn newest(directory: &Path) -> Result<Option<(PathBuf, Manifest)>, ArchiveError> {
     let mut newest: Option<(PathBuf, Manifest)> = None;
-    for path in entries(directory)? {
+    for path in entries(directory)?.into_iter().filter(|path| !path.ends_with(OPEN)) {
         let Some(manifest) = Manifest::read(&path)? else { continue };
         let is_newer = newest.as_ref().is_none_or(|(_, other)| {
             (manifest.events.last_sequence, &manifest.session)

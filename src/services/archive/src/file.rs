@@ -203,8 +203,8 @@ fn write_group(
     Ok(())
 }
 
-/// Reads a file of a table, passes each row to `see`, and compares the file with its entry in the
-/// manifest. The hash of the bytes is checked before they are parsed.
+/// Reads a file of a table, passes each row group to `see`, and compares the file with its entry in
+/// the manifest. The hash of the bytes is checked before they are parsed.
 ///
 /// # Errors
 /// [`ArchiveError::Damaged`] if the file differs from `expected`, and errors of the operating
@@ -212,7 +212,7 @@ fn write_group(
 pub(crate) fn read<R: Row>(
     path: &Path,
     expected: &FileEntry,
-    mut see: impl FnMut(R) -> Result<(), ArchiveError>,
+    mut see: impl FnMut(&[Values]) -> Result<(), ArchiveError>,
 ) -> Result<(), ArchiveError> {
     let differs = |what: &str| Err(ArchiveError::damaged(path, what));
     check_bytes(path, expected)?;
@@ -223,9 +223,10 @@ pub(crate) fn read<R: Row>(
     }
     let mut content = Sha256::new();
     let mut rows = 0;
+    let mut columns: Vec<_> = R::COLUMNS.iter().map(|column| Values::new(column.kind)).collect();
     for number in 0..reader.num_row_groups() {
         let group = reader.get_row_group(number).map_err(parquet_error("read", path))?;
-        let columns = read_group::<R>(group.as_ref()).map_err(parquet_error("read", path))?;
+        read_group(group.as_ref(), &mut columns).map_err(parquet_error("read", path))?;
         if columns.iter().any(|values| values.len() != columns[0].len()) {
             return differs("its columns have different lengths");
         }
@@ -233,9 +234,7 @@ pub(crate) fn read<R: Row>(
             values.hash_into(&mut content);
         }
         rows += columns[0].len() as u64;
-        for index in 0..columns[0].len() {
-            see(R::gather(&columns, index))?;
-        }
+        see(&columns)?;
     }
     if rows != expected.rows {
         let wanted = expected.rows;
@@ -264,10 +263,10 @@ pub(crate) fn check_bytes(path: &Path, expected: &FileEntry) -> Result<(), Archi
     Ok(())
 }
 
-fn read_group<R: Row>(group: &dyn RowGroupReader) -> Result<Vec<Values>, ParquetError> {
+fn read_group(group: &dyn RowGroupReader, columns: &mut [Values]) -> Result<(), ParquetError> {
     let rows = usize::try_from(group.metadata().num_rows())?;
-    let mut columns: Vec<_> = R::COLUMNS.iter().map(|column| Values::new(column.kind)).collect();
     for (index, values) in columns.iter_mut().enumerate() {
+        values.clear();
         let reader = group.get_column_reader(index)?;
         match values {
             Values::Integers(values) => {
@@ -292,7 +291,7 @@ fn read_group<R: Row>(group: &dyn RowGroupReader) -> Result<Vec<Values>, Parquet
             }
         }
     }
-    Ok(columns)
+    Ok(())
 }
 
 /// A file that is hashed as it is written.

@@ -10,6 +10,7 @@
 //! every column.
 
 mod copy;
+mod day;
 pub mod eod;
 mod error;
 mod extract;

@@ -1,6 +1,9 @@
 //! The general form of tables: a row is a struct, its fields are the columns, and the type of a
 //! field decides the Parquet type.
 
+use std::sync::LazyLock;
+
+use bytes::Bytes;
 use parquet::basic::{ConvertedType, LogicalType, Repetition, TimeUnit, Type as PhysicalType};
 use parquet::data_type::ByteArray;
 use parquet::schema::types::{Type, TypePtr};
@@ -52,13 +55,27 @@ pub struct Text(ByteArray);
 
 impl Eq for Text {}
 
+static ASCII: LazyLock<Vec<u8>> = LazyLock::new(|| (0..=127).collect());
+
 impl Text {
+    /// Its clones count no references, and most values of a row are empty or one character.
+    fn constant(bytes: &'static [u8]) -> Self {
+        Self(Bytes::from_static(bytes).into())
+    }
+
     /// Converts the bytes of a record to text. Padding by spaces and zeroes is removed. Printable
     /// ASCII stays as it is; other bytes become `\xNN` and a backslash `\\`, so that no information
     /// is lost.
     #[must_use]
     pub fn of_record(bytes: &[u8]) -> Self {
         let kept = bytes.iter().rposition(|byte| !matches!(byte, 0 | b' ')).map_or(0, |at| at + 1);
+        match bytes[..kept] {
+            [] => return Self::default(),
+            [byte] if byte != b'\\' && byte.is_ascii_graphic() => {
+                return Self::constant(&ASCII[usize::from(byte)..][..1]);
+            }
+            _ => {}
+        }
         let mut text = Vec::with_capacity(kept);
         for &byte in &bytes[..kept] {
             match byte {
@@ -85,7 +102,7 @@ impl From<&str> for Text {
 
 impl Default for Text {
     fn default() -> Self {
-        Self(Vec::new().into())
+        Self::constant(&[])
     }
 }
 
@@ -141,16 +158,24 @@ impl Values {
     /// same input.
     pub(crate) fn hash_into(&self, hash: &mut Sha256) {
         hash.update((self.len() as u64).to_le_bytes());
+        // In pieces, because an update for each value costs more than the hash.
+        let mut bytes = Vec::new();
         match self {
             Self::Integers(values) => {
-                for value in values {
-                    hash.update(value.to_le_bytes());
+                for piece in values.chunks(1_024) {
+                    bytes.clear();
+                    bytes.extend(piece.iter().flat_map(|value| value.to_le_bytes()));
+                    hash.update(&bytes);
                 }
             }
             Self::Texts(values) => {
-                for value in values {
-                    hash.update((value.len() as u64).to_le_bytes());
-                    hash.update(value.data());
+                for piece in values.chunks(1_024) {
+                    bytes.clear();
+                    for value in piece {
+                        bytes.extend((value.len() as u64).to_le_bytes());
+                        bytes.extend_from_slice(value.data());
+                    }
+                    hash.update(&bytes);
                 }
             }
         }

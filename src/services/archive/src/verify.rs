@@ -1,17 +1,18 @@
 //! Verifies archives: reads every file again, and checks all hashes, the order of rows, and the
 //! sums of cash and shares.
 //!
-//! Only the archive is needed. One row group and one sum for each balance are in memory.
+//! Only the archive is needed. Two row groups and one sum for each balance are in memory.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::thread::{self, ScopedJoinHandle};
 
 use crate::file::read;
 use crate::rows::{
     BalanceRow, CashMovementRow, ExecutionRow, OrderRow, PositionMovementRow, TradeAmendmentRow,
     TradeRow,
 };
-use crate::table::Row;
+use crate::table::{Field as _, Row};
 use crate::{ArchiveError, LogPart, MANIFEST, Manifest, copy};
 
 /// A verified archive.
@@ -45,25 +46,48 @@ pub fn read_rows<R: Row>(
     mut see: impl FnMut(R) -> Result<(), ArchiveError>,
 ) -> Result<(), ArchiveError> {
     for file in manifest.files_of(R::TABLE) {
-        read(&directory.join(&file.name), file, &mut see)?;
+        read::<R>(&directory.join(&file.name), file, |columns| {
+            (0..columns[0].len()).try_for_each(|index| see(R::gather(columns, index)))
+        })?;
     }
     Ok(())
 }
 
 /// Verifies the files in `directory` against a manifest.
 pub(crate) fn verify_files(directory: &Path, manifest: Manifest) -> Result<Verified, ArchiveError> {
-    let mut sums = Sums::default();
-    let mut last = 0;
-    read_rows(directory, &manifest, |row: OrderRow| {
-        in_order(directory, OrderRow::TABLE, &mut last, row.sequence)
+    thread::scope(|scope| {
+        let trades = scope.spawn(|| verify_trades(directory, &manifest));
+        let copies = scope.spawn(|| copy::verify(directory, &manifest));
+        verify_orders(directory, &manifest).and(joined(trades)).and(joined(copies))
     })?;
+    Ok(Verified { path: directory.to_owned(), manifest })
+}
+
+pub(crate) fn joined<T>(thread: ScopedJoinHandle<'_, T>) -> T {
+    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+/// The largest table by far. Only its first column, the sequence, is needed as values.
+fn verify_orders(directory: &Path, manifest: &Manifest) -> Result<(), ArchiveError> {
+    let mut last = 0;
+    manifest.files_of(OrderRow::TABLE).try_for_each(|file| {
+        read::<OrderRow>(&directory.join(&file.name), file, |columns| {
+            let mut sequences = (0..columns[0].len()).map(|index| i64::at(&columns[0], index));
+            sequences.try_for_each(|next| in_order(directory, OrderRow::TABLE, &mut last, next))
+        })
+    })
+}
+
+/// Verifies the other tables: the trades, and what they have moved.
+fn verify_trades(directory: &Path, manifest: &Manifest) -> Result<(), ArchiveError> {
+    let mut sums = Sums::default();
     let (mut executions, mut last) = (0_u64, 0);
-    read_rows(directory, &manifest, |row: ExecutionRow| {
+    read_rows(directory, manifest, |row: ExecutionRow| {
         executions += 1;
         in_order(directory, ExecutionRow::TABLE, &mut last, row.sequence)
     })?;
     let (mut trades, mut last) = (0_u64, 0);
-    read_rows(directory, &manifest, |row: TradeRow| {
+    read_rows(directory, manifest, |row: TradeRow| {
         trades += 1;
         in_order(directory, TradeRow::TABLE, &mut last, row.match_number)
     })?;
@@ -72,23 +96,21 @@ pub(crate) fn verify_files(directory: &Path, manifest: Manifest) -> Result<Verif
         return Err(ArchiveError::damaged(directory, what));
     }
     let mut last = 0;
-    read_rows(directory, &manifest, |row: TradeAmendmentRow| {
+    read_rows(directory, manifest, |row: TradeAmendmentRow| {
         in_order(directory, TradeAmendmentRow::TABLE, &mut last, row.sequence)
     })?;
-    read_rows(directory, &manifest, |row: CashMovementRow| {
+    read_rows(directory, manifest, |row: CashMovementRow| {
         sums.add(row.account, "C", row.currency.as_str(), row.amount, row.balance);
         Ok(())
     })?;
-    read_rows(directory, &manifest, |row: PositionMovementRow| {
+    read_rows(directory, manifest, |row: PositionMovementRow| {
         sums.add(row.account, "S", row.symbol.as_str(), row.amount, row.balance);
         Ok(())
     })?;
-    read_rows(directory, &manifest, |row: BalanceRow| {
+    read_rows(directory, manifest, |row: BalanceRow| {
         sums.settle(&row).map_err(|what| ArchiveError::damaged(directory, what))
     })?;
-    sums.finish().map_err(|what| ArchiveError::damaged(directory, what))?;
-    copy::verify(directory, &manifest)?;
-    Ok(Verified { path: directory.to_owned(), manifest })
+    sums.finish().map_err(|what| ArchiveError::damaged(directory, what))
 }
 
 fn in_order(

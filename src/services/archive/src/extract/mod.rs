@@ -55,6 +55,11 @@ impl Extractor {
         Self { tables, names, ledger: Ledger::default(), trades, actions: Actions::new() }
     }
 
+    /// Notes a name that is defined during the day.
+    pub(crate) fn learn(&mut self, event: &LogEvent<'_>) {
+        self.names.learn(event);
+    }
+
     /// Writes the rows of an event.
     pub(crate) fn take(&mut self, event: &LogEvent<'_>, origin: Origin<'_>) -> Result<(), Refused> {
         self.trades.take(event, origin)?;

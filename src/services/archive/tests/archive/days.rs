@@ -3,6 +3,7 @@
 use rialto::event_store::Reader;
 use rialto::node::{Below, archived};
 use rialto::types::Position;
+use rialto_archive::eod::archive_next;
 use rialto_archive::rows::{CashMovementRow, ExecutionRow, OrderRow, TradeRow};
 use rialto_archive::{ArchiveError, Cut, Manifest, verify};
 
@@ -186,4 +187,32 @@ fn only_one_process_archives_into_a_directory() {
     assert!(matches!(scratch.eod(SMALL), Err(ArchiveError::Busy { .. })));
     drop(lock);
     scratch.eod(SMALL).unwrap();
+}
+
+#[test]
+fn a_day_that_is_written_while_it_goes_on_has_the_same_files() {
+    let (scratch, mut exchange) = open_day(200);
+    let (logs, live) = (scratch.logs(), scratch.logs().with_file_name("live"));
+    assert_eq!(archive_next(&logs, &live, None).unwrap(), None);
+    assert_eq!(archive_next(&logs, &live, Some(&mut || false)).unwrap(), None);
+    assert!(crate::names_in(&live).is_empty());
+    let mut numbers = 10_000..;
+    let mut trade = || {
+        // Enough for the copies to follow before the end.
+        for number in numbers.by_ref().take(17_000) {
+            exchange.buy(ALFA, number, "1 BOLT 1000");
+            exchange.cancel(ALFA, number);
+        }
+        if numbers.start > 40_000 {
+            exchange.end_day();
+        }
+        true
+    };
+    let day = archive_next(&logs, &live, Some(&mut trade)).unwrap().unwrap();
+    assert_eq!(crate::names_in(&live), ["2611230001"]);
+    scratch.eod(Cut::USUAL).unwrap();
+    let [during, after] =
+        [day, scratch.archive_of("2611230001")].map(|it| Manifest::read(&it).unwrap().unwrap());
+    assert!(during.events.last_sequence > 1 << 16);
+    assert_eq!((during.files, during.events), (after.files, after.events));
 }

@@ -22,7 +22,7 @@ use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{Date, Nanos};
 use rialto_runtime::log::{info, warn};
 
-use self::archiver::Archiver;
+use self::archiver::{Archiver, Seen};
 use self::step::{LastDay, Step};
 use crate::Failure;
 
@@ -49,16 +49,18 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     events.poll()?;
     let archiver = Archiver::start(&config.logs().directory, &venue.archive)?;
     let (mut status, mut logged, mut not_before) = (None, String::new(), Instant::now());
-    let mut woken_at = (events.openings(), events.projection.days_ended);
     loop {
         // Schedules run by log time, so the system's clock could end a day before its close.
         let (state, now) = events.poll_with_time()?;
         events.projection.failure.take().map_or(Ok(()), Err)?;
         let market = &events.projection;
-        let ended = (events.openings(), market.days_ended);
-        if std::mem::replace(&mut woken_at, ended) != ended {
-            archiver.wake();
-        }
+        let seen = Seen {
+            leads: plane.role().leads(),
+            openings: events.openings(),
+            days_ended: market.days_ended,
+            is_day_open: market.last.is_some_and(|day| day.ended.is_none()),
+        };
+        archiver.tell(seen, events.sequence());
         let step = market.next(now);
         let numbers = [
             ("calendar_due_s", step.map_or(0, |step| step.due().second())),

@@ -15,7 +15,7 @@ use rialto_config::venue::Program;
 use rialto_control_plane::files::write_private;
 use rialto_control_plane::membership::hosts::Hosts;
 use rialto_control_plane::programs::ARCHIVE;
-use rialto_event_store::manifest::{MANIFEST, Part, Sealed, Summary, manifests};
+use rialto_event_store::manifest::{MANIFEST, Sealed, Summary, manifests};
 use rialto_event_store::{Cursor, Identity, Place, Reader};
 use rialto_protocol::types::Position;
 use rialto_runtime::log::{info, warn};
@@ -31,8 +31,6 @@ use super::{Link, within};
 
 /// The interval at which the other hosts are asked for their days.
 const ROUND: Duration = Duration::from_secs(3);
-/// A day that this host's log still has is left to its own archiver for this long.
-const OWN_TURN: Duration = Duration::from_mins(10);
 /// A host's copy that was refused is not fetched again for this long.
 const REFUSED_FOR: Duration = Duration::from_mins(10);
 const SILENCE_MAX: Duration = Duration::from_secs(30);
@@ -120,12 +118,11 @@ pub(super) async fn keep_complete(link: Arc<Link>) {
             due.retain(|(other, day), _| *other != host || missing.contains(day));
             for day in missing {
                 let key = (host, day);
-                let waited = due.get(&key).copied();
-                if waited.is_some_and(|due| Instant::now() < due) {
+                if due.get(&key).is_some_and(|due| Instant::now() < *due) {
                     continue;
                 }
                 let day = &key.1;
-                let fetched = fetch(&link, host, day, waited.is_some()).await;
+                let fetched = fetch(&link, host, day).await;
                 let _ = block_in_place(|| fs::remove_dir_all(link.venue.archive.join(STAGING)));
                 let pause = match fetched {
                     Ok(Fetched::Stored) => {
@@ -133,7 +130,6 @@ pub(super) async fn keep_complete(link: Arc<Link>) {
                         continue;
                     }
                     Ok(Fetched::LogIsShorter) => break,
-                    Ok(Fetched::LogHasIt) => OWN_TURN,
                     Err(error) => {
                         warn!(%error, host, day = day.0, "cannot fetch a day of the archive");
                         if error.kind() == ErrorKind::InvalidData {
@@ -184,8 +180,6 @@ enum Fetched {
     Stored,
     /// This host's log has not reached the day's end. The archiver would refuse such an archive.
     LogIsShorter,
-    /// This host can archive the day itself.
-    LogHasIt,
 }
 
 fn refused(why: impl Into<String>) -> io::Error {
@@ -197,14 +191,14 @@ fn summary(manifest: &[u8]) -> io::Result<Summary> {
     summary.map_err(|why| refused(format!("its manifest is damaged: {why}")))
 }
 
-async fn fetch(link: &Link, host: u32, day: &Name, has_waited: bool) -> io::Result<Fetched> {
+async fn fetch(link: &Link, host: u32, day: &Name) -> io::Result<Fetched> {
     let archive = &link.venue.archive;
     let mut manifest = Vec::new();
     let file = Name(MANIFEST.to_owned());
     download(link, host, (day, file), MANIFEST_BYTES_MAX, &mut manifest).await?;
     let summary = summary(&manifest)?;
-    if let Some(later) = block_in_place(|| reason_to_wait(link, &summary, has_waited))? {
-        return Ok(later);
+    if !block_in_place(|| has_reached(link, &summary))? {
+        return Ok(Fetched::LogIsShorter);
     }
     let staged = archive.join(STAGING).join(&day.0);
     let _ = fs::remove_dir_all(&staged);
@@ -223,8 +217,10 @@ async fn fetch(link: &Link, host: u32, day: &Name, has_waited: bool) -> io::Resu
         sync_directory(&staged)?;
         verify(&staged)?;
         let _lock = lock(archive)?;
-        // This fails if the archiver has written the day meanwhile.
-        fs::rename(&staged, archive.join(&day.0))?;
+        // The archiver may have written the day meanwhile.
+        if !archive.join(&day.0).join(MANIFEST).exists() {
+            fs::rename(&staged, archive.join(&day.0))?;
+        }
         sync_directory(archive).map(|()| Fetched::Stored)
     })
 }
@@ -241,19 +237,17 @@ fn lock(archive: &Path) -> io::Result<DirectoryLock> {
     Err(io::Error::other("the archiver is writing"))
 }
 
-/// Checks that a day belongs to this host's history, and whether it is needed now.
-fn reason_to_wait(link: &Link, day: &Summary, has_waited: bool) -> io::Result<Option<Fetched>> {
+/// Checks that a day belongs to this host's history, and whether its log has reached the end.
+fn has_reached(link: &Link, day: &Summary) -> io::Result<bool> {
     let events = &day.events;
     let hash = u64::from_str_radix(&events.hash_after, 16).map_err(|_| refused("no chain hash"))?;
     let end = Cursor { frame: Position(events.sealed_below), sequence: events.last_sequence, hash };
     let log = Reader::open(&link.config.logs().events()).map_err(io::Error::other)?;
     match end.find(&log).map_err(io::Error::other)? {
-        Place::Shorter => return Ok(Some(Fetched::LogIsShorter)),
+        Place::Shorter => return Ok(false),
         Place::Diverged => return Err(refused("it is not of this host's log")),
         Place::Found(_) | Place::Retired { .. } => {}
     }
-    // The archiver continues after the newest day, and never fills a gap.
-    let mut is_gap = false;
     create_directory(&link.venue.archive)?;
     for (_, manifest) in manifests(&link.venue.archive).map_err(|(_, error)| error)? {
         let Ok(Summary { events: own, .. }) = summary(&manifest) else { continue };
@@ -261,16 +255,8 @@ fn reason_to_wait(link: &Link, day: &Summary, has_waited: bool) -> io::Result<Op
         {
             return Err(refused("this host has archived its events as another day"));
         }
-        is_gap |= own.first_sequence > events.last_sequence;
     }
-    // The archiver begins at the frame with the last record of the day before.
-    let has = |log: &Reader, part: &Part| {
-        log.beginning().next_sequence <= part.first_sequence.saturating_sub(1).max(1)
-    };
-    let commands = Reader::open(&link.config.logs().commands()).map_err(io::Error::other)?;
-    let archives_it =
-        link.venue.runs(Program::Days) && has(&log, events) && has(&commands, &day.commands);
-    Ok((archives_it && !is_gap && !has_waited).then_some(Fetched::LogHasIt))
+    Ok(true)
 }
 
 async fn download(

@@ -272,6 +272,9 @@ mod long {
         venue.join(3);
         venue.start_host(3);
         eventually("the image", || venue.log_text(3).contains("begins with an image"));
+        // Only a leader archives at once, and host 1 must not be faster.
+        eventually("host 3 leads", || venue.run(2, &["cluster", "transfer", "--to", "3"]).0);
+        venue.stop(1);
         done(&venue, 2, "market day-end");
         eventually("host 3 archives", || venue.log_text(3).contains("archived and verified"));
         let archive = venue.directory(3).join("archive");
