@@ -4,6 +4,7 @@
 
 #[cfg(feature = "dpdk")]
 mod commit;
+mod day;
 mod feed;
 mod page;
 mod replay;

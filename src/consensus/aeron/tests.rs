@@ -364,3 +364,14 @@ fn a_transport_can_be_sent_to_another_thread() {
     fn is_send<T: Send>() {}
     is_send::<AeronTransport>();
 }
+
+#[test]
+fn a_message_does_not_leave_before_the_payloads_that_precede_it() {
+    let mut cluster = Cluster::new(3, 26_990, group(26_992));
+    cluster.publish(&mut 0);
+    let leader = &mut cluster.hosts[0];
+    let before = leader.sending.position();
+    (2..10).for_each(|number| leader.publish(&message(FRAME, number, PAYLOAD_BYTES)));
+    leader.send(2, &message(HEARTBEAT, 10, 64));
+    assert!(leader.sending.position() - before >= i64::try_from(8 * PAYLOAD_BYTES).unwrap());
+}

@@ -138,3 +138,26 @@ fn an_incomplete_last_line_is_filled_with_zeroes() {
     drop(segment);
     assert!(log.into_lock().is_some());
 }
+
+/// A write marks its whole folio for the disk, and the kernel counts that for the thread.
+#[test]
+fn a_small_write_after_a_sync_costs_the_disk_one_page() {
+    const BYTES: u64 = 16 << 20;
+    let folder = tempfile::tempdir_in("/var/tmp").unwrap();
+    let lock = DirectoryLock::exclusive(folder.path()).unwrap().unwrap();
+    let mut writer = LogWriter::start(lock, BYTES, Position::FIRST, Position::FIRST).unwrap();
+    let segment = writer.log().create_segment(0, Line::ZERO).unwrap();
+    let written = || {
+        let io = fs::read_to_string("/proc/thread-self/io").unwrap();
+        io.lines().find_map(|line| line.strip_prefix("write_bytes: ")?.parse::<u64>().ok()).unwrap()
+    };
+    let end = BYTES * 3 / 4;
+    for at in (64..=end + 64).step_by(4096) {
+        writer.write(&segment, Position(at), &[Line([7; 64])]);
+    }
+    segment.sync().unwrap();
+    let before = written();
+    writer.write(&segment, Position(end + 128), &[Line([7; 64])]);
+    let bytes = written() - before;
+    assert!((4096..=64 << 10).contains(&bytes), "{bytes}");
+}

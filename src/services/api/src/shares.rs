@@ -196,6 +196,17 @@ mod tests {
     }
 
     #[test]
+    fn before_version_4_an_account_has_a_quarter_of_its_firms_ids() {
+        let (mut limits, shares) = (limits(12, 0), Shares::new());
+        let claim = Claim { has_client_id: true, ..order(1, "A") };
+        let passes = [(3, 23), (3, 24), (4, 24)].map(|(version, used)| {
+            (limits.rules, limits.ids) = (Rules::of(version), [(claim.account, used)].into());
+            shares.claim(&limits, claim, shares.epoch, || false).is_ok()
+        });
+        assert_eq!(passes, [true, false, true]);
+    }
+
+    #[test]
     fn orders_under_way_count_as_open() {
         let (limits, shares) = (limits(8, 0), Shares::new());
         let claim = |account| shares.claim(&limits, order(account, "A"), shares.epoch, || false);

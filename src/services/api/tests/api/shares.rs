@@ -25,7 +25,7 @@ fn fill_up(caller: &Caller, terms: impl Fn(usize) -> serde_json::Value) -> (usiz
 }
 
 #[test]
-fn an_account_has_a_quarter_of_its_firms_open_orders_and_ids_once_another_can_trade() {
+fn an_account_has_a_quarter_of_its_firms_open_orders_once_another_can_trade() {
     let site = Site::of_market(&market(""), &["--rate", "0"]);
     let bid = |_| order("BUY", "1", "24.00");
     // An account of another firm cannot trade through this server.
@@ -45,7 +45,10 @@ fn an_account_has_a_quarter_of_its_firms_open_orders_and_ids_once_another_can_tr
         (order["timeInForce"], order["clientOrderId"]) = (json!("IOC"), json!(format!("{number}")));
         order
     };
-    assert_eq!(fill_up(&site.trader, immediate).0, 24);
+    // Ids have no quota, and the server knows one that has left the firm's window of 96.
+    let enter = |number| site.trader.post("/v1/order", &immediate(number)).status;
+    assert!((0..400).all(|number| enter(number) == 201));
+    assert_eq!(enter(0), 200);
     assert_eq!(other.post("/v1/order", &immediate(0)).status, 201);
 }
 

@@ -2,7 +2,7 @@
 
 use rialto_protocol::types::event::{
     AccountDefined, Canceled, CurrencyDefined, DayStarted, FeeSet, FillBusted, InstrumentDefined,
-    PortDefined, Rejected, SelfMatchCanceled,
+    OrderIdentified, PortDefined, Rejected, SelfMatchCanceled,
 };
 use rialto_protocol::types::{FirmId, Record, RiskScope, UserRefNum};
 use zerocopy::FromZeros;
@@ -262,4 +262,107 @@ fn a_response_of_the_day_before_is_not_lost() {
     let order = fixture.buy(1);
     apply!(fixture, DayStarted {});
     assert_eq!(fixture.ledger.take_answers(), [Answer::Accepted { number: 1, order }]);
+}
+
+impl Fixture {
+    /// Enters, fills, cancels, replaces or busts, by `kind`.
+    fn act(&mut self, kind: u8, target: Option<&Order>, fill: Option<&Fill>) {
+        let order = match (kind, target, fill) {
+            (0 | 1, Some(it), _) => return self.fill(it.reference, 5, it.leaves - 5),
+            (2, Some(it), _) => {
+                apply!(self, Canceled { order: it.reference });
+                return;
+            }
+            (3, _, Some(it)) => {
+                let &Fill { order, match_number, price, quantity, .. } = it;
+                apply!(
+                    self,
+                    FillBusted {
+                        order: order,
+                        account: OWN,
+                        match_number: match_number,
+                        price: price,
+                        quantity: quantity
+                    }
+                );
+                return;
+            }
+            (4 | 5, Some(it), _) => {
+                let (quantity, executed) = (Quantity(10), Quantity(it.executed));
+                apply!(
+                    self,
+                    Replaced { original: it.reference, quantity: quantity, executed: executed }
+                )
+            }
+            _ => self.buy(1),
+        };
+        let id = ClientOrderId::new(&order.to_string()).unwrap();
+        apply!(self, OrderIdentified { order: order, account: OWN, client_order_id: id });
+    }
+}
+
+proptest::proptest! {
+    #![proptest_config(proptest::prelude::ProptestConfig::with_cases(24))]
+
+    #[test]
+    fn a_ledger_that_spills_answers_like_one_that_keeps_everything(
+        steps in proptest::collection::vec((0_u8..8, 0_usize..999, 0..12), 150),
+        (after, start, limit) in (0_u64..200, 0_u64..200, 1_usize..40),
+    ) {
+        let folder = tempfile::tempdir().unwrap();
+        let (mut whole, mut flat) = (Fixture::begin(), Fixture::begin());
+        flat.ledger = flat.ledger.spilling(folder.path().to_owned(), Scope::Account);
+        for (kind, pick, spills) in steps {
+            let open: Vec<_> = whole.ledger.open_orders(OWN).cloned().collect();
+            let fills = &whole.ledger.accounts[&OWN].fills;
+            let fill = fills.get(pick % fills.len().max(1)).filter(|it| !it.is_busted).copied();
+            for fixture in [&mut whole, &mut flat] {
+                fixture.act(kind, open.get(pick % open.len().max(1)), fill.as_ref());
+            }
+            if spills == 0 {
+                flat.ledger.spill_now(|_| true).unwrap();
+                let Ledger { orders, by_client_id, chains, .. } = &flat.ledger;
+                let open = whole.ledger.open_orders(OWN).count();
+                assert!([orders.len(), by_client_id.len()] == [open; 2] && chains.len() <= open);
+            }
+        }
+        let (whole, flat) = (whole.ledger, flat.ledger);
+        let Account { orders, fills, .. } = &whole.accounts[&OWN];
+        let orders = || orders.iter().map(|order| whole.order(*order).unwrap());
+        for order @ &Order { reference, client_id, .. } in orders() {
+            assert_eq!(flat.find(reference).unwrap().1, *whole.details(reference).unwrap());
+            assert_eq!(flat.find_by_id(OWN.0, client_id).as_ref(), Some(order));
+            assert_eq!(flat.find_last(reference).as_ref(), whole.last_of(reference));
+            let own = Selection { order: Some(reference), ..Selection::all(OWN) };
+            assert!(flat.select_fills(&own).iter().eq(whole.fills_of(order)));
+        }
+        let times = Nanos(start)..Nanos(start + 90);
+        let has = |sequence| sequence > after && times.contains(&Nanos(sequence));
+        for instrument in [None, Some(ACME)] {
+            let times = times.clone();
+            let page = Selection { instrument, after, times, limit, ..Selection::all(OWN) };
+            let expected = orders().filter(|it| has(it.reference.0)).take(limit);
+            assert!(flat.select_orders(&page, false).iter().eq(expected));
+            let expected = fills.iter().filter(|it| has(it.sequence)).take(limit);
+            assert!(flat.select_fills(&page).iter().eq(expected));
+        }
+        assert_eq!(flat.last_fills(OWN, limit), fills[fills.len().saturating_sub(limit)..]);
+        assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
+    }
+}
+
+#[test]
+fn orders_that_cannot_be_spilled_stay_in_memory_until_they_can() {
+    let (folder, mut fixture) = (tempfile::tempdir().unwrap(), Fixture::begin());
+    let missing = folder.path().join("missing");
+    fixture.ledger = fixture.ledger.spilling(missing.clone(), Scope::Account);
+    let order = fixture.buy(1);
+    fixture.fill(order, 10, 0);
+    let ledger = &mut fixture.ledger;
+    assert!(ledger.spill_now(|_| true).unwrap_err().to_string().contains("missing"));
+    assert!(ledger.order(order).is_some());
+    std::fs::create_dir(missing).unwrap();
+    ledger.spill_now(|_| true).unwrap();
+    assert!(ledger.order(order).is_none());
+    assert_eq!((ledger.find(order).unwrap().0.executed, ledger.last_fills(OWN, 9).len()), (10, 1));
 }

@@ -12,6 +12,7 @@ mod documents;
 mod failover;
 mod listing_rules;
 mod log;
+mod long_day;
 mod market;
 mod once;
 mod others;

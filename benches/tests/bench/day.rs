@@ -1,0 +1,31 @@
+//! `rialto bench day`.
+
+use crate::{figures, output, positive};
+
+#[test]
+fn a_day_that_the_disk_cannot_hold_is_refused_at_once() {
+    let (output, _) = output(&["day", "--orders", "10000000000"]);
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success() && said.contains("--drop-segments"), "{said}");
+}
+
+mod long {
+    use super::*;
+
+    /// The bench fails unless the feed is whole, the books are equal and the day is archived.
+    #[test]
+    fn every_program_and_broker_has_its_figures_and_no_file_remains() {
+        let disk = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+        let arguments =
+            ["--orders", "10000", "--rate", "2000", "--disk", disk.path().to_str().unwrap()];
+        let (day, _) = figures("day", &arguments);
+        for name in ["node", "shadow", "fix", "api", "reporter", "days"] {
+            let program = &day["programs"][name];
+            assert!(positive(&program["cpu_us"]) && positive(&program["end_mib"]), "{name}: {day}");
+            assert!(program["restart_s"].is_number(), "{name}: {day}");
+        }
+        assert!(["ouch", "fix", "rest"].iter().all(|it| positive(&day["brokers"][it]["p99_ns"])));
+        assert!(positive(&day["stored_bytes"]["archive"]) && positive(&day["billion"]["cores"]));
+        assert_eq!(std::fs::read_dir(disk.path()).unwrap().count(), 0);
+    }
+}

@@ -1,0 +1,55 @@
+//! Orders that have long left the gateway's memory.
+
+use rialto_config::venue::Program;
+use rialto_protocol::types::{ClientOrderId, Side};
+use rialto_protocol::wire::ouch::{Enter, Options};
+use rialto_site::{Venue, VenuePlan, immediate, order, succeeds, wait_for};
+
+use crate::requests::{buy, cancel, status};
+use crate::venue::Dealer;
+
+/// Several times as many as the gateway keeps.
+const CLOSED: u32 = 700;
+
+#[test]
+fn a_broker_that_first_logs_on_in_the_afternoon_is_answered_for_the_whole_day() {
+    let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Fix]));
+    let (mut morning, mut other) = (venue.broker("ALFA01"), venue.broker("BETA01"));
+    other.offers(1, "ACME", "24.00");
+    let bid = immediate(order(Side::Buy, 1, "ACME", "24.00"));
+    for number in 1..=CLOSED {
+        let client_order_id = ClientOrderId::new(&format!("early-{number}")).unwrap();
+        let options = Options { client_order_id, ..Options::default() };
+        morning.client.enter(&Enter { user_ref_num: number.into(), ..bid }, &options).unwrap();
+        morning.client.flush().unwrap();
+        while morning.hears_bytes()[0] != b'A' {}
+    }
+    drop(morning);
+
+    let mut dealer = Dealer::new(&venue);
+    let entered = dealer.enter(&buy("late", 5, "24.00"));
+    other.sells(5, "ACME", "24.00");
+    let fill = dealer.receive();
+    assert_eq!(fill.all([11, 39]), ["late", "2"]);
+    for _ in 0..CLOSED {
+        other.enters(bid);
+        while other.hears_bytes()[0] != b'A' {}
+    }
+    let mut ask = |request: String| {
+        dealer.send(&request);
+        dealer.receive()
+    };
+    let first = wait_for("the morning is read", || {
+        Some(ask(status("early-1"))).filter(|answer| answer.get(35) != "j")
+    });
+    assert_eq!(first.all([150, 39, 14]), ["I", "2", "1"]);
+    assert_eq!(ask(status("early-2")).all([150, 39, 14]), ["I", "4", "0"]);
+    assert_eq!(ask(status("never")).all([150, 39]), ["I", "8"]);
+    assert_eq!(ask(cancel("c", "late")).all([35, 39, 102]), ["9", "2", "0"]);
+    let resent = ask(buy("late", 5, "24.00") + " 97=Y");
+    assert_eq!(resent.all([150, 37, 39]), ["I", entered.get(37), "2"]);
+
+    // The resting side's fill comes first, and gives the trade its number.
+    succeeds(&mut venue.command(1, &["market", "bust", "--yes", "--match", fill.get(17)]));
+    assert_eq!(dealer.receive().all([150, 11, 19]), ["H", "late", fill.get(17)]);
+}
