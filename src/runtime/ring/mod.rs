@@ -6,6 +6,8 @@
 use rialto_protocol::types::Line;
 use rtrb::chunks::ChunkError;
 
+use crate::sys::memory::is_sparing;
+
 /// The writing end of a ring.
 #[derive(Debug)]
 pub struct Producer(rtrb::Producer<Line>);
@@ -26,7 +28,12 @@ pub struct Full;
 /// Creates a ring of `lines` lines, for records of at most `record_lines_max` lines.
 #[must_use]
 pub fn ring(lines: usize, record_lines_max: usize) -> (Producer, Consumer) {
-    let (producer, consumer) = rtrb::RingBuffer::new(lines);
+    let (mut producer, mut consumer) = rtrb::RingBuffer::new(lines);
+    if !is_sparing() {
+        // One lap takes the page faults.
+        while producer.push(Line::ZERO).is_ok() {}
+        while consumer.pop().is_ok() {}
+    }
     let head = vec![Line::ZERO; record_lines_max];
     let consumer = Consumer { ring: consumer, head, head_lines: 0 };
     (Producer(producer), consumer)

@@ -31,7 +31,7 @@ fn map_large_blocks() {
 }
 
 /// Whether [`spare`] was called.
-pub(super) fn is_sparing() -> bool {
+pub(crate) fn is_sparing() -> bool {
     IS_SPARING.load(Ordering::Relaxed)
 }
 
