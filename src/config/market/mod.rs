@@ -256,7 +256,8 @@ impl Market {
         ] {
             let rule = format_args!(
                 "must be at most the node's capacity.{name} = {most}; raise that before the first \
-                 start, in a venue with `rialto init --settings`"
+                 start, in a venue with `rialto init --settings`, or later with `rialto cluster \
+                 raise-capacity`"
             );
             fits(key, length, most, rule)?;
         }

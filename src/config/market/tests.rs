@@ -88,7 +88,8 @@ fn a_market_larger_than_the_node_is_refused() {
     assert_eq!(
         error,
         "market.toml: instrument = [3 tables]: must be at most the node's capacity.instruments = \
-         2; raise that before the first start, in a venue with `rialto init --settings`"
+         2; raise that before the first start, in a venue with `rialto init --settings`, or later \
+         with `rialto cluster raise-capacity`"
     );
     let more_firms = (0..4_096).map(|n| format!("[[firm]]\ncode = \"{n:04}\"\n"));
     let market = parse(&[EXAMPLE, &more_firms.collect::<String>()].concat()).unwrap();
