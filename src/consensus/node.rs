@@ -416,6 +416,9 @@ impl<L: FrameLog, C: Control> Node<L, C> {
 
     fn fetch(&mut self, now: Moment, transport: &mut impl Transport) {
         let Self { held, staging, repair, .. } = self;
+        if repair.due().is_some() && transport.has_unread() {
+            return;
+        }
         let held_back = held.held().map(|header| (header, !staging.holds(header)));
         let Some(request) = repair.poll(now.monotonic, held_back, staging.bytes_max()) else {
             return;

@@ -18,6 +18,12 @@ pub trait Transport {
 
     /// Sends what the transport has collected, if it sends in batches.
     fn flush(&mut self) {}
+
+    /// Whether messages have arrived that were not taken yet. A missing payload may be among them.
+    #[doc(hidden)]
+    fn has_unread(&mut self) -> bool {
+        false
+    }
 }
 
 impl<T: Transport + ?Sized> Transport for Box<T> {
@@ -31,6 +37,10 @@ impl<T: Transport + ?Sized> Transport for Box<T> {
 
     fn flush(&mut self) {
         (**self).flush();
+    }
+
+    fn has_unread(&mut self) -> bool {
+        (**self).has_unread()
     }
 }
 

@@ -145,6 +145,8 @@ pub struct AeronTransport {
     turn: usize,
     /// Messages that this source has given in its turn.
     streak: usize,
+    /// Whether all sources were silent when they were last read.
+    is_read: bool,
     counters: AeronCounters,
     config: AeronConfig,
     // Dropped last, because the streams belong to the driver.
@@ -223,6 +225,7 @@ impl AeronTransport {
             sources: Vec::new(),
             turn: 0,
             streak: 0,
+            is_read: true,
             counters: AeronCounters::default(),
             config: config.clone(),
             driver,
@@ -315,6 +318,7 @@ impl AeronTransport {
 
     fn find_whole(&mut self) -> Option<usize> {
         let mut silent = 0;
+        self.is_read = false;
         for _ in 0..PARTS_AT_ONCE_MAX {
             let at = self.turn;
             let Source { subscription, inlet, .. } = self.sources.get_mut(at)?;
@@ -337,6 +341,7 @@ impl AeronTransport {
             }
             silent = if is_silent { silent + 1 } else { 0 };
             if silent == self.sources.len() {
+                self.is_read = true;
                 return None;
             }
         }
@@ -400,6 +405,11 @@ impl Transport for AeronTransport {
             Some(peer) => self.send_to(peer, stream, message),
             None => self.counters.not_sent_unknown += 1,
         }
+    }
+
+    fn has_unread(&mut self) -> bool {
+        self.is_read = self.is_read && !self.driver.step().is_ok_and(|work| work > 0);
+        !self.is_read
     }
 
     fn publish(&mut self, message: &[u8]) {

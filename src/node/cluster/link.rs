@@ -158,6 +158,10 @@ impl Transport for InNetwork {
     fn flush(&mut self) {
         self.link.flush();
     }
+
+    fn has_unread(&mut self) -> bool {
+        self.link.has_unread()
+    }
 }
 
 impl Link for InNetwork {
