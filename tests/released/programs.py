@@ -50,6 +50,10 @@ RELEASES: dict[str, list[str]] = {}
 RELEASES["836a6f34"] = [
     # It expects a port's new secret without the second person of `four_eyes_keys`.
     "test(the_log_has_no_usable_secret_and_nothing_about_an_applicant)",
+    # It expects a new log to have the quota of client order ids.
+    "test(an_account_has_a_quarter_of_its_firms_open_orders_and_ids_once_another_can_trade)",
+    # It expects a follower to write the archive instead of fetching it.
+    "test(a_host_that_begins_with_an_image_archives_the_open_day_itself)",
 ]
 RELEASES["86137802"] = [
     # It reserves huge pages on the host.

@@ -19,6 +19,7 @@ mod long {
         let arguments =
             ["--orders", "10000", "--rate", "2000", "--disk", disk.path().to_str().unwrap()];
         let (day, _) = figures("day", &arguments);
+        crate::page::assert_fills("day", &day);
         for name in ["node", "shadow", "fix", "api", "reporter", "days"] {
             let program = &day["programs"][name];
             assert!(positive(&program["cpu_us"]) && positive(&program["end_mib"]), "{name}: {day}");
