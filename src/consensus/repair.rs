@@ -31,9 +31,8 @@ pub(super) struct Repair {
 #[derive(Debug, PartialEq)]
 enum State {
     Idle,
-    /// The payload of this index is missing, but may still arrive.
+    /// A payload is missing, but may still arrive.
     Waiting {
-        first: u64,
         due: Nanos,
     },
     /// The missing payloads up to this index were requested.
@@ -77,18 +76,14 @@ impl Repair {
             (self.state, self.attempt) = (State::Idle, 0);
             return None;
         };
-        // While payloads keep arriving, the missing ones are queued behind them and not lost.
-        if matches!(self.state, State::Waiting { first: awaited, .. } if first > awaited) {
-            self.state = State::Idle;
-        }
         match self.state {
             State::Idle => {
-                self.state = State::Waiting { first, due: now.after(self.patience.delay) };
+                self.state = State::Waiting { due: now.after(self.patience.delay) };
                 return None;
             }
             // All requested payloads have arrived: request the next ones at once.
             State::Asked { last, .. } if first > last => self.attempt = 0,
-            State::Waiting { due, .. } | State::Asked { due, .. } if now < due => return None,
+            State::Waiting { due } | State::Asked { due, .. } if now < due => return None,
             State::Waiting { .. } | State::Asked { .. } => {}
         }
         let (mut wanted, mut asked_bytes, mut bytes, mut last) = (0_u64, 0, 0, first);
@@ -118,7 +113,7 @@ impl Repair {
     pub(super) const fn due(&self) -> Option<Nanos> {
         match self.state {
             State::Idle => None,
-            State::Waiting { due, .. } | State::Asked { due, .. } => Some(due),
+            State::Waiting { due } | State::Asked { due, .. } => Some(due),
         }
     }
 }
@@ -142,15 +137,6 @@ mod tests {
         let missing = missing.iter().map(|header| (header, true));
         let request = repair.poll(Nanos(now), missing, 64 << 20)?;
         Some((request.whom, request.fetch.index, request.fetch.wanted))
-    }
-
-    #[test]
-    fn nothing_is_requested_while_payloads_arrive_in_turn() {
-        let (frames, mut repair) = (headers(9, 1), Repair::new(PATIENCE));
-        for (now, arrived) in (0..).step_by(50).zip(0..8) {
-            assert_eq!(request(&mut repair, now, &frames[arrived..]), None);
-        }
-        assert_eq!(request(&mut repair, 360, &frames[7..]), Some((0, 8, 0b11)));
     }
 
     #[test]
