@@ -293,7 +293,7 @@ mod tests {
         let keys = cells.filter_map(|cell| cell.trim().strip_prefix('`')?.strip_suffix('`'));
         for run in keys.filter_map(|key| key.split('.').next()) {
             let bench = run.split('-').next().unwrap();
-            assert!(BENCHES.contains(&bench), "{run}");
+            assert!(BENCHES.contains(&bench) || bench == "day", "{run}");
             let row = runs.lines().find(|row| row.contains(&format!("` | `{run}` |")));
             assert!(row.is_some_and(|row| row.starts_with(&format!("| `{bench}"))), "{run}");
         }

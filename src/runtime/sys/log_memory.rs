@@ -25,6 +25,7 @@ use std::fs::{self, File, TryLockError};
 use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
+use std::panic::AssertUnwindSafe;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
@@ -362,7 +363,8 @@ impl Segment {
 /// The only writer of a log.
 #[derive(Debug)]
 pub struct LogWriter {
-    _prefaulter: Option<Prefaulter>,
+    /// Only ever dropped, so a panic cannot leave it half changed.
+    _prefaulter: AssertUnwindSafe<Option<Prefaulter>>,
     log: Arc<LogMemory>,
     // Both are held until the last write is done. The lock is declared last, so that it is released
     // last.
@@ -390,7 +392,12 @@ impl LogWriter {
         let log = LogMemory::new(lock.path(), segment_bytes, Bound::Live(positions));
         let prefaulter =
             (!log.is_prefaulted_whole()).then(|| Prefaulter::start(&log)).transpose()?;
-        Ok(Self { _prefaulter: prefaulter, log, _presence: presence, _lock: lock })
+        Ok(Self {
+            _prefaulter: AssertUnwindSafe(prefaulter),
+            log,
+            _presence: presence,
+            _lock: lock,
+        })
     }
 
     /// The log, for readers and for preparing segments.

@@ -18,7 +18,9 @@ fn a_raised_capacity_holds_after_a_restart_and_on_a_host_that_joins() {
     must_say(&succeeds(&mut raise(&venue, 1, 20)), &["20 accounts"]);
 
     let market = venue.directory(1).join("market.toml");
-    let accounts = (1..10).map(|number| format!("\n[[account]]\nnumber = {number}\nfirm = 'ALFA'"));
+    let accounts = (1..10).map(|number| {
+        format!("\n[[account]]\nnumber = {number}\nfirm = 'ALFA'\nstatus = 'approved'")
+    });
     let more = fs::read_to_string(&market).unwrap() + &accounts.collect::<Vec<_>>().concat();
     fs::write(&market, more).unwrap();
     succeeds(venue.command(1, &["market", "apply", "--market"]).arg(&market));
