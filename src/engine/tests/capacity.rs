@@ -293,13 +293,23 @@ fn offered(shares: usize) -> World {
 #[test]
 fn capacity_rises_between_two_days_and_never_falls() {
     let small = Capacity { orders: 2, accounts: 2, ..Capacity::SMALL };
-    let large = Capacity { orders: 4, accounts: 3, ..small };
+    let large =
+        Capacity { orders: 4, accounts: 3, ports: 512, instruments: 512, balances: 8_192, ..small };
     let [first, raised] = [small, large].map(|capacity| capacity.limits(SEGMENT_BYTES));
     let is_refused = |said: Vec<String>| said[0].starts_with("refused");
     let [mut earlier, mut world] = [3, 4].map(|version| {
         let mut world = World::of(version, small);
         script::lines(MARKET).for_each(|line| drop(script::run(&mut world, line)));
-        script::run(&mut world, "A1 buy 1 10 ACME @10.00 id=a");
+        for line in [
+            "limit venue SymbolMessageRate 300",
+            "band ACME 200 for=1s",
+            "A1 buy 1 10 ACME @10.00 id=a",
+            "A1 sell 2 5 ACME @10.00 account=2",
+            "down A1",
+            "calendar * opening=14:31 open=14:32 close=14:50",
+        ] {
+            script::run(&mut world, line);
+        }
         assert!(is_refused(world.apply(&raised)), "the day is open");
         script::run(&mut world, "day end");
         world

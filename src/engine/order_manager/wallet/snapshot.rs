@@ -64,10 +64,11 @@ impl Wallet {
         consistent(self.index_balances(), "two balances of an account in one asset")?;
         for supply in [&mut self.cash_supply, &mut self.share_supply] {
             let read: Vec<i64> = input.take()?;
-            consistent(read.len() == supply.len(), "a wrong number of supplies")?;
+            // There are fewer while the capacity is being raised.
+            consistent(read.len() <= supply.len(), "a wrong number of supplies")?;
             let bounded = read.iter().all(|amount| (-SUPPLY_MAX..=SUPPLY_MAX).contains(amount));
             consistent(bounded, "a supply out of range")?;
-            *supply = read;
+            supply[..read.len()].copy_from_slice(&read);
         }
         self.kept.by_asset = self.supplied();
         consistent(self.is_conserved(), "balances that do not add up to the supply")
