@@ -199,7 +199,9 @@ impl Run {
     pub(crate) fn await_copies(&mut self) -> Result<(), Failure> {
         let days = |host| -> BTreeSet<_> {
             let entries = fs::read_dir(self.shared.site.data(host).join("archive"));
-            entries.into_iter().flatten().flatten().map(|entry| entry.file_name()).collect()
+            let names = entries.into_iter().flatten().flatten().map(|entry| entry.file_name());
+            // Only the leader has `.open`, the day that it is still writing.
+            names.filter(|name| !name.as_encoded_bytes().starts_with(b".")).collect()
         };
         self.venue.until("all hosts have the archive", |_| {
             let [first, others @ ..] = HOSTS.map(days);
