@@ -9,7 +9,7 @@ use super::definitions::limits_set;
 use super::events::{Outlet, Route};
 use super::{Capacity, Engine, IndexSeed};
 
-/// What an engine needs to change the size of its tables.
+/// The parameters for resizing the engine's tables.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Sizing {
     /// The capacity with which the log begins. It identifies the venue in snapshots.

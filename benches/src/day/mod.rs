@@ -30,7 +30,7 @@ type Failure = Box<dyn Error + Send + Sync>;
 const LAG_MAX: Duration = Duration::from_secs(3);
 /// Disk space for an order in logs, database and archive, with a margin.
 const ORDER_BYTES: u64 = 1_200;
-/// What `--drop-segments` keeps of each log.
+/// `--drop-segments` keeps this many GiB of each log.
 const KEPT_GIB: u64 = 2;
 
 /// Arguments of `rialto bench day`.
@@ -40,14 +40,17 @@ const KEPT_GIB: u64 = 2;
     rialto bench day --orders 1000000000 --rate 200000 --drop-segments")]
 pub(crate) struct Args {
     /// New orders and replaces of the day. Cancels come on top.
-    #[arg(long, value_name = "N", default_value_t = 2_000_000, value_parser = clap::value_parser!(u64).range(1_000..=10_000_000_000))]
+    #[arg(long, value_name = "N", default_value_t = 2_000_000)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1_000..=10_000_000_000))]
     orders: u64,
     /// Mean orders a second. One second in twenty has five times as many.
-    #[arg(long, value_name = "N", default_value_t = 43_000, value_parser = clap::value_parser!(u64).range(100..=10_000_000))]
+    #[arg(long, value_name = "N", default_value_t = 43_000)]
+    #[arg(value_parser = clap::value_parser!(u64).range(100..=10_000_000))]
     rate: u64,
     /// Open orders that each of the ten firms may have. Its window of client order ids has eight
     /// times as many.
-    #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(6_000..=100_000))]
+    #[arg(long, value_name = "N", default_value_t = 10_000)]
+    #[arg(value_parser = clap::value_parser!(u32).range(6_000..=100_000))]
     open_orders: u32,
     /// A directory on the disk for the venue's files.
     #[arg(long, value_name = "DIR", default_value_os_t = temp_dir_on_disk())]

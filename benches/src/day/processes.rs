@@ -25,7 +25,7 @@ const TICK_NS: u64 = 10_000_000;
 /// The size of segments that `init` sets.
 const SEGMENT_BYTES: u64 = 64 << 20;
 
-/// What a program has taken.
+/// The measurements of one program.
 #[derive(Debug, Default)]
 pub(super) struct Measured {
     /// From the first order until it has caught up with the last.

@@ -20,7 +20,7 @@ type Reading = JoinHandle<Result<Ledger, String>>;
 pub(super) struct Backfill {
     /// The ports of which the ledger has dropped orders today.
     missing: HashSet<PortId>,
-    /// Those whose orders cannot be read.
+    /// The ports whose orders cannot be read.
     failed: HashSet<PortId>,
     running: Option<(HashSet<PortId>, Reading)>,
     /// Whether an order that is being read was amended since the reading began.

@@ -78,7 +78,7 @@ pub(crate) struct ReportBuilder {
     newest: Option<((PortId, ClientOrderId), OrderRef)>,
     /// The last `ClOrdID`s of each port's orders that may have come over FIX today.
     last_ids: HashMap<PortId, VecDeque<ClientOrderId>>,
-    /// Those of each port's last earlier day with orders: they may be resent to fill a gap.
+    /// The ids of each port's last earlier day with orders: they may be resent to fill a gap.
     previous_day_ids: HashMap<PortId, HashSet<ClientOrderId>>,
     /// The exact expiry of each replacement that has one. OUCH counts whole seconds, which would
     /// drift with each replace.

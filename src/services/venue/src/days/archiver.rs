@@ -22,7 +22,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const LEADERS_TURN: Duration = Duration::from_secs(6);
 const EVENT_MICROS: u64 = 10;
 
-/// What the archiver's work depends on.
+/// The state of the venue that decides the archiver's next step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Seen {
     pub(super) leads: bool,
