@@ -46,18 +46,19 @@ impl Logged {
             ("accounts", wanted.accounts, set.accounts),
             ("instruments", wanted.instruments.into(), set.instruments.into()),
         ];
-        let is_leap = |new: u32, old: u32| new > old.saturating_mul(16);
+        let balances = ("the balances of all accounts", wanted.balances, set.balances);
+        let is_leap = |&&(_, new, old): &&(&str, u32, u32)| new > old.saturating_mul(16);
         if let Some((key, new, old)) = keys.iter().find(|(_, new, old)| new < old) {
             Err(format!(
                 "capacity.{key} = {new} is below the {old} in force, and cannot be lowered"
             ))
         } else if keys.iter().all(|(_, new, old)| new == old) {
             Ok(None)
-        } else if keys.iter().any(|&(_, new, old)| is_leap(new, old))
-            || is_leap(wanted.balances, set.balances)
-        {
-            Err("one step may multiply each size, and the balances of all accounts, by at most 16: \
-                 raise the capacity in several steps".to_owned())
+        } else if let Some((key, new, old)) = keys.iter().chain([&balances]).find(is_leap) {
+            Err(format!(
+                "the room for {key} would rise from {old} to {new}, and one step may multiply it \
+                 by at most 16: raise the capacity in several steps"
+            ))
         } else if !self.rules.capacity_can_rise() {
             Err("this needs version 4 of the rules: run `rialto cluster activate 4`".to_owned())
         } else if self.is_day_open {
