@@ -7,7 +7,7 @@ use rialto_event_store::{LogTail, Reader, StoreError, TailState};
 use rialto_protocol::types::Nanos;
 use rialto_protocol::types::event::LogEvent;
 
-use crate::registry::{Change, Registry, RegistryError, Write, Writer, read_on, seek_last_day};
+use crate::registry::{Change, Registry, RegistryError, Write, Writer, seek_last_day};
 use crate::wait::within;
 
 /// State that a program derives from the events. It is made anew whenever the log is opened.
@@ -79,13 +79,13 @@ impl<P: Projection> Events<P> {
     }
 
     fn read(&mut self, events: &mut Reader) -> Result<(), StoreError> {
-        let last = read_on(events, &mut |record, time| {
+        let last = events.read_rare(events.committed(), &mut |record| {
             if let Some(change) = self.rows.learn(record.lines) {
                 self.projection.change(change, record.sequence, &self.rows);
             }
             // A kind of a later release is skipped: a node starts companions of its own release.
             if let Ok(event) = LogEvent::parse(record.lines) {
-                self.projection.apply(&event, time);
+                self.projection.apply(&event, record.header.time);
             }
         })?;
         self.sequence = last.unwrap_or(self.sequence);

@@ -1,6 +1,6 @@
 //! The state that gateways and the feed need to follow the event log from its current end.
 
-use rialto_protocol::types::{Date, OuchVersion, PortStanding, SessionId, Standing};
+use rialto_protocol::types::{Date, Nanos, OuchVersion, PortStanding, SessionId, Standing};
 
 use super::Engine;
 use super::definitions::port_defined;
@@ -21,10 +21,16 @@ impl Engine {
     #[must_use]
     pub fn standing(&self) -> Option<Standing> {
         let day = self.day.as_ref()?;
+        let mut ports = self.manager.ports.rows().iter();
+        let has_tokens = ports.any(|port| port.ouch_version == OuchVersion::V42);
+        (!has_tokens).then(|| self.standing_in(day.session, day.midnight))
+    }
+
+    /// As [`Engine::standing`], for a reader that has the events of the last day, which may be over.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn standing_in(&self, session: SessionId, midnight: Nanos) -> Standing {
         let manager = &self.manager;
-        if manager.ports.rows().iter().any(|port| port.ouch_version == OuchVersion::V42) {
-            return None;
-        }
         let ports = manager.ports.rows().iter().map(|port| PortStanding {
             defined: port_defined(port, 0),
             epoch: port.epoch,
@@ -32,10 +38,10 @@ impl Engine {
         });
         let instruments = || manager.instruments.rows().iter();
         let firms = manager.firms.rows().iter().map(|firm| firm.stream.end());
-        Some(Standing {
+        Standing {
             position: self.events.chain().end,
-            session: day.session,
-            midnight: day.midnight,
+            session,
+            midnight,
             version: self.version(),
             feed_sequence: self.events.feed_sequence(),
             symbols: instruments().map(|row| row.symbol).collect(),
@@ -43,6 +49,6 @@ impl Engine {
             ports: ports.collect(),
             firm_codes: manager.firms.rows().iter().map(|firm| firm.code).collect(),
             firms: firms.collect(),
-        })
+        }
     }
 }

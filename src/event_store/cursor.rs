@@ -7,11 +7,12 @@ use std::fmt;
 use std::str::FromStr;
 
 use rialto_protocol::types::{Position, chain_hash};
+use serde::{Deserialize, Serialize};
 
 use super::{Frame, Reader, StoreError};
 
 /// The last frame that a reader has taken.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cursor {
     /// Where the frame starts.
     pub frame: Position,

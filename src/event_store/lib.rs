@@ -34,11 +34,14 @@
 
 mod background;
 mod beginning;
+#[doc(hidden)]
+pub mod checkpoint;
 mod control;
 mod copy;
 mod cursor;
 #[doc(hidden)]
 pub mod difference;
+mod digest;
 mod error;
 #[doc(hidden)]
 pub mod fields;
@@ -73,6 +76,8 @@ pub use control::{Control, ControlError, ControlFile, MEMBERS_MAX, MemberRecord}
 pub use copy::{LogCopy, LogRange, OpenRange};
 #[doc(hidden)]
 pub use cursor::{Cursor, Place};
+#[doc(hidden)]
+pub use digest::Digests;
 pub use error::{Damage, StoreError};
 #[doc(hidden)]
 pub use identity::{ExchangeId, Identity};

@@ -6,11 +6,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rialto_protocol::types::event::{
-    Accepted, Canceled, Executed, OrderIdentified, Replaced, Rested,
-};
 use rialto_protocol::types::{
-    FRAME_HEADER_BYTES, FrameChain, FrameHeader, LINE_BYTES, Line, Position, Record, RecordError,
+    FRAME_HEADER_BYTES, FrameChain, FrameHeader, LINE_BYTES, Line, Position, RecordError,
     SEGMENT_HEADER_BYTES, chain_hash, split_record,
 };
 use rialto_runtime::sys::file::DirectoryLock;
@@ -334,13 +331,6 @@ impl Reader {
 }
 
 impl<'a> Frame<'a> {
-    /// The records of an event frame, without the kinds that ordinary orders cause. For readers of
-    /// days, definitions and rows, which so parse next to nothing.
-    #[doc(hidden)]
-    pub fn rare_events(&self) -> impl Iterator<Item = LogRecord<'a>> + use<'a> {
-        RareEvents(self.records())
-    }
-
     /// The frame's records in order. A frame may have no records.
     #[must_use]
     pub const fn records(&self) -> Records<'a> {
@@ -405,27 +395,6 @@ impl<'a> Iterator for Records<'a> {
         self.sequence += 1;
         self.position = position.plus((lines.len() * LINE_BYTES) as u64);
         Some(Ok(LogRecord { header, sequence, position, lines }))
-    }
-}
-
-/// The events of a frame without the order flow: see [`Frame::rare_events`].
-struct RareEvents<'a>(Records<'a>);
-
-impl<'a> Iterator for RareEvents<'a> {
-    type Item = LogRecord<'a>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        self.0.by_ref().map_while(Result::ok).find(|record| {
-            !matches!(
-                record.lines[0].0[0],
-                Accepted::KIND
-                    | Rested::KIND
-                    | Executed::KIND
-                    | Canceled::KIND
-                    | Replaced::KIND
-                    | OrderIdentified::KIND
-            )
-        })
     }
 }
 

@@ -61,9 +61,21 @@ impl<T: Transport> Gateway<T> {
     /// # Errors
     /// [`StoreError`] if the log does not have that position.
     pub fn resume(mut self, standing: &Standing) -> Result<Self, StoreError> {
-        self.tail.seek(standing.position)?;
         self.core.resume(standing);
+        self.core.ports.day_start = self.tail.position();
+        self.core.ports.recall_tokens(&mut self.tail.clone())?;
+        self.tail.seek(standing.position)?;
         Ok(self)
+    }
+
+    /// For a [`Standing`] from after the end of its day.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn after_the_close(mut self) -> Self {
+        if let Some(day) = &mut self.core.day {
+            day.open = false;
+        }
+        self
     }
 
     fn publish(&mut self, now: Nanos) {

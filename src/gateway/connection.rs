@@ -78,6 +78,8 @@ pub(super) struct Outbound {
     backlog: Vec<Position>,
     /// The number and position of the message that an unfinished walk has reached.
     walk: Option<(u32, Position)>,
+    /// How far the log was searched for the next step of that walk.
+    searched: Position,
 }
 
 /// Position of a session's next message.
@@ -122,7 +124,7 @@ impl Outbound {
     /// Begins to send from message `next` of `stream`.
     pub(super) fn start(&mut self, next: u32, stream: &Stream) {
         self.backlog.clear();
-        self.walk = None;
+        (self.walk, self.searched) = (None, Position(0));
         self.next = next;
         self.live = next > stream.last_sequence();
     }
@@ -135,6 +137,7 @@ impl Outbound {
         &mut self,
         stream: &mut Stream,
         history: &mut Reader,
+        day_start: Position,
     ) -> Result<Next, StoreError> {
         if let (None, Some(&position)) = (self.walk, self.backlog.last()) {
             return Ok(Next::At(position));
@@ -160,8 +163,15 @@ impl Outbound {
                 return Ok(Next::At(position));
             }
             let record = history.record_at(position)?.lines;
-            let header = EventHeader::view(record).expect("a record begins with its header");
-            at = (sequence - 1, stream.before(sequence, header, position));
+            let header = *EventHeader::view(record).expect("a record begins with its header");
+            let Some(before) = stream.before(&header, position) else {
+                self.backlog.pop_if(|last| *last == position);
+                history.seek(self.searched.max(day_start))?;
+                stream.search((&header, position), history)?;
+                self.searched = history.position();
+                break;
+            };
+            (at, self.searched) = ((sequence - 1, before), Position(0));
         }
         self.walk = Some(at);
         Ok(Next::Walking)

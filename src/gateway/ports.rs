@@ -3,12 +3,14 @@
 
 use std::collections::HashMap;
 
-use rialto_protocol::types::event::{EventHeader, LogEvent, PortDefined};
+use rialto_event_store::{Reader, StoreError};
+use rialto_protocol::types::event::{DayStarted, EventHeader, LogEvent, PortDefined};
 use rialto_protocol::types::{
     DisconnectPolicy, Epoch, FirmId, LINE_BYTES, Nanos, OuchVersion, PortId, PortKind, PortName,
-    PortStanding, Position, Standing, StreamEnd,
+    PortStanding, Position, Record as _, Standing, StreamEnd,
 };
 
+use super::connection::{Next, Outbound};
 use super::outbound::Form;
 use super::tokens::Tokens;
 
@@ -21,6 +23,9 @@ pub(super) const CHECKPOINT_INTERVAL: u32 = 4096;
 /// messages.
 pub(super) const CHECKPOINTS_PREPARED: usize = 1024;
 
+/// Frames that the search for a message reads in one turn.
+const SEARCHED_FRAMES_MAX: usize = 16;
+
 /// Marks an unknown position. No record is at position 0, where the first segment's header is.
 const UNKNOWN: Position = Position(0);
 
@@ -31,6 +36,8 @@ pub(super) struct Ports {
     by_name: HashMap<PortName, usize>,
     /// By firm number.
     firms: Vec<Firm>,
+    /// Where resumed streams begin in the log, at the earliest.
+    pub(super) day_start: Position,
 }
 
 /// A firm's stream for drop copies.
@@ -90,6 +97,16 @@ enum Lane {
     Firm,
 }
 
+impl Lane {
+    /// An event's port or firm, its number in that stream, and the distance to the one before.
+    fn of(self, header: &EventHeader) -> (u32, u32, u32) {
+        match self {
+            Self::Port => (header.port.0, header.port_sequence, header.port_distance),
+            Self::Firm => (header.firm.0.into(), header.firm_sequence, header.firm_distance),
+        }
+    }
+}
+
 impl Ports {
     /// Takes over ports and streams from a known state.
     pub(super) fn resume(standing: &Standing) -> Self {
@@ -105,6 +122,24 @@ impl Ports {
             ports.firm_mut(FirmId(number)).stream = Stream::resume(Lane::Firm, *end);
         }
         ports
+    }
+
+    /// Reads the tokens of resumed ports from their streams.
+    pub(super) fn recall_tokens(&mut self, history: &mut Reader) -> Result<(), StoreError> {
+        for Port { tokens, stream, .. } in &mut self.by_number {
+            let Some(tokens) = tokens else { continue };
+            let mut cursor = Outbound::default();
+            cursor.start(1, stream);
+            while !cursor.live {
+                if let Next::At(position) = cursor.next_position(stream, history, self.day_start)? {
+                    if let Ok(event) = LogEvent::parse(history.record_at(position)?.lines) {
+                        tokens.learn(&event);
+                    }
+                    cursor.sent();
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Adds a port, or updates one that is defined again, as at the start of a day.
@@ -289,27 +324,40 @@ impl Stream {
         self.last_sequence
     }
 
-    /// The position of the message before `sequence`, whose event is at `position`.
-    pub(super) fn before(
-        &self,
-        sequence: u32,
-        header: &EventHeader,
-        position: Position,
-    ) -> Position {
-        let distance = match self.lane {
-            Lane::Port => header.port_distance,
-            Lane::Firm => header.firm_distance,
-        };
-        match distance {
-            0 => self.before_jump(sequence),
-            lines => Position(position.0 - u64::from(lines) * LINE_BYTES as u64),
+    /// The position of the message before the one with this header and position. `None` if they are
+    /// more than 256 GiB apart, and both from before the gateway's start.
+    pub(super) fn before(&self, header: &EventHeader, position: Position) -> Option<Position> {
+        match self.lane.of(header) {
+            (_, sequence, 0) => self.jumps.iter().find(|it| it.0 == sequence).map(|it| it.1),
+            (.., lines) => Some(Position(position.0 - u64::from(lines) * LINE_BYTES as u64)),
         }
     }
 
-    /// The position of the message before `sequence`, for a record that does not hold the distance.
-    fn before_jump(&self, sequence: u32) -> Position {
-        let jump = self.jumps.binary_search_by_key(&sequence, |&(sequence, _)| sequence);
-        jump.map_or(Position::FIRST, |found| self.jumps[found].1)
+    /// Reads some frames of `log` in search of the message that [`Stream::before`] does not know.
+    pub(super) fn search(
+        &mut self,
+        (header, position): (&EventHeader, Position),
+        log: &mut Reader,
+    ) -> Result<(), StoreError> {
+        let (owner, sequence, _) = self.lane.of(header);
+        for _ in 0..SEARCHED_FRAMES_MAX {
+            let frame = log.next_frame()?.filter(|frame| frame.header.start < position);
+            let records = frame.ok_or(StoreError::NoRecord { position })?.records();
+            let mut found = None;
+            for record in records.map_while(Result::ok) {
+                // The day's first frame may begin with messages of the day before.
+                found.take_if(|_| record.lines[0].0[0] == DayStarted::KIND);
+                let place = EventHeader::view(record.lines).map(|other| self.lane.of(other));
+                if place.is_some_and(|it| (it.0, it.1) == (owner, sequence - 1)) {
+                    found = Some((sequence, record.position));
+                }
+            }
+            if let Some(jump) = found {
+                self.jumps.push(jump);
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// Number and position of the first message at or after `sequence` whose position is known. A
@@ -339,7 +387,42 @@ fn index(port: PortId) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use rialto_event_store::{LogKind, Options, Writer};
+    use rialto_protocol::types::event::TimePassed;
+    use rialto_protocol::types::{Cause, FrameKind};
+    use zerocopy::FromZeros as _;
+
     use super::*;
+
+    #[test]
+    fn a_resumed_stream_finds_messages_that_are_too_far_apart_for_a_link() {
+        let directory = tempfile::tempdir().unwrap();
+        let options = Options::new(LogKind::Events, 1 << 20);
+        let (mut log, mut own) = (Writer::open(directory.path(), options).unwrap().0, Vec::new());
+        // Thirty ports take turns, and no message has a distance.
+        for index in 0..120_u32 {
+            let (port, port_sequence) = (PortId(index % 30 + 1), index / 30 + 1);
+            let header = EventHeader { port, port_sequence, ..EventHeader::new::<TimePassed>() };
+            let (event, mut chain) =
+                (TimePassed { header, ..TimePassed::new_zeroed() }, *log.chain());
+            let cause = Cause { index: chain.index + 1, term: 1, time: Nanos(1) };
+            let frame = chain.seal(FrameKind::Normal, cause, 1, event.lines());
+            log.append(&frame, event.lines()).unwrap();
+            log.commit(chain.end);
+            own.extend((port == PortId(20)).then(|| frame.start.plus(64)));
+        }
+        let mut stream = Stream::resume(Lane::Port, StreamEnd { sequence: 4, position: own[3] });
+        let (mut cursor, mut found) = (Outbound::default(), Vec::new());
+        cursor.start(1, &stream);
+        while !cursor.live {
+            let next = cursor.next_position(&mut stream, &mut log.reader(), Position::FIRST);
+            if let Next::At(position) = next.unwrap() {
+                found.push(position);
+                cursor.sent();
+            }
+        }
+        assert_eq!(found, own);
+    }
 
     #[test]
     fn a_replay_walks_back_from_the_next_known_position() {

@@ -326,9 +326,10 @@ impl Core {
     ) -> Result<Read, AgentError> {
         let mut read = Read::default();
         let midnight = self.day.map_or(Nanos::ZERO, |day| day.midnight);
+        let day_start = self.ports.day_start;
         while read.work < CATCH_UP_PER_TURN_MAX && cursor.next < end {
             let Some(stream) = self.ports.stream_mut(port) else { return Ok(read) };
-            let position = match cursor.next_position(stream, &mut self.history)? {
+            let position = match cursor.next_position(stream, &mut self.history, day_start)? {
                 Next::At(position) => position,
                 Next::Walking => {
                     read.work += 1;

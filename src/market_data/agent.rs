@@ -156,10 +156,20 @@ impl MarketData {
         self
     }
 
-    /// Makes it publish in every term, as the second line of the feed does.
-    pub(super) const fn whoever_leads(mut self) -> Self {
+    /// Makes it publish the last day in every term, as the second line of the feed does.
+    pub(super) fn whoever_leads(mut self) -> Result<Self, StoreError> {
         self.always = true;
-        self
+        self.near_the_end()
+    }
+
+    /// Starts with the last messages of the log's last day, in place of the beginning of the log.
+    ///
+    /// # Errors
+    /// If the log cannot be read.
+    #[doc(hidden)]
+    pub fn near_the_end(mut self) -> Result<Self, StoreError> {
+        self.feed.messages.skip_ahead(&mut self.events)?;
+        Ok(self)
     }
 
     /// Whether the latest term in the log is the one in which this node publishes.

@@ -2,9 +2,10 @@
 
 use rialto_protocol::types::event::FirmDefined;
 use rialto_protocol::types::{FirmCode, FirmId};
+use serde::{Deserialize, Serialize};
 
 /// Codes by the firm's number, which begins with 1.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Firms(Vec<FirmCode>);
 
 impl Firms {

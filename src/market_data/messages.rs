@@ -2,10 +2,12 @@
 //! lost messages use it, so that they all send the same bytes.
 
 use std::cell::Cell;
+use std::ops::Range;
 
+use rialto_event_store::{CHECKED_AGAIN_BYTES, Reader, StoreError};
 use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::event::{EventHeader, InstrumentDefined, LogEvent};
-use rialto_protocol::types::{Nanos, Rules, SessionId, Standing};
+use rialto_protocol::types::{Nanos, Position, Rules, SessionId, Standing};
 use rialto_protocol::wire::itch;
 use rialto_protocol::wire::itch::{Capped, Listing};
 
@@ -61,6 +63,28 @@ impl Messages {
             |(&symbol, &price_decimals)| Listing { symbol, price_decimals, ..Listing::NONE };
         self.listings = instruments.map(listing).collect();
         self.firms = Firms::of(&standing.firm_codes);
+    }
+
+    /// Moves `events` to some messages before the last one, and learns their day. Returns where
+    /// that day begins; without a day, the end of the log.
+    pub(super) fn skip_ahead(&mut self, events: &mut Reader) -> Result<Position, StoreError> {
+        events.despite_retention(|events| {
+            let mut end = events.committed();
+            let day = events.last_day(Nanos::MAX)?.unwrap_or(end);
+            let mut found = None;
+            while end > day && found.is_none() {
+                let start = Position(end.0.saturating_sub(CHECKED_AGAIN_BYTES)).max(day);
+                (found, end) = (first_message(events, start..end)?, start);
+            }
+            events.seek(day)?;
+            events.read_rare(found.map_or(day, |(_, frame)| frame), &mut |record| {
+                let header = EventHeader::view(record.lines);
+                if let (Ok(event), Some(header)) = (LogEvent::parse(record.lines), header) {
+                    self.learn(&event, header);
+                }
+            })?;
+            Ok(day)
+        })
     }
 
     /// The current trading day; `None` before the first.
@@ -137,4 +161,20 @@ impl Messages {
         let size = itch::emit_noting_caps(event, sequence, time, listing, capped, out);
         &self.message[..size.unwrap_or(0)]
     }
+}
+
+/// The sequence number and the frame of the first message in the frames that touch this range.
+pub(super) fn first_message(
+    events: &mut Reader,
+    within: Range<Position>,
+) -> Result<Option<(u64, Position)>, StoreError> {
+    events.seek(within.start)?;
+    while let Some(frame) = events.next_frame()?.filter(|frame| frame.header.start < within.end) {
+        let records = frame.records().map_while(Result::ok);
+        let mut headers = records.filter_map(|record| EventHeader::view(record.lines));
+        if let Some(header) = headers.find(|header| header.feed_sequence != 0) {
+            return Ok(Some((header.feed_sequence, frame.header.start)));
+        }
+    }
+    Ok(None)
 }

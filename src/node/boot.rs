@@ -14,9 +14,7 @@ use rialto_event_store::{
 use rialto_protocol::types::command::{
     ActivateVersion, AnyCommand, Command, CommandHeader, DayStart, TermStart, VenueLimits,
 };
-use rialto_protocol::types::{
-    ClusterKey, LINE_BYTES, Line, Nanos, Position, Record, SessionId, Standing, split_record,
-};
+use rialto_protocol::types::{ClusterKey, Line, Nanos, Position, Record, SessionId, split_record};
 use rialto_protocol::wire::itch::PRICE_DECIMALS;
 use rialto_restart::{Restart, Resumed, index_seed, is_late, resume};
 use rialto_runtime::counters::{CounterFile, CounterSet as _};
@@ -34,6 +32,7 @@ use super::rehearsal::rehearse;
 use super::retention::Held;
 use super::unsynced::{is_cache_lost, open_written_again};
 use super::{NodeError, Start, books, exchange, known_limits, time_jump};
+use crate::entry_point::EntryPoint;
 
 /// The recovered parts from which the node's stages are made.
 pub(super) struct Booted {
@@ -43,8 +42,7 @@ pub(super) struct Booted {
     pub(super) commands: Reader,
     /// A reader before the first event, to be cloned.
     pub(super) events: Reader,
-    /// The state of all streams at a snapshot, so that sessions need not read the events before it.
-    pub(super) standing: Option<Standing>,
+    pub(super) entry_point: EntryPoint,
     /// Limits the retirement of old segments in both logs.
     pub(super) held: Held,
     pub(super) durability: Durability,
@@ -176,7 +174,7 @@ pub(super) fn boot(
     }
     let (reader, held) = (events.reader(), Held::new(&commands, &events));
     let Resumed { engine, commands: to_apply, events: existing } = resumed;
-    let standing = engine.standing().filter(|standing| is_near(&events.reader(), standing));
+    let entry_point = EntryPoint::of(&engine, events.reader());
     let mut progress = Progress::new("applying commands");
     let all = commands.committed();
     let (mut engine, replayed) =
@@ -219,7 +217,7 @@ pub(super) fn boot(
         engine,
         commands: commands.reader(),
         events: reader,
-        standing,
+        entry_point,
         held,
         durability,
         cluster_key,
@@ -418,13 +416,6 @@ pub(super) fn open_kept_events(
         }
         error => error,
     })
-}
-
-/// Whether the distance from any message back to the previous message of its stream fits into 32
-/// bits, for all messages before `standing`.
-pub(super) fn is_near(events: &Reader, standing: &Standing) -> bool {
-    let lines = (standing.position.0 - events.beginning().end.0) / LINE_BYTES as u64;
-    u32::try_from(lines).is_ok()
 }
 
 /// Renames the directory of a log that is not empty; the new name has the time. The files are kept

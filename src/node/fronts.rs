@@ -16,7 +16,7 @@ use rialto_net::tls::{Identity, Tls, TlsCounters};
 #[cfg(feature = "dpdk")]
 use rialto_net::{Capture, DpdkDevice, Stack, StackConfig, StackCounters};
 use rialto_net::{KernelConfig, KernelCounters, KernelTransport, Transport};
-use rialto_protocol::types::{Nanos, Standing};
+use rialto_protocol::types::Nanos;
 use rialto_runtime::agent::{Agent, AgentError, Leads, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
 use rialto_runtime::ring::{Consumer, Producer};
@@ -29,6 +29,7 @@ use super::devices::Devices;
 use super::wiring::OPERATORS_LOOK_INTERVAL;
 use crate::Bench;
 use crate::access::AccessFile;
+use crate::entry_point::EntryPoint;
 
 /// The parts of a gateway, except its transport.
 pub(super) struct Front<'a> {
@@ -36,7 +37,7 @@ pub(super) struct Front<'a> {
     pub(super) commands: Producer,
     pub(super) datagrams: Option<Consumer>,
     pub(super) events: Reader,
-    pub(super) standing: Option<&'a Standing>,
+    pub(super) entry_point: &'a EntryPoint,
     pub(super) published: CounterBlock,
     /// In a cluster: the node's role, and the stall after which the stage gives it up.
     pub(super) role: Option<(Role, Nanos)>,
@@ -273,11 +274,15 @@ impl Front<'_> {
         self,
         transport: T,
     ) -> Result<Box<dyn Agent>, NodeError> {
-        let Self { config, commands, datagrams, events, standing, published, role } = self;
+        let Self { config, commands, datagrams, mut events, entry_point, published, role } = self;
         let history = events.clone();
+        entry_point.day.map(|day| events.seek(day)).transpose()?;
         let gateway =
             Gateway::new(config, transport, commands, datagrams, events, history, published);
-        let gateway = match standing {
+        let gateway = match &entry_point.standing {
+            Some(standing) if entry_point.is_day_over => {
+                gateway.resume(standing)?.after_the_close()
+            }
             Some(standing) => gateway.resume(standing)?,
             None => gateway,
         };

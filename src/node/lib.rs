@@ -21,6 +21,7 @@ mod devices;
 mod disk;
 mod durable;
 mod duty;
+mod entry_point;
 mod exchange;
 #[cfg(test)]
 mod explained;
@@ -100,7 +101,9 @@ use rialto_control_plane::supervisor::{Companion, CompanionCounters, Supervisor}
 use rialto_engine::Engine;
 pub use rialto_event_store::manifest::{REPORTED_FILE, reported_text};
 pub use rialto_event_store::venue_limits;
-use rialto_event_store::{BackgroundSync, Control, Durability, FailedSyncs, Reader, Watermark};
+use rialto_event_store::{
+    BackgroundSync, Control, Digests, Durability, FailedSyncs, Reader, Watermark,
+};
 use rialto_protocol::types::{Line, Nanos};
 #[doc(hidden)]
 pub use rialto_restart::current_state;
@@ -206,6 +209,7 @@ pub struct Node {
     services: Services,
     commands: Reader,
     events: Reader,
+    digests: Digests,
     ready: Vec<ReadyFlag>,
     /// Operators' requests.
     requests: Queue,
@@ -295,6 +299,7 @@ impl Node {
         let held = booted.held.clone();
         let (commands, mut events) = (booted.commands.clone(), booted.events.clone());
         events.seek(events.committed())?;
+        let digests = Digests::new(&events)?;
         let directory = &config.logs().directory;
         let volatile = is_volatile(directory)
             .map_err(|source| NodeError::Examine { directory: directory.clone(), source })?;
@@ -349,6 +354,7 @@ impl Node {
             services: Services::default(),
             commands,
             events,
+            digests,
             ready: stages.ready,
             handler: Handler::start(config, &requests),
             requests,

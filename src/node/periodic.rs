@@ -82,7 +82,7 @@ impl Node {
     pub(super) fn note_days(&mut self) -> Result<(), NodeError> {
         for _ in 0..NOTED_FRAMES_MAX {
             let Some(frame) = self.events.next_frame()? else { break };
-            for record in frame.rare_events() {
+            for record in self.digests.rare_events(&frame) {
                 if let Some(key_ring) = &mut self.key_ring {
                     key_ring.learn(record.lines);
                 }

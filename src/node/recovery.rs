@@ -101,10 +101,11 @@ impl Services {
             let listener =
                 open_snapshots(listen.into()).map_err(taken("recovery.snapshots", listen))?;
             let readers_max = recovery.readers_max as usize;
+            let file = config.logs().directory.join("market.checkpoint");
             let config = SnapshotsConfig { allow, readers_max, price_decimals };
             let (events, published) = (events.clone(), counters.snapshots);
             self.spawn("feed snapshots", move |stop| {
-                Ok(Snapshots::new(listener, config, events, published)?.run(stop)?)
+                Ok(Snapshots::resume(listener, config, (events, file), published)?.run(stop)?)
             })?;
             info!(%listen, "serving snapshots of the market");
         }

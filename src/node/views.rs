@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use proptest::prelude::*;
 use rialto_engine::tests::days::{EventLog, Exchange, day};
+use rialto_event_store::checkpoint::Checkpoint;
 use rialto_market_data::views::{
     Amended, Candle, Follower, Resolution, Trade, TradeSettings, Trades,
 };
@@ -69,6 +70,41 @@ proptest! {
         agree(&mut with_files(&log), &exchange, "a restart");
         agree(&mut in_memory(&log), &exchange, "all in memory");
     }
+
+    #[test]
+    fn views_that_continue_from_a_checkpoint_agree_with_the_log(
+        days in prop::collection::vec(day(240), 2),
+        pace in prop::sample::select(PACES.to_vec()),
+    ) {
+        let (mut exchange, mut log) = (Exchange::open(0), EventLog::new());
+        exchange.pace(pace);
+        log.write(&exchange);
+        let (mut follower, _) = resumed(&log);
+        for (next, day) in ["20260304", "20260305"].into_iter().zip(days) {
+            for (part, lines) in <[_; 2]>::from(day.split_at(day.len() / 2)).iter().enumerate() {
+                follower.checkpoint(&part).unwrap();
+                for line in *lines {
+                    exchange.run(line);
+                }
+                log.write(&exchange);
+                agree(&mut follower, &exchange, "before the restart");
+            }
+            let orders = follower.view().books().orders();
+            drop(follower);
+            let (mut heir, state) = resumed(&log);
+            agree(&mut heir, &exchange, &format!("{day:#?}"));
+            assert_eq!((state, heir.view().books().orders()), (Some(1), orders));
+            exchange.roll(next);
+            log.write(&exchange);
+            agree(&mut heir, &exchange, "the next day");
+            assert!(heir.is_checkpoint_due());
+            follower = heir;
+        }
+        drop(follower);
+        let (mut follower, state) = resumed(&log);
+        assert_eq!(state, None, "the day's end has renamed its file");
+        agree(&mut follower, &exchange, "without the checkpoint");
+    }
 }
 
 /// Damage to the files of candles between two runs.
@@ -103,6 +139,12 @@ impl Harm {
 fn with_files(log: &EventLog) -> Follower {
     let settings = TradeSettings { directory: Some(candles(log)), ..TradeSettings::default() };
     Follower::with_trades(log.reader(), settings).unwrap()
+}
+
+fn resumed(log: &EventLog) -> (Follower, Option<usize>) {
+    let settings = TradeSettings { directory: Some(candles(log)), ..TradeSettings::default() };
+    let file = Checkpoint::new(candles(log).join("checkpoint"), String::new());
+    Follower::resume(log.reader(), Some(settings), file, |_| None).unwrap()
 }
 
 fn in_memory(log: &EventLog) -> Follower {

@@ -131,8 +131,9 @@ pub(super) fn wire(
     let (operators_in, operators) = ring(COMMAND_RING_LINES, RECORD_LINES_MAX);
     let (hashes_in, hashes) = ring(HASH_RING_LINES, RECORD_LINES_MAX);
     let (datagrams_in, datagrams) = ring(DATAGRAM_RING_LINES, DATAGRAM_LINES_MAX);
-    let Booted { order, engine, events, standing, durability, cluster_key, mut counters, .. } =
-        booted;
+    let Booted {
+        order, engine, events, entry_point, durability, cluster_key, mut counters, ..
+    } = booted;
     let (proposals, proposed) = ring(PROPOSAL_RING_LINES, RECORD_LINES_MAX);
     inputs.extend([operators, proposed]);
     let tracer = Tracer::new();
@@ -161,7 +162,7 @@ pub(super) fn wire(
         ready: ready.clone(),
     };
     warn_of_unfit_settings(engine.engine(), service);
-    let standing = standing.as_ref();
+    let entry_point = &entry_point;
     let shard_names: Vec<_> = (0..shards).map(|shard| shard_name(entry, shard)).collect();
     let (times_in, times) = ring(TRACE_RING_LINES, 1);
     let latency = Latency::new(times, &mut counters);
@@ -179,7 +180,7 @@ pub(super) fn wire(
             commands,
             datagrams: datagrams.take(),
             events: events.clone(),
-            standing,
+            entry_point,
             published: counters.block(&shard_names[usize::from(shard)], GatewayCounters::NAMES),
             role: role.clone(),
         }
@@ -193,7 +194,7 @@ pub(super) fn wire(
             commands,
             datagrams: None,
             events: events.clone(),
-            standing,
+            entry_point,
             published: counters.block(name, GatewayCounters::NAMES),
             role,
         }
@@ -209,19 +210,17 @@ pub(super) fn wire(
         commands: operators_in,
         datagrams: None,
         events: events.clone(),
-        standing,
+        entry_point,
         published: counters.block(Stage::Admin.name(), GatewayCounters::NAMES),
         role: role.clone(),
     };
     let operators_transport = operators_transport(&service.admin, &mut counters, role.is_some())?;
     let feed = MarketDataConfig { group: service.feed.group, term, ready: feed_ready };
     let published = counters.block(Stage::MarketData.name(), FeedCounters::NAMES);
-    let mut market_data = MarketData::new(feed, events, datagrams_in, published)
+    let market_data = MarketData::new(feed, events, datagrams_in, published)
         .with_cap_counters(counters.block(Stage::MarketData.name(), CapCounters::NAMES))
         .with_price_decimals(service.feed.price_decimals);
-    if let Some(standing) = standing {
-        market_data = market_data.resume(standing)?;
-    }
+    let market_data = entry_point.place(market_data)?;
     let (order_entry, devices) =
         order_entry((config, service), fronts, &mut counters, bench, access)?;
     let mut stages: Vec<(Stage, Box<dyn Agent>)> =

@@ -191,8 +191,12 @@ fn the_stream_of_a_port_is_the_same_after_a_restart_and_from_any_message() {
         "accepted D B 10 ACME 18.00 L",
     ];
     older.must_hear(&day);
-    for _ in 0..2 {
-        node.crash_and_restart();
+    for has_snapshot in [false, false, true] {
+        node.kill9();
+        if has_snapshot {
+            crate::snapshots::take_snapshot(&node.site, 0);
+        }
+        node.start_again();
         for sequence in 1..=day.len() {
             let client = Broker::login_at(&node, "ALFA42", sequence as u64).unwrap().client;
             let mut again = Older { client };

@@ -11,7 +11,7 @@ use rialto_site::{
 use crate::feed::Subscriber;
 use crate::raw::{Raw, enter_packet};
 use crate::replay::{damage_at, last_feed_sequence, port_stream, read_log, stop_and_replay};
-use crate::snapshots::snapshots_of;
+use crate::snapshots::{snapshots_of, take_snapshot};
 
 /// Number of messages of the busy port before the snapshot: many times the interval between the
 /// positions that a gateway keeps, and more bytes of events than are checked again.
@@ -91,6 +91,26 @@ fn a_node_started_from_a_snapshot_reads_no_older_segment_and_serves_the_whole_da
     subscriber.listen_until(last_feed_sequence(&read_log(&node.site.events())));
     let dump = |books: &str| books.lines().skip(1).map(str::to_owned).collect::<Vec<_>>();
     assert_eq!(dump(&subscriber.books()), dump(&books));
+}
+
+#[test]
+fn a_start_between_two_days_or_in_the_next_does_not_read_the_day_before() {
+    let mut node = killed_at_noon(Site::new(&setup()));
+    node.start_again();
+    node.market(&["day-end"]).must_succeed();
+    node.kill9();
+    take_snapshot(&node.site, 0);
+    let log = node.site.events();
+    let frames = read_log(&log).0;
+    let early = frames.iter().find(|(header, _)| header.start.0 > SEGMENT_BYTES / 2).unwrap();
+    damage_at(&log, early.0.start, |bytes| bytes[..64].fill(0));
+
+    node.start_again();
+    assert!(Broker::login_at(&node, "ALFA01", 0).is_err());
+    node.market(&["day-start"]).must_succeed();
+    Broker::greeted(&node, "ALFA01").offers(100, "ACME", "25.00");
+    node.crash_and_restart();
+    assert!(Broker::login_at(&node, "ALFA01", 2).unwrap().hears().starts_with("accepted"));
 }
 
 #[test]

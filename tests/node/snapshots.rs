@@ -18,7 +18,7 @@ use rialto_site::{
 use crate::replay::{Replay, new_engine, read_log, stop_and_replay};
 
 /// Stores a snapshot of a stopped node, taken `before_end` frames before the end of its log.
-fn take_snapshot(site: &Site, before_end: usize) -> PathBuf {
+pub(crate) fn take_snapshot(site: &Site, before_end: usize) -> PathBuf {
     let commands = read_log(&site.commands());
     let mut engine = new_engine(&commands);
     let taken = &commands.0[..commands.0.len() - before_end];

@@ -10,12 +10,13 @@
 
 use rialto_protocol::types::{InstrumentId, OrderHandle, OrderRef, Price, Quantity, Side};
 use rialto_runtime::sys::prefault::zeroes;
+use serde::{Deserialize, Serialize};
 
 use super::ladder::{Ladder, Level, Rungs};
 use super::slab::Slab;
 
 /// The side of a book on which an order rests.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BookSide {
     /// Buy orders.
     Bids,

@@ -285,6 +285,7 @@ impl OrderManager {
                 self.accounts.get(used.account).filter(|_| self.has_room_for_id(used.account));
             let unknown = "a client order id of an unknown account, or too many ids";
             let firm = account.ok_or(SnapshotError::Contradiction(unknown))?.firm;
+            consistent(!used.id.is_none(), "an empty client order id")?;
             consistent(ids.find(&used).is_none(), "a client order id that was used twice")?;
             let next = ids.next_place(firm);
             let (place, origin) =

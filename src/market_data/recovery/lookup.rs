@@ -1,5 +1,6 @@
 //! Finds messages of the feed in the event log by sequence number.
 
+use std::collections::VecDeque;
 use std::num::NonZeroU64;
 
 use rialto_event_store::{Reader, StoreError};
@@ -7,12 +8,15 @@ use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{Position, SessionId};
 use rialto_protocol::wire::mold::{PacketBuilder, Request};
 
-use crate::messages::Messages;
-use crate::views::seek_last_day;
+use crate::messages::{Messages, first_message};
 
-/// Number of messages from one entry of the index to the next. The index of a day with a billion
-/// messages takes 64 MB, and an answer reads about 128 events before the first requested one.
+/// Number of messages from one entry of the index to the next.
 const INDEX_INTERVAL: u64 = 256;
+/// Entries of the index, in 1 MiB. Older messages are found by bisection of the log.
+const INDEX_MAX: usize = 1 << 16;
+/// The bisection ends at so many bytes: more than a frame, so that it never reads the day's first,
+/// which may have messages of the day before.
+const SCANNED_BYTES: u64 = 160 * 1_024;
 
 /// Gives access to the messages of the current day. After a day's end its messages stay available
 /// until the next day begins.
@@ -24,7 +28,11 @@ pub(super) struct Lookup {
     past: Reader,
     messages: Messages,
     /// Sequence numbers of messages, with the positions of their frames.
-    index: Vec<(u64, Position)>,
+    index: VecDeque<(u64, Position)>,
+    /// The frame in which the day begins.
+    day: Position,
+    /// The last message that was read for an answer, and its frame.
+    answered: Option<(u64, Position)>,
 }
 
 /// Why a request gets no answer.
@@ -41,9 +49,9 @@ pub(super) enum Unanswered {
 impl Lookup {
     /// Creates a lookup in the log of `events`, with prices of `price_decimals` decimals.
     pub(super) fn new(mut events: Reader, price_decimals: u8) -> Result<Self, StoreError> {
-        seek_last_day(&mut events)?;
-        let (past, messages) = (events.clone(), Messages::new(price_decimals));
-        Ok(Self { newest: events, past, messages, index: Vec::new() })
+        let (past, mut messages) = (events.clone(), Messages::new(price_decimals));
+        let day = messages.skip_ahead(&mut events)?;
+        Ok(Self { newest: events, past, messages, index: VecDeque::new(), day, answered: None })
     }
 
     /// The current session, and the sequence number of its next message.
@@ -53,7 +61,7 @@ impl Lookup {
 
     /// Reads at most `frames_max` new frames, and returns how many it read.
     pub(super) fn follow(&mut self, frames_max: usize) -> Result<usize, StoreError> {
-        let Self { newest, messages, index, .. } = self;
+        let Self { newest, messages, index, day, answered, .. } = self;
         for count in 0..frames_max {
             let frame = match newest.next_frame() {
                 Ok(Some(frame)) => frame,
@@ -61,7 +69,8 @@ impl Lookup {
                 // This reader was slower than the removal of old segments, which never removes the
                 // current day.
                 Err(StoreError::Retired { .. }) => {
-                    seek_last_day(newest)?;
+                    (*day, *answered) = (messages.skip_ahead(newest)?, None);
+                    index.clear();
                     continue;
                 }
                 Err(error) => return Err(error),
@@ -71,15 +80,41 @@ impl Lookup {
                 let Ok(event) = LogEvent::parse(record.lines) else { continue };
                 if let LogEvent::DayStarted(_) = event {
                     index.clear();
+                    (*day, *answered) = (frame.header.start, None);
                 }
                 messages.learn(&event, header);
-                let due = index.last().map_or(1, |&(last, _)| last + INDEX_INTERVAL);
+                let due = index.back().map_or(1, |&(last, _)| last + INDEX_INTERVAL);
                 if header.feed_sequence >= due {
-                    index.push((header.feed_sequence, frame.header.start));
+                    if index.len() == INDEX_MAX {
+                        index.pop_front();
+                    }
+                    index.push_back((header.feed_sequence, frame.header.start));
                 }
             }
         }
         Ok(frames_max)
+    }
+
+    /// A position shortly before a message of the day.
+    fn find(&mut self, wanted: u64) -> Result<Position, StoreError> {
+        let known = self.index.partition_point(|&(first, _)| first <= wanted).checked_sub(1);
+        let is_near = |&(last, _): &(u64, _)| (last..last + INDEX_INTERVAL).contains(&wanted);
+        if let Some((_, frame)) = known.map(|at| self.index[at]).or(self.answered.filter(is_near)) {
+            return Ok(frame);
+        }
+        let (mut low, mut high) = (self.day, self.newest.position());
+        while high > low.plus(SCANNED_BYTES) {
+            let mut middle = Position(low.0.midpoint(high.0));
+            // Any other place in a segment is found by reading the frames before it.
+            if high > low.plus(4 * self.past.segment_bytes()) {
+                middle = self.past.segment_start(middle);
+            }
+            match first_message(&mut self.past, middle..high)? {
+                Some((first, _)) if first <= wanted => low = middle,
+                _ => high = middle,
+            }
+        }
+        Ok(low)
     }
 
     /// Returns a datagram with as many of the requested messages as fit.
@@ -96,9 +131,7 @@ impl Lookup {
             return Ok(Err(Unanswered::Ahead));
         }
         let end = next.min(request.sequence + count.get());
-        let known = self.index.partition_point(|&(first, _)| first <= request.sequence);
-        let place = known.checked_sub(1).and_then(|at| self.index.get(at));
-        let Some(&(_, position)) = place else { return Ok(Err(Unanswered::Ahead)) };
+        let position = self.find(request.sequence)?;
         self.past.seek(position)?;
         let mut packet = PacketBuilder::new(session, request.sequence);
         while packet.next_sequence() < end {
@@ -109,6 +142,7 @@ impl Lookup {
                     continue; // Events that are not on the feed have the number 0.
                 }
                 let Ok(event) = LogEvent::parse(record.lines) else { continue };
+                self.answered = Some((header.feed_sequence, frame.header.start));
                 let at = (record.sequence, frame.header.time);
                 let is_full = packet.push(self.messages.message(&event, header, at)).is_err();
                 if is_full || packet.next_sequence() == end {

@@ -13,7 +13,6 @@ use rialto_runtime::counters::CounterBlock;
 use rialto_runtime::ring::{Consumer, ring};
 use socket2::SockRef;
 
-use crate::views::seek_last_day;
 use crate::{MarketData, MarketDataConfig};
 
 /// Lines in the ring between the publisher and the socket: 1 MiB.
@@ -77,14 +76,13 @@ impl SecondLine {
 pub(super) fn line(
     group: SocketAddrV4,
     price_decimals: u8,
-    mut events: Reader,
+    events: Reader,
     published: CounterBlock,
 ) -> Result<(MarketData, Consumer), StoreError> {
-    seek_last_day(&mut events)?;
     let (out, datagrams) = ring(RING_LINES, DATAGRAM_LINES_MAX);
     let config = MarketDataConfig { group, term: 0, ready: ReadyFlag::default() };
     let feed = MarketData::new(config, events, out, published);
-    Ok((feed.with_price_decimals(price_decimals).whoever_leads(), datagrams))
+    Ok((feed.with_price_decimals(price_decimals).whoever_leads()?, datagrams))
 }
 
 /// Opens the socket of a second line, which sends through the network interface with the address

@@ -7,12 +7,14 @@
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
+use std::path::PathBuf;
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rialto_event_store::Reader;
+use rialto_event_store::checkpoint::Checkpoint;
 use rialto_net::ipv4::Ipv4Network;
 use rialto_protocol::types::Nanos;
 use rialto_protocol::wire::soup::{
@@ -107,15 +109,33 @@ impl Snapshots {
         events: Reader,
         published: CounterBlock,
     ) -> Result<Self, ViewError> {
-        Ok(Self {
-            listener,
-            config,
-            follower: Follower::new(events)?,
-            images: Vec::new(),
-            waiting: Vec::new(),
-            counters: SnapshotsCounters::default(),
-            published,
-        })
+        Ok(Self::of(listener, config, Follower::new(events)?, published))
+    }
+
+    /// As [`Snapshots::new`], with checkpoints of the market in this file.
+    ///
+    /// # Errors
+    /// If the log cannot be read.
+    #[doc(hidden)]
+    pub fn resume(
+        listener: TcpListener,
+        config: SnapshotsConfig,
+        (events, file): (Reader, PathBuf),
+        published: CounterBlock,
+    ) -> Result<Self, ViewError> {
+        let file = Checkpoint::new(file, String::new());
+        let (follower, _) = Follower::resume(events, None, file, |&()| None)?;
+        Ok(Self::of(listener, config, follower, published))
+    }
+
+    fn of(
+        listener: TcpListener,
+        config: SnapshotsConfig,
+        follower: Follower,
+        published: CounterBlock,
+    ) -> Self {
+        let (images, waiting, counters) = Default::default();
+        Self { listener, config, follower, images, waiting, counters, published }
     }
 
     /// Serves until `stop` is set.
@@ -129,6 +149,9 @@ impl Snapshots {
         let mut turn = TURN_MIN;
         while !stop.is_set() {
             let frames = self.follower.follow(FRAMES_MAX)?;
+            if self.follower.is_checkpoint_due() {
+                self.follower.checkpoint(&())?;
+            }
             let is_busy = frames > 0 || self.counters.readers > 0;
             turn = if is_busy { TURN_MIN } else { (turn * 2).min(TURN_MAX) };
             let wait = if frames == FRAMES_MAX { Duration::from_nanos(1) } else { turn };

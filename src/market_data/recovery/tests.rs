@@ -82,6 +82,23 @@ fn answers_to_requests_equal_the_feeds_messages() {
 }
 
 #[test]
+fn a_server_that_starts_late_reads_only_the_end_and_answers_for_the_whole_day() {
+    let mut world = World::new();
+    for frames in [3, 600] {
+        world.day_end();
+        world.day();
+        (0..frames).for_each(|_| world.orders(500));
+    }
+    let mut late = Lookup::new(world.events.reader(), PRICE_DECIMALS).unwrap();
+    assert!(late.follow(usize::MAX).unwrap() < 300);
+    assert_eq!(late.session(), Some((session(), 300_003)));
+    for sequence in (3..300_000).step_by(1_999).chain(70_000..70_600) {
+        let added = &answer(&mut late, sequence, 1).unwrap()[0];
+        assert_eq!((&added[11..19], &added[24..28]), (&sequence.to_be_bytes()[..], &b"ACME"[..]));
+    }
+}
+
+#[test]
 fn a_snapshot_ends_with_the_number_of_the_feeds_next_message() {
     let mut world = World::new();
     world.term(1);

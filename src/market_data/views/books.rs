@@ -10,6 +10,7 @@
 
 use rialto_engine::matching::{BookSide, LevelView, Nodes, Slab, Tree, UNUSED};
 use rialto_protocol::types::{FirmId, InstrumentId, OrderRef, Price, Quantity};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::change::{Added, Change};
 use super::references::References;
@@ -28,7 +29,7 @@ pub struct Books {
 }
 
 /// An order as published on the feed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VisibleOrder {
     /// The order's reference on the feed. A reserve order gets a new one each time it shows another
     /// part.
@@ -82,6 +83,25 @@ struct Ladder {
 }
 
 const _: () = assert!(size_of::<Ladder>() <= 24);
+
+impl Serialize for Books {
+    fn serialize<S: Serializer>(&self, output: S) -> Result<S::Ok, S::Error> {
+        (u16::try_from(self.sides.len() / 2).unwrap_or(u16::MAX), self.orders()).serialize(output)
+    }
+}
+
+impl<'de> Deserialize<'de> for Books {
+    fn deserialize<D: Deserializer<'de>>(input: D) -> Result<Self, D::Error> {
+        let (instruments, orders) = <(_, Vec<_>)>::deserialize(input)?;
+        let mut books = Self::new();
+        books.open(InstrumentId(instruments));
+        for VisibleOrder { order, instrument, side, price, shares, firm } in orders {
+            let added = books.add(instrument, &Added { order, side, price, shares, firm });
+            added.ok_or_else(|| de::Error::custom("an order contradicts the books"))?;
+        }
+        Ok(books)
+    }
+}
 
 impl Books {
     /// Creates books without instruments.

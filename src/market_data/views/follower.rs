@@ -7,18 +7,19 @@ use rialto_protocol::types::{Nanos, RecordError};
 
 use super::books::Books;
 use super::change::{Change, change};
-use super::days::{seek_found, seek_last_day};
+use super::checkpoints::Checkpoints;
 use super::market::{Contradiction, MarketView};
 use super::trades::{CandleError, TradeSettings, Trades};
 
 /// Views that follow an event log.
 #[derive(Debug)]
 pub struct Follower {
-    events: Reader,
+    pub(super) events: Reader,
     /// Reads older events, for busts and corrections.
-    past: Reader,
-    view: MarketView,
-    trades: Option<Trades>,
+    pub(super) past: Reader,
+    pub(super) view: MarketView,
+    pub(super) trades: Option<Trades>,
+    pub(super) checkpoints: Option<Checkpoints>,
 }
 
 /// Maximum number of events that are read before the first of them is applied.
@@ -82,17 +83,21 @@ impl Follower {
         Self::begin(events, MarketView::without_orders(), Some(Trades::new(settings)?))
     }
 
-    fn begin(
+    pub(super) fn begin(
         mut events: Reader,
         view: MarketView,
         mut trades: Option<Trades>,
     ) -> Result<Self, ViewError> {
         let past = events.clone();
-        match &mut trades {
-            Some(trades) => seek_found(&mut events, |log| trades.begin(log))?,
-            None => seek_last_day(&mut events)?,
-        }
-        Ok(Self { events, past, view, trades })
+        events.despite_retention(|events| {
+            let end = events.committed();
+            let start = match &mut trades {
+                Some(trades) => trades.begin(&mut events.clone())?,
+                None => events.last_day(Nanos::MAX)?.unwrap_or(end),
+            };
+            Ok::<_, ViewError>(events.seek(start)?)
+        })?;
+        Ok(Self { events, past, view, trades, checkpoints: None })
     }
 
     /// Applies at most `frames_max` committed frames. Returns how many it applied; 0 means that the
@@ -135,7 +140,7 @@ impl Follower {
         mut hand_on: impl FnMut(&LogEvent<'_>, &EventHeader, &LogRecord<'_>, Nanos),
     ) -> Result<usize, ViewError> {
         for taken in 0..frames_max {
-            let Self { events, past, view, trades } = self;
+            let Self { events, past, view, trades, .. } = self;
             match events.next_frame() {
                 Ok(Some(frame)) => {
                     let trades = trades.as_mut().map(|trades| (trades, past));
@@ -168,8 +173,11 @@ impl Follower {
     }
 
     fn begin_again(&mut self) -> Result<(), ViewError> {
-        let view = self.view.blank();
-        *self = Self::begin(self.events.clone(), view, self.trades.take())?;
+        let (view, mut checkpoints) = (self.view.blank(), self.checkpoints.take());
+        if let Some(checkpoints) = &mut checkpoints {
+            checkpoints.discard("events were retired unread");
+        }
+        *self = Self { checkpoints, ..Self::begin(self.events.clone(), view, self.trades.take())? };
         Ok(())
     }
 }

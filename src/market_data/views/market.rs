@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 
 use rialto_engine::matching::BookSide;
+use rialto_event_store::checkpoint::{Raw, raw};
 use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::event::{
     DayStarted, Event, EventHeader, Indication, InstrumentDefined, InstrumentNamed, LogEvent,
@@ -14,6 +15,8 @@ use rialto_protocol::types::{
     FirmCode, FirmId, InstrumentId, Line, Nanos, Rules, SessionId, Symbol, TickTable, Ticks,
 };
 use rialto_protocol::wire::itch::Listing;
+use serde::{Deserialize, Serialize};
+use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 use super::books::{Books, VisibleOrder};
 use super::change::{Change, change};
@@ -23,7 +26,7 @@ use crate::firms::Firms;
 ///
 /// A view begins with the first event of a day, because only from there on it is complete; earlier
 /// events are ignored. An instrument without orders takes about 1,000 bytes.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct MarketView {
     /// Whether the view maintains orders.
     has_orders: bool,
@@ -33,7 +36,7 @@ pub struct MarketView {
     instruments: Vec<Instrument>,
     by_symbol: HashMap<Symbol, InstrumentId>,
     /// The tick tables, in the order of their numbers.
-    tick_tables: Vec<TickTable>,
+    tick_tables: Vec<Raw<TickTable>>,
     /// The names that replace the `display_symbol` of definitions.
     names: HashMap<InstrumentId, Box<str>>,
     firms: Firms,
@@ -43,7 +46,7 @@ pub struct MarketView {
 }
 
 /// A trading day, and the progress of its feed.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Day {
     /// YYYYMMDD.
     pub date: u32,
@@ -62,7 +65,7 @@ pub struct Day {
 }
 
 /// An instrument of the day.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Instrument {
     /// Its definition: the feed's Stock Directory.
     pub defined: Told<InstrumentDefined>,
@@ -79,13 +82,15 @@ pub struct Instrument {
 const _: () = assert!(size_of::<Instrument>() <= 896);
 
 /// An event with the sequence and time that its feed message contains.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(bound = "T: FromBytes + IntoBytes + Immutable")]
 pub struct Told<T> {
     /// The event's sequence in the log.
     pub sequence: u64,
     /// The event's log time.
     pub time: Nanos,
     /// The event.
+    #[serde(with = "raw")]
     pub event: T,
 }
 
@@ -163,7 +168,7 @@ impl MarketView {
     pub fn apply_later_kinds(&mut self, record: &[Line]) {
         match LogEvent::parse(record) {
             Ok(LogEvent::TickTableDefined(e)) if self.day.is_some() => {
-                self.tick_tables.push(e.steps);
+                self.tick_tables.push(Raw(e.steps));
             }
             Ok(LogEvent::InstrumentNamed(e)) if self.day.is_some() => self.set_name(e),
             Ok(events_of_version_3!()) | Err(_) => {}
@@ -267,7 +272,7 @@ impl MarketView {
         let defined = &instrument.defined.event;
         let place = usize::from(defined.rules().tick_table).checked_sub(1);
         let table = place.and_then(|place| self.tick_tables.get(place));
-        Ticks::new(defined.tick_size, table.unwrap_or(&TickTable::NONE))
+        Ticks::new(defined.tick_size, table.map_or(&TickTable::NONE, |table| &table.0))
     }
 
     /// The code of a firm that is published with an order; blank for none.
@@ -327,7 +332,7 @@ impl MarketView {
                 let day = self.day.as_mut()?;
                 day.system_messages.push(told.of(**e));
             }
-            LogEvent::TickTableDefined(e) => self.tick_tables.push(e.steps),
+            LogEvent::TickTableDefined(e) => self.tick_tables.push(Raw(e.steps)),
             LogEvent::InstrumentNamed(e) => self.set_name(e),
             LogEvent::FirmDefined(e) => self.firms.learn(e),
             LogEvent::VersionActivated(e) => self.rules = Rules::of(e.version),

@@ -35,14 +35,13 @@
 
 mod books;
 mod change;
-mod days;
+mod checkpoints;
 mod follower;
 mod market;
 mod references;
 mod trades;
 
 pub use books::{Books, VisibleOrder};
-pub(crate) use days::seek_last_day;
 pub use follower::{Follower, ViewError};
 pub use market::{Contradiction, Day, Instrument, MarketView, Told};
 pub use trades::{

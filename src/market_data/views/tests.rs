@@ -273,19 +273,20 @@ fn a_day_that_is_removed_between_search_and_seek_is_sought_again() {
     log.start_day(20_261_122);
     log.fill_segment();
     let (mut events, mut found) = (Reader::open(log.directory.path()).unwrap(), Vec::new());
-    days::seek_found(&mut events, |_| {
-        let mut other = Reader::open(log.directory.path())?;
-        found.extend(days::last_day(&mut other, Nanos::MAX)?);
-        drop(other);
-        if found.len() == 1 {
-            log.start_day(20_261_123);
-            log.retire_first_segment();
-            while log.directory.path().join("00000000.seg").exists() {
-                std::thread::yield_now();
+    events
+        .despite_retention(|events| {
+            let other = Reader::open(log.directory.path())?;
+            found.extend(other.last_day(Nanos::MAX)?);
+            drop(other);
+            if found.len() == 1 {
+                log.start_day(20_261_123);
+                log.retire_first_segment();
+                while log.directory.path().join("00000000.seg").exists() {
+                    std::thread::yield_now();
+                }
             }
-        }
-        Ok::<_, ViewError>(found[found.len() - 1])
-    })
-    .unwrap();
+            events.seek(found[found.len() - 1])
+        })
+        .unwrap();
     assert!(matches!(found[..], [gone, kept] if gone < kept && events.position() == kept));
 }

@@ -14,7 +14,7 @@ use rialto_event_store::{
     is_blank_log,
 };
 use rialto_protocol::types::command::VenueLimits;
-use rialto_protocol::types::{ClusterKey, Line, Nanos, Position, Standing};
+use rialto_protocol::types::{ClusterKey, Line, Nanos, Position};
 use rialto_restart::{Restart, Resumed, index_seed, is_late};
 use rialto_runtime::agent::{real_time, steady_time};
 use rialto_runtime::counters::{CounterFile, CounterSet as _};
@@ -29,12 +29,13 @@ use super::installing::{install, remove_taken};
 use super::peers::{PeerCounters, Peers};
 use super::{ConsensusNode, KeptControl, ReplicaParts, Role, SharedSettings, link};
 use crate::boot::{
-    Booted, Order, TERM_GRACE_MS, books_to, check_place, first_commands, is_near, landmarks,
-    open_events, open_kept_events, open_log, say_opened, set_aside,
+    Booted, Order, TERM_GRACE_MS, books_to, check_place, first_commands, landmarks, open_events,
+    open_kept_events, open_log, say_opened, set_aside,
 };
 use crate::data_loss::LogState;
 use crate::days::{day_after_loss, first_day, used_by_now};
 use crate::durable::{SharedControl, open_control};
+use crate::entry_point::EntryPoint;
 use crate::progress::Progress;
 use crate::rehearsal::rehearse;
 use crate::retention::Held;
@@ -150,7 +151,7 @@ pub(crate) fn boot(
         .map_err(|source| NodeError::Counters { path, source })?;
     let held = Held::new(commands.writer(), &events);
     let reader = events.reader();
-    let (mut engine, standing) = recover(&commands, events, (&limits, restart), &mut counters)?;
+    let (mut engine, entry_point) = recover(&commands, events, (&limits, restart), &mut counters)?;
     if let Some(path) = start.books_out {
         engine = engine.on_close(books_to(path, config));
     }
@@ -196,7 +197,7 @@ pub(crate) fn boot(
         engine,
         commands: commands_reader,
         events: reader,
-        standing,
+        entry_point,
         held,
         durability: logs.durability,
         cluster_key,
@@ -359,13 +360,13 @@ fn recover(
     events: Writer,
     (limits, restart): (&VenueLimits, Restart),
     counters: &mut CounterFile,
-) -> Result<(EngineAgent, Option<Standing>), NodeError> {
+) -> Result<(EngineAgent, EntryPoint), NodeError> {
     let published =
         counters.block("engine", &[EngineCounters::NAMES, EngineGauges::NAMES].concat());
     let fast_path = counters.block("engine", FastPathCounters::NAMES);
     let resumed = restart.resume(limits, commands.reader(), events.reader())?;
     let Resumed { engine, commands: to_apply, events: existing } = resumed;
-    let standing = engine.standing().filter(|standing| is_near(&existing, standing));
+    let entry_point = EntryPoint::of(&engine, events.reader());
     let mut progress = Progress::new("applying commands");
     let all = commands.writer().committed();
     let (engine, replayed) =
@@ -374,7 +375,7 @@ fn recover(
         })?;
     drop(progress);
     info!(?replayed, "recovered");
-    Ok((engine.counting_fast_path(fast_path), standing))
+    Ok((engine.counting_fast_path(fast_path), entry_point))
 }
 
 fn settings(config: &Config, cluster: &config::Cluster, id: NodeId, key: ClusterKey) -> Settings {

@@ -35,8 +35,6 @@ use super::durable::SharedControl;
 /// Interval between two checks of the logs, and between two checks of the stop flag.
 const INTERVAL: Duration = Duration::from_millis(500);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// Event frames that are read between two checks of the stop flag.
-const FOLLOWED_FRAMES_MAX: usize = 4_096;
 
 /// From this use of the disk on, the node does not wait for the reporter.
 const REPORTER_DISK_PERCENT: u64 = 80;
@@ -237,17 +235,13 @@ impl Keeper {
 
     /// Notes the start of the last trading day.
     fn follow_days(&mut self, stop: &StopFlag) -> Result<(), StoreError> {
-        while !stop.is_set() {
-            for _ in 0..FOLLOWED_FRAMES_MAX {
-                let Some(frame) = self.day.next_frame()? else { return Ok(()) };
-                let mut events = frame.rare_events();
-                let begins = events.any(|event| {
-                    matches!(LogEvent::parse(event.lines), Ok(LogEvent::DayStarted(_)))
-                });
-                if begins {
-                    self.day_began = Some(frame.header.start);
+        let end = self.day.committed();
+        while !stop.is_set() && self.day.position() < end {
+            self.day.read_rare(self.day.next_segment(), &mut |event| {
+                if let Ok(LogEvent::DayStarted(_)) = LogEvent::parse(event.lines) {
+                    self.day_began = Some(event.header.start);
                 }
-            }
+            })?;
         }
         Ok(())
     }

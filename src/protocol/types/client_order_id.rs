@@ -134,11 +134,15 @@ impl Serialize for ClientOrderId {
 
 impl<'de> Deserialize<'de> for ClientOrderId {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_str(Text)
+        let allows_none = !deserializer.is_human_readable();
+        deserializer.deserialize_str(Text { allows_none })
     }
 }
 
-struct Text;
+/// Only stored state has [`ClientOrderId::NONE`], as an empty text.
+struct Text {
+    allows_none: bool,
+}
 
 impl Visitor<'_> for Text {
     type Value = ClientOrderId;
@@ -148,7 +152,10 @@ impl Visitor<'_> for Text {
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Self::Value, E> {
-        ClientOrderId::new(text).ok_or_else(|| E::invalid_value(Unexpected::Str(text), &self))
+        let none = (self.allows_none && text.is_empty()).then_some(ClientOrderId::NONE);
+        ClientOrderId::new(text)
+            .or(none)
+            .ok_or_else(|| E::invalid_value(Unexpected::Str(text), &self))
     }
 }
 

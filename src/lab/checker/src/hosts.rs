@@ -83,6 +83,8 @@ impl Site {
         command.arg(self.root(host)).arg(self.programs.join("rialto")).args(line.split(' '));
         // The variable may name a real venue. Ctrl-C must reach only the checker.
         command.current_dir(&self.directory).env_remove("RIALTO_CONFIG").process_group(0);
+        // Days are short here, and restarts must meet checkpoints too.
+        command.env("RIALTO_CHECKPOINT_EVENTS", "2000");
         command
     }
 

@@ -306,6 +306,12 @@ impl Exchange {
     }
 }
 
+/// Has a program write checkpoints in a day as short as a test's.
+pub fn checkpoint_often(command: &mut Command) -> &mut Command {
+    const VARIABLE: &str = "RIALTO_CHECKPOINT_EVENTS";
+    command.env(VARIABLE, env::var(VARIABLE).as_deref().unwrap_or("500"))
+}
+
 /// The secret of a port, from the file that `rialto run --secrets` has written.
 #[doc(hidden)]
 pub fn secret(file: &Path, port: &str) -> io::Result<String> {

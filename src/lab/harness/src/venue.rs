@@ -195,6 +195,7 @@ impl Venue {
         assert!(!self.nodes.contains_key(&host), "host {host} is running");
         let mut command = self.plan.program.as_ref().map_or_else(rialto, Command::new);
         command.arg("run").env(CONFIG_VARIABLE, self.config_file(host));
+        crate::checkpoint_often(&mut command);
         self.nodes.insert(host, Running::spawn(&mut command, &self.log(host)).unwrap());
     }
 

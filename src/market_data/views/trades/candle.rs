@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use rialto_protocol::types::{MatchNumber, Nanos, Price, Quantity};
+use serde::{Deserialize, Serialize};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The trades of an interval, from its start up to but not including its end, by log time. The
@@ -11,7 +12,18 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 ///
 /// The candle files have the same layout, see `docs/reference/formats/candles.md`.
 #[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable,
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    FromBytes,
+    IntoBytes,
+    KnownLayout,
+    Immutable,
+    Serialize,
+    Deserialize,
 )]
 #[repr(C, align(16))]
 pub struct Candle {

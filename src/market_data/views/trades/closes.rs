@@ -5,13 +5,16 @@
 
 use rialto_protocol::types::event::InstrumentDefined;
 use rialto_protocol::types::{InstrumentId, Price};
+use serde::{Deserialize, Serialize};
 use zerocopy::{FromBytes, FromZeros as _, Immutable, IntoBytes, KnownLayout};
 
 use super::history::PastDay;
 use super::pages::{CandleError, PAGE_BYTES, Pages};
 
 /// An instrument's close, and the definition under which it holds.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
+#[derive(
+    Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable, Serialize, Deserialize,
+)]
 #[repr(C)]
 pub(super) struct Close {
     pub(super) price: Price,

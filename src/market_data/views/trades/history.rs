@@ -12,13 +12,13 @@ use rialto_event_store::Reader;
 use rialto_protocol::types::{InstrumentId, Nanos, Position, SessionId, Symbol, chain_hash};
 use rialto_runtime::log::warn;
 use rialto_runtime::sys::file::{DirectoryLock, create_directory, is_full, sync_directory};
+use serde::{Deserialize, Serialize};
 use zerocopy::{FromBytes, FromZeros as _, Immutable, IntoBytes, KnownLayout};
 
 use super::candle::Candle;
 use super::closes::Close;
 use super::pages::{CandleError, PAGE_BYTES, Pages};
 use super::series::read_back;
-use crate::views::days::{day_between, last_day};
 use crate::views::follower::ViewError;
 
 /// The days before the current one.
@@ -27,19 +27,21 @@ pub(super) struct History {
     /// Directory of the files; `None` = in memory.
     directory: Option<DirectoryLock>,
     /// In time order.
-    days: Vec<PastDay>,
+    pub(super) days: Vec<PastDay>,
     days_max: usize,
 }
 
 /// A day that has ended.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct PastDay {
     pub(super) mark: DayMark,
     pages: Pages,
 }
 
 /// Identifies a day, and the part of a log that it was made from.
-#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable)]
+#[derive(
+    Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable, Serialize, Deserialize,
+)]
 #[repr(C)]
 pub(super) struct DayMark {
     /// Local midnight.
@@ -133,7 +135,7 @@ impl History {
     /// If the log or a file cannot be read.
     pub(super) fn load(&mut self, events: &mut Reader) -> Result<Position, ViewError> {
         self.days.clear();
-        let last = last_day(events, Nanos::MAX)?;
+        let last = events.last_day(Nanos::MAX)?;
         let (mut at, end) = (events.beginning().end, last.unwrap_or(events.committed()));
         // Files of days that the log no longer has are judged by the later files.
         let (mut unverified, mut has_diverged) = (Vec::new(), false);
@@ -153,7 +155,7 @@ impl History {
                 continue;
             }
             is_verified = true;
-            if began >= end || day_between(events, at, began)?.is_some() {
+            if began >= end || events.first_day(at..began)?.is_some() {
                 break;
             }
             self.days.push(day);
@@ -165,7 +167,7 @@ impl History {
                 set_aside(&path, "a later file belongs to another event log, so this one may too")?;
             }
         }
-        Ok(day_between(events, at, end)?.unwrap_or(end))
+        Ok(events.first_day(at..end)?.unwrap_or(end))
     }
 
     /// Creates the pages of a new day.

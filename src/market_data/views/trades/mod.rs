@@ -25,7 +25,7 @@ use std::path::PathBuf;
 use candle::join_all;
 pub use candle::{Candle, Resolution, UnknownResolution};
 use closes::Close;
-use history::{DayMark, Entry, History};
+use history::{DayMark, Entry, History, PastDay};
 pub use pages::CandleError;
 use pages::Pages;
 use rialto_engine::matching::BookSide;
@@ -38,6 +38,7 @@ use rialto_protocol::types::{
     Cross, InstrumentId, Liquidity, MatchNumber, Nanos, Position, Price, Quantity, Side, Symbol,
     chain_hash,
 };
+use serde::{Deserialize, Serialize};
 use series::Series;
 
 use super::follower::ViewError;
@@ -64,7 +65,7 @@ pub struct TradeSettings {
 }
 
 /// A trade, with its bust or correction applied.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trade {
     /// The match number, which is in the execution reports of both sides.
     pub match_number: MatchNumber,
@@ -84,7 +85,7 @@ pub struct Trade {
 }
 
 /// An operator's change to a trade.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Amended {
     /// The trade was undone.
     Busted,
@@ -107,14 +108,14 @@ pub struct Trades {
 }
 
 /// A day that has begun and not ended.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 struct OpenDay {
     mark: DayMark,
     pages: Pages,
 }
 
 /// The trades of an instrument.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 struct Traded {
     symbol: Symbol,
     is_wanted: bool,
@@ -129,12 +130,21 @@ struct Traded {
     held: Option<Held>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 struct Held {
     seconds: Series,
     minutes: Series,
     tape: VecDeque<Trade>,
 }
+
+/// What [`Trades::saved`] gives to a checkpoint.
+#[derive(Deserialize)]
+pub(super) struct Saved(
+    Vec<PastDay>,
+    Option<OpenDay>,
+    Vec<Traded>,
+    HashMap<MatchNumber, Option<Price>>,
+);
 
 impl Default for TradeSettings {
     fn default() -> Self {
@@ -187,7 +197,7 @@ impl Trades {
         let start = if self.settings.directory.is_some() {
             self.history.load(events)?
         } else {
-            let day = super::days::last_day(events, self.settings.since)?;
+            let day = events.last_day(self.settings.since)?;
             let start = day.unwrap_or(events.beginning().end);
             self.history.forget_from(start);
             start
@@ -196,6 +206,16 @@ impl Trades {
             self.wanted = last_named(symbol, start, events)?;
         }
         Ok(start)
+    }
+
+    pub(super) fn saved(&self) -> impl Serialize {
+        (&self.history.days, &self.open, &self.instruments, &self.amended)
+    }
+
+    /// In place of [`Trades::begin`]. The pages may have later busts already: applying one again
+    /// gives the same candles.
+    pub(super) fn restore(&mut self, saved: Saved) {
+        Saved(self.history.days, self.open, self.instruments, self.amended) = saved;
     }
 
     /// Applies the next event of the log. `events` reads older events, for busts and corrections.
@@ -456,17 +476,13 @@ fn last_named(
 ) -> Result<Option<InstrumentId>, ViewError> {
     let (end, mut named) = (events.committed(), None);
     events.seek(start)?;
-    while events.position() < end
-        && let Some(frame) = events.next_frame()?
-    {
-        for record in frame.records().map_while(Result::ok) {
-            if let Ok(LogEvent::InstrumentDefined(defined)) = LogEvent::parse(record.lines)
-                && defined.symbol == symbol
-            {
-                named = Some(defined.header.instrument);
-            }
+    events.read_rare(end, &mut |record| {
+        if let Ok(LogEvent::InstrumentDefined(defined)) = LogEvent::parse(record.lines)
+            && defined.symbol == symbol
+        {
+            named = Some(defined.header.instrument);
         }
-    }
+    })?;
     Ok(named)
 }
 

@@ -9,13 +9,15 @@ use std::path::{Path, PathBuf};
 
 use rialto_runtime::log::warn;
 use rialto_runtime::sys::file::is_full;
+use serde::{Deserialize, Serialize, Serializer, ser};
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 /// Size of a page.
 pub(super) const PAGE_BYTES: usize = 4_096;
 
 /// The pages of a trading day.
-#[derive(Debug)]
+#[derive(Debug, Deserialize)]
+#[serde(try_from = "(PathBuf, u32)")]
 pub(super) enum Pages {
     /// In memory.
     Memory(Vec<Box<[u8; PAGE_BYTES]>>),
@@ -70,6 +72,35 @@ impl CandleError {
     pub(super) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_owned();
         move |source| Self::Io { action, path, source }
+    }
+}
+
+/// A checkpoint names the file.
+impl Serialize for Pages {
+    fn serialize<S: Serializer>(&self, output: S) -> Result<S::Ok, S::Error> {
+        match self {
+            Self::File { path, count, waiting, .. } if waiting.is_empty() => {
+                (path, count).serialize(output)
+            }
+            _ => Err(ser::Error::custom("candles wait in memory")),
+        }
+    }
+}
+
+/// Checks the first pages of a file, and cuts the rest.
+impl TryFrom<(PathBuf, u32)> for Pages {
+    type Error = io::Error;
+
+    fn try_from((path, count): (PathBuf, u32)) -> io::Result<Self> {
+        let file = File::options().read(true).write(true).open(&path)?;
+        if file.metadata()?.len() > offset(count) {
+            file.set_len(offset(count))?;
+        }
+        let pages = Self::of(file, &path, count);
+        for page in 1..count {
+            pages.read::<[u8; PAGE_BYTES]>(page).map_err(io::Error::other)?;
+        }
+        Ok(pages)
     }
 }
 

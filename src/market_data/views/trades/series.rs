@@ -4,6 +4,7 @@
 use std::ops::Range;
 
 use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, Price, Quantity};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use zerocopy::{FromBytes, FromZeros as _, Immutable, IntoBytes, KnownLayout};
 
 use super::candle::Candle;
@@ -33,6 +34,24 @@ struct Page {
 }
 
 const _: () = assert!(size_of::<Page>() == PAGE_BYTES);
+
+impl Serialize for Series {
+    fn serialize<S: Serializer>(&self, output: S) -> Result<S::Ok, S::Error> {
+        (self.page.instrument, self.page.previous, self.page.candles()).serialize(output)
+    }
+}
+
+impl<'de> Deserialize<'de> for Series {
+    fn deserialize<D: Deserializer<'de>>(input: D) -> Result<Self, D::Error> {
+        let (instrument, previous, candles) = <(_, _, Vec<_>)>::deserialize(input)?;
+        let Self { mut page } = Self::new(instrument);
+        page.previous = previous;
+        for (place, candle) in page.candles.iter_mut().zip(candles) {
+            (*place, page.count) = (candle, page.count + 1);
+        }
+        Ok(Self { page })
+    }
+}
 
 impl Series {
     /// Creates a series without candles.

@@ -12,6 +12,7 @@ use axum::http::StatusCode;
 use rialto_broker::ledger::{Answer, Change, Ledger, Scope};
 use rialto_broker::session::is_barrier;
 use rialto_control_plane::ControlPlane;
+use rialto_event_store::checkpoint::Checkpoint;
 use rialto_event_store::{LogTail, Reader, TailState};
 use rialto_market_data::views::{
     Candle, CandleError, Follower, Instrument, MarketView, Resolution, TradeSettings, Trades,
@@ -102,13 +103,18 @@ impl Source {
             tape_max: 0,
             ..TradeSettings::default()
         };
-        let follower = Follower::with_trades(tail.events(), settings)?;
-        let ledger = Ledger::new(self.port, self.tracks_accounts)
-            .spilling(self.candles.clone(), Scope::Account);
-        let limits = Limits::of_port(self.port);
+        let tracked = format!("{:?}", (self.port, self.tracks_accounts));
+        let file = Checkpoint::new(self.candles.join("checkpoint"), tracked);
+        let (follower, saved) = Follower::resume(tail.events(), Some(settings), file, |_| None)?;
+        let (ledger, tape, limits, logged_term) = saved.unwrap_or_else(|| {
+            let ledger = Ledger::new(self.port, self.tracks_accounts)
+                .spilling(self.candles.clone(), Scope::Account);
+            (ledger, Tape::default(), Limits::of_port(self.port), None)
+        });
+        ledger.remove_leftovers();
         // This server's own predecessor has used the port too.
-        let term = self.shares_port.then(|| Term::default().next(real_time(), real_time()));
-        let (tape, logged_term) = (Tape::default(), None);
+        let term =
+            self.shares_port.then(|| Term::default().next(follower.view().time(), real_time()));
         let mut state = State { follower, ledger, tape, limits, term, logged_term };
         while state.follow()?.frames > 0 {
             // No client is connected yet, and a whole day's answers and changes would take much
@@ -204,6 +210,9 @@ impl State {
         let Self { follower, ledger, tape, limits, term, logged_term } = self;
         // The changes of the last batch are published by now.
         ledger.spill(|_| true);
+        if follower.is_checkpoint_due() {
+            follower.checkpoint(&(&*ledger, tape.shortened(), &*limits, *logged_term))?;
+        }
         let (mut barriers, mut of_last_term) = (0, None);
         let frames = follower.follow_records(BATCH_FRAMES, |event, header, record, time| {
             let sequence = record.sequence;

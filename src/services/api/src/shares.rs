@@ -6,10 +6,12 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Instant;
 
 use axum::http::StatusCode;
+use rialto_event_store::checkpoint::Raw;
 use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::event::{LogEvent, PortDefined};
 use rialto_protocol::types::{AccountId, FirmCode, PortName, RiskKey, Rules, Symbol};
 use rialto_runtime::sync::lock;
+use serde::{Deserialize, Serialize};
 
 use crate::error::ApiError;
 
@@ -19,10 +21,10 @@ const DIVISOR: u64 = 4;
 const IDS_PER_OPEN_ORDER: u64 = 8;
 
 /// The limits of the server's port and of its firm, folded from the event log.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Limits {
     name: Option<PortName>,
-    port: Option<PortDefined>,
+    port: Option<Raw<PortDefined>>,
     firm_orders: HashMap<FirmCode, u64>,
     set: HashMap<(u8, Subject), u64>,
     /// The client order ids that each account has used today.
@@ -75,7 +77,9 @@ impl Limits {
             LogEvent::FirmDefined(e) => {
                 self.firm_orders.insert(e.code, e.open_orders_max.into());
             }
-            LogEvent::PortDefined(e) if Some(e.name.upper()) == self.name => self.port = Some(**e),
+            LogEvent::PortDefined(e) if Some(e.name.upper()) == self.name => {
+                self.port = Some(Raw(**e));
+            }
             LogEvent::RiskLimitSet(e) => {
                 self.set.insert((e.key, (e.firm, e.port.upper(), e.account, e.symbol)), e.value);
             }
@@ -96,7 +100,7 @@ impl Limits {
     /// An account's share of open orders, of client order ids, of the port's rate, and of its rate
     /// in one symbol. `None` is no limit.
     fn shares(&self, account: AccountId, symbol: Symbol) -> [Option<u64>; 4] {
-        let Some(port) = &self.port else { return [None; 4] };
+        let Some(Raw(port)) = &self.port else { return [None; 4] };
         let all = (FirmCode::BLANK, PortName::BLANK, AccountId(0), Symbol::BLANK);
         let (firm, own) = ((port.firm, all.1, all.2, all.3), (all.0, all.1, account, all.3));
         let of_port = (all.0, port.name.upper(), all.2, all.3);
@@ -187,7 +191,7 @@ mod tests {
     fn limits(open_orders_max: u64, message_rate_max: u32) -> Limits {
         let port = PortDefined { message_rate_max, ..PortDefined::new_zeroed() };
         let firm_orders = HashMap::from([(port.firm, open_orders_max)]);
-        Limits { port: Some(port), firm_orders, ..Limits::default() }
+        Limits { port: Some(Raw(port)), firm_orders, ..Limits::default() }
     }
 
     fn order(account: u32, symbol: &str) -> Claim {

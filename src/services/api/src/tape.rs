@@ -6,15 +6,19 @@ use rialto_market_data::views::{Amended, Trade};
 use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, TradeTerms};
+use serde::{Deserialize, Serialize};
 
 /// Trades kept of the whole market, about 100 MiB. Beyond that the oldest are dropped.
 const TRADES_MAX: usize = 2_000_000;
 
+/// Trades of each instrument in a checkpoint: the longest page.
+const SAVED_MAX: usize = 1_000;
+
 /// The newest trades of the day, with their busts and corrections applied.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Tape {
     instruments: HashMap<InstrumentId, Traded>,
-    /// The instrument of each kept trade, oldest first.
+    /// The instrument of each kept trade, in the order in which they are dropped.
     kept: VecDeque<InstrumentId>,
     trades_max: usize,
     /// The tape has seen all trades after this point of the log.
@@ -24,13 +28,13 @@ pub(crate) struct Tape {
 }
 
 /// A point of the log. Trades up to it may be missing, and all later ones are kept.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Horizon {
     pub(crate) sequence: u64,
     pub(crate) time: Nanos,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 struct Traded {
     trades: VecDeque<Trade>,
     dropped: Option<Trade>,
@@ -62,6 +66,23 @@ impl Tape {
     /// Notes that no day came before the first one that the tape has seen.
     pub(crate) fn mark_complete(&mut self) {
         self.seen_from = Horizon::default();
+    }
+
+    /// A copy for a checkpoint, with only the last trades of each instrument.
+    pub(crate) fn shortened(&self) -> Self {
+        let mut copy = Self { instruments: HashMap::new(), kept: VecDeque::new(), ..*self };
+        for (&id, Traded { trades, dropped, earlier, amendments }) in &self.instruments {
+            let first = trades.len().saturating_sub(SAVED_MAX);
+            let traded = Traded {
+                trades: trades.range(first..).copied().collect(),
+                dropped: trades.range(..first).next_back().copied().or(*dropped),
+                earlier: *earlier,
+                amendments: amendments.clone(),
+            };
+            copy.kept.extend(std::iter::repeat_n(id, traded.trades.len()));
+            copy.instruments.insert(id, traded);
+        }
+        copy
     }
 
     /// Applies the next event of the log.

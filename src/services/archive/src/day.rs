@@ -75,14 +75,14 @@ impl Day {
     }
 
     pub(crate) fn has_ended(&self) -> Result<bool, ArchiveError> {
-        let mut reader = self.events.reader().clone();
-        while let Some(frame) = reader.next_frame()? {
-            let mut later = frame.rare_events().filter(|record| record.sequence > self.begun);
-            if later.any(|record| DayEnded::view(record.lines).is_some()) {
-                return Ok(true);
-            }
+        let (mut reader, mut has_ended) = (self.events.reader().clone(), false);
+        let end = reader.committed();
+        while !has_ended && reader.position() < end {
+            reader.read_rare(reader.next_segment(), &mut |record| {
+                has_ended |= record.sequence > self.begun && record.lines[0].0[0] == DayEnded::KIND;
+            })?;
         }
-        Ok(false)
+        Ok(has_ended)
     }
 
     /// Writes the files into `folder`, and reads them back. At the end of the log `wait` pauses,

@@ -4,9 +4,10 @@
 use rialto_market_data::views::Instrument;
 use rialto_protocol::types::{Nanos, Price};
 use rialto_text::decimal::trimmed;
+use serde::{Deserialize, Serialize};
 
 /// The decimal format of an instrument's prices.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scale {
     /// Implied decimal places of the fixed-point integer.
     pub decimals: u8,

@@ -27,14 +27,12 @@ impl LogWatch {
             Some((log, changed)) if log.position() >= log.beginning().end => (log, changed),
             _ => Reader::open(events).map(|log| (log.clone(), log.beginning().time))?,
         };
-        while let Some(frame) = log.next_frame()? {
-            let mut events = frame.rare_events().map(|record| LogEvent::parse(record.lines));
-            if events
-                .any(|event| matches!(event, Ok(LogEvent::DayStarted(_) | LogEvent::DayEnded(_))))
-            {
-                changed = frame.header.time;
+        log.read_rare(log.committed(), &mut |record| {
+            let event = LogEvent::parse(record.lines);
+            if matches!(event, Ok(LogEvent::DayStarted(_) | LogEvent::DayEnded(_))) {
+                changed = record.header.time;
             }
-        }
+        })?;
         self.days = Some((log, changed));
         Ok(changed)
     }

@@ -7,8 +7,7 @@ use rialto_protocol::types::{ClientOrderId, Liquidity, Price, RejectReason, Time
 use crate::fields;
 use crate::orders::{reject, side_char};
 use crate::report::{
-    BusinessReject, CancelReject, Echo, Encoded, ExecType, Execution, MassCancelReport,
-    OrderReject, Report,
+    BusinessReject, CancelReject, Echo, ExecType, Execution, MassCancelReport, OrderReject, Report,
 };
 use crate::settings::Version;
 use crate::wire::OutboundMessage;
@@ -25,28 +24,7 @@ pub(crate) fn write(report: &Report, version: Version, message: &mut OutboundMes
         Report::CancelReject(reject) => write_cancel_reject(reject, message),
         Report::MassCancel(report) => write_mass_cancel(report, version, message),
         Report::BusinessReject(reject) => write_business_reject(reject, message),
-        Report::Encoded(encoded) => {
-            for field in encoded.fields.split_terminator(SOH) {
-                if let Some((tag, value)) = field.split_once('=')
-                    && let Ok(tag) = tag.parse()
-                {
-                    message.push_str(tag, value);
-                }
-            }
-        }
     }
-}
-
-/// The field delimiter.
-const SOH: char = '\u{1}';
-
-/// Encodes the report's body as text, for the outbox's spill file.
-pub(crate) fn encoded(report: &Report, version: Version) -> Encoded {
-    let kind = report.kind();
-    let mut message = OutboundMessage::new(kind.clone());
-    write(report, version, &mut message);
-    let fields = String::from_utf8_lossy(message.body()).into_owned();
-    Encoded { kind: kind.as_str().to_owned(), event: report.event(), fields }
 }
 
 fn write_execution(execution: &Execution, version: Version, message: &mut OutboundMessage) {

@@ -266,7 +266,7 @@ impl Gateway {
     ) -> Result<(Arc<Session>, mpsc::Receiver<RequestKey>), Failure> {
         let Options { state, journal_bytes, message_log_bytes, .. } = &self.options;
         let path = |extension: &str| state.join(format!("{}.{extension}", entry.0.comp_id));
-        let outbox = Outbox::spilling(path("waiting"), entry.0.version);
+        let outbox = Outbox::spilling(path("waiting"));
         let session_state = Arc::new(Mutex::new(SessionState::new(outbox)));
         let seat =
             self.options.host.as_ref().map(|host| Seat::new(Arc::clone(host), path("owner")));

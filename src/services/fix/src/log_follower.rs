@@ -16,12 +16,12 @@ use rialto_runtime::sync::lock;
 use tokio::task::yield_now;
 use tokio::time::sleep;
 
-use crate::Failure;
 use crate::execution_reports::ReportBuilder;
 use crate::market_data::Prints;
 use crate::recovery::{CursorFile, RETIRED};
 use crate::session::Session;
 use crate::takeover::Rows;
+use crate::{Failure, checkpoint};
 
 /// The released name, which `RUST_LOG` filters match.
 const LOG_TARGET: &str = "rialto_fix::floor";
@@ -130,11 +130,12 @@ impl State {
             }
             *has_skipped |= (1..sequence - 1).contains(&reports.sequence);
             reports.apply(event, header, sequence, time);
-        });
-        if !matches!(count, Ok(0)) {
+        })?;
+        if count > 0 {
             reports.end_batch();
+            checkpoint::write(follower, reports, prints)?;
         }
-        count
+        Ok(count)
     }
 }
 
@@ -193,30 +194,38 @@ fn catch_up(
 }
 
 impl LogFollower {
-    /// Reads the log to its end.
+    /// Reads the log to its end. Only the follower of the start has `candles`, and checkpoints.
     pub(crate) fn open(
         mut tail: LogTail,
         (directory, candles): (PathBuf, Option<PathBuf>),
         cursor_file: Arc<CursorFile>,
         sessions: Vec<Arc<Session>>,
     ) -> Result<Self, Failure> {
-        let reader = tail.events();
+        let is_first = candles.is_some();
         let settings =
             TradeSettings { directory: candles, tape_max: TAPE_MAX, ..TradeSettings::default() };
-        let follower = Follower::with_trades(reader.clone(), settings)?;
         let served = || sessions.iter().filter(|session| !session.stands_by());
         let new: Vec<_> = served().filter(|session| session.last_reported().is_none()).collect();
-        let mut reports = ReportBuilder::new(sessions.clone(), tail.commands(), directory);
-        let mut rows = Rows::default();
-        catch_up((&mut reports, &mut rows), reader, &follower)?;
-        let mut state = State {
-            follower,
-            rows,
-            reports,
-            prints: Prints::default(),
-            log: tail.state(),
-            has_skipped: false,
+        let (follower, saved) = if is_first {
+            checkpoint::resume(&tail, (&directory, settings), &sessions)?
+        } else {
+            (Follower::with_trades(tail.events(), settings)?, None)
         };
+        let (mut reports, prints) = saved.unwrap_or_else(|| {
+            (ReportBuilder::new(sessions.clone(), tail.commands(), directory), Prints::default())
+        });
+        if is_first {
+            reports.ledger.remove_leftovers();
+        }
+        for session in &sessions {
+            session.session_state().outbox.remove_unused_file();
+        }
+        let mut rows = Rows::default();
+        if reports.sequence == 0 {
+            catch_up((&mut reports, &mut rows), tail.events(), &follower)?;
+        }
+        let mut state =
+            State { follower, rows, reports, prints, log: tail.state(), has_skipped: false };
         while state.follow()? > 0 {}
         // What was retired before the start is for `recovery` to tell.
         state.has_skipped = false;

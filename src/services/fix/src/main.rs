@@ -12,6 +12,7 @@
 mod access;
 mod application;
 mod bench;
+mod checkpoint;
 mod command_ids;
 mod connection;
 mod control;

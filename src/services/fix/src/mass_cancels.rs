@@ -9,6 +9,7 @@
 use std::collections::{HashMap, VecDeque};
 
 use rialto_protocol::types::{ClientOrderId, Nanos, Symbol};
+use serde::{Deserialize, Serialize};
 
 use crate::fields::{number_of, time_of, value_of};
 use crate::report::MassCancelReport;
@@ -20,7 +21,7 @@ const ANSWERS_MAX: usize = 65_536;
 /// The symbol and side of a mass cancel, as OUCH has them.
 pub(crate) type Scope = (Symbol, u8);
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct MassCancels {
     answers: HashMap<ClientOrderId, MassCancelReport>,
     /// In the order of the log, which is that of the broker's messages.

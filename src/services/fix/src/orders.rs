@@ -11,6 +11,7 @@ use rialto_protocol::types::{
     UserRefNum,
 };
 use rialto_protocol::wire::ouch::{Enter, MassCancel, Options, Replace};
+use serde::{Deserialize, Serialize};
 
 use crate::fields::{number, text, time_of};
 use crate::log_follower::State;
@@ -18,7 +19,7 @@ use crate::report::Echo;
 use crate::requests::{QueryKind, Request};
 
 /// Why the gateway rejects a request instead of forwarding it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Rejection {
     /// An `OrdRejReason`.
     pub(crate) reason: u32,

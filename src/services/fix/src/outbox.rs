@@ -1,64 +1,107 @@
 //! A session's queue of outbound reports. A long backlog, such as that of a disconnected broker,
 //! spills to a file, so memory stays small.
 //!
-//! The file is unlinked and disappears with the process. After a restart the reports are rebuilt
-//! from the event log.
+//! After a restart the reports come from a checkpoint, which names a part of the file, and from the
+//! event log.
 
 use std::collections::VecDeque;
-use std::fs::{File, OpenOptions, remove_file};
+use std::fs::{File, remove_file};
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-use serde_json::Deserializer;
+use rialto_event_store::checkpoint::FileId;
+use serde::{Deserialize, Serialize};
 
-use crate::encode;
-use crate::report::{Encoded, Report};
-use crate::session_state::{Entry, RequestKey};
-use crate::settings::Version;
+use crate::journal::OWNER_ONLY;
+use crate::session_state::Entry;
 
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
     /// The oldest entries.
     head: VecDeque<Entry>,
-    /// The entries in the spill file, between `head` and `tail`.
-    batches: VecDeque<Batch>,
+    spilled: Spilled,
     /// The newest entries.
     tail: VecDeque<Entry>,
-    /// The path of the spill file and the FIX version to encode its reports in. `None` keeps
-    /// everything in memory.
-    spill_to: Option<(PathBuf, Version)>,
+    /// `None` keeps everything in memory.
+    path: Option<PathBuf>,
     file: Option<File>,
-    end: u64,
+    /// An earlier process has written the file up to here.
+    inherited: u64,
+    /// Whether the newest checkpoint names the file, and whether the one before does, which it may
+    /// not have replaced yet. The file only grows then.
+    is_named: [bool; 2],
 }
 
-/// A batch of entries in the spill file.
-#[derive(Clone, Copy, Debug)]
-struct Batch {
-    start: u64,
-    bytes: usize,
+/// The batches in the file, between `head` and `tail`. Each begins with its length and checksum.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Spilled {
+    bytes: Range<u64>,
     entries: usize,
+}
+
+/// An outbox in a checkpoint.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Saved {
+    head: VecDeque<Entry>,
+    spilled: Option<(Spilled, FileId)>,
+    tail: VecDeque<Entry>,
 }
 
 /// Entries kept in memory before spilling begins.
 const HEAD_MAX: usize = 1_024;
 /// Entries per write to the spill file.
 const BATCH_ENTRIES: usize = 256;
+const PREFIX_BYTES: usize = 8;
 
 impl Outbox {
     /// An outbox that spills to a file created at this path.
-    pub(crate) fn spilling(path: PathBuf, version: Version) -> Self {
-        Self { spill_to: Some((path, version)), ..Self::default() }
+    pub(crate) fn spilling(path: PathBuf) -> Self {
+        Self { path: Some(path), ..Self::default() }
     }
 
     /// An empty outbox with the same spill settings.
     pub(crate) fn empty_copy(&self) -> Self {
-        Self { spill_to: self.spill_to.clone(), ..Self::default() }
+        Self { path: self.path.clone(), ..Self::default() }
+    }
+
+    /// The entries for a checkpoint, behind these `earlier` ones.
+    pub(crate) fn save(&mut self, earlier: &VecDeque<Entry>) -> Saved {
+        let file = self.file.as_ref().filter(|_| self.spilled.entries > 0);
+        self.is_named = [file.is_some(), self.is_named[0]];
+        let saved = Saved {
+            head: earlier.iter().chain(&self.head).cloned().filter_map(Entry::inherit).collect(),
+            spilled: file.map(|file| (self.spilled.clone(), FileId::of(file))),
+            tail: self.tail.iter().cloned().filter_map(Entry::inherit).collect(),
+        };
+        self.remove_unused_file();
+        saved
+    }
+
+    /// Opens the file that a checkpoint names. Returns whether [`Outbox::restore`] can follow.
+    pub(crate) fn reopen(&mut self, saved: &Saved) -> bool {
+        let Some((_, id)) = saved.spilled else { return true };
+        let open = |path| File::options().read(true).write(true).open(path).ok();
+        self.file = self.path.as_ref().and_then(open).filter(|file| FileId::of(file) == id);
+        self.file.is_some()
+    }
+
+    pub(crate) fn restore(&mut self, Saved { head, spilled, tail }: Saved) {
+        (self.head, self.tail, self.is_named) = (head, tail, [spilled.is_some(); 2]);
+        self.spilled = spilled.map(|(spilled, _)| spilled).unwrap_or_default();
+        self.inherited = self.spilled.bytes.end;
+    }
+
+    pub(crate) fn remove_unused_file(&mut self) {
+        if self.spilled.entries == 0 && self.is_named == [false; 2] {
+            let _absent = self.path.as_ref().map(remove_file);
+            (self.file, self.spilled, self.inherited) = Default::default();
+        }
     }
 
     pub(crate) fn len(&self) -> usize {
-        let in_file: usize = self.batches.iter().map(|batch| batch.entries).sum();
-        self.head.len() + in_file + self.tail.len()
+        self.head.len() + self.spilled.entries + self.tail.len()
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -66,20 +109,23 @@ impl Outbox {
     }
 
     pub(crate) fn push(&mut self, entry: Entry) {
-        if self.batches.is_empty() && self.tail.is_empty() && self.head.len() < HEAD_MAX {
+        if self.len() == self.head.len() && self.head.len() < HEAD_MAX {
             return self.head.push_back(entry);
         }
         self.tail.push_back(entry);
         // After a failed write the entries stay in memory, and go out with the next batch.
         if self.tail.len().is_multiple_of(BATCH_ENTRIES)
-            && let Some((path, version)) = self.spill_to.clone()
-            && let Err(error) = self.spill(&path, version)
+            && let Some(path) = self.path.clone()
         {
-            let count = self.tail.len();
-            tracing::error!(
-                "{}: {error}; {count} reports cannot be spilled and stay in memory",
-                path.display()
-            );
+            while !self.tail.is_empty() {
+                if let Err(error) = self.spill(&path) {
+                    let (path, count) = (path.display(), self.tail.len());
+                    tracing::error!(
+                        "{path}: {error}; {count} reports cannot be spilled and stay in memory"
+                    );
+                    break;
+                }
+            }
         }
     }
 
@@ -96,6 +142,7 @@ impl Outbox {
                 Ok(false) => return None,
                 Err(error) => {
                     let count = self.len();
+                    let _absent = self.path.as_ref().map(remove_file);
                     tracing::error!(
                         "cannot read {count} queued reports from the spill file: {error}; restart \
                          the gateway to rebuild them from the event log"
@@ -114,62 +161,60 @@ impl Outbox {
 
     /// Moves the next batch to `head`. Returns whether there was one.
     fn fetch(&mut self) -> io::Result<bool> {
-        let Some((batch, file)) = self.batches.front().zip(self.file.as_ref()) else {
+        let Some(file) = self.file.as_ref().filter(|_| self.spilled.entries > 0) else {
             let is_any = !self.tail.is_empty();
             self.head.append(&mut self.tail);
             return Ok(is_any);
         };
-        let mut bytes = vec![0; batch.bytes];
-        file.read_exact_at(&mut bytes, batch.start)?;
-        let entries = Deserializer::from_slice(&bytes).into_iter::<(Option<RequestKey>, Encoded)>();
-        let entries: Vec<_> = entries.collect::<Result<_, _>>()?;
-        self.head.extend(entries.into_iter().map(|(answers, encoded)| {
-            let report = Report::Encoded(Box::new(encoded));
-            Entry { report, answers }
-        }));
-        self.batches.pop_front();
-        if self.batches.is_empty() {
-            self.end = 0;
-            // If truncation fails, the file keeps its size and is overwritten from the start.
-            let _not_truncated = file.set_len(0);
+        let (Range { start, end }, mut prefix) = (self.spilled.bytes.clone(), [[0; 4]; 2]);
+        file.read_exact_at(prefix.as_flattened_mut(), start)?;
+        let [length, checksum] = prefix.map(u32::from_le_bytes);
+        let mut bytes = vec![0; length.min((end - start).try_into().unwrap_or(length)) as usize];
+        file.read_exact_at(&mut bytes, start + PREFIX_BYTES as u64)?;
+        if crc32c::crc32c(&bytes) != checksum {
+            return Err(io::Error::other("it is damaged"));
         }
+        let entries: Vec<Entry> = postcard::from_bytes(&bytes).map_err(io::Error::other)?;
+        self.spilled.bytes.start += (PREFIX_BYTES + bytes.len()) as u64;
+        self.spilled.entries -= entries.len();
+        let keep = if start < self.inherited { Entry::inherit } else { Some };
+        self.head.extend(entries.into_iter().filter_map(keep));
+        self.remove_unused_file();
         Ok(true)
     }
 
-    /// Moves `tail` to the spill file.
-    fn spill(&mut self, path: &Path, version: Version) -> io::Result<()> {
+    /// Moves a batch of `tail` to the spill file.
+    fn spill(&mut self, path: &Path) -> io::Result<()> {
         let file = match &self.file {
             Some(file) => file,
-            None => self.file.insert(create_unlinked(path)?),
+            None => self.file.insert(create(path)?),
         };
-        let mut bytes = Vec::new();
-        for Entry { report, answers } in &self.tail {
-            serde_json::to_writer(&mut bytes, &(answers, encode::encoded(report, version)))?;
-        }
-        file.write_all_at(&bytes, self.end)?;
-        let batch = Batch { start: self.end, bytes: bytes.len(), entries: self.tail.len() };
-        self.batches.push_back(batch);
-        self.end += bytes.len() as u64;
-        self.tail.clear();
+        let batch: Vec<_> = self.tail.range(..BATCH_ENTRIES).collect();
+        let batch = postcard::to_stdvec(&batch).map_err(io::Error::other)?;
+        let prefix = [batch.len().try_into().map_err(io::Error::other)?, crc32c::crc32c(&batch)];
+        let bytes = [prefix.map(u32::to_le_bytes).as_flattened(), &batch].concat();
+        file.write_all_at(&bytes, self.spilled.bytes.end)?;
+        self.spilled.bytes.end += bytes.len() as u64;
+        self.spilled.entries += self.tail.drain(..BATCH_ENTRIES).len();
         Ok(())
     }
 }
 
-fn create_unlinked(path: &Path) -> io::Result<File> {
-    // Reports are confidential, so only the owner may read the file.
-    let mut options = OpenOptions::new();
-    let file = options.read(true).write(true).create(true).truncate(true).mode(0o600).open(path)?;
-    remove_file(path)?;
-    Ok(file)
+/// A new file, because another outbox may still read the old one.
+fn create(path: &Path) -> io::Result<File> {
+    let _absent = remove_file(path);
+    File::options().read(true).write(true).create_new(true).mode(OWNER_ONLY).open(path)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::MetadataExt as _;
+
     use rialto_protocol::types::{ClientOrderId, Nanos};
     use tempfile::TempDir;
 
     use super::*;
-    use crate::report::{EventId, ExecId, OrderReject};
+    use crate::report::{EventId, ExecId, OrderReject, Report};
 
     fn entry(event: u64) -> Entry {
         let report = Report::OrderReject(Box::new(OrderReject {
@@ -189,24 +234,46 @@ mod tests {
         const ENTRIES: u64 = 10_000;
         let directory = TempDir::new().unwrap();
         let path = directory.path().join("ALFA.waiting");
-        let mut outbox = Outbox::spilling(path, Version::Fix44);
+        let mut outbox = Outbox::spilling(path.clone());
         for round in 0..2 {
             for event in 1..=ENTRIES {
                 outbox.push(entry(event));
             }
             assert_eq!(outbox.len(), usize::try_from(ENTRIES).unwrap());
             assert!(outbox.head.len() + outbox.tail.len() <= HEAD_MAX + BATCH_ENTRIES);
-            assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0);
+            assert_eq!(path.metadata().unwrap().mode() & 0o777, OWNER_ONLY);
             // The connection reads ahead of the first entry that is not journaled.
             for event in 1..=ENTRIES {
                 assert!(outbox.get(usize::from(event < ENTRIES)).is_some(), "{round}");
                 let Entry { report, answers } = outbox.remove(0).unwrap();
                 assert_eq!((report.event(), answers), (Some(event), entry(event).answers));
-                let fields = encode::encoded(&report, Version::Fix44).fields;
-                assert!(fields.contains(&format!("\u{1}17={event}\u{1}")), "{fields}");
+                assert_eq!(format!("{report:?}"), format!("{:?}", entry(event).report));
                 assert_eq!(report.reject_reason(), Some(99));
             }
-            assert!(outbox.is_empty() && outbox.get(0).is_none());
+            assert!(outbox.is_empty() && outbox.get(0).is_none() && !path.exists());
         }
+    }
+
+    #[test]
+    fn a_checkpoint_keeps_its_backlog_while_the_outbox_is_drained_and_filled_again() {
+        let directory = TempDir::new().unwrap();
+        let mut outbox = Outbox::spilling(directory.path().join("ALFA.waiting"));
+        let drain = |outbox: &mut Outbox| -> Vec<_> {
+            let next = || outbox.get(0).is_some().then(|| outbox.remove(0))??.report.event();
+            std::iter::from_fn(next).collect()
+        };
+        (2..5_000).for_each(|event| outbox.push(entry(event)));
+        let saved = outbox.save(&[entry(1)].into());
+        drain(&mut outbox);
+        (5_000..9_000).for_each(|event| outbox.push(entry(event)));
+        let mut heir = outbox.empty_copy();
+        assert!(heir.reopen(&saved));
+        heir.restore(saved);
+        let saved = heir.save(&VecDeque::new());
+        // The others reject requests, which the broker sends again.
+        assert_eq!(drain(&mut heir), (1..5_000).step_by(2).collect::<Vec<_>>());
+        (0..2).for_each(|_| drop(heir.save(&VecDeque::new())));
+        (1..5_000).for_each(|event| heir.push(entry(event)));
+        assert!(!heir.empty_copy().reopen(&saved));
     }
 }

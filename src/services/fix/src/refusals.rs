@@ -2,11 +2,12 @@
 //!
 //! A refusal is final, but the event log has no id of a refused request. Without this set, a
 //! request that the broker resends after a crash of the gateway could be carried out after all. At
-//! startup the set is rebuilt from the journal and the command log.
+//! startup the set is rebuilt from a checkpoint, the journal and the command log.
 
 use std::collections::HashMap;
 
 use rialto_protocol::types::ClientOrderId;
+use serde::{Deserialize, Serialize};
 
 use crate::fields::{number_of, value_of};
 use crate::orders::{Rejection, reject};
@@ -28,11 +29,11 @@ const NOT_ENTERED: Rejection = Rejection::new(
     "not entered: the session has moved to another gateway since; send a new request if needed",
 );
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Refusals {
     /// For a replace the value is its `OrigClOrdID`.
     ids: HashMap<ClientOrderId, ClientOrderId>,
-    /// The exchange's rejects of requests that an earlier process sent.
+    /// The exchange's rejects, for a later process.
     logged: HashMap<ClientOrderId, (Rejection, EventId)>,
     is_incomplete: bool,
     /// The `OrigClOrdID` of each cancel or replace that has canceled its order. The log lacks their
@@ -84,6 +85,11 @@ impl Refusals {
             self.is_incomplete = true;
         }
         self.logged.insert(id, (rejection, event));
+    }
+
+    /// The exchange's rejects after this event may not have been sent: a resend gets their reason.
+    pub(crate) fn doubt_after(&mut self, event: u64) {
+        self.ids.retain(|id, _| self.logged.get(id).is_none_or(|(_, at)| at.event <= event));
     }
 
     /// The event of the exchange's reject, if `rejection` repeats it.

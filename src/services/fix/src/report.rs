@@ -9,10 +9,8 @@ use rialto_broker::number::Scale;
 use rialto_protocol::types::{ClientOrderId, MatchNumber, Nanos, OrderRef, PortName, Price};
 use serde::{Deserialize, Serialize};
 
-use crate::fields::{number_of, value_of};
-
 /// A message to a broker.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Report {
     /// An `ExecutionReport` for an accepted order.
     Execution(Box<Execution>),
@@ -24,23 +22,10 @@ pub(crate) enum Report {
     MassCancel(Box<MassCancelReport>),
     /// A `BusinessMessageReject`.
     BusinessReject(Box<BusinessReject>),
-    /// Any of the above, read back from the outbox's spill file.
-    Encoded(Box<Encoded>),
-}
-
-/// An encoded message body, without header and trailer.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Encoded {
-    /// The `MsgType`.
-    pub(crate) kind: String,
-    /// The sequence of the reported event, if any.
-    pub(crate) event: Option<u64>,
-    /// The fields as `tag=value`, each terminated by SOH.
-    pub(crate) fields: String,
 }
 
 /// An `ExecID`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum ExecId {
     /// The reported event.
     Event(EventId),
@@ -52,14 +37,14 @@ pub(crate) enum ExecId {
 
 /// An event's sequence, and the generation in which it was logged. Sequences repeat after a loss of
 /// history.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct EventId {
     pub(crate) event: u64,
     pub(crate) generation: u64,
 }
 
 /// The contents of an `ExecutionReport` for an accepted order.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Execution {
     pub(crate) id: ExecId,
     pub(crate) time: Nanos,
@@ -84,7 +69,7 @@ pub(crate) struct Execution {
 pub(crate) type Echo = Vec<(u32, String)>;
 
 /// The `ExecType`, with the fields that go with it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum ExecType {
     New,
     Replaced,
@@ -119,7 +104,7 @@ pub(crate) enum ExecType {
     Duplicate,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct OrderReject {
     pub(crate) id: ExecId,
     pub(crate) time: Nanos,
@@ -133,7 +118,7 @@ pub(crate) struct OrderReject {
     pub(crate) is_status: bool,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct CancelReject {
     pub(crate) time: Nanos,
     pub(crate) order: OrderRef,
@@ -158,7 +143,7 @@ pub(crate) mod cancel_reject {
     pub(crate) const DUPLICATE: u32 = 6;
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct MassCancelReport {
     /// The sequence of the event; 0 if the gateway rejected the request.
     pub(crate) event: u64,
@@ -173,7 +158,7 @@ pub(crate) struct MassCancelReport {
     pub(crate) text: Cow<'static, str>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct BusinessReject {
     /// The `MsgSeqNum` and `MsgType` of the rejected message.
     pub(crate) ref_seq_num: u64,
@@ -210,12 +195,6 @@ impl EventId {
     }
 }
 
-impl Encoded {
-    fn number(&self, tag: u32) -> Option<u64> {
-        value_of(self.fields.as_bytes(), tag).and_then(number_of)
-    }
-}
-
 impl Report {
     /// The `MsgType`.
     pub(crate) fn kind(&self) -> MsgType {
@@ -224,9 +203,6 @@ impl Report {
             Self::CancelReject(_) => MsgType::OrderCancelReject,
             Self::MassCancel(_) => MsgType::OrderMassCancelReport,
             Self::BusinessReject(_) => MsgType::BusinessMessageReject,
-            Self::Encoded(encoded) => {
-                MsgType::new(&encoded.kind).unwrap_or(MsgType::ExecutionReport)
-            }
         }
     }
 
@@ -236,9 +212,6 @@ impl Report {
             Self::OrderReject(reject) if !reject.is_status => Some(reject.reason),
             Self::Execution(execution) if execution.exec_type == ExecType::Duplicate => {
                 Some(crate::orders::reject::DUPLICATE)
-            }
-            Self::Encoded(encoded) if encoded.number(150) == Some(8) => {
-                encoded.number(103).and_then(|reason| reason.try_into().ok())
             }
             _ => None,
         }
@@ -253,7 +226,6 @@ impl Report {
                 return Some(report.event).filter(|event| *event > 0 && !report.is_repeated);
             }
             Self::CancelReject(_) | Self::BusinessReject(_) => return None,
-            Self::Encoded(encoded) => return encoded.event,
         };
         match id {
             ExecId::Event(id) => Some(id.event),
@@ -267,7 +239,6 @@ impl Report {
             Self::OrderReject(reject) => reject.echo.first().is_some_and(|(tag, _)| *tag == 97),
             Self::CancelReject(reject) => reject.is_repeated,
             Self::MassCancel(report) => report.is_repeated,
-            Self::Encoded(encoded) => encoded.fields.starts_with("97="),
             Self::Execution(_) | Self::BusinessReject(_) => false,
         }
     }

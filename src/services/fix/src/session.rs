@@ -183,7 +183,7 @@ impl Session {
 
     /// Reads today's refusals and mass cancels from the journal.
     pub(crate) fn recall_answers(&self) -> io::Result<()> {
-        self.journal.for_each_of_day(|message| {
+        self.journal.recall(|message| {
             let requests = &mut self.session_state().requests;
             requests.refusals.note_message(message);
             requests.mass_cancels.note_message(message);
@@ -222,7 +222,6 @@ impl Session {
     pub(crate) fn enqueue(&self, entry: Entry) {
         if !self.is_removed() && !self.is_deposed() {
             self.session_state().enqueue(entry);
-            self.seat.as_ref().inspect(|seat| self.limit_unmarked(seat));
             self.has_output.notify_one();
         }
     }

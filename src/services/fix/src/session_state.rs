@@ -4,26 +4,62 @@
 //! So after a disconnect, a gateway crash or a failover, exactly the unfinished requests and
 //! reports are sent again.
 
+use std::collections::VecDeque;
 use std::time::Instant;
 
+use serde::{Deserialize, Serialize};
+
 use crate::counters::COUNTS;
-use crate::outbox::Outbox;
-use crate::report::Report;
+use crate::mass_cancels::MassCancels;
+use crate::outbox::{self, Outbox};
+use crate::refusals::Refusals;
+use crate::report::{ExecType, Report};
 pub(crate) use crate::requests::RequestKey;
 use crate::requests::{PendingRequest, Request, Requests};
 
+/// With more unacknowledged reports, a checkpoint holds only once the broker has the others.
+const UNACKNOWLEDGED_MAX: usize = 1 << 17;
+
 /// A report that is not journaled yet.
-#[derive(Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Entry {
     pub(crate) report: Report,
     /// The request that it answers.
     pub(crate) answers: Option<RequestKey>,
 }
 
+impl Entry {
+    /// The entry as a later process would build it from the event log, if it would. The broker
+    /// resends its request, and gets the answer then.
+    pub(crate) fn inherit(mut self) -> Option<Self> {
+        if self.answers.take().is_some() {
+            let Report::Execution(report) = &mut self.report else { return None };
+            match report.exec_type {
+                ExecType::PendingCancel | ExecType::Duplicate => return None,
+                ExecType::Canceled => (report.request, report.original) = Default::default(),
+                _ => {}
+            }
+        }
+        self.report.event().map(|_| self)
+    }
+}
+
+/// A session in a checkpoint: what reading the log up to there would give.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Saved {
+    /// `reports` are all those after this event.
+    dropped: u64,
+    reports: outbox::Saved,
+    refusals: Refusals,
+    mass_cancels: MassCancels,
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct SessionState {
     pub(crate) requests: Requests,
-    outbox: Outbox,
+    pub(crate) outbox: Outbox,
+    /// In a venue, the journaled reports that a takeover would send again. Checkpoints need them.
+    unacknowledged: Option<VecDeque<Entry>>,
     /// The number of outbox entries already passed to the current connection.
     in_flight: usize,
     /// When the current connection began.
@@ -32,7 +68,7 @@ pub(crate) struct SessionState {
     reported_event: u64,
     /// The `MsgSeqNum` of the last inbound message processed.
     last_processed: u64,
-    /// The reports up to this event may be gone without having been sent from here.
+    /// The reports up to this event may be gone.
     dropped: u64,
 }
 
@@ -54,6 +90,34 @@ impl SessionState {
     /// Resumes from the journal's recovery point.
     pub(crate) fn resume(&mut self, Progress { answered_seq_num, reported_event }: Progress) {
         (self.last_processed, self.reported_event) = (answered_seq_num, reported_event);
+        self.dropped = reported_event;
+    }
+
+    pub(crate) fn save(&mut self) -> Saved {
+        let Requests { refusals, mass_cancels, .. } = &self.requests;
+        Saved {
+            dropped: self.dropped,
+            reports: self.outbox.save(self.unacknowledged.as_ref().unwrap_or(&VecDeque::new())),
+            refusals: refusals.clone(),
+            mass_cancels: mass_cancels.clone(),
+        }
+    }
+
+    /// Whether a checkpoint has all earlier reports that the broker may lack.
+    pub(crate) fn can_restore(&mut self, saved: &Saved, is_unmarked: bool) -> bool {
+        (is_unmarked || saved.dropped <= self.reported_event) && self.outbox.reopen(&saved.reports)
+    }
+
+    /// Continues from a checkpoint in the trading day that began with the event `day`.
+    pub(crate) fn restore(&mut self, saved: Saved, day: u64) {
+        (self.requests.refusals, self.requests.mass_cancels) = (saved.refusals, saved.mass_cancels);
+        self.requests.refusals.doubt_after(self.reported_event);
+        self.dropped = self.dropped.max(saved.dropped);
+        self.outbox.restore(saved.reports);
+        self.drop_through(self.reported_event);
+        if self.outbox.get(0).is_none_or(|first| first.report.event() > Some(day)) {
+            self.reported_event = self.reported_event.max(day);
+        }
     }
 
     pub(crate) fn progress(&self) -> Progress {
@@ -104,11 +168,12 @@ impl SessionState {
                 self.outbox.push(entry);
             }
         }
-        self.reported_event = event;
+        (self.reported_event, self.dropped) = (event, event);
     }
 
     /// Keeps only the reports after this event, for a session that another gateway may serve.
     pub(crate) fn stand_by(&mut self, event: u64) {
+        self.unacknowledged.get_or_insert_default();
         self.drop_through(event);
         (self.reported_event, self.dropped) = (event, event);
     }
@@ -123,11 +188,9 @@ impl SessionState {
         self.requests.mass_cancels.skip_through(event);
     }
 
-    /// As [`SessionState::drop_through`], for all but the last reports.
-    pub(crate) fn keep_last(&mut self, count: usize) {
-        while self.outbox.len() > count && self.outbox.get(0).is_some() {
-            self.drop_first();
-        }
+    /// The report of this event is not built.
+    pub(crate) const fn leave_out(&mut self, event: u64) {
+        self.dropped = event;
     }
 
     fn drop_first(&mut self) {
@@ -142,6 +205,10 @@ impl SessionState {
 
     /// Continues a session that has stood by.
     pub(crate) fn resume_at(&mut self, progress: Progress) {
+        let told = Some(progress.reported_event);
+        while self.outbox.get(0).is_some_and(|first| first.report.event() <= told) {
+            self.retire_first();
+        }
         self.drop_through(progress.reported_event);
         self.last_processed = progress.answered_seq_num;
     }
@@ -196,7 +263,15 @@ impl SessionState {
         self.reported_event = self.reported_event.max(reported_event);
         for _ in 0..std::mem::take(&mut self.in_flight) {
             self.count_first();
-            self.remove(0);
+            self.retire_first();
+        }
+    }
+
+    /// The session's mark says that the broker has the reports up to this event.
+    pub(crate) fn acknowledge(&mut self, event: u64) {
+        let Some(kept) = &mut self.unacknowledged else { return };
+        while let Some(first) = kept.pop_front_if(|first| first.report.event() <= Some(event)) {
+            self.dropped = self.dropped.max(first.report.event().unwrap_or(0));
         }
     }
 
@@ -220,10 +295,18 @@ impl SessionState {
         (self.requests.len(), self.outbox.len())
     }
 
-    fn remove(&mut self, index: usize) {
-        if let Some(Entry { answers: Some(key), .. }) = self.outbox.remove(index) {
+    /// The first report is sent.
+    fn retire_first(&mut self) {
+        let Some(entry) = self.outbox.remove(0) else { return };
+        if let Some(key) = entry.answers {
             self.requests.remove(key);
         }
+        let mut gone = entry.inherit();
+        if let Some(kept) = &mut self.unacknowledged {
+            kept.extend(gone);
+            gone = if kept.len() > UNACKNOWLEDGED_MAX { kept.pop_front() } else { None };
+        }
+        self.dropped = self.dropped.max(gone.and_then(|it| it.report.event()).unwrap_or(0));
     }
 }
 

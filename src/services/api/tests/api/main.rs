@@ -9,6 +9,7 @@ mod documents;
 mod history;
 mod limits;
 mod listing_rules;
+mod long_day;
 mod market;
 mod onboarding;
 mod once;

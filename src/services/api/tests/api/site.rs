@@ -6,7 +6,9 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::Command;
 
-use rialto_site::{Broker, Exchange, Plan, Running, SMALL_MARKET, eventually, prints};
+use rialto_site::{
+    Broker, Exchange, Plan, Running, SMALL_MARKET, checkpoint_often, eventually, prints,
+};
 use serde_json::{Value, json};
 
 use crate::caller::Caller;
@@ -154,7 +156,7 @@ fn start_api(exchange: &Exchange, arguments: &[&str]) -> Running {
     {
         command.args([name, &exchange.path(file)]);
     }
-    exchange.start_beside("api", command.args(arguments))
+    exchange.start_beside("api", checkpoint_often(command.args(arguments)))
 }
 
 /// A new key's id and secret.

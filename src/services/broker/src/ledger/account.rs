@@ -12,7 +12,7 @@ use super::Order;
 use super::holds::Held;
 
 /// An account with its balances, its orders and its executions of the day.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Account {
     /// Its trading status.
     pub status: Option<AccountStatus>,

@@ -10,6 +10,7 @@ use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{
     AccountId, CurrencyId, FirmCode, FirmId, InstrumentId, OrderRef, Price, RiskScope,
 };
+use serde::{Deserialize, Serialize};
 
 use super::{Currency, Ledger, Order};
 
@@ -17,7 +18,7 @@ use super::{Currency, Ledger, Order};
 const MILLION: i128 = 1_000_000;
 
 /// The day's definitions that determine a hold.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Tariff {
     /// Each instrument's currency, and the number of its cash units in a price unit.
     instruments: HashMap<InstrumentId, (CurrencyId, i64)>,
@@ -29,7 +30,7 @@ pub(super) struct Tariff {
 }
 
 /// How one order's hold is computed. An order keeps the rate with which it was entered.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Hold {
     currency: CurrencyId,
     scale: i64,
@@ -40,7 +41,7 @@ pub(super) struct Hold {
 }
 
 /// The sums of an account's holds.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Held {
     cash: BTreeMap<CurrencyId, i128>,
     shares: BTreeMap<InstrumentId, i64>,

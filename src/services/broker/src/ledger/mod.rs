@@ -31,7 +31,7 @@ use spill::Spill;
 pub use spill::{Scope, Selection};
 
 /// The accounts and orders of the tracked firms on one trading day.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Ledger {
     /// The port that orders are sent through.
     port: Option<PortName>,
@@ -56,8 +56,11 @@ pub struct Ledger {
     /// Whether further events of the current command follow.
     is_within_command: bool,
     /// Responses held back until the last event of their command.
+    #[serde(skip)]
     held_back: Vec<Answer>,
+    #[serde(skip)]
     answers: Vec<Answer>,
+    #[serde(skip)]
     changes: Vec<Change>,
     totals: Totals,
 }
@@ -67,14 +70,13 @@ pub struct Ledger {
 struct Entry {
     order: Order,
     details: Details,
-    #[serde(skip)]
     hold: Hold,
     /// The first order of its replace chain.
     first: OrderRef,
 }
 
 /// Market-wide counts since the program started.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Totals {
     /// Orders and replaces, accepted or rejected.
     pub orders: u64,
@@ -91,7 +93,7 @@ pub fn is_maker(liquidity: u8) -> Option<bool> {
 }
 
 /// A currency of the day.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Currency {
     /// Its code, such as `USD`.
     pub code: CurrencyCode,
@@ -498,8 +500,8 @@ impl Ledger {
             if !self.orders.contains_key(&next)
                 && let Some(spilled) = self.spill.order(next)
             {
+                // It stays in memory: a checkpoint relies on the stored row as it is.
                 self.orders.insert(next, spilled);
-                self.spill.note_closed(next);
             }
             let Some(Entry { order, .. }) = self.orders.get_mut(&next) else { break };
             change(order);

@@ -5,7 +5,7 @@ use rialto_protocol::types::{
     AccountId, CancelReason, ClOrdId, ClientOrderId, InstrumentId, Nanos, OrderRef, OrderState,
     PortId, Price, Quantity, Side, Symbol, UserRefNum,
 };
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 
 /// An order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,7 +19,6 @@ pub struct Order {
     /// Its `UserRefNum` on that port and channel.
     pub number: UserRefNum,
     /// Its client order id, if any.
-    #[serde(deserialize_with = "id_or_none")]
     pub client_id: ClientOrderId,
     /// The account that it is for.
     pub account: AccountId,
@@ -57,10 +56,6 @@ pub struct Order {
     pub end: Option<Status>,
     /// The order that replaced it, if any.
     pub successor: OrderRef,
-}
-
-fn id_or_none<'de, D: Deserializer<'de>>(input: D) -> Result<ClientOrderId, D::Error> {
-    Ok(ClientOrderId::new(&String::deserialize(input)?).unwrap_or(ClientOrderId::NONE))
 }
 
 /// The terms and the history of an order that [`Order`] has no fields for.

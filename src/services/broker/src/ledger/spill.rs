@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use rialto_protocol::types::{
     AccountId, ClientOrderId, InstrumentId, MatchNumber, Nanos, OrderRef, PortId,
 };
+use serde::{Deserialize, Serialize};
 
 use super::store::{Row, Store};
 use super::{Details, Entry, Fill, Ledger, Order, Status};
@@ -16,7 +17,7 @@ use super::{Details, Entry, Fill, Ledger, Order, Status};
 const BATCH: usize = 256;
 
 /// Whose orders a gateway is asked for, and within what a client order id names an order.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Scope {
     /// An account's, also as lists.
@@ -68,7 +69,7 @@ impl Selection {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Spill {
     /// `None` keeps everything in memory.
     pub(super) directory: Option<PathBuf>,
@@ -96,7 +97,7 @@ impl Spill {
         let stores = std::mem::take(&mut self.stores);
         if !stores.is_empty() {
             // Freeing a file of gigabytes takes seconds.
-            drop(std::thread::Builder::new().spawn(|| drop(stores)));
+            drop(std::thread::Builder::new().spawn(|| stores.into_iter().for_each(Store::remove)));
         }
         Self { directory: self.directory.take(), scope: self.scope, ..Self::default() }
     }
@@ -126,10 +127,17 @@ impl Spill {
 
 #[doc(hidden)]
 impl Ledger {
-    /// Lets [`Ledger::spill`] write to an unnamed file in `directory`.
+    /// Lets [`Ledger::spill`] write to a file in `directory`.
     #[must_use]
     pub fn spilling(self, directory: PathBuf, scope: Scope) -> Self {
         Self { spill: Spill { directory: Some(directory), scope, ..Spill::default() }, ..self }
+    }
+
+    /// Removes the files that earlier processes have spilled to, except those of this ledger.
+    pub fn remove_leftovers(&self) {
+        if let Some(directory) = &self.spill.directory {
+            Store::remove_others(directory, &self.spill.stores);
+        }
     }
 
     /// Moves closed orders and fills out of memory, if there are enough. Those of ports that are
@@ -256,8 +264,9 @@ impl Ledger {
         if !only_open {
             found.extend(self.spill.closed.iter().copied().filter_map(in_memory));
             let spilled = self.spill.stores.iter().flat_map(|store| store.select(selection));
-            found.extend(spilled.filter(is_selected));
-            // Stable, so that an amended order in memory hides its stored row.
+            found.extend(
+                spilled.filter(is_selected).map(|it| in_memory(it.order.reference).unwrap_or(it)),
+            );
             found.sort_by_key(|it| it.order.reference);
             found.dedup_by_key(|it| it.order.reference);
         }

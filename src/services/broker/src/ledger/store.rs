@@ -1,24 +1,29 @@
 //! A scratch database for the closed orders and the fills of one day.
 //!
-//! The file is unlinked and never synced: a restart derives it from the log again.
+//! The file is never synced. It outlives its process only if a checkpoint names it.
 
 use std::error::Error;
 use std::fmt::Display;
-use std::path::Path;
+use std::fs;
+use std::path::{Path, PathBuf};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use rialto_protocol::types::{AccountId, ClientOrderId, Nanos, OrderRef};
 use rialto_runtime::sync::lock;
 use rusqlite::types::Null;
-use rusqlite::{Connection, Params};
-use serde::Serialize;
+use rusqlite::{Connection, OpenFlags, Params};
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize, Serializer};
 
 use super::{Entry, Fill, Scope, Selection};
 
 /// The columns of both tables. `parent` is the order of a fill, or the first order of a
 /// replacement's chain. `id` is the client order id with its owner.
 const COLUMNS: &str = "(sequence INTEGER PRIMARY KEY, account, instrument, parent, id, value)";
+
+/// Begins the names of the files, and of their rollback journals.
+const PREFIX: &str = "closed-orders-";
 
 /// A row of one of the tables.
 pub(super) trait Row: Serialize + DeserializeOwned {
@@ -44,8 +49,48 @@ impl Row for Fill {
     }
 }
 
-#[derive(Debug)]
-pub(super) struct Store(Mutex<Connection>);
+#[derive(Debug, Deserialize)]
+#[serde(try_from = "(PathBuf, [i64; 2])")]
+pub(super) struct Store {
+    database: Mutex<Connection>,
+    path: PathBuf,
+    is_kept: AtomicBool,
+}
+
+/// A checkpoint has the file's name and the last sequence in each table.
+impl Serialize for Store {
+    fn serialize<S: Serializer>(&self, output: S) -> Result<S::Ok, S::Error> {
+        self.is_kept.store(true, Relaxed);
+        let last = [Entry::TABLE, Fill::TABLE].map(|table| {
+            let query = format!("SELECT ifnull(max(sequence), 0) FROM {table}");
+            self.or_exit(lock(&self.database).query_row(&query, [], |row| row.get::<_, i64>(0)))
+        });
+        (&self.path, last).serialize(output)
+    }
+}
+
+/// Deletes the later rows. An earlier order that was stored later is in the checkpoint's memory,
+/// which hides its row.
+impl TryFrom<(PathBuf, [i64; 2])> for Store {
+    type Error = rusqlite::Error;
+
+    fn try_from((path, [order, fill]): (PathBuf, [i64; 2])) -> rusqlite::Result<Self> {
+        let store = Self::open(path)?;
+        lock(&store.database).execute_batch(&format!(
+            "DELETE FROM orders WHERE sequence > {order}; DELETE FROM fills WHERE sequence > {fill}"
+        ))?;
+        store.is_kept.store(true, Relaxed);
+        Ok(store)
+    }
+}
+
+impl Drop for Store {
+    fn drop(&mut self) {
+        if !self.is_kept.load(Relaxed) {
+            let _removed_at_the_next_start = fs::remove_file(&self.path);
+        }
+    }
+}
 
 fn integer(sequence: u64) -> i64 {
     sequence.try_into().unwrap_or(i64::MAX)
@@ -55,23 +100,23 @@ fn id_key((owner, id): (u32, ClientOrderId)) -> String {
     format!("{owner} {id}")
 }
 
-/// Without its rows the gateway would deny orders that exist, and could enter one twice.
-fn or_exit<T>(read: Result<T, impl Display>) -> T {
-    read.unwrap_or_else(|error| {
-        tracing::error!("cannot read the day's closed orders: {error}; a restart rebuilds them");
-        std::process::exit(1)
-    })
-}
-
 impl Store {
+    fn open(path: PathBuf) -> rusqlite::Result<Self> {
+        let flags = OpenFlags::default() - OpenFlags::SQLITE_OPEN_CREATE;
+        let database = Connection::open_with_flags(&path, flags)?;
+        // The rollback journal undoes a write that a kill or a full disk has interrupted.
+        database.execute_batch(
+            "PRAGMA synchronous = OFF; PRAGMA locking_mode = EXCLUSIVE; PRAGMA temp_store = MEMORY",
+        )?;
+        Ok(Self { database: Mutex::new(database), path, is_kept: AtomicBool::new(false) })
+    }
+
     pub(super) fn create(directory: &Path, scope: Scope) -> Result<Self, Box<dyn Error>> {
-        let file = tempfile::NamedTempFile::new_in(directory)?.into_temp_path();
-        let database = Connection::open(&file)?;
-        // The journal lets a write to a full disk be rolled back.
+        let file = tempfile::NamedTempFile::with_prefix_in(PREFIX, directory)?;
+        let store = Self::open(file.into_temp_path().keep()?)?;
+        let database = lock(&store.database);
         database.execute_batch(&format!(
-            "PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF;
-             PRAGMA locking_mode = EXCLUSIVE; PRAGMA temp_store = MEMORY;
-             CREATE TABLE orders {COLUMNS}; CREATE TABLE fills {COLUMNS};
+            "CREATE TABLE orders {COLUMNS}; CREATE TABLE fills {COLUMNS};
              CREATE INDEX chains ON orders (parent) WHERE parent IS NOT NULL;
              CREATE INDEX ids ON orders (id) WHERE id IS NOT NULL;"
         ))?;
@@ -84,7 +129,30 @@ impl Store {
                  CREATE INDEX fills_for ON fills (account, parent);",
             )?;
         }
-        Ok(Self(Mutex::new(database)))
+        drop(database);
+        Ok(store)
+    }
+
+    pub(super) fn remove(self) {
+        self.is_kept.store(false, Relaxed);
+    }
+
+    pub(super) fn remove_others(directory: &Path, kept: &[Self]) {
+        for file in fs::read_dir(directory).into_iter().flatten().flatten() {
+            let name = file.file_name().to_string_lossy().replace("-journal", "");
+            if name.starts_with(PREFIX) && !kept.iter().any(|store| store.path.ends_with(&name)) {
+                let _removed_at_the_next_start = fs::remove_file(file.path());
+            }
+        }
+    }
+
+    /// Without its rows the gateway would deny orders that exist, and could enter one twice.
+    fn or_exit<T>(&self, read: Result<T, impl Display>) -> T {
+        read.unwrap_or_else(|error| {
+            tracing::error!("{}: {error}; a restart rebuilds the file", self.path.display());
+            let _absent = fs::remove_file(&self.path);
+            std::process::exit(1)
+        })
     }
 
     /// Stores all of these rows or none.
@@ -94,7 +162,7 @@ impl Store {
         orders: &[&Entry],
         fills: &[(AccountId, &Fill)],
     ) -> Result<(), Box<dyn Error>> {
-        let mut database = lock(&self.0);
+        let mut database = lock(&self.database);
         let batch = database.transaction()?;
         let insert = |table| {
             batch.prepare_cached(&format!("REPLACE INTO {table} VALUES (?, ?, ?, ?, ?, ?)"))
@@ -125,12 +193,12 @@ impl Store {
     }
 
     fn read<T: Row>(&self, condition: &str, values: impl Params, limit: usize) -> Vec<T> {
-        let database = lock(&self.0);
+        let database = lock(&self.database);
         let query = format!("SELECT value FROM {} WHERE {condition}", T::TABLE);
-        let mut query = or_exit(database.prepare_cached(&query));
+        let mut query = self.or_exit(database.prepare_cached(&query));
         let rows =
             query.query_map(values, |row| Ok(postcard::from_bytes(row.get_ref(0)?.as_blob()?)));
-        or_exit(rows).take(limit).map(or_exit).map(or_exit).collect()
+        self.or_exit(rows).take(limit).map(|row| self.or_exit(self.or_exit(row))).collect()
     }
 
     /// The first rows from this sequence on.

@@ -312,18 +312,34 @@ proptest::proptest! {
         let folder = tempfile::tempdir().unwrap();
         let (mut whole, mut flat) = (Fixture::begin(), Fixture::begin());
         flat.ledger = flat.ledger.spilling(folder.path().to_owned(), Scope::Account);
+        let save = |it: &Fixture| (postcard::to_stdvec(&it.ledger).unwrap(), it.sequence);
+        let (mut checkpoint, mut since) = (save(&flat), Vec::new());
         for (kind, pick, spills) in steps {
             let open: Vec<_> = whole.ledger.open_orders(OWN).cloned().collect();
             let fills = &whole.ledger.accounts[&OWN].fills;
             let fill = fills.get(pick % fills.len().max(1)).filter(|it| !it.is_busted).copied();
+            let order = open.get(pick % open.len().max(1));
             for fixture in [&mut whole, &mut flat] {
-                fixture.act(kind, open.get(pick % open.len().max(1)), fill.as_ref());
+                fixture.act(kind, order, fill.as_ref());
             }
-            if spills == 0 {
+            since.push((kind, order.cloned(), fill));
+            if spills == 11 {
+                (checkpoint, since) = (save(&flat), Vec::new());
+            } else if spills == 10 {
+                // A restart, with a file that is ahead of the checkpoint.
+                drop(flat);
+                let ledger: Ledger = postcard::from_bytes(&checkpoint.0).unwrap();
+                ledger.remove_leftovers();
+                flat = Fixture { ledger, sequence: checkpoint.1 };
+                for (kind, order, fill) in &since {
+                    flat.act(*kind, order.as_ref(), fill.as_ref());
+                }
+            } else if spills < 3 {
                 flat.ledger.spill_now(|_| true).unwrap();
                 let Ledger { orders, by_client_id, chains, .. } = &flat.ledger;
                 let open = whole.ledger.open_orders(OWN).count();
-                assert!([orders.len(), by_client_id.len()] == [open; 2] && chains.len() <= open);
+                let kept = orders.values().filter(|it| it.order.leaves > 0 || it.order.busted == 0);
+                assert!([kept.count(), by_client_id.len()] == [open; 2] && chains.len() <= open);
             }
         }
         let (whole, flat) = (whole.ledger, flat.ledger);
@@ -347,6 +363,8 @@ proptest::proptest! {
             assert!(flat.select_fills(&page).iter().eq(expected));
         }
         assert_eq!(flat.last_fills(OWN, limit), fills[fills.len().saturating_sub(limit)..]);
+        drop(flat);
+        Ledger::default().spilling(folder.path().to_owned(), Scope::Account).remove_leftovers();
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
     }
 }

@@ -10,20 +10,24 @@ use rialto_broker::ledger::{Ledger, Scope};
 use rialto_event_store::Reader;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{PortId, PortKind};
+use serde::{Deserialize, Serialize};
 
 use super::{LOG_TARGET, ReportBuilder};
 use crate::session::Session;
 
 type Reading = JoinHandle<Result<Ledger, String>>;
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Backfill {
     /// The ports of which the ledger has dropped orders today.
     missing: HashSet<PortId>,
     /// The ports whose orders cannot be read.
+    #[serde(skip)]
     failed: HashSet<PortId>,
+    #[serde(skip)]
     running: Option<(HashSet<PortId>, Reading)>,
     /// Whether an order that is being read was amended since the reading began.
+    #[serde(skip)]
     is_outdated: bool,
 }
 

@@ -17,6 +17,7 @@ use rialto_broker::ledger::{self, Answer, Ledger};
 use rialto_broker::number::Scale;
 use rialto_broker::session::is_barrier;
 use rialto_event_store::Reader;
+use rialto_event_store::checkpoint::Raw;
 use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::event::{
     CancelRejected, Canceled, EventHeader, Executed, LogEvent, MassCanceled, OrderIdentified,
@@ -26,6 +27,7 @@ use rialto_protocol::types::{
     CancelReason, ClientOrderId, FirmId, InstrumentId, Line, Nanos, OrderRef, PortId, PortKind,
     PortName, Symbol,
 };
+use serde::{Deserialize, Serialize};
 
 use self::backfill::Backfill;
 pub(crate) use self::queries::stamp;
@@ -48,7 +50,7 @@ const LOG_TARGET: &str = "rialto_fix::scribe";
 const LAST_IDS_MAX: usize = 16_384;
 
 /// The port of one of this gateway's sessions.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Port {
     pub(crate) id: PortId,
     pub(crate) firm: FirmId,
@@ -56,16 +58,19 @@ pub(crate) struct Port {
 }
 
 /// The order and port state from which reports are built.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct ReportBuilder {
-    sessions: Vec<Arc<Session>>,
+    #[serde(skip)]
+    pub(crate) sessions: Vec<Arc<Session>>,
     pub(crate) ledger: Ledger,
     /// Where ledgers spill.
     directory: PathBuf,
     backfill: Backfill,
+    #[serde(skip)]
     command_ids: Option<CommandIds>,
     /// By session index.
     ports: HashMap<usize, Port>,
+    definitions: HashMap<usize, Raw<PortDefined>>,
     port_names: HashMap<PortId, PortName>,
     firms: HashMap<PortId, FirmId>,
     /// The index of the order entry session of each port.
@@ -89,12 +94,14 @@ pub(crate) struct ReportBuilder {
     late_busts: HashMap<OrderRef, u32>,
     /// The `ExecID` of the last correction, by that of its fill.
     corrections: HashMap<u64, u64>,
+    #[serde(skip)]
     drafts: Vec<(usize, Entry)>,
     /// Whether further events of the current command follow.
-    is_within_command: bool,
+    pub(crate) is_within_command: bool,
     /// Set while the current command is a mass cancel.
     mass_cancel: Option<Scope>,
     /// The indexes of the sessions whose queries wait for earlier requests.
+    #[serde(skip)]
     querying: BTreeSet<usize>,
     /// The sequence and log time of the last event applied.
     pub(crate) sequence: u64,
@@ -110,6 +117,14 @@ impl ReportBuilder {
         let command_ids = Some(CommandIds::new(commands));
         let ledger = Ledger::new(None, true).spilling(directory.clone(), ledger::Scope::Port);
         Self { sessions, ledger, directory, command_ids, ..Self::default() }
+    }
+
+    /// Completes the builder of a checkpoint.
+    pub(crate) fn restored(self, sessions: Vec<Arc<Session>>, commands: Reader) -> Self {
+        for (index, Raw(port)) in &self.definitions {
+            sessions[*index].access.on_port_defined(port);
+        }
+        Self { sessions, command_ids: Some(CommandIds::new(commands)), ..self }
     }
 
     /// The lowest last reported event among the sessions that had a journal at startup.
@@ -286,6 +301,7 @@ impl ReportBuilder {
             Port { id: event.port, firm: event.firm_id, kind: PortKind::from_byte(event.kind) };
         let index = session.index;
         self.ports.insert(index, port);
+        self.definitions.insert(index, Raw(*event));
         self.drop_copies.retain(|(_, other)| *other != index);
         match port.kind {
             Some(PortKind::OrderEntry) => {
@@ -511,8 +527,12 @@ impl ReportBuilder {
             self.cancel_pending.remove(&order.reference);
         }
         let mut drafts = std::mem::take(&mut self.drafts);
-        let order_entry_session =
-            self.order_entry.get(&header.port).map(|index| (*index, None, answers));
+        // Until a session's first logon, its port may be in use over OUCH.
+        let mut session = self.order_entry_session(header.port);
+        if let Some(unmarked) = session.take_if(|session| session.is_unmarked()) {
+            unmarked.session_state().leave_out(sequence);
+        }
+        let order_entry_session = session.map(|session| (session.index, None, answers));
         let drop_copies = self.drop_copies_of(header.firm);
         let copy_of = self.port_names.get(&header.port).copied();
         let recipients =

@@ -167,8 +167,10 @@ impl ReportBuilder {
             self.drafts.push((index, Entry { report, answers: None }));
         }
         let session = self.order_entry_session(header.port).filter(|_| event.user_ref_idx == 0);
-        let Some(session) = session.cloned() else { return };
+        let Some(session) = session.filter(|it| !it.is_unmarked()).cloned() else { return };
         if let Some(closed) = answered {
+            let (request, why) = (closed.1.id, rejection.clone());
+            session.session_state().requests.refusals.note_logged(request, why, event_id);
             return self.refuse(&session, &closed, (id, time), rejection);
         }
         // An earlier process sent the request, and may have died before it told the broker.

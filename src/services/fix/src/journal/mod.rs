@@ -17,6 +17,7 @@ use std::{fs, io};
 
 use ironfix_core::message::MsgType;
 use jiff::Timestamp;
+use rialto_event_store::checkpoint::FileId;
 use rialto_runtime::sync::lock;
 
 use self::loss::Loss;
@@ -49,7 +50,14 @@ struct State {
     logon: Option<(u64, Instant)>,
     /// The broker has received all messages below this `MsgSeqNum`.
     acknowledged: u64,
+    /// How far a checkpoint has the answers in the journal.
+    recalled: Option<Recalled>,
+    /// Whether the session knows all of them, and so notes each further one itself.
+    is_recalled: bool,
 }
+
+/// A journal's file, and the `MsgSeqNum` before which the session knows its answers.
+pub(crate) type Recalled = (FileId, u64);
 
 /// A broker that finds a gap at logon sends a `ResendRequest` at once. If none arrives within this
 /// time, all messages before the Logon count as acknowledged.
@@ -68,7 +76,17 @@ impl Journal {
         let Recovered { numbers: Numbers { next, progress }, is_reset_owed, day } = recovered;
         lock(&session_state).resume(progress);
         let loss = Loss::read(path)?;
-        let state = State { records, next, is_reset_owed, day, loss, logon: None, acknowledged: 0 };
+        let state = State {
+            records,
+            next,
+            is_reset_owed,
+            day,
+            loss,
+            logon: None,
+            acknowledged: 0,
+            recalled: None,
+            is_recalled: false,
+        };
         let (path, state) = (path.to_owned(), Mutex::new(Some(state)));
         Ok((Self { path, state, session_state, earlier_days_bytes_max }, existed))
     }
@@ -214,14 +232,31 @@ impl Journal {
         })
     }
 
-    /// Calls `each` with the stored messages of the current trading day.
-    pub(crate) fn for_each_of_day(&self, mut each: impl FnMut(&[u8])) -> io::Result<()> {
+    /// Calls `each` with the stored messages of the current trading day that no checkpoint covers.
+    pub(crate) fn recall(&self, mut each: impl FnMut(&[u8])) -> io::Result<()> {
         self.with(|state| {
-            state.records.for_each(state.day.first..u64::MAX, |_, _, message| {
+            let known = state.recalled.filter(|(file, _)| *file == state.records.id());
+            state.is_recalled = true;
+            let first = known.map_or(0, |(_, next)| next).max(state.day.first);
+            state.records.for_each(first..u64::MAX, |_, _, message| {
                 each(message);
                 true
             })
         })
+    }
+
+    /// For a checkpoint. It also saves the journal's index.
+    pub(crate) fn recalled(&self) -> Option<Recalled> {
+        let mut state = lock(&self.state);
+        let State { records, next, day, recalled, is_recalled, .. } = state.as_mut()?;
+        records.save_index(*day);
+        is_recalled.then(|| (records.id(), *next)).or(*recalled)
+    }
+
+    pub(crate) fn set_recalled(&self, recalled: Option<Recalled>) {
+        if let Some(state) = &mut *lock(&self.state) {
+            state.recalled = recalled;
+        }
     }
 
     /// Releases the file. Every later operation fails.
@@ -268,7 +303,7 @@ impl State {
         let numbers = Numbers { next: day.first, progress };
         self.records.reset(Recovered { numbers, is_reset_owed, day })?;
         (self.next, self.day, self.is_reset_owed) = (day.first, day, is_reset_owed);
-        (self.logon, self.acknowledged) = (None, 0);
+        (self.logon, self.acknowledged, self.is_recalled) = (None, 0, true);
         Ok(())
     }
 }

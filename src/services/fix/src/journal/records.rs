@@ -12,6 +12,9 @@ use std::ops::Range;
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
+use rialto_event_store::checkpoint::{Checkpoint, FileId};
+use serde::{Deserialize, Serialize};
+
 use crate::session_state::Progress;
 
 /// The kind of a record.
@@ -56,7 +59,7 @@ pub(super) enum Condition {
 }
 
 /// A trading day.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Day {
     /// The sequence of the day's first event.
     pub(super) event: u64,
@@ -70,12 +73,14 @@ pub(super) struct Records {
     end: u64,
     /// A sparse index: the first message, and others at least [`INDEX_STRIDE_BYTES`] apart.
     index: Vec<IndexEntry>,
+    /// The end of the file when the index was last saved.
+    indexed: u64,
     pub(super) condition: Condition,
     /// The records that [`Records::commit`] will write.
     batch: Vec<u8>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct IndexEntry {
     number: u64,
     start: u64,
@@ -83,6 +88,10 @@ struct IndexEntry {
 
 /// Bounds the scan for a message. An index entry takes 16 bytes of memory.
 const INDEX_STRIDE_BYTES: u64 = 16 * 1_024;
+/// At this size the older half of the index is thinned out.
+const INDEX_MAX: usize = if cfg!(test) { 16 } else { 1 << 15 };
+/// The growth of the file that is worth saving its index. Opening reads only what follows that.
+const UNINDEXED_BYTES: u64 = if cfg!(test) { 1 << 16 } else { 16 << 20 };
 /// Length and checksum.
 const PREFIX_BYTES: usize = 8;
 /// The fixed fields after the checksum.
@@ -111,15 +120,26 @@ impl Records {
 
     fn empty(path: &Path, file: File) -> Self {
         let (index, batch) = (Vec::new(), Vec::new());
-        Self { path: path.to_owned(), file, end: 0, index, condition: Condition::Intact, batch }
+        Self {
+            path: path.to_owned(),
+            file,
+            end: 0,
+            index,
+            indexed: 0,
+            condition: Condition::Intact,
+            batch,
+        }
     }
 
     fn load(&mut self) -> io::Result<Recovered> {
         let mut recovered = Recovered::default();
         recovered.numbers.next = 1;
         let size = self.file.metadata()?.len();
-        let (mut index, mut damage, mut end) = (Vec::new(), None, 0);
-        let mut start = Some(0);
+        let saved = self.index_file().read::<(u64, Day, Vec<IndexEntry>)>();
+        let (indexed, day, mut index) = saved.filter(|it| it.0 <= size).unwrap_or_default();
+        (self.indexed, recovered.day) = (indexed, day);
+        let (mut damage, mut end) = (None, 0);
+        let mut start = Some(index.last().map_or(0, |last| last.start));
         while let Some(offset) = start {
             let mut reader = RecordReader::new(&self.file, offset)?;
             while let Some(record) = reader.next()? {
@@ -140,6 +160,22 @@ impl Records {
         let tail = if end < size { Condition::Torn } else { Condition::Intact };
         (self.end, self.index, self.condition) = (end, index, damage.unwrap_or(tail));
         Ok(recovered)
+    }
+
+    pub(super) fn id(&self) -> FileId {
+        FileId::of(&self.file)
+    }
+
+    fn index_file(&self) -> Checkpoint {
+        Checkpoint::new(self.path.with_extension("index"), format!("{:?}", self.id()))
+    }
+
+    /// `day` is that of the last record.
+    pub(super) fn save_index(&mut self, day: Day) {
+        if self.condition == Condition::Intact && self.end >= self.indexed + UNINDEXED_BYTES {
+            self.index_file().write(&(self.end, day, &self.index));
+            self.indexed = self.end;
+        }
     }
 
     /// The first of these offsets at which a valid record begins.
@@ -236,7 +272,10 @@ impl Records {
         let mut reader = RecordReader::new(&self.file, self.indexed_offset(numbers.start))?;
         while reader.start < self.end {
             let offset = reader.start;
-            let record = reader.next()?.ok_or_else(|| damaged(offset))?;
+            let Some(record) = reader.next()? else {
+                self.index_file().discard("the next start must check the whole journal");
+                return Err(damaged(offset));
+            };
             let number = record.numbers().next - 1;
             if record.is(Kind::Message)
                 && number >= numbers.start
@@ -351,6 +390,11 @@ fn is_valid(bytes: &[u8], checksum: u32) -> bool {
 fn add_to_index(index: &mut Vec<IndexEntry>, number: u64, start: u64) {
     if index.last().is_none_or(|last| start - last.start >= INDEX_STRIDE_BYTES) {
         index.push(IndexEntry { number, start });
+    }
+    if index.len() == INDEX_MAX {
+        let recent = index[INDEX_MAX / 2].start;
+        let stride = recent / (INDEX_MAX as u64 / 4);
+        index.dedup_by(|next, kept| next.start < recent.min(kept.start + stride));
     }
 }
 

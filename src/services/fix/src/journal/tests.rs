@@ -175,7 +175,7 @@ fn acknowledged_messages_of_earlier_days_are_removed() {
     fill_day(next).unwrap();
     assert_eq!(numbers(&journal, next - 1), [next - 1, next, next + 1]);
     let mut today = 0;
-    journal.for_each_of_day(|_| today += 1).unwrap();
+    journal.recall(|_| today += 1).unwrap();
     assert_eq!(today, MESSAGES);
     // The broker has acknowledged only a part of the earlier days.
     let (size_before, first) = (size(), next + 100);
@@ -191,4 +191,29 @@ fn acknowledged_messages_of_earlier_days_are_removed() {
     assert_eq!(journal.next_out().unwrap().0, 2 * MESSAGES + 1);
     assert!(!journal.begin_day(10).unwrap());
     assert_eq!(journal.with(|state| Ok(state.day.first)).unwrap(), 2 * MESSAGES + 1);
+}
+
+#[test]
+fn after_a_checkpoint_only_the_end_is_read_until_a_resend_meets_damage() {
+    let directory = TempDir::new().unwrap();
+    let journal = open(&directory);
+    journal.reset().unwrap();
+    report(&journal, 1..50_000);
+    let recalled = journal.recalled();
+    report(&journal, 50_000..50_010);
+    drop(journal);
+    let mut bytes = fs::read(path(&directory)).unwrap();
+    bytes[200] ^= 1;
+    fs::write(path(&directory), bytes).unwrap();
+
+    let (journal, mut count) = (open(&directory), 0);
+    journal.set_recalled(recalled);
+    journal.recall(|_| count += 1).unwrap();
+    assert_eq!((journal.next_out().unwrap(), count), ((50_010, false), 10));
+    for first in (25_000..50_010).step_by(997) {
+        assert_eq!(numbers(&journal, first)[0], first);
+    }
+    assert!(journal.read(1..9, 3_000).is_err());
+    drop(journal);
+    assert_eq!(open(&directory).next_out().unwrap(), (1, true));
 }

@@ -6,6 +6,7 @@ use std::collections::{HashMap, VecDeque};
 use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, Price, Quantity, Symbol};
+use serde::{Deserialize, Serialize};
 
 /// Prints that are kept, in 10 MiB. One order makes at most 10,000 trades.
 const PRINTS_MAX: usize = 1 << 18;
@@ -27,8 +28,9 @@ pub(super) const NEW: char = '0';
 pub(super) const CHANGE: char = '1';
 pub(super) const DELETE: char = '2';
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Prints {
+    #[serde(skip)]
     latest: VecDeque<Print>,
     /// The number of prints before `latest`.
     dropped: u64,

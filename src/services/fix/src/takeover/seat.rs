@@ -27,9 +27,6 @@ use crate::session::{Session, now};
 /// How long a Logon waits for its claim.
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(5);
 const CLAIM_POLL: Duration = Duration::from_millis(2);
-/// The reports kept for an order entry session without a mark. Its port may be in use over OUCH,
-/// and only those that come just before a first mark are needed.
-const UNMARKED_REPORTS_MAX: usize = 1_000;
 
 #[derive(Debug)]
 pub(crate) struct Seat {
@@ -212,16 +209,11 @@ impl Session {
             } else {
                 session_state.drop_through(told);
             }
+        } else {
+            self.session_state().acknowledge(mark.acknowledged().told);
         }
         seat.is_unmarked.store(false, Ordering::Relaxed);
         state.row = Some((version, mark));
-    }
-
-    /// Bounds the reports of a session that has no mark. A drop copy keeps those of the day.
-    pub(crate) fn limit_unmarked(&self, seat: &Seat) {
-        if seat.is_unmarked.load(Ordering::Relaxed) && self.access.is_order_entry() {
-            self.session_state().keep_last(UNMARKED_REPORTS_MAX);
-        }
     }
 
     /// A trading day begins with this event.

@@ -3,10 +3,10 @@
 use rialto_config::venue::Program;
 use rialto_protocol::types::{ClientOrderId, Side};
 use rialto_protocol::wire::ouch::{Enter, Options};
-use rialto_site::{Venue, VenuePlan, immediate, order, succeeds, wait_for};
+use rialto_site::{Venue, VenuePlan, eventually, immediate, order, succeeds, wait_for};
 
 use crate::requests::{buy, cancel, status};
-use crate::venue::Dealer;
+use crate::venue::{Dealer, await_mark, kill_gateway};
 
 /// Several times as many as the gateway keeps.
 const CLOSED: u32 = 700;
@@ -52,4 +52,33 @@ fn a_broker_that_first_logs_on_in_the_afternoon_is_answered_for_the_whole_day() 
     // The resting side's fill comes first, and gives the trade its number.
     succeeds(&mut venue.command(1, &["market", "bust", "--yes", "--match", fill.get(17)]));
     assert_eq!(dealer.receive().all([150, 11, 19]), ["H", "late", fill.get(17)]);
+}
+
+#[test]
+fn a_checkpoint_has_closed_orders_and_all_reports_that_an_absent_broker_is_owed() {
+    const FILLS: u32 = 2_000;
+    let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Fix]));
+    let (mut dealer, mut other) = (Dealer::new(&venue), venue.broker("BETA01"));
+    dealer.enter(&buy("gone", 5, "23.00"));
+    dealer.send(&cancel("c", "gone"));
+    assert_eq!(dealer.receive().get(150), "4");
+    await_mark(&venue, &dealer.enter(&buy("rests", FILLS, "24.00")));
+    dealer.disconnect();
+    for restarts in 1..=2 {
+        for _ in 0..FILLS / 2 {
+            other.enters(immediate(order(Side::Sell, 1, "ACME", "24.00")));
+            while other.hears_bytes()[0] != b'E' {}
+        }
+        let file = venue.directory(1).join("fix/checkpoint");
+        eventually("there is a checkpoint", || file.exists());
+        kill_gateway(&venue, 1);
+        eventually("the gateway continues from it", || {
+            venue.log_text(1).matches("continuing from a checkpoint").count() == restarts
+        });
+    }
+    for filled in 1..=FILLS {
+        assert_eq!(dealer.receive().all([150, 11, 14]), ["F", "rests", &filled.to_string()]);
+    }
+    dealer.send(&status("gone"));
+    assert_eq!((dealer.receive().all([150, 39]), dealer.repeats), (["I", "4"], 0));
 }

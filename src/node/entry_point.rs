@@ -1,0 +1,47 @@
+//! Where in the event log gateways and feed begin, so that a start does not read the whole log.
+
+use rialto_engine::Engine;
+use rialto_event_store::{Reader, StoreError};
+use rialto_market_data::MarketData;
+use rialto_protocol::types::event::DayStarted;
+use rialto_protocol::types::{Nanos, Position, Record as _, Standing};
+
+#[derive(Debug)]
+pub(super) struct EntryPoint {
+    /// The start of the last day, which repeats all definitions, if the log has it.
+    pub(super) day: Option<Position>,
+    /// The state of all streams at a later snapshot.
+    pub(super) standing: Option<Standing>,
+    /// Whether the day had ended at that snapshot.
+    pub(super) is_day_over: bool,
+}
+
+impl EntryPoint {
+    /// `engine` is that of the snapshot.
+    pub(super) fn of(engine: &Engine, events: Reader) -> Self {
+        // Damage before the snapshot concerns only the sessions that ask for those messages.
+        let day = last_day(events);
+        let standing = match day {
+            Some((day, DayStarted { session, midnight, .. })) => {
+                Some(engine.standing_in(session, midnight)).filter(|it| it.position > day)
+            }
+            None => engine.standing(),
+        };
+        Self { day: day.map(|day| day.0), standing, is_day_over: engine.day().is_none() }
+    }
+
+    pub(super) fn place(&self, feed: MarketData) -> Result<MarketData, StoreError> {
+        match &self.standing {
+            Some(standing) if !self.is_day_over => feed.resume(standing),
+            _ if self.day.is_some() => feed.near_the_end(),
+            _ => Ok(feed),
+        }
+    }
+}
+
+fn last_day(mut events: Reader) -> Option<(Position, DayStarted)> {
+    let day = events.last_day(Nanos::MAX).ok()??;
+    let records = events.frame_containing(day).ok()?.rare_events();
+    let started = records.filter(|record| record.lines[0].0[0] == DayStarted::KIND).last()?;
+    Some((day, *DayStarted::view(started.lines)?))
+}
