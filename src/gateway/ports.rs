@@ -38,6 +38,8 @@ pub(super) struct Ports {
     firms: Vec<Firm>,
     /// Where resumed streams begin in the log, at the earliest.
     pub(super) day_start: Position,
+    /// The start of the day is its operator's first message, and precedes that port's definition.
+    starter: Option<(PortId, Position)>,
 }
 
 /// A firm's stream for drop copies.
@@ -164,6 +166,10 @@ impl Ports {
         if kind == PortKind::DropCopy {
             firm.copies.push(event.port);
         }
+        let mut stream = Stream::of(Lane::Port);
+        if let Some((_, position)) = self.starter.take_if(|(port, _)| *port == event.port) {
+            stream.note(1, position, 0);
+        }
         self.by_number.push(Port {
             id: event.port,
             name: event.name,
@@ -173,7 +179,7 @@ impl Ports {
             verifier: event.verifier,
             disconnect,
             grace_ms: event.grace_ms,
-            stream: Stream::of(Lane::Port),
+            stream,
             slot: None,
             epoch: Epoch::NONE,
             up_at: Nanos::ZERO,
@@ -214,6 +220,8 @@ impl Ports {
             if let Some(tokens) = &mut port.tokens {
                 tokens.learn(event);
             }
+        } else if header.port_sequence == 1 {
+            self.starter = Some((header.port, position));
         }
         if header.firm_sequence != 0 {
             let stream = &mut self.firm_mut(header.firm).stream;

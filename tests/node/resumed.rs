@@ -111,6 +111,7 @@ fn a_start_between_two_days_or_in_the_next_does_not_read_the_day_before() {
     Broker::greeted(&node, "ALFA01").offers(100, "ACME", "25.00");
     node.crash_and_restart();
     assert!(Broker::login_at(&node, "ALFA01", 2).unwrap().hears().starts_with("accepted"));
+    node.market(&["day-end"]).must_succeed();
 }
 
 #[test]
