@@ -50,6 +50,10 @@ RELEASES: dict[str, list[str]] = {}
 RELEASES["836a6f34"] = [
     # It expects a port's new secret without the second person of `four_eyes_keys`.
     "test(the_log_has_no_usable_secret_and_nothing_about_an_applicant)",
+    # It compares the release's page with a list that has grown.
+    "test(the_reference_has_every_configuration_key)",
+    # It may trace while Aeron still frees the streams with which the cluster was founded.
+    "test(orders_replicated_over_aeron_make_no_system_call_on_any_host)",
     # It expects a new log to have the quota of client order ids.
     "test(an_account_has_a_quarter_of_its_firms_open_orders_and_ids_once_another_can_trade)",
     # It expects a follower to write the archive instead of fetching it.
