@@ -83,6 +83,24 @@ impl Zone {
         noon.map_or_else(|| date.midnight(), |noon| noon.since(HALF_DAY))
     }
 
+    /// When local clocks first show so many seconds after 00:00 of `date`, or more. A time that a
+    /// change of the clocks skips is the moment of that change.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn moment(&self, date: Date, seconds: u64) -> Nanos {
+        let in_utc = date.midnight().after(Nanos::from_secs(seconds));
+        let local = || {
+            let shown = Timestamp::from_nanosecond(in_utc.0.into()).ok()?;
+            let shown = TimeZone::UTC.to_datetime(shown);
+            let mut moment = self.0.to_ambiguous_timestamp(shown).earlier().ok()?;
+            if self.0.to_datetime(moment) != shown {
+                moment = self.0.following(moment).next()?.timestamp();
+            }
+            u64::try_from(moment.as_nanosecond()).ok()
+        };
+        local().map_or(in_utc, Nanos)
+    }
+
     /// The current date in this zone, and the moment from which its times are counted, which is
     /// never later than `now`.
     #[must_use]

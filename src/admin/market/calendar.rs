@@ -11,7 +11,7 @@ use rialto_control_plane::operator;
 use rialto_control_plane::registry::{
     Expect, Grant, Registry, RegistryError, Table, Write, Writer,
 };
-use rialto_protocol::types::command::Calendar;
+use rialto_protocol::types::command::{Calendar, DayStart};
 use rialto_protocol::types::event::{CalendarSet, Event};
 use rialto_protocol::types::{Date, Line, Nanos, Record as _, SessionId};
 use zerocopy::FromZeros as _;
@@ -134,12 +134,12 @@ impl Clerk {
     /// Starts a day of `date` at the log time `now`, and returns its session id.
     pub fn start_day(
         &mut self,
-        date: Date,
+        (date, midnight): (Date, Nanos),
         zone: &Zone,
         now: Nanos,
     ) -> Result<SessionId, CliError> {
         let (_, start) = day::command(Some(date), zone, now, self.session())?;
-        self.requests.ask(&mut self.session, start.lines())?;
+        self.requests.ask(&mut self.session, DayStart { midnight, ..start }.lines())?;
         Ok(start.session)
     }
 }

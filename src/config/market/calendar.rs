@@ -31,9 +31,13 @@ pub(super) struct CalendarTable {
     holidays: Vec<toml::Value>,
     #[serde(default)]
     half_days: BTreeMap<String, toml::Value>,
+    #[serde(default)]
+    extra_days: Vec<toml::Value>,
+    #[serde(default)]
+    late_openings: BTreeMap<String, toml::Value>,
 }
 
-/// A checked calendar. Times are seconds since a date's midnight; dates are YYYYMMDD.
+/// A checked calendar. Times are those of local clocks, in seconds; dates are YYYYMMDD.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TradingCalendar {
@@ -44,6 +48,12 @@ pub struct TradingCalendar {
     holidays: BTreeSet<u32>,
     /// The early close of each half day.
     half_days: BTreeMap<u32, u64>,
+    /// Dates with trading on other weekdays.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    extra_days: BTreeSet<u32>,
+    /// The time before which nothing opens on these dates.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    late_openings: BTreeMap<u32, u64>,
     /// The usual schedules. The engine has others while a half day is open or next.
     schedules: Vec<Schedule>,
 }
@@ -82,6 +92,8 @@ impl TradingCalendar {
             hours: hours(source, &table.hours)?,
             holidays: BTreeSet::new(),
             half_days: BTreeMap::new(),
+            extra_days: BTreeSet::new(),
+            late_openings: BTreeMap::new(),
             schedules: schedules.collect(),
         };
         for (index, &Schedule(_, [_, open, _, close])) in calendar.schedules.iter().enumerate() {
@@ -92,16 +104,62 @@ impl TradingCalendar {
                 source.rule(is_inside(time), key, quoted(&clock(time)), rule)?;
             }
         }
-        let dates = table.holidays.len() + table.half_days.len();
+        let dates = table.holidays.len()
+            + table.half_days.len()
+            + table.extra_days.len()
+            + table.late_openings.len();
         let rule = format_args!("must have at most {DATES_MAX} dates: remove those that are past");
         source.rule(dates <= DATES_MAX, "calendar", format_args!("[{dates} dates]"), rule)?;
         for holiday in &table.holidays {
             calendar.holidays.insert(date(source, "calendar.holidays", &text(holiday))?.number());
         }
+        for day in &table.extra_days {
+            let day = date(source, "calendar.extra_days", &text(day))?;
+            let is_free = !calendar.holidays.contains(&day.number());
+            source.rule(is_free, "calendar.extra_days", day, "is also in calendar.holidays")?;
+            calendar.extra_days.insert(day.number());
+        }
         for (day, close) in &table.half_days {
             calendar.add_half_day(source, day, &text(close))?;
         }
+        for (day, open) in &table.late_openings {
+            calendar.add_late_opening(source, day, &text(open))?;
+        }
         Ok(calendar)
+    }
+
+    /// Whether the calendar has a trading day on this date.
+    #[must_use]
+    pub fn trades_on(&self, date: Date) -> bool {
+        (self.weekdays[weekday(date)] || self.extra_days.contains(&date.number()))
+            && !self.holidays.contains(&date.number())
+    }
+
+    fn add_late_opening(
+        &mut self,
+        source: &Source<'_>,
+        day: &str,
+        open: &str,
+    ) -> Result<(), ConfigError> {
+        let day = date(source, "calendar.late_openings", day)?;
+        let (key, value) = (format!("calendar.late_openings.{day}"), quoted(open));
+        let rule = |holds, rule: &str| source.rule(holds, &key, &value, rule);
+        rule(self.trades_on(day), "the date is a holiday, or not in calendar.weekdays")?;
+        let open = parse_time(open).map_or(0, Nanos::second);
+        rule(open > 0, "must be the time of the late opening, as in \"10:00:00\"")?;
+        let usual = self.schedules.iter().map(|it| it.1[1]).min().unwrap_or(self.hours[0].0);
+        rule(open > usual, &format!("must be after the usual opening, {}", clock(usual)))?;
+        let is_inside = self.hours.iter().any(|&(start, end)| (start..end).contains(&open));
+        rule(is_inside, "must lie within calendar.hours")?;
+        let ends =
+            self.schedules.iter().flat_map(|it| self.times(it, Some(day)).into_iter().skip(2));
+        let first_end =
+            ends.chain(self.half_days.get(&day.number()).copied()).filter(|it| *it > 0).min();
+        rule(
+            first_end.is_none_or(|end| open < end),
+            "must be before every closing auction and close",
+        )?;
+        rule(self.late_openings.insert(day.number(), open).is_none(), "the date is given twice")
     }
 
     fn add_half_day(
@@ -116,7 +174,7 @@ impl TradingCalendar {
         rule(!self.holidays.contains(&day.number()), "the date is also in calendar.holidays")?;
         let name = WEEKDAYS[weekday(day)];
         let not_traded = format!("the date is a {name}, which is not in calendar.weekdays");
-        rule(self.weekdays[weekday(day)], &not_traded)?;
+        rule(self.trades_on(day), &not_traded)?;
         let close = parse_time(close).map_or(0, Nanos::second);
         rule(close > 0, "must be the time of the early close, as in \"13:00:00\"")?;
         let usual = self.usual_close();
@@ -139,16 +197,28 @@ impl TradingCalendar {
 
     /// The trading days of `date`, in order.
     pub fn days_of(&self, date: Date, zone: &Zone) -> impl Iterator<Item = TradingDay> + '_ {
-        let trades = self.weekdays[weekday(date)] && !self.holidays.contains(&date.number());
+        let (trades, zone) = (self.trades_on(date), zone.clone());
         let early = self.half_days.get(&date.number()).copied().unwrap_or(u64::MAX);
         // A half day ends as long after its close as other days do.
         let usual = self.usual_close();
         let after = self.hours.iter().find_map(|day| day.1.checked_sub(usual)).unwrap_or(0);
-        let midnight = zone.midnight(date);
-        let at = move |seconds| midnight.after(Nanos::from_secs(seconds));
-        self.hours.iter().filter(move |day| trades && day.0 < early).map(move |&(start, end)| {
-            TradingDay { date, start: at(start), end: at(end.min(early.saturating_add(after))) }
-        })
+        // With schedules the day starts as usual, and collects orders.
+        let late = self.late_openings.get(&date.number()).filter(|_| self.schedules.is_empty());
+        let (late, last) = (late.copied().unwrap_or(0), early.saturating_add(after));
+        let hours = self.hours.iter().filter(move |day| trades && day.0 < early);
+        let days = hours.map(move |day| {
+            let [start, end] = [day.0.max(late), day.1.min(last)].map(|it| zone.moment(date, it));
+            TradingDay { date, start, end }
+        });
+        days.filter(|day| day.start < day.end)
+    }
+
+    /// The moment from which the engine counts the times of `date`. No day starts before it, also
+    /// when the clocks go back.
+    #[must_use]
+    pub fn midnight(&self, date: Date, zone: &Zone) -> Nanos {
+        let is_early = zone.moment(date, self.hours[0].0) <= zone.midnight(date);
+        if is_early { zone.moment(date, 0) } else { zone.midnight(date) }
     }
 
     /// The trading days that have not ended at `now`, in order, for the next twenty years.
@@ -181,21 +251,41 @@ impl TradingCalendar {
         ends.filter(move |end| *end <= now)
     }
 
-    /// The commands that set the schedules of `date`; for `None`, the usual ones.
+    /// The times of a schedule on a date. Auctions keep their lengths.
+    fn times(
+        &self,
+        &Schedule(_, [opening, open, closing, close]): &Schedule,
+        date: Option<Date>,
+    ) -> [u64; 4] {
+        let on = |dates: &BTreeMap<u32, u64>| dates.get(&date?.number()).copied();
+        let earlier = on(&self.half_days).map_or(0, |early| close.saturating_sub(early));
+        let later = on(&self.late_openings).map_or(0, |late| late.saturating_sub(open));
+        let opening = if opening == 0 { 0 } else { opening + later };
+        [opening, open + later, closing.saturating_sub(earlier), close - earlier]
+    }
+
+    /// The schedules of `date` as local clocks show them; for `None`, the usual ones.
     #[must_use]
     pub fn schedules(&self, date: Option<Date>) -> Vec<Calendar> {
-        let early = date.and_then(|date| self.half_days.get(&date.number()));
-        let command = |&Schedule(group, [opening, open, closing, close]): &Schedule| {
-            let earlier = early.map_or(0, |&early| close.saturating_sub(early));
-            Calendar {
-                header: CommandHeader::internal::<Calendar>(Nanos::ZERO),
-                opening_auction: Nanos::from_secs(opening),
-                open: Nanos::from_secs(open),
-                closing_auction: Nanos::from_secs(closing.saturating_sub(earlier)),
-                close: Nanos::from_secs(close - earlier),
-                group,
-                ..Calendar::new_zeroed()
-            }
+        let command = |it: &Schedule| command(it.0, self.times(it, date).map(Nanos::from_secs));
+        self.schedules.iter().map(command).collect()
+    }
+
+    /// The commands that set the schedules of `date`, counted from [`TradingCalendar::midnight`].
+    #[must_use]
+    pub fn schedules_in(&self, date: Date, zone: &Zone) -> Vec<Calendar> {
+        let midnight = self.midnight(date, zone);
+        let command = |schedule: &Schedule| {
+            let mut last = Nanos::ZERO;
+            let elapsed = |time| {
+                if time == 0 {
+                    return Nanos::ZERO;
+                }
+                // The engine wants rising times, also for two in an hour that the clocks skip.
+                last = zone.moment(date, time).since(midnight).max(last.after(Nanos::SECOND));
+                last
+            };
+            command(schedule.0, self.times(schedule, Some(date)).map(elapsed))
         };
         self.schedules.iter().map(command).collect()
     }
@@ -209,12 +299,21 @@ impl TradingCalendar {
         }
         let named = |&number: &u32| Date::from_number(number).map(|date| date.to_string());
         for (sign, one, other) in [('-', old, self), ('+', self, old)] {
-            let holidays = one.holidays.difference(&other.holidays).filter_map(named);
-            lines.extend(holidays.map(|date| format!("{sign} holiday {date}")));
-            for (date, close) in &one.half_days {
-                if other.half_days.get(date) != Some(close) {
-                    let (date, close) = (named(date).unwrap_or_default(), clock(*close));
-                    lines.push(format!("{sign} half day {date}, close at {close}"));
+            for (what, one, other) in [
+                ("holiday", &one.holidays, &other.holidays),
+                ("extra day", &one.extra_days, &other.extra_days),
+            ] {
+                let dates = one.difference(other).filter_map(named);
+                lines.extend(dates.map(|date| format!("{sign} {what} {date}")));
+            }
+            for (what, event, one, other) in [
+                ("half day", "close", &one.half_days, &other.half_days),
+                ("late opening", "open", &one.late_openings, &other.late_openings),
+            ] {
+                for (date, time) in one.iter().filter(|(date, time)| other.get(date) != Some(time))
+                {
+                    let (date, time) = (named(date).unwrap_or_default(), clock(*time));
+                    lines.push(format!("{sign} {what} {date}, {event} at {time}"));
                 }
             }
         }
@@ -230,6 +329,12 @@ impl fmt::Display for TradingCalendar {
         let hours = self.hours.iter().map(|day| format!("{}-{}", clock(day.0), clock(day.1)));
         write!(f, "{} {}", days.join(","), hours.collect::<Vec<_>>().join(", "))
     }
+}
+
+fn command(group: u8, [opening_auction, open, closing_auction, close]: [Nanos; 4]) -> Calendar {
+    let header = CommandHeader::internal::<Calendar>(Nanos::ZERO);
+    let blank = Calendar { header, group, ..Calendar::new_zeroed() };
+    Calendar { opening_auction, open, closing_auction, close, ..blank }
 }
 
 fn weekdays(source: &Source<'_>, names: Option<&[String]>) -> Result<[bool; 7], ConfigError> {
@@ -354,6 +459,35 @@ mod tests {
     }
 
     #[test]
+    fn a_market_that_never_closes_has_no_gap_in_a_year_and_opens_by_the_local_clock() {
+        let keys = "hours = ['00:00:00-02:30:00', '02:30:00-24:00:00']\n\
+                    weekdays = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun']";
+        let (calendar, first) = (calendar(keys).unwrap(), "2027-01-01".parse::<Date>().unwrap());
+        // Clocks change at 02:00, at midnight, and by half an hour.
+        for name in ["America/New_York", "America/Havana", "Australia/Lord_Howe"] {
+            let zone = Zone::named(name).unwrap();
+            let clocks = jiff::tz::TimeZoneDatabase::bundled().get(name).unwrap();
+            let days: Vec<_> = calendar.days_from(first.midnight(), &zone).take(730).collect();
+            for (day, next) in days.iter().zip(&days[1..]) {
+                let midnight = calendar.midnight(day.date, &zone);
+                assert!(midnight <= day.start && day.end == next.start, "{name} {day:?}");
+                let open = midnight.after(calendar.schedules_in(day.date, &zone)[0].open);
+                let shown = clocks.to_datetime(Timestamp::from_nanosecond(open.0.into()).unwrap());
+                assert_eq!(shown.to_string(), format!("{}T09:30:00", day.date));
+            }
+        }
+    }
+
+    #[test]
+    fn an_extra_saturday_opens_late() {
+        let keys = format!("{USUAL}extra_days = [2026-11-28]\nlate_openings.2026-11-28 = 11:00:00");
+        let saturday = "2026-11-28 2026-11-28T12:00:00Z 2026-11-28T22:30:00Z";
+        assert_eq!(days(&keys, "2026-11-28T00:00:00Z", 1), [saturday]);
+        let schedule = calendar(&keys).unwrap().schedules("2026-11-28".parse().ok())[0];
+        assert_eq!([schedule.open, schedule.close].map(Nanos::second), [11 * 3_600, 16 * 3_600]);
+    }
+
+    #[test]
     fn a_calendar_that_contradicts_itself_is_refused() {
         let half = |date, close| format!("{USUAL}half_days.{date} = '{close}'\n");
         for (keys, cause) in [
@@ -372,6 +506,13 @@ mod tests {
             (half("2026-11-27", "1pm"), "the time of the early close"),
             (half("2026-11-27", "16:00:00"), "before the usual close, 16:00:00"),
             (half("2026-11-27", "09:40:00"), "must leave time"),
+            (format!("{USUAL}holidays = [2026-11-28]\nextra_days = [2026-11-28]"), "is also in"),
+            (format!("{USUAL}late_openings.2026-11-28 = 10:00:00"), "not in calendar.weekdays"),
+            (format!("{USUAL}late_openings.2026-11-27 = 09:30:00"), "after the usual opening"),
+            (
+                half("2026-11-27", "13:00:00") + "late_openings.2026-11-27 = 12:50:00",
+                "before every",
+            ),
         ] {
             let error = calendar(&keys).unwrap_err();
             assert!(error.contains(cause), "{keys}: {error}");

@@ -19,7 +19,7 @@ use rialto_event_store::TailState;
 use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::command::Calendar;
 use rialto_protocol::types::event::LogEvent;
-use rialto_protocol::types::{Date, Nanos};
+use rialto_protocol::types::{Date, Nanos, SessionId};
 use rialto_runtime::log::{info, warn};
 
 use self::archiver::{Archiver, Seen};
@@ -99,6 +99,8 @@ struct Market {
     /// The times that the engine will give each group at the next start of a day.
     schedules: BTreeMap<u8, [Nanos; 4]>,
     days_ended: u64,
+    /// The last day that a calendar had planned when another took its place.
+    planned: Option<SessionId>,
     /// Why the calendar cannot be followed.
     failure: Option<Failure>,
 }
@@ -111,6 +113,7 @@ impl Default for Market {
             last: None,
             schedules: BTreeMap::new(),
             days_ended: 0,
+            planned: None,
             failure: None,
         }
     }
@@ -143,6 +146,11 @@ impl Projection for Market {
     }
 
     fn change(&mut self, _: Change, _: u64, rows: &Registry) {
+        if let Some((calendar, last)) = self.calendar.as_ref().zip(self.last)
+            && calendar.trades_on(last.date)
+        {
+            self.planned = Some(last.session);
+        }
         match calendar::stored(rows) {
             Ok(calendar) => self.calendar = calendar,
             Err(error) => self.failure = Some(error.into()),
@@ -152,14 +160,19 @@ impl Projection for Market {
 
 impl Market {
     fn next(&self, now: Nanos) -> Option<Step> {
-        step::next(self.calendar.as_ref()?, &self.zone, self.last?, now)
+        let (calendar, last) = (self.calendar.as_ref()?, self.last?);
+        let is_called_off = self.planned == Some(last.session) && !calendar.trades_on(last.date);
+        if is_called_off && last.ended.is_none() {
+            return Some(Step::End(now));
+        }
+        step::next(calendar, &self.zone, last, now)
     }
 
     /// The schedules that the engine must get before the day of `step`. They are set as soon as the
     /// day before has ended, so that a half day is one also if an operator starts it.
     fn wrong_schedules(&self, step: Step) -> Vec<Calendar> {
         let (Step::Start(day), Some(calendar)) = (step, &self.calendar) else { return Vec::new() };
-        let mut schedules = calendar.schedules(Some(day.date));
+        let mut schedules = calendar.schedules_in(day.date, &self.zone);
         schedules.retain(|row| {
             let times = [row.opening_auction, row.open, row.closing_auction, row.close];
             self.schedules.get(&row.group) != Some(&times)
@@ -187,7 +200,9 @@ impl Market {
                 info!(session = %last.session, "the calendar has ended the day");
             }
             Step::Start(day) => {
-                let session = clerk.start_day(day.date, &self.zone, now)?;
+                let calendar = self.calendar.as_ref().expect("it has planned the day");
+                let midnight = calendar.midnight(day.date, &self.zone);
+                let session = clerk.start_day((day.date, midnight), &self.zone, now)?;
                 info!(%session, "the calendar has started the day");
             }
         }
