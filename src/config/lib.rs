@@ -63,6 +63,7 @@ pub use zone::Zone;
 pub struct Config {
     node: Node,
     host_checks: HostChecks,
+    outage: Outage,
     logs: Logs,
     snapshots: Snapshots,
     retention: Retention,
@@ -78,6 +79,22 @@ pub struct Config {
     recovery: Option<Recovery>,
     companions: Companions,
     venue: Option<Box<venue::Venue>>,
+}
+
+/// How a leader returns from an outage. By default, as from any other gap.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Outage {
+    gap_max_s: u32,
+    reopening_ms: u32,
+}
+
+impl Outage {
+    /// For how long no resting order trades after this gap in the log.
+    #[must_use]
+    pub fn reopening_ms(self, gap: Nanos) -> u32 {
+        if gap > Nanos::from_secs(self.gap_max_s.into()) { self.reopening_ms } else { 0 }
+    }
 }
 
 /// Identity of the node.
@@ -394,6 +411,13 @@ impl Config {
     #[must_use]
     pub const fn host_checks(&self) -> HostChecks {
         self.host_checks
+    }
+
+    /// `node.outage_s` and `node.reopening_s`.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn outage(&self) -> Outage {
+        self.outage
     }
 
     /// Settings of the logs.

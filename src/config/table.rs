@@ -104,6 +104,8 @@ struct NodeTable {
     id: u32,
     name: String,
     host_checks: Option<String>,
+    outage_s: Option<u32>,
+    reopening_s: Option<u32>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -229,7 +231,7 @@ impl File {
     pub(super) fn prove(mut self, source: &Source) -> Result<Config, ConfigError> {
         let logs = self.logs.prove(source)?;
         let snapshots = self.snapshots.prove(source, &logs)?;
-        let host_checks = self.node.host_checks(source)?;
+        let (host_checks, outage) = (self.node.host_checks(source)?, self.node.outage(source)?);
         let node = self.node.prove(source)?;
         let is_load_test = self.retention.load_test == Some(true);
         let retention = self.retention.prove(source, &snapshots)?;
@@ -255,6 +257,7 @@ impl File {
             recovery,
             node,
             host_checks,
+            outage,
             retention,
             is_load_test,
             snapshots,
@@ -312,6 +315,14 @@ impl NodeTable {
         let named = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_graphic());
         source.rule(named, "node.name", quoted(&name), "must be printable ASCII without spaces")?;
         Ok(Node { id, name })
+    }
+
+    fn outage(&self, source: &Source) -> Result<crate::Outage, ConfigError> {
+        let (gap, auction) = (self.outage_s.unwrap_or(60), self.reopening_s.unwrap_or(60));
+        source.rule(gap >= 2, "node.outage_s", gap, "must be at least 2")?;
+        let rule = "must be in 1..=3600";
+        source.rule((1..=3_600).contains(&auction), "node.reopening_s", auction, rule)?;
+        Ok(crate::Outage { gap_max_s: gap, reopening_ms: auction * 1_000 })
     }
 
     fn host_checks(&self, source: &Source) -> Result<HostChecks, ConfigError> {

@@ -82,10 +82,13 @@ impl Engine {
         })
     }
 
-    /// The band at whose edges trading pauses; `None` if the band limits the prices of orders
-    /// instead.
+    /// The band at whose edges trading pauses: the corridor, and under version 1 the price band.
     pub(super) fn pausing_band(&self, id: InstrumentId) -> Option<(Price, Price)> {
-        if self.manager.rules.band_is_a_limit() { None } else { self.trading_of(id).band() }
+        let row = self.instrument_row(id);
+        if row.trading.has_corridor {
+            return row.corridor();
+        }
+        if self.manager.rules.band_is_a_limit() { None } else { row.trading.band() }
     }
 
     /// Whether the book can fill an order's minimum quantity at once, within the price band and

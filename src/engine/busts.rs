@@ -4,8 +4,8 @@
 //! the trade's print, and a broken print never returns: a corrected trade is printed again under a
 //! new match number, as a trade of hidden shares, which changes no book. The fills of an auction
 //! belong to its single print, which stands. The feed is told of a busted auction fill only if it
-//! had reported that fill by itself, and gets no new print of it. The last price and the values
-//! measured from it stay, because participants have acted on them.
+//! had reported that fill by itself, and gets no new print of it. Since version 4 the last
+//! price, and with it the price band, is that of the last trade that stands.
 //!
 //! The cash or shares that a side loses may be held for its open orders. Orders that the balance no
 //! longer covers are canceled, the youngest first, so that none trades what its owner does not
@@ -36,6 +36,7 @@ impl Engine {
         let trade = self.standing_trade(&terms, reason)?;
         let was = self.totals_of(&trade);
         self.manager.bust(&trade)?;
+        self.amend_prices(&trade, &terms, Price(0));
         let busted = TradeBusted {
             header: header_of::<TradeBusted>(trade.instrument),
             request: asker.request,
@@ -85,6 +86,7 @@ impl Engine {
         let print_number = MatchNumber(self.events.next_sequence());
         let was = self.totals_of(&trade);
         let value = self.manager.correct(&trade, (price, print_number))?;
+        self.amend_prices(&trade, &terms, price);
         let (was_in_feed, printed) = (terms.in_feed(), terms.in_feed() && !terms.in_auction());
         let corrected = TradeCorrected {
             header: header_of::<TradeCorrected>(trade.instrument),
@@ -138,6 +140,23 @@ impl Engine {
         }
         self.cancel_uncovered(&trade, was, out);
         Ok(())
+    }
+
+    /// `price` is the trade's new one; 0 for a bust.
+    fn amend_prices(&mut self, trade: &StandingTrade, terms: &TradeTerms, price: Price) {
+        if !self.manager.rules.prices_follow_busts() {
+            return;
+        }
+        let row = self.instrument_mut(trade.instrument);
+        row.guard.prints.amend(terms.match_number, price);
+        let last_price = row.guard.prints.last_price();
+        if last_price != row.trading.last_price {
+            if terms.in_auction() {
+                row.guard.anchor = last_price;
+            }
+            row.trade_at(last_price);
+            self.start_band(trade.instrument);
+        }
     }
 
     /// Checks that a trade can be busted or corrected now, and that the streams of both sides have

@@ -102,6 +102,11 @@ impl Calendar {
         of(category).or_else(|| of(0))
     }
 
+    /// When instruments of this category close today.
+    pub(super) fn close(&self, category: u8) -> Option<Nanos> {
+        Some(self.today[self.slot(category)?].0.close)
+    }
+
     /// The current phase of a schedule.
     pub(super) fn phase(&self, slot: usize) -> Phase {
         let (schedule, reached) = self.today[slot];

@@ -27,9 +27,16 @@ use crate::order_manager::{OpenOrder, Settlement};
 
 impl Engine {
     /// Holds the auction, then cancels the orders for it that did not trade.
-    pub(super) fn uncross(&mut self, id: InstrumentId, cross: Cross, out: &mut dyn Outlet) {
+    /// The close trades within the auction collar only.
+    pub(super) fn uncross(
+        &mut self,
+        id: InstrumentId,
+        cross: Cross,
+        is_close: bool,
+        out: &mut dyn Outlet,
+    ) {
         let section = section_of(cross);
-        let mut clearing = self.clearing(id, section, true);
+        let mut clearing = self.final_clearing(id, section, is_close);
         if clearing.is_some_and(|found| !self.trading_of(id).is_within_collars(found.price)) {
             for side in [BookSide::Bids, BookSide::Asks] {
                 while let Some(first) = self.books.first_in(id, section, side)
@@ -38,15 +45,19 @@ impl Engine {
                     self.cancel_rest(first, CancelReason::Collars, out);
                 }
             }
-            clearing = self.clearing(id, section, true);
+            clearing = self.final_clearing(id, section, is_close);
         }
         let (price, shares) = clearing.map_or((Price(0), 0), |found| (found.price, found.volume));
         let mut left = shares;
         while left > 0 {
+            let number = MatchNumber(self.events.next_sequence());
             left -= u64::from(self.fill_in_cross(id, cross, price, left, out).0);
+            let row = self.instrument_mut(id);
+            row.guard.prints.add(number, price, is_close || shares >= row.rules.round_lot.into());
         }
         if shares > 0 {
-            self.trade_at(id, price);
+            self.instrument_mut(id).guard.anchor = price;
+            self.instrument_mut(id).trade_at(price);
         }
         let crossed = CrossTraded {
             header: header_of::<CrossTraded>(id),
@@ -61,13 +72,19 @@ impl Engine {
 
     /// Publishes the price and the volume that the auction would have now.
     pub(super) fn indicate(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
+        if let Some(indication) = self.indication(id) {
+            self.emit(Route::FEED, &indication, out);
+        }
+    }
+
+    pub(super) fn indication(&mut self, id: InstrumentId) -> Option<Indication> {
         let row = self.manager.instruments.get(id.0.into()).expect("it exists");
         let (symbol, reference) = (row.symbol, row.trading.last_price);
-        let Some(cross) = row.trading.phase.cross() else { return };
+        let cross = row.trading.phase.cross()?;
         let near = self.clearing(id, section_of(cross), true);
         let far = self.clearing(id, section_of(cross), false);
         let price = |found: Option<Clearing>| found.map_or(Price(0), |found| found.price);
-        let indication = Indication {
+        Some(Indication {
             header: header_of::<Indication>(id),
             symbol,
             paired: near.map_or(0, |found| found.volume),
@@ -79,8 +96,27 @@ impl Engine {
             cross: cross.byte(),
             variation: variation(price(near), reference),
             reserved: [0; 37],
-        };
-        self.emit(Route::FEED, &indication, out);
+        })
+    }
+
+    /// The edge of the auction collar beyond which the price would be.
+    pub(super) fn breached_edge(&mut self, id: InstrumentId, section: Section) -> Option<Price> {
+        let collar = self.instrument_row(id).auction_collar();
+        let (lowest, highest) = collar.filter(|_| self.manager.rules.has_safeguards())?;
+        let price = self.clearing(id, section, true)?.price;
+        Some(price.max(lowest).min(highest)).filter(|edge| *edge != price)
+    }
+
+    fn final_clearing(
+        &mut self,
+        id: InstrumentId,
+        section: Section,
+        is_close: bool,
+    ) -> Option<Clearing> {
+        if is_close && let Some(edge) = self.breached_edge(id, section) {
+            return self.phases.auction.clear_at(edge);
+        }
+        self.clearing(id, section, true)
     }
 
     fn clearing(
@@ -92,7 +128,7 @@ impl Engine {
         let row = self.manager.instruments.get(id.0.into()).expect("it exists");
         let auction = &mut self.phases.auction;
         self.books.collect_auction(id, section, with_continuous, auction);
-        auction.clear_on(row.trading.last_price, row.ticks())
+        auction.clear_by(row.trading.last_price, row.ticks(), self.manager.rules)
     }
 
     /// Executes the next fill, between the first buyer and the first seller, of at most `most`

@@ -41,9 +41,9 @@ impl Engine {
         if Date::from_number(date).is_none() || begun >= DAY_LENGTH_MAX.0 {
             return Err(Refusal::Invalid);
         }
-        self.last_day = name;
+        let (last_date, _) = std::mem::replace(&mut self.last_day, name);
         self.day = Some(Day { date, midnight, session });
-        self.manager.start_day();
+        self.manager.start_day(date != last_date);
         self.manager.busts.start_day(self.events.next_sequence());
         self.events.start_day();
         self.start_phases(midnight);

@@ -276,8 +276,8 @@ fn tell_everything(
             listener.hear(Route::NONE, &named);
         }
     }
-    for instrument in manager.instruments.rows().iter().filter(|row| row.trading.has_rules()) {
-        listener.hear(Route::NONE, &price_band_set(instrument.id, &instrument.trading, 0));
+    for instrument in manager.instruments.rows().iter().filter(|row| row.has_band_rules()) {
+        listener.hear(Route::NONE, &price_band_set(instrument, 0));
     }
     for schedule in schedules {
         listener.hear(Route::NONE, &calendar_set(schedule, 0));
@@ -428,6 +428,7 @@ pub(super) fn instrument_defined(
         reserved: InstrumentDefined::reserve(instrument.retired, instrument.last_split),
     }
     .with_rules(instrument.rules, instrument.day)
+    .cutting_limit_width(instrument.guard.cuts_limit_width)
 }
 
 /// The trading state that the feed reports for a phase. ITCH has states for halts and pauses only;
@@ -453,9 +454,9 @@ pub(super) fn trading_action(
         header: header_of::<TradingAction>(instrument.id),
         symbol: instrument.symbol,
         request,
-        reason,
+        reason: instrument.guard.halt_reason().unwrap_or(reason),
         state: feed_state(instrument.trading.phase, rules).byte(),
         phase: instrument.trading.phase.byte(),
-        reserved: [0; 2],
+        reserved: [instrument.halt_causes().map(|cause| 1 << cause as u8).sum(), 0],
     }
 }

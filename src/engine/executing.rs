@@ -60,12 +60,15 @@ impl Engine {
             let Some(fill) = self.books.next_fill(instrument, incoming) else {
                 return Filling::Done;
             };
+            let number = MatchNumber(self.events.next_sequence());
             self.settle(order, admission, incoming, &fill, course, out);
             if !fill.refresh.is_zero() {
                 let resting = *self.manager.orders.get(fill.handle);
                 self.restate(&fill, &resting, out);
             }
-            self.trade_at(instrument, fill.price);
+            let row = self.instrument_mut(instrument);
+            row.guard.prints.add(number, fill.price, fill.quantity.0 >= row.rules.round_lot);
+            row.trade_at(fill.price);
         }
         if self.books.crosses(instrument, incoming.side, incoming.price) {
             Filling::TooMany

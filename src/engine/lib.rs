@@ -27,6 +27,7 @@ mod error;
 mod events;
 mod executing;
 mod fast_path;
+mod halts;
 mod listing;
 mod look_ahead;
 mod memory;
@@ -36,6 +37,7 @@ mod registry;
 mod replacing;
 mod requests;
 mod risk;
+mod safeguards;
 mod self_match;
 mod sessions;
 mod snapshot;
@@ -466,6 +468,7 @@ impl Engine {
             && start.header.port.is_none()
         {
             self.postpone_graces(start);
+            self.end_outage(start.reopening_ms(), out);
         }
         self.fire_due(out);
         match command {

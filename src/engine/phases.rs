@@ -5,8 +5,8 @@
 //! - The calendar moves it from pre-open to the opening auction, from both to continuous trading,
 //!   from any phase to the closing auction, and from any phase to closed. Halted and closed
 //!   instruments stay as they are.
-//! - A price band moves it from continuous trading to the volatility auction, under version 1 of
-//!   the rules only.
+//! - A corridor moves it from continuous trading to the volatility auction, and so does a price
+//!   band under version 1 of the rules.
 //! - The end of an auction's time moves it from a volatility or reopening auction to continuous
 //!   trading.
 //! - An operator moves it from any phase to any other. The end of a halt leads to the calendar's
@@ -19,10 +19,10 @@
 //! no orders. Timers fire in the order of (deadline, id), those of the calendar before those of
 //! instruments. A timer fires with the first command at or after its deadline.
 
-use rialto_protocol::types::command::{Halt, PriceBand, Resume, SetPhase};
+use rialto_protocol::types::command::PriceBand;
 use rialto_protocol::types::event::{CalendarSet, EventHeader, PriceBandSet};
 use rialto_protocol::types::{
-    CancelReason, Cross, InstrumentId, Nanos, Phase, Price, Refusal, Symbol, SystemCode, command,
+    CancelReason, Cross, InstrumentId, Nanos, Phase, Refusal, SystemCode, command,
 };
 use serde::{Deserialize, Serialize};
 
@@ -33,7 +33,7 @@ use super::events::{Outlet, Route};
 use super::timers::TimerQueue;
 use super::{Engine, header_of};
 use crate::matching::{Auction, BookSide, Section};
-use crate::order_manager::{AUCTION_MS_DEFAULT, Trading};
+use crate::order_manager::{AUCTION_MS_DEFAULT, Instrument, Trading};
 
 /// Calendar, timers and working memory for the phases of all instruments.
 #[derive(Debug)]
@@ -47,6 +47,8 @@ pub(super) struct Phases {
     pub(super) auction: Auction,
     /// Whether the feed was told that the day's trading has begun or ended.
     pub(super) hours: Hours,
+    /// After an outage, no timer makes resting orders trade before this time.
+    pub(super) reopening: Nanos,
 }
 
 /// Progress of the day's trading.
@@ -72,7 +74,7 @@ pub(super) const BAND_BPS_MAX: u16 = 10_000;
 
 /// ITCH's reason code for a pause by a price band.
 const PAUSED: [u8; 4] = *b"LUDP";
-const NO_REASON: [u8; 4] = [b' '; 4];
+pub(super) const NO_REASON: [u8; 4] = [b' '; 4];
 
 impl Phases {
     /// Creates the state for up to this many instruments and resting orders.
@@ -83,78 +85,32 @@ impl Phases {
             timers: TimerQueue::new(indication(InstrumentId(0)) + 2 * instruments),
             auction: Auction::with_room(orders),
             hours: Hours::Ahead,
+            reopening: Nanos::ZERO,
         }
     }
 }
 
 /// A move of an instrument to a phase, and who requested it.
 #[derive(Clone, Copy)]
-struct Move {
-    phase: Phase,
-    reason: [u8; 4],
+pub(super) struct Move {
+    pub(super) phase: Phase,
+    pub(super) reason: [u8; 4],
     /// Duration of a volatility or reopening auction; 0 = the instrument's default.
-    auction_ms: u32,
-    asker: Asker,
+    pub(super) auction_ms: u32,
+    pub(super) asker: Asker,
+    /// Whether the closing auction takes place, if the move ends it.
+    pub(super) trades: bool,
+    /// The number of the extension that the move begins; 0 = none.
+    pub(super) extensions: u32,
 }
 
 impl Move {
-    const fn to(phase: Phase, reason: [u8; 4]) -> Self {
-        Self { phase, reason, auction_ms: 0, asker: Asker::NOBODY }
+    pub(super) const fn to(phase: Phase, reason: [u8; 4]) -> Self {
+        Self { phase, reason, auction_ms: 0, asker: Asker::NOBODY, trades: true, extensions: 0 }
     }
 }
 
 impl Engine {
-    /// Halts one instrument, or all that can be halted.
-    pub(super) fn halt(
-        &mut self,
-        halt: &Halt,
-        asker: Asker,
-        out: &mut dyn Outlet,
-    ) -> Result<(), Refusal> {
-        let to = Move { asker, ..Move::to(Phase::Halted, reason(halt.reason)?) };
-        self.move_each(halt.symbol, |_, phase| may_halt(phase).then_some(to), out)
-    }
-
-    /// Ends the halt of one instrument, or of all.
-    pub(super) fn resume(
-        &mut self,
-        resume: &Resume,
-        asker: Asker,
-        out: &mut dyn Outlet,
-    ) -> Result<(), Refusal> {
-        if resume.auction_ms > AUCTION_MS_MAX {
-            return Err(Refusal::Invalid);
-        }
-        let by_auction = Move {
-            auction_ms: resume.auction_ms,
-            asker,
-            ..Move::to(Phase::ReopeningAuction, reason(resume.reason)?)
-        };
-        let resumed = |engine: &Self, id, phase| {
-            let scheduled =
-                engine.scheduled(id).filter(|&scheduled| scheduled != Phase::Continuous);
-            let phase_then = scheduled.unwrap_or(Phase::ReopeningAuction);
-            (phase == Phase::Halted).then_some(Move { phase: phase_then, ..by_auction })
-        };
-        self.move_each_by(resume.symbol, resumed, out)
-    }
-
-    /// Moves one instrument, or all that are in other phases, to a phase.
-    pub(super) fn override_phase(
-        &mut self,
-        set: &SetPhase,
-        asker: Asker,
-        out: &mut dyn Outlet,
-    ) -> Result<(), Refusal> {
-        let phase = Phase::from_byte(set.phase).ok_or(Refusal::Invalid)?;
-        if set.auction_ms > AUCTION_MS_MAX {
-            return Err(Refusal::Invalid);
-        }
-        let reason = reason(set.reason)?;
-        let to = Move { auction_ms: set.auction_ms, asker, ..Move::to(phase, reason) };
-        self.move_each(set.symbol, |_, from| (from != phase).then_some(to), out)
-    }
-
     /// Sets how far from the middle of its price band an instrument may trade, and how long its
     /// auctions last.
     pub(super) fn set_price_band(
@@ -171,7 +127,10 @@ impl Engine {
         trading.band_bps = band.band_bps;
         trading.auction_ms =
             if band.auction_ms == 0 { AUCTION_MS_DEFAULT } else { band.auction_ms };
-        let event = price_band_set(id, self.trading_of(id), asker.request);
+        if self.manager.rules.has_safeguards() {
+            self.instrument_mut(id).set_safeguards(band.safeguards());
+        }
+        let event = price_band_set(self.instrument_row(id), asker.request);
         self.emit(Route::port(asker.port), &event, out);
         self.start_band(id);
         Ok(())
@@ -196,7 +155,9 @@ impl Engine {
             return;
         };
         if ends {
-            self.move_to(id, Move::to(Phase::Continuous, NO_REASON), out);
+            let closes = self.trading_of(id).phase == Phase::ClosingAuction;
+            let next = if closes { Phase::Closed } else { Phase::Continuous };
+            self.move_to(id, Move::to(next, NO_REASON), out);
         } else if self.trading_of(id).phase == Phase::Continuous {
             self.measure_band(id);
         } else {
@@ -209,9 +170,9 @@ impl Engine {
     pub(super) fn start_phases(&mut self, midnight: Nanos) {
         let now = self.now.since(midnight);
         self.phases.calendar.start_day(now);
-        self.phases.hours = Hours::Ahead;
-        for number in 1..=self.manager.instruments.len() {
-            self.start_instrument(InstrumentId(u16::try_from(number).expect("ids are u16")));
+        (self.phases.hours, self.phases.reopening) = (Hours::Ahead, Nanos::ZERO);
+        for id in self.instrument_ids() {
+            self.start_instrument(id);
         }
         for slot in 0..GROUPS_MAX {
             self.arm_calendar(slot, midnight);
@@ -223,7 +184,7 @@ impl Engine {
         let scheduled = self.scheduled(id).unwrap_or(Phase::Continuous);
         let row = self.manager.instruments.get_mut(id.0.into()).expect("numbers are dense");
         let phase = if row.retired { Phase::Closed } else { scheduled };
-        row.start_day(phase);
+        row.start_day(phase, self.manager.rules);
         if row.trading.phase.cross().is_some() {
             self.phases.timers.arm(indication(id), self.now.after(INDICATION_INTERVAL));
         }
@@ -232,8 +193,12 @@ impl Engine {
 
     /// Ends the day's phases: cancels all resting orders and stops all timers.
     pub(super) fn end_phases(&mut self, out: &mut dyn Outlet) {
-        for number in 1..=self.manager.instruments.len() {
-            let id = InstrumentId(u16::try_from(number).expect("ids are u16"));
+        for id in self.instrument_ids() {
+            self.hurry_close(id, out);
+            if self.manager.rules.prices_follow_busts() {
+                let row = self.instrument_mut(id);
+                row.trade_at(row.guard.prints.close());
+            }
             self.cancel_all(id, CancelReason::Closed, out);
             self.phases.timers.disarm(indication(id));
             self.phases.timers.disarm(indication(id) + 1);
@@ -260,14 +225,13 @@ impl Engine {
         }
     }
 
-    /// Pauses trading because the next fill would be too far from the last price. Only version 1 of
-    /// the rules does so.
+    /// Pauses trading because the next fill would be too far from the last price.
     pub(super) fn pause(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
         self.move_to(id, Move::to(Phase::VolatilityAuction, PAUSED), out);
     }
 
     /// The calendar's current phase for an instrument; `None` if no calendar applies.
-    fn scheduled(&self, id: InstrumentId) -> Option<Phase> {
+    pub(super) fn scheduled(&self, id: InstrumentId) -> Option<Phase> {
         let row = self.manager.instruments.get(id.0.into()).expect("it exists");
         let slot = self.phases.calendar.slot(row.market_category)?;
         Some(self.phases.calendar.phase(slot))
@@ -288,54 +252,25 @@ impl Engine {
             let (id, from) = (row.id, row.trading.phase);
             if self.phases.calendar.slot(row.market_category) == Some(slot) && follows(from, phase)
             {
-                self.move_to(id, Move::to(phase, NO_REASON), out);
+                self.move_by_calendar(id, phase, out);
             }
         }
         let midnight = self.day.as_ref().expect("the calendar moves a day").midnight;
         self.arm_calendar(slot, midnight);
     }
 
-    fn move_each(
-        &mut self,
-        symbol: Symbol,
-        to: impl Fn(InstrumentId, Phase) -> Option<Move>,
-        out: &mut dyn Outlet,
-    ) -> Result<(), Refusal> {
-        self.move_each_by(symbol, |_, id, phase| to(id, phase), out)
-    }
-
-    /// Moves the instrument of a symbol, or all for a blank one. `to` returns the move, or `None`
-    /// for an instrument that stays.
-    fn move_each_by(
-        &mut self,
-        symbol: Symbol,
-        to: impl Fn(&Self, InstrumentId, Phase) -> Option<Move>,
-        out: &mut dyn Outlet,
-    ) -> Result<(), Refusal> {
-        if self.day.is_none() {
-            return Err(Refusal::Day);
+    /// Moves an instrument to another phase, unless its auction must be extended.
+    pub(super) fn move_to(&mut self, id: InstrumentId, mut to: Move, out: &mut dyn Outlet) {
+        if let Some(phase) = self.extension(id, to.phase) {
+            let extensions = self.instrument_row(id).guard.extensions.saturating_add(1);
+            to = Move { phase, extensions, auction_ms: 0, ..to };
         }
-        let (first, last) = if symbol == Symbol::BLANK || symbol.0 == [0; 8] {
-            (1, self.manager.instruments.len())
-        } else {
-            let id = self.manager.instrument(symbol).ok_or(Refusal::Unknown)?;
-            (id.0.into(), id.0.into())
-        };
-        let mut moved = false;
-        for number in first..=last {
-            let id = InstrumentId(u16::try_from(number).expect("ids are u16"));
-            let is_retired = self.manager.instruments.get(number).is_some_and(|row| row.retired);
-            if let Some(to) = to(self, id, self.trading_of(id).phase).filter(|_| !is_retired) {
-                self.move_to(id, to, out);
-                moved = true;
-            }
-        }
-        if moved { Ok(()) } else { Err(Refusal::Phase) }
+        self.enter_phase(id, to, out);
     }
 
     /// Moves an instrument to another phase, with the auction, cancels and messages that follow
     /// from that.
-    fn move_to(&mut self, id: InstrumentId, to: Move, out: &mut dyn Outlet) {
+    pub(super) fn enter_phase(&mut self, id: InstrumentId, to: Move, out: &mut dyn Outlet) {
         let from = self.trading_of(id).phase;
         self.phases.timers.disarm(indication(id));
         self.phases.timers.disarm(indication(id) + 1);
@@ -343,9 +278,11 @@ impl Engine {
             (Phase::Closed, Phase::Continuous) => self.say_start_of_market(out),
             (_, Phase::Continuous) => {
                 self.say_start_of_market(out);
-                self.uncross(id, from.cross().unwrap_or(Cross::Halt), out);
+                self.uncross(id, from.cross().unwrap_or(Cross::Halt), false, out);
             }
-            (Phase::ClosingAuction, Phase::Closed) => self.uncross(id, Cross::Closing, out),
+            (Phase::ClosingAuction, Phase::Closed) if to.trades => {
+                self.uncross(id, Cross::Closing, true, out);
+            }
             // No opening auction follows, so the orders for it are canceled.
             (_, Phase::ClosingAuction) => {
                 self.cancel_section(id, Section::Opening, CancelReason::Cross, out);
@@ -355,6 +292,7 @@ impl Engine {
         if to.phase == Phase::Closed {
             self.cancel_all(id, CancelReason::Closed, out);
         }
+        self.instrument_mut(id).guard.extensions = to.extensions;
         let trading = self.trading_mut(id);
         trading.phase = to.phase;
         let usual = trading.auction_ms;
@@ -367,14 +305,17 @@ impl Engine {
         self.start_band(id);
         if to.phase.cross().is_some() {
             if rules.only_halts_are_told() {
+                self.say_collar(id, out);
                 self.indicate(id, out);
             }
             self.phases.timers.arm(indication(id), self.now.after(INDICATION_INTERVAL));
         }
-        if matches!(to.phase, Phase::VolatilityAuction | Phase::ReopeningAuction) {
+        if to.extensions > 0
+            || matches!(to.phase, Phase::VolatilityAuction | Phase::ReopeningAuction)
+        {
             let length = if to.auction_ms == 0 { usual } else { to.auction_ms };
             let end = self.now.after(Nanos::from_millis(length.into()));
-            self.phases.timers.arm(indication(id) + 1, end);
+            self.phases.timers.arm(indication(id) + 1, self.auction_end(id, end));
         }
         let is_over = |phase| matches!(phase, Phase::Closed | Phase::Halted);
         let rows = self.manager.instruments.rows();
@@ -426,18 +367,24 @@ impl Engine {
         self.to_cancel = waited;
     }
 
-    /// Records the price of a trade.
-    pub(super) fn trade_at(&mut self, id: InstrumentId, price: Price) {
-        let row = self.manager.instruments.get_mut(id.0.into()).expect("it exists");
-        row.trade_at(price);
+    pub(super) fn instrument_ids(&self) -> impl Iterator<Item = InstrumentId> + use<> {
+        (1..=u16::try_from(self.manager.instruments.len()).expect("ids are u16")).map(InstrumentId)
+    }
+
+    pub(super) fn instrument_row(&self, id: InstrumentId) -> &Instrument {
+        self.manager.instruments.get(id.0.into()).expect("it exists")
+    }
+
+    pub(super) fn instrument_mut(&mut self, id: InstrumentId) -> &mut Instrument {
+        self.manager.instruments.get_mut(id.0.into()).expect("it exists")
     }
 
     pub(super) fn trading_of(&self, id: InstrumentId) -> &Trading {
-        &self.manager.instruments.get(id.0.into()).expect("it exists").trading
+        &self.instrument_row(id).trading
     }
 
     pub(super) fn trading_mut(&mut self, id: InstrumentId) -> &mut Trading {
-        &mut self.manager.instruments.get_mut(id.0.into()).expect("it exists").trading
+        &mut self.instrument_mut(id).trading
     }
 }
 
@@ -453,19 +400,6 @@ const fn follows(from: Phase, to: Phase) -> bool {
     }
 }
 
-/// Checks a reason code for the feed: printable characters, blank if none is given.
-fn reason(given: [u8; 4]) -> Result<[u8; 4], Refusal> {
-    if given == [0; 4] {
-        return Ok(NO_REASON);
-    }
-    let printable = given.iter().all(|byte| (b' '..=b'~').contains(byte));
-    if printable { Ok(given) } else { Err(Refusal::Invalid) }
-}
-
-const fn may_halt(phase: Phase) -> bool {
-    !matches!(phase, Phase::Halted | Phase::Closed)
-}
-
 /// The timer of an instrument's next indication. The timer after it is for the end of the auction.
 pub(super) const fn indication(id: InstrumentId) -> u32 {
     FIRST_OF_INSTRUMENTS + 2 * id.0 as u32
@@ -478,14 +412,15 @@ pub(super) fn owner(timer: u32) -> Option<(InstrumentId, bool)> {
     Some((InstrumentId(u16::try_from(number / 2).expect("ids are u16")), number % 2 == 1))
 }
 
-pub(super) fn price_band_set(id: InstrumentId, trading: &Trading, request: u64) -> PriceBandSet {
+pub(super) fn price_band_set(row: &Instrument, request: u64) -> PriceBandSet {
     PriceBandSet {
-        header: header_of::<PriceBandSet>(id),
+        header: header_of::<PriceBandSet>(row.id),
         request,
-        auction_ms: trading.auction_ms,
-        band_bps: trading.band_bps,
+        auction_ms: row.trading.auction_ms,
+        band_bps: row.trading.band_bps,
         reserved: [0; 10],
     }
+    .with_safeguards(row.guard.safeguards)
 }
 
 pub(super) fn calendar_set(schedule: &Schedule, request: u64) -> CalendarSet {

@@ -51,6 +51,9 @@ impl Engine {
         }
         let rules = Rules::of(c.version);
         let before = std::mem::replace(&mut self.manager.rules, rules);
+        if rules.has_safeguards() && !before.has_safeguards() {
+            self.manager.begin_guards();
+        }
         for number in 1..=self.manager.instruments.len() {
             self.start_band(InstrumentId(u16::try_from(number).expect("ids are u16")));
             let row = self.manager.instruments.get(number).expect("numbers are dense");

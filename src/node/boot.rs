@@ -209,7 +209,8 @@ pub(super) fn boot(
         node,
         term_grace_ms: TERM_GRACE_MS,
         ..TermStart::new_zeroed()
-    };
+    }
+    .with_reopening_ms(config.outage().reopening_ms(now.since(commands.chain().time)));
     let syncer =
         || Syncer::start(&config.logs().directory.join("commands"), commands.chain().segment_bytes);
     let syncer = (durability == Durability::Disk).then(syncer).transpose()?;

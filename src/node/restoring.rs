@@ -13,9 +13,10 @@ use rialto_engine::{ApplyError, Engine};
 use rialto_event_store::{
     Control, ControlFile, Identity, LogKind, Options, Snapshots, Writer, is_blank_log,
 };
-use rialto_protocol::types::command::{CommandHeader, SetPhase};
+use rialto_protocol::types::command::{CommandHeader, SetPhase, TermStart};
 use rialto_protocol::types::{
-    Cause, FrameChain, FrameHeader, FrameKind, Line, Nanos, Phase, Position, Record as _, SessionId,
+    Cause, FrameChain, FrameHeader, FrameKind, Line, Nanos, Phase, Position, Record as _, Rules,
+    SessionId,
 };
 use rialto_restart::{Nowhere, current_state, is_late};
 use rialto_runtime::sys::file::{boot_id, is_volatile};
@@ -92,9 +93,16 @@ pub fn begin_generation(
     }
     let used = was.session.max(used_by_now(&engine, now));
     let (day, session) =
-        day_around(&engine, used, now, halt(now).lines()).ok_or_else(incomplete)?;
+        day_around(&engine, used, now, halt(now, blocks).lines()).ok_or_else(incomplete)?;
     let term = was.term.max(kept.term) + 1;
     let mut frames = Frames { chain: kept, term, now, sealed: Vec::new() };
+    if Rules::of(engine.version()).has_safeguards() {
+        // Otherwise the auctions that were due since the backup would trade now.
+        let (header, node) = (CommandHeader::internal::<TermStart>(now), config.node().id);
+        let start = TermStart { header, term, node, ..TermStart::new_zeroed() };
+        let start = start.with_reopening_ms(config.outage().reopening_ms(Nanos::MAX));
+        frames.add_commands(start.lines().to_vec());
+    }
     frames.add_commands([commands.unwrap_or_default(), day].concat());
     for (header, payload) in &frames.sealed {
         apply(&mut engine, header, payload)?;
@@ -174,13 +182,14 @@ fn is_all_halted(engine: &Engine) -> bool {
 
 /// Halts all instruments. Unlike a `Halt`, this includes those that the calendar has closed, and
 /// would open later.
-fn halt(now: Nanos) -> SetPhase {
-    SetPhase {
+fn halt(now: Nanos, needs_release: bool) -> SetPhase {
+    let halt = SetPhase {
         header: CommandHeader::internal::<SetPhase>(now),
         reason: HALT_REASON,
         phase: Phase::Halted.byte(),
         ..SetPhase::new_zeroed()
-    }
+    };
+    if needs_release { halt.of_recovery() } else { halt }
 }
 
 fn apply(engine: &mut Engine, header: &FrameHeader, payload: &[Line]) -> Result<(), NodeError> {

@@ -314,7 +314,9 @@ fn refusal(reason: Option<Refusal>) -> &'static str {
              exchange no longer knows whether it was used: look for it in the reports"
         }
         Some(Refusal::RepeatedReference) => "the external reference was used before",
-        Some(Refusal::Phase) => "the instrument's phase does not allow this",
+        Some(Refusal::Phase) => {
+            "the instrument's phase does not allow this; `rialto market show` lists phases and halts"
+        }
         Some(Refusal::TradeOver) => {
             "the trade was busted or corrected in the meantime: check it again"
         }

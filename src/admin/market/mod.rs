@@ -26,7 +26,7 @@ pub use secret::show_secret;
 pub use transfer::use_up_references;
 
 #[doc(hidden)]
-pub use self::phase::resume_each;
+pub use self::phase::{end_recovery, resume_each};
 use super::CliError;
 
 /// Arguments of `rialto market`.

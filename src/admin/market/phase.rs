@@ -2,7 +2,8 @@
 
 use rialto_control_plane::operator;
 use rialto_protocol::types::command::{CommandHeader, Halt, Resume, SetPhase};
-use rialto_protocol::types::{Nanos, Phase, Record, SessionId, Symbol};
+use rialto_protocol::types::event::{LogEvent, TradingAction};
+use rialto_protocol::types::{HaltCause, Nanos, Phase, Record, SessionId, Symbol};
 use zerocopy::FromZeros as _;
 
 use super::operator::{Answer, Operator, Requests};
@@ -11,7 +12,7 @@ use crate::CliError;
 /// The instruments that change phase, and the published reason.
 #[derive(Debug, clap::Args)]
 pub(super) struct Instruments {
-    /// The instrument; by default all instruments for which the command is possible.
+    /// The instrument; by default the whole market. Its halt and an instrument's end separately.
     #[arg(long, value_name = "SYMBOL", value_parser = symbol)]
     symbol: Option<Symbol>,
     /// The reason that the feed publishes: up to four ASCII characters.
@@ -47,7 +48,7 @@ pub(super) fn halt(operator: &Operator, on: &Instruments) -> Result<(), CliError
         reason: on.reason,
         ..Halt::new_zeroed()
     };
-    give(operator, &halt)
+    give(operator, &halt, |_| String::new())
 }
 
 pub(super) fn resume(
@@ -62,7 +63,12 @@ pub(super) fn resume(
         auction_ms,
         ..Resume::new_zeroed()
     };
-    give(operator, &resume)
+    give(operator, &resume, |action| {
+        let cause = action.halt_causes().next().map(HaltCause::name);
+        cause
+            .map(|it| format!("; {} keeps the halt of the {it}", action.symbol))
+            .unwrap_or_default()
+    })
 }
 
 /// Ends the halts of these instruments of a venue, each with an auction.
@@ -87,6 +93,29 @@ pub fn resume_each<'a>(
     Ok(())
 }
 
+/// Ends the halt of a recovery. The instruments in `keep` get a halt of their own first.
+///
+/// # Errors
+/// The leader cannot be reached, or refuses.
+#[doc(hidden)]
+pub fn end_recovery(
+    config: &rialto_config::Config,
+    keep: impl Iterator<Item = Symbol>,
+    auction_ms: u32,
+) -> Result<(), CliError> {
+    let (mut session, mut requests) = (operator::login(config)?, Requests::by_clock());
+    let mut ask = |command: &[_]| match requests.ask(&mut session, command)? {
+        Answer::Done => Ok(()),
+        Answer::SessionOver => Err(CliError::DayRolled),
+    };
+    for symbol in keep {
+        let header = CommandHeader::internal::<Halt>(Nanos::ZERO);
+        ask(Halt { header, symbol, ..Halt::new_zeroed() }.lines())?;
+    }
+    let header = CommandHeader::internal::<Resume>(Nanos::ZERO);
+    ask(Resume { header, auction_ms, ..Resume::new_zeroed() }.of_recovery().lines())
+}
+
 pub(super) fn set(
     operator: &Operator,
     on: &Instruments,
@@ -101,13 +130,27 @@ pub(super) fn set(
         phase: Phase::from(phase).byte(),
         ..SetPhase::new_zeroed()
     };
-    give(operator, &set)
+    give(operator, &set, |action| {
+        let is_extended = action.phase != set.phase && action.halt_causes().next().is_none();
+        let remark = format!("; the auction of {} is extended by its collar", action.symbol);
+        if is_extended { remark } else { String::new() }
+    })
 }
 
-fn give(operator: &Operator, command: &impl Record) -> Result<(), CliError> {
+fn give(
+    operator: &Operator,
+    command: &impl Record,
+    remark: impl Fn(&TradingAction) -> String,
+) -> Result<(), CliError> {
     let mut session = operator.login(SessionId::BLANK, 0)?;
-    match operator.requests().ask(&mut session, command.lines())? {
-        Answer::Done => println!("done"),
+    let mut left = String::new();
+    let answer = operator.requests().ask_seeing(&mut session, command.lines(), &mut |event| {
+        if let LogEvent::TradingAction(action) = event {
+            left = remark(action);
+        }
+    });
+    match answer? {
+        Answer::Done => println!("done{left}"),
         Answer::SessionOver => return Err(CliError::DayRolled),
     }
     Ok(())

@@ -12,7 +12,7 @@ use rialto_engine::order_manager::{Asset, Balance, Instrument, Port};
 use rialto_event_store::Reader;
 use rialto_protocol::types::command::{Command, PortUp};
 use rialto_protocol::types::{
-    Date, InstrumentId, Nanos, PortKind, Price, SuspensionCauses, is_own_port,
+    Date, HaltCause, InstrumentId, Nanos, PortKind, Price, SuspensionCauses, is_own_port,
 };
 use rialto_restart::current_state;
 use serde_json::{Value, json};
@@ -88,9 +88,11 @@ fn text(engine: &Engine, commands: &mut Reader, out: &mut impl Write) -> Result<
         };
         let [bid, ask] = touch(engine, row.id).map(price);
         let last = price(last_price(row));
+        let halts = row.halt_causes().map(|it| format!("  halt of the {}", it.name()));
+        let halts = halts.collect::<Vec<_>>().join(",");
         writeln!(
             out,
-            "{:<9} {:<18} {last:>14} {bid:>14} {ask:>14}",
+            "{:<9} {:<18} {last:>14} {bid:>14} {ask:>14}{halts}",
             row.symbol,
             phase(engine, row)
         )?;
@@ -163,6 +165,7 @@ fn json(engine: &Engine, commands: &mut Reader) -> Value {
             "symbol": row.symbol.text(), "phase": phase(engine, row),
             "last_price": last_price(row).map(|price| price.0), "bid": bid, "ask": ask,
             "decimals": row.price_decimals,
+            "halts": row.halt_causes().map(HaltCause::name).collect::<Vec<_>>(),
         })
     });
     let balances = manager.wallet.balances().iter().map(|balance| {

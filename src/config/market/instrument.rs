@@ -60,7 +60,8 @@ impl Market {
             product: keys.letter("product", table.product)?,
             short_allowed: u8::from(table.short_allowed),
             ..InstrumentDefine::new_zeroed()
-        };
+        }
+        .cutting_limit_width(table.cut_limit_width);
         Ok((define.with_rules(listing::rules(keys, table)?), Listing { ticks, long_name }))
     }
 

@@ -5,7 +5,7 @@ use std::fmt;
 
 use rialto_protocol::types::command::{Calendar, CommandHeader, PriceBand};
 use rialto_protocol::types::event::{CalendarSet, PriceBandSet};
-use rialto_protocol::types::{Nanos, Symbol};
+use rialto_protocol::types::{Nanos, Safeguards, Symbol};
 use zerocopy::FromZeros as _;
 
 use super::table::{InstrumentTable, ScheduleTable};
@@ -54,7 +54,12 @@ impl Market {
         table: &InstrumentTable,
     ) -> Result<PriceBand, ConfigError> {
         let &InstrumentTable { band_bps, auction_ms, .. } = table;
-        keys.rule(band_bps <= 10_000, "band_bps", band_bps, "must be at most 10000")?;
+        let (near, far) = (table.dynamic_corridor_bps, table.static_corridor_bps);
+        for (key, bps) in
+            [("band_bps", band_bps), ("dynamic_corridor_bps", near), ("static_corridor_bps", far)]
+        {
+            keys.rule(bps <= 10_000, key, bps, "must be at most 10000")?;
+        }
         let rule = "must be in 1..=3600000";
         keys.rule((1..=3_600_000).contains(&auction_ms), "auction_ms", auction_ms, rule)?;
         Ok(PriceBand {
@@ -63,7 +68,8 @@ impl Market {
             auction_ms,
             band_bps,
             ..PriceBand::new_zeroed()
-        })
+        }
+        .with_safeguards(Safeguards::of([near, far, table.random_end_ms])))
     }
 }
 
@@ -71,7 +77,7 @@ impl Market {
 const SCHEDULES_MAX: usize = 16;
 
 /// Band and auction length of an instrument for which neither was ever set.
-const NO_BAND: (u16, u32) = (0, InstrumentTable::auction_ms());
+const NO_BAND: (u16, u32, Safeguards) = (0, InstrumentTable::auction_ms(), Safeguards::NONE);
 
 /// Describes the removal of a schedule.
 pub(super) fn describe_removal(there: &CalendarSet) -> String {
@@ -100,12 +106,20 @@ pub(super) fn describe_schedule(wanted: &Calendar, there: Option<&CalendarSet>) 
 
 /// Describes the change to the `wanted` price band; `None` if it already applies.
 pub(super) fn describe_band(wanted: &PriceBand, there: Option<&PriceBandSet>) -> Option<String> {
-    let was = there.map_or(NO_BAND, |set| (set.band_bps, set.auction_ms));
-    let (bps, millis) = (wanted.band_bps, wanted.auction_ms);
-    let shown = |(bps, millis)| format!("{bps} bps, auctions of {millis} ms");
+    let was = there.map_or(NO_BAND, |set| (set.band_bps, set.auction_ms, set.safeguards()));
+    let will_be = (wanted.band_bps, wanted.auction_ms, wanted.safeguards());
+    let shown = |(bps, millis, safeguards)| match safeguards {
+        Safeguards::NONE => format!("{bps} bps, auctions of {millis} ms"),
+        Safeguards {
+            dynamic_corridor_bps: near, static_corridor_bps: far, random_end_ms, ..
+        } => format!(
+            "{bps} bps, corridors of {near} and {far} bps, auctions of {millis} ms and up to \
+                 {random_end_ms} more"
+        ),
+    };
     let symbol = wanted.symbol;
-    (was != (bps, millis))
-        .then(|| format!("~ price band of {symbol}: {} -> {}", shown(was), shown((bps, millis))))
+    (was != will_be)
+        .then(|| format!("~ price band of {symbol}: {} -> {}", shown(was), shown(will_be)))
 }
 
 struct Times([Nanos; 4]);

@@ -79,6 +79,8 @@ pub(super) struct InstrumentTable {
     #[serde(default)]
     pub(super) daily_limit_bps: u16,
     #[serde(default)]
+    pub(super) cut_limit_width: bool,
+    #[serde(default)]
     pub(super) test: bool,
     #[serde(default = "InstrumentTable::market_category")]
     pub(super) market_category: char,
@@ -88,6 +90,12 @@ pub(super) struct InstrumentTable {
     pub(super) short_allowed: bool,
     #[serde(default)]
     pub(super) band_bps: u16,
+    #[serde(default)]
+    pub(super) dynamic_corridor_bps: u16,
+    #[serde(default)]
+    pub(super) static_corridor_bps: u16,
+    #[serde(default)]
+    pub(super) random_end_ms: u16,
     #[serde(default = "InstrumentTable::auction_ms")]
     pub(super) auction_ms: u32,
     pub(super) renamed_from: Option<String>,

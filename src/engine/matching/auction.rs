@@ -11,10 +11,10 @@
 //! | reference | the nearest to the reference price; of two equally near, the higher |
 //!
 //! Every tick of a range is a candidate. The range spans the best bid, the best ask, the limits
-//! that cross, and those that market orders reach. If no bid has a limit, the range begins at the
-//! reference price or lower; if no offer has one, it ends there or higher.
+//! that cross, and those that market orders reach. If a side has no limit, the range includes the
+//! reference price. Before version 4 it only reached down to it without bids, and up without offers.
 
-use rialto_protocol::types::{Price, TickTable, Ticks};
+use rialto_protocol::types::{Price, Rules, TickTable, Ticks};
 use rialto_runtime::sys::prefault::prefaulted_part;
 
 /// Memory for one limit per this many orders is prefaulted at the start, as for the books' price
@@ -45,6 +45,8 @@ struct Side {
     market: u64,
     /// Limits with the shares at each, best first.
     limits: Vec<(Price, u64)>,
+    /// The best limit that is not stored.
+    next: Option<Price>,
 }
 
 impl Auction {
@@ -54,7 +56,7 @@ impl Auction {
         let side = || {
             let orders = orders as usize;
             let often = orders / ORDERS_PER_LIMIT;
-            Side { market: 0, limits: prefaulted_part((Price(0), 0), often, orders) }
+            Side { market: 0, limits: prefaulted_part((Price(0), 0), often, orders), next: None }
         };
         Self { bids: side(), asks: side() }
     }
@@ -76,7 +78,7 @@ impl Auction {
     }
 
     /// Computes the price by the rules above, as a multiple of `tick`. `None` if nothing trades. A
-    /// `reference` of zero means that there is no reference price.
+    /// `reference` of zero means that there is no reference price. The range is that of version 1.
     #[must_use]
     pub fn clear(&self, reference: Price, tick: u64) -> Option<Clearing> {
         self.clear_on(reference, Ticks::new(tick, &TickTable::NONE))
@@ -85,15 +87,48 @@ impl Auction {
     /// Like [`Auction::clear`], with ticks that may depend on the price.
     #[must_use]
     pub fn clear_on(&self, reference: Price, ticks: Ticks<'_>) -> Option<Clearing> {
+        self.clear_by(reference, ticks, Rules::FIRST)
+    }
+
+    /// What trades at a given price.
+    pub(crate) fn clear_at(&self, price: Price) -> Option<Clearing> {
+        let shares = |side: &Side, takes: fn(&Price, &Price) -> bool| {
+            let takers = side.limits.iter().take_while(|(limit, _)| takes(limit, &price));
+            side.market + takers.map(|(_, shares)| shares).sum::<u64>()
+        };
+        let (demand, supply) = (shares(&self.bids, Price::ge), shares(&self.asks, Price::le));
+        let (volume, imbalance) = (demand.min(supply), demand.cast_signed() - supply.cast_signed());
+        (volume > 0).then_some(Clearing { price, volume, imbalance })
+    }
+
+    /// Like [`Auction::clear_on`], by these rules.
+    pub(crate) fn clear_by(
+        &self,
+        reference: Price,
+        ticks: Ticks<'_>,
+        rules: Rules,
+    ) -> Option<Clearing> {
         let (bids, asks) = (&self.bids, &self.asks);
-        let mut choice = Choice { reference: reference.0, ticks, best: None };
+        let (no_bid, no_ask) = (bids.limits.is_empty(), asks.limits.is_empty());
         let edge = ticks.floor(reference).0;
+        // A limit that was not stored leaves more shares over than the prices before it.
+        let lowest = match bids.next {
+            _ if no_bid => edge,
+            _ if !(no_ask && rules.has_safeguards()) || edge == 0 => 0,
+            next => next.map_or(edge, |next| edge.max(next.0 + ticks.at(next))),
+        };
+        let highest = match asks.next {
+            _ if no_ask => edge,
+            _ if !(no_bid && rules.has_safeguards()) => 0,
+            next => next.map_or(edge, |next| edge.min(ticks.floor(Price(next.0 - 1)).0)),
+        };
+        let mut choice = Choice { reference: reference.0, ticks, best: None };
         let mut demand = bids.market + bids.limits.iter().map(|&(_, shares)| shares).sum::<u64>();
         let mut supply = asks.market;
         let mut rising = bids.limits.iter().rev().peekable();
         let mut falling = asks.limits.iter().peekable();
         // The tick after the last price that was considered.
-        let mut next = if bids.limits.is_empty() && edge > 0 { Some(edge) } else { None };
+        let mut next = (lowest > 0).then_some(lowest);
         loop {
             let price = match (rising.peek(), falling.peek()) {
                 (Some(&&(bid, _)), Some(&&(ask, _))) => bid.min(ask),
@@ -111,10 +146,9 @@ impl Auction {
             next = Some(price.0 + ticks.at(price));
         }
         if let Some(low) = next
-            && asks.limits.is_empty()
-            && low <= edge
+            && low <= highest
         {
-            choice.consider(low, edge, demand, supply);
+            choice.consider(low, highest, demand, supply);
         }
         choice.best.map(Best::clearing)
     }
@@ -130,11 +164,12 @@ impl Side {
         market_opposite: u64,
         crosses: impl Fn(Price) -> bool,
     ) {
-        self.market = market;
+        (self.market, self.next) = (market, None);
         self.limits.clear();
         let mut better = market;
         for (price, shares) in limits {
             if !self.limits.is_empty() && !crosses(price) && better >= market_opposite {
+                self.next = Some(price);
                 break;
             }
             self.limits.push((price, shares));
@@ -266,11 +301,8 @@ mod tests {
         });
         let mut range: Vec<u64> = bids_in_range.chain(asks_in_range).collect();
         let edge = reference - reference % tick;
-        if edge > 0 && best_bid.is_none() {
-            range.push(best_ask.map_or(edge, |ask| ask.min(edge)));
-        }
-        if edge > 0 && best_ask.is_none() {
-            range.push(best_bid.map_or(edge, |bid| bid.max(edge)));
+        if edge > 0 && (best_bid.is_none() || best_ask.is_none()) {
+            range.push(edge);
         }
         let (low, high) = (*range.iter().min()?, *range.iter().max()?);
         let ticks: Vec<u64> = (low..=high).filter(|price| price.is_multiple_of(tick)).collect();
@@ -298,7 +330,7 @@ mod tests {
             (bids.market, bids.limits.iter().rev().map(limit)),
             (asks.market, asks.limits.iter().map(limit)),
         );
-        auction.clear(Price(reference), tick)
+        auction.clear_by(Price(reference), Ticks::new(tick, &TickTable::NONE), Rules::of(4))
     }
 
     fn price(bids: &Orders, asks: &Orders, reference: u64) -> Option<(u64, u64, i64)> {
@@ -351,7 +383,8 @@ mod tests {
         assert_eq!(price(&orders(50, &[]), &none, 100), None);
         let asks = orders(0, &[(101, 30), (103, 30), (105, 30)]);
         assert_eq!(price(&orders(60, &[]), &asks, 100), Some((103, 60, 0)));
-        assert_eq!(price(&orders(500, &[]), &asks, 120), Some((105, 90, 410)));
+        assert_eq!(price(&orders(500, &[]), &asks, 120), Some((120, 90, 410)));
+        assert_eq!(price(&orders(60, &[]), &asks, 120), Some((104, 60, 0)));
     }
 
     #[test]

@@ -77,8 +77,12 @@ impl OrderManager {
         let fixed = (new_symbol, lot_size, tick_size, reference_price, update.market_category);
         let was =
             (row.symbol, row.lot_size, row.tick_size, row.reference_price, row.market_category);
+        let cuts = self.check_cut(update.cuts_limit_width())?;
         let (rules, tick_table) = self.check_rules(update.rules(), tick_size)?;
-        if day_is_open && (fixed, retired, rules) != (was, row.retired, row.rules) {
+        if day_is_open
+            && (fixed, retired, rules, cuts)
+                != (was, row.retired, row.rules, row.guard.cuts_limit_width)
+        {
             return Err(Refusal::Day);
         }
         if new_symbol != symbol {
@@ -86,8 +90,9 @@ impl OrderManager {
         }
         let row = self.instruments.get_mut(id.0.into()).expect("found");
         if reference_price != row.reference_price {
-            row.trading.last_price = reference_price;
+            (row.trading.last_price, row.guard.date_reference) = (reference_price, Price(0));
         }
+        row.guard.cuts_limit_width = cuts;
         *row = Instrument {
             symbol: new_symbol,
             display_symbol: update.display_symbol,
@@ -103,7 +108,7 @@ impl OrderManager {
             ..*row
         };
         if !day_is_open {
-            row.prepare_day();
+            row.prepare_day(self.rules);
         }
         Ok(id)
     }
@@ -146,7 +151,8 @@ impl OrderManager {
         let row = self.instruments.get_mut(id.0.into()).expect("found");
         (row.tick_size, row.lot_size, row.last_split) = (tick_size, lot_size, date);
         (row.reference_price, row.trading.last_price) = (last_price, last_price);
-        row.prepare_day();
+        row.guard.date_reference = Price(0);
+        row.prepare_day(self.rules);
         Ok((id, Split { balances, limits }))
     }
 

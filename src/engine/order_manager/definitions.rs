@@ -10,9 +10,9 @@ use rialto_protocol::types::command::{
 };
 use rialto_protocol::types::{
     AccountId, AccountStatus, AssetKind, CurrencyCode, CurrencyId, Date, DayPrices,
-    DisconnectPolicy, Epoch, FirmCode, FirmId, InstrumentId, LINE_BYTES, ListingRules, OrderHandle,
-    OuchVersion, Phase, PortId, PortKind, Price, Quantity, Refusal, Rules, SelfMatchKey,
-    SuspensionCauses, Symbol, TickTable,
+    DisconnectPolicy, Epoch, FirmCode, FirmId, HaltCause, InstrumentId, LINE_BYTES, ListingRules,
+    OrderHandle, OuchVersion, Phase, PortId, PortKind, Price, Quantity, Refusal, Rules,
+    SelfMatchKey, SuspensionCauses, Symbol, TickTable,
 };
 use serde::{Deserialize, Serialize};
 
@@ -21,9 +21,9 @@ use super::references::References;
 use super::table::{is_name, name_key};
 use super::wallet::Activity;
 use super::{
-    Asset, BUSTS_MAX, BalanceId, Busts, Capacity, ClientOrderIds, Fees, Guess, IdMap, IndexSeed,
-    Limits, Listings, OpenOrders, Port, Rates, RecentMarks, RecentOrders, Stream, SymbolMessages,
-    Table, Trading, UserRefNums, Wallet,
+    Asset, BUSTS_MAX, BalanceId, Busts, Capacity, ClientOrderIds, Fees, Guard, Guess, IdMap,
+    IndexSeed, Limits, Listings, OpenOrders, Port, Rates, RecentMarks, RecentOrders, Stream,
+    SymbolMessages, Table, Trading, UserRefNums, Wallet,
 };
 
 /// The most decimals of cash amounts: twice what any currency uses. An order whose value does not
@@ -146,7 +146,7 @@ impl Firm {
 
     /// Starts a day: the stream begins again, nothing is traded, and order entry is enabled.
     fn start_day(&mut self) {
-        (self.stream, self.today) = (Stream::default(), Activity::default());
+        self.stream = Stream::default();
         self.switch_entry(DISABLED_BY_FIRM, true);
     }
 }
@@ -234,6 +234,7 @@ pub struct Instrument {
     pub short_allowed: bool,
     /// The date of the last split, YYYYMMDD, 0 = none.
     pub(crate) last_split: u32,
+    pub(crate) guard: Guard,
 }
 
 const _: () = assert!(offset_of!(Instrument, trading) + Trading::NEEDED_BYTES == LINE_BYTES);
@@ -466,6 +467,10 @@ impl OrderManager {
         let finer = cash_decimals.checked_sub(define.price_decimals).ok_or(Refusal::Invalid)?;
         let last_split = if self.rules.definitions_change() { define.last_split() } else { 0 };
         require(last_split == 0 || Date::from_number(last_split).is_some())?;
+        let cuts_limit_width = self.check_cut(define.cuts_limit_width())?;
+        // Every instrument has the halts of the whole market.
+        let mut halts = self.instruments.get(1).map(|first| first.guard.halts).unwrap_or_default();
+        halts[HaltCause::Instrument as usize] = None;
         let (rules, tick_table) = self.check_rules(define.rules(), tick_size)?;
         let id = InstrumentId(next(&self.instruments));
         let mut row = Instrument {
@@ -489,8 +494,9 @@ impl OrderManager {
             symbol_messages_max: u32::MAX,
             retired: false,
             last_split,
+            guard: Guard { halts, cuts_limit_width, ..Guard::new(reference_price) },
         };
-        row.start_day(Phase::Continuous);
+        row.start_day(Phase::Continuous, self.rules);
         self.instruments.add(name_key(&symbol.0), row)?;
         self.make_room_for_firms();
         Ok(id)
@@ -530,18 +536,31 @@ impl OrderManager {
     }
 
     /// Starts a day. No order is open.
-    pub(crate) fn start_day(&mut self) {
+    pub(crate) fn start_day(&mut self, is_new_date: bool) {
         for port in self.ports.rows_mut() {
             port.start_day();
         }
         for firm in self.firms.rows_mut() {
             firm.start_day();
         }
-        self.firm_activity.start_day();
-        self.wallet.start_day();
+        if is_new_date || !self.rules.limits_are_of_the_date() {
+            self.start_date();
+        }
         self.references.start_day(self.rules);
         self.client_order_ids.start_day();
         self.open_fee_balances();
+    }
+
+    /// Resets the risk sums and the daily limits.
+    fn start_date(&mut self) {
+        for firm in self.firms.rows_mut() {
+            firm.today = Activity::default();
+        }
+        for row in self.instruments.rows_mut() {
+            row.guard.date_reference = Price(0);
+        }
+        self.firm_activity.start_day();
+        self.wallet.start_day();
     }
 
     /// The currency with this code.

@@ -7,11 +7,12 @@
 use rialto_protocol::types::command::{InstrumentName, TickTableDefine};
 use rialto_protocol::types::{
     InstrumentId, ListingRules, NAME_BYTES_MAX, Phase, Price, Quantity, Refusal, RejectReason,
-    SnapshotError, SnapshotReader, SnapshotWriter, TickStep, TickTable, Ticks, consistent, name_in,
-    pad_name,
+    Rules, SnapshotError, SnapshotReader, SnapshotWriter, TickStep, TickTable, Ticks, consistent,
+    name_in, pad_name,
 };
 use zerocopy::{FromBytes as _, IntoBytes as _};
 
+use super::prints::Prints;
 use super::{Instrument, OrderManager};
 
 /// The tick tables, and the names that do not fit into the rows of instruments.
@@ -83,29 +84,42 @@ impl Instrument {
     }
 
     /// Computes the prices of the next day. No order may be open.
-    pub(super) fn prepare_day(&mut self) {
+    pub(super) fn prepare_day(&mut self, rules: Rules) {
         let follows = self.rules.follows_close;
-        self.set_day(if follows { self.trading.last_price } else { self.reference_price });
+        self.set_day(if follows { self.trading.last_price } else { self.reference_price }, rules);
     }
 
-    fn set_day(&mut self, reference: Price) {
+    fn set_day(&mut self, reference: Price, rules: Rules) {
         let reference = if self.rules.has_day_prices() { reference } else { Price(0) };
-        self.day = self.rules.day_prices(reference, self.ticks());
+        let tick = self.ticks().at(reference);
+        self.day = self.rules.day_prices_by(reference, self.ticks(), |width| match width {
+            _ if !rules.limits_are_of_the_date() => width,
+            _ if self.guard.cuts_limit_width => (width - width % tick).max(tick),
+            _ => width.max(tick),
+        });
         self.find_usual_prices();
     }
 
-    /// Starts a day in `phase`. A halt continues into the next day: only an operator ends it.
-    pub(crate) fn start_day(&mut self, phase: Phase) {
-        if self.trading.phase != Phase::Halted {
-            self.trading.phase = phase;
+    /// Starts a session in `phase`. A halt continues into it: only an operator ends it.
+    pub(crate) fn start_day(&mut self, phase: Phase, rules: Rules) {
+        let is_halted = self.trading.phase == Phase::Halted
+            || self.guard.halt_reason().is_some() && !self.retired;
+        self.trading.phase = if is_halted { Phase::Halted } else { phase };
+        // Bands and collars are measured from the last price, so it must be within the limits.
+        if self.guard.date_reference == Price(0) {
+            self.prepare_day(rules);
+            if self.day.limits.is_some() {
+                self.trading.last_price = self.day.reference;
+            }
+        } else {
+            self.set_day(self.guard.date_reference, rules);
+            self.trading.last_price = self.within_limits(self.trading.last_price);
         }
-        self.prepare_day();
-        if self.day.limits.is_some() {
-            // Bands and collars are measured from the last price, so it must be within the limits.
-            self.trading.last_price = self.day.reference;
-            self.find_usual_prices();
-        }
+        self.find_usual_prices();
         self.set_collar();
+        let (guard, price) = (&mut self.guard, self.trading.last_price);
+        (guard.prints, guard.anchor, guard.extensions) = (Prints::after(price), price, 0);
+        guard.date_reference = self.day.reference;
     }
 
     /// Records the price of a trade.
@@ -122,7 +136,7 @@ impl Instrument {
 
     /// Takes the step of the table that has the last price, since most orders are near it.
     #[cold]
-    fn find_usual_prices(&mut self) {
+    pub(super) fn find_usual_prices(&mut self) {
         let (TickStep { from, tick }, last) = self.ticks().step(self.trading.last_price);
         let (lowest, highest) = self.day.limits.unwrap_or((Price(1), Price::MAX));
         let short = |price: u64| u32::try_from(price).expect("at most Price::MAX");
@@ -179,6 +193,16 @@ impl OrderManager {
         if is_sound { Ok((rules, table)) } else { Err(Refusal::Invalid) }
     }
 
+    /// Whether a command that asks for it cuts the width of the daily limit. Version 3 refuses the
+    /// byte, and earlier ones ignore it.
+    pub(super) const fn check_cut(&self, asks: bool) -> Result<bool, Refusal> {
+        let has_rule = self.rules.limits_are_of_the_date();
+        if asks && !has_rule && self.rules.has_listing_rules() {
+            return Err(Refusal::Invalid);
+        }
+        Ok(asks && has_rule)
+    }
+
     /// Writes the tables, then the rules, reference price and name of each instrument.
     pub(super) fn write_listings(&self, out: &mut SnapshotWriter<'_>) {
         out.put(self.listings.tables.as_bytes());
@@ -194,7 +218,7 @@ impl OrderManager {
         input: &mut SnapshotReader<'_>,
     ) -> Result<(), SnapshotError> {
         if input.format() < 9 {
-            self.instruments.rows_mut().iter_mut().for_each(Instrument::prepare_day);
+            self.instruments.rows_mut().iter_mut().for_each(|row| row.prepare_day(self.rules));
             return Ok(());
         }
         let wrong = SnapshotError::Contradiction;
@@ -210,7 +234,7 @@ impl OrderManager {
             let checked = self.check_rules(ListingRules::from_bytes(&rules), tick_size);
             let row = self.instruments.get_mut(number).expect("as above");
             (row.rules, row.tick_table) = checked.map_err(|_| wrong("invalid listing rules"))?;
-            row.set_day(reference);
+            row.set_day(reference, self.rules);
             if !name.is_empty() {
                 self.listings.set_name(id, &pad_name(name).ok_or(wrong("an invalid name"))?);
             }

@@ -24,7 +24,7 @@
 use std::mem::offset_of;
 
 use rialto_protocol::types::command::NewOrder;
-use rialto_protocol::types::{Cross, Phase, Price, RejectReason, TimeInForce};
+use rialto_protocol::types::{Cross, Phase, Price, RejectReason, Rules, Safeguards, TimeInForce};
 use serde::{Deserialize, Serialize};
 
 use super::{Instrument, OpenOrder, PriceRange};
@@ -39,6 +39,8 @@ pub struct Trading {
     pub(super) usual: PriceRange,
     /// The phase.
     pub phase: Phase,
+    /// Whether a trade may start a volatility auction.
+    pub(crate) has_corridor: bool,
     /// Distance from the price band's middle to either end, in basis points, 0 = no band.
     pub band_bps: u16,
     /// How long an auction after a pause or a halt lasts, in milliseconds.
@@ -78,6 +80,7 @@ impl Trading {
         Self {
             phase: Phase::Continuous,
             last_price: reference,
+            has_corridor: false,
             usual: PriceRange::EMPTY,
             collar: Price(0),
             band_bps: 0,
@@ -91,11 +94,6 @@ impl Trading {
         let BandMiddle { price, bid, ask } = self.band_middle;
         let prices = [Some(self.last_price), Some(self.collar), Some(price), bid, ask];
         prices.into_iter().flatten().all(|price| price <= Price::MAX)
-    }
-
-    /// Whether an operator set a price band or an auction length.
-    pub(crate) const fn has_rules(&self) -> bool {
-        self.band_bps != 0 || self.auction_ms != AUCTION_MS_DEFAULT
     }
 
     /// The price at which a share of an order with this limit is held and counted. An order without
@@ -112,13 +110,16 @@ impl Trading {
     /// The lowest and the highest price at which the instrument trades; `None` if it has no price
     /// band.
     pub(crate) fn band(&self) -> Option<(Price, Price)> {
-        let Price(middle) =
-            if self.band_middle.price.0 == 0 { self.last_price } else { self.band_middle.price };
+        let Price(middle) = self.middle();
         if self.band_bps == 0 || middle == 0 {
             return None;
         }
         let width = middle * u64::from(self.band_bps) / 10_000;
         Some((Price(middle.saturating_sub(width)), Price(middle + width)))
+    }
+
+    const fn middle(&self) -> Price {
+        if self.band_middle.price.0 == 0 { self.last_price } else { self.band_middle.price }
     }
 
     /// Whether a limit is above the price band for a buy, or below it for a sale.
@@ -130,6 +131,12 @@ impl Trading {
 }
 
 impl Instrument {
+    /// Whether an operator set a price band, an auction length or safeguards.
+    pub(crate) fn has_band_rules(&self) -> bool {
+        let Trading { band_bps, auction_ms, .. } = self.trading;
+        (band_bps, auction_ms, self.guard.safeguards) != (0, AUCTION_MS_DEFAULT, Safeguards::NONE)
+    }
+
     /// Orders hold cash at the collar, so it changes only while no order without a limit can be
     /// open.
     pub(super) fn set_collar(&mut self) {
@@ -140,8 +147,13 @@ impl Instrument {
     /// The limit with which an order enters the book: its own, or the last tick within the price
     /// band if its own is beyond.
     #[cold]
-    pub(super) fn limit_in_band(&self, limit: Price, buys: bool) -> Price {
-        let Some((lowest, highest)) = self.trading.band() else { return limit };
+    pub(super) fn limit_in_band(&self, limit: Price, buys: bool, rules: Rules) -> Price {
+        let band = if rules.limits_are_of_the_date() {
+            self.around(self.trading.middle(), self.trading.band_bps.into())
+        } else {
+            self.trading.band()
+        };
+        let Some((lowest, highest)) = band else { return limit };
         let ticks = self.ticks();
         if buys {
             limit.min(ticks.floor(highest).max(ticks.first()))

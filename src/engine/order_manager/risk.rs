@@ -154,7 +154,7 @@ pub(super) fn limit_of(
     let is_held = || cross_of(order).is_some();
     let has_band =
         band_bps != 0 && phase == Phase::Continuous && rules.band_is_a_limit() && !is_held();
-    let in_band = |limit| instrument.limit_in_band(limit, side.is_buy());
+    let in_band = |limit| instrument.limit_in_band(limit, side.is_buy(), rules);
     if order.price != Price::MARKET {
         // The order's own limit is on a tick, so it stays if the band reaches it.
         let is_beyond = has_band && instrument.trading.is_beyond_band(order.price, side.is_buy());

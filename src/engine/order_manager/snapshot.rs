@@ -91,6 +91,7 @@ stored_as! {
         day: DayPrices::default(),
         rules: ListingRules::default(),
         tick_table: TickTable::NONE,
+        guard: super::Guard::new(Price(0)),
     }
 }
 
@@ -104,6 +105,7 @@ stored_as! {
     }
     and {
         usual: PriceRange::EMPTY,
+        has_corridor: false,
         band_middle: BandMiddle::default(),
     }
 }
@@ -167,6 +169,9 @@ impl OrderManager {
             self.write_suspensions(out);
             self.write_listings(out);
         }
+        if out.format() >= 10 {
+            self.write_guards(out);
+        }
     }
 
     /// Reads what [`OrderManager::write`] wrote into `self`, which is new. Open orders are added
@@ -226,7 +231,8 @@ impl OrderManager {
         if input.format() >= 9 {
             self.read_suspensions(input)?;
         }
-        self.read_listings(input)
+        self.read_listings(input)?;
+        if input.format() >= 10 { self.read_guards(input) } else { Ok(()) }
     }
 
     /// Reads the values that snapshot format 8 added.

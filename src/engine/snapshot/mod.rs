@@ -314,9 +314,9 @@ impl Engine {
         };
         let row = self.manager.instruments.get(id.0.into());
         let phase = row.map(|row| row.trading.phase).filter(|_| self.day.is_some());
-        if ends {
+        if ends && !self.manager.rules.has_safeguards() {
             matches!(phase, Some(Phase::VolatilityAuction | Phase::ReopeningAuction))
-        } else if phase == Some(Phase::Continuous) {
+        } else if !ends && phase == Some(Phase::Continuous) {
             let has_band = row.is_some_and(|row| row.trading.band_bps != 0);
             has_band && self.manager.rules.band_is_a_limit()
         } else {
@@ -349,9 +349,12 @@ pub fn full_state_hash(snapshot: &[u8]) -> u64 {
 
 impl Phases {
     fn write(&self, out: &mut SnapshotWriter<'_>) {
-        let Self { calendar, timers, auction: _, hours } = self;
+        let Self { calendar, timers, auction: _, hours, reopening } = self;
         out.put(calendar);
         out.put(hours);
+        if out.format() >= 10 {
+            out.put(reopening);
+        }
         timers.write(out);
     }
 
@@ -359,6 +362,9 @@ impl Phases {
         self.calendar = input.take()?;
         consistent(self.calendar.is_sound(), "invalid calendar")?;
         self.hours = input.take()?;
+        if input.format() >= 10 {
+            self.reopening = input.take()?;
+        }
         self.timers.read(input)
     }
 }

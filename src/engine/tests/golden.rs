@@ -187,6 +187,26 @@ fn listing_rules_give_ticks_by_price_daily_limits_and_names() {
 }
 
 #[test]
+fn each_halt_ends_only_by_its_own_command() {
+    tell("halts");
+}
+
+#[test]
+fn limits_and_closes_belong_to_a_date() {
+    tell("dates");
+}
+
+#[test]
+fn collars_and_corridors_keep_prices_near_the_market() {
+    tell("safeguards");
+}
+
+#[test]
+fn after_an_outage_no_order_trades_before_its_owner_can_cancel() {
+    tell("outage");
+}
+
+#[test]
 fn version_1_still_gives_the_same_events() {
     assert_eq!(tell_all_of(1), 28);
 }
@@ -199,7 +219,7 @@ fn version_2_still_gives_the_same_events() {
 /// Only the stories that version 4 tells differently.
 #[test]
 fn version_3_still_gives_the_same_events() {
-    assert_eq!(tell_all_of(3), 1);
+    assert_eq!(tell_all_of(3), 5);
 }
 
 /// Plays the stories of an earlier version of the rules, and returns the number of their files.

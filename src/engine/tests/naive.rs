@@ -120,7 +120,9 @@ impl Naive {
                 }
                 Due::Auction(listing, false) => said.extend(self.indicate(listing)),
                 Due::Auction(listing, true) => {
-                    said.extend(self.enter_phase(listing, "continuous", "", None));
+                    let closes = self.trading[listing].phase == "closing";
+                    let next = if closes { "closed" } else { "continuous" };
+                    said.extend(self.enter_phase(listing, next, "", None));
                 }
                 Due::Grace(login) => {
                     self.down_until[login] = None;

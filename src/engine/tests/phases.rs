@@ -2,7 +2,9 @@
 
 use rialto_protocol::types::command::{Calendar, CommandHeader, Halt, PriceBand, Resume, SetPhase};
 use rialto_protocol::types::event::Event;
-use rialto_protocol::types::{Cross, FirmCode, Line, Nanos, Phase, Record, Symbol, TradingState};
+use rialto_protocol::types::{
+    Cross, FirmCode, Line, Nanos, Phase, Record, Safeguards, Symbol, TradingState,
+};
 use zerocopy::FromZeros;
 
 use super::super::definitions::feed_state;
@@ -26,6 +28,7 @@ pub(super) fn command(header: CommandHeader, request: u64, words: &[&str]) -> Ve
                 auction_ms: length(options),
                 ..FromZeros::new_zeroed()
             };
+            let resume = if options.contains(&"recovery") { resume.of_recovery() } else { resume };
             resume.lines().to_vec()
         }
         ["phase", symbol, phase, ref options @ ..] => {
@@ -37,6 +40,7 @@ pub(super) fn command(header: CommandHeader, request: u64, words: &[&str]) -> Ve
                 phase: phase_of(phase),
                 ..FromZeros::new_zeroed()
             };
+            let set = if options.contains(&"recovery") { set.of_recovery() } else { set };
             set.lines().to_vec()
         }
         ["band", symbol, bps, ref options @ ..] => {
@@ -48,7 +52,9 @@ pub(super) fn command(header: CommandHeader, request: u64, words: &[&str]) -> Ve
                 band_bps: bps.parse().unwrap(),
                 ..FromZeros::new_zeroed()
             };
-            band.lines().to_vec()
+            let values =
+                ["dynamic", "static", "random_ms"].map(|it| option(options, it).unwrap_or(0));
+            band.with_safeguards(Safeguards::of(values)).lines().to_vec()
         }
         ["calendar", group, ref options @ ..] => {
             let time = |name| option::<String>(options, name).map_or(Nanos::ZERO, |t| clock(&t));
@@ -93,6 +99,11 @@ pub(super) fn render(event: &Event<'_>, words: &Words<'_>) -> String {
         Event::CrossTraded(e) => {
             let cross = Cross::from_byte(e.cross).unwrap();
             format!("crossed {cross:?} {} {} @{}", e.shares, words.symbol(), words.price(e.price))
+        }
+        Event::Indication(e) if e.collar().is_some() => {
+            let collar = e.collar().unwrap();
+            let [lowest, highest] = [collar.lowest, collar.highest].map(|it| words.price(it));
+            format!("extension {} of {}, collar {lowest} to {highest}", collar.extensions, e.symbol)
         }
         Event::Indication(e) => format!(
             "indicated {:?} {} paired {} left {}{}, near {} far {} last {}{}",

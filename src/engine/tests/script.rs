@@ -60,16 +60,19 @@ impl<'a> Speaker<'a> {
                 self.form_error = u16::from_str_radix(code, 16).unwrap();
                 self.run(rest)
             }
-            ["term", term] => {
+            ["term", term, ref options @ ..] => {
                 let header = CommandHeader::internal::<TermStart>(Nanos::ZERO);
                 let term = term.parse().unwrap();
-                self.world.apply(&TermStart {
-                    header,
-                    term,
-                    node: 1,
-                    term_grace_ms: 10_000,
-                    ..FromZeros::new_zeroed()
-                })
+                self.world.apply(
+                    &TermStart {
+                        header,
+                        term,
+                        node: 1,
+                        term_grace_ms: 10_000,
+                        ..FromZeros::new_zeroed()
+                    }
+                    .with_reopening_ms(option(options, "reopening_ms").unwrap_or(0)),
+                )
             }
             ["nearly", "full", name] => {
                 let Engine { events, manager, .. } = &mut self.world.engine;
@@ -227,7 +230,8 @@ impl<'a> Speaker<'a> {
                     short_allowed: u8::from(options.contains(&"short")),
                     ..FromZeros::new_zeroed()
                 };
-                self.world.apply(&define.with_rules(rules))
+                self.world
+                    .apply(&define.with_rules(rules).cutting_limit_width(options.contains(&"cut")))
             }
             ["limit", scope, ref subject @ .., key, value] => {
                 let header = self.header::<RiskLimit>();

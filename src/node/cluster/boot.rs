@@ -193,6 +193,7 @@ pub(crate) fn boot(
             again,
             stall_max: stall_max(cluster),
             grace_ms: TERM_GRACE_MS,
+            outage: config.outage(),
         })),
         engine,
         commands: commands_reader,

@@ -60,6 +60,7 @@ pub(crate) struct ReplicaParts<L: FrameLog = CommandLog, C = KeptControl> {
     pub(crate) stall_max: Nanos,
     /// Minimum time that every port has to reconnect after a change of the leader.
     pub(crate) grace_ms: u32,
+    pub(crate) outage: rialto_config::Outage,
 }
 
 /// The stage that replaces the sequencer in a cluster.
@@ -331,14 +332,18 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     /// The first commands of a term: its start and, if the log is empty, the market.
     fn beginning(&mut self, term: u32, now: Nanos) -> Vec<Line> {
         let again = std::mem::take(&mut self.parts.again);
-        let ReplicaParts { node, market, grace_ms, .. } = &self.parts;
+        let ReplicaParts { node, market, grace_ms, outage, .. } = &self.parts;
+        // Elections write frames without commands, also while no broker is served.
+        let mut frames = (1..=node.log().chain().index).rev().map_while(|at| node.log().header(at));
+        let gap = frames.find(|frame| frame.count > 0).map_or(Nanos::ZERO, |it| now.since(it.time));
         let start = TermStart {
             header: CommandHeader::internal::<TermStart>(now),
             term,
             node: node.id().host,
             term_grace_ms: *grace_ms,
             ..TermStart::new_zeroed()
-        };
+        }
+        .with_reopening_ms(outage.reopening_ms(gap));
         let is_empty = node.log().chain().next_sequence == 1;
         if is_empty && market.is_empty() {
             warn!("the cluster has no market: start one of its nodes with --market FILE");

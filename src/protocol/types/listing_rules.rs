@@ -54,8 +54,19 @@ impl ListingRules {
     /// The prices of a day with this reference price. Limits are rounded inward to a tick.
     #[must_use]
     pub fn day_prices(self, reference: Price, ticks: Ticks<'_>) -> DayPrices {
+        self.day_prices_by(reference, ticks, |width| width)
+    }
+
+    /// As [`ListingRules::day_prices`], with the distance to the limits as `adjust` changes it.
+    #[doc(hidden)]
+    pub fn day_prices_by(
+        self,
+        reference: Price,
+        ticks: Ticks<'_>,
+        adjust: impl Fn(u64) -> u64,
+    ) -> DayPrices {
         let reference = reference.min(Price::MAX);
-        let width = reference.0 * u64::from(self.daily_limit_bps) / 10_000;
+        let width = adjust(reference.0 * u64::from(self.daily_limit_bps) / 10_000);
         let (lowest, highest) = (Price(reference.0.saturating_sub(width)), reference.0 + width);
         // A reference price between two ticks would leave a narrow limit without any price.
         let lowest = ticks.ceil(lowest).min(ticks.floor(reference)).max(ticks.first());
@@ -127,8 +138,32 @@ impl InstrumentUpdate {
     }
 }
 
+/// The last reserved byte has this rule, for which [`ListingRules`] has no field.
+macro_rules! cuts_limit_width {
+    ($($record:ty),+) => {$(
+        impl $record {
+            /// Whether the width of the daily limit is first cut to the tick of the reference price,
+            /// as in Korea. Since version 4.
+            #[must_use]
+            pub const fn cuts_limit_width(&self) -> bool {
+                matches!(self.reserved, [.., CUTS_WIDTH])
+            }
+
+            /// The record with or without that rule.
+            #[must_use]
+            pub const fn cutting_limit_width(mut self, cuts: bool) -> Self {
+                self.reserved[self.reserved.len() - 1] = if cuts { CUTS_WIDTH } else { 0 };
+                self
+            }
+        }
+    )+};
+}
+cuts_limit_width!(InstrumentDefine, InstrumentUpdate, InstrumentDefined);
+const CUTS_WIDTH: u8 = b'W';
+
 fn rules_alone(bytes: &[u8]) -> Option<ListingRules> {
-    let is_alone = bytes[ListingRules::BYTES..].iter().all(|&byte| byte == 0);
+    let rest = &bytes[ListingRules::BYTES..];
+    let is_alone = rest.strip_suffix(&[CUTS_WIDTH]).unwrap_or(rest).iter().all(|&byte| byte == 0);
     ListingRules::from_bytes(bytes).filter(|_| is_alone)
 }
 

@@ -19,6 +19,7 @@ mod own_ports;
 mod record;
 mod registry;
 mod rules;
+mod safeguards;
 mod secret;
 mod snapshot;
 mod standing;
@@ -42,6 +43,7 @@ pub use record::*;
 pub use registry::*;
 #[doc(hidden)]
 pub use rules::Rules;
+pub use safeguards::*;
 pub use secret::*;
 pub use snapshot::*;
 pub use standing::*;

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::ListingRules;
 use super::command::{AnyCommand, Command};
+use super::{ListingRules, Safeguards};
 
 /// The rules of a version.
 ///
@@ -170,6 +170,38 @@ impl Rules {
         self.version >= 4
     }
 
+    /// A halt is an instrument's, the market's or a recovery's, and each ends only by its own
+    /// command. Before version 4 any resumption or change of phase ended it.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn halts_have_causes(self) -> bool {
+        self.version >= 4
+    }
+
+    /// Daily limits and risk sums hold for all sessions of a date, and limits and bands are at
+    /// least a tick wide. Before version 4 each session began anew.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn limits_are_of_the_date(self) -> bool {
+        self.version >= 4
+    }
+
+    /// The last price and the close are those of trades that stand. Before version 4 a bust or a
+    /// correction changed neither, and an odd lot could set the close.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn prices_follow_busts(self) -> bool {
+        self.version >= 4
+    }
+
+    /// Auctions have a collar, always consider the last price against market orders, and wait
+    /// after an outage; and there are [`Safeguards`].
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn has_safeguards(self) -> bool {
+        self.version >= 4
+    }
+
     /// The number of decimals that an instrument's prices have on a feed configured for `feed`
     /// decimals. Before version 2 the feed had the decimals of each instrument, `own`.
     #[doc(hidden)]
@@ -186,6 +218,9 @@ impl Rules {
     pub fn have_command(self, command: &Command<'_>) -> bool {
         let no_rules = Some(ListingRules::default());
         match command {
+            Command::InstrumentDefine(c) if c.cuts_limit_width() => self.limits_are_of_the_date(),
+            Command::InstrumentUpdate(c) if c.cuts_limit_width() => self.limits_are_of_the_date(),
+            Command::PriceBand(c) if c.safeguards() != Safeguards::NONE => self.has_safeguards(),
             Command::InstrumentDefine(c) if c.rules() != no_rules => self.has_listing_rules(),
             Command::InstrumentUpdate(c) if c.rules() != no_rules => self.has_listing_rules(),
             Command::InstrumentUpdate(_)

@@ -138,7 +138,7 @@ fn write_instrument(
     writeln!(out, "{ticks}\nreference_price = \"{}\"", show(*price))?;
     writeln!(out, "reference = \"previous_close\"")?;
     if import.country == Some(Country::Kr) {
-        writeln!(out, "daily_limit_bps = 3000")?;
+        writeln!(out, "daily_limit_bps = 3000\ncut_limit_width = true")?;
     }
     if *lot_size != 1 {
         writeln!(out, "lot_size = {lot_size}")?;

@@ -203,6 +203,11 @@ impl Planner<'_> {
         let mut fixed = vec![
             ("symbol", there.symbol.text(), wanted.symbol.text()),
             ("market_category", letter(there.market_category), letter(wanted.market_category)),
+            (
+                "cut_limit_width",
+                there.cuts_limit_width().to_string(),
+                wanted.cuts_limit_width().to_string(),
+            ),
             ("retired", there.is_retired().to_string(), life.retired.to_string()),
         ];
         let (was, will_be) = (there.rules(), wanted.rules().unwrap_or_default());
@@ -237,7 +242,8 @@ impl Planner<'_> {
                 retired: u8::from(there.is_retired()),
                 ..update(symbol, wanted, life)
             }
-            .with_rules(was);
+            .with_rules(was)
+            .cutting_limit_width(there.cuts_limit_width());
             self.add(format!("~ instrument {symbol}: {}", at_once.join(", ")), &now);
             at_once.clear();
         }
@@ -283,4 +289,5 @@ fn update(symbol: Symbol, wanted: &InstrumentDefine, life: &Life) -> InstrumentU
         ..InstrumentUpdate::new_zeroed()
     }
     .with_rules(wanted.rules().unwrap_or_default())
+    .cutting_limit_width(wanted.cuts_limit_width())
 }

@@ -18,11 +18,14 @@ struct Clearing {
 
 impl Naive {
     /// Trades the collected orders, then cancels the orders for this auction that did not trade.
-    pub(super) fn hold_auction(&mut self, listing: usize) -> Vec<String> {
+    pub(super) fn hold_auction(&mut self, listing: usize, next: &str) -> Vec<String> {
         let (cross, waiting) = cross_of(self.trading[listing].phase);
         let all = format!("N{waiting}");
         let mut said = Vec::new();
-        let mut clearing = self.clear(listing, &all);
+        let clear = |naive: &Self| {
+            naive.clear(listing, &all, naive.collar_edge(listing).filter(|_| next == "closed"))
+        };
+        let mut clearing = clear(self);
         let collar = self.trading[listing].collar;
         if clearing.is_some_and(|at| at.price > collar || at.price < collar / 4) {
             for buys in [true, false] {
@@ -32,7 +35,7 @@ impl Naive {
                     said.extend(self.take(at, order.open, "Collars"));
                 }
             }
-            clearing = self.clear(listing, &all);
+            clearing = clear(self);
         }
         let (price, shares) = clearing.map_or((0, 0), |at| (at.price, at.shares));
         let mut left = shares;
@@ -40,6 +43,7 @@ impl Naive {
             let [buyer, seller] = [true, false].map(|buys| self.in_turn(listing, buys, &all)[0]);
             let quantity = left.min(buyer.1.open.min(seller.1.open).into());
             left -= quantity;
+            self.trading[listing].anchor = price;
             let quantity = u32::try_from(quantity).unwrap();
             said.extend(self.cross([buyer.0, seller.0], quantity, price, cross));
         }
@@ -49,12 +53,19 @@ impl Naive {
         said
     }
 
+    /// The edge of the collar that the auction's price would pass.
+    pub(super) fn collar_edge(&self, listing: usize) -> Option<u64> {
+        let (collar, phase) = (self.auction_collar(listing)?, self.trading[listing].phase);
+        let price = self.clear(listing, &format!("N{}", cross_of(phase).1), None)?.price;
+        (!collar.contains(&price)).then(|| price.clamp(*collar.start(), *collar.end()))
+    }
+
     /// The event with the result that the auction would have now.
     pub(super) fn indicate(&mut self, listing: usize) -> Vec<String> {
         self.trading[listing].indicates = Some(self.now.after(Nanos::SECOND));
         let (cross, waiting) = cross_of(self.trading[listing].phase);
-        let near = self.clear(listing, &format!("N{waiting}"));
-        let far = self.clear(listing, waiting);
+        let near = self.clear(listing, &format!("N{waiting}"), None);
+        let far = self.clear(listing, waiting, None);
         let (paired, left) = near.map_or((0, 0), |at| (at.shares, at.left_over.unsigned_abs()));
         let whose = match near.map(|at| at.left_over) {
             None => " of nothing",
@@ -80,8 +91,8 @@ impl Naive {
     /// The price at which these orders trade, if any do. It has the most shares, then the fewest
     /// left over. Of several such prices it is the highest if buyers' shares are left over at all
     /// of them, the lowest if sellers' are, else the one nearest to the last price, and the higher
-    /// of two equally near.
-    fn clear(&self, listing: usize, crosses: &str) -> Option<Clearing> {
+    /// of two equally near. It is `only`, if that is given.
+    fn clear(&self, listing: usize, crosses: &str, only: Option<u64>) -> Option<Clearing> {
         let [bids, asks] = [true, false].map(|buys| {
             let orders = self.in_turn(listing, buys, crosses);
             orders.iter().map(|(_, order)| (order.ticket.price, order.open)).collect::<Vec<_>>()
@@ -114,9 +125,9 @@ impl Naive {
             bids_with_part.chain(ask_limits.iter().filter(ask_has_part)).copied().collect();
         // If a side has no limits, the range includes the last price.
         let last = self.last_price[listing];
-        let last_if = |is: bool| Some(last).filter(|&last| is && last > 0);
-        let lowest = range.iter().copied().chain(last_if(best_bid.is_none())).min();
-        let highest = range.iter().copied().chain(last_if(best_ask.is_none())).max();
+        let edge = (last > 0 && (best_bid.is_none() || best_ask.is_none())).then_some(last);
+        let lowest = only.or(range.iter().copied().chain(edge).min());
+        let highest = only.or(range.iter().copied().chain(edge).max());
         let tick = usize::try_from(LISTINGS[listing].tick).unwrap();
         let ticks: Vec<Clearing> = (lowest?..=highest?)
             .step_by(tick)

@@ -30,6 +30,7 @@ impl Naive {
         self.pay(&trade, -1);
         let at = number % self.trades.len();
         self.trades[at].busted = true;
+        self.find_last_price(&trade);
         let quantity = i64::from(trade.quantity);
         self.deliver(&trade, -1);
         let what = what(&trade);
@@ -68,6 +69,7 @@ impl Naive {
         self.pay(&is, 1);
         let at = number % self.trades.len();
         self.trades[at] = is.clone();
+        self.find_last_price(&is);
         let what = what(&is);
         let feed = feed(was.on_feed);
         let mut said = vec![format!("correction to {what} Erroneous{}{feed}", self.debts(&is))];
@@ -81,6 +83,17 @@ impl Naive {
         said.extend(printed.then_some(print));
         said.extend(self.cancel_uncovered(&is, totals_before));
         said
+    }
+
+    fn find_last_price(&mut self, &Trade { listing, in_auction, .. }: &Trade) {
+        let last = self.trades.iter().rfind(|trade| trade.listing == listing && !trade.busted);
+        let price = last.map_or(self.rules(listing).map_or(0, |it| it.close), |it| it.price);
+        if std::mem::replace(&mut self.last_price[listing], price) != price {
+            if in_auction {
+                self.trading[listing].anchor = price;
+            }
+            self.start_band(listing);
+        }
     }
 
     /// Cancels orders of a side whose balance has become smaller, the youngest first, until the

@@ -24,7 +24,7 @@ impl Naive {
         let mut said = Vec::new();
         let mut open = ticket.quantity;
         let mut traded = 0;
-        let mut value_taken = 0;
+        let (mut value_taken, corridors) = (0, self.corridors(ticket.listing));
         while open > 0
             && let Some(at) = self.opposite(ticket)
         {
@@ -35,6 +35,10 @@ impl Naive {
                 continue;
             }
             let price = self.orders[at].ticket.price;
+            if !corridors.iter().all(|corridor| corridor.contains(&price)) {
+                said.extend(self.enter_phase(ticket.listing, "volatility", " LUDP", None));
+                break;
+            }
             let resting = &mut self.orders[at];
             let is_shown = resting.shown > 0;
             let quantity = open.min(if is_shown { resting.shown } else { resting.open });

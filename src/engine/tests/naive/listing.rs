@@ -28,11 +28,12 @@ impl Naive {
         self.has_listing_rules = true;
         for (listing, rules) in RULES.iter().enumerate() {
             self.last_price[listing] = rules.close;
+            self.trading[listing].anchor = rules.close;
             self.trading[listing].collar = self.cap(listing, rules.close);
         }
     }
 
-    fn rules(&self, listing: usize) -> Option<&Rules> {
+    pub(super) fn rules(&self, listing: usize) -> Option<&Rules> {
         RULES.get(listing).filter(|_| self.has_listing_rules)
     }
 
@@ -54,8 +55,9 @@ impl Naive {
         let Some(rules) = self.rules(listing).filter(|rules| rules.limit_bps > 0) else {
             return 0..=u64::MAX;
         };
-        let lowest = (rules.close * (10_000 - rules.limit_bps)).div_ceil(10_000);
-        let highest = rules.close * (10_000 + rules.limit_bps) / 10_000;
+        let tick = self.tick_at_least(listing, rules.close + 1) - rules.close;
+        let width = tick.max(rules.close * rules.limit_bps / 10_000);
+        let (lowest, highest) = (rules.close - width, rules.close + width);
         self.tick_at_least(listing, lowest)..=self.tick_at_most(listing, highest)
     }
 

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use rialto_protocol::types::Nanos;
 
-use super::{LISTINGS, Naive};
+use super::{LISTINGS, Naive, price_text};
 
 /// The state of an instrument's trading day.
 #[derive(Clone, Copy, Debug)]
@@ -28,6 +28,13 @@ pub(super) struct Trading {
     pub(super) indicates: Option<Nanos>,
     /// Time when a timer ends the auction.
     pub(super) ends: Option<Nanos>,
+    /// The reasons of its own halt and of the market's.
+    halts: [Option<&'static str>; 2],
+    extensions: u64,
+    /// The dynamic and the static corridor, in basis points.
+    pub(super) corridors: [u64; 2],
+    /// The centre of the static one.
+    pub(super) anchor: u64,
 }
 
 const MINUTE: Nanos = Nanos::from_secs(60);
@@ -36,7 +43,20 @@ impl Default for Trading {
     fn default() -> Self {
         let (phase, usual_length) = ("continuous", MINUTE);
         let (collar, band, middle, worst) = (0, 0, 0, [None; 2]);
-        Self { phase, collar, band, middle, worst, usual_length, indicates: None, ends: None }
+        Self {
+            phase,
+            collar,
+            band,
+            middle,
+            worst,
+            usual_length,
+            indicates: None,
+            ends: None,
+            halts: [None; 2],
+            extensions: 0,
+            corridors: [0; 2],
+            anchor: 0,
+        }
     }
 }
 
@@ -100,32 +120,55 @@ impl Naive {
         phase: &'static str,
         seconds: u64,
     ) -> Vec<String> {
-        self.move_each(listing, ("SetPhase", "", seconds), |from| {
-            if from == phase { None } else { Some(phase) }
+        if phase == "halted" {
+            return self.switch_halt(listing, "SetPhase", Some(""), 0);
+        }
+        self.move_each(listing, "SetPhase", |naive, at| {
+            let Trading { phase: from, halts: [own, market], .. } = naive.trading[at];
+            if from == phase || market.is_some() || own.is_some() && listing.is_none() {
+                return Vec::new();
+            }
+            naive.trading[at].halts[0] = None;
+            naive.enter_phase(at, phase, "", length(seconds))
         })
     }
 
-    pub(in super::super) fn halt(&mut self, listing: Option<usize>) -> Vec<String> {
-        self.move_each(listing, ("Halt", " T1", 0), |from| {
-            if matches!(from, "halted" | "closed") { None } else { Some("halted") }
-        })
-    }
-
-    pub(in super::super) fn resume(&mut self, listing: Option<usize>, seconds: u64) -> Vec<String> {
+    /// Imposes the halt of a listing or of the market, or without a reason lifts it.
+    pub(in super::super) fn switch_halt(
+        &mut self,
+        listing: Option<usize>,
+        command: &str,
+        reason: Option<&'static str>,
+        seconds: u64,
+    ) -> Vec<String> {
         let scheduled = self.day.scheduled.filter(|&phase| phase != "continuous");
-        self.move_each(listing, ("Resume", "", seconds), |from| {
-            if from == "halted" { Some(scheduled.unwrap_or("reopening")) } else { None }
+        self.move_each(listing, command, |naive, at| {
+            let Trading { phase: from, halts, .. } = &mut naive.trading[at];
+            let (cause, was) = (usize::from(listing.is_none()), halts[0].or(halts[1]));
+            if halts[cause].is_some() == reason.is_some() {
+                return Vec::new();
+            }
+            halts[cause] = reason;
+            let is = halts[0].or(halts[1]);
+            let phase = if is.is_some() { "halted" } else { scheduled.unwrap_or("reopening") };
+            if phase == *from || *from == "closed" && listing.is_none() {
+                let feed = if *from == "halted" && was != is { " *" } else { "" };
+                let (symbol, why) = (LISTINGS[at].symbol, is.unwrap_or(""));
+                return vec![format!("{symbol} {}{why}{feed}", shown(from))];
+            }
+            naive.enter_phase(at, phase, "", length(seconds))
         })
     }
 
     pub(in super::super) fn set_band(
         &mut self,
         listing: usize,
-        bps: u64,
+        (bps, corridors): (u64, [u64; 2]),
         seconds: u64,
     ) -> Vec<String> {
         let length = if seconds == 0 { MINUTE } else { Nanos::from_secs(seconds) };
         self.trading[listing].band = bps;
+        self.trading[listing].corridors = corridors;
         self.trading[listing].usual_length = length;
         self.start_band(listing);
         let symbol = LISTINGS[listing].symbol;
@@ -137,13 +180,32 @@ impl Naive {
     pub(super) fn band(&self, listing: usize) -> Option<RangeInclusive<u64>> {
         let Trading { phase, band: bps, middle, .. } = self.trading[listing];
         let middle = if middle == 0 { self.last_price[listing] } else { middle };
-        let width = middle * bps / 10_000;
-        let (lowest, highest) = (middle - width, middle + width);
-        let is_set = phase == "continuous" && middle > 0 && bps > 0;
-        is_set.then(|| self.tick_at_least(listing, lowest)..=self.tick_at_most(listing, highest))
+        self.around(listing, middle, bps).filter(|_| phase == "continuous")
     }
 
-    fn start_band(&mut self, listing: usize) {
+    fn around(&self, listing: usize, middle: u64, bps: u64) -> Option<RangeInclusive<u64>> {
+        let width = middle * bps / 10_000;
+        let up = |price| self.tick_at_least(listing, price);
+        let down = |price| self.tick_at_most(listing, price);
+        (middle > 0 && bps > 0).then(|| {
+            up(middle.saturating_sub(width).min(down(middle - 1)))
+                ..=down(middle + width).max(up(middle + 1))
+        })
+    }
+
+    pub(super) fn auction_collar(&self, listing: usize) -> Option<RangeInclusive<u64>> {
+        let Trading { band, extensions, .. } = self.trading[listing];
+        self.around(listing, self.last_price[listing], band * (extensions + 1))
+    }
+
+    /// A trade outside one of these starts the volatility auction.
+    pub(super) fn corridors(&self, listing: usize) -> Vec<RangeInclusive<u64>> {
+        let Trading { corridors, anchor, .. } = self.trading[listing];
+        let both = [self.last_price[listing], anchor].into_iter().zip(corridors);
+        both.filter_map(|(middle, bps)| self.around(listing, middle, bps)).collect()
+    }
+
+    pub(super) fn start_band(&mut self, listing: usize) {
         let trading = &mut self.trading[listing];
         (trading.middle, trading.worst) = (0, [None; 2]);
         if trading.phase == "continuous" {
@@ -195,13 +257,27 @@ impl Naive {
     ) -> Vec<String> {
         let from = self.trading[listing].phase;
         let mut said = Vec::new();
+        let before = self.trading[listing].extensions;
+        let may_extend = match (from, phase) {
+            ("closed", _) => false,
+            ("closing", "closed") => before < 2,
+            _ => phase == "continuous",
+        };
+        let extends = may_extend && self.collar_edge(listing).is_some();
+        let (phase, length) = match (from, phase) {
+            _ if !extends => (phase, length),
+            ("halted" | "closing", "continuous") => ("reopening", None),
+            _ => (from, None),
+        };
         if phase == "continuous" && !self.day.begun {
             self.day.begun = true;
             said.push("system StartOfMarket *".to_owned());
         }
         match (from, phase) {
             ("closed", "continuous") => {}
-            (_, "continuous") | ("closing", "closed") => said.extend(self.hold_auction(listing)),
+            (_, "continuous") | ("closing", "closed") => {
+                said.extend(self.hold_auction(listing, phase));
+            }
             (_, "closing") => said.extend(self.take_all(listing, "OH", "Cross")),
             _ => {}
         }
@@ -213,7 +289,9 @@ impl Naive {
         let trading = &mut self.trading[listing];
         trading.phase = phase;
         trading.indicates = collects(phase).then(|| self.now.after(Nanos::SECOND));
-        let ends = matches!(phase, "volatility" | "reopening");
+        trading.extensions = if extends { before + 1 } else { 0 };
+        let why = trading.halts[0].or(trading.halts[1]).unwrap_or(why);
+        let ends = extends || matches!(phase, "volatility" | "reopening");
         trading.ends = ends.then(|| self.now.after(length.unwrap_or(trading.usual_length)));
         let feed = if told(from) == told(phase) { "" } else { " *" };
         said.push(format!("{} {}{why}{feed}", LISTINGS[listing].symbol, shown(phase)));
@@ -228,6 +306,11 @@ impl Naive {
             said.extend(self.take(at, self.orders[at].open, "User"));
         }
         self.start_band(listing);
+        if let Some(collar) = self.auction_collar(listing).filter(|_| extends) {
+            let [low, high] = [collar.start(), collar.end()].map(|at| price_text(listing, *at));
+            let symbol = LISTINGS[listing].symbol;
+            said.push(format!("extension {} of {symbol}, collar {low} to {high} *", before + 1));
+        }
         if collects(phase) {
             said.extend(self.indicate(listing));
         }
@@ -240,24 +323,21 @@ impl Naive {
         said
     }
 
-    /// Moves one listing, or all, to the phase that `to` returns.
+    /// Carries out a command for one listing, or for all.
     fn move_each(
         &mut self,
         listing: Option<usize>,
-        (command, why, seconds): (&str, &str, u64),
-        to: impl Fn(&str) -> Option<&'static str>,
+        command: &str,
+        each: impl Fn(&mut Self, usize) -> Vec<String>,
     ) -> Vec<String> {
-        let length = Some(seconds).filter(|&seconds| seconds > 0).map(Nanos::from_secs);
-        let mut said = Vec::new();
-        for at in 0..LISTINGS.len() {
-            if listing.is_none_or(|listing| listing == at)
-                && let Some(phase) = to(self.trading[at].phase)
-            {
-                said.extend(self.enter_phase(at, phase, why, length));
-            }
-        }
+        let named = listing.map_or(0..LISTINGS.len(), |at| at..at + 1);
+        let said: Vec<_> = named.flat_map(|at| each(self, at)).collect();
         if said.is_empty() { vec![format!("refused {command}, Phase")] } else { said }
     }
+}
+
+fn length(seconds: u64) -> Option<Nanos> {
+    (seconds > 0).then(|| Nanos::from_secs(seconds))
 }
 
 /// Whether a phase collects orders for an auction.

@@ -189,7 +189,7 @@ fn phase() -> impl Strategy<Value = Step> {
             .prop_map(|(listing, phase)| Step::Phase { listing, phase, seconds: 0 }),
         1 => listing.clone().prop_map(Step::Halt),
         2 => (listing, 0_u64..4).prop_map(|(listing, seconds)| Step::Resume { listing, seconds }),
-        1 => (0..TRADED).prop_map(|listing| Step::Band { listing, bps: 0, seconds: 0 }),
+        1 => (0..TRADED).prop_map(|listing| Step::Band { listing, bps: 0, corridors: [0; 2], seconds: 0 }),
     ]
 }
 
@@ -204,7 +204,7 @@ const AUCTIONS: [Auction; 10] = [
     ("preopen", 'O', &["closing", "continuous"]),
     ("volatility", 'H', &[]),
     ("reopening", 'H', &[]),
-    ("reopening", 'H', &["halted", "continuous"]),
+    ("reopening", 'H', &["halted", "continuous", "resume"]),
     ("closing", 'C', &["closed", "continuous"]),
     ("closing", 'C', &["closed", "preopen"]),
     ("closing", 'C', &["continuous"]),
@@ -224,7 +224,10 @@ fn auction() -> impl Strategy<Value = Vec<Step>> {
             ];
             let begin = Step::Phase { listing, phase, seconds };
             prop::collection::vec(change, 4..14).prop_map(move |changes| {
-                let ends = ends.iter().map(|&phase| Step::Phase { listing, phase, seconds });
+                let ends = ends.iter().map(|&phase| match phase {
+                    "resume" => Step::Resume { listing, seconds },
+                    _ => Step::Phase { listing, phase, seconds },
+                });
                 let last = Step::Wait { seconds: 3 };
                 [begin.clone()]
                     .into_iter()
@@ -240,12 +243,13 @@ fn auction() -> impl Strategy<Value = Vec<Step>> {
 /// Orders of one instrument that may leave its price band.
 fn pause() -> impl Strategy<Value = Vec<Step>> {
     let band = prop_oneof![1 => (Just(0), 1_u64..3), 3 => (Just(1), 1_u64..16)];
-    (band, 0_u64..4).prop_flat_map(|((listing, bps), seconds)| {
+    let corridors = prop_oneof![Just([0; 2]), [0_u64..12, 0_u64..20]];
+    (band, corridors, 0_u64..4).prop_flat_map(|((listing, bps), corridors, seconds)| {
         let order = ticket(listing..listing + 1, 'N').prop_map(Step::Enter);
         let phase = "continuous";
         let begin = [
             Step::Phase { listing: Some(listing), phase, seconds },
-            Step::Band { listing, bps, seconds },
+            Step::Band { listing, bps, corridors, seconds },
         ];
         prop::collection::vec(order, 4..14)
             .prop_map(move |orders| begin.clone().into_iter().chain(orders).collect())

@@ -65,6 +65,7 @@ pub(in super::super) enum Step {
     Band {
         listing: usize,
         bps: u64,
+        corridors: [u64; 2],
         seconds: u64,
     },
     LogOut(usize),
@@ -137,9 +138,11 @@ pub(super) fn answer(naive: &mut Naive, step: &Step, number: u32) -> Vec<String>
             vec![naive.transfer(account, dollars, reference)]
         }
         Step::Phase { listing, phase, seconds } => naive.set_phase(listing, phase, seconds),
-        Step::Halt(listing) => naive.halt(listing),
-        Step::Resume { listing, seconds } => naive.resume(listing, seconds),
-        Step::Band { listing, bps, seconds } => naive.set_band(listing, bps, seconds),
+        Step::Halt(listing) => naive.switch_halt(listing, "Halt", Some(" T1"), 0),
+        Step::Resume { listing, seconds } => naive.switch_halt(listing, "Resume", None, seconds),
+        Step::Band { listing, bps, corridors, seconds } => {
+            naive.set_band(listing, (bps, corridors), seconds)
+        }
         Step::LogOut(login) => naive.log_out(login),
         Step::LogIn(login) => naive.log_in(login),
         Step::Wait { .. } => Vec::new(),
@@ -210,8 +213,11 @@ pub(in super::super) fn line(step: &Step, number: u32) -> String {
         Step::Resume { listing, seconds } => {
             format!("resume {} for={seconds}s", symbol_or_all(*listing))
         }
-        Step::Band { listing, bps, seconds } => {
-            format!("band {} {bps} for={seconds}s", LISTINGS[*listing].symbol)
+        Step::Band { listing, bps, corridors: [near, far], seconds } => {
+            format!(
+                "band {} {bps} dynamic={near} static={far} for={seconds}s",
+                LISTINGS[*listing].symbol
+            )
         }
         Step::Limit(limit) => format!("limit {} {} {}", limit.subject, limit.key, limit.text()),
         Step::Suspend { cause, is_on } => match (cause, is_on) {

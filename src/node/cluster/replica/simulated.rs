@@ -32,6 +32,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
             again: Vec::new(),
             stall_max: Nanos::MAX,
             grace_ms: TERM_GRACE_MS,
+            outage: rialto_config::Outage::default(),
         };
         let counters = (CounterBlock::none(), CounterBlock::none());
         let no_timer = Alarm::default();

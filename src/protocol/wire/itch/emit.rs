@@ -14,7 +14,9 @@ use super::{
     ShortSaleRestriction, StockDirectory, SystemEvent, Trade, TradingAction,
 };
 use crate::types::event::{self, Event, LogEvent};
-use crate::types::{FirmCode, Liquidity, MatchNumber, Price, Quantity, Side, Symbol, SystemCode};
+use crate::types::{
+    AuctionCollar, FirmCode, Liquidity, MatchNumber, Price, Quantity, Side, Symbol, SystemCode,
+};
 
 /// Like [`emit_listed`], for an instrument whose prices have four decimals.
 #[deprecated(note = "use `emit_listed`, which knows the decimals of the instrument's prices")]
@@ -116,7 +118,10 @@ pub fn emit_noting_caps(
             let (price, match_number, cross) = (price(e.price), sequence.into(), e.cross);
             put(&CrossTrade { header, shares, symbol, price, match_number, cross }, out)
         }
-        LogEvent::Indication(e) => put(&imbalance(e, header(b'I', &e.header)?, price), out),
+        LogEvent::Indication(e) => match e.collar() {
+            None => put(&imbalance(e, header(b'I', &e.header)?, price), out),
+            Some(it) => put(&collar((e, it), header(b'J', &e.header)?, price), out),
+        },
         LogEvent::Executed(e) if e.shown_as.is_none() => {
             let header = header(b'P', &e.header)?;
             put(&trade(header, symbol, (e.quantity, price(e.price), e.match_number)), out)
@@ -241,6 +246,20 @@ fn imbalance(event: &event::Indication, header: Header, price: impl Fn(Price) ->
         cross: event.cross,
         variation: event.variation,
     }
+}
+
+/// The prices are the reference, the upper and the lower collar; the number of extensions follows.
+#[derive(zerocopy::IntoBytes, zerocopy::Immutable)]
+#[repr(C)]
+struct Collar(Header, Symbol, [U32; 3], U32);
+
+fn collar(
+    (event, collar): (&event::Indication, AuctionCollar),
+    header: Header,
+    price: impl Fn(Price) -> U32,
+) -> Collar {
+    let prices = [event.reference, collar.highest, collar.lowest].map(price);
+    Collar(header, event.symbol, prices, collar.extensions.into())
 }
 
 fn directory(event: &event::InstrumentDefined, header: Header) -> StockDirectory {

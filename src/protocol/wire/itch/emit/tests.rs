@@ -202,6 +202,10 @@ fn an_auction_is_indicated_then_executes_orders_and_is_summarised() {
     (event.far, event.near) = (Price(0), Price(0));
     let message = message_of(event.lines()).unwrap();
     assert_eq!(message[36..48], *b"\0\0\0\0\0\0\0\0\0\x01\x9E\x10");
+    let extended = event.with_collar((Price(0x0001_0000), Price(0x0002_0000)), 3);
+    let expected = b"J\0\x03\0\0\x01\x02\x03\x04\x05\x06ACME    \0\x01\x9E\x10\
+                     \0\x02\0\0\0\x01\0\0\0\0\0\x03";
+    assert_eq!(message_of(extended.lines()).unwrap(), expected);
 
     let event = event::Executed {
         header: shown::<event::Executed>(),

@@ -1,13 +1,14 @@
 //! `rialto restore --release`: opens a restored venue, once the operator has repeated what was
 //! lost.
 
-use rialto_admin::market::resume_each;
+use rialto_admin::market::{end_recovery, resume_each};
 use rialto_config::Config;
 use rialto_control_plane::operator::leader_admin;
 use rialto_control_plane::registry::{
     Expect, Grant, Registry, TRANSFERS_BLOCKED, Table, Write, Writer,
 };
 use rialto_node::{KEYS_BLOCKED, MARKET_HALTED, current_state, halted_symbols};
+use rialto_protocol::types::HaltCause;
 
 use crate::Failure;
 
@@ -65,7 +66,16 @@ pub(super) fn run(
         if each == Part::Market {
             let kept: Vec<_> = before.iter().flatten().chain(keep).collect();
             let (stay, reopen): (Vec<_>, Vec<_>) = halted.iter().partition(|it| kept.contains(it));
-            resume_each(config, reopen.iter().map(|symbol| symbol.as_str()), auction_ms)?;
+            let all = || engine.order_manager().instruments.rows().iter();
+            if all().any(|row| row.halt_causes().any(|cause| cause == HaltCause::Recovery)) {
+                let unhalted =
+                    all().filter(|it| it.halt_causes().next() != Some(HaltCause::Instrument));
+                let keep = unhalted.map(|it| it.symbol).filter(|it| keep.contains(&it.text()));
+                end_recovery(config, keep, auction_ms)?;
+            } else {
+                // A restore before version 4, whose halts have no causes.
+                resume_each(config, reopen.iter().map(|symbol| symbol.as_str()), auction_ms)?;
+            }
             for symbol in stay {
                 println!("{symbol} stays halted until `rialto market resume`");
             }

@@ -140,3 +140,38 @@ fn a_day_that_an_operator_has_ended_stays_so_and_the_next_may_be_a_half_day() {
     must_say(&apply(&venue, 1, &plain), &["days are started by hand"]);
     await_due(&venue, 1, 0);
 }
+
+#[test]
+fn a_holiday_that_is_declared_on_its_date_ends_the_day_but_not_one_started_by_hand() {
+    let clock = Clock::new();
+    let plan = VenuePlan::new(1).only(&[Program::Days]).market(clock.market(&[], ""));
+    let venue = Venue::start(&plan);
+    apply(&venue, 1, &clock.market(&[], &format!("holidays = [{}]", clock.date)));
+    await_due(&venue, 1, clock.midnight() + DAY + 8 * HOUR);
+    assert!(venue.run(1, &["market", "day-start"]).0);
+    let both = format!("holidays = [{}, {}]", clock.date, clock.in_days(1));
+    apply(&venue, 1, &clock.market(&[], &both));
+    await_due(&venue, 1, clock.midnight() + 2 * DAY + 8 * HOUR);
+    venue.broker("ALFA01").bids(1, "ACME", "25.00");
+}
+
+#[test]
+fn after_an_outage_a_lone_host_and_a_cluster_resume_by_auction() {
+    for hosts in [1, 3] {
+        let market = SMALL_MARKET.replace("disconnect = \"cancel\"", "disconnect = \"keep\"");
+        let mut venue = Venue::start(&VenuePlan::new(hosts).only(&[]).market(market));
+        venue.broker("ALFA01").bids(100, "ACME", "25.00");
+        for host in 1..=hosts {
+            venue.kill(host);
+            venue.configure(host, "node.outage_s = 2\nnode.reopening_s = 3600");
+        }
+        // The outage itself.
+        std::thread::sleep(std::time::Duration::from_millis(2_100));
+        (1..=hosts).for_each(|host| venue.start_host(host));
+        let mut beta = venue.broker("BETA01");
+        beta.offers(100, "ACME", "25.00");
+        let open = ["market", "phase", "continuous", "--symbol", "ACME"];
+        assert!(venue.run(venue.leader(), &open).0);
+        beta.must_hear(&["executed #1 100 25.00 H"]);
+    }
+}

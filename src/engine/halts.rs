@@ -1,0 +1,164 @@
+//! Operators' halts, resumptions and changes of phase.
+//!
+//! Since version 4 a halt has a [`HaltCause`], and an instrument trades again when none is left.
+
+use rialto_protocol::types::command::{Halt, Resume, SetPhase};
+use rialto_protocol::types::{HaltCause, InstrumentId, Phase, Refusal, Symbol};
+
+use super::Engine;
+use super::administration::Asker;
+use super::definitions::trading_action;
+use super::events::{Outlet, Route};
+use super::phases::{AUCTION_MS_MAX, Move, NO_REASON};
+
+impl Engine {
+    /// Halts one instrument, or the market.
+    pub(super) fn halt(
+        &mut self,
+        halt: &Halt,
+        asker: Asker,
+        out: &mut dyn Outlet,
+    ) -> Result<(), Refusal> {
+        let to = Move { asker, ..Move::to(Phase::Halted, reason(halt.reason)?) };
+        if self.manager.rules.halts_have_causes() {
+            return self.switch_halt(halt.symbol, HaltCause::of(halt.symbol, &[]), to, out);
+        }
+        let may_halt = |phase| !matches!(phase, Phase::Halted | Phase::Closed);
+        self.move_each(halt.symbol, |_, _, phase| may_halt(phase).then_some(to), out)
+    }
+
+    /// Ends the halt of one instrument, or of the market.
+    pub(super) fn resume(
+        &mut self,
+        resume: &Resume,
+        asker: Asker,
+        out: &mut dyn Outlet,
+    ) -> Result<(), Refusal> {
+        let &Resume { symbol, auction_ms, .. } = resume;
+        if auction_ms > AUCTION_MS_MAX {
+            return Err(Refusal::Invalid);
+        }
+        let to =
+            Move { auction_ms, asker, ..Move::to(Phase::ReopeningAuction, reason(resume.reason)?) };
+        if self.manager.rules.halts_have_causes() {
+            return self.switch_halt(symbol, HaltCause::of(symbol, &resume.reserved), to, out);
+        }
+        let resumed = |engine: &mut Self, id, phase| {
+            (phase == Phase::Halted).then(|| Move { phase: engine.phase_after_halt(id), ..to })
+        };
+        self.move_each(symbol, resumed, out)
+    }
+
+    /// Moves one instrument to a phase, which ends its own halt; or all that are not halted.
+    pub(super) fn override_phase(
+        &mut self,
+        set: &SetPhase,
+        asker: Asker,
+        out: &mut dyn Outlet,
+    ) -> Result<(), Refusal> {
+        let phase = Phase::from_byte(set.phase).ok_or(Refusal::Invalid)?;
+        if set.auction_ms > AUCTION_MS_MAX {
+            return Err(Refusal::Invalid);
+        }
+        let to = Move { auction_ms: set.auction_ms, asker, ..Move::to(phase, reason(set.reason)?) };
+        let cause = HaltCause::of(set.symbol, &set.reserved);
+        if phase == Phase::Halted && self.manager.rules.halts_have_causes() {
+            return self.switch_halt(set.symbol, cause, to, out);
+        }
+        let moved = |engine: &mut Self, id, from| {
+            let row = engine.instrument_mut(id);
+            let is_held = row.halt_causes().any(|it| [it, cause] != [HaltCause::Instrument; 2]);
+            (from != phase && !is_held).then(|| {
+                row.guard.halts.fill(None);
+                to
+            })
+        };
+        self.move_each(set.symbol, moved, out)
+    }
+
+    /// Imposes a halt if `to` is one, and otherwise lifts it.
+    fn switch_halt(
+        &mut self,
+        symbol: Symbol,
+        cause: HaltCause,
+        to: Move,
+        out: &mut dyn Outlet,
+    ) -> Result<(), Refusal> {
+        let halt = (to.phase == Phase::Halted).then_some(to.reason);
+        let changes = |id| {
+            let row = self.instrument_row(id);
+            !row.retired && row.guard.halts[cause as usize].is_some() != halt.is_some()
+        };
+        if !self.named(symbol)?.any(changes) {
+            return Err(Refusal::Phase);
+        }
+        for id in self.named(symbol)? {
+            let (is_open, resumed) = (self.day.is_some(), self.phase_after_halt(id));
+            let row = self.instrument_mut(id);
+            let (from, shown) = (row.trading.phase, row.guard.halt_reason());
+            row.guard.halts[cause as usize] = halt;
+            let phase = match (from, row.guard.halt_reason()) {
+                _ if row.retired => Phase::Closed,
+                // The end of the market's halt must not open it.
+                (Phase::Closed, _) if is_open && cause == HaltCause::Market => from,
+                (_, Some(_)) => Phase::Halted,
+                (_, None) if is_open => resumed,
+                (_, None) => Phase::Closed,
+            };
+            if row.retired {
+                row.trading.phase = phase;
+            } else if is_open && phase != from {
+                self.move_to(id, Move { phase, ..to }, out);
+            } else {
+                row.trading.phase = phase;
+                let is_news = is_open && phase == Phase::Halted && shown != row.guard.halt_reason();
+                let (row, rules) = (self.instrument_row(id), self.manager.rules);
+                let event = trading_action(row, rules, to.reason, to.asker.request);
+                self.emit(Route::port(to.asker.port).and_feed(is_news), &event, out);
+            }
+        }
+        Ok(())
+    }
+
+    fn phase_after_halt(&self, id: InstrumentId) -> Phase {
+        let scheduled = self.scheduled(id).filter(|&phase| phase != Phase::Continuous);
+        scheduled.unwrap_or(Phase::ReopeningAuction)
+    }
+
+    /// The instrument of a symbol, or all for a blank one.
+    fn named(&self, symbol: Symbol) -> Result<impl Iterator<Item = InstrumentId> + use<>, Refusal> {
+        let is_one = HaltCause::of(symbol, &[]) == HaltCause::Instrument;
+        let one = is_one.then(|| self.manager.instrument(symbol).ok_or(Refusal::Unknown));
+        let (before, count) = one.transpose()?.map_or((0, usize::MAX), |id| (id.0 - 1, 1));
+        Ok(self.instrument_ids().skip(before.into()).take(count))
+    }
+
+    /// `to` returns the move of a named instrument, or `None` if it stays.
+    fn move_each(
+        &mut self,
+        symbol: Symbol,
+        to: impl Fn(&mut Self, InstrumentId, Phase) -> Option<Move>,
+        out: &mut dyn Outlet,
+    ) -> Result<(), Refusal> {
+        self.day.ok_or(Refusal::Day)?;
+        let mut moved = Err(Refusal::Phase);
+        for id in self.named(symbol)? {
+            if !self.instrument_row(id).retired
+                && let Some(to) = to(self, id, self.trading_of(id).phase)
+            {
+                self.move_to(id, to, out);
+                moved = Ok(());
+            }
+        }
+        moved
+    }
+}
+
+/// Checks a reason code for the feed: printable characters, blank if none is given.
+fn reason(given: [u8; 4]) -> Result<[u8; 4], Refusal> {
+    if given == [0; 4] {
+        return Ok(NO_REASON);
+    }
+    let printable = given.iter().all(|byte| (b' '..=b'~').contains(byte));
+    if printable { Ok(given) } else { Err(Refusal::Invalid) }
+}

@@ -1,0 +1,122 @@
+//! An instrument's state for the rules of version 4: halts, safeguards, and the prices of its date.
+//!
+//! Earlier snapshots have no room for it, so the activation sets all of it.
+
+use rialto_protocol::types::{
+    HaltCause, Phase, Price, Safeguards, SnapshotError, SnapshotReader, SnapshotWriter, consistent,
+};
+use serde::{Deserialize, Serialize};
+
+use super::prints::Prints;
+use super::{Instrument, OrderManager};
+
+/// The reason code of each [`HaltCause`] that is in force.
+pub(crate) type Halts = [Option<[u8; 4]>; HaltCause::ALL.len()];
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Guard {
+    pub(crate) prints: Prints,
+    pub(crate) halts: Halts,
+    pub(crate) safeguards: Safeguards,
+    /// How often the present auction was extended.
+    pub(crate) extensions: u32,
+    /// The centre of the static corridor: the last auction's price, or the session's first one.
+    pub(crate) anchor: Price,
+    /// The reference price for further sessions of the date; 0 = they compute their own.
+    pub(super) date_reference: Price,
+    pub(crate) cuts_limit_width: bool,
+}
+
+impl Guard {
+    pub(super) fn new(last_price: Price) -> Self {
+        Self {
+            prints: Prints::after(last_price),
+            halts: Halts::default(),
+            safeguards: Safeguards::NONE,
+            extensions: 0,
+            anchor: last_price,
+            date_reference: Price(0),
+            cuts_limit_width: false,
+        }
+    }
+
+    /// The reason that the feed shows: the instrument's own before that of the market.
+    pub(crate) fn halt_reason(&self) -> Option<[u8; 4]> {
+        self.halts.into_iter().flatten().next()
+    }
+}
+
+impl Instrument {
+    /// The causes for which it is halted, since version 4 of the rules.
+    pub fn halt_causes(&self) -> impl Iterator<Item = HaltCause> {
+        HaltCause::ALL.into_iter().filter(|cause| self.guard.halts[*cause as usize].is_some())
+    }
+
+    pub(crate) const fn set_safeguards(&mut self, safeguards: Safeguards) {
+        self.guard.safeguards = safeguards;
+        self.trading.has_corridor =
+            safeguards.dynamic_corridor_bps != 0 || safeguards.static_corridor_bps != 0;
+    }
+
+    /// The ticks within so many basis points of `centre`, and at least one to either side. `None`
+    /// if either is 0.
+    pub(crate) fn around(&self, centre: Price, bps: u64) -> Option<(Price, Price)> {
+        let (ticks, width) = (self.ticks(), centre.0.saturating_mul(bps) / 10_000);
+        let below = ticks.floor(Price(centre.0.checked_sub(1)?));
+        let lowest = ticks.ceil(Price(centre.0.saturating_sub(width))).min(below);
+        let highest = ticks.floor(Price(centre.0 + width).min(Price::MAX));
+        let highest = highest.max(ticks.ceil(Price(centre.0 + 1)));
+        (bps != 0).then(|| (lowest.max(ticks.first()), highest.min(ticks.floor(Price::MAX))))
+    }
+
+    /// The prices at which a trade starts no volatility auction.
+    #[cold]
+    pub(crate) fn corridor(&self) -> Option<(Price, Price)> {
+        let Safeguards { dynamic_corridor_bps, static_corridor_bps, .. } = self.guard.safeguards;
+        let dynamic = self.around(self.trading.last_price, dynamic_corridor_bps.into());
+        let both =
+            dynamic.into_iter().chain(self.around(self.guard.anchor, static_corridor_bps.into()));
+        both.reduce(|one, other| (one.0.max(other.0), one.1.min(other.1)))
+    }
+
+    /// The prices at which its auction may end now. Each extension adds the width of the band.
+    pub(crate) fn auction_collar(&self) -> Option<(Price, Price)> {
+        let widths = u64::from(self.guard.extensions) + 1;
+        self.around(self.trading.last_price, widths * u64::from(self.trading.band_bps))
+    }
+}
+
+impl OrderManager {
+    /// Version 4 begins. A halt in force counts as the instrument's own.
+    pub(crate) fn begin_guards(&mut self) {
+        for row in self.instruments.rows_mut() {
+            let halts = [(row.trading.phase == Phase::Halted).then_some([b' '; 4]), None, None];
+            let date_reference = row.day.reference;
+            row.guard = Guard { halts, date_reference, ..Guard::new(row.trading.last_price) };
+        }
+    }
+
+    /// The limits are written too, because they may be from before the activation.
+    pub(super) fn write_guards(&self, out: &mut SnapshotWriter<'_>) {
+        for row in self.instruments.rows() {
+            out.put(&(&row.guard, row.day.limits));
+        }
+    }
+
+    pub(super) fn read_guards(
+        &mut self,
+        input: &mut SnapshotReader<'_>,
+    ) -> Result<(), SnapshotError> {
+        for row in self.instruments.rows_mut() {
+            (row.guard, row.day.limits) = input.take()?;
+            let Guard { prints, anchor, safeguards, .. } = row.guard;
+            let is_price = |price| price <= Price::MAX && row.ticks().allows(price);
+            let has_limits = row.day.limits.is_none_or(|it| is_price(it.0) && is_price(it.1));
+            let is_sound = prints.is_sound() && anchor <= Price::MAX && has_limits;
+            consistent(is_sound, "a price of the date is out of range")?;
+            row.set_safeguards(safeguards);
+            row.find_usual_prices();
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,71 @@
+//! An instrument's last trades, from which the last price and the close follow after a bust.
+
+use rialto_protocol::types::{MatchNumber, Price};
+use serde::{Deserialize, Serialize};
+
+/// If so many last trades are all busted, the price is that of the session's start again.
+const PRINTS_MAX: usize = 32;
+
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[repr(C)]
+pub(crate) struct Prints {
+    /// The last trade that may set the close, however many odd lots have followed.
+    closing: Print,
+    /// The number of trades, which wraps.
+    count: u8,
+    /// The last price when the session began.
+    opening: Price,
+    last: [Print; PRINTS_MAX],
+}
+
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+struct Print {
+    number: MatchNumber,
+    /// 0 = busted, or no trade.
+    price: u32,
+    may_close: bool,
+}
+
+fn short(price: Price) -> u32 {
+    u32::try_from(price.0).expect("at most Price::MAX")
+}
+
+impl Prints {
+    pub(super) fn after(opening: Price) -> Self {
+        Self { opening, ..Self::default() }
+    }
+
+    #[inline(always)]
+    pub(crate) fn add(&mut self, number: MatchNumber, price: Price, may_close: bool) {
+        let print = Print { number, price: short(price), may_close };
+        self.last[usize::from(self.count) % PRINTS_MAX] = print;
+        self.count = self.count.wrapping_add(1);
+        if may_close {
+            self.closing = print;
+        }
+    }
+
+    /// Gives a trade another price; 0 for a bust.
+    pub(crate) fn amend(&mut self, number: MatchNumber, price: Price) {
+        let all = self.last.iter_mut().chain([&mut self.closing]);
+        all.filter(|print| print.number == number).for_each(|print| print.price = short(price));
+        self.closing = self.newest(|print| print.may_close).unwrap_or_default();
+    }
+
+    pub(crate) fn last_price(&self) -> Price {
+        self.newest(|_| true).map_or(self.opening, |print| Price(print.price.into()))
+    }
+
+    pub(crate) fn close(&self) -> Price {
+        if self.closing.price == 0 { self.opening } else { Price(self.closing.price.into()) }
+    }
+
+    fn newest(&self, counts: impl Fn(&Print) -> bool) -> Option<Print> {
+        let all = self.last.into_iter().chain([self.closing]);
+        all.filter(|print| print.price != 0 && counts(print)).max_by_key(|print| print.number)
+    }
+
+    pub(super) fn is_sound(&self) -> bool {
+        self.opening <= Price::MAX && self.newest(|it| it.price > short(Price::MAX)).is_none()
+    }
+}

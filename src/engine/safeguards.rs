@@ -1,0 +1,119 @@
+//! When an auction ends later than its time, since version 4: at a random moment, after extensions
+//! of its collar, or once brokers have had time to return after an outage.
+
+use rialto_protocol::types::{Cross, InstrumentId, Nanos, Phase};
+use twox_hash::XxHash3_64;
+
+use super::Engine;
+use super::crossing::section_of;
+use super::events::{Outlet, Route};
+use super::phases::{AUCTION_MS_MAX, Move, NO_REASON, indication};
+use crate::matching::{BookSide, Section};
+
+/// The close cannot wait for ever.
+const CLOSING_EXTENSIONS_MAX: u32 = 2;
+/// ITCH's reason code for an operational halt.
+const OUTAGE: [u8; 4] = *b"O1  ";
+
+/// Whether a move holds an auction.
+const fn trades(from: Phase, to: Phase) -> bool {
+    match to {
+        Phase::Continuous => !matches!(from, Phase::Closed),
+        _ => matches!((from, to), (Phase::ClosingAuction, Phase::Closed)),
+    }
+}
+
+impl Engine {
+    /// When an auction ends whose time is up at `due`.
+    pub(super) fn auction_end(&self, id: InstrumentId, due: Nanos) -> Nanos {
+        // No participant knows all events, so none can compute the hash.
+        let drawn = XxHash3_64::oneshot_with_seed(self.events.chain().hash, &id.0.to_le_bytes());
+        let span = u64::from(self.instrument_row(id).guard.safeguards.random_end_ms);
+        let earliest = if self.has_orders(id) { self.phases.reopening } else { Nanos::ZERO };
+        due.max(earliest).after(Nanos::from_millis(drawn % (span + 1)))
+    }
+
+    /// Carries out a move of the calendar, or leaves it to the timer that ends the auction.
+    pub(super) fn move_by_calendar(&mut self, id: InstrumentId, to: Phase, out: &mut dyn Outlet) {
+        let end = self.auction_end(id, self.now);
+        if end > self.now && trades(self.trading_of(id).phase, to) {
+            self.phases.timers.arm(indication(id) + 1, end);
+        } else {
+            self.move_to(id, Move::to(to, NO_REASON), out);
+        }
+    }
+
+    /// The phase in which the auction goes on, if this move would trade outside its collar.
+    pub(super) fn extension(&mut self, id: InstrumentId, to: Phase) -> Option<Phase> {
+        let row = self.instrument_row(id);
+        let from = row.trading.phase;
+        let is_last = to == Phase::Closed && row.guard.extensions >= CLOSING_EXTENSIONS_MAX;
+        if !trades(from, to) || is_last {
+            return None;
+        }
+        self.breached_edge(id, section_of(from.cross().unwrap_or(Cross::Halt)))?;
+        Some(match (from, to) {
+            (Phase::Halted | Phase::ClosingAuction, Phase::Continuous) => Phase::ReopeningAuction,
+            _ => from,
+        })
+    }
+
+    /// Publishes the collar of an auction that was just extended.
+    pub(super) fn say_collar(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
+        let row = self.instrument_row(id);
+        let extensions = row.guard.extensions;
+        if let Some(collar) = row.auction_collar().filter(|_| extensions > 0)
+            && let Some(indication) = self.indication(id)
+        {
+            self.emit(Route::FEED, &indication.with_collar(collar, extensions), out);
+        }
+    }
+
+    /// The day ends. A closing auction that is past its time takes place now.
+    pub(super) fn hurry_close(&mut self, id: InstrumentId, out: &mut dyn Outlet) {
+        let is_overdue = self.trading_of(id).phase == Phase::ClosingAuction
+            && self.phases.timers.is_armed(indication(id) + 1);
+        if is_overdue && self.now >= self.phases.reopening {
+            self.enter_phase(id, Move::to(Phase::Closed, NO_REASON), out);
+        }
+    }
+
+    /// An outage has ended, and no overdue timer has fired yet. No resting order trades for so many
+    /// milliseconds, unless an operator says so; 0 = there was no outage.
+    pub(super) fn end_outage(&mut self, millis: u32, out: &mut dyn Outlet) {
+        let is_due = millis > 0 && self.manager.rules.has_safeguards();
+        let Some(day) = self.day.filter(|_| is_due) else { return };
+        let auction_ms = millis.min(AUCTION_MS_MAX);
+        self.phases.reopening = self.now.after(Nanos::from_millis(auction_ms.into()));
+        for id in self.instrument_ids() {
+            let (row, end) = (self.instrument_row(id), indication(id) + 1);
+            let close = self.phases.calendar.close(row.market_category);
+            match row.trading.phase {
+                Phase::Halted | Phase::Closed => {}
+                _ if close.is_some_and(|close| day.midnight.after(close) <= self.now) => {
+                    self.enter_phase(
+                        id,
+                        Move { trades: false, ..Move::to(Phase::Closed, OUTAGE) },
+                        out,
+                    );
+                }
+                _ if !self.has_orders(id) => {}
+                Phase::Continuous => {
+                    let to = Move { auction_ms, ..Move::to(Phase::ReopeningAuction, OUTAGE) };
+                    self.enter_phase(id, to, out);
+                }
+                _ => {
+                    if let Some(due) = self.phases.timers.deadline(end) {
+                        self.phases.timers.arm(end, self.auction_end(id, due));
+                    }
+                }
+            }
+        }
+    }
+
+    fn has_orders(&self, id: InstrumentId) -> bool {
+        let has = |section, side| self.books.first_in(id, section, side).is_some();
+        let sections = [Section::Continuous, Section::Opening, Section::Closing];
+        sections.into_iter().any(|it| has(it, BookSide::Bids) || has(it, BookSide::Asks))
+    }
+}
