@@ -91,6 +91,8 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     let count = COMMANDS / shorten as usize;
     let (events, from) = made(&memory.path().join("events"), PREFILLED, count)?;
     let candles = memory.path().join("candles");
+    // The first pass takes the page faults and cache misses, which would count against the floor.
+    Report::default().read(&events, from)?;
     let mut report = Report::default();
     for round in 0..rounds {
         eprintln!("bench: round {} of {}", round + 1, rounds);
