@@ -70,7 +70,8 @@ impl BookBuilder {
                 | Message::Trade(_)
                 | Message::CrossTrade(_)
                 | Message::BrokenTrade(_)
-                | Message::Imbalance(_),
+                | Message::Imbalance(_)
+                | Message::Other(b'J'),
             ) => true,
             // This exchange sends no other type. One could change a book in a way that is not known
             // here.

@@ -26,7 +26,7 @@ impl Engine {
         (!has_tokens).then(|| self.standing_in(day.session, day.midnight))
     }
 
-    /// As [`Engine::standing`], for a reader that has the events of the last day, which may be over.
+    /// As [`Engine::standing`], for a reader with the events of the last day, which may be over.
     #[doc(hidden)]
     #[must_use]
     pub fn standing_in(&self, session: SessionId, midnight: Nanos) -> Standing {

@@ -7,7 +7,7 @@ use rialto_protocol::types::command::{
 };
 use rialto_protocol::types::{
     ClientOrderId, Epoch, LINE_BYTES, Line, Nanos, PortId, PortKind, Quantity, RECORD_LINES_MAX,
-    Record, RejectReason, Rules, Side, Symbol, TradeTerms, split_record,
+    Record, RejectReason, Rules, Safeguards, Side, Symbol, TradeTerms, split_record,
 };
 use rialto_protocol::wire::ouch::{AccountQuery, Inbound, taken_price_decimals};
 use rialto_protocol::wire::ouch42;
@@ -226,14 +226,14 @@ fn is_sound(command: &Command<'_>) -> bool {
         Command::Fee(c) => zero(&c.reserved),
         Command::RiskLimit(c) => zero(&c.reserved),
         Command::Calendar(c) => zero(&c.reserved),
-        Command::PriceBand(c) => zero(&c.reserved),
+        Command::PriceBand(c) => zero(&c.with_safeguards(Safeguards::NONE).reserved),
         Command::InstrumentUpdate(c) => c.rules().is_some(),
         Command::InstrumentSplit(c) => zero(&c.reserved),
         Command::SecretReplace(c) => zero(&c.reserved),
         Command::TimeZone(c) => zero(&c.reserved),
         Command::FeeRemove(c) => zero(&c.reserved),
         Command::Halt(c) => zero(&c.reserved),
-        Command::Resume(c) => zero(&c.reserved),
+        Command::Resume(c) => zero(&c.reserved[usize::from(c.ends_recovery())..]),
         Command::SetPhase(c) => zero(&c.reserved),
         Command::BustTrade(c) => zero(&c.reserved) && is_sound_trade(&c.terms),
         Command::TradeCorrection(c) => zero(&c.reserved) && is_sound_trade(&c.terms),

@@ -150,13 +150,13 @@ pub(super) fn rules(keys: &Keys, table: &InstrumentTable) -> Result<ListingRules
     let most = ListingRules::DAILY_LIMIT_BPS_MAX;
     let rule = format_args!("must be at most {most}");
     keys.rule(daily_limit_bps <= most, "daily_limit_bps", daily_limit_bps, rule)?;
-    let has_limit = daily_limit_bps != 0 || !table.cut_limit_width;
-    keys.rule(has_limit, "cut_limit_width", true, "needs daily_limit_bps")?;
     let round_lot = table.round_lot.unwrap_or(lot_size);
     let is_whole = (1..=Quantity::MAX.0).contains(&round_lot) && round_lot.is_multiple_of(lot_size);
     let rule =
         format_args!("must be a multiple of lot_size = {lot_size}, at most {}", Quantity::MAX);
     keys.rule(is_whole, "round_lot", round_lot, rule)?;
+    let has_limit = daily_limit_bps != 0 || !table.cut_limit_width;
+    keys.rule(has_limit, "cut_limit_width", true, "needs daily_limit_bps")?;
     Ok(ListingRules {
         tick_table: 0,
         daily_limit_bps,

@@ -12,7 +12,7 @@
 //!
 //! Every tick of a range is a candidate. The range spans the best bid, the best ask, the limits
 //! that cross, and those that market orders reach. If a side has no limit, the range includes the
-//! reference price. Before version 4 it only reached down to it without bids, and up without offers.
+//! reference price. Before version 4 it reached only down without bids, and up without offers.
 
 use rialto_protocol::types::{Price, Rules, TickTable, Ticks};
 use rialto_runtime::sys::prefault::prefaulted_part;

@@ -145,7 +145,7 @@ impl Firm {
     }
 
     /// Starts a day: the stream begins again, nothing is traded, and order entry is enabled.
-    fn start_day(&mut self) {
+    pub(super) fn start_day(&mut self) {
         self.stream = Stream::default();
         self.switch_entry(DISABLED_BY_FIRM, true);
     }
@@ -533,34 +533,6 @@ impl OrderManager {
         let balance = self.wallet.transfer(account, asset, amount)?;
         self.references.insert(reference);
         Ok(balance)
-    }
-
-    /// Starts a day. No order is open.
-    pub(crate) fn start_day(&mut self, is_new_date: bool) {
-        for port in self.ports.rows_mut() {
-            port.start_day();
-        }
-        for firm in self.firms.rows_mut() {
-            firm.start_day();
-        }
-        if is_new_date || !self.rules.limits_are_of_the_date() {
-            self.start_date();
-        }
-        self.references.start_day(self.rules);
-        self.client_order_ids.start_day();
-        self.open_fee_balances();
-    }
-
-    /// Resets the risk sums and the daily limits.
-    fn start_date(&mut self) {
-        for firm in self.firms.rows_mut() {
-            firm.today = Activity::default();
-        }
-        for row in self.instruments.rows_mut() {
-            row.guard.date_reference = Price(0);
-        }
-        self.firm_activity.start_day();
-        self.wallet.start_day();
     }
 
     /// The currency with this code.

@@ -9,6 +9,7 @@ mod changes;
 mod checks;
 mod client_order_ids;
 mod commitments;
+mod days;
 mod definitions;
 mod fees;
 mod firm_activity;

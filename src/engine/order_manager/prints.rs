@@ -37,23 +37,23 @@ impl Prints {
 
     #[inline(always)]
     pub(crate) fn add(&mut self, number: MatchNumber, price: Price, may_close: bool) {
-        let print = Print { number, price: short(price), may_close };
-        self.last[usize::from(self.count) % PRINTS_MAX] = print;
+        let trade = Print { number, price: short(price), may_close };
+        self.last[usize::from(self.count) % PRINTS_MAX] = trade;
         self.count = self.count.wrapping_add(1);
         if may_close {
-            self.closing = print;
+            self.closing = trade;
         }
     }
 
     /// Gives a trade another price; 0 for a bust.
     pub(crate) fn amend(&mut self, number: MatchNumber, price: Price) {
         let all = self.last.iter_mut().chain([&mut self.closing]);
-        all.filter(|print| print.number == number).for_each(|print| print.price = short(price));
-        self.closing = self.newest(|print| print.may_close).unwrap_or_default();
+        all.filter(|trade| trade.number == number).for_each(|trade| trade.price = short(price));
+        self.closing = self.newest(|trade| trade.may_close).unwrap_or_default();
     }
 
     pub(crate) fn last_price(&self) -> Price {
-        self.newest(|_| true).map_or(self.opening, |print| Price(print.price.into()))
+        self.newest(|_| true).map_or(self.opening, |trade| Price(trade.price.into()))
     }
 
     pub(crate) fn close(&self) -> Price {
@@ -62,7 +62,7 @@ impl Prints {
 
     fn newest(&self, counts: impl Fn(&Print) -> bool) -> Option<Print> {
         let all = self.last.into_iter().chain([self.closing]);
-        all.filter(|print| print.price != 0 && counts(print)).max_by_key(|print| print.number)
+        all.filter(|trade| trade.price != 0 && counts(trade)).max_by_key(|trade| trade.number)
     }
 
     pub(super) fn is_sound(&self) -> bool {

@@ -123,7 +123,7 @@ mod tests {
                 assert!(!world.apply_lines(&changed).is_empty(), "{line}: {value} at {place}");
                 invariants::hold(&world);
             }
-            script::run(&mut world, "day start 20260303");
+            script::run(&mut world, "day start 20260304");
             let snapshot = world.engine.snapshot();
             Engine::from_snapshot(&snapshot, &world.engine.limits, SEED).unwrap();
         }

@@ -70,7 +70,7 @@ proptest! {
 fn begin_day(world: &mut World, rates: Rates, rule: u8, calendar: &[Entry]) -> Naive {
     let times = calendar.iter().map(|(name, _, minute)| format!("{name}=14:{minute:02}"));
     let times = times.collect::<Vec<_>>().join(" ");
-    for line in [&format!("calendar * {times}"), "day end", "day start 20260303"] {
+    for line in [&format!("calendar * {times}"), "day end", "day start 20260304"] {
         let said = script::run(world, line);
         assert!(!said[0].contains("refused"), "{line}: {said:?}");
     }

@@ -104,8 +104,7 @@ impl World {
                 .push(format!("change {symbol} ticks={number} limit={} close=1", rules.limit_bps));
             changes.push(format!("name {symbol} The long name of {symbol}"));
         }
-        let start =
-            ["day start 20260302 generation=2", "up A1", "up A2", "up B1"].map(String::from);
+        let start = ["day start 20260303", "up A1", "up A2", "up B1"].map(String::from);
         let lines = [trades, vec!["day end".to_owned()], changes, start.to_vec()].concat();
         for line in lines.iter().filter(|_| is_wanted) {
             let events = script::run(&mut self, line);

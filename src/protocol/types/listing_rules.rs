@@ -142,8 +142,8 @@ impl InstrumentUpdate {
 macro_rules! cuts_limit_width {
     ($($record:ty),+) => {$(
         impl $record {
-            /// Whether the width of the daily limit is first cut to the tick of the reference price,
-            /// as in Korea. Since version 4.
+            /// Whether the width of the daily limit is first cut to the tick of the reference
+            /// price, as in Korea. Since version 4.
             #[must_use]
             pub const fn cuts_limit_width(&self) -> bool {
                 matches!(self.reserved, [.., CUTS_WIDTH])

@@ -220,6 +220,7 @@ impl Rules {
         match command {
             Command::InstrumentDefine(c) if c.cuts_limit_width() => self.limits_are_of_the_date(),
             Command::InstrumentUpdate(c) if c.cuts_limit_width() => self.limits_are_of_the_date(),
+            Command::Resume(c) if c.ends_recovery() => self.halts_have_causes(),
             Command::PriceBand(c) if c.safeguards() != Safeguards::NONE => self.has_safeguards(),
             Command::InstrumentDefine(c) if c.rules() != no_rules => self.has_listing_rules(),
             Command::InstrumentUpdate(c) if c.rules() != no_rules => self.has_listing_rules(),

@@ -146,6 +146,12 @@ impl SetPhase {
 
 #[doc(hidden)]
 impl Resume {
+    /// Whether it is about the halt of a recovery.
+    #[must_use]
+    pub fn ends_recovery(&self) -> bool {
+        HaltCause::of(self.symbol, &self.reserved) == HaltCause::Recovery
+    }
+
     /// Makes a resumption of all instruments that of a recovery.
     #[must_use]
     pub const fn of_recovery(mut self) -> Self {

@@ -12,7 +12,8 @@ fn order(side: &str, price: &str) -> Value {
 
 #[test]
 fn products_have_the_rules_that_orders_are_held_to_and_limits_follow_the_close() {
-    let site = Site::of_market(KOREA, &[]);
+    let in_zone = |zone| KOREA.replace("Asia/Seoul", zone);
+    let site = Site::of_market(&in_zone("Etc/GMT+12"), &[]);
     // The first syllable of the name.
     let product = || site.anybody().get("/v1/products?query=%EA%B0%80").json["products"][0].clone();
     let prices = || ["lowLimit", "referencePrice", "highLimit"].map(|key| product()[key].clone());
@@ -25,6 +26,11 @@ fn products_have_the_rules_that_orders_are_held_to_and_limits_follow_the_close()
         assert_eq!(site.trader.put(&resting, &json!({ "price": price })).problem().1, code);
     }
     site.enter(&order("BUY", "200500"));
-    site.next_day(|_| ());
-    rialto_site::eventually("the limits move", || prices() == ["140400", "200500", "260500"]);
+    // Limits belong to a date, and it is always a later one beyond the date line.
+    site.next_day(|exchange| {
+        let file = exchange.path("later.toml");
+        std::fs::write(&file, in_zone("Etc/GMT-14")).unwrap();
+        exchange.operate(&["apply", "--market", &file]).unwrap();
+    });
+    rialto_site::eventually("the limits move", || prices() == ["140500", "200500", "260500"]);
 }
