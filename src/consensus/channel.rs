@@ -19,6 +19,8 @@ const PAUSE_MIN: Nanos = Nanos::from_millis(100);
 const PAUSE_MAX: Nanos = Nanos::from_secs(2);
 /// A host of an earlier release counts as gone after this silence; a running one is never so quiet.
 const EARLIER_SILENCE: Nanos = Nanos::from_secs(3);
+/// A host that ignores so many hellos is of an earlier release. Fewer may have been lost.
+const HELLOS_MAX: u8 = 8;
 /// Silence after which a host is probed: longer than the interval of the health surveys.
 const PROBE_DELAY: Nanos = Nanos::from_millis(400);
 /// For this long after a request for frames, a host is not expected to receive the multicast.
@@ -68,6 +70,8 @@ struct Channel {
     earlier_until: Nanos,
     deaf_until: Nanos,
     next_hello: Nanos,
+    /// Hellos since the host last sent version 2.
+    hellos: u8,
     /// When the host was first sent version 2 after its last message.
     unanswered: Option<Nanos>,
     /// The highest commit index that was sent to the host.
@@ -156,6 +160,11 @@ impl Channels {
         self.hosts.get(&host).is_some_and(|channel| channel.is_upgraded)
     }
 
+    /// Whether the channel to `host` will keep version 1.
+    pub(super) fn cannot_upgrade(&self, host: u32) -> bool {
+        self.is_earlier_release || self.hosts.get(&host).is_some_and(|it| it.hellos >= HELLOS_MAX)
+    }
+
     /// The seal of the next message to `host`.
     pub(super) fn seal_for(&mut self, host: u32) -> Seal {
         let upgraded = self.hosts.get_mut(&host).filter(|channel| channel.is_upgraded);
@@ -240,7 +249,7 @@ impl Channel {
         if let Err(replay) = self.window.admit(serial) {
             return (Err(replay), is_due(&mut self.next_hello, now).then_some(Version::Two));
         }
-        (self.upgraded_until, self.unanswered) = (now.after(pause), None);
+        (self.upgraded_until, self.unanswered, self.hellos) = (now.after(pause), None, 0);
         if !is_hello {
             self.strict_until = self.upgraded_until;
         }
@@ -254,7 +263,9 @@ impl Channel {
         }
         (self.is_upgraded, self.unanswered) = (false, None);
         self.earlier_until = now.after(EARLIER_SILENCE);
-        is_due(&mut self.next_hello, now).then_some(Version::One)
+        let greets = is_due(&mut self.next_hello, now);
+        self.hellos = self.hellos.saturating_add(greets.into());
+        greets.then_some(Version::One)
     }
 }
 

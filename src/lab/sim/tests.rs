@@ -76,6 +76,11 @@ fn a_wrong_clock_in_the_log_is_detected() {
 }
 
 #[test]
+fn a_voter_whose_hello_was_lost_does_not_pass_for_one_without_a_clock() {
+    assert_eq!(run(&Plan::new(367, 60)).violations, [""; 0]);
+}
+
+#[test]
 fn a_cluster_grows_from_one_voter_and_shrinks_despite_faults() {
     for (seed, durability) in (1..).zip([Durability::Disk, Durability::Memory].repeat(2)) {
         let outcome =
