@@ -10,13 +10,12 @@ use rialto_client::SessionClient;
 use rialto_config::market::{Defined, Market};
 use rialto_config::{Config, decimal};
 use rialto_event_store::Reader;
-use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{
     BustReason, Line, PortId, PortName, Price, Record, Refusal, SessionId,
 };
 
-use super::apply::read_defined;
+use super::definitions::{learn_trades, read_defined};
 use super::operator::{Answer, Operator, Requests};
 use super::trade::find;
 use super::transfer::{REFERENCE_MAX, Way, prepare};
@@ -81,6 +80,16 @@ impl Administration {
     /// # Errors
     /// The log cannot be read.
     pub fn defined(&self) -> Result<Defined, CliError> {
+        let mut defined = self.definitions()?;
+        let accounts = defined.accounts().map(|row| row.account).collect();
+        learn_trades(&self.config, accounts, &mut defined)?;
+        Ok(defined)
+    }
+
+    /// As [`Administration::defined`], but without reading the order flow. Not for a plan, which
+    /// must know whether an account has traded.
+    #[doc(hidden)]
+    pub fn definitions(&self) -> Result<Defined, CliError> {
         read_defined(&self.config)
     }
 
@@ -115,32 +124,26 @@ impl Administration {
     #[doc(hidden)]
     pub fn result_of(&self, request: u64) -> Result<Outcome, CliError> {
         let mut events = Reader::open(&self.config.logs().events())?;
-        let mut own = PortId::NONE;
-        while let Some(frame) = events.next_frame()? {
-            for record in frame.records() {
-                let lines = record?.lines;
-                let Ok(event) = LogEvent::parse(lines) else { continue };
-                if let LogEvent::PortDefined(defined) = event
-                    && defined.name == self.port
-                {
-                    own = defined.port;
-                }
-                if own.is_none() || EventHeader::view(lines).is_none_or(|about| about.port != own) {
-                    continue;
-                }
-                match event {
-                    LogEvent::Refused(refused) if refused.request == request => {
-                        let reason = Refusal::from_byte(refused.reason);
-                        if reason != Some(Refusal::RepeatedRequest) {
-                            return Ok(Outcome::Refused(reason));
-                        }
-                    }
-                    event if event.answers() == Some(request) => return Ok(Outcome::Done),
-                    events_of_version_3!() => {}
-                }
+        let (mut own, mut outcome) = (PortId::NONE, None);
+        events.read_rare(events.committed(), &mut |record| {
+            let Ok(event) = LogEvent::parse(record.lines) else { return };
+            if let LogEvent::PortDefined(defined) = event
+                && defined.name == self.port
+            {
+                own = defined.port;
             }
-        }
-        Ok(Outcome::Overtaken)
+            if own.is_none() || EventHeader::view(record.lines).is_none_or(|it| it.port != own) {
+                return;
+            }
+            outcome = outcome.or(match event {
+                LogEvent::Refused(refused) if refused.request == request => {
+                    let reason = Refusal::from_byte(refused.reason);
+                    (reason != Some(Refusal::RepeatedRequest)).then_some(Outcome::Refused(reason))
+                }
+                event => (event.answers() == Some(request)).then_some(Outcome::Done),
+            });
+        })?;
+        Ok(outcome.unwrap_or(Outcome::Overtaken))
     }
 
     /// Prepares a deposit, or a withdrawal if `is_out`: an amount such as `25000.00` of a currency,
@@ -160,7 +163,7 @@ impl Administration {
             return Err(wrong("the reference must be above 0 and have at most 63 bits"));
         }
         let way = if is_out { Way::Out } else { Way::In };
-        let command = prepare((account, amount, asset), way, reference, &self.defined()?)?;
+        let command = prepare((account, amount, asset), way, reference, &self.definitions()?)?;
         let command =
             command.ok_or_else(|| wrong("a transfer with this reference was already made"))?;
         let (verb, to) = if is_out { ("withdraw", "from") } else { ("deposit", "to") };
@@ -199,7 +202,7 @@ impl Administration {
     /// # Errors
     /// The first problem in the table.
     pub fn limits(&self, table: &str) -> Result<Vec<Prepared>, CliError> {
-        let limits = Market::limits_within(&self.defined()?, table)?;
+        let limits = Market::limits_within(&self.definitions()?, table)?;
         Ok(limits.into_iter().map(|(text, limit)| Prepared::new(text, &limit)).collect())
     }
 }

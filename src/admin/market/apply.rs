@@ -4,13 +4,12 @@
 use std::path::{Path, PathBuf};
 
 use rialto_config::Config;
-use rialto_config::market::{Defined, Market, Plan};
+use rialto_config::market::{Market, Plan};
 use rialto_config::secrets::{PortSecrets, load_cluster_key};
-use rialto_event_store::Reader;
 use rialto_protocol::types::SessionId;
-use rialto_protocol::types::event::LogEvent;
 
 use super::calendar;
+use super::definitions::{learn_trades, read_defined};
 use super::operator::{Answer, Operator};
 use super::secret::Handover;
 use crate::CliError;
@@ -109,24 +108,8 @@ fn make_plan(config: &Config, market: &Path) -> Result<(Plan, Option<calendar::C
     market.fits(config)?;
     let mut defined = read_defined(config)?;
     let calendar = calendar::Change::find(config, &market, &mut defined)?;
+    learn_trades(config, Plan::unfunded(&market, &defined), &mut defined)?;
     Ok((Plan::between(&market, &defined).map_err(CliError::CannotChange)?, calendar))
-}
-
-/// Reads the definitions in a node's event log.
-pub(super) fn read_defined(config: &Config) -> Result<Defined, CliError> {
-    let mut events = Reader::open(&config.logs().events())?;
-    let is_late = events.beginning().next_sequence > 1;
-    let mut defined = if is_late { Defined::late() } else { Defined::default() };
-    while let Some(frame) = events.next_frame()? {
-        for record in frame.records() {
-            // Events of later versions are skipped: this version has no definitions to compare them
-            // with.
-            if let Ok(event) = LogEvent::parse(record?.lines) {
-                defined.learn_logged(&event);
-            }
-        }
-    }
-    Ok(defined)
 }
 
 /// Prints the definitions that stay, and the number of changes; `more` are the calendar's.

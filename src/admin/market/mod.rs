@@ -6,6 +6,7 @@ mod apply;
 #[doc(hidden)]
 pub mod calendar;
 mod day;
+mod definitions;
 mod import;
 mod operator;
 mod phase;

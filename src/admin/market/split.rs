@@ -5,7 +5,7 @@ use rialto_protocol::types::command::{CommandHeader, InstrumentSplit};
 use rialto_protocol::types::{Date, Nanos, Price, Record, SessionId, Symbol};
 use zerocopy::FromZeros as _;
 
-use super::apply::read_defined;
+use super::definitions::read_defined;
 use super::operator::{Answer, Operator};
 use super::phase::symbol;
 use crate::CliError;

@@ -9,7 +9,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
 
 use rialto_config::decimal;
-use rialto_event_store::Reader;
+use rialto_event_store::{Reader, StoreError};
 use rialto_protocol::events_of_version_3;
 use rialto_protocol::types::command::{BustTrade, CommandHeader, TradeCorrection};
 use rialto_protocol::types::event::{LogEvent, TradeSearch};
@@ -102,36 +102,52 @@ fn confirm(yes: bool) -> Result<(), CliError> {
     if matches!(said.trim(), "y" | "Y" | "yes") { Ok(()) } else { Err(CliError::Unconfirmed) }
 }
 
-/// Reads the log twice: the trade tells which orders it had, and these come before it in the log.
+/// A match number and an order's reference are the sequences of their events, so no other part of
+/// the order flow is read.
 pub(super) fn find(events: &Path, number: u64) -> Result<Found, CliError> {
     let mut search = TradeSearch::new(MatchNumber(number));
     let (mut decimals, mut ports) = (BTreeMap::<Symbol, u8>::new(), BTreeMap::new());
-    let log = Reader::open(events)?;
-    // Both passes end here: a trade that only the second one saw would lack its orders.
-    let end = log.committed();
-    for mut reader in [log.clone(), log] {
-        while let Some(frame) = reader.next_frame()?.filter(|frame| frame.header.start < end) {
-            for record in frame.records() {
-                let record = record?;
-                // An event of a kind from a later version cannot concern a trade that this version
-                // can change.
-                let Ok(event) = LogEvent::parse(record.lines) else { continue };
-                search.learn_logged(record.sequence, &event);
-                match event {
-                    LogEvent::InstrumentDefined(e) => {
-                        decimals.insert(e.symbol, e.price_decimals);
-                    }
-                    LogEvent::PortDefined(e) => {
-                        ports.insert(e.port, e.name);
-                    }
-                    events_of_version_3!() => {}
-                }
-            }
-        }
+    let mut log = Reader::open(events)?;
+    learn_near(number, log.clone(), &mut search)?;
+    for order in search.orders() {
+        learn_near(order.0, log.clone(), &mut search)?;
     }
+    log.read_rare(log.committed(), &mut |record| {
+        // An event of a later version cannot concern a trade that this version can change.
+        let Ok(event) = LogEvent::parse(record.lines) else { return };
+        search.learn_logged(record.sequence, &event);
+        match event {
+            LogEvent::InstrumentDefined(e) => {
+                decimals.insert(e.symbol, e.price_decimals);
+            }
+            LogEvent::PortDefined(e) => {
+                ports.insert(e.port, e.name);
+            }
+            events_of_version_3!() => {}
+        }
+    })?;
     let terms = search.terms()?;
     let decimals = decimals.get(&terms.symbol).copied().unwrap_or(0);
     Ok(Found { terms, decimals, ports })
+}
+
+/// Passes on the event with this sequence, if the log has it, and enough after it for both fills
+/// of a trade.
+fn learn_near(sequence: u64, mut log: Reader, search: &mut TradeSearch) -> Result<(), CliError> {
+    match log.seek_to_sequence(sequence) {
+        Err(StoreError::Retired { .. } | StoreError::NoSequence { .. }) => return Ok(()),
+        sought => sought?,
+    }
+    while let Some(frame) = log.next_frame()?.filter(|it| it.header.first_sequence < sequence + 64)
+    {
+        for record in frame.records() {
+            let record = record?;
+            if let Ok(event) = LogEvent::parse(record.lines) {
+                search.learn_logged(record.sequence, &event);
+            }
+        }
+    }
+    Ok(())
 }
 
 impl Found {

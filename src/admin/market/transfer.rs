@@ -11,7 +11,7 @@ use rialto_protocol::types::{
 };
 use zerocopy::FromZeros as _;
 
-use super::apply::read_defined;
+use super::definitions::read_defined;
 use super::operator::{Answer, Operator, Requests};
 use crate::CliError;
 

@@ -11,7 +11,7 @@
 mod instruments;
 mod lifted;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};
 
 use rialto_engine::order_manager::Capacity;
@@ -20,9 +20,9 @@ use rialto_protocol::types::command::{
 };
 use rialto_protocol::types::event::AccountDefined;
 use rialto_protocol::types::{
-    AccountStatus, AssetKind, ClusterKey, CurrencyCode, CurrencyId, DisconnectPolicy, InstrumentId,
-    Line, Nanos, OuchVersion, PortKind, PortName, Record, SelfMatchKey, SuspensionCauses, Symbol,
-    TickTable,
+    AccountId, AccountStatus, AssetKind, ClusterKey, CurrencyCode, CurrencyId, DisconnectPolicy,
+    InstrumentId, Line, Nanos, OuchVersion, PortKind, PortName, Record, SelfMatchKey,
+    SuspensionCauses, Symbol, TickTable,
 };
 use zerocopy::FromZeros as _;
 
@@ -108,6 +108,15 @@ impl Plan {
             return Err(differences);
         }
         Ok(Self { changes, passed_over, suspensions: suspensions(market, defined) })
+    }
+
+    /// The accounts of `defined` that get an opening balance, unless they turn out to have traded.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unfunded(market: &Market, defined: &Defined) -> BTreeSet<AccountId> {
+        let unpaid = market.transfers.iter().filter(|it| paid(it, market, defined).is_none());
+        let accounts = unpaid.map(|transfer| transfer.account);
+        accounts.filter(|it| defined.has_account(*it) && !defined.used.contains(it)).collect()
     }
 
     /// The changes, in the order in which they must be made.
@@ -329,9 +338,8 @@ impl Planner<'_> {
 
     fn opening_balances(&mut self, market: &Market, defined: &Defined) {
         for wanted in &market.transfers {
-            let paid = asset_of(wanted, market, defined)
-                .and_then(|asset| defined.opened.get(&(wanted.account, asset)));
-            if paid == Some(&wanted.amount) {
+            let paid = paid(wanted, market, defined);
+            if paid == Some(wanted.amount) {
                 continue;
             }
             let description = describe_opening(market, wanted);
@@ -398,18 +406,15 @@ fn suspensions(market: &Market, defined: &Defined) -> Vec<String> {
     lines.collect()
 }
 
-/// Numbers of the currency and the instrument of a transfer; `None` if the asset is not defined.
-fn asset_of(
-    transfer: &Transfer,
-    market: &Market,
-    defined: &Defined,
-) -> Option<(CurrencyId, InstrumentId)> {
-    if transfer.asset_kind == AssetKind::Shares.byte() {
-        let instrument = instruments::of(market, transfer.asset, defined)?;
-        return Some((CurrencyId::NONE, instrument.header.instrument));
-    }
-    let code = CurrencyCode::new(&transfer.asset.text())?;
-    Some((defined.currencies.get(&code)?.currency, InstrumentId::NONE))
+/// The opening balance that was paid in the account and asset of a transfer.
+fn paid(transfer: &Transfer, market: &Market, defined: &Defined) -> Option<i64> {
+    let asset = if transfer.asset_kind == AssetKind::Shares.byte() {
+        (CurrencyId::NONE, instruments::of(market, transfer.asset, defined)?.header.instrument)
+    } else {
+        let code = CurrencyCode::new(&transfer.asset.text())?;
+        (defined.currencies.get(&code)?.currency, InstrumentId::NONE)
+    };
+    defined.opened.get(&(transfer.account, asset)).copied()
 }
 
 fn describe_opening(market: &Market, transfer: &Transfer) -> String {

@@ -85,6 +85,12 @@ impl TradeSearch {
         }
     }
 
+    /// The orders of the fills that were found.
+    #[doc(hidden)]
+    pub fn orders(&self) -> impl Iterator<Item = OrderRef> + use<> {
+        [self.buyer.fill, self.seller.fill].into_iter().flatten().map(|fill| fill.order)
+    }
+
     fn learn_order(&mut self, sequence: u64, symbol: Symbol, cl_ord_id: ClOrdId) {
         for side in [&mut self.buyer, &mut self.seller] {
             if side.fill.is_some_and(|fill| fill.order == OrderRef(sequence)) {

@@ -246,7 +246,7 @@ impl Desk {
             (_, "failed") => None,
             (Action::Key { .. }, _) if key.is_some() => key,
             (&Action::Admit { account, .. }, "done") if self.has_keys() => {
-                let defined = self.settings().node.defined()?;
+                let defined = self.settings().node.definitions()?;
                 let known = defined.account(AccountId(account));
                 if known.is_some_and(|known| known.status == AccountStatus::Approved.byte()) {
                     Some(self.new_key(account, true)?)

@@ -36,7 +36,7 @@ impl Desk {
             }
             Action::Key { account, read_only } => {
                 self.describe_key(*account, !read_only)?;
-                let status = known_account(&self.settings().node.defined()?, *account)?.status;
+                let status = known_account(&self.settings().node.definitions()?, *account)?.status;
                 if status != AccountStatus::Approved.byte() {
                     let message = format!(
                         "account {account} may not trade: reinstate it first, or start its firm"
@@ -102,7 +102,7 @@ impl Desk {
                  person apply again"
             )));
         }
-        let defined = self.settings().node.defined()?;
+        let defined = self.settings().node.definitions()?;
         let code = known_firm(&defined, firm)?;
         // Before version 3 of the rules a stop does not reach accounts that are opened later.
         if !defined.rules().suspensions_have_causes() && self.audit_log().stop(firm)?.is_some() {
@@ -146,7 +146,7 @@ impl Desk {
 
     /// Suspends an account, or reinstates it.
     fn suspend(&self, account: u32, is_on: bool) -> Result<Vec<Prepared>, DeskError> {
-        let defined = self.settings().node.defined()?;
+        let defined = self.settings().node.definitions()?;
         let known = known_account(&defined, account)?;
         let last = self.audit_log().suspension(account)?;
         let is_in_definition = last.is_some_and(|case| case.changes_only_definitions());
@@ -155,7 +155,7 @@ impl Desk {
 
     /// Stops a firm, or starts it.
     fn stop_firm(&self, firm: &str, is_on: bool) -> Result<Vec<Prepared>, DeskError> {
-        let defined = self.settings().node.defined()?;
+        let defined = self.settings().node.definitions()?;
         let code = known_firm(&defined, firm)?;
         let in_definitions = self.audit_log().stopped(&code.text())?;
         Ok(suspensions::of_firm(&defined, code, is_on, &in_definitions))
@@ -167,7 +167,7 @@ impl Desk {
         ends_session: bool,
     ) -> Result<(Prepared, Credential), DeskError> {
         let name = PortName::new(port).map(PortName::upper);
-        let defined = self.settings().node.defined()?;
+        let defined = self.settings().node.definitions()?;
         let name = name.filter(|name| defined.has_port(*name));
         let name = name.ok_or_else(|| DeskError::Unknown(format!("there is no port {port:?}")))?;
         let node = &self.settings().node;
