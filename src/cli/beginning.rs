@@ -22,6 +22,7 @@ use rialto_engine::Engine;
 use rialto_event_store::is_blank_log;
 use rialto_node::{MakeMarket, founds, has_begun};
 use rialto_protocol::types::{Line, Nanos};
+use rialto_runtime::agent::real_time;
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::file::sync_directory;
 
@@ -94,6 +95,7 @@ impl<'a> Beginning<'a> {
         };
         if let Some(market) = market.as_ref().filter(|_| founds) {
             market.can_begin()?;
+            market.check_dates(&Defined::default(), real_time(), false)?;
             secrets.map_or(Ok(()), check_absent)?;
         }
         let made = Rc::default();

@@ -8,7 +8,7 @@ use rialto_config::Config;
 use rialto_control_plane::requests::{self, Task};
 use rialto_control_plane::{ControlPlane, Projection};
 use rialto_engine::Capacity;
-use rialto_protocol::events_of_version_3;
+use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::event::{LogEvent, VenueLimitsSet};
 use rialto_protocol::types::{Nanos, Rules};
 
@@ -29,7 +29,7 @@ impl Projection for Logged {
             LogEvent::VersionActivated(set) => self.rules = Rules::of(set.version),
             LogEvent::DayStarted(_) => self.is_day_open = true,
             LogEvent::DayEnded(_) => self.is_day_open = false,
-            events_of_version_3!() => {}
+            events_of_version_4!() => {}
         }
     }
 }

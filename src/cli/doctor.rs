@@ -1,6 +1,7 @@
 //! `rialto doctor`: says whether a broker can trade, now and after a failover, and what to do if
 //! not. It reads the counters of this machine's node, and tries its connections.
 
+mod market;
 mod trials;
 
 use std::path::PathBuf;
@@ -34,7 +35,8 @@ pub struct Args {
 /// # Errors
 /// The configuration or the counters cannot be read.
 pub fn run(args: &Args) -> Result<ExitCode, CliError> {
-    let config = Config::load(&rialto_config::locate(args.config.as_deref())?)?;
+    let file = rialto_config::locate(args.config.as_deref())?;
+    let config = Config::load(&file)?;
     let mut diagnosis = match CounterReader::open(&config.logs().directory) {
         Ok(counters) if counters.is_running() => Diagnosis::of(&Facts::new(&counters, real_time())),
         Ok(_) | Err(CountersError::Missing { .. }) => Diagnosis::without_node(
@@ -50,6 +52,7 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
             diagnosis.can_trade &= (found.level, found.question) != (Level::Failed, Question::Now);
             diagnosis.findings.push(found);
         }
+        diagnosis.findings.extend(market::findings(&config, &file));
     }
     if args.json {
         println!("{}", json!(diagnosis));

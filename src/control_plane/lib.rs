@@ -11,6 +11,8 @@
 
 pub mod files;
 pub mod init;
+#[doc(hidden)]
+pub mod market;
 pub mod membership;
 pub mod operator;
 pub mod programs;

@@ -3,27 +3,22 @@
 //!
 //! The order manager decides whether a change is permitted.
 
-use rialto_protocol::types::command::{
-    FeeRemove, InstrumentSplit, InstrumentUpdate, SecretReplace, TimeZone,
-};
-use rialto_protocol::types::event::{
-    BalanceChanged, EventHeader, FeeRemoved, SharesSplit, TimeZoneSet,
-};
+use rialto_protocol::types::command::{FeeRemove, InstrumentUpdate, SecretReplace, TimeZone};
+use rialto_protocol::types::event::{EventHeader, FeeRemoved, TimeZoneSet};
 use rialto_protocol::types::{
     CancelReason, DownReason, FirmCode, InstrumentId, PortId, Refusal, RiskScope, Side, Symbol,
 };
 
 use super::administration::Asker;
-use super::definitions::{balance_of, port_defined};
+use super::definitions::port_defined;
 use super::events::{Outlet, Route};
-use super::risk::limit_set;
 use super::{Engine, header_of};
 use crate::order_manager::{Asset, FeePayer};
 
 impl Engine {
     /// Refuses the commands of this module while the active version of the engine's rules lacks
     /// them.
-    fn may_change(&self) -> Result<(), Refusal> {
+    pub(super) fn may_change(&self) -> Result<(), Refusal> {
         if self.manager.rules.definitions_change() { Ok(()) } else { Err(Refusal::Version) }
     }
 
@@ -72,42 +67,6 @@ impl Engine {
                 self.cancel_until_covered(firm, sells, CancelReason::Regulatory, out);
             }
         }
-    }
-
-    pub(super) fn split_instrument(
-        &mut self,
-        split: &InstrumentSplit,
-        asker: Asker,
-        out: &mut dyn Outlet,
-    ) -> Result<(), Refusal> {
-        self.may_change()?;
-        if self.day.is_some() {
-            return Err(Refusal::Day);
-        }
-        let (id, changed) = self.manager.split(split)?;
-        // Earlier trades were of shares before the split and can no longer be busted.
-        self.manager.busts.start_day(self.events.next_sequence());
-        let route = Route::port(asker.port);
-        let event = SharesSplit {
-            header: header_of::<SharesSplit>(id),
-            request: asker.request,
-            new_shares: split.new_shares,
-            old_shares: split.old_shares,
-            date: split.date,
-            reserved: [0; 4],
-        };
-        self.emit(route, &event, out);
-        let row = self.manager.instruments.get(id.0.into()).expect("just changed");
-        self.books.set_tick(id, row.tick_size);
-        self.say_instrument(id, Route::NONE, 0, out);
-        for limit in changed.limits {
-            self.emit(Route::NONE, &limit_set(&self.manager, limit, 0), out);
-        }
-        for (balance, change) in changed.balances {
-            let balance = balance_of(&self.manager, self.manager.wallet.get(balance));
-            self.emit(Route::NONE, &BalanceChanged { change, ..balance }, out);
-        }
-        Ok(())
     }
 
     pub(super) fn replace_secret(

@@ -41,6 +41,7 @@ impl Engine {
         if Date::from_number(date).is_none() || begun >= DAY_LENGTH_MAX.0 {
             return Err(Refusal::Invalid);
         }
+        self.take_due_actions(date, out);
         let (last_date, _) = std::mem::replace(&mut self.last_day, name);
         self.day = Some(Day { date, midnight, session });
         self.manager.start_day(date != last_date);

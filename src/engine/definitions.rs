@@ -16,6 +16,7 @@ use rialto_protocol::types::{
     OwnPort, Phase, PortKind, Record, Refusal, Rules, Side, SystemCode, TradingState,
 };
 
+use super::actions::tell_actions;
 use super::administration::Asker;
 use super::calendar::Schedule;
 use super::changes::time_zone_set;
@@ -287,6 +288,7 @@ fn tell_everything(
     }
     tell_fees(manager, listener);
     tell_limits(manager, listener);
+    tell_actions(manager, now, listener);
     for balance in manager.wallet.balances().iter().filter(|balance| balance.total != 0) {
         listener.hear(Route::NONE, &balance_of(manager, balance));
     }

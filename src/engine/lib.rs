@@ -11,6 +11,7 @@
 pub mod matching;
 pub mod order_manager;
 
+mod actions;
 mod administration;
 mod agent;
 mod bands;
@@ -481,6 +482,8 @@ impl Engine {
                     self.administer(c, Self::define_tick_table, out);
                 }
                 Ok(AnyCommand::InstrumentName(c)) => self.administer(c, Self::name_instrument, out),
+                Ok(AnyCommand::CorporateAction(c)) => self.administer(c, Self::announce, out),
+                Ok(AnyCommand::IssueDefine(c)) => self.administer(c, Self::define_issue, out),
                 _ => {}
             },
             command => self.apply_command(command, identity, out),

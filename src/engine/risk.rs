@@ -21,8 +21,15 @@ impl Engine {
         asker: Asker,
         out: &mut dyn Outlet,
     ) -> Result<(), Refusal> {
-        let (subject, key) = self.manager.set_limit(limit)?;
-        let event = limit_set(&self.manager, (subject, key, limit.value), asker.request);
+        let manager = &mut self.manager;
+        let event =
+            if limit.key == RiskLimit::SHORT_SHARES && manager.rules.limits_short_positions() {
+                let subject = manager.set_short_limit(limit)?;
+                short_limit_set(manager, (subject, limit.value), asker.request)
+            } else {
+                let (subject, key) = manager.set_limit(limit)?;
+                limit_set(manager, (subject, key, limit.value), asker.request)
+            };
         self.emit(Route::port(asker.port), &event, out);
         Ok(())
     }
@@ -56,6 +63,18 @@ pub(super) fn tell_limits(manager: &OrderManager, listener: &mut impl Listener) 
     for limit in manager.limits.all() {
         listener.hear(Route::NONE, &limit_set(manager, limit, 0));
     }
+    for limit in manager.short_limits.all() {
+        listener.hear(Route::NONE, &short_limit_set(manager, limit, 0));
+    }
+}
+
+pub(super) fn short_limit_set(
+    manager: &OrderManager,
+    (subject, value): (Subject, u64),
+    request: u64,
+) -> RiskLimitSet {
+    let in_shares = limit_set(manager, (subject, RiskKey::SharesPerDay, value), request);
+    RiskLimitSet { key: RiskLimit::SHORT_SHARES, ..in_shares }
 }
 
 pub(super) fn limit_set(

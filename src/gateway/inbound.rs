@@ -194,6 +194,8 @@ fn administration(
         AnyCommand::Put(put) => put.is_sound(),
         AnyCommand::TickTableDefine(c) => c.reserved == [0; 39],
         AnyCommand::InstrumentName(c) => c.reserved == [0; 8],
+        AnyCommand::CorporateAction(c) => c.reserved == [0; 30] && c.terms.reserved == [0; 7],
+        AnyCommand::IssueDefine(c) => c.reserved == [0; 12],
         _ => false,
     };
     if !whole || !sound || usize::from(kind.lines()) != count {

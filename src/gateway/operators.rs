@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use rialto_protocol::events_of_version_3;
+use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::command::{AdminHeader, AnyCommand, AnyCommandKind};
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{Line, PortId, PortName, Refusal};
@@ -46,7 +46,7 @@ impl Asked {
         let Ok(event) = LogEvent::parse(lines) else { return };
         let refused = match event {
             LogEvent::Refused(refused) => Some((refused.request, refused.reason)),
-            events_of_version_3!() => None,
+            events_of_version_4!() => None,
         };
         let Some(request) = refused.map(|refused| refused.0).or_else(|| event.answers()) else {
             return;

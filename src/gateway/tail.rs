@@ -6,7 +6,7 @@
 
 use rialto_event_store::{Frame, LogRecord};
 use rialto_net::Transport;
-use rialto_protocol::events_of_version_3;
+use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::event::{EventHeader, LogEvent, PortWentUp};
 use rialto_protocol::types::{
     DownReason, Epoch, Nanos, PortId, PortKind, PortName, Rules, SessionId,
@@ -124,7 +124,7 @@ impl Core {
                     connection.link.close(transport);
                 }
             }
-            events_of_version_3!() => {}
+            events_of_version_4!() => {}
         }
     }
 

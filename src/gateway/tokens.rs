@@ -6,7 +6,7 @@
 
 use std::collections::HashMap;
 
-use rialto_protocol::events_of_version_3;
+use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::UserRefNum;
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::wire::ouch42::Token;
@@ -86,7 +86,7 @@ impl Tokens {
             LogEvent::Accepted(e) => (e.user_ref_num, e.cl_ord_id),
             LogEvent::Replaced(e) => (e.user_ref_num, e.cl_ord_id),
             LogEvent::Rejected(e) => (e.user_ref_num, e.cl_ord_id),
-            events_of_version_3!() => return,
+            events_of_version_4!() => return,
         };
         if number.is_none() {
             return;

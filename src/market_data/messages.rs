@@ -5,7 +5,7 @@ use std::cell::Cell;
 use std::ops::Range;
 
 use rialto_event_store::{CHECKED_AGAIN_BYTES, Reader, StoreError};
-use rialto_protocol::events_of_version_3;
+use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::event::{EventHeader, InstrumentDefined, LogEvent};
 use rialto_protocol::types::{Nanos, Position, Rules, SessionId, Standing};
 use rialto_protocol::wire::itch;
@@ -128,7 +128,7 @@ impl Messages {
             }
             LogEvent::FirmDefined(firm) => self.firms.learn(firm),
             LogEvent::VersionActivated(active) => self.rules = Rules::of(active.version),
-            events_of_version_3!() => {}
+            events_of_version_4!() => {}
         }
         if let Some(day) = &mut self.day
             && header.feed_sequence > 0

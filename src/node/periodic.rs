@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use rialto_event_store::Control;
-use rialto_protocol::events_of_version_3;
+use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{LINE_BYTES, Position};
 use rialto_runtime::agent::{real_time, steady_time};
@@ -103,7 +103,7 @@ impl Node {
                         }
                         continue;
                     }
-                    Ok(events_of_version_3!()) | Err(_) => continue,
+                    Ok(events_of_version_4!()) | Err(_) => continue,
                 };
                 (self.founds, self.health.day_open) = (false, true);
                 self.control.update(|state| {

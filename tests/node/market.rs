@@ -141,25 +141,27 @@ fn short_sale_bans_apply_at_once_and_splits_and_new_names_between_two_days() {
             ("short_allowed = true\ntick_size", "short_allowed = false\ntick_size"),
             (
                 "reference_price = \"25.00\"",
-                "reference_price = \"12.50\"\nsplits = { 2026-12-01 = \"2:1\" }",
+                "reference_price = \"12.50\"\nsplits = { 2020-12-01 = \"2:1\" }",
             ),
             ("symbol = \"GLOBX\"", "symbol = \"GLB.A\"\nrenamed_from = \"GLOBX\""),
             ("GLOBX = ", "\"GLB.A\" = "),
             ("GLOBX = ", "\"GLB.A\" = "),
         ],
     );
-    node.market(&["apply", "--market", &file])
+    node.market(&["apply", "--market", &file]).must_fail_with("with --late");
+    node.market(&["apply", "--market", &file, "--late"])
         .must_fail_with("possible only between two trading days");
     let said = node.market(&["plan", "--market", &file]).must_succeed();
-    assert!(said.contains("split 2:1 of 2026-12-01 (once the day has ended)"), "{said}");
+    assert!(said.contains("GLOBX -> GLB.A (once the day has ended)"), "{said}");
     assert!(!said.contains("short_allowed"), "{said}");
     node.market(&["day-end"]).must_succeed();
     alfa.must_hear(&["system E"]);
     alfa.must_hear_the_end();
     node.market(&["apply", "--market", &file]).must_succeed();
     assert_eq!(node.market(&["plan", "--market", &file]).must_succeed(), "nothing to change\n");
-    assert_eq!(balance(&node, 1001, "ACME"), 2 * shares);
+    assert_eq!(balance(&node, 1001, "ACME"), shares);
     node.market(&["day-start"]).must_succeed();
+    assert_eq!(balance(&node, 1001, "ACME"), 2 * shares);
     let mut alfa = Broker::greeted(&node, "ALFA01");
     alfa.buys(10, "GLB.A", "100.00");
     alfa.buys(10, "GLOBX", "100.00");

@@ -9,13 +9,13 @@ use std::path::Path;
 use rialto_client::SessionClient;
 use rialto_config::market::{Defined, Market};
 use rialto_config::{Config, decimal};
+use rialto_control_plane::market::{learn_trades, read_defined};
 use rialto_event_store::Reader;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{
     BustReason, Line, PortId, PortName, Price, Record, Refusal, SessionId,
 };
 
-use super::definitions::{learn_trades, read_defined};
 use super::operator::{Answer, Operator, Requests};
 use super::trade::find;
 use super::transfer::{REFERENCE_MAX, Way, prepare};
@@ -90,7 +90,7 @@ impl Administration {
     /// must know whether an account has traded.
     #[doc(hidden)]
     pub fn definitions(&self) -> Result<Defined, CliError> {
-        read_defined(&self.config)
+        Ok(read_defined(&self.config)?)
     }
 
     /// Sends a command as request number `request`, and waits for its result. If the node has

@@ -1,18 +1,22 @@
-//! `rialto market plan` and `apply`: list what a market file would change, and make the changes,
-//! one answered command after the other.
+//! `rialto market plan`, `apply` and `export`: list what a market file would change, make the
+//! changes one answered command after the other, and write the file that would change nothing.
 
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::io::{self, ErrorKind, Write as _};
+use std::path::PathBuf;
 
 use rialto_config::Config;
-use rialto_config::market::{Market, Plan};
+use rialto_config::market::{Market, Outline, Plan};
 use rialto_config::secrets::{PortSecrets, load_cluster_key};
+use rialto_control_plane::files::{about, write_private};
+use rialto_control_plane::market::{self as host, learn_trades, read_defined};
 use rialto_protocol::types::SessionId;
+use rialto_runtime::agent::real_time;
 
 use super::calendar;
-use super::definitions::{learn_trades, read_defined};
-use super::operator::{Answer, Operator};
+use super::operator::{Answer, Operator, load_to_read};
 use super::secret::Handover;
-use crate::CliError;
+use crate::{CliError, quiet_end};
 
 /// The files to compare.
 #[derive(Debug, clap::Args)]
@@ -23,6 +27,9 @@ pub(super) struct Files {
     /// The market file.
     #[arg(long, value_name = "FILE")]
     market: PathBuf,
+    /// Accept a split whose date is past: it is carried out when the next day starts.
+    #[arg(long)]
+    late: bool,
 }
 
 /// Arguments of `rialto market apply`.
@@ -31,6 +38,9 @@ pub(super) struct Args {
     /// The market file.
     #[arg(long, value_name = "FILE")]
     market: PathBuf,
+    /// Accept a split whose date is past: it is carried out when the next day starts.
+    #[arg(long)]
+    late: bool,
     #[command(flatten)]
     operator: Operator,
     /// Write the new ports' secrets to this new file, readable by you alone, instead of the
@@ -39,10 +49,46 @@ pub(super) struct Args {
     new_secrets: Option<PathBuf>,
 }
 
+/// Arguments of `rialto market export`.
+#[derive(Debug, clap::Args)]
+pub(super) struct ExportArgs {
+    /// The configuration of the node, which says where its logs are; by default this host's.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Write this file instead of standard output, as the one to change and apply next. A file of
+    /// that name is kept as FILE.old.
+    #[arg(long, value_name = "FILE")]
+    output: Option<PathBuf>,
+}
+
+pub(super) fn export(args: &ExportArgs) -> Result<(), CliError> {
+    let config = load_to_read(args.config.as_deref())?;
+    let market = host::logged(&config)?.ok_or_else(|| io::Error::other("the log has no market"))?;
+    let Some(path) = &args.output else {
+        return quiet_end(
+            io::stdout().write_all(market.to_string().as_bytes()).map_err(CliError::from),
+        );
+    };
+    let mut old = path.as_os_str().to_owned();
+    old.push(".old");
+    let written = match fs::copy(path, old) {
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            write_private(path, market.to_string().as_bytes())
+        }
+        // In place, which keeps its owner and mode.
+        copied => {
+            copied.and_then(|_| fs::write(path, market.to_string())).map_err(|it| about(path, &it))
+        }
+    };
+    written.and_then(|()| host::set_base(&config, &market))?;
+    println!("wrote {}", path.display());
+    Ok(())
+}
+
 /// Prints what the market file would change.
 pub(super) fn plan(files: &Files) -> Result<(), CliError> {
-    let (plan, calendar) =
-        make_plan(&super::operator::load_to_read(files.config.as_deref())?, &files.market)?;
+    let config = load_to_read(files.config.as_deref())?;
+    let (plan, calendar, _) = make_plan(&config, Market::load(&files.market)?, files.late)?;
     let dates = calendar.as_ref().map_or(&[][..], |calendar| &calendar.lines);
     for line in dates {
         println!("{line}");
@@ -58,15 +104,36 @@ pub(super) fn plan(files: &Files) -> Result<(), CliError> {
 /// Makes the changes.
 pub(super) fn apply(args: &Args) -> Result<(), CliError> {
     let config = args.operator.current_config()?;
-    let (plan, calendar) = make_plan(&config, &args.market)?;
+    let market = Market::load(&args.market)?;
+    let file = market.outline();
+    let (plan, calendar, [base, before]) = make_plan(&config, market, args.late)?;
+    let changed = change(args, &config, &plan, calendar.as_ref());
+    // Changes that were not made must not pass for those of another host.
+    let advanced = |file| {
+        let log = host::logged(&args.operator.current_config().ok()?).ok()??;
+        Some(base.advanced(file, &before, &log))
+    };
+    let base = if changed.is_ok() { Some(file) } else { advanced(file) };
+    if let Some(Err(error)) = base.map(|base| host::set_base(&config, &base)) {
+        eprintln!("{error}; the next apply takes these changes for those of another host");
+    }
+    changed
+}
+
+fn change(
+    args: &Args,
+    config: &Config,
+    plan: &Plan,
+    calendar: Option<&calendar::Change>,
+) -> Result<(), CliError> {
     // The calendar first, or its program would bring back the schedules that the plan changes.
-    calendar.iter().try_for_each(|calendar| calendar.apply(&config))?;
+    calendar.iter().try_for_each(|calendar| calendar.apply(config))?;
     let dates = calendar.as_ref().map_or(&[][..], |calendar| &calendar.lines);
     for line in dates {
         println!("{line}: done");
     }
     if plan.changes().is_empty() {
-        end(&plan, dates.len());
+        end(plan, dates.len());
         return Ok(());
     }
     let key = load_cluster_key(&config.control().cluster_key_file)?;
@@ -97,19 +164,37 @@ pub(super) fn apply(args: &Args) -> Result<(), CliError> {
             }
         }
     }
-    end(&plan, dates.len());
+    end(plan, dates.len());
     session.logout()?;
     if waiting > 0 { Err(CliError::Waiting(waiting)) } else { Ok(()) }
 }
 
-fn make_plan(config: &Config, market: &Path) -> Result<(Plan, Option<calendar::Change>), CliError> {
-    let market = Market::load(market)?;
+/// Prints what was changed elsewhere, and also returns base and log of that comparison.
+fn make_plan(
+    config: &Config,
+    market: Market,
+    late: bool,
+) -> Result<(Plan, Option<calendar::Change>, [Outline; 2]), CliError> {
     market.defines_something()?;
     market.fits(config)?;
-    let mut defined = read_defined(config)?;
-    let calendar = calendar::Change::find(config, &market, &mut defined)?;
+    let (mut defined, calendar) = (read_defined(config)?, host::calendar(config)?);
+    let log = Outline::of(&defined, calendar.clone());
+    let base = match host::base(config) {
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+            eprintln!("{error}; what was changed elsewhere counts as a change of this file");
+            None
+        }
+        base => base?,
+    };
+    let base = base.filter(|_| defined.has_ports()).unwrap_or_else(|| log.clone());
+    let (market, kept) = market.merged(base.clone(), &log).map_err(CliError::CannotChange)?;
+    for name in kept {
+        println!("  stays as it was changed elsewhere: {name}");
+    }
+    market.check_dates(&defined, real_time(), late)?;
+    let calendar = calendar::Change::find(calendar.as_ref(), &market, &mut defined);
     learn_trades(config, Plan::unfunded(&market, &defined), &mut defined)?;
-    Ok((Plan::between(&market, &defined).map_err(CliError::CannotChange)?, calendar))
+    Ok((Plan::between(&market, &defined).map_err(CliError::CannotChange)?, calendar, [base, log]))
 }
 
 /// Prints the definitions that stay, and the number of changes; `more` are the calendar's.

@@ -61,17 +61,12 @@ impl Change {
     /// The change that `market` asks for. Gives `defined` the usual schedules in place of those of
     /// a half day, with which the market file must not be compared.
     pub(super) fn find(
-        config: &Config,
+        there: Option<&TradingCalendar>,
         market: &Market,
         defined: &mut Defined,
-    ) -> Result<Option<Self>, CliError> {
-        if config.venue().is_none() {
-            return Ok(None);
-        }
-        let registry = Registry::read(&config.logs().directory, Grant::none());
-        let there = registry.and_then(|registry| stored(&registry)).map_err(io::Error::other)?;
-        let lines = match (market.calendar(), &there) {
-            (None, None) => return Ok(None),
+    ) -> Option<Self> {
+        let lines = match (market.calendar(), there) {
+            (None, None) => return None,
             (Some(wanted), None) => vec![format!("+ calendar: {wanted}")],
             (None, Some(there)) => vec![format!("- calendar: {there} -> days are started by hand")],
             (Some(wanted), Some(there)) => {
@@ -84,12 +79,12 @@ impl Change {
                     defined.learn(&Event::CalendarSet(&set));
                 }
                 if wanted == there {
-                    return Ok(None);
+                    return None;
                 }
                 wanted.changes_from(there)
             }
         };
-        Ok(Some(Self { lines, wanted: market.calendar().cloned() }))
+        Some(Self { lines, wanted: market.calendar().cloned() })
     }
 
     pub(super) fn apply(&self, config: &Config) -> Result<(), CliError> {

@@ -1,21 +1,22 @@
 //! `rialto market`: sends an operator's commands to a running node through its administrative port.
 //! The engine decides whether a command is allowed.
 
+mod actions;
 mod administration;
 mod apply;
 #[doc(hidden)]
 pub mod calendar;
 mod day;
-mod definitions;
 mod import;
 mod operator;
 mod phase;
 mod secret;
 mod show;
-mod split;
 mod trade;
 mod transfer;
 
+#[doc(hidden)]
+pub use actions::{Waiting, waiting_actions};
 pub use administration::{Administration, Outcome, Prepared};
 #[doc(hidden)]
 pub use import::import_listing;
@@ -128,13 +129,9 @@ enum Command {
         rialto market secret ALFA01 --new-secrets alfa01.txt\n\n\
         The port's session goes on, unless --end-session is given.")]
     Secret(secret::Args),
-    /// Split an instrument's shares, or join them, between two days.
-    #[command(after_help = "Example:\n  \
-        rialto market split ACME 2:1 --date 2026-12-01\n\n\
-        Positions and the instrument's limits in shares are multiplied, fractions of a share are \
-        dropped, and the last price is divided. Possible only between two trading days.")]
-    Split(split::Args),
-    /// Show phases, last prices, balances, and logged-in ports.
+    #[command(flatten)]
+    Action(actions::Command),
+    /// Show phases, last prices, waiting actions, balances, and logged-in ports.
     #[command(after_help = "Examples:\n  \
         rialto market show\n  \
         rialto market show --json | jq .ports\n\n\
@@ -148,6 +145,9 @@ enum Command {
         Needs no node. Besides the instruments, the market has two firms with funded accounts and \
         an operator. If a listing has problems, all are named and nothing is written.")]
     Import(import::Args),
+    /// Write the market of the log as a market file, without opening balances.
+    #[command(after_help = "Example:\n  rialto market export --output /etc/rialto/market.toml")]
+    Export(apply::ExportArgs),
     /// Compare a market file with the node's definitions, and list what it would change.
     #[command(after_help = "Example:\n  \
         rialto market plan --market market.toml\n\n\
@@ -160,8 +160,8 @@ enum Command {
     #[command(after_help = "Example:\n  \
         rialto market apply --market market.toml --new-secrets new-secrets.txt\n\n\
         Carries out the changes that `rialto market plan` lists. \
-        After an interruption, run it again to make the remaining changes. Names, lots, ticks and \
-        splits change only between two trading days: exit status 1 means that some of them are \
+        After an interruption, run it again to make the remaining changes. Names, lots and \
+        ticks change only between two trading days: exit status 1 means that some of them are \
         still to be made. The secrets of new ports are shown once, as soon as they are valid.")]
     Apply(apply::Args),
 }
@@ -184,7 +184,8 @@ pub fn run(args: &Args) -> Result<(), CliError> {
         Command::Deposit(args) => transfer::transfer(args, transfer::Way::In),
         Command::Withdraw(args) => transfer::transfer(args, transfer::Way::Out),
         Command::Secret(args) => secret::replace(args),
-        Command::Split(args) => split::split(args),
+        Command::Action(command) => actions::run(command),
+        Command::Export(args) => apply::export(args),
         Command::Show(args) => show::show(args),
         Command::Import(args) => import::import(args),
         Command::Plan(files) => apply::plan(files),

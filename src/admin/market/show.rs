@@ -17,6 +17,7 @@ use rialto_protocol::types::{
 use rialto_restart::current_state;
 use serde_json::{Value, json};
 
+use super::actions::waiting;
 use crate::units::{show_moment, show_price};
 use crate::{CliError, quiet_end};
 
@@ -96,6 +97,9 @@ fn text(engine: &Engine, commands: &mut Reader, out: &mut impl Write) -> Result<
             row.symbol,
             phase(engine, row)
         )?;
+    }
+    for (place, action) in waiting(manager).iter().enumerate() {
+        writeln!(out, "{}waits for {action}", if place == 0 { "\n" } else { "" })?;
     }
     writeln!(
         out,
@@ -193,7 +197,14 @@ fn json(engine: &Engine, commands: &mut Reader) -> Value {
         })
     });
     let stopped = manager.firms.rows().iter().filter(|firm| firm.is_stopped());
+    let actions = waiting(manager).into_iter().map(|it| {
+        json!({
+            "symbol": it.symbol.text(), "date": it.date.number(), "action": it.text,
+            "problem": it.problem,
+        })
+    });
     json!({
+        "actions": actions.collect::<Vec<_>>(),
         "stopped_firms": stopped.map(|firm| firm.code.text()).collect::<Vec<_>>(),
         "time_zone": Zone::of_record(engine.time_zone()).map(|zone| zone.name().to_owned()),
         "day": day,

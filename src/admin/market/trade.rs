@@ -10,7 +10,7 @@ use std::path::Path;
 
 use rialto_config::decimal;
 use rialto_event_store::{Reader, StoreError};
-use rialto_protocol::events_of_version_3;
+use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::command::{BustTrade, CommandHeader, TradeCorrection};
 use rialto_protocol::types::event::{LogEvent, TradeSearch};
 use rialto_protocol::types::{
@@ -123,7 +123,7 @@ pub(super) fn find(events: &Path, number: u64) -> Result<Found, CliError> {
             LogEvent::PortDefined(e) => {
                 ports.insert(e.port, e.name);
             }
-            events_of_version_3!() => {}
+            events_of_version_4!() => {}
         }
     })?;
     let terms = search.terms()?;

@@ -3,6 +3,7 @@
 
 use rialto_config::market::Defined;
 use rialto_config::{Config, decimal};
+use rialto_control_plane::market::read_defined;
 use rialto_control_plane::operator;
 use rialto_protocol::types::command::{CommandHeader, Transfer};
 use rialto_protocol::types::event::AccountDefined;
@@ -11,7 +12,6 @@ use rialto_protocol::types::{
 };
 use zerocopy::FromZeros as _;
 
-use super::definitions::read_defined;
 use super::operator::{Answer, Operator, Requests};
 use crate::CliError;
 
@@ -57,10 +57,25 @@ pub(super) fn transfer(args: &Args, way: Way) -> Result<(), CliError> {
         Ok(Answer::Done) if way == Way::In => println!("deposited {what} to account {account}"),
         Ok(Answer::Done) => println!("withdrew {what} from account {account}"),
         Ok(Answer::SessionOver) => return Err(CliError::DayRolled),
-        Err(error) => return Err(error),
+        Err(error) => return Err(explained(error, &command, &defined)),
     }
     session.logout()?;
     Ok(())
+}
+
+/// Adds the causes for which the engine has no refusal of their own.
+fn explained(error: CliError, command: &Transfer, defined: &Defined) -> CliError {
+    let may_be_short = defined.account(command.account).is_some_and(|it| it.short_allowed == 1);
+    let also = match (&error, command.asset_kind == AssetKind::Cash.byte()) {
+        (CliError::Refused(Some(Refusal::Balance)), true) if may_be_short => {
+            "the value of short positions stays in the account"
+        }
+        (CliError::Refused(Some(Refusal::Capacity)), false) => {
+            "all accounts together hold at most the instrument's issued_shares"
+        }
+        _ => return error,
+    };
+    CliError::Transfer(format!("{error}; {also}"))
 }
 
 /// Makes the engine of a venue refuse these references from now on, and moves nothing.

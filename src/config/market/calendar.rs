@@ -10,6 +10,7 @@ use rialto_protocol::types::{Date, Nanos};
 use serde::{Deserialize, Serialize};
 use zerocopy::FromZeros as _;
 
+use super::outline::LISTED;
 use super::schedule::parse_time;
 use crate::Zone;
 use crate::error::{ConfigError, Source};
@@ -290,6 +291,28 @@ impl TradingCalendar {
         self.schedules.iter().map(command).collect()
     }
 
+    /// Its keys and values for an [`Outline`](super::Outline).
+    pub(super) fn keys(&self) -> Vec<(String, String)> {
+        let days = WEEKDAYS.iter().zip(self.weekdays).filter(|it| it.1).map(|it| &it.0[..3]);
+        let hours = self.hours.iter().map(|day| format!("{}-{}", clock(day.0), clock(day.1)));
+        let mut keys = vec![
+            ("weekdays".to_owned(), format!("{:?}", days.collect::<Vec<_>>())),
+            ("hours".to_owned(), format!("{:?}", hours.collect::<Vec<_>>())),
+        ];
+        let key = |list, date: &u32| Some(format!("{list}.{}", Date::from_number(*date)?));
+        for (list, dates) in [("holidays", &self.holidays), ("extra_days", &self.extra_days)] {
+            keys.extend(dates.iter().filter_map(|it| Some((key(list, it)?, LISTED.to_owned()))));
+        }
+        for (list, dates) in
+            [("half_days", &self.half_days), ("late_openings", &self.late_openings)]
+        {
+            keys.extend(
+                dates.iter().filter_map(|it| Some((key(list, it.0)?, quoted(&clock(*it.1))))),
+            );
+        }
+        keys
+    }
+
     /// The differences from `old`, a line each; empty if only the schedules differ.
     #[must_use]
     pub fn changes_from(&self, old: &Self) -> Vec<String> {
@@ -375,7 +398,7 @@ fn hours(source: &Source<'_>, texts: &[String]) -> Result<Vec<(u64, u64)>, Confi
 }
 
 /// A string, or one of TOML's own dates and times, as text.
-fn text(value: &toml::Value) -> String {
+pub(super) fn text(value: &toml::Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
@@ -384,12 +407,12 @@ fn date(source: &Source<'_>, key: &str, text: &str) -> Result<Date, ConfigError>
 }
 
 /// 0 is Monday.
-fn weekday(date: Date) -> usize {
+pub(super) fn weekday(date: Date) -> usize {
     // 1970 began on a Thursday.
     usize::try_from((date.midnight().second() / DAY_S + 3) % 7).expect("below 7")
 }
 
-fn clock(seconds: u64) -> String {
+pub(super) fn clock(seconds: u64) -> String {
     format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)
 }
 

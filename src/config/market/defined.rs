@@ -5,18 +5,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rialto_engine::Engine;
-use rialto_protocol::events_of_version_3;
+use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::command::TimeZone;
 use rialto_protocol::types::event::{
-    AccountDefined, AnyEvent, BalanceChanged, CalendarSet, CurrencyDefined, Event, FirmDefined,
-    InstrumentDefined, LogEvent, PortDefined, PriceBandSet,
+    AccountDefined, ActionNoted, AnyEvent, BalanceChanged, CalendarSet, CurrencyDefined, Event,
+    FirmDefined, InstrumentDefined, LogEvent, PortDefined, PriceBandSet,
 };
 use rialto_protocol::types::{
-    AccountId, CurrencyCode, CurrencyId, FirmCode, InstrumentId, Nanos, PortKind, PortName, Rules,
-    Symbol, TickTable,
+    AccountId, ActionKind, ActionState, ActionTerms, CurrencyCode, CurrencyId, Date, FirmCode,
+    InstrumentId, Nanos, PortKind, PortName, Price, Rules, Symbol, TickTable,
 };
 
 use super::OPENING_BIT;
+use super::calendar::weekday;
 use super::fees::{self, FeeKey, FeeTerms};
 use super::limits::LimitKey;
 use crate::Zone;
@@ -39,6 +40,12 @@ pub struct Defined {
     pub(super) long_names: BTreeMap<InstrumentId, String>,
     /// The tick tables by their numbers.
     pub(super) tick_tables: BTreeMap<u8, TickTable>,
+    /// The issuer's account and the issued shares.
+    pub(super) issues: BTreeMap<InstrumentId, (u32, u64)>,
+    /// The waiting actions by instrument, date and kind.
+    actions: BTreeMap<(InstrumentId, u32, u8), ActionTerms>,
+    /// The date of the latest trading day.
+    last_date: Option<Date>,
     pub(super) bands: BTreeMap<InstrumentId, PriceBandSet>,
     /// Schedules by group of instruments.
     pub(super) schedules: BTreeMap<u8, CalendarSet>,
@@ -71,6 +78,9 @@ impl Default for Defined {
             symbols: BTreeMap::new(),
             long_names: BTreeMap::new(),
             tick_tables: BTreeMap::new(),
+            issues: BTreeMap::new(),
+            actions: BTreeMap::new(),
+            last_date: None,
             bands: BTreeMap::new(),
             schedules: BTreeMap::new(),
             accounts: BTreeMap::new(),
@@ -195,6 +205,65 @@ impl Defined {
         self.ports.get(&port.upper()).is_some_and(|port| port.kind == PortKind::Admin.byte())
     }
 
+    /// Whether any corporate action waits.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_actions(&self) -> bool {
+        !self.actions.is_empty()
+    }
+
+    /// Whether an account pays the instrument's dividends and fractions.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_issuer(&self, of: &InstrumentDefined) -> bool {
+        self.issues.get(&of.header.instrument).is_some_and(|issue| issue.0 != 0)
+    }
+
+    /// The waiting splits of an instrument, by date.
+    pub(super) fn splits(&self, of: &InstrumentDefined) -> impl Iterator<Item = ActionTerms> {
+        let id = of.header.instrument;
+        let own = self.actions.range((id, 0, 0)..(id, u32::MAX, 0)).map(|(_, terms)| *terms);
+        own.filter(|terms| terms.kind() == Some(ActionKind::Split))
+    }
+
+    /// The instrument with the terms that its last waiting split names.
+    pub(super) fn after_splits(&self, there: &InstrumentDefined) -> InstrumentDefined {
+        let Some(split) = self.splits(there).last() else { return *there };
+        let or = |given: u64, usual| if given == 0 { usual } else { given };
+        InstrumentDefined {
+            tick_size: or(split.tick_size, there.tick_size),
+            reference_price: Price(or(split.reference_price.0, there.reference_price.0)),
+            lot_size: if split.lot_size == 0 { there.lot_size } else { split.lot_size },
+            ..*there
+        }
+    }
+
+    /// Whether an action of this date may be sent now, or else why not.
+    #[doc(hidden)]
+    pub fn check_date(&self, date: Date, now: Nanos, is_late: bool) -> Result<(), &'static str> {
+        let today = self.zone().unwrap_or(Zone::UTC).date_of(now);
+        let is_past = |date| date < today || Some(date) <= self.last_date;
+        if self.rules.has_corporate_actions() {
+            let why = "that date is past or has been traded: with --late it is carried out when \
+                       the next day starts";
+            return if is_past(date) && !is_late { Err(why) } else { Ok(()) };
+        }
+        let eves = (1..=3).map(|days| date.midnight().since(Nanos::from_secs(days * 86_400)));
+        let why = "before version 4 of the rules a split is carried out at once: repeat this after \
+                   the last weekday before its date, or run `rialto cluster activate`";
+        if eves.map(Date::of).all(|eve| is_past(eve) || weekday(eve) > 4) {
+            Ok(())
+        } else {
+            Err(why)
+        }
+    }
+
+    fn learn_action(&mut self, &ActionNoted { header, terms, state, .. }: &ActionNoted) {
+        let key = (header.instrument, terms.date, terms.action);
+        self.actions.remove(&key);
+        self.actions.extend((state == ActionState::Waiting.byte()).then_some((key, terms)));
+    }
+
     /// Records an instrument. If it was renamed, its limits and fees continue under the new symbol.
     fn learn_instrument(&mut self, defined: &InstrumentDefined) {
         let id = defined.header.instrument;
@@ -254,7 +323,13 @@ impl Defined {
             LogEvent::FirmDefined(defined) => {
                 self.firms.insert(defined.code, *defined);
             }
-            LogEvent::DayStarted(_) => self.day_is_open = true,
+            LogEvent::IssueDefined(issue) => {
+                self.issues.insert(issue.header.instrument, (issue.account.0, issue.shares));
+            }
+            LogEvent::ActionNoted(noted) => self.learn_action(noted),
+            LogEvent::DayStarted(day) => {
+                (self.day_is_open, self.last_date) = (true, Date::from_number(day.date));
+            }
             LogEvent::DayEnded(_) => self.day_is_open = false,
             LogEvent::TimeZoneSet(set) => self.time_zone = set.name,
             LogEvent::InstrumentDefined(defined) => self.learn_instrument(defined),
@@ -300,7 +375,7 @@ impl Defined {
             LogEvent::Executed(executed) => {
                 self.used.insert(executed.account);
             }
-            events_of_version_3!() => {}
+            events_of_version_4!() => {}
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::decimal;
 use crate::error::ConfigError;
 
 /// A rate has two decimals, because commands count in hundredths of a basis point.
-const DECIMALS: u8 = 2;
+pub(super) const DECIMALS: u8 = 2;
 /// Ten per cent, in hundredths of a basis point.
 const RATE_MAX: u64 = 100_000;
 

@@ -4,14 +4,14 @@ use std::fmt;
 
 use rialto_engine::order_manager::RATIO_MAX;
 use rialto_protocol::types::command::{CommandHeader, InstrumentDefine};
-use rialto_protocol::types::{Date, Nanos, Price, Quantity, Symbol, Ticks};
+use rialto_protocol::types::{AssetKind, Date, Nanos, Price, Quantity, Symbol, Ticks};
 use zerocopy::FromZeros as _;
 
 use super::listing::{self, Listing};
 use super::table::InstrumentTable;
-use super::{Keys, Market, quoted};
+use super::{Defined, Keys, Market, calendar, quoted};
 use crate::decimal;
-use crate::error::ConfigError;
+use crate::error::{ConfigError, Source};
 
 impl Market {
     pub(super) fn instrument(
@@ -76,7 +76,7 @@ impl Market {
     }
 }
 
-/// The former symbol, the splits and the retirement of an instrument.
+/// The former symbol, the splits, the issue and the retirement of an instrument.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Life {
     /// The instrument's former symbol.
@@ -84,6 +84,10 @@ pub(super) struct Life {
     pub(super) retired: bool,
     /// Splits in the order of their dates.
     pub(super) splits: Vec<SplitOf>,
+    /// The date of a past split whose ratio the file does not have.
+    pub(super) past_split: Option<Date>,
+    /// The issuer's account and the issued shares; 0 = none.
+    pub(super) issue: (u32, u64),
 }
 
 /// A split: before the trading day of `date`, every `old` shares become `new` shares.
@@ -103,7 +107,7 @@ impl fmt::Display for SplitOf {
 impl Life {
     /// Date of the last split as YYYYMMDD; 0 = there was none.
     pub(super) fn last_split(&self) -> u32 {
-        self.splits.last().map_or(0, |split| split.date.number())
+        self.splits.last().map(|split| split.date).max(self.past_split).map_or(0, Date::number)
     }
 }
 
@@ -139,7 +143,66 @@ impl Market {
             splits.push(of.ok_or_else(|| keys.broken(&key, quoted(ratio), rule))?);
         }
         splits.sort_by_key(|split| split.date.number());
-        Ok(Life { renamed_from, retired: table.retired, splits })
+        let past_split = table.last_split.as_ref().map(|date| {
+            calendar::text(date).parse().map_err(|rule| keys.broken("last_split", date, rule))
+        });
+        let (past_split, issue) =
+            (past_split.transpose()?, (table.issuer_account, table.issued_shares));
+        Ok(Life { renamed_from, retired: table.retired, splits, past_split, issue })
+    }
+
+    /// Checks the instruments' issues against the accounts and their opening balances.
+    pub(super) fn check_issues(&self, source: &Source<'_>) -> Result<(), ConfigError> {
+        let mut opened = vec![0_u64; self.instruments.len()];
+        for transfer in self.transfers.iter().filter(|it| it.asset_kind == AssetKind::Shares.byte())
+        {
+            let sum = &mut opened[self.places[&transfer.asset]];
+            *sum = sum.saturating_add(transfer.amount.unsigned_abs());
+        }
+        for (index, (life, opened)) in self.lives.iter().zip(opened).enumerate() {
+            let (keys, (account, shares)) = (Keys::new(source, "instrument", index), life.issue);
+            let is_known = account == 0 || self.numbers.contains(&account);
+            keys.rule(is_known, "issuer_account", account, "no account has this number")?;
+            let fits = shares == 0 || opened <= shares || life.last_split() != 0;
+            let rule = format_args!("is less than the {opened} shares of the opening balances");
+            keys.rule(fits, "issued_shares", shares, rule)?;
+        }
+        Ok(())
+    }
+
+    /// Checks the dates of the splits that `defined` lacks. One for a date that has been traded
+    /// must be marked as `late`.
+    #[doc(hidden)]
+    pub fn check_dates(
+        &self,
+        defined: &Defined,
+        now: Nanos,
+        late: bool,
+    ) -> Result<(), ConfigError> {
+        let (source, today) = (Source::new(&self.path), self.zone.date_of(now));
+        for (index, (wanted, life)) in self.instruments.iter().zip(&self.lives).enumerate() {
+            let there = defined
+                .instrument(wanted.symbol)
+                .or_else(|| defined.instrument(life.renamed_from?));
+            for split in &life.splits {
+                let date = split.date.number();
+                let fault = match there {
+                    None => (split.date > today).then_some(
+                        "a new instrument has no waiting split: list it at today's price, then \
+                         add the split",
+                    ),
+                    Some(there) if date <= there.last_split() => None,
+                    Some(there) if defined.splits(there).any(|it| it.date == date) => None,
+                    Some(_) => defined.check_date(split.date, now, late).err(),
+                };
+                if let Some(rule) = fault {
+                    return Err(
+                        Keys::new(&source, "instrument", index).broken("splits", split, rule)
+                    );
+                }
+            }
+        }
+        Ok(())
     }
 }
 

@@ -7,9 +7,7 @@
 use std::path::Path;
 
 use rialto_engine::order_manager::{limit_max, scope_takes};
-use rialto_protocol::types::command::{
-    AccountOpen, CommandHeader, CurrencyDefine, FirmDefine, InstrumentDefine, PortDefine, RiskLimit,
-};
+use rialto_protocol::types::command::{CommandHeader, PortDefine, RiskLimit};
 use rialto_protocol::types::event::RiskLimitSet;
 use rialto_protocol::types::{
     AccountId, CurrencyCode, FirmCode, Nanos, PortKind, PortName, RiskKey, RiskScope, Symbol,
@@ -20,6 +18,8 @@ use zerocopy::FromZeros as _;
 use super::{Defined, Keys, Market, quoted};
 use crate::decimal;
 use crate::error::{ConfigError, Source};
+
+const SHORT_SHARES: &str = "short_shares_max";
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -33,6 +33,7 @@ pub(super) struct LimitTable {
     order_notional_max: Option<String>,
     collar_bp: Option<u64>,
     shares_per_day_max: Option<u64>,
+    short_shares_max: Option<u64>,
     open_orders_max: Option<u64>,
     gross_exposure_max: Option<String>,
     net_exposure_max: Option<String>,
@@ -73,7 +74,7 @@ impl LimitKey {
     /// Whether the file defines the firm, account, port and symbol that the limit names.
     pub(super) fn is_within(&self, market: &Market) -> bool {
         let has_firm = market.firms.iter().any(|other| other.code == self.firm);
-        let has_account = market.accounts.iter().any(|other| other.account == self.account);
+        let has_account = market.numbers.contains(&self.account.0);
         let has_port = market.ports.iter().any(|other| other.name == self.port);
         let has_symbol = market.find(self.symbol).is_some();
         (has_firm || self.firm == FirmCode::BLANK)
@@ -127,6 +128,8 @@ impl Market {
             ),
             ("collar_bp", RiskKey::Collar, count(table.collar_bp)),
             ("shares_per_day_max", RiskKey::SharesPerDay, count(table.shares_per_day_max)),
+            // It has the scopes and the range of that key.
+            (SHORT_SHARES, RiskKey::SharesPerDay, count(table.short_shares_max)),
             ("open_orders_max", RiskKey::OpenOrders, count(table.open_orders_max)),
             (
                 "gross_exposure_max",
@@ -163,7 +166,8 @@ impl Market {
             } else {
                 CurrencyCode::BLANK
             };
-            let limit = RiskLimit { key: key.byte(), value, currency, ..subject };
+            let key = if name == SHORT_SHARES { RiskLimit::SHORT_SHARES } else { key.byte() };
+            let limit = RiskLimit { key, value, currency, ..subject };
             let same = |other: &RiskLimit| LimitKey::from(other) == LimitKey::from(&limit);
             keys.rule(!self.limits.iter().any(same), name, value, "is set twice")?;
             limits.push(limit);
@@ -248,30 +252,8 @@ impl Market {
         defined: &Defined,
         table: &str,
     ) -> Result<Vec<(String, RiskLimit)>, ConfigError> {
-        let path = Path::new("limit");
-        let mut market = Self::parse(path, "")?;
-        market.currencies.extend(defined.currencies.values().map(|there| CurrencyDefine {
-            code: there.code,
-            cash_decimals: there.cash_decimals,
-            ..CurrencyDefine::new_zeroed()
-        }));
-        let firms = defined.firms.keys();
-        market.firms.extend(firms.map(|&code| FirmDefine { code, ..FirmDefine::new_zeroed() }));
-        for there in defined.instruments.values() {
-            let (symbol, currency) = (there.symbol, there.currency);
-            market.add_instrument(InstrumentDefine {
-                symbol,
-                currency,
-                ..InstrumentDefine::new_zeroed()
-            });
-        }
-        let accounts = defined.accounts.keys();
-        market
-            .accounts
-            .extend(accounts.map(|&account| AccountOpen { account, ..AccountOpen::new_zeroed() }));
-        let ports = defined.ports.keys();
-        market.ports.extend(ports.map(|&name| PortDefine { name, ..PortDefine::new_zeroed() }));
-        let source = Source::new(path);
+        let market = Self { limits: Vec::new(), ..Self::of(defined, None) };
+        let source = Source::new(Path::new("limit"));
         let table: LimitTable = source.parse(table)?;
         let limits = market.limits_of(&Keys::new(&source, "limit", 0), &table)?;
         let described = limits.into_iter().map(|limit| {
@@ -320,7 +302,11 @@ pub(super) fn describe(limit: &RiskLimit) -> String {
     if limit.symbol != Symbol::BLANK {
         text = format!("{text} in {}", limit.symbol);
     }
-    let key = match RiskKey::from_byte(limit.key) {
+    format!("{text}: {}", key_name(limit))
+}
+
+pub(super) fn key_name(limit: &RiskLimit) -> &'static str {
+    match RiskKey::from_byte(limit.key) {
         Some(RiskKey::OrderQuantity) => "order_quantity_max",
         Some(RiskKey::OrderNotional) => "order_notional_max",
         Some(RiskKey::Collar) => "collar_bp",
@@ -333,9 +319,9 @@ pub(super) fn describe(limit: &RiskLimit) -> String {
         Some(RiskKey::DuplicateWindow) => "duplicate_window_ms",
         Some(RiskKey::Restricted) => "restricted",
         Some(RiskKey::NoMarketOrders) => "market_orders",
+        None if limit.key == RiskLimit::SHORT_SHARES => SHORT_SHARES,
         None => "?",
-    };
-    format!("{text}: {key}")
+    }
 }
 
 /// The value of a limit as the file writes it.

@@ -4,16 +4,18 @@
 
 mod calendar;
 mod defined;
+mod export;
 mod fees;
 mod instrument;
 mod keys;
 mod limits;
 mod listing;
+mod outline;
 mod plan;
 mod schedule;
 mod table;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 #[doc(hidden)]
@@ -21,6 +23,8 @@ pub use calendar::{TradingCalendar, TradingDay};
 pub use defined::Defined;
 #[doc(hidden)]
 pub use instrument::parse_symbol;
+#[doc(hidden)]
+pub use outline::Outline;
 pub use plan::{Change, Plan};
 use rialto_engine::order_manager;
 use rialto_protocol::types::command::{
@@ -67,6 +71,8 @@ pub struct Market {
     schedules: Vec<Calendar>,
     calendar: Option<TradingCalendar>,
     accounts: Vec<AccountOpen>,
+    /// The numbers of the accounts.
+    numbers: BTreeSet<u32>,
     /// The verifiers of their secrets are blank until [`Market::commands`].
     ports: Vec<PortDefine>,
     fees: Vec<Fee>,
@@ -104,6 +110,7 @@ impl Market {
             schedules: Vec::new(),
             calendar: None,
             accounts: Vec::new(),
+            numbers: BTreeSet::new(),
             ports: Vec::new(),
             fees: Vec::new(),
             limits: Vec::new(),
@@ -141,6 +148,7 @@ impl Market {
             let keys = Keys::new(&source, "account", index);
             let account = market.account(&keys, &table)?;
             market.accounts.push(account);
+            market.numbers.insert(table.number);
             market.opening_balances(&keys, &table)?;
         }
         for (index, table) in file.port.into_iter().enumerate() {
@@ -155,6 +163,7 @@ impl Market {
             let limits = market.limits_of(&Keys::new(&source, "limit", index), &table)?;
             market.limits.extend(limits);
         }
+        market.check_issues(&source)?;
         Ok(market)
     }
 
@@ -402,7 +411,7 @@ impl Market {
     fn account(&self, keys: &Keys, table: &AccountTable) -> Result<AccountOpen, ConfigError> {
         let AccountTable { number, group_id, .. } = *table;
         keys.rule(number > 0, "number", number, "must be at least 1")?;
-        let unique = self.accounts.iter().all(|other| other.account.0 != number);
+        let unique = !self.numbers.contains(&number);
         keys.rule(unique, "number", number, "is opened twice")?;
         let firm = self.known_firm(keys, &table.firm)?;
         let unique = |other: &AccountOpen| other.firm != firm || other.group_id != group_id;

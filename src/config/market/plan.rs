@@ -97,6 +97,7 @@ impl Plan {
         planner.bands(market, defined);
         planner.schedules(market, defined);
         planner.accounts(market, defined);
+        planner.issues(market, defined);
         planner.ports(market, defined);
         planner.fees(market, defined);
         planner.limits(market, defined);
@@ -435,7 +436,7 @@ fn name(padded: [u8; 16]) -> String {
     quoted(String::from_utf8_lossy(&padded).trim_end())
 }
 
-fn status_word(status: u8) -> &'static str {
+pub(super) fn status_word(status: u8) -> &'static str {
     match AccountStatus::from_byte(status) {
         Some(AccountStatus::Pending) => "pending",
         Some(AccountStatus::Approved) => "approved",
@@ -444,7 +445,7 @@ fn status_word(status: u8) -> &'static str {
     }
 }
 
-fn kind_word(kind: u8) -> &'static str {
+pub(super) fn kind_word(kind: u8) -> &'static str {
     match PortKind::from_byte(kind) {
         Some(PortKind::OrderEntry) => "order_entry",
         Some(PortKind::Admin) => "admin",
@@ -453,7 +454,7 @@ fn kind_word(kind: u8) -> &'static str {
     }
 }
 
-fn protocol_word(version: u8) -> &'static str {
+pub(super) fn protocol_word(version: u8) -> &'static str {
     match OuchVersion::from_byte(version) {
         Some(OuchVersion::V50) => "ouch50",
         Some(OuchVersion::V42) => "ouch42",
@@ -461,7 +462,7 @@ fn protocol_word(version: u8) -> &'static str {
     }
 }
 
-fn self_match_word(key: u8) -> &'static str {
+pub(super) fn self_match_word(key: u8) -> &'static str {
     match SelfMatchKey::from_byte(key) {
         Some(SelfMatchKey::None) => "none",
         Some(SelfMatchKey::Firm) => "firm",
@@ -471,7 +472,7 @@ fn self_match_word(key: u8) -> &'static str {
     }
 }
 
-fn disconnect_word(policy: u8) -> &'static str {
+pub(super) fn disconnect_word(policy: u8) -> &'static str {
     match DisconnectPolicy::from_byte(policy) {
         Some(DisconnectPolicy::Keep) => "keep",
         Some(DisconnectPolicy::Cancel) => "cancel",

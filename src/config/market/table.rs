@@ -103,6 +103,11 @@ pub(super) struct InstrumentTable {
     pub(super) retired: bool,
     #[serde(default)]
     pub(super) splits: BTreeMap<String, String>,
+    pub(super) last_split: Option<toml::Value>,
+    #[serde(default)]
+    pub(super) issuer_account: u32,
+    #[serde(default)]
+    pub(super) issued_shares: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]

@@ -10,10 +10,11 @@ use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
 use rialto_config::Config;
-use rialto_config::market::Market;
+use rialto_config::market::{Defined, Market};
 use rialto_config::secrets::{PortSecrets, load_or_create_cluster_key, random, to_hex};
 use rialto_config::venue::Venue;
 use rialto_event_store::Identity;
+use rialto_runtime::agent::real_time;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
@@ -40,6 +41,7 @@ pub fn found(
     venue(&plan.config).check_servers().map_err(io::Error::other)?;
     let market = Market::parse(market_file, market_toml).map_err(io::Error::other)?;
     market.fits(&plan.config).map_err(io::Error::other)?;
+    market.check_dates(&Defined::default(), real_time(), false).map_err(io::Error::other)?;
     plan.install(market_toml, |config| {
         write_secrets(config, &market, market_toml, staff).map_err(io::Error::other)
     })

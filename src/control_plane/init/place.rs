@@ -9,6 +9,7 @@ use std::os::unix::fs::{
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use rialto_config::market::Market;
 use rialto_config::venue::{HOST_FILE, Host};
 use rialto_config::{CONFIG_VARIABLE, Config, PACKAGE_CONFIG};
 use rialto_net::ipv4::Ipv4Network;
@@ -270,6 +271,9 @@ impl Plan {
         if fs::read(&market).ok().is_none_or(|bytes| bytes != market_toml.as_bytes()) {
             written.set_aside(&market)?;
             write_new(&market, market_toml, 0o640)?;
+        }
+        if let Ok(market) = Market::parse(&market, market_toml) {
+            crate::market::set_base(&self.config, &market.outline())?;
         }
         let files = [self.place.config(), host_file, market];
         write_new(&files[1], &self.host.text(), 0o640)?;

@@ -62,7 +62,7 @@ fn files(started: &Config, path: &Path) -> io::Result<Files> {
     let access = config.service().and_then(|service| service.order_entry.access_file.as_ref());
     let mut files = Files {
         config: read(path)?,
-        market: if_there(read(&path.with_file_name("market.toml")))?.unwrap_or_default(),
+        market: crate::market::current_file(started, path)?,
         cluster_key: read(&control.cluster_key_file)?,
         hosts: if_there(read(&control.hosts_file()))?,
         access: access.map(|path| read(path)).transpose()?,

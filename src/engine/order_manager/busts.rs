@@ -186,7 +186,10 @@ impl OrderManager {
         let row = self.instruments.get(instrument.0.into()).expect("found");
         require(is_price(price, row.tick_size), Refusal::Invalid)?;
         require((Quantity(1)..=Quantity::MAX).contains(&quantity), Refusal::Invalid)?;
-        require(quantity.0.is_multiple_of(row.lot_size), Refusal::Invalid)?;
+        require(
+            quantity.0.is_multiple_of(row.lot_size) || row.has_odd_lots(self.rules),
+            Refusal::Invalid,
+        )?;
         let notional = notional(price, quantity, row.scale).ok_or(Refusal::Invalid)?;
         let value =
             TradeValue { notional, buyer_fee: terms.buyer.fee, seller_fee: terms.seller.fee };

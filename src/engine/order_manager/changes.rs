@@ -7,7 +7,7 @@ use rialto_protocol::types::command::{
 };
 use rialto_protocol::types::{
     Date, InstrumentId, OwnPort, PortId, PortName, Price, Quantity, Refusal, RiskKey, RiskScope,
-    Ticks,
+    Rules, Ticks,
 };
 
 use super::table::{is_name, name_key};
@@ -19,13 +19,14 @@ use super::{Asset, FeePayer, Instrument, OrderManager, Subject};
 #[doc(hidden)]
 pub const RATIO_MAX: u32 = 10_000;
 
-/// Other changes that a split causes.
+/// Other changes that a corporate action causes.
 #[derive(Debug, Default)]
-pub(crate) struct Split {
-    /// The changed positions, each with its difference.
+pub(crate) struct Effects {
+    /// The changed balances, each with its difference.
     pub(crate) balances: Vec<(BalanceId, i64)>,
     /// The changed limits in shares of this instrument, with their new values.
     pub(crate) limits: Vec<(Subject, RiskKey, u64)>,
+    pub(crate) short_limits: Vec<(Subject, u64)>,
 }
 
 /// The ratio of a split: `new` shares replace `old` ones.
@@ -121,39 +122,26 @@ impl OrderManager {
     pub(crate) fn split(
         &mut self,
         split: &InstrumentSplit,
-    ) -> Result<(InstrumentId, Split), Refusal> {
+    ) -> Result<(InstrumentId, Effects), Refusal> {
         let &InstrumentSplit { symbol, new_shares: new, old_shares: old, date, .. } = split;
-        let sound = (1..=RATIO_MAX).contains(&new) && (1..=RATIO_MAX).contains(&old) && new != old;
-        require(sound && Date::from_number(date).is_some())?;
+        require(is_sound(split))?;
         let id = self.instrument(symbol).ok_or(Refusal::Unknown)?;
-        let row = self.instruments.get(id.0.into()).expect("found");
-        if date <= row.last_split {
-            return Err(Refusal::Exists);
-        }
+        let after = self.instruments.get(id.0.into()).expect("found").terms_after(split)?;
         let ratio = Ratio { new, old };
-        let given = |given: u64, usual: u64| if given == 0 { usual } else { given };
-        let tick_size = given(split.tick_size, row.tick_size);
-        let lot_size = if split.lot_size == 0 { row.lot_size } else { split.lot_size };
-        let last_price = ratio.price(row.trading.last_price, tick_size.max(1));
-        require(row.tick_table.suits(tick_size))?;
-        let ticks = Ticks::new(tick_size, &row.tick_table);
-        let last_price = match last_price {
-            Price(0) => last_price,
-            price => ticks.nearest(price).max(ticks.first()),
-        };
-        let last_price = Price(given(split.reference_price.0, last_price.0));
-        require(are_terms(lot_size, tick_size, last_price))?;
         let balances = self.wallet.split(Asset::Shares(id), |total| ratio.shares(total))?;
-        let limits = self.split_limits(id, |shares| {
+        let limit_after = |shares| {
             let shares = i64::try_from(shares).unwrap_or(i64::MAX);
             u64::try_from(ratio.shares(shares)).unwrap_or(0).max(1)
-        });
+        };
+        let limits = self.split_limits(id, limit_after);
+        let short_limits = self.short_limits.split(id, limit_after);
         let row = self.instruments.get_mut(id.0.into()).expect("found");
-        (row.tick_size, row.lot_size, row.last_split) = (tick_size, lot_size, date);
-        (row.reference_price, row.trading.last_price) = (last_price, last_price);
-        row.guard.date_reference = Price(0);
-        row.prepare_day(self.rules);
-        Ok((id, Split { balances, limits }))
+        (row.tick_size, row.lot_size, row.last_split) = (after.tick_size, after.lot_size, date);
+        if row.guard.issue.shares != 0 {
+            row.guard.issue.shares = limit_after(row.guard.issue.shares);
+        }
+        row.rebase(after.reference_price, self.rules);
+        Ok((id, Effects { balances, limits, short_limits }))
     }
 
     /// Replaces the secret of a port.
@@ -166,18 +154,6 @@ impl OrderManager {
         let port = self.ports.get_mut(id).expect("found");
         port.verifier = replace.verifier;
         Ok(port.id)
-    }
-
-    /// Uses up a reference without a payment, as a migration does with those that version 2 has
-    /// forgotten. Returns the refusal that a transfer with it gets from now on.
-    pub(crate) fn remember_reference(&mut self, reference: u64) -> Refusal {
-        if reference == 0 {
-            return Refusal::Invalid;
-        }
-        if self.references.check(reference).is_ok() {
-            self.references.insert(reference);
-        }
-        Refusal::RepeatedReference
     }
 
     /// Checks that a new port fits. The venue's own ports have room beyond the capacity, which an
@@ -224,6 +200,48 @@ impl OrderManager {
     }
 }
 
+impl Instrument {
+    /// The split with the tick, lot and reference price that apply after it.
+    pub(super) fn terms_after(&self, split: &InstrumentSplit) -> Result<InstrumentSplit, Refusal> {
+        require(is_sound(split))?;
+        if split.date <= self.last_split {
+            return Err(Refusal::Exists);
+        }
+        let ratio = Ratio { new: split.new_shares, old: split.old_shares };
+        let given = |given: u64, usual: u64| if given == 0 { usual } else { given };
+        let tick_size = given(split.tick_size, self.tick_size);
+        let lot_size = if split.lot_size == 0 { self.lot_size } else { split.lot_size };
+        require(self.tick_table.suits(tick_size) && tick_size <= Price::MAX.0)?;
+        let ticks = Ticks::new(tick_size, &self.tick_table);
+        let price = match ratio.price(self.trading.last_price, tick_size.max(1)) {
+            Price(0) => Price(0),
+            price => ticks.nearest(price).max(ticks.first()),
+        };
+        let reference_price = Price(given(split.reference_price.0, price.0));
+        require(are_terms(lot_size, tick_size, reference_price))?;
+        Ok(InstrumentSplit { tick_size, reference_price, lot_size, ..*split })
+    }
+
+    /// Gives the next session this reference price.
+    pub(super) fn rebase(&mut self, price: Price, rules: Rules) {
+        (self.reference_price, self.trading.last_price) = (price, price);
+        self.guard.date_reference = Price(0);
+        self.prepare_day(rules);
+    }
+
+    /// Whether positions, and therefore orders and trades, may have part of a lot.
+    pub(crate) const fn has_odd_lots(&self, rules: Rules) -> bool {
+        self.last_split != 0 && rules.has_corporate_actions()
+    }
+}
+
+fn is_sound(
+    &InstrumentSplit { new_shares: new, old_shares: old, date, .. }: &InstrumentSplit,
+) -> bool {
+    let is_ratio = (1..=RATIO_MAX).contains(&new) && (1..=RATIO_MAX).contains(&old) && new != old;
+    is_ratio && Date::from_number(date).is_some()
+}
+
 /// Whether the terms are valid for an instrument.
 fn are_terms(lot_size: u32, tick_size: u64, reference_price: Price) -> bool {
     (1..=Quantity::MAX.0).contains(&lot_size)
@@ -231,7 +249,7 @@ fn are_terms(lot_size: u32, tick_size: u64, reference_price: Price) -> bool {
         && reference_price <= Price::MAX
 }
 
-fn require(rule: bool) -> Result<(), Refusal> {
+pub(super) fn require(rule: bool) -> Result<(), Refusal> {
     if rule { Ok(()) } else { Err(Refusal::Invalid) }
 }
 

@@ -10,15 +10,15 @@
 //!    (40)
 //! 4. the price: a market order must be immediate or for an auction, and its instrument must have a
 //!    price (2C); a limit must be in range and on a tick (1D), and within the daily limits (26)
-//! 5. the quantity: in range and in whole lots (13)
+//! 5. the quantity: in range and in whole lots, but for the odd lot that a split has left (13)
 //! 6. the account: it exists, belongs to the port's firm and is approved, and order entry is
 //!    disabled neither for the port nor for the firm (0C); for a short sale, the account may sell
 //!    short (23)
 //! 7. the number of open orders of the port and of the firm (0F)
 //! 8. the order's value: it must fit 64 bits (1F)
 //! 9. the limits of `risk`, in the order of its table
-//! 10. available cash for the order and its fees, or available shares (20), and room in the wallet
-//!     for the balances that the order needs (0F)
+//! 10. available cash for the order and its fees, or available shares (20); the limit of short
+//!     positions (23); and room in the wallet for the balances that the order needs (0F)
 //!
 //! A Replace is checked like a new order with its own terms and the rest of its original's,
 //! including the self-match strategy if it names none. The new order can use what the original
@@ -200,7 +200,15 @@ impl OrderManager {
         let is_prevented = || self_match(order, firm).is_some();
         require(order.self_match == 0 || is_prevented(), RejectReason::InvalidSelfMatch)?;
         check_price(order, immediate, instrument)?;
-        check_quantity(order.quantity, instrument)?;
+        require(
+            (Quantity(1)..=Quantity::MAX).contains(&order.quantity),
+            RejectReason::InvalidQuantity,
+        )?;
+        let is_whole = order.quantity.0.is_multiple_of(instrument.lot_size);
+        require(
+            is_whole || self.closes_odd_lot(order, named, instrument),
+            RejectReason::InvalidQuantity,
+        )?;
         let has_room = port.room.min(firm.room) != 0 && self.has_fast_path();
         let is_enabled = has_room || firm.entry_disabled == 0 && !port.entry_disabled;
         require(is_enabled, RejectReason::FirmNotAuthorized)?;
@@ -259,7 +267,12 @@ impl OrderManager {
         let is_covered = match side {
             Side::Buy => cash.available() >= needed,
             Side::Sell => shares.available() >= i64::from(order.quantity.0),
-            Side::SellShort | Side::SellShortExempt => true,
+            Side::SellShort | Side::SellShortExempt => {
+                let short = i64::from(order.quantity.0) - shares.available();
+                let is_allowed = self.short_limits.allow((owner, port.firm), id, short);
+                require(is_allowed, RejectReason::ShortSellRestricted)?;
+                true
+            }
         };
         require(is_covered, RejectReason::AggregateExposure)?;
         let (firm, account) = (port.firm, row.id);
@@ -288,6 +301,17 @@ impl OrderManager {
             executed: Quantity::ZERO,
             is_fast,
         })
+    }
+
+    /// Whether the order gets rid of the part of a lot that its account holds or is short.
+    #[cold]
+    fn closes_odd_lot(&self, order: &NewOrder, named: Named, instrument: &Instrument) -> bool {
+        let Some(account) = named.account else { return false };
+        let shares = self.wallet.copy(account, Asset::Shares(instrument.id)).available();
+        let closed = if order.side == Side::Buy.byte() { -shares } else { shares };
+        instrument.has_odd_lots(self.rules)
+            && closed % i64::from(instrument.lot_size)
+                == i64::from(order.quantity.0 % instrument.lot_size)
     }
 
     /// Which orders an admitted order of this firm must not trade with, if any.
@@ -397,11 +421,6 @@ fn check_price(
         return require(may, RejectReason::MarketOrderNotAllowed);
     }
     instrument.check_limit(price)
-}
-
-fn check_quantity(quantity: Quantity, instrument: &Instrument) -> Result<(), RejectReason> {
-    require((Quantity(1)..=Quantity::MAX).contains(&quantity), RejectReason::InvalidQuantity)?;
-    require(quantity.0.is_multiple_of(instrument.lot_size), RejectReason::InvalidQuantity)
 }
 
 /// The cash that an order of this value holds for fees on arrival: a sale pays them out of the

@@ -6,24 +6,26 @@
 use std::mem::offset_of;
 
 use rialto_protocol::types::command::{
-    AccountOpen, AccountUpdate, CurrencyDefine, FirmDefine, InstrumentDefine, PortDefine, Transfer,
+    AccountOpen, AccountUpdate, CurrencyDefine, FirmDefine, InstrumentDefine, PortDefine,
 };
 use rialto_protocol::types::{
-    AccountId, AccountStatus, AssetKind, CurrencyCode, CurrencyId, Date, DayPrices,
-    DisconnectPolicy, Epoch, FirmCode, FirmId, HaltCause, InstrumentId, LINE_BYTES, ListingRules,
-    OrderHandle, OuchVersion, Phase, PortId, PortKind, Price, Quantity, Refusal, Rules,
-    SelfMatchKey, SuspensionCauses, Symbol, TickTable,
+    AccountId, AccountStatus, CurrencyCode, CurrencyId, Date, DayPrices, DisconnectPolicy, Epoch,
+    FirmCode, FirmId, HaltCause, InstrumentId, LINE_BYTES, ListingRules, OrderHandle, OuchVersion,
+    Phase, PortId, PortKind, Price, Quantity, Refusal, Rules, SelfMatchKey, SuspensionCauses,
+    Symbol, TickTable,
 };
 use serde::{Deserialize, Serialize};
 
+use super::actions::Actions;
 use super::firm_activity::FirmActivity;
 use super::references::References;
+use super::short_sales::ShortLimits;
 use super::table::{is_name, name_key};
 use super::wallet::Activity;
 use super::{
-    Asset, BUSTS_MAX, BalanceId, Busts, Capacity, ClientOrderIds, Fees, Guard, Guess, IdMap,
-    IndexSeed, Limits, Listings, OpenOrders, Port, Rates, RecentMarks, RecentOrders, Stream,
-    SymbolMessages, Table, Trading, UserRefNums, Wallet,
+    BUSTS_MAX, BalanceId, Busts, Capacity, ClientOrderIds, Fees, Guard, Guess, IdMap, IndexSeed,
+    Limits, Listings, OpenOrders, Port, Rates, RecentMarks, RecentOrders, Stream, SymbolMessages,
+    Table, Trading, UserRefNums, Wallet,
 };
 
 /// The most decimals of cash amounts: twice what any currency uses. An order whose value does not
@@ -57,6 +59,8 @@ pub struct OrderManager {
     pub(crate) firm_activity: FirmActivity,
     /// The risk limits.
     pub(crate) limits: Limits,
+    pub(crate) short_limits: ShortLimits,
+    pub(super) actions: Actions,
     /// The fees.
     pub(crate) fees: Fees,
     /// Accounts by firm and group id.
@@ -271,6 +275,8 @@ impl OrderManager {
             symbol_messages: SymbolMessages::new(capacity.all_ports(), capacity.instruments),
             firm_activity: FirmActivity::new(capacity),
             limits: Limits::new(capacity.balances, seed),
+            short_limits: ShortLimits::default(),
+            actions: Actions::new(),
             fees: Fees::default(),
             groups: IdMap::with_capacity(capacity.accounts as usize, seed),
             references: References::new(capacity.balances, seed),
@@ -500,39 +506,6 @@ impl OrderManager {
         self.instruments.add(name_key(&symbol.0), row)?;
         self.make_room_for_firms();
         Ok(id)
-    }
-
-    /// Carries out a transfer and returns the changed balance. Each reference is carried out once;
-    /// a refused transfer does not use up its reference.
-    ///
-    /// # Errors
-    /// The reason why the command is refused.
-    pub(crate) fn transfer(&mut self, transfer: &Transfer) -> Result<BalanceId, Refusal> {
-        let &Transfer { reference, amount, .. } = transfer;
-        require(reference != 0 && amount != 0)?;
-        self.references.check(reference)?;
-        let kind = AssetKind::from_byte(transfer.asset_kind).ok_or(Refusal::Invalid)?;
-        let account = self.account(transfer.account).ok_or(Refusal::Unknown)?;
-        let asset = match kind {
-            AssetKind::Cash => {
-                let (code, rest) = transfer.asset.0.split_first_chunk().expect("4 of 8 bytes");
-                require(rest.iter().all(|&byte| byte == b' '))?;
-                Asset::Cash(self.currency(CurrencyCode(*code)).ok_or(Refusal::Unknown)?)
-            }
-            AssetKind::Shares => {
-                Asset::Shares(self.instrument(transfer.asset).ok_or(Refusal::Unknown)?)
-            }
-        };
-        if !self.references.has_room(self.rules) {
-            return Err(Refusal::Capacity);
-        }
-        let causes = self.accounts.get(account).expect("found above").causes;
-        if amount < 0 && causes.contains(SuspensionCauses::COMPLIANCE) {
-            return Err(Refusal::Balance);
-        }
-        let balance = self.wallet.transfer(account, asset, amount)?;
-        self.references.insert(reference);
-        Ok(balance)
     }
 
     /// The currency with this code.

@@ -8,7 +8,7 @@ use rialto_protocol::types::{
 use serde::{Deserialize, Serialize};
 
 use super::prints::Prints;
-use super::{Instrument, OrderManager};
+use super::{Instrument, Issue, OrderManager};
 
 /// The reason code of each [`HaltCause`] that is in force.
 pub(crate) type Halts = [Option<[u8; 4]>; HaltCause::ALL.len()];
@@ -25,6 +25,7 @@ pub(crate) struct Guard {
     /// The reference price for further sessions of the date; 0 = they compute their own.
     pub(super) date_reference: Price,
     pub(crate) cuts_limit_width: bool,
+    pub(crate) issue: Issue,
 }
 
 impl Guard {
@@ -37,6 +38,7 @@ impl Guard {
             anchor: last_price,
             date_reference: Price(0),
             cuts_limit_width: false,
+            issue: Issue::NONE,
         }
     }
 

@@ -374,7 +374,7 @@ impl OrderManager {
         rates.chain(of_symbols).filter(|&rate| rate != u32::MAX).max()
     }
 
-    fn subject(
+    pub(super) fn subject(
         &self,
         scope: RiskScope,
         key: RiskKey,

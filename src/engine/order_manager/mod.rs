@@ -3,6 +3,7 @@
 //! It decides everything except matching: definitions, sessions, checks, holds and settlement. It
 //! has no access to books or logs, and receives the time as an argument.
 
+mod actions;
 mod busts;
 mod capacity;
 mod changes;
@@ -26,17 +27,21 @@ mod prints;
 mod recent;
 mod references;
 mod risk;
+mod short_sales;
 mod snapshot;
 mod stream;
 mod suspensions;
 mod symbol_messages;
 mod table;
 mod terms;
+mod transfers;
 mod wallet;
 
+pub(crate) use actions::Issue;
 pub(crate) use busts::{BUSTS_MAX, Busts, Party, StandingTrade, TradeValue};
 pub use capacity::Capacity;
 pub(crate) use capacity::FILLS_MAX;
+pub(crate) use changes::Effects;
 #[doc(hidden)]
 pub use changes::RATIO_MAX;
 pub(crate) use checks::{Admission, Named, SelfMatch};

@@ -121,6 +121,8 @@ impl OrderManager {
             instruments,
             // Written together with the rules in the rows of instruments.
             listings: _,
+            short_limits: _,
+            actions: _,
             wallet,
             orders: _,
             recent,
@@ -171,6 +173,8 @@ impl OrderManager {
         }
         if out.format() >= 10 {
             self.write_guards(out);
+            out.put(&self.actions().collect::<Vec<_>>());
+            out.put(&self.short_limits.all().collect::<Vec<_>>());
         }
     }
 
@@ -232,7 +236,12 @@ impl OrderManager {
             self.read_suspensions(input)?;
         }
         self.read_listings(input)?;
-        if input.format() >= 10 { self.read_guards(input) } else { Ok(()) }
+        if input.format() >= 10 {
+            self.read_guards(input)?;
+            self.read_actions(input)?;
+            self.read_short_limits(input)?;
+        }
+        Ok(())
     }
 
     /// Reads the values that snapshot format 8 added.

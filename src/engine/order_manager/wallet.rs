@@ -14,10 +14,10 @@ use super::limits::ProfileRef;
 use super::table::index;
 use super::{Capacity, IdMap, IndexSeed};
 
+mod actions;
 mod audit;
 mod lookup;
 mod snapshot;
-mod split;
 
 use audit::{Audit, Flow, Sums};
 use lookup::key;

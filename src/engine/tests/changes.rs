@@ -10,9 +10,9 @@ use rialto_protocol::types::{
 };
 use zerocopy::FromZeros;
 
-use super::listing;
 use super::render::Words;
 use super::script::{option, parse_decimal};
+use super::{actions, listing};
 use crate::order_manager::OrderManager;
 
 /// The command of a line, with the sender from `header`; `None` for other lines.
@@ -110,7 +110,10 @@ pub(super) fn command(
             };
             remove.lines().to_vec()
         }
-        _ => return listing::command(header, request, words),
+        _ => {
+            let listed = listing::command(header, request, words);
+            return listed.or_else(|| actions::command(header, request, words));
+        }
     })
 }
 

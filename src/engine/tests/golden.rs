@@ -102,6 +102,16 @@ fn operators_change_definitions_of_a_running_market() {
 }
 
 #[test]
+fn corporate_actions_wait_for_their_dates() {
+    tell("actions");
+}
+
+#[test]
+fn short_positions_have_limits_and_keep_their_proceeds() {
+    tell("short_positions");
+}
+
+#[test]
 fn risk_limits_hold_for_every_later_order() {
     tell("risk");
 }

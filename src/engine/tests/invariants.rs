@@ -43,7 +43,8 @@ pub(super) fn hold(world: &World) {
                     manager.orders.find(owner.port, owner.user_ref_idx, owner.user_ref_num),
                     Some(order.handle)
                 );
-                assert!(order.open.0.is_multiple_of(instrument.lot_size) && order.open.0 > 0);
+                let is_whole = order.open.0.is_multiple_of(instrument.lot_size);
+                assert!((is_whole || instrument.has_odd_lots(manager.rules)) && order.open.0 > 0);
                 let is_allowed =
                     instrument.ticks().allows(order.price) && instrument.day.allows(order.price);
                 assert!(is_allowed || order.price == side.no_limit(), "{order:?}");

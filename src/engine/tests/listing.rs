@@ -54,7 +54,7 @@ pub(super) fn render(record: &[Line]) -> Option<String> {
             Some(format!("ticks {} are {}", e.table, steps.collect::<Vec<_>>().join(" ")))
         }
         AnyEvent::InstrumentNamed(e) => Some(format!("named {}", e.text())),
-        _ => None,
+        event => super::actions::render(&event),
     }
 }
 

@@ -6,6 +6,7 @@
 #![allow(clippy::unwrap_used, reason = "these are tests, their helpers too")]
 #![cfg_attr(not(test), allow(dead_code, unused_imports, reason = "built without the tests"))]
 
+mod actions;
 #[cfg(test)]
 mod auctions;
 mod busts;

@@ -266,7 +266,6 @@ impl Words<'_> {
     /// The line for a limit; an amount has the decimals of its currency.
     fn limit(&self, e: &RiskLimitSet) -> String {
         let scope = RiskScope::from_byte(e.scope).unwrap();
-        let key = RiskKey::from_byte(e.key).unwrap();
         let account = if e.account.is_none() { String::new() } else { e.account.to_string() };
         let mut line = format!("limit {scope:?}");
         for name in [e.port.text(), e.firm.text(), account, e.symbol.text(), e.currency.text()] {
@@ -274,6 +273,9 @@ impl Words<'_> {
                 line = line + " " + &name;
             }
         }
+        let Some(key) = RiskKey::from_byte(e.key) else {
+            return format!("{line} ShortShares {}", e.value);
+        };
         let traded = self.manager.instruments.get(e.header.instrument.0.into());
         let traded = traded.map(|instrument| instrument.currency);
         let value = match key {

@@ -18,6 +18,10 @@ pub(super) fn limit(
     (scope, subject): (&str, &[&str]),
     (key, value): (&str, &str),
 ) -> RiskLimit {
+    if key == "ShortShares" {
+        let in_shares = limit(manager, (scope, subject), ("SharesPerDay", value));
+        return RiskLimit { key: RiskLimit::SHORT_SHARES, ..in_shares };
+    }
     let key = key_named(key);
     let blank = RiskLimit { key: key.byte(), ..RiskLimit::new_zeroed() };
     let symbol = |name| Symbol::new(name).unwrap();

@@ -52,6 +52,10 @@ impl<'a> Speaker<'a> {
                 self.run(rest);
                 Vec::new()
             }
+            // Leaves out the definitions that a day's start repeats.
+            ["briefly", ref rest @ ..] => {
+                self.run(rest).into_iter().take_while(|it| !it.starts_with("day ")).collect()
+            }
             ["stale", ref rest @ ..] => {
                 self.stale = true;
                 self.run(rest)

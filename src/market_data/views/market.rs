@@ -6,7 +6,7 @@ use std::collections::HashMap;
 
 use rialto_engine::matching::BookSide;
 use rialto_event_store::checkpoint::{Raw, raw};
-use rialto_protocol::events_of_version_3;
+use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::event::{
     DayStarted, Event, EventHeader, Indication, InstrumentDefined, InstrumentNamed, LogEvent,
     Rested, ShortSalesSet, SystemMessage, TradingAction,
@@ -171,7 +171,7 @@ impl MarketView {
                 self.tick_tables.push(Raw(e.steps));
             }
             Ok(LogEvent::InstrumentNamed(e)) if self.day.is_some() => self.set_name(e),
-            Ok(events_of_version_3!()) | Err(_) => {}
+            Ok(events_of_version_4!()) | Err(_) => {}
         }
     }
 
@@ -340,7 +340,7 @@ impl MarketView {
                 self.instrument_mut(header.instrument)?.short_sales = Some(told.of(**e));
             }
             LogEvent::DayEnded(_) => self.day.as_mut()?.is_over = true,
-            events_of_version_3!() => {}
+            events_of_version_4!() => {}
         }
         Some(())
     }

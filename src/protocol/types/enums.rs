@@ -45,6 +45,7 @@ macro_rules! byte_enum {
         }
     };
 }
+pub(super) use byte_enum;
 
 byte_enum! {
     /// The side of an order, as OUCH writes it.

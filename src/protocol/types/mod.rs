@@ -3,6 +3,7 @@
 //! Nothing here reads a clock, a file or a socket. Every record is little-endian, `repr(C)`,
 //! without padding, and a whole number of 64-byte [`Line`]s.
 
+mod actions;
 mod book_dump;
 mod client_order_id;
 pub mod command;
@@ -29,6 +30,7 @@ mod ticks;
 mod time;
 mod trade;
 
+pub use actions::*;
 pub use book_dump::*;
 pub use client_order_id::*;
 pub use date::*;

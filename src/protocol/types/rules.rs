@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::command::{AnyCommand, Command};
+use super::command::{AnyCommand, Command, RiskLimit};
 use super::{ListingRules, Safeguards};
 
 /// The rules of a version.
@@ -202,6 +202,21 @@ impl Rules {
         self.version >= 4
     }
 
+    /// Since version 4 corporate actions wait for their dates, and the odd lot that a split leaves
+    /// can be sold.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn has_corporate_actions(self) -> bool {
+        self.version >= 4
+    }
+
+    /// Since version 4 short positions can be limited.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn limits_short_positions(self) -> bool {
+        self.version >= 4
+    }
+
     /// The number of decimals that an instrument's prices have on a feed configured for `feed`
     /// decimals. Before version 2 the feed had the decimals of each instrument, `own`.
     #[doc(hidden)]
@@ -220,6 +235,9 @@ impl Rules {
         match command {
             Command::InstrumentDefine(c) if c.cuts_limit_width() => self.limits_are_of_the_date(),
             Command::InstrumentUpdate(c) if c.cuts_limit_width() => self.limits_are_of_the_date(),
+            Command::RiskLimit(c) if c.key == RiskLimit::SHORT_SHARES => {
+                self.limits_short_positions()
+            }
             Command::Resume(c) if c.ends_recovery() => self.halts_have_causes(),
             Command::PriceBand(c) if c.safeguards() != Safeguards::NONE => self.has_safeguards(),
             Command::InstrumentDefine(c) if c.rules() != no_rules => self.has_listing_rules(),
@@ -241,6 +259,9 @@ impl Rules {
         match command {
             AnyCommand::Released(command) => self.have_command(command),
             AnyCommand::Put(_) => self.has_registry(),
+            AnyCommand::CorporateAction(_) | AnyCommand::IssueDefine(_) => {
+                self.has_corporate_actions()
+            }
             AnyCommand::TickTableDefine(_) | AnyCommand::InstrumentName(_) => {
                 self.has_listing_rules()
             }

@@ -1,11 +1,13 @@
 //! Plans the changes of instruments: terms, listing rules, names, symbols, splits and retirements.
 
 use rialto_protocol::types::command::{
-    CommandHeader, InstrumentDefine, InstrumentName, InstrumentSplit, InstrumentUpdate,
-    TickTableDefine,
+    CommandHeader, CorporateAction, InstrumentDefine, InstrumentName, InstrumentUpdate,
+    IssueDefine, TickTableDefine,
 };
 use rialto_protocol::types::event::InstrumentDefined;
-use rialto_protocol::types::{ListingRules, Nanos, Price, Symbol, pad_name};
+use rialto_protocol::types::{
+    AccountId, ActionKind, ActionTerms, Date, ListingRules, Nanos, Price, Symbol, pad_name,
+};
 use zerocopy::FromZeros as _;
 
 use super::{Planner, name};
@@ -152,33 +154,77 @@ impl Planner<'_> {
         }
         let news: Vec<&SplitOf> =
             life.splits.iter().filter(|split| split.date.number() > done).collect();
-        let Some(last) = news.last() else { return true };
-        if wanted.reference_price == there.reference_price {
-            let key = format!("instrument[{index}].reference_price");
-            let rule = format!("is the price before the split {last}: give the price after it");
-            self.differences.push(self.source.broken(key, price(wanted.reference_price), rule));
-            return false;
+        let (symbol, after) = (there.symbol, defined.after_splits(there));
+        let has_table = there.rules().tick_table != 0;
+        let has_terms = (wanted.reference_price, wanted.lot_size)
+            == (after.reference_price, after.lot_size)
+            && (has_table || wanted.tick_size == after.tick_size);
+        // The terms in the file are those after the last split.
+        let is_last = |split: &SplitOf| news.last() == Some(&split);
+        let is_same = |split: &SplitOf, terms: &ActionTerms| {
+            (split.date.number(), split.new, split.old)
+                == (terms.date, terms.new_shares, terms.old_shares)
+                && (!is_last(split) || has_terms && defined.splits(there).last() == Some(*terms))
+        };
+        for terms in defined.splits(there).filter(|it| !news.iter().any(|split| is_same(split, it)))
+        {
+            let date = Date::from_number(terms.date).expect("the engine has checked it");
+            let text = format!("- instrument {symbol}: the waiting split of {date}");
+            self.add(text, &CorporateAction { revokes: 1, ..CorporateAction::new(symbol, terms) });
         }
-        for split in &news {
-            // The terms in the file are those after the last split.
-            let is_last = split == last;
-            let terms = if is_last { *wanted } else { InstrumentDefine::new_zeroed() };
-            let command = InstrumentSplit {
-                header: CommandHeader::internal::<InstrumentSplit>(Nanos::ZERO),
-                symbol: there.symbol,
+        for split in
+            news.iter().filter(|split| !defined.splits(there).any(|it| is_same(split, &it)))
+        {
+            let mut terms = ActionTerms::new(ActionKind::Split, split.date.number());
+            (terms.new_shares, terms.old_shares) = (split.new, split.old);
+            if is_last(split) {
+                if wanted.reference_price == there.reference_price {
+                    let key = format!("instrument[{index}].reference_price");
+                    let rule =
+                        format!("is the price before the split {split}: give the price after it");
+                    self.differences.push(self.source.broken(
+                        key,
+                        price(wanted.reference_price),
+                        rule,
+                    ));
+                    return false;
+                }
+                (terms.reference_price, terms.lot_size) = (wanted.reference_price, wanted.lot_size);
                 // Must suit the table that the instrument has until the update after the split.
-                tick_size: if there.rules().tick_table == 0 { terms.tick_size } else { 0 },
-                reference_price: terms.reference_price,
-                new_shares: split.new,
-                old_shares: split.old,
-                lot_size: terms.lot_size,
-                date: split.date.number(),
-                ..InstrumentSplit::new_zeroed()
-            };
-            let text = format!("~ instrument {}: split {split}", there.symbol);
-            self.add_waiting(text, &command, defined.day_is_open);
+                terms.tick_size = if has_table { 0 } else { wanted.tick_size };
+            }
+            // `Market::check_dates` is where an operator says that it is late.
+            let action = CorporateAction { is_late: 1, ..CorporateAction::new(symbol, terms) };
+            let text = format!("~ instrument {symbol}: split {split}");
+            if defined.rules().has_corporate_actions() {
+                self.add(format!("{text}, when the first day from then on starts"), &action);
+            } else {
+                self.add_waiting(text, &action.split(), defined.day_is_open);
+            }
         }
         true
+    }
+
+    /// After the accounts, which issues name.
+    pub(super) fn issues(&mut self, market: &Market, defined: &Defined) {
+        for (&InstrumentDefine { symbol, .. }, life) in market.instruments.iter().zip(&market.lives)
+        {
+            let there = of(market, symbol, defined)
+                .and_then(|it| defined.issues.get(&it.header.instrument));
+            let (was, (account, shares)) = (there.copied().unwrap_or_default(), life.issue);
+            if was != life.issue {
+                let text = format!(
+                    "~ issue of {symbol}: issuer_account {} -> {account}, issued_shares {} -> \
+                     {shares}",
+                    was.0, was.1
+                );
+                let (header, account) =
+                    (CommandHeader::internal::<IssueDefine>(Nanos::ZERO), AccountId(account));
+                let command =
+                    IssueDefine { header, symbol, shares, account, ..IssueDefine::new_zeroed() };
+                self.add_waiting(text, &command, self.waiting.contains(&symbol));
+            }
+        }
     }
 
     fn update_instrument(
@@ -187,7 +233,16 @@ impl Planner<'_> {
         there: &InstrumentDefined,
         defined: &Defined,
     ) {
-        let is_split = life.last_split() > there.last_split();
+        let is_split = life.splits.iter().any(|split| split.date.number() > there.last_split());
+        let mut wanted = *wanted;
+        if is_split && defined.rules().has_corporate_actions() {
+            // The file's terms wait with the split.
+            (wanted.reference_price, wanted.lot_size) = (there.reference_price, there.lot_size);
+            if wanted.rules().unwrap_or_default().tick_table | there.rules().tick_table == 0 {
+                wanted.tick_size = there.tick_size;
+            }
+        }
+        let wanted = &wanted;
         let price = |units: u64| decimal::show(units, wanted.price_decimals);
         let letter = |byte| format!("{:?}", char::from(byte));
         let flag = |byte: u8| (byte == 1).to_string();

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use rialto_protocol::types::command::{Calendar, CommandHeader, FeeRemove};
-use rialto_protocol::types::{FirmCode, Nanos, RiskScope, Symbol};
+use rialto_protocol::types::{AccountId, FirmCode, Nanos, RiskScope, Symbol, is_own_port};
 use zerocopy::FromZeros as _;
 
 use super::{Planner, instruments};
@@ -71,10 +71,10 @@ impl Planner<'_> {
             let retired = if row.is_retired() { ", which is retired" } else { "" };
             format!("instrument {}{retired}", row.symbol)
         }));
-        let known = |number| market.accounts.iter().any(|other| other.account == number);
+        let known = |number: AccountId| market.numbers.contains(&number.0);
         let others = defined.accounts.keys().filter(|&&number| !known(number));
         stays.extend(others.map(|number| format!("account {number}")));
-        let known = |name| market.ports.iter().any(|other| other.name == name);
+        let known = |name| is_own_port(name) || market.ports.iter().any(|other| other.name == name);
         let others = defined.ports.keys().filter(|&&name| !known(name));
         stays.extend(others.map(|name| format!("port {name}")));
         self.passed_over.splice(0..0, stays);

@@ -13,6 +13,7 @@ use rialto_protocol::types::{AccountId, SessionId, Suspension, Symbol};
 use super::*;
 
 mod listing;
+mod merge;
 
 const EXAMPLE: &str = include_str!("../../../../hwconfig/market-small.toml");
 const KEY: ClusterKey = ClusterKey::new([1; 32]);
@@ -421,19 +422,24 @@ fn a_ban_on_short_sales_applies_at_once_and_other_terms_after_the_day() {
 
 #[test]
 fn a_split_happens_once_and_needs_the_prices_after_it() {
-    const SPLIT: &str = "band_bps = 0 \nsplits = { 2026-12-01 = \"2:1\" }";
+    const SPLIT: &str = "band_bps = 0 \nsplits = { 2026-11-21 = \"2:1\" }";
     let mut world = World::with(&market(EXAMPLE));
     let careless = changed(&[("band_bps = 0 ", SPLIT)]);
     let errors = Plan::between(&careless, &world.defined).unwrap_err();
     assert_eq!(
         errors[0].to_string(),
         "market.toml: instrument[0].reference_price = 25.0000: is the price before the split 2:1 \
-         of 2026-12-01: give the price after it"
+         of 2026-11-21: give the price after it"
     );
     let split = changed(&[("band_bps = 0 ", SPLIT), ("\"25.00\"", "\"12.50\"")]);
     let plan_of_it = plan(&split, &world.defined);
-    assert_eq!(shown(&plan_of_it), ["~ instrument ACME: split 2:1 of 2026-12-01"]);
+    let line = "~ instrument ACME: split 2:1 of 2026-11-21, when the first day from then on starts";
+    assert_eq!(shown(&plan_of_it), [line]);
     world.apply(&plan_of_it);
+    assert_eq!(shown(&plan(&split, &world.defined)), [""; 0]);
+    let line = "- instrument ACME: the waiting split of 2026-11-21";
+    assert_eq!(shown(&plan(&market(EXAMPLE), &world.defined)), [line]);
+    day(&mut world, true);
     let manager = world.engine.order_manager();
     let shares =
         manager.wallet.balances().iter().map(|balance| balance.total).filter(|&n| n == 20_000);
@@ -444,7 +450,7 @@ fn a_split_happens_once_and_needs_the_prices_after_it() {
     assert_eq!(shown(&plan(&split, &new.defined)), [""; 0]);
     let errors = Plan::between(&market(EXAMPLE), &world.defined).unwrap_err();
     let error = errors[0].to_string();
-    assert!(error.contains("splits = (none): the log has a split of 20261201"), "{error}");
+    assert!(error.contains("splits = (none): the log has a split of 20261121"), "{error}");
 }
 
 #[test]

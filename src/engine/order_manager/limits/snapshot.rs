@@ -55,22 +55,26 @@ impl Limits {
 impl OrderManager {
     /// Whether every limit's subject exists.
     pub(in crate::order_manager) fn check_subjects(&self) -> Result<(), SnapshotError> {
+        let exist = self.limits.sets.iter().all(|set| self.has_subject(set.subject));
+        consistent(exist, "a limit for a subject that does not exist")
+    }
+
+    pub(in crate::order_manager) fn has_subject(
+        &self,
+        Subject { scope, who, what }: Subject,
+    ) -> bool {
         use RiskScope as S;
         let instrument = |what: u16| self.instruments.get(what.into()).is_some();
         let currency = |what: u16| what == 0 || self.currencies.get(what.into()).is_some();
-        let exist = self.limits.sets.iter().all(|&LimitSet { subject, .. }| {
-            let Subject { scope, who, what } = subject;
-            match scope {
-                S::Venue => who == 0 && currency(what),
-                S::Firm => self.firms.get(who).is_some() && currency(what),
-                S::Account => self.accounts.get(who).is_some() && currency(what),
-                S::Symbol => who == 0 && instrument(what),
-                S::FirmSymbol => self.firms.get(who).is_some() && instrument(what),
-                S::AccountSymbol => self.accounts.get(who).is_some() && instrument(what),
-                S::Port => self.ports.get(who).is_some() && what == 0,
-            }
-        });
-        consistent(exist, "a limit for a subject that does not exist")
+        match scope {
+            S::Venue => who == 0 && currency(what),
+            S::Firm => self.firms.get(who).is_some() && currency(what),
+            S::Account => self.accounts.get(who).is_some() && currency(what),
+            S::Symbol => who == 0 && instrument(what),
+            S::FirmSymbol => self.firms.get(who).is_some() && instrument(what),
+            S::AccountSymbol => self.accounts.get(who).is_some() && instrument(what),
+            S::Port => self.ports.get(who).is_some() && what == 0,
+        }
     }
 
     /// Determines the message rates of every port and instrument.

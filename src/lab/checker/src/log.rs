@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rialto_protocol::events_of_version_3;
+use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{AccountStatus, Line, OrderState, Price};
 
@@ -220,7 +220,7 @@ impl Log {
             LogEvent::AccountDefined(e) if e.status == AccountStatus::Suspended.byte() => {
                 self.suspensions.push((self.end, e.account.0));
             }
-            events_of_version_3!() => {}
+            events_of_version_4!() => {}
         }
     }
 
@@ -267,7 +267,7 @@ impl Log {
                 self.amend(e.match_number.0, e.order.0, Some(cents(e.price)))?;
                 Some((e.order.0, Kind::Corrected))
             }
-            events_of_version_3!() => None,
+            events_of_version_4!() => None,
         }
     }
 
@@ -297,7 +297,7 @@ fn as_ouch(event: &LogEvent<'_>, sequence: u64) -> Wire {
         LogEvent::FillCorrected(e) => {
             ('F', e.user_ref_num, [e.quantity.0.into(), e.price.0, e.match_number.0])
         }
-        events_of_version_3!() => return Wire::OTHER,
+        events_of_version_4!() => return Wire::OTHER,
     };
     Wire { kind, order: number.0.into(), values }
 }
@@ -313,7 +313,7 @@ fn as_itch(event: &LogEvent<'_>, sequence: u64) -> Wire {
             ('U', e.original.0, [e.quantity.0.into(), e.price.0, sequence])
         }
         LogEvent::Replaced(e) => ('D', e.original.0, [0; 3]),
-        events_of_version_3!() => return Wire::OTHER,
+        events_of_version_4!() => return Wire::OTHER,
     };
     Wire { kind, order, values }
 }

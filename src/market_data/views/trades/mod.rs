@@ -30,7 +30,7 @@ pub use pages::CandleError;
 use pages::Pages;
 use rialto_engine::matching::BookSide;
 use rialto_event_store::{Frame, Reader};
-use rialto_protocol::events_of_version_3;
+use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::event::{
     DayStarted, EventHeader, Executed, InstrumentDefined, LogEvent,
 };
@@ -245,7 +245,7 @@ impl Trades {
             LogEvent::DayStarted(e) => self.start_day(e, frame)?,
             LogEvent::DayEnded(_) => self.end_day(frame)?,
             LogEvent::InstrumentDefined(e) => self.define(header.instrument, e)?,
-            events_of_version_3!() => {}
+            events_of_version_4!() => {}
         }
         Ok(())
     }

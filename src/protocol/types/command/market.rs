@@ -1,9 +1,11 @@
 //! The commands that change existing definitions: instruments, splits, port secrets, the time zone,
-//! and removed fees; and those that add tick tables and names.
+//! and removed fees; and those that add tick tables, names and corporate actions.
 
 use super::CommandHeader;
 use crate::types::layout::record;
-use crate::types::{FirmCode, NAME_BYTES_MAX, PortName, Price, Symbol, TickTable};
+use crate::types::{
+    AccountId, ActionTerms, FirmCode, NAME_BYTES_MAX, Nanos, PortName, Price, Symbol, TickTable,
+};
 
 record! {
     /// Changes the definition of an instrument; every field is set. Symbol, lot size, tick size,
@@ -154,5 +156,69 @@ record! {
         pub name: [u8; NAME_BYTES_MAX] as Text,
         /// Zero.
         pub reserved: [u8; 8],
+    }
+}
+
+record! {
+    /// Announces a corporate action, or revokes the waiting one of this kind and date.
+    pub struct CorporateAction {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The administrative port's request number.
+        pub request: u64,
+        /// The instrument's current symbol.
+        pub symbol: Symbol,
+        /// What happens, and when.
+        pub terms: ActionTerms,
+        /// Whether a day of its date or a later one may have started: 0 no, 1 yes.
+        pub is_late: u8,
+        /// Whether it is revoked: 0 no, 1 yes.
+        pub revokes: u8,
+        /// Zero.
+        pub reserved: [u8; 30],
+    }
+
+    /// Sets the issuer's account of an instrument, and its number of issued shares.
+    pub struct IssueDefine {
+        /// Common fields.
+        pub header: CommandHeader,
+        /// The administrative port's request number.
+        pub request: u64,
+        /// The instrument.
+        pub symbol: Symbol,
+        /// The most shares in all accounts together; 0 = no limit.
+        pub shares: u64,
+        /// The account that pays dividends and fractions, or none.
+        pub account: AccountId,
+        /// Zero.
+        pub reserved: [u8; 12],
+    }
+}
+
+impl CorporateAction {
+    /// The announcement of an action that is not late.
+    #[must_use]
+    pub const fn new(symbol: Symbol, terms: ActionTerms) -> Self {
+        let header = CommandHeader::internal::<Self>(Nanos::ZERO);
+        Self { header, request: 0, symbol, terms, is_late: 0, revokes: 0, reserved: [0; 30] }
+    }
+
+    /// The command that carries out this split at once.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn split(&self) -> InstrumentSplit {
+        let Self { symbol, terms, .. } = *self;
+        InstrumentSplit {
+            header: CommandHeader::internal::<InstrumentSplit>(Nanos::ZERO),
+            request: 0,
+            symbol,
+            tick_size: terms.tick_size,
+            reference_price: terms.reference_price,
+            new_shares: terms.new_shares,
+            old_shares: terms.old_shares,
+            lot_size: terms.lot_size,
+            date: terms.date,
+            reserved: [0; 56],
+        }
     }
 }

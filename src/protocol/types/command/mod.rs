@@ -24,8 +24,8 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 pub use self::identity::Identity;
 pub use self::market::{
-    FeeRemove, InstrumentName, InstrumentSplit, InstrumentUpdate, SecretReplace, TickTableDefine,
-    TimeZone,
+    CorporateAction, FeeRemove, InstrumentName, InstrumentSplit, InstrumentUpdate, IssueDefine,
+    SecretReplace, TickTableDefine, TimeZone,
 };
 pub use self::order::NewOrder;
 pub use self::phase::{Calendar, Halt, PriceBand, Resume, SetPhase};
@@ -90,6 +90,8 @@ records! {
     60 Put [3]
     61 TickTableDefine [3]
     62 InstrumentName [3]
+    63 CorporateAction [2]
+    64 IssueDefine [1]
 }
 
 layout! {
@@ -191,6 +193,8 @@ const _: () = {
     assert!(offset_of!(Put, request) == request);
     assert!(offset_of!(TickTableDefine, request) == request);
     assert!(offset_of!(InstrumentName, request) == request);
+    assert!(offset_of!(CorporateAction, request) == request);
+    assert!(offset_of!(IssueDefine, request) == request);
     assert!(offset_of!(Halt, request) == request);
     assert!(offset_of!(Resume, request) == request);
     assert!(offset_of!(SetPhase, request) == request);

@@ -56,3 +56,9 @@ record! {
         pub reserved: [u8; 7],
     }
 }
+
+impl RiskLimit {
+    /// A `key` since version 4: the shares of an instrument that each account may be short, open
+    /// sales included.
+    pub const SHORT_SHARES: u8 = 0x80;
+}

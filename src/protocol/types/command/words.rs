@@ -71,6 +71,8 @@ impl AnyCommand<'_> {
             Self::Put(_) => String::new(),
             Self::TickTableDefine(c) => format!("tick table {}", c.table),
             Self::InstrumentName(c) => format!("name of instrument {}", c.symbol),
+            Self::CorporateAction(c) => format!("action of {} on {}", c.symbol, c.terms.date),
+            Self::IssueDefine(c) => format!("issue of {}", c.symbol),
         }
     }
 }

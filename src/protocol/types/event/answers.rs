@@ -45,6 +45,8 @@ impl LogEvent<'_> {
             Self::TradeCorrected(event) => Some(event.request),
             Self::RowPut(event) => Some(event.request),
             Self::TickTableDefined(event) => Some(event.request),
+            Self::ActionNoted(event) => Some(event.request),
+            Self::IssueDefined(event) => Some(event.request),
             crate::events! {
                 TermStarted TimePassed SystemMessage Refused VenueLimitsSet StateConfirmed
                 VersionActivated ShortSalesSet PortWentUp PortWentDown EntrySwitched AccountAnswered

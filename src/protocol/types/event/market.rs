@@ -1,11 +1,11 @@
 //! Events about changes to an existing market: splits, short-sale bans, the time zone, removed
-//! fees, tick tables and names.
+//! fees, tick tables, names and corporate actions.
 
 use std::mem::offset_of;
 
 use super::{EventHeader, TimePassed};
 use crate::types::layout::record;
-use crate::types::{FirmCode, NAME_BYTES_MAX, Symbol, TickTable, name_in};
+use crate::types::{AccountId, ActionTerms, FirmCode, NAME_BYTES_MAX, Symbol, TickTable, name_in};
 
 record! {
     /// The shares of the header's instrument were split. Events follow with its new definition, and
@@ -95,8 +95,46 @@ record! {
         /// UTF-8, padded with spaces.
         pub name: [u8; NAME_BYTES_MAX] as Text,
     }
+
+    /// The state of a corporate action of the header's instrument. The start of a day repeats those
+    /// that wait. Those that are due, and their effects, come before its `DayStarted`.
+    pub struct ActionNoted {
+        /// Common fields.
+        pub header: EventHeader,
+        /// The current second of log time, as in [`TimePassed`].
+        pub second: u64,
+        /// The operator's request that caused the event, 0 = none.
+        pub request: u64,
+        /// What happens, and when.
+        pub terms: ActionTerms,
+        /// An [`ActionState`](crate::types::ActionState).
+        pub state: u8 as Text,
+        /// The [`Refusal`](crate::types::Refusal) of one that has failed, else 0.
+        pub reason: u8,
+        /// Zero.
+        pub reserved: [u8; 14],
+    }
+
+    /// The issue of the header's instrument; see
+    /// [`IssueDefine`](crate::types::command::IssueDefine).
+    pub struct IssueDefined {
+        /// Common fields.
+        pub header: EventHeader,
+        /// The current second of log time, as in [`TimePassed`].
+        pub second: u64,
+        /// The operator's request that caused the event, 0 = none.
+        pub request: u64,
+        /// The most shares in all accounts together; 0 = no limit.
+        pub shares: u64,
+        /// The account that pays dividends and fractions, or none.
+        pub account: AccountId,
+        /// Zero.
+        pub reserved: [u8; 60],
+    }
 }
 
+const _: () = assert!(offset_of!(ActionNoted, second) == offset_of!(TimePassed, second));
+const _: () = assert!(offset_of!(IssueDefined, second) == offset_of!(TimePassed, second));
 const _: () = assert!(offset_of!(TickTableDefined, second) == offset_of!(TimePassed, second));
 const _: () = assert!(offset_of!(InstrumentNamed, second) == offset_of!(TimePassed, second));
 

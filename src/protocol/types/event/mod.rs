@@ -20,7 +20,8 @@ mod trade_search;
 use zerocopy::FromBytes as _;
 
 pub use self::market::{
-    FeeRemoved, InstrumentNamed, SharesSplit, ShortSalesSet, TickTableDefined, TimeZoneSet,
+    ActionNoted, FeeRemoved, InstrumentNamed, IssueDefined, SharesSplit, ShortSalesSet,
+    TickTableDefined, TimeZoneSet,
 };
 #[doc(hidden)]
 pub use self::order::RejectedWithId;
@@ -104,6 +105,8 @@ records! {
     60 RowPut [3]
     61 TickTableDefined [3]
     62 InstrumentNamed [3]
+    63 ActionNoted [2]
+    64 IssueDefined [2]
 }
 
 layout! {

@@ -81,7 +81,7 @@ impl TradeSearch {
             }
             LogEvent::TradeBusted(e) if e.terms.match_number == self.number => self.busted = true,
             #[expect(unreachable_patterns, reason = "it also has the kinds above")]
-            crate::events_of_version_3!() => {}
+            crate::events_of_version_4!() => {}
         }
     }
 

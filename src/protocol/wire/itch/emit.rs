@@ -175,6 +175,7 @@ pub fn emit_noting_caps(
             RiskLimitSet CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved PortWentUp
             PortWentDown EntrySwitched AccountAnswered Modified Rejected MassCanceled CancelRejected
             FillBusted FillCorrected OrderIdentified RowPut TickTableDefined InstrumentNamed
+            ActionNoted IssueDefined
         } => return None,
     })
 }

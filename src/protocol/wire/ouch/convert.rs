@@ -280,7 +280,7 @@ pub fn emit_logged(event: &LogEvent<'_>, stamp: &Stamp, out: &mut [u8; OUT_MAX])
             InstrumentDefined TradingAction FeeSet RiskLimitSet CalendarSet PriceBandSet SharesSplit
             TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown Rested Reduced CrossTraded
             Indication TradeBusted TradeCorrected Reprinted OrderIdentified RowPut TickTableDefined
-            InstrumentNamed
+            InstrumentNamed ActionNoted IssueDefined
         } => return None,
     })
 }

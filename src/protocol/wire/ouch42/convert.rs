@@ -199,6 +199,7 @@ pub fn emit_logged(
             TimeZoneSet FeeRemoved ShortSalesSet PortWentUp PortWentDown EntrySwitched
             AccountAnswered Rested Reduced Restated MassCanceled CrossTraded Indication TradeBusted
             TradeCorrected Reprinted OrderIdentified RowPut TickTableDefined InstrumentNamed
+            ActionNoted IssueDefined
         } => None,
     }
 }

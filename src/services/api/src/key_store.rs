@@ -9,7 +9,7 @@ use rialto_config::Config;
 use rialto_control_plane::registry::api_keys::ApiKey;
 use rialto_control_plane::registry::{Registry, RegistryError, Table, Write, Writer};
 use rialto_control_plane::{ControlPlane, Events, Projection};
-use rialto_protocol::events_of_version_3;
+use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{FirmId, Nanos, PortName};
 
@@ -31,7 +31,7 @@ impl Projection for Firms {
         match event {
             LogEvent::AccountDefined(e) => _ = self.accounts.insert(e.account.0, e.firm_id),
             LogEvent::PortDefined(e) => _ = self.ports.insert(e.name.upper(), e.firm_id),
-            events_of_version_3!() => {}
+            events_of_version_4!() => {}
         }
     }
 }

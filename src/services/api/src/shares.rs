@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use axum::http::StatusCode;
 use rialto_event_store::checkpoint::Raw;
-use rialto_protocol::events_of_version_3;
+use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::event::{LogEvent, PortDefined};
 use rialto_protocol::types::{AccountId, FirmCode, PortName, RiskKey, Rules, Symbol};
 use rialto_runtime::sync::lock;
@@ -87,7 +87,7 @@ impl Limits {
             LogEvent::OrderIdentified(e) if !self.rules.ids_have_a_window() => {
                 *self.ids.entry(e.account).or_default() += 1;
             }
-            events_of_version_3!() => {}
+            events_of_version_4!() => {}
         }
     }
 

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, VecDeque, vec_deque};
 
 use rialto_market_data::views::{Amended, Trade};
-use rialto_protocol::events_of_version_3;
+use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, TradeTerms};
 use serde::{Deserialize, Serialize};
@@ -106,7 +106,7 @@ impl Tape {
             LogEvent::TradeCorrected(e) => {
                 self.amend(header.instrument, &e.terms, Amended::Corrected, time);
             }
-            events_of_version_3!() => {}
+            events_of_version_4!() => {}
         }
         self.sequence = sequence;
     }

@@ -77,6 +77,7 @@ impl Names {
                 Canceled Rejected Replaced Reduced Restated SelfMatchCanceled MassCanceled
                 CrossTraded Indication TradeBusted TradeCorrected CancelRejected FillBusted
                 FillCorrected Reprinted OrderIdentified RowPut TickTableDefined InstrumentNamed
+                ActionNoted IssueDefined
             } => {}
         }
     }

@@ -302,7 +302,7 @@ table! {
         sequence: i64,
         /// Log time of the event.
         time: Time = "ns",
-        /// Reason of the movement: opening, transfer, trade, bust, correction or fee.
+        /// Reason: opening, transfer, dividend, fraction, trade, bust, correction or fee.
         kind: Text,
         /// Number of the account.
         account: i64,

@@ -34,7 +34,7 @@ pub const REASONS: [(u16, &str, &str); 31] = [
         "the account has insufficient cash or shares, or would exceed its exposure limit",
     ),
     (0x22, "RESTRICTED", "the instrument may not be traded by this account"),
-    (0x23, "SHORT_SALE_NOT_ALLOWED", "the account may not sell short"),
+    (0x23, "SHORT_SALE_NOT_ALLOWED", "the account may not sell short, or not so many shares"),
     (0x26, "PRICE_TOO_FAR", "the price is beyond the daily limit, or too far from the last one"),
     (0x28, "SYMBOL_RATE_EXCEEDED", "the order rate limit for this instrument is exceeded"),
     (0x29, "ORDER_RATE_EXCEEDED", "the order rate limit is exceeded"),

@@ -257,7 +257,7 @@ pub(crate) fn replace(
     let is_in_lots = |shares: u32| shares.is_multiple_of(defined.lot_size.max(1));
     let asked = quantity(message, 38)?.0;
     let (open, total) = (asked.saturating_sub(original.executed), asked + original.busted);
-    if !is_in_lots(asked) || open == 0 || total > Quantity::MAX.0 {
+    if !is_in_lots(open) || open == 0 || total > Quantity::MAX.0 {
         let text = "OrderQty(38) must be in whole lots, above the executed quantity, and with the \
                     order's busted shares at most 999999";
         return rejected(reject::QUANTITY, text);

@@ -226,7 +226,7 @@ SELECT
 FROM executions e
 JOIN trade_amendments a ON a.match_number = e.match_number AND a.day = e.day;
 
--- Standing executions, with transfers and splits. Gains are computed from these.
+-- Standing executions, with transfers and corporate actions. Gains are computed from these.
 CREATE VIEW share_movements AS
 SELECT
     e.account, e.instrument, e.sequence, e.time, 'trade' AS kind, e.currency,
@@ -235,11 +235,16 @@ SELECT
 FROM standing_executions e
 UNION ALL
 SELECT t.account, t.instrument, t.sequence, t.time, t.kind, 0, t.amount, t.balance, 0, 0, t.day
-FROM transfers t WHERE t.instrument <> 0;
+FROM transfers t WHERE t.currency = 0
+UNION ALL
+SELECT t.account, t.instrument, t.sequence, t.time, t.kind, t.currency, 0, 0, t.amount, 0, t.day
+FROM transfers t WHERE t.currency <> 0 AND t.instrument <> 0;
 
 -- Every change of an account's cash or shares, except fees that it received, which are only in its balances.
 CREATE VIEW movements AS
-SELECT t.account, t.currency, t.instrument, t.day, t.sequence, t.time, t.kind, t.amount, 0 AS match_number
+SELECT
+    t.account, t.currency, CASE WHEN t.currency = 0 THEN t.instrument ELSE 0 END AS instrument, t.day, t.sequence,
+    t.time, t.kind, t.amount, 0 AS match_number
 FROM transfers t
 UNION ALL
 SELECT

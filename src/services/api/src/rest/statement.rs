@@ -61,7 +61,8 @@ pub(crate) struct Movement {
     asset: String,
     /// Unix time in milliseconds; 0 while the day is still open.
     time: u64,
-    /// opening, transfer, trade, fee, busted, corrected, split, fees received or closing.
+    /// opening, transfer, trade, fee, busted, corrected, split, dividend, fraction, fees received
+    /// or closing.
     #[schema(example = "trade")]
     kind: String,
     /// A credit if positive, a debit if negative.

@@ -69,6 +69,9 @@ pub(crate) struct NewOrder {
     /// A multiple of the lot size, at most 999999.
     #[schema(example = "100", pattern = "^[1-9][0-9]{0,5}$")]
     quantity: String,
+    /// Marks a sale as short. Account and instrument must allow it.
+    #[serde(default)]
+    short: bool,
     /// Cancel the order if it would take liquidity.
     #[serde(default)]
     post_only: bool,
@@ -132,7 +135,14 @@ impl NewOrder {
                 return Err(ApiError::invalid("INVALID_PRICE", message));
             }
         };
-        let side = if self.side == Side::Buy { WireSide::Buy } else { WireSide::Sell };
+        let side = match (self.side, self.short) {
+            (Side::Buy, false) => WireSide::Buy,
+            (Side::Sell, false) => WireSide::Sell,
+            (Side::Sell, true) => WireSide::SellShort,
+            (Side::Buy, true) => {
+                return Err(ApiError::invalid("INVALID_BODY", "only a sale can be short"));
+            }
+        };
         // A market order can rest only to wait for an auction.
         let may_rest = self.r#type == Kind::Limit || self.auction.is_some();
         let rests = may_rest && self.time_in_force == TimeInForce::Day;
@@ -169,7 +179,7 @@ pub(super) fn is_same(
     options: &Options,
 ) -> bool {
     existing.symbol == message.symbol
-        && existing.is_buy == (message.side == WireSide::Buy.byte())
+        && existing.side == message.side
         && existing.price.0 == message.price.get()
         && existing.asked_quantity == message.quantity.get()
         && existing.time_in_force == message.time_in_force
@@ -230,7 +240,8 @@ impl Amendment {
         let quantity =
             self.quantity.map_or(order.executed + order.leaves, |asked| asked.0 + order.busted);
         let quantity = Quantity(quantity);
-        if !quantity.0.is_multiple_of(defined.lot_size.max(1)) || quantity.0 <= order.executed {
+        let open = quantity.0.saturating_sub(order.executed);
+        if !open.is_multiple_of(defined.lot_size.max(1)) || open == 0 {
             let message =
                 "quantity must be a multiple of the lot size and above the executed quantity";
             return Err(ApiError::invalid("INVALID_QUANTITY", message));

@@ -75,7 +75,7 @@ fn changes_are_measured_from_the_last_close_also_after_a_restart_and_a_split() {
     must_be(&mut site, "27.00");
     site.trades_at("28.00");
     let date = site.anybody().get("/v1/status").json["date"].take();
-    let split = ["split", "ACME", "2:1", "--date", date.as_str().unwrap()];
+    let split = ["split", "ACME", "2:1", "--late", "--date", date.as_str().unwrap()];
     site.next_day(|exchange| exchange.operate(&split).unwrap());
     must_be(&mut site, "14.00");
     site.trades_at("14.50");

@@ -118,13 +118,7 @@ impl Extractor {
         origin: Origin<'_>,
     ) -> Result<(), Refused> {
         let &BalanceChanged { account, currency, change, balance, .. } = event;
-        let kind = match (change, event.reference) {
-            (0, _) => &self.actions.opening,
-            // Every transfer has a reference.
-            (_, 0) => &self.actions.split,
-            _ => &self.actions.transfer,
-        };
-        let kind = kind.clone();
+        let kind = if change == 0 { self.actions.opening.clone() } else { event.movement().into() };
         match AssetKind::from_byte(event.asset_kind) {
             Some(AssetKind::Cash) => {
                 self.ledger.state(account, Asset::Cash(currency), change, balance)?;

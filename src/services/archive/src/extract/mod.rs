@@ -91,7 +91,7 @@ impl Extractor {
                 PortDefined AccountDefined InstrumentDefined TradingAction RiskLimitSet CalendarSet
                 PriceBandSet SharesSplit TimeZoneSet FeeRemoved ShortSalesSet PortWentUp
                 PortWentDown EntrySwitched AccountAnswered MassCanceled CrossTraded Reprinted
-                Indication RowPut TickTableDefined InstrumentNamed
+                Indication RowPut TickTableDefined InstrumentNamed ActionNoted IssueDefined
             } => Ok(()),
         }
     }
@@ -143,8 +143,6 @@ struct Actions {
     cancel_rejected: Text,
     cancel_pending: Text,
     opening: Text,
-    transfer: Text,
-    split: Text,
     trade: Text,
     bust: Text,
     correction: Text,
@@ -169,8 +167,6 @@ impl Actions {
             cancel_rejected: "cancel_rejected".into(),
             cancel_pending: "cancel_pending".into(),
             opening: "opening".into(),
-            transfer: "transfer".into(),
-            split: "split".into(),
             trade: "trade".into(),
             bust: "bust".into(),
             correction: "correction".into(),

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use foldhash::HashMap;
-use rialto_protocol::events_of_version_3;
+use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{
     AccountId, CurrencyId, FirmCode, FirmId, InstrumentId, OrderRef, Price, RiskScope,
@@ -74,7 +74,7 @@ impl Tariff {
                 self.firm_rates.remove(&e.firm);
             }
             LogEvent::FeeRemoved(_) => drop(self.instrument_rates.remove(&header.instrument)),
-            events_of_version_3!() => {}
+            events_of_version_4!() => {}
         }
     }
 

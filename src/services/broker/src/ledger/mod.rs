@@ -16,7 +16,7 @@ pub use account::{Account, Fill};
 use foldhash::HashMap;
 use holds::{Hold, Tariff};
 pub use order::{Details, Order, Status};
-use rialto_protocol::events_of_version_3;
+use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::event::{
     Accepted, BalanceChanged, Event, EventHeader, Executed, LogEvent, Replaced,
 };
@@ -225,7 +225,7 @@ impl Ledger {
                     order.value = others + value(e.price, e.quantity);
                 });
             }
-            events_of_version_3!() => {}
+            events_of_version_4!() => {}
         }
         self.is_within_command = header.flags & EventHeader::LAST == 0;
         if !self.is_within_command {

@@ -18,7 +18,7 @@ use rialto_broker::number::Scale;
 use rialto_broker::session::is_barrier;
 use rialto_event_store::Reader;
 use rialto_event_store::checkpoint::Raw;
-use rialto_protocol::events_of_version_3;
+use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::event::{
     CancelRejected, Canceled, EventHeader, Executed, LogEvent, MassCanceled, OrderIdentified,
     PortDefined, Replaced,
@@ -211,7 +211,7 @@ impl ReportBuilder {
             }
             LogEvent::FillBusted(e) => self.bust(e, header, at),
             LogEvent::FillCorrected(e) => self.correct(e, header, at),
-            events_of_version_3!() => {}
+            events_of_version_4!() => {}
         }
         self.is_within_command = header.flags & EventHeader::LAST == 0;
         if !self.is_within_command {
@@ -230,7 +230,7 @@ impl ReportBuilder {
             LogEvent::Rejected(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
             LogEvent::MassCanceled(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
             _ if is_barrier(&event.released()) => (0, None),
-            events_of_version_3!() => return None,
+            events_of_version_4!() => return None,
         };
         let session = self.order_entry_session(header.port).filter(|_| channel == 0)?;
         let mut state = session.session_state();

@@ -4,12 +4,12 @@
 //! but they are no actions, so the audit trail does not have them.
 
 use rialto_event_store::fields::event_details;
-use rialto_protocol::types::DayPrices;
 use rialto_protocol::types::command::Command;
 use rialto_protocol::types::event::{
     AccountDefined, CurrencyDefined, DayStarted, EventHeader, FirmDefined, InstrumentDefined,
     InstrumentNamed, LogEvent, PortDefined, TickTableDefined,
 };
+use rialto_protocol::types::{DayPrices, Safeguards};
 
 use super::{Extractor, Origin};
 use crate::cell::{Letter, Word};
@@ -127,7 +127,11 @@ impl Extractor {
 
     /// Adds an action to the audit trail, with its port and all fields of the event.
     pub(super) fn audit(&mut self, event: &LogEvent<'_>, origin: Origin<'_>) {
-        let (action, details) = event_details(origin.lines);
+        let (action, mut details) = event_details(origin.lines);
+        let note = note(event, &origin.cause.command).join(", ");
+        if !note.is_empty() {
+            details.insert_str(details.len() - 1, &format!("{NOTE}{note:?}"));
+        }
         let request = if let LogEvent::Refused(refused) = event {
             refused.request
         } else {
@@ -144,5 +148,44 @@ impl Extractor {
             instrument: origin.header.instrument,
             details,
         });
+    }
+}
+
+const NOTE: &str = ",\"note\":";
+
+/// Details as earlier releases stored them, if that differs.
+pub(crate) fn as_released(details: &str) -> Option<String> {
+    details.rsplit_once(NOTE).map(|(fields, _)| format!("{fields}}}"))
+}
+
+/// What an event and its command say in reserved bytes, in words of ASCII.
+fn note(event: &LogEvent<'_>, cause: &Command<'_>) -> Vec<String> {
+    let set = |keys: &[(&str, u32)]| {
+        keys.iter().filter(|it| it.1 != 0).map(|(key, value)| format!("{key} {value}")).collect()
+    };
+    match (event, cause) {
+        (_, Command::AccountUpdate(update)) if update.names_cause() => vec![cause.subject()],
+        (LogEvent::TradingAction(action), _) => {
+            action.halt_causes().map(|it| format!("halt of the {}", it.name())).collect()
+        }
+        (LogEvent::InstrumentDefined(defined), _) => set(&[
+            ("retired", defined.is_retired().into()),
+            ("tick_table", defined.rules().tick_table.into()),
+            ("daily_limit_bps", defined.rules().daily_limit_bps.into()),
+            ("cut_limit_width", defined.cuts_limit_width().into()),
+            ("previous_close", defined.rules().follows_close.into()),
+            ("round_lot", defined.rules().round_lot),
+            ("test", defined.rules().is_test.into()),
+        ]),
+        (LogEvent::PriceBandSet(band), _) => {
+            let Safeguards { dynamic_corridor_bps, static_corridor_bps, random_end_ms, .. } =
+                band.safeguards();
+            set(&[
+                ("dynamic_corridor_bps", dynamic_corridor_bps.into()),
+                ("static_corridor_bps", static_corridor_bps.into()),
+                ("random_end_ms", random_end_ms.into()),
+            ])
+        }
+        _ => Vec::new(),
     }
 }

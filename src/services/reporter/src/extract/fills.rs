@@ -135,7 +135,7 @@ impl Extractor {
             Some(AssetKind::Shares) => Asset::Shares(event.header.instrument),
             None => return Err("a balance of neither cash nor shares".to_owned()),
         };
-        let (currency, instrument) = columns_of(asset);
+        let (currency, instrument) = (columns_of(asset).0, event.header.instrument);
         self.batch.state((account, asset, self.day), change, balance);
         if change != 0 {
             self.batch.transfers.push(TransferRow {
@@ -145,8 +145,7 @@ impl Extractor {
                 command: origin.cause.sequence,
                 port: origin.cause.header.port,
                 request,
-                // Every transfer has a reference.
-                kind: if reference == 0 { "split" } else { "transfer" },
+                kind: event.movement(),
                 account,
                 currency,
                 instrument,

@@ -7,9 +7,10 @@ mod orders;
 
 use rialto_event_store::trades::{Origin, Trades};
 use rialto_protocol::events;
-use rialto_protocol::types::AccountId;
 use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::{AccountId, ActionState};
 
+pub(crate) use self::administration::as_released;
 use crate::batch::Batch;
 
 /// Turns the events of a log into rows.
@@ -54,7 +55,10 @@ impl Extractor {
             LogEvent::Reduced(event) => self.reduced(event, origin),
             LogEvent::CancelRejected(event) => self.cancel_rejected(event, origin),
             LogEvent::Executed(event) => return self.executed(event, origin),
-            LogEvent::TradeBusted(_) | LogEvent::TradeCorrected(_) => self.audit(event, origin),
+            events! { TradeBusted TradeCorrected SharesSplit } => self.audit(event, origin),
+            LogEvent::ActionNoted(noted) if noted.state != ActionState::Waiting.byte() => {
+                self.audit(event, origin);
+            }
             LogEvent::FillBusted(event) => {
                 let (settlement, amended) = self.trades.busted(event)?;
                 return self.amended(&settlement, amended.as_ref());
@@ -65,7 +69,7 @@ impl Extractor {
             }
             LogEvent::BalanceChanged(changed) => {
                 // Without a reference it is a statement at the start of a day, or the effect of a
-                // split.
+                // corporate action.
                 if changed.reference != 0 {
                     self.audit(event, origin);
                 }
@@ -114,7 +118,7 @@ impl Extractor {
             } => {}
             events! {
                 TermStarted Refused VenueLimitsSet VersionActivated TradingAction FeeSet
-                RiskLimitSet CalendarSet PriceBandSet SharesSplit TimeZoneSet FeeRemoved
+                RiskLimitSet CalendarSet PriceBandSet ActionNoted IssueDefined TimeZoneSet FeeRemoved
                 ShortSalesSet PortWentUp PortWentDown EntrySwitched MassCanceled
             } => self.action(event, origin),
         }

@@ -8,6 +8,7 @@ use crate::ReportError;
 use crate::answer::{Columns, Value};
 use crate::batch::{Batch, Tables};
 use crate::cell::{Cells, Row};
+use crate::extract::as_released;
 use crate::question::Statement;
 use crate::rows::{BalanceRow, SymbolRow};
 use crate::store::{See, Store};
@@ -206,7 +207,13 @@ impl<'a, 'b> Comparer<'a, 'b> {
                 return report.tell(table, &found[..key], "", &SOME.into(), &NONE.into());
             };
             for ((name, found), expected) in names.iter().zip(found).zip(&right) {
-                if found != expected {
+                let is_older = || match (*name, expected) {
+                    ("details", Value::Text(text)) => {
+                        as_released(text).map(Value::Text).as_ref() == Some(found)
+                    }
+                    _ => false,
+                };
+                if found != expected && !is_older() {
                     report.tell(table, &right[..key], name, found, expected)?;
                 }
             }

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::Reports;
-use super::lots::Lots;
+use super::lots::{Gain, Lots};
 use crate::ReportError;
 use crate::answer::{Columns, Value};
 use crate::question::{Filter, Statement, instrument_named};
@@ -14,7 +14,8 @@ impl Reports {
     /// the filter are those of the sales, or of the purchases that close short sales.
     ///
     /// The exchange does not know the cost of deposited shares. Their `cost` and `gain` are the
-    /// text `unknown`, and `bought` is the time of the deposit.
+    /// text `unknown`, and `bought` is the time of the deposit. Cash from a corporate action has no
+    /// shares, and `bought` is the text `dividend` or `fraction`.
     ///
     /// # Errors
     /// Errors of the database and of `see`.
@@ -43,6 +44,16 @@ impl Reports {
             let realised = |gain| gains.push(gain);
             match row.text("kind") {
                 "split" => lots.split(time, row.integer("balance"), realised),
+                "dividend" | "fraction" => {
+                    let proceeds = row.integer("notional");
+                    gains.push(Gain {
+                        bought: time,
+                        sold: time,
+                        shares: 0,
+                        cost: Some(0),
+                        proceeds,
+                    });
+                }
                 "trade" => {
                     let (notional, fee) = (row.integer("notional"), row.integer("fee"));
                     let cash = if amount > 0 { notional + fee } else { notional - fee };
@@ -59,7 +70,7 @@ impl Reports {
                     key.0.into(),
                     row.text("symbol").into(),
                     gain.shares.into(),
-                    gain.bought.into(),
+                    if gain.shares == 0 { row.text("kind").into() } else { gain.bought.into() },
                     gain.sold.into(),
                     row.text("currency").into(),
                     known(gain.cost),

@@ -15,6 +15,7 @@ use rialto_config::secrets::load_cluster_key;
 use rialto_config::venue::{Program, Venue};
 use rialto_config::{Config, locate};
 use rialto_control_plane::ControlPlane;
+use rialto_control_plane::market::current_file;
 use rialto_control_plane::registry::{Expect, Table, Write};
 use rialto_event_store::manifest::{Part, Sealed, Summary, manifests};
 use rialto_event_store::{Control, Identity, LogRange, Reader, check_space};
@@ -205,7 +206,7 @@ fn fill(
         filling.left_out.push(MISSING_DAYS.to_owned());
     }
     filling.add(name::NODE, open(file)?)?;
-    filling.add_if_any(name::MARKET, &file.with_file_name(name::MARKET))?;
+    filling.add(name::MARKET, current_file(config, file)?.as_bytes())?;
     if let Some(path) = config.service().and_then(|it| it.order_entry.access_file.as_deref()) {
         filling.add_if_any(name::ACCESS, path)?;
     }

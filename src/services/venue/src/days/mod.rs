@@ -16,7 +16,7 @@ use rialto_config::{Config, Zone};
 use rialto_control_plane::registry::{Change, Grant, Registry, Table};
 use rialto_control_plane::{ControlPlane, Projection, signals};
 use rialto_event_store::TailState;
-use rialto_protocol::events_of_version_3;
+use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::command::Calendar;
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{Date, Nanos, SessionId};
@@ -141,7 +141,7 @@ impl Projection for Market {
                 let times = [set.opening_auction, set.open, set.closing_auction, set.close];
                 self.schedules.insert(set.group, times);
             }
-            events_of_version_3!() => {}
+            events_of_version_4!() => {}
         }
     }
 

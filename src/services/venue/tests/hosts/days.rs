@@ -175,3 +175,40 @@ fn after_an_outage_a_lone_host_and_a_cluster_resume_by_auction() {
         beta.must_hear(&["executed #1 100 25.00 H"]);
     }
 }
+
+#[test]
+fn corporate_actions_reach_reports_and_archive_and_no_old_file_undoes_them() {
+    let clock = Clock::new();
+    let file = SMALL_MARKET.replacen("band_bps = 0", "issuer_account = 2001\nband_bps = 0", 1);
+    let file = format!("time_zone = {:?}\n{file}", clock.zone.name());
+    let plan = VenuePlan::new(1).only(&[Program::Days, Program::Reporter]);
+    let venue = Venue::start(&plan.market(file.clone()));
+    let said = |words: &str| venue.run(1, &words.split(' ').collect::<Vec<_>>()).1;
+    let today = format!("--date {} --late", clock.date);
+    must_say(&said(&format!("market delist ACME --date {}", clock.date)), &["with --late"]);
+    for action in ["dividend ACME 1.00", "split ACME 1:3", "rename GLOBX GLB"] {
+        must_say(&said(&format!("market {action} {today}")), &["announced"]);
+    }
+    must_say(&said("doctor"), &["ACME: split 1:3", "differs from the log in instrument ACME"]);
+    for verb in ["day-end", "day-start", "day-end"] {
+        assert!(venue.run(1, &["market", verb]).0);
+    }
+    must_say(&said("market show"), &["72.0000", "GLB "]);
+    must_say(&apply(&venue, 1, &file), &["elsewhere: instrument ACME", "nothing to change"]);
+    assert_eq!(market(&venue, 1, "plan", &said("market export")).1.trim(), "nothing to change");
+
+    let folder = venue.directory(1).display().to_string();
+    let report =
+        |what: &str| said(&format!("report {what} --database {folder}/reporter/report.db"));
+    let reconciled = || report(&format!("reconcile --logs {folder}/logs"));
+    eventually("both days are stored", || reconciled().contains("2 days"));
+    must_say(&reconciled(), &[": 0 differences"]);
+    for what in ["tax --account 1001", "statement 1001"] {
+        must_say(&report(what), &["dividend", "fraction", "24.00"]);
+    }
+    must_say(&report("audit"), &["ActionNoted", "SharesSplit"]);
+    let manifest = format!("{folder}/archive/{}/manifest.json", clock.date.session(2));
+    eventually("the day is archived", || fs::exists(&manifest).unwrap());
+    let (is_sound, why) = venue.run(1, &["archive", "verify", &format!("{folder}/archive")]);
+    assert!(is_sound, "{why}");
+}

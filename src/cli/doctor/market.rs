@@ -1,0 +1,53 @@
+//! The checks of the market file and of the corporate actions that wait.
+
+use std::path::Path;
+
+use rialto_admin::market::waiting_actions;
+use rialto_config::Config;
+use rialto_config::market::{Market, Outline};
+use rialto_control_plane::market::{calendar, read_defined};
+use rialto_node::checks::{Finding, Level, Question};
+
+/// Tables and actions that are named.
+const NAMED_MAX: usize = 5;
+
+/// Nothing if the log cannot be read, which other checks tell.
+pub(super) fn findings(config: &Config, node_file: &Path) -> Vec<Finding> {
+    let (Ok(defined), Ok(calendar)) = (read_defined(config), calendar(config)) else {
+        return Vec::new();
+    };
+    let mut all = Vec::new();
+    let mut add = |check, text, remedy: Option<_>| {
+        let level = remedy.map_or(Level::Ok, |_| Level::Warning);
+        all.push(Finding { check, question: Question::Host, level, text, remedy });
+    };
+    let path = node_file.with_file_name("market.toml");
+    if config.venue().is_some() && defined.has_ports() && path.exists() {
+        let remedy = "apply the file, or renew it with `rialto market export --output FILE`";
+        let log = Outline::of(&defined, calendar);
+        match Market::load(&path).map(|market| market.outline().differences(&log)) {
+            Ok(names) if names.is_empty() => {}
+            Ok(names) => {
+                let text = format!("{} differs from the log in {}", path.display(), some(&names));
+                add("market", text, Some(remedy));
+            }
+            Err(error) => add("market", error.to_string(), Some(remedy)),
+        }
+    }
+    if let Some(Ok(actions)) = defined.has_actions().then(|| waiting_actions(config)) {
+        let (sound, failing): (Vec<_>, Vec<_>) =
+            actions.iter().partition(|it| it.problem.is_none());
+        let remedy = "mend that or revoke the action, or else the instrument opens halted";
+        for (actions, remedy) in [(sound, None), (failing, Some(remedy))] {
+            if !actions.is_empty() {
+                add("actions", some(&actions), remedy);
+            }
+        }
+    }
+    all
+}
+
+fn some(items: &[impl ToString]) -> String {
+    let more = (items.len() > NAMED_MAX).then(|| format!("{} more", items.len() - NAMED_MAX));
+    items.iter().take(NAMED_MAX).map(ToString::to_string).chain(more).collect::<Vec<_>>().join("; ")
+}

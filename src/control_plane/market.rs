@@ -1,0 +1,99 @@
+//! The market as a host knows it: in its log, in its file, and as it was last applied or exported.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+use rialto_config::Config;
+use rialto_config::market::{Defined, Market, Outline, TradingCalendar};
+use rialto_event_store::{Reader, StoreError};
+use rialto_protocol::types::AccountId;
+use rialto_protocol::types::event::LogEvent;
+
+use crate::files::{about, write_private};
+use crate::registry::{Grant, Registry, Table};
+
+/// In the control directory: the base of the next three-way merge.
+const BASE: &str = "market.base";
+
+/// The definitions. It skips the order flow, so that a command takes no longer in the afternoon.
+pub fn read_defined(config: &Config) -> Result<Defined, StoreError> {
+    Reader::open(&config.logs().events())?.despite_retention(|events| {
+        let beginning = events.beginning();
+        let is_late = beginning.next_sequence > 1;
+        let mut defined = if is_late { Defined::late() } else { Defined::default() };
+        events.seek(beginning.end)?;
+        events.read_rare(events.committed(), &mut |record| {
+            // This version has no definitions to compare with the events of later ones.
+            if let Ok(event) = LogEvent::parse(record.lines) {
+                defined.learn_logged(&event);
+            }
+        })?;
+        Ok(defined)
+    })
+}
+
+/// Adds which of these accounts have traded. If one has not, this reads the whole log.
+pub fn learn_trades(
+    config: &Config,
+    mut accounts: BTreeSet<AccountId>,
+    defined: &mut Defined,
+) -> Result<(), StoreError> {
+    let mut events = Reader::open(&config.logs().events())?;
+    while !accounts.is_empty()
+        && let Some(frame) = events.next_frame()?
+    {
+        for record in frame.records().map_while(Result::ok) {
+            if let Ok(event @ LogEvent::Executed(fill)) = LogEvent::parse(record.lines)
+                && accounts.remove(&fill.account)
+            {
+                defined.learn_logged(&event);
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The calendar in force, if there is one.
+pub fn calendar(config: &Config) -> io::Result<Option<TradingCalendar>> {
+    if config.venue().is_none() {
+        return Ok(None);
+    }
+    let registry = Registry::read(&config.logs().directory, Grant::none());
+    let row = registry.and_then(|rows| rows.get(Table::CALENDAR, TradingCalendar::ROW));
+    Ok(row.map_err(io::Error::other)?.map(|row| row.value))
+}
+
+/// The market in the log; `None` if it has none.
+pub fn logged(config: &Config) -> io::Result<Option<Outline>> {
+    let (defined, calendar) = (read_defined(config).map_err(io::Error::other)?, calendar(config)?);
+    Ok(defined.has_ports().then(|| Outline::of(&defined, calendar)))
+}
+
+/// A market file for another host or a backup: the one beside `node_file`, with its comments,
+/// unless the log differs from it.
+pub fn current_file(config: &Config, node_file: &Path) -> io::Result<String> {
+    let path = node_file.with_file_name("market.toml");
+    let text = rialto_text::file::read(&path).unwrap_or_default();
+    let is_current = |log: &Outline| {
+        let market = Market::parse(&path, &text).ok().filter(|_| !text.is_empty());
+        market.is_some_and(|market| market.outline().differences(log).is_empty())
+    };
+    Ok(logged(config)?.filter(|log| !is_current(log)).map_or(text, |log| log.to_string()))
+}
+
+/// The market that this host has last applied or exported, if any.
+pub fn base(config: &Config) -> io::Result<Option<Outline>> {
+    let path = config.control().directory.join(BASE);
+    let damaged = || io::Error::other("is damaged: run `rialto market export --output FILE`");
+    match fs::read_to_string(&path).and_then(|text| Outline::read(&text).ok_or_else(damaged)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        base => base.map(Some).map_err(|error| about(&path, &error)),
+    }
+}
+
+/// Replaces the [`base`].
+pub fn set_base(config: &Config, base: &Outline) -> io::Result<()> {
+    write_private(&config.control().directory.join(BASE), base.stored().as_bytes())
+}

@@ -1,0 +1,152 @@
+//! Corporate actions and issues: carries out their commands and makes their events.
+
+use rialto_protocol::types::command::{CorporateAction, InstrumentSplit, IssueDefine};
+use rialto_protocol::types::event::{ActionNoted, BalanceChanged, IssueDefined, SharesSplit};
+use rialto_protocol::types::{
+    ActionKind, ActionState, ActionTerms, InstrumentId, Nanos, Refusal, Symbol,
+};
+
+use super::administration::Asker;
+use super::definitions::{Listener, balance_of};
+use super::events::{Outlet, Route};
+use super::risk::{limit_set, short_limit_set};
+use super::{Engine, header_of};
+use crate::order_manager::{Effects, Instrument, Issue, OrderManager};
+
+impl Engine {
+    fn may_act(&self) -> Result<(), Refusal> {
+        if self.manager.rules.has_corporate_actions() { Ok(()) } else { Err(Refusal::Version) }
+    }
+
+    pub(super) fn define_issue(
+        &mut self,
+        define: &IssueDefine,
+        asker: Asker,
+        out: &mut dyn Outlet,
+    ) -> Result<(), Refusal> {
+        self.may_act()?;
+        let id = self.manager.define_issue(define)?;
+        let event = issue_defined(self.instrument_row(id), asker.request, self.now);
+        self.emit(Route::port(asker.port), &event, out);
+        Ok(())
+    }
+
+    pub(super) fn announce(
+        &mut self,
+        action: &CorporateAction,
+        Asker { port, request }: Asker,
+        out: &mut dyn Outlet,
+    ) -> Result<(), Refusal> {
+        self.may_act()?;
+        let state = if action.revokes == 1 { ActionState::Revoked } else { ActionState::Waiting };
+        let noted = action_noted(self.manager.announce(action, self.last_day.0)?, state, self.now);
+        self.emit(Route::port(port), &ActionNoted { request, ..noted }, out);
+        Ok(())
+    }
+
+    /// Carries out the actions up to `date`, whose day is about to start.
+    pub(super) fn take_due_actions(&mut self, date: u32, out: &mut dyn Outlet) {
+        let due: Vec<_> = self.manager.actions().filter(|(_, terms)| terms.date <= date).collect();
+        for &(id, terms) in &due {
+            let done = self.manager.take_action(id, &terms);
+            let state = if done.is_ok() { ActionState::Done } else { ActionState::Failed };
+            let reason = done.as_ref().map_or_else(|why| why.byte(), |_| 0);
+            let noted = ActionNoted { reason, ..action_noted((id, terms), state, self.now) };
+            self.emit(Route::NONE, &noted, out);
+            match done {
+                Ok(effects) if terms.kind() == Some(ActionKind::Split) => {
+                    let split = CorporateAction::new(Symbol::BLANK, terms).split();
+                    self.finish_split((id, effects), &split, Asker::NOBODY, out);
+                }
+                Ok(effects) => self.say_effects((id, effects), terms.action, out),
+                Err(_) => {}
+            }
+        }
+        if !due.is_empty() {
+            // Readers begin at the frame of a day's start, without any definition.
+            self.events.break_frame(out);
+        }
+    }
+
+    /// Splits at once, whatever the date, and pays no fractions.
+    pub(super) fn split_instrument(
+        &mut self,
+        split: &InstrumentSplit,
+        asker: Asker,
+        out: &mut dyn Outlet,
+    ) -> Result<(), Refusal> {
+        self.may_change()?;
+        if self.day.is_some() {
+            return Err(Refusal::Day);
+        }
+        let done = self.manager.split(split)?;
+        self.finish_split(done, split, asker, out);
+        Ok(())
+    }
+
+    fn finish_split(
+        &mut self,
+        (id, effects): (InstrumentId, Effects),
+        &InstrumentSplit { new_shares, old_shares, date, .. }: &InstrumentSplit,
+        Asker { port, request }: Asker,
+        out: &mut dyn Outlet,
+    ) {
+        // Earlier trades were of shares before the split and can no longer be busted.
+        self.manager.busts.start_day(self.events.next_sequence());
+        let header = header_of::<SharesSplit>(id);
+        let event = SharesSplit { header, request, new_shares, old_shares, date, reserved: [0; 4] };
+        self.emit(Route::port(port), &event, out);
+        let row = *self.instrument_row(id);
+        self.books.set_tick(id, row.tick_size);
+        self.say_effects((id, effects), ActionKind::Split.byte(), out);
+        if row.guard.issue.shares != 0 {
+            self.emit(Route::NONE, &issue_defined(&row, 0, self.now), out);
+        }
+    }
+
+    fn say_effects(
+        &mut self,
+        (id, effects): (InstrumentId, Effects),
+        kind: u8,
+        out: &mut dyn Outlet,
+    ) {
+        self.say_instrument(id, Route::NONE, 0, out);
+        for limit in effects.limits {
+            self.emit(Route::NONE, &limit_set(&self.manager, limit, 0), out);
+        }
+        for limit in effects.short_limits {
+            self.emit(Route::NONE, &short_limit_set(&self.manager, limit, 0), out);
+        }
+        for (balance, change) in effects.balances {
+            let mut event = balance_of(&self.manager, self.manager.wallet.get(balance));
+            if !event.currency.is_none() {
+                (event.header.instrument, event.reserved[0]) = (id, kind);
+            }
+            self.emit(Route::NONE, &BalanceChanged { change, ..event }, out);
+        }
+    }
+}
+
+/// Passes every issue and every waiting action to `listener`.
+pub(super) fn tell_actions(manager: &OrderManager, now: Nanos, listener: &mut impl Listener) {
+    for row in manager.instruments.rows().iter().filter(|row| row.guard.issue != Issue::NONE) {
+        listener.hear(Route::NONE, &issue_defined(row, 0, now));
+    }
+    for action in manager.actions() {
+        listener.hear(Route::NONE, &action_noted(action, ActionState::Waiting, now));
+    }
+}
+
+fn issue_defined(row: &Instrument, request: u64, now: Nanos) -> IssueDefined {
+    let (header, Issue { shares, account }) = (header_of::<IssueDefined>(row.id), row.guard.issue);
+    IssueDefined { header, second: now.second(), request, shares, account, reserved: [0; 60] }
+}
+
+fn action_noted(
+    (id, terms): (InstrumentId, ActionTerms),
+    state: ActionState,
+    now: Nanos,
+) -> ActionNoted {
+    let (header, second, state) = (header_of::<ActionNoted>(id), now.second(), state.byte());
+    ActionNoted { header, second, request: 0, terms, state, reason: 0, reserved: [0; 14] }
+}

@@ -1,0 +1,201 @@
+//! Corporate actions: which may wait, and what they do to balances and prices on their date.
+
+use std::collections::BTreeMap;
+
+use rialto_protocol::types::command::{CorporateAction, IssueDefine};
+use rialto_protocol::types::{
+    AccountId, ActionKind, ActionTerms, Date, HaltCause, InstrumentId, Price, Refusal,
+    SnapshotError, SnapshotReader, Ticks, consistent,
+};
+use serde::{Deserialize, Serialize};
+
+use super::changes::require;
+use super::table::{is_name, name_key};
+use super::{Asset, Effects, Instrument, OrderManager};
+
+/// The waiting actions of one instrument.
+const WAITING_MAX: usize = 32;
+/// ITCH's reason code for a halt by a corporate action.
+const FAILED: [u8; 4] = *b"M1  ";
+
+/// By instrument, date and kind.
+pub(super) type Actions = BTreeMap<(InstrumentId, u32, u8), ActionTerms>;
+
+/// See [`IssueDefine`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Issue {
+    pub(crate) shares: u64,
+    pub(crate) account: AccountId,
+}
+
+impl Issue {
+    pub(crate) const NONE: Self = Self { shares: 0, account: AccountId::NONE };
+
+    pub(super) fn covers(self, supply: i64) -> bool {
+        self.shares == 0 || i128::from(supply) <= self.shares.into()
+    }
+}
+
+/// Only a last dividend may fall on the date of a delisting, and nothing after it.
+fn excludes(one: &ActionTerms, other: &ActionTerms) -> bool {
+    let last = one.date + u32::from(other.kind() == Some(ActionKind::Dividend));
+    (one.date, one.action) == (other.date, other.action)
+        || one.kind() == Some(ActionKind::Delisting) && other.date >= last
+}
+
+impl OrderManager {
+    /// The waiting corporate actions, each instrument's in the order in which they are carried out.
+    pub fn actions(&self) -> impl Iterator<Item = (InstrumentId, ActionTerms)> {
+        self.actions.iter().map(|(key, terms)| (key.0, *terms))
+    }
+
+    /// Whether an action could be carried out with the present prices and balances.
+    #[doc(hidden)]
+    pub fn forecast(&self, id: InstrumentId, terms: &ActionTerms) -> Result<(), Refusal> {
+        let row = self.instruments.get(id.0.into()).ok_or(Refusal::Unknown)?;
+        self.payments(row, terms, self.price_after(row, terms)?).map(drop)
+    }
+
+    pub(crate) fn define_issue(&mut self, define: &IssueDefine) -> Result<InstrumentId, Refusal> {
+        let issue = Issue { shares: define.shares, account: define.account };
+        let id = self.instrument(define.symbol).ok_or(Refusal::Unknown)?;
+        if !issue.account.is_none() {
+            self.account(issue.account).ok_or(Refusal::Unknown)?;
+        }
+        require(issue.covers(self.wallet.supply(Asset::Shares(id))))?;
+        self.instruments.get_mut(id.0.into()).expect("found").guard.issue = issue;
+        Ok(id)
+    }
+
+    /// Adds or revokes an action, and returns it. `last_date` is that of the latest trading day.
+    pub(crate) fn announce(
+        &mut self,
+        &CorporateAction { symbol, terms, is_late, revokes, .. }: &CorporateAction,
+        last_date: u32,
+    ) -> Result<(InstrumentId, ActionTerms), Refusal> {
+        require(is_late <= 1 && revokes <= 1 && Date::from_number(terms.date).is_some())?;
+        let id = self.instrument(symbol).ok_or(Refusal::Unknown)?;
+        let key = (id, terms.date, terms.action);
+        if revokes == 1 {
+            return Ok((id, self.actions.remove(&key).ok_or(Refusal::Unknown)?));
+        }
+        if terms.date <= last_date && is_late == 0 {
+            return Err(Refusal::Day);
+        }
+        self.price_after(self.instruments.get(id.0.into()).expect("found"), &terms)?;
+        let own = || self.actions.range((id, 0, 0)..(id, u32::MAX, 0)).map(|(_, other)| other);
+        let is_promised = terms.kind() == Some(ActionKind::NewSymbol)
+            && self.actions.values().any(|other| other.new_symbol == terms.new_symbol);
+        if is_promised || own().any(|other| excludes(other, &terms) || excludes(&terms, other)) {
+            return Err(Refusal::Exists);
+        }
+        if own().count() >= WAITING_MAX {
+            return Err(Refusal::Capacity);
+        }
+        self.actions.insert(key, terms);
+        Ok((id, terms))
+    }
+
+    /// Carries out a waiting action between two days. One that fails only halts its instrument.
+    pub(crate) fn take_action(
+        &mut self,
+        id: InstrumentId,
+        terms: &ActionTerms,
+    ) -> Result<Effects, Refusal> {
+        self.actions.remove(&(id, terms.date, terms.action));
+        self.act(id, terms).inspect_err(|_| {
+            let row = self.instruments.get_mut(id.0.into()).expect("it has actions");
+            row.guard.halts[HaltCause::Instrument as usize].get_or_insert(FAILED);
+        })
+    }
+
+    fn act(&mut self, id: InstrumentId, terms: &ActionTerms) -> Result<Effects, Refusal> {
+        let row = *self.instruments.get(id.0.into()).expect("it has actions");
+        let price = self.price_after(&row, terms)?;
+        let (payments, mut effects) = (self.payments(&row, terms, price)?, Effects::default());
+        let changed = self.instruments.get_mut(id.0.into()).expect("as above");
+        match terms.kind() {
+            Some(ActionKind::Dividend) => changed.rebase(price, self.rules),
+            Some(ActionKind::NewSymbol) => {
+                changed.symbol = terms.new_symbol;
+                self.instruments.rename(id.0.into(), name_key(&terms.new_symbol.0)).expect("free");
+            }
+            Some(ActionKind::Split) => {
+                effects = self.split(&CorporateAction::new(row.symbol, *terms).split())?.1;
+            }
+            _ => changed.retired = true,
+        }
+        effects.balances.extend(self.wallet.pay(Asset::Cash(row.currency), &payments));
+        Ok(effects)
+    }
+
+    /// Checks the terms of an action, and returns the reference price after it; 0 = none.
+    fn price_after(&self, row: &Instrument, terms: &ActionTerms) -> Result<Price, Refusal> {
+        let last = row.trading.last_price;
+        match terms.kind() {
+            _ if row.retired => Err(Refusal::Phase),
+            Some(ActionKind::Dividend) => {
+                self.account(row.guard.issue.account).ok_or(Refusal::Unknown)?;
+                let is_fixed = row.rules.has_day_prices() && !row.rules.follows_close;
+                let before = if is_fixed { row.reference_price } else { last };
+                let fall = terms.amount.div_ceil(row.scale.unsigned_abs());
+                let after = Price(before.0.saturating_sub(fall));
+                require(fall > 0 && after >= row.ticks().first())?;
+                Ok(row.ticks().nearest(after))
+            }
+            Some(ActionKind::Split) => {
+                let after = row.terms_after(&CorporateAction::new(row.symbol, *terms).split())?;
+                let ticks = Ticks::new(after.tick_size, &row.tick_table);
+                let exact =
+                    Price(last.0 * u64::from(terms.old_shares) / u64::from(terms.new_shares));
+                require(match (terms.reference_price, last) {
+                    (Price(0), Price(0)) => true,
+                    (Price(0), _) => (ticks.first()..=Price::MAX).contains(&exact),
+                    (given, _) => ticks.allows(given),
+                })?;
+                Ok(after.reference_price)
+            }
+            Some(ActionKind::NewSymbol) => {
+                require(is_name(&terms.new_symbol.0))?;
+                self.instrument(terms.new_symbol).map_or(Ok(last), |_| Err(Refusal::Exists))
+            }
+            Some(ActionKind::Delisting) => Ok(last),
+            _ => Err(Refusal::Invalid),
+        }
+    }
+
+    /// The cash that each account gets, the issuer's too. Short positions pay.
+    fn payments(
+        &self,
+        row: &Instrument,
+        terms: &ActionTerms,
+        price: Price,
+    ) -> Result<Vec<(u32, i64)>, Refusal> {
+        let Some(issuer) = self.account(row.guard.issue.account) else { return Ok(Vec::new()) };
+        let [new, old] = [terms.new_shares, terms.old_shares].map(i128::from);
+        let value = i128::from(price.0) * i128::from(row.scale);
+        let due = |shares: i128| match terms.kind() {
+            Some(ActionKind::Dividend) => shares * i128::from(terms.amount),
+            Some(ActionKind::Split) => shares * new % old * value / old,
+            _ => 0,
+        };
+        let holders = self.wallet.balances().iter().filter(|it| it.asset == Asset::Shares(row.id));
+        let dues = holders.map(|it| (it.account, due(it.total.into())));
+        self.wallet.check_payments(Asset::Cash(row.currency), issuer, dues)
+    }
+
+    pub(super) fn read_actions(
+        &mut self,
+        input: &mut SnapshotReader<'_>,
+    ) -> Result<(), SnapshotError> {
+        for (id, terms) in input.take::<Vec<(InstrumentId, ActionTerms)>>()? {
+            let key = (id, terms.date, terms.action);
+            let is_sound = self.instruments.get(id.0.into()).is_some()
+                && Date::from_number(terms.date).is_some()
+                && self.actions.last_key_value().is_none_or(|(last, _)| *last < key);
+            consistent(is_sound, "an invalid corporate action")?;
+            self.actions.insert(key, terms);
+        }
+        Ok(())
+    }
+}
