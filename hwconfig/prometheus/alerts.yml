@@ -90,6 +90,10 @@ groups:
         expr: rialto_health_reconcile_failing_s > 0
         annotations:
           summary: "the reporter's database differs from the log, or cannot be compared"
+      - alert: RialtoSupervision
+        expr: rialto_health_supervision_alerts > 0
+        annotations:
+          summary: "the last trading date has alerts of market supervision; the node's log names the reports"
       - alert: RialtoReconciliationOld
         expr: rialto_health_reconciled_s > 0 and rialto_health_reconciled_s < ((rialto_health_overdue_before_s > 0) or (rialto_health_checked_s - 5 * 86400))
         annotations:

@@ -138,8 +138,9 @@ pub(super) fn tell_actions(manager: &OrderManager, now: Nanos, listener: &mut im
 }
 
 fn issue_defined(row: &Instrument, request: u64, now: Nanos) -> IssueDefined {
-    let (header, Issue { shares, account }) = (header_of::<IssueDefined>(row.id), row.guard.issue);
-    IssueDefined { header, second: now.second(), request, shares, account, reserved: [0; 60] }
+    let (header, Issue { shares, account, isin }) =
+        (header_of::<IssueDefined>(row.id), row.guard.issue);
+    IssueDefined { header, second: now.second(), request, shares, account, isin, reserved: [0; 48] }
 }
 
 fn action_noted(

@@ -3,7 +3,7 @@
 //! Since version 4 a halt has a [`HaltCause`], and an instrument trades again when none is left.
 
 use rialto_protocol::types::command::{Halt, Resume, SetPhase};
-use rialto_protocol::types::{HaltCause, InstrumentId, Phase, Refusal, Symbol};
+use rialto_protocol::types::{HaltCause, InstrumentId, Phase, Price, Refusal, Symbol};
 
 use super::Engine;
 use super::administration::Asker;
@@ -41,12 +41,28 @@ impl Engine {
         let to =
             Move { auction_ms, asker, ..Move::to(Phase::ReopeningAuction, reason(resume.reason)?) };
         if self.manager.rules.halts_have_causes() {
+            resume.price().map_or(Ok(()), |price| self.recentre(symbol, price))?;
             return self.switch_halt(symbol, HaltCause::of(symbol, &resume.reserved), to, out);
         }
         let resumed = |engine: &mut Self, id, phase| {
             (phase == Phase::Halted).then(|| Move { phase: engine.phase_after_halt(id), ..to })
         };
         self.move_each(symbol, resumed, out)
+    }
+
+    /// Replaces the last price of an instrument whose own halt is about to end.
+    fn recentre(&mut self, symbol: Symbol, price: Price) -> Result<(), Refusal> {
+        self.day.ok_or(Refusal::Day)?;
+        let row = self.instrument_mut(self.manager.instrument(symbol).ok_or(Refusal::Unknown)?);
+        if row.retired || row.guard.halts[HaltCause::Instrument as usize].is_none() {
+            return Err(Refusal::Phase);
+        }
+        if price > Price::MAX || !row.ticks().allows(price) || !row.day.allows(price) {
+            return Err(Refusal::Invalid);
+        }
+        row.trade_at(price);
+        row.guard.anchor = price;
+        Ok(())
     }
 
     /// Moves one instrument to a phase, which ends its own halt; or all that are not halted.

@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, VecDeque};
 use rialto_protocol::types::command::{Put, VenueLimits};
 use rialto_protocol::types::event::{EventHeader, RowPut};
 use rialto_protocol::types::{
-    Line, PortId, PutAction, Record as _, Refusal, SnapshotError, SnapshotReader, SnapshotWriter,
-    Table, consistent,
+    Line, PortId, PortKind, PutAction, Record as _, Refusal, SnapshotError, SnapshotReader,
+    SnapshotWriter, Table, consistent,
 };
 
 use super::Engine;
@@ -99,7 +99,10 @@ impl Engine {
             return Err(Refusal::Version);
         }
         let (port, table) = (put.header.port, Table(put.table));
-        if !port.is_none() && !self.own_port(port).is_some_and(|own| own.may_put(table)) {
+        let is_open = self.manager.rules.has_supervision()
+            && table.is_of_operators()
+            && self.manager.ports.get(port.0).is_some_and(|port| port.kind == PortKind::Admin);
+        if !port.is_none() && !self.own_port(port).map_or(is_open, |own| own.may_put(table)) {
             self.counters.not_allowed += 1;
             return Err(Refusal::NotAllowed);
         }

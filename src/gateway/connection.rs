@@ -28,6 +28,8 @@ pub(super) struct ClientConnection {
     /// The session's trading day has ended: the connection is closed once the rest of its stream is
     /// sent.
     pub(super) ending: bool,
+    /// It reads the rest of the day before.
+    pub(super) is_late: bool,
     /// The participant has closed its sending direction.
     pub(super) ended: bool,
     /// Whether the connection is in the queue of connections with unread input.
@@ -113,6 +115,7 @@ impl ClientConnection {
             login: LoginState::None,
             outbound: Outbound::default(),
             ending: false,
+            is_late: false,
             ended: false,
             queued: false,
             turn: Turn::None,

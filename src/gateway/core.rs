@@ -52,6 +52,8 @@ pub(super) struct Core {
     /// Operators' commands that await their result.
     pub(super) asked: Asked,
     pub(super) day: Option<Day>,
+    /// The day before it with its streams, if this gateway has seen it.
+    pub(super) day_before: Option<(Day, Ports)>,
     /// The part of the market definition that is needed to read orders.
     pub(super) market: Market,
     /// By slot: first the slots of `peers`, then those of the transport's connections.
@@ -105,6 +107,7 @@ impl Core {
             history,
             ports: Ports::default(),
             day: None,
+            day_before: None,
             market: Market::default(),
             connections: std::iter::repeat_with(|| None).take(slots).collect(),
             peers,

@@ -194,8 +194,8 @@ fn administration(
         AnyCommand::Put(put) => put.is_sound(),
         AnyCommand::TickTableDefine(c) => c.reserved == [0; 39],
         AnyCommand::InstrumentName(c) => c.reserved == [0; 8],
-        AnyCommand::CorporateAction(c) => c.reserved == [0; 30] && c.terms.reserved == [0; 7],
-        AnyCommand::IssueDefine(c) => c.reserved == [0; 12],
+        AnyCommand::CorporateAction(c) => c.reserved == [0; 30] && c.terms.reserved2 == [0; 7],
+        AnyCommand::IssueDefine(_) => true,
         _ => false,
     };
     if !whole || !sound || usize::from(kind.lines()) != count {
@@ -235,7 +235,7 @@ fn is_sound(command: &Command<'_>) -> bool {
         Command::TimeZone(c) => zero(&c.reserved),
         Command::FeeRemove(c) => zero(&c.reserved),
         Command::Halt(c) => zero(&c.reserved),
-        Command::Resume(c) => zero(&c.reserved[usize::from(c.ends_recovery())..]),
+        Command::Resume(c) => zero(&c.reserved[usize::from(c.ends_recovery())..8]),
         Command::SetPhase(c) => zero(&c.reserved),
         Command::BustTrade(c) => zero(&c.reserved) && is_sound_trade(&c.terms),
         Command::TradeCorrection(c) => zero(&c.reserved) && is_sound_trade(&c.terms),

@@ -306,6 +306,9 @@ impl Core {
             return;
         }
         let id = port.id;
+        if connected && serves != PortKind::Admin && self.has_missed(id, login) {
+            return self.read_ended_day(slot, (id, true), login.sequence, transport, now);
+        }
         let next = self.ports.stream_of(port).last_sequence() + 1;
         let open = self.day.is_some_and(|day| day.open) || serves == PortKind::Admin;
         let session = self.day.map(|day| day.session);
@@ -327,7 +330,7 @@ impl Core {
             return self.refuse_login(slot, login.name, refusal, transport);
         }
         if !open {
-            return self.read_ended_day(slot, id, login.sequence, transport, now);
+            return self.read_ended_day(slot, (id, false), login.sequence, transport, now);
         }
         let Some(port) = self.ports.get(id) else { return };
         let Some(connection) = &mut self.connections[slot as usize] else { return };
@@ -350,6 +353,14 @@ impl Core {
             connection.login = LoginState::Held { login: *login, not_before: now };
             self.queue(slot);
         }
+    }
+
+    /// Whether a login asks for messages that the day before has. One that has them all is refused,
+    /// which is how clients learn of the new day.
+    fn has_missed(&self, port: PortId, login: &soup::LoginRequest) -> bool {
+        let before = self.day_before.as_ref().filter(|(day, _)| day.session == login.session);
+        let stream = before.and_then(|(_, ports)| Some(ports.stream_of(ports.get(port)?)));
+        stream.is_some_and(|it| (1..=it.last_sequence().into()).contains(&login.sequence))
     }
 
     /// Whether a command uses this operator's port of the venue. A login must not end its session,
@@ -379,12 +390,14 @@ impl Core {
     fn read_ended_day<T: Transport>(
         &mut self,
         slot: u32,
-        port: PortId,
+        (port, is_late): (PortId, bool),
         sequence: u64,
         transport: &mut T,
         now: Nanos,
     ) {
-        let Some(stream) = self.ports.stream_mut(port) else { return };
+        let before = self.day_before.as_mut().filter(|_| is_late);
+        let ports = before.map_or(&mut self.ports, |(_, ports)| ports);
+        let Some(stream) = ports.stream_mut(port) else { return };
         let Some(connection) = &mut self.connections[slot as usize] else { return };
         let next = match u32::try_from(sequence) {
             Ok(0) | Err(_) => stream.last_sequence() + 1,
@@ -392,7 +405,7 @@ impl Core {
         };
         connection.login = LoginState::Up { port, epoch: Epoch::NONE };
         connection.outbound.start(next, stream);
-        connection.ending = true;
+        (connection.ending, connection.is_late) = (true, is_late);
         self.welcome(slot, port, next, transport, now);
     }
 

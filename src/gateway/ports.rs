@@ -2,6 +2,7 @@
 //! firm's stream are in the event log. All of it is learned from events.
 
 use std::collections::HashMap;
+use std::mem;
 
 use rialto_event_store::{Reader, StoreError};
 use rialto_protocol::types::event::{DayStarted, EventHeader, LogEvent, PortDefined};
@@ -198,17 +199,19 @@ impl Ports {
         self.by_number.get(id.0.checked_sub(1)? as usize)
     }
 
-    /// Resets all streams: their numbers start at 1 each day.
-    pub(super) fn start_day(&mut self) {
-        for port in &mut self.by_number {
-            port.stream = Stream::of(Lane::Port);
-            if let Some(tokens) = &mut port.tokens {
-                **tokens = Tokens::default();
-            }
-        }
-        for firm in &mut self.firms {
-            firm.stream = Stream::of(Lane::Firm);
-        }
+    /// Resets all streams, whose numbers start at 1 each day, and returns the ports as they were.
+    pub(super) fn start_day(&mut self) -> Self {
+        let ports = self.by_number.iter_mut().map(|port| Port {
+            stream: mem::replace(&mut port.stream, Stream::of(Lane::Port)),
+            tokens: port.tokens.as_mut().map(mem::take),
+            ..*port
+        });
+        let firms = self.firms.iter_mut().map(|firm| Firm {
+            stream: mem::replace(&mut firm.stream, Stream::of(Lane::Firm)),
+            copies: Vec::new(),
+        });
+        let (by_number, firms) = (ports.collect(), firms.collect());
+        Self { by_number, firms, day_start: self.day_start, ..Self::default() }
     }
 
     /// Remembers the event's position in its streams, and what it says about a token.

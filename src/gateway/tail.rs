@@ -78,12 +78,12 @@ impl Core {
             }
             LogEvent::DayStarted(started) => {
                 let (session, midnight) = (started.session, started.midnight);
-                self.day = Some(Day { session, midnight, open: true });
+                let before = self.day.replace(Day { session, midnight, open: true });
                 for slot in self.slots() {
                     self.begin_end(slot, transport);
                     self.end_at_once(slot, transport);
                 }
-                self.ports.start_day();
+                self.day_before = before.zip(Some(self.ports.start_day()));
             }
             LogEvent::DayEnded(_) => {
                 if let Some(day) = &mut self.day {
@@ -173,7 +173,8 @@ impl Core {
         now: Nanos,
     ) {
         let Some(connection) = &mut self.connections[slot as usize] else { return };
-        let session = self.day.map_or(SessionId::BLANK, |day| day.session);
+        let before = self.day_before.as_ref().filter(|_| connection.is_late).map(|it| it.0);
+        let session = before.or(self.day).map_or(SessionId::BLANK, |day| day.session);
         connection.link.accept(session, next, &mut self.peers, transport);
         connection.session.accept(now);
         self.counters.logins += 1;
@@ -268,7 +269,13 @@ impl Core {
     ) -> WorkResult {
         let Some(connection) = &mut self.connections[slot as usize] else { return Ok(0) };
         let (link, mut cursor) = (connection.link, std::mem::take(&mut connection.outbound));
-        let read = self.read_on(link, port, &mut cursor, u32::MAX, transport);
+        let is_late = connection.is_late;
+        let read = self.read_on(link, (port, is_late), &mut cursor, u32::MAX, transport);
+        if is_late && (read.is_err() || self.day_before.is_none()) {
+            // Retention has taken that day. Further logins to it are refused.
+            self.day_before = None;
+            self.disconnect(slot, DownReason::Lost, transport);
+        }
         let Some(connection) = &mut self.connections[slot as usize] else { return Ok(0) };
         connection.outbound = cursor;
         let Read { work, sent, refused } = read?;
@@ -297,7 +304,7 @@ impl Core {
             return Ok(0);
         };
         let (mut cursor, end) = (std::mem::take(&mut again.cursor), again.end);
-        let read = self.read_on(link, port, &mut cursor, end, transport);
+        let read = self.read_on(link, (port, false), &mut cursor, end, transport);
         if let Some(again) = self.peers.again(slot) {
             again.cursor = cursor;
         }
@@ -319,16 +326,20 @@ impl Core {
     fn read_on<T: Transport>(
         &mut self,
         link: Link,
-        port: PortId,
+        (port, is_late): (PortId, bool),
         cursor: &mut Outbound,
         end: u32,
         transport: &mut T,
     ) -> Result<Read, AgentError> {
         let mut read = Read::default();
-        let midnight = self.day.map_or(Nanos::ZERO, |day| day.midnight);
-        let day_start = self.ports.day_start;
+        let (midnight, ports) = match &mut self.day_before {
+            _ if !is_late => (self.day.map_or(Nanos::ZERO, |day| day.midnight), &mut self.ports),
+            Some((day, ports)) => (day.midnight, ports),
+            None => return Ok(read),
+        };
+        let day_start = ports.day_start;
         while read.work < CATCH_UP_PER_TURN_MAX && cursor.next < end {
-            let Some(stream) = self.ports.stream_mut(port) else { return Ok(read) };
+            let Some(stream) = ports.stream_mut(port) else { return Ok(read) };
             let position = match cursor.next_position(stream, &mut self.history, day_start)? {
                 Next::At(position) => position,
                 Next::Walking => {
@@ -340,7 +351,7 @@ impl Core {
             let record = self.history.record_at(position)?;
             let event = LogEvent::parse(record.lines)?;
             let of = EventHeader::view(record.lines).map_or(PortId::NONE, |header| header.port);
-            let form = self.ports.form_for(port, of);
+            let form = ports.form_for(port, of);
             let packet = self.out.event(form, &record, &event, midnight);
             if !link.send(cursor.next, &packet, &mut self.peers, transport) {
                 read.refused = true;
@@ -409,8 +420,8 @@ impl Core {
         }
     }
 
-    /// Ends a session because the next day starts, after which the old stream cannot be sent any
-    /// more. A participant that has not received all of it must not hear that it was complete.
+    /// Ends a session because the next day starts. A participant that has not received all of its
+    /// stream must not hear that it was complete.
     fn end_at_once<T: Transport>(&mut self, slot: u32, transport: &mut T) {
         let Some(connection) = &self.connections[slot as usize] else { return };
         if !connection.ending {

@@ -273,6 +273,8 @@
    <field name='LastFragment' required='N' />
    <group name='NoRelatedSym' required='N'>
     <field name='Symbol' required='N' />
+    <field name='SecurityID' required='N' />
+    <field name='SecurityIDSource' required='N' />
     <field name='MinPriceIncrement' required='N' />
     <field name='SecurityDesc' required='N' />
     <field name='EncodedSecurityDescLen' required='N' />

@@ -111,7 +111,24 @@ impl Administration {
         command: &[Line],
         request: u64,
     ) -> Result<Outcome, CliError> {
-        match Requests::from(request).ask(session, command) {
+        self.outcome(Requests::from(request).ask(session, command), request)
+    }
+
+    /// As [`Administration::send`], in the name of a person, and in `session` if there is one.
+    #[doc(hidden)]
+    pub fn send_for(
+        &self,
+        person: &str,
+        session: Option<SessionClient>,
+        command: &[Line],
+        request: u64,
+    ) -> Result<Outcome, CliError> {
+        let mut session = session.map_or_else(|| self.operator.login(SessionId::BLANK, 0), Ok)?;
+        self.outcome(Requests::from(request).of(person).ask(&mut session, command), request)
+    }
+
+    fn outcome(&self, answer: Result<Answer, CliError>, request: u64) -> Result<Outcome, CliError> {
+        match answer {
             Ok(Answer::Done) => Ok(Outcome::Done),
             Ok(Answer::SessionOver) => Err(CliError::DayRolled),
             Err(CliError::Refused(Some(Refusal::RepeatedRequest))) => self.result_of(request),

@@ -11,9 +11,10 @@ use rialto_control_plane::operator;
 use rialto_control_plane::registry::{
     Expect, Grant, Registry, RegistryError, Table, Write, Writer,
 };
-use rialto_protocol::types::command::{Calendar, DayStart};
+use rialto_protocol::types::command::{Calendar, DayStart, Put};
 use rialto_protocol::types::event::{CalendarSet, Event};
-use rialto_protocol::types::{Date, Line, Nanos, Record as _, SessionId};
+use rialto_protocol::types::{Date, Line, Nanos, Record as _, Refusal, SessionId};
+use rialto_runtime::sys::process;
 use zerocopy::FromZeros as _;
 
 use super::day;
@@ -91,6 +92,14 @@ impl Change {
         let grant = Grant::operator(config).map_err(io::Error::other)?;
         let mut writer = Writer::new(operator::leader_admin(config)?, grant);
         writer.write(&write(self.wanted.as_ref())).map_err(io::Error::other)?;
+        // The audit trail has no rows of the registry, so each change gets a signature.
+        let (mut session, mut requests) = (operator::login(config)?, Requests::by_clock());
+        for line in &self.lines {
+            match requests.ask(&mut session, Put::signature(&process::operator(), line).lines()) {
+                Ok(_) | Err(CliError::Refused(Some(Refusal::Version))) => {}
+                Err(error) => return Err(error),
+            }
+        }
         Ok(())
     }
 }

@@ -81,6 +81,10 @@ enum Command {
         /// How long orders are collected; 0 = as long as after a volatility pause.
         #[arg(long, value_name = "MILLISECONDS", default_value_t = 0)]
         auction_ms: u32,
+        /// The centre of the auction's collar in place of the last price: on a tick, and within the
+        /// daily limits.
+        #[arg(long, requires = "symbol")]
+        price: Option<String>,
     },
     /// Put instruments into a phase, regardless of the calendar.
     #[command(after_help = "Example:\n  \
@@ -175,7 +179,9 @@ pub fn run(args: &Args) -> Result<(), CliError> {
         Command::DayEnd { operator } => day::end(operator),
         Command::DayStart { operator, date } => day::start(operator, *date),
         Command::Halt { operator, on } => phase::halt(operator, on),
-        Command::Resume { operator, on, auction_ms } => phase::resume(operator, on, *auction_ms),
+        Command::Resume { operator, on, auction_ms, price } => {
+            phase::resume(operator, on, *auction_ms, price.as_deref())
+        }
         Command::Phase { phase, operator, on, auction_ms } => {
             phase::set(operator, on, *phase, *auction_ms)
         }

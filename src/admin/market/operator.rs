@@ -9,14 +9,15 @@ use std::time::{Duration, Instant};
 use rialto_client::{ClientError, Credentials, Heard, Incoming, SessionClient};
 use rialto_config::{Config, default_path};
 use rialto_control_plane::{ControlPlane, Error, Role, operator};
-use rialto_protocol::types::command::{AdminHeader, AnyCommand};
+use rialto_protocol::types::command::{AdminHeader, AnyCommand, Put};
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{
-    LINE_BYTES, Line, PortName, RECORD_LINES_MAX, Refusal, Rules, SessionId,
+    LINE_BYTES, Line, PortName, RECORD_LINES_MAX, Record as _, Refusal, Rules, SessionId,
 };
 use rialto_protocol::wire::inquiry;
 use rialto_protocol::wire::inquiry::Question;
 use rialto_runtime::agent::real_time;
+use rialto_runtime::sys::process;
 
 use crate::{CliError, secret_in};
 
@@ -134,9 +135,9 @@ impl Operator {
         }
     }
 
-    /// Numbers for this operator's requests.
+    /// Numbers and signs this operator's requests.
     pub(super) fn requests(&self) -> Requests {
-        self.request.map_or_else(Requests::by_clock, Requests::from)
+        self.request.map_or_else(Requests::by_clock, Requests::from).of(&process::operator())
     }
 }
 
@@ -171,6 +172,10 @@ pub(super) struct Requests {
     next: u64,
     /// The operator gave the first number. It may have been used, and must not be replaced.
     are_given: bool,
+    /// Sent before the first request.
+    signature: Option<Put>,
+    /// The node's, once it was asked.
+    rules: Option<Rules>,
 }
 
 /// How far ahead of the clock the first and the last such attempt is, in microseconds; the last is
@@ -181,12 +186,26 @@ const AHEAD_MAX: u64 = 1 << 52;
 impl Requests {
     /// Requests numbered by the clock.
     pub(super) fn by_clock() -> Self {
-        Self { next: now(), are_given: false }
+        Self { are_given: false, ..Self::from(now()) }
     }
 
     /// Requests from this number on. A number that was used before is not replaced.
     pub(super) const fn from(first: u64) -> Self {
-        Self { next: first, are_given: true }
+        Self { next: first, are_given: true, signature: None, rules: None }
+    }
+
+    /// The requests of this person, whom the audit trail names. They must share one session.
+    pub(super) fn of(self, person: &str) -> Self {
+        Self { signature: Some(Put::signature(person, "")), ..self }
+    }
+
+    /// Whether the command exists under the active rules. The node would otherwise end the session.
+    fn exists(&mut self, session: &mut SessionClient, command: &[Line]) -> Result<bool, CliError> {
+        let Ok(command) = AnyCommand::parse(command) else { return Ok(true) };
+        if self.rules.is_none() && !Rules::FIRST.have_any_command(&command) {
+            self.rules = Some(active_rules(session)?);
+        }
+        Ok(self.rules.unwrap_or(Rules::FIRST).have_any_command(&command))
     }
 
     /// Gives `command` the next number, sends it, and waits for the answer.
@@ -198,7 +217,7 @@ impl Requests {
         self.ask_seeing(session, command, &mut |_| ())
     }
 
-    /// As [`ask`](Self::ask), and passes the events before the answer to `see`.
+    /// As [`ask`](Self::ask), and passes the events up to the answer to `see`.
     pub(super) fn ask_seeing(
         &mut self,
         session: &mut SessionClient,
@@ -206,7 +225,14 @@ impl Requests {
         see: &mut dyn FnMut(&LogEvent<'_>),
     ) -> Result<Answer, CliError> {
         let (mut command, mut ahead) = (command.to_vec(), AHEAD_MIN);
-        check_version(session, &command)?;
+        if !self.exists(session, &command)? {
+            return Err(CliError::Refused(Some(Refusal::Version)));
+        }
+        if let Some(signature) = self.signature.take()
+            && self.exists(session, signature.lines())?
+        {
+            session.send(Line::bytes(signature.lines()))?;
+        }
         loop {
             let request = self.next;
             self.next = request.wrapping_add(1);
@@ -236,26 +262,25 @@ fn now() -> u64 {
     real_time().0 / 1_000
 }
 
-/// Refuses a command that does not exist under the active version of the rules. Without the
-/// question the node would end the session. Nodes that do not answer know only the first version.
-fn check_version(session: &mut SessionClient, command: &[Line]) -> Result<(), CliError> {
-    let Ok(command) = AnyCommand::parse(command) else { return Ok(()) };
-    if Rules::FIRST.have_any_command(&command) {
-        return Ok(());
-    }
+/// A session of the person who runs this program, on a host of a venue.
+pub(super) fn on_host(config: &Config) -> Result<(SessionClient, Requests), CliError> {
+    Ok((operator::login(config)?, Requests::by_clock().of(&process::operator())))
+}
+
+/// Nodes that do not answer know only the first version.
+fn active_rules(session: &mut SessionClient) -> Result<Rules, CliError> {
     session.ask(Question::Version)?;
     let deadline = Instant::now() + VERSION_TIMEOUT;
     while Instant::now() < deadline {
-        if let Some(Heard::Answer(inquiry::Answer::Version(version))) =
-            session.hear(Duration::from_millis(100))?
-        {
-            if Rules::of(version).have_any_command(&command) {
-                return Ok(());
+        match session.hear(Duration::from_millis(100))? {
+            Some(Heard::Answer(inquiry::Answer::Version(version))) => {
+                return Ok(Rules::of(version));
             }
-            break;
+            Some(Heard::Stream(Incoming::EndOfSession)) => return Err(CliError::DayRolled),
+            _ => {}
         }
     }
-    Err(CliError::Refused(Some(Refusal::Version)))
+    Ok(Rules::FIRST)
 }
 
 /// Waits for the event that answers `request`.
@@ -263,7 +288,7 @@ pub(super) fn answer(session: &mut SessionClient, request: u64) -> Result<Answer
     answer_seeing(session, request, &mut |_| ())
 }
 
-/// As [`answer`], and passes the events before the answer to `see`.
+/// As [`answer`], and passes the events up to the answer to `see`.
 pub(super) fn answer_seeing(
     session: &mut SessionClient,
     request: u64,
@@ -283,8 +308,12 @@ pub(super) fn answer_seeing(
                     Ok(LogEvent::Refused(refused)) if refused.request == request => {
                         return Err(CliError::Refused(Refusal::from_byte(refused.reason)));
                     }
-                    Ok(event) if event.answers() == Some(request) => return Ok(Answer::Done),
-                    Ok(event) => see(&event),
+                    Ok(event) => {
+                        see(&event);
+                        if event.answers() == Some(request) {
+                            return Ok(Answer::Done);
+                        }
+                    }
                     Err(_) => {}
                 }
             }

@@ -1,12 +1,13 @@
 //! `rialto market halt`, `resume` and `phase`: an operator's changes of phase outside the calendar.
 
-use rialto_control_plane::operator;
+use rialto_config::decimal;
+use rialto_control_plane::market::read_defined;
 use rialto_protocol::types::command::{CommandHeader, Halt, Resume, SetPhase};
 use rialto_protocol::types::event::{LogEvent, TradingAction};
-use rialto_protocol::types::{HaltCause, Nanos, Phase, Record, SessionId, Symbol};
+use rialto_protocol::types::{HaltCause, Nanos, Phase, Price, Record, Refusal, SessionId, Symbol};
 use zerocopy::FromZeros as _;
 
-use super::operator::{Answer, Operator, Requests};
+use super::operator::{Answer, Operator, on_host};
 use crate::CliError;
 
 /// The instruments that change phase, and the published reason.
@@ -55,7 +56,14 @@ pub(super) fn resume(
     operator: &Operator,
     on: &Instruments,
     auction_ms: u32,
+    price: Option<&str>,
 ) -> Result<(), CliError> {
+    let mut units = 0;
+    if let Some((price, symbol)) = price.zip(on.symbol) {
+        let defined = read_defined(&operator.current_config()?)?;
+        let row = defined.instrument(symbol).ok_or(CliError::Refused(Some(Refusal::Unknown)))?;
+        units = decimal::parse(price, row.price_decimals).map_err(CliError::Price)?;
+    }
     let resume = Resume {
         header: CommandHeader::internal::<Resume>(Nanos::ZERO),
         symbol: on.symbol.unwrap_or_default(),
@@ -63,7 +71,7 @@ pub(super) fn resume(
         auction_ms,
         ..Resume::new_zeroed()
     };
-    give(operator, &resume, |action| {
+    give(operator, &resume.with_price(Price(units)), |action| {
         let cause = action.halt_causes().next().map(HaltCause::name);
         cause
             .map(|it| format!("; {} keeps the halt of the {it}", action.symbol))
@@ -81,7 +89,7 @@ pub fn resume_each<'a>(
     symbols: impl Iterator<Item = &'a str>,
     auction_ms: u32,
 ) -> Result<(), CliError> {
-    let (mut session, mut requests) = (operator::login(config)?, Requests::by_clock());
+    let (mut session, mut requests) = on_host(config)?;
     for symbol in symbols.filter_map(Symbol::new) {
         let header = CommandHeader::internal::<Resume>(Nanos::ZERO);
         let resume =
@@ -103,7 +111,7 @@ pub fn end_recovery(
     keep: impl Iterator<Item = Symbol>,
     auction_ms: u32,
 ) -> Result<(), CliError> {
-    let (mut session, mut requests) = (operator::login(config)?, Requests::by_clock());
+    let (mut session, mut requests) = on_host(config)?;
     let mut ask = |command: &[_]| match requests.ask(&mut session, command)? {
         Answer::Done => Ok(()),
         Answer::SessionOver => Err(CliError::DayRolled),

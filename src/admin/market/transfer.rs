@@ -4,7 +4,6 @@
 use rialto_config::market::Defined;
 use rialto_config::{Config, decimal};
 use rialto_control_plane::market::read_defined;
-use rialto_control_plane::operator;
 use rialto_protocol::types::command::{CommandHeader, Transfer};
 use rialto_protocol::types::event::AccountDefined;
 use rialto_protocol::types::{
@@ -12,7 +11,7 @@ use rialto_protocol::types::{
 };
 use zerocopy::FromZeros as _;
 
-use super::operator::{Answer, Operator, Requests};
+use super::operator::{Answer, Operator, on_host};
 use crate::CliError;
 
 /// Arguments of `rialto market deposit` and `withdraw`.
@@ -83,7 +82,7 @@ fn explained(error: CliError, command: &Transfer, defined: &Defined) -> CliError
 /// # Errors
 /// The leader cannot be reached, or does not answer.
 pub fn use_up_references(config: &Config, references: &[u64]) -> Result<(), CliError> {
-    let (mut session, mut requests) = (operator::login(config)?, Requests::by_clock());
+    let (mut session, mut requests) = on_host(config)?;
     for &reference in references {
         let header = CommandHeader::internal::<Transfer>(Nanos::ZERO);
         let command = Transfer { header, reference, ..Transfer::new_zeroed() };

@@ -9,16 +9,17 @@ use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::command::TimeZone;
 use rialto_protocol::types::event::{
     AccountDefined, ActionNoted, AnyEvent, BalanceChanged, CalendarSet, CurrencyDefined, Event,
-    FirmDefined, InstrumentDefined, LogEvent, PortDefined, PriceBandSet,
+    FirmDefined, InstrumentDefined, IssueDefined, LogEvent, PortDefined, PriceBandSet,
 };
 use rialto_protocol::types::{
     AccountId, ActionKind, ActionState, ActionTerms, CurrencyCode, CurrencyId, Date, FirmCode,
-    InstrumentId, Nanos, PortKind, PortName, Price, Rules, Symbol, TickTable,
+    InstrumentId, Lei, Line, Nanos, PortKind, PortName, Price, Rules, Symbol, TickTable,
 };
 
 use super::OPENING_BIT;
 use super::calendar::weekday;
 use super::fees::{self, FeeKey, FeeTerms};
+use super::instrument::Issue;
 use super::limits::LimitKey;
 use crate::Zone;
 
@@ -40,8 +41,8 @@ pub struct Defined {
     pub(super) long_names: BTreeMap<InstrumentId, String>,
     /// The tick tables by their numbers.
     pub(super) tick_tables: BTreeMap<u8, TickTable>,
-    /// The issuer's account and the issued shares.
-    pub(super) issues: BTreeMap<InstrumentId, (u32, u64)>,
+    pub(super) issues: BTreeMap<InstrumentId, Issue>,
+    pub(super) leis: BTreeMap<FirmCode, Option<Lei>>,
     /// The waiting actions by instrument, date and kind.
     actions: BTreeMap<(InstrumentId, u32, u8), ActionTerms>,
     /// The date of the latest trading day.
@@ -79,6 +80,7 @@ impl Default for Defined {
             long_names: BTreeMap::new(),
             tick_tables: BTreeMap::new(),
             issues: BTreeMap::new(),
+            leis: BTreeMap::new(),
             actions: BTreeMap::new(),
             last_date: None,
             bands: BTreeMap::new(),
@@ -105,9 +107,11 @@ impl Defined {
     #[doc(hidden)]
     pub fn of(engine: &Engine) -> Self {
         let mut defined = Self::default();
-        engine.show_definitions(&mut |record| {
+        let learn = &mut |record: &[Line]| {
             defined.learn_logged(&LogEvent::parse(record).expect("the engine's own record"));
-        });
+        };
+        engine.show_definitions(learn);
+        engine.show_rows(learn);
         defined.used = defined.accounts.keys().copied().collect();
         (defined.day_is_open, defined.is_late) = (engine.day().is_some(), true);
         defined
@@ -216,7 +220,7 @@ impl Defined {
     #[doc(hidden)]
     #[must_use]
     pub fn has_issuer(&self, of: &InstrumentDefined) -> bool {
-        self.issues.get(&of.header.instrument).is_some_and(|issue| issue.0 != 0)
+        self.issues.get(&of.header.instrument).is_some_and(|issue| issue.account != 0)
     }
 
     /// The waiting splits of an instrument, by date.
@@ -323,9 +327,10 @@ impl Defined {
             LogEvent::FirmDefined(defined) => {
                 self.firms.insert(defined.code, *defined);
             }
-            LogEvent::IssueDefined(issue) => {
-                self.issues.insert(issue.header.instrument, (issue.account.0, issue.shares));
+            LogEvent::IssueDefined(&IssueDefined { header, account, shares, isin, .. }) => {
+                self.issues.insert(header.instrument, Issue { account: account.0, shares, isin });
             }
+            LogEvent::RowPut(row) => self.leis.extend(row.lei()),
             LogEvent::ActionNoted(noted) => self.learn_action(noted),
             LogEvent::DayStarted(day) => {
                 (self.day_is_open, self.last_date) = (true, Date::from_number(day.date));

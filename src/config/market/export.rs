@@ -73,6 +73,7 @@ impl Market {
                 .as_ref()
                 .map_or_else(|| schedules.collect(), |it| it.schedules(None)),
             calendar,
+            leis: defined.leis.clone(),
             accounts: accounts.collect(),
             ports: ports.collect(),
             fees: fees.collect(),
@@ -131,6 +132,7 @@ impl Market {
             let keys = keys! {
                 code: it.code.text(), open_orders_max: it.open_orders_max,
                 self_match: self_match_word(it.self_match_key),
+                lei: self.leis.get(&it.code).copied().flatten().unwrap_or_default().text(),
             };
             all.add(&format!("firm {}", it.code), keys);
         }
@@ -214,7 +216,8 @@ impl Market {
             dynamic_corridor_bps: u32::from(guards.dynamic_corridor_bps),
             static_corridor_bps: u32::from(guards.static_corridor_bps),
             random_end_ms: u32::from(guards.random_end_ms), auction_ms: band.auction_ms,
-            issuer_account: life.issue.0, issued_shares: life.issue.1.cast_signed(),
+            issuer_account: life.issue.account, issued_shares: life.issue.shares.cast_signed(),
+            isin: life.issue.isin.text(),
             retired: life.retired, renamed_from: life.renamed_from.unwrap_or_default().text(),
         };
         keys.push((

@@ -4,7 +4,7 @@ use std::fmt;
 
 use rialto_engine::order_manager::RATIO_MAX;
 use rialto_protocol::types::command::{CommandHeader, InstrumentDefine};
-use rialto_protocol::types::{AssetKind, Date, Nanos, Price, Quantity, Symbol, Ticks};
+use rialto_protocol::types::{AssetKind, Date, Isin, Nanos, Price, Quantity, Symbol, Ticks};
 use zerocopy::FromZeros as _;
 
 use super::listing::{self, Listing};
@@ -86,8 +86,27 @@ pub(super) struct Life {
     pub(super) splits: Vec<SplitOf>,
     /// The date of a past split whose ratio the file does not have.
     pub(super) past_split: Option<Date>,
-    /// The issuer's account and the issued shares; 0 = none.
-    pub(super) issue: (u32, u64),
+    pub(super) issue: Issue,
+}
+
+/// The issuer's account, the issued shares and the ISIN; 0 or blank = none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Issue {
+    pub(super) account: u32,
+    pub(super) shares: u64,
+    pub(super) isin: Isin,
+}
+
+impl fmt::Display for Issue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let keys = [
+            (self.isin != Isin::BLANK).then(|| format!("isin {}", self.isin)),
+            (self.account != 0).then(|| format!("issuer_account {}", self.account)),
+            (self.shares != 0).then(|| format!("issued_shares {}", self.shares)),
+        ];
+        let keys = keys.into_iter().flatten().reduce(|all, key| format!("{all}, {key}"));
+        f.write_str(keys.as_deref().unwrap_or("none"))
+    }
 }
 
 /// A split: before the trading day of `date`, every `old` shares become `new` shares.
@@ -146,8 +165,12 @@ impl Market {
         let past_split = table.last_split.as_ref().map(|date| {
             calendar::text(date).parse().map_err(|rule| keys.broken("last_split", date, rule))
         });
-        let (past_split, issue) =
-            (past_split.transpose()?, (table.issuer_account, table.issued_shares));
+        let isin = table.isin.as_ref().map_or(Ok(Isin::BLANK), |text| {
+            let isin = Isin::new(text).unwrap_or_default();
+            isin.check().map_err(|rule| keys.broken("isin", quoted(text), rule))
+        })?;
+        let issue = Issue { account: table.issuer_account, shares: table.issued_shares, isin };
+        let past_split = past_split.transpose()?;
         Ok(Life { renamed_from, retired: table.retired, splits, past_split, issue })
     }
 
@@ -160,7 +183,8 @@ impl Market {
             *sum = sum.saturating_add(transfer.amount.unsigned_abs());
         }
         for (index, (life, opened)) in self.lives.iter().zip(opened).enumerate() {
-            let (keys, (account, shares)) = (Keys::new(source, "instrument", index), life.issue);
+            let (keys, Issue { account, shares, .. }) =
+                (Keys::new(source, "instrument", index), life.issue);
             let is_known = account == 0 || self.numbers.contains(&account);
             keys.rule(is_known, "issuer_account", account, "no account has this number")?;
             let fits = shares == 0 || opened <= shares || life.last_split() != 0;

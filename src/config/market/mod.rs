@@ -32,7 +32,7 @@ use rialto_protocol::types::command::{
     PortDefine, PriceBand, RiskLimit, Transfer,
 };
 use rialto_protocol::types::{
-    AccountId, AccountStatus, AssetKind, ClusterKey, CurrencyCode, DisconnectPolicy, FirmCode,
+    AccountId, AccountStatus, AssetKind, ClusterKey, CurrencyCode, DisconnectPolicy, FirmCode, Lei,
     Line, Nanos, OuchVersion, PortKind, PortName, Price, SelfMatchKey, Symbol,
 };
 use rialto_protocol::wire::itch;
@@ -58,6 +58,7 @@ pub struct Market {
     zone: Zone,
     currencies: Vec<CurrencyDefine>,
     firms: Vec<FirmDefine>,
+    leis: BTreeMap<FirmCode, Option<Lei>>,
     tick_tables: Vec<NamedTicks>,
     instruments: Vec<InstrumentDefine>,
     /// The place of each instrument in the lists.
@@ -101,6 +102,7 @@ impl Market {
             zone: zone(&source, file.time_zone.as_deref())?,
             currencies: Vec::new(),
             firms: Vec::new(),
+            leis: BTreeMap::new(),
             tick_tables: Vec::new(),
             instruments: Vec::new(),
             places: BTreeMap::new(),
@@ -121,7 +123,13 @@ impl Market {
             market.currencies.push(currency);
         }
         for (index, table) in file.firm.into_iter().enumerate() {
-            let firm = market.firm(&Keys::new(&source, "firm", index), &table)?;
+            let keys = Keys::new(&source, "firm", index);
+            let firm = market.firm(&keys, &table)?;
+            let lei = table.lei.map(|text| {
+                let lei = Lei::new(&text).unwrap_or_default();
+                lei.check().map_err(|rule| keys.broken("lei", quoted(&text), rule))
+            });
+            market.leis.insert(firm.code, lei.transpose()?);
             market.firms.push(firm);
         }
         for (index, table) in file.tick_table.into_iter().enumerate() {

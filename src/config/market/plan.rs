@@ -16,7 +16,7 @@ use std::fmt::{self, Display};
 
 use rialto_engine::order_manager::Capacity;
 use rialto_protocol::types::command::{
-    AccountOpen, AccountUpdate, Command, CommandHeader, PortDefine, TimeZone, Transfer,
+    AccountOpen, AccountUpdate, Command, CommandHeader, PortDefine, Put, TimeZone, Transfer,
 };
 use rialto_protocol::types::event::AccountDefined;
 use rialto_protocol::types::{
@@ -227,6 +227,14 @@ impl Planner<'_> {
             let mut keys = self.keys("firm", index);
             keys.same("open_orders_max", &most, &there.open_orders_max);
             keys.same("self_match", self_match_word(rules.0), self_match_word(rules.1));
+        }
+        for (&firm, &wanted) in &market.leis {
+            let there = defined.leis.get(&firm).copied().flatten();
+            if wanted != there {
+                let [was, is] = [there, wanted].map(|it| it.map_or("none".into(), |it| it.text()));
+                let command = Put::lei(firm, wanted.unwrap_or_default());
+                self.add(format!("~ LEI of {firm}: {was} -> {is}"), &command);
+            }
         }
     }
 

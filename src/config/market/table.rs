@@ -49,6 +49,7 @@ pub(super) struct FirmTable {
     pub(super) open_orders_max: u32,
     #[serde(default)]
     pub(super) self_match: SelfMatchWord,
+    pub(super) lei: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
@@ -108,6 +109,7 @@ pub(super) struct InstrumentTable {
     pub(super) issuer_account: u32,
     #[serde(default)]
     pub(super) issued_shares: u64,
+    pub(super) isin: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rialto_protocol::types::command::{CorporateAction, IssueDefine};
 use rialto_protocol::types::{
-    AccountId, ActionKind, ActionTerms, Date, HaltCause, InstrumentId, Price, Refusal,
+    AccountId, ActionKind, ActionTerms, Date, HaltCause, InstrumentId, Isin, Price, Refusal,
     SnapshotError, SnapshotReader, Ticks, consistent,
 };
 use serde::{Deserialize, Serialize};
@@ -26,10 +26,11 @@ pub(super) type Actions = BTreeMap<(InstrumentId, u32, u8), ActionTerms>;
 pub(crate) struct Issue {
     pub(crate) shares: u64,
     pub(crate) account: AccountId,
+    pub(crate) isin: Isin,
 }
 
 impl Issue {
-    pub(crate) const NONE: Self = Self { shares: 0, account: AccountId::NONE };
+    pub(crate) const NONE: Self = Self { shares: 0, account: AccountId::NONE, isin: Isin::BLANK };
 
     pub(super) fn covers(self, supply: i64) -> bool {
         self.shares == 0 || i128::from(supply) <= self.shares.into()
@@ -57,7 +58,8 @@ impl OrderManager {
     }
 
     pub(crate) fn define_issue(&mut self, define: &IssueDefine) -> Result<InstrumentId, Refusal> {
-        let issue = Issue { shares: define.shares, account: define.account };
+        let issue = Issue { shares: define.shares, account: define.account, isin: define.isin };
+        require(issue.isin == Isin::BLANK || issue.isin.check().is_ok())?;
         let id = self.instrument(define.symbol).ok_or(Refusal::Unknown)?;
         if !issue.account.is_none() {
             self.account(issue.account).ok_or(Refusal::Unknown)?;

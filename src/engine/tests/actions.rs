@@ -3,7 +3,7 @@
 use rialto_protocol::types::command::{CommandHeader, CorporateAction, IssueDefine};
 use rialto_protocol::types::event::AnyEvent;
 use rialto_protocol::types::{
-    AccountId, ActionKind, ActionState, ActionTerms, Line, Record as _, Refusal, Symbol,
+    AccountId, ActionKind, ActionState, ActionTerms, Isin, Line, Record as _, Refusal, Symbol,
 };
 
 use super::changes::of;
@@ -17,9 +17,8 @@ pub(super) fn command(header: CommandHeader, request: u64, words: &[&str]) -> Op
             let (header, symbol) = (of::<IssueDefine>(header), named(symbol));
             let shares = option(options, "shares").unwrap_or(0);
             let account = AccountId(option(options, "account").unwrap_or(0));
-            IssueDefine { header, request, symbol, shares, account, reserved: [0; 12] }
-                .lines()
-                .to_vec()
+            let isin = Isin::new(&option::<String>(options, "isin").unwrap_or_default())?;
+            IssueDefine { header, request, symbol, shares, account, isin }.lines().to_vec()
         }
         [verb @ ("announce" | "late" | "revoke"), symbol, date, ref what @ ..] => {
             let new = |kind| ActionTerms::new(kind, date.parse().unwrap());

@@ -180,3 +180,27 @@ fn command_with_any_field_at_0_1_or_its_largest_value_is_answered_or_counted() {
         }
     }
 }
+
+#[test]
+fn action_with_any_field_at_0_1_or_its_largest_value_is_answered_and_survives_its_date() {
+    let mut running = running();
+    script::run(&mut running, "issue ACME account=1");
+    let actions = ["split 3:2", "dividend 0.10", "rename ACMX", "delist"];
+    let lines = actions.map(|action| format!("announce ACME 20260303 {action}"));
+    for line in lines.iter().map(String::as_str).chain(["issue ACME shares=30000 account=2"]) {
+        let mut world = again(&running);
+        script::run(&mut world, line);
+        let command = world.command_log.0.pop().unwrap().1;
+        let fields = fields(command.len() * size_of::<Line>());
+        for (field, value) in fields.flat_map(|it| [0, 1, u64::MAX].map(|to| (it.clone(), to))) {
+            let (mut changed, mut world) = (command.clone(), again(&running));
+            let bytes = &mut Line::bytes_mut(&mut changed)[field.clone()];
+            bytes.copy_from_slice(&value.to_le_bytes()[..field.len()]);
+            let (said, was_counted) = apply(&mut world, &changed);
+            assert!(was_counted || !said.is_empty(), "{line} with {value:#x} at {field:?}");
+            script::run(&mut world, "day end");
+            script::run(&mut world, "day start 20260303");
+            invariants::hold(&world);
+        }
+    }
+}

@@ -5,8 +5,10 @@
 //! computed from the list each time. It shares only the notation with the engine.
 
 mod accounts;
+mod actions;
 mod auctions;
 mod busts;
+mod days;
 mod fills;
 mod limits;
 mod listing;
@@ -21,6 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rialto_protocol::types::Nanos;
 
 pub(super) use self::accounts::Cause;
+pub(super) use self::actions::Action;
 use self::fills::Filled;
 pub(super) use self::limits::Limit;
 pub(super) use self::listing::RULES;
@@ -57,7 +60,12 @@ pub(super) struct Naive {
     /// account, 3 = those of one group.
     self_match_key: u8,
     /// By listing; 0 = no price yet.
-    last_price: [u64; LISTINGS.len()],
+    pub(super) last_price: [u64; LISTINGS.len()],
+    /// The last prices when the session began, and when its date did.
+    opening_price: [u64; LISTINGS.len()],
+    reference_price: [u64; LISTINGS.len()],
+    date: u32,
+    actions: BTreeSet<(usize, u32, Action)>,
     trading: [phases::Trading; LISTINGS.len()],
     day: phases::Day,
     done: limits::Done,

@@ -3,6 +3,8 @@
 
 mod flow;
 mod step;
+#[cfg(test)]
+mod year;
 
 use proptest::prelude::*;
 use rialto_protocol::types::Nanos;
@@ -78,7 +80,7 @@ fn begin_day(world: &mut World, rates: Rates, rule: u8, calendar: &[Entry]) -> N
     let two = Nanos(OPENING.0 - Nanos::from_secs(30 * 60).0);
     let at = |minute: u64| two.after(Nanos::from_secs(60 * minute));
     let times: Vec<_> = calendar.iter().map(|&(_, phase, minute)| (at(minute), phase)).collect();
-    naive.begin_day(&times);
+    naive.begin_day(20_260_304, &times);
     for (login, row) in LOGINS.iter().enumerate() {
         script::run(world, &format!("up {}", row.name));
         naive.advance(world.now);

@@ -3,7 +3,7 @@
 use rialto_protocol::types::command::{Calendar, CommandHeader, Halt, PriceBand, Resume, SetPhase};
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{
-    Cross, FirmCode, Line, Nanos, Phase, Record, Safeguards, Symbol, TradingState,
+    Cross, FirmCode, Line, Nanos, Phase, Price, Record, Safeguards, Symbol, TradingState,
 };
 use zerocopy::FromZeros;
 
@@ -27,7 +27,8 @@ pub(super) fn command(header: CommandHeader, request: u64, words: &[&str]) -> Ve
                 symbol: all_or(symbol),
                 auction_ms: length(options),
                 ..FromZeros::new_zeroed()
-            };
+            }
+            .with_price(Price(option(options, "price").unwrap_or(0)));
             let resume = if options.contains(&"recovery") { resume.of_recovery() } else { resume };
             resume.lines().to_vec()
         }

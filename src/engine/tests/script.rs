@@ -260,8 +260,9 @@ impl<'a> Speaker<'a> {
                 let session = format!("{:06}{generation:04}", date % 1_000_000);
                 let session = option(options, "session").unwrap_or(session);
                 let early = options.contains(&"early").then(|| self.world.now.after(Nanos::SECOND));
-                let midnight =
-                    early.unwrap_or(Nanos(super::world::OPENING.0 - 52_200 * Nanos::SECOND.0));
+                let midnight = early
+                    .or(option(options, "midnight").map(Nanos))
+                    .unwrap_or(Nanos(super::world::OPENING.0 - 52_200 * Nanos::SECOND.0));
                 let header = self.header::<DayStart>();
                 self.world.apply(&DayStart {
                     header,

@@ -20,7 +20,8 @@ use super::world::{SEGMENT_BYTES, World};
 fn reborn(engine: &Engine) -> Engine {
     let bytes = engine.snapshot();
     let seed = IndexSeed::new([bytes.len().to_le_bytes()[0]; IndexSeed::BYTES]);
-    let mut twin = Engine::from_snapshot(&bytes, &engine.limits, seed).unwrap();
+    let founded = engine.sizing.founded.limits(engine.limits.event_segment_bytes);
+    let mut twin = Engine::from_snapshot(&bytes, &founded, seed).unwrap();
     assert!(twin.snapshot() == bytes, "the restored engine writes another snapshot");
     assert_eq!(twin.full_state_hash(), full_state_hash(&bytes));
     assert_eq!(twin.state_hash(), engine.state_hash());

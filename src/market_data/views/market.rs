@@ -2,17 +2,18 @@
 //! states.
 
 use std::borrow::Cow;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use rialto_engine::matching::BookSide;
 use rialto_event_store::checkpoint::{Raw, raw};
 use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::event::{
-    DayStarted, Event, EventHeader, Indication, InstrumentDefined, InstrumentNamed, LogEvent,
-    Rested, ShortSalesSet, SystemMessage, TradingAction,
+    DayStarted, Event, EventHeader, Indication, InstrumentDefined, LogEvent, Rested, ShortSalesSet,
+    SystemMessage, TradingAction,
 };
 use rialto_protocol::types::{
-    FirmCode, FirmId, InstrumentId, Line, Nanos, Rules, SessionId, Symbol, TickTable, Ticks,
+    ActionState, ActionTerms, AuctionCollar, FirmCode, FirmId, InstrumentId, Isin, Lei, Line,
+    Nanos, Rules, SessionId, Symbol, TickTable, Ticks,
 };
 use rialto_protocol::wire::itch::Listing;
 use serde::{Deserialize, Serialize};
@@ -39,6 +40,11 @@ pub struct MarketView {
     tick_tables: Vec<Raw<TickTable>>,
     /// The names that replace the `display_symbol` of definitions.
     names: HashMap<InstrumentId, Box<str>>,
+    isins: HashMap<InstrumentId, Isin>,
+    leis: HashMap<FirmCode, Option<Lei>>,
+    /// The corporate actions that wait, by date and kind.
+    actions: HashMap<InstrumentId, BTreeMap<(u32, u8), ActionTerms>>,
+    collars: HashMap<InstrumentId, Raw<Indication>>,
     firms: Firms,
     rules: Rules,
     sequence: u64,
@@ -126,6 +132,10 @@ impl MarketView {
             by_symbol: HashMap::new(),
             tick_tables: Vec::new(),
             names: HashMap::new(),
+            isins: HashMap::new(),
+            leis: HashMap::new(),
+            actions: HashMap::new(),
+            collars: HashMap::new(),
             firms: Firms::new(),
             rules: Rules::FIRST,
             sequence: 0,
@@ -163,20 +173,30 @@ impl MarketView {
         self.change(event, header, (sequence, time), change(event, sequence))
     }
 
-    /// Takes tick tables and names from the record of the event that was applied last. [`Event`]
-    /// does not have their kinds.
+    /// Takes reference data from the record of the event that was applied last. [`Event`]
+    /// does not have its kinds.
     pub fn apply_later_kinds(&mut self, record: &[Line]) {
-        match LogEvent::parse(record) {
-            Ok(LogEvent::TickTableDefined(e)) if self.day.is_some() => {
-                self.tick_tables.push(Raw(e.steps));
-            }
-            Ok(LogEvent::InstrumentNamed(e)) if self.day.is_some() => self.set_name(e),
-            Ok(events_of_version_4!()) | Err(_) => {}
+        if let (Ok(event), Some(_)) = (LogEvent::parse(record), &self.day) {
+            self.learn_later_kind(&event);
         }
     }
 
-    fn set_name(&mut self, named: &InstrumentNamed) {
-        self.names.insert(named.header.instrument, named.text().into());
+    fn learn_later_kind(&mut self, event: &LogEvent<'_>) {
+        match event {
+            LogEvent::TickTableDefined(e) => self.tick_tables.push(Raw(e.steps)),
+            LogEvent::InstrumentNamed(e) => {
+                self.names.insert(e.header.instrument, e.text().into());
+            }
+            LogEvent::IssueDefined(e) => drop(self.isins.insert(e.header.instrument, e.isin)),
+            LogEvent::RowPut(e) => self.leis.extend(e.lei()),
+            LogEvent::ActionNoted(e) => {
+                let waiting = self.actions.entry(e.header.instrument).or_default();
+                let key = (e.terms.date, e.terms.action);
+                waiting.remove(&key);
+                waiting.extend((e.state == ActionState::Waiting.byte()).then_some((key, e.terms)));
+            }
+            events_of_version_4!() => {}
+        }
     }
 
     /// Applies an event whose [`change`] to the visible orders is known.
@@ -266,6 +286,29 @@ impl MarketView {
         long.unwrap_or_else(|| String::from_utf8_lossy(short[..end].trim_ascii_start()))
     }
 
+    /// The ISIN of an instrument.
+    #[must_use]
+    pub fn isin(&self, instrument: &Instrument) -> Option<Isin> {
+        self.isins.get(&instrument.id()).copied().filter(|isin| *isin != Isin::BLANK)
+    }
+
+    /// The LEI of a firm.
+    #[must_use]
+    pub fn lei(&self, firm: FirmId) -> Option<Lei> {
+        *self.leis.get(&self.firm(firm))?
+    }
+
+    /// The corporate actions of an instrument that wait, the earliest first.
+    pub fn actions(&self, instrument: &Instrument) -> impl Iterator<Item = &ActionTerms> {
+        self.actions.get(&instrument.id()).into_iter().flat_map(BTreeMap::values)
+    }
+
+    /// The collar of an instrument's auction, if that was extended.
+    #[must_use]
+    pub fn collar(&self, instrument: &Instrument) -> Option<AuctionCollar> {
+        self.collars.get(&instrument.id())?.0.collar()
+    }
+
     /// The prices that are on the ticks of an instrument.
     #[must_use]
     pub fn ticks(&self, instrument: &Instrument) -> Ticks<'_> {
@@ -305,6 +348,8 @@ impl MarketView {
         self.by_symbol.clear();
         self.tick_tables.clear();
         self.names.clear();
+        self.actions.clear();
+        self.collars.clear();
     }
 
     /// Applies an event that changes no visible order.
@@ -324,23 +369,23 @@ impl MarketView {
                 instrument.action = Some(told.of(action));
                 // An auction phase sends its first indication after this event.
                 instrument.indication = None;
+                self.collars.remove(&header.instrument);
             }
             LogEvent::Indication(e) => {
                 self.instrument_mut(header.instrument)?.indication = Some(told.of(**e));
+                self.collars.extend(e.collar().map(|_| (header.instrument, Raw(**e))));
             }
             LogEvent::SystemMessage(e) if header.feed_sequence != 0 => {
                 let day = self.day.as_mut()?;
                 day.system_messages.push(told.of(**e));
             }
-            LogEvent::TickTableDefined(e) => self.tick_tables.push(Raw(e.steps)),
-            LogEvent::InstrumentNamed(e) => self.set_name(e),
             LogEvent::FirmDefined(e) => self.firms.learn(e),
             LogEvent::VersionActivated(e) => self.rules = Rules::of(e.version),
             LogEvent::ShortSalesSet(e) => {
                 self.instrument_mut(header.instrument)?.short_sales = Some(told.of(**e));
             }
             LogEvent::DayEnded(_) => self.day.as_mut()?.is_over = true,
-            events_of_version_4!() => {}
+            events_of_version_4!() => self.learn_later_kind(event),
         }
         Some(())
     }

@@ -32,7 +32,8 @@ pub(crate) struct Services {
 
 impl Services {
     pub(crate) const DAYS: &[&str] = &["calendar_due_s", "archive_failing_s"];
-    pub(crate) const REPORTER: &[&str] = &["reconciled_s", "reconcile_failing_s"];
+    pub(crate) const REPORTER: &[&str] =
+        &["reconciled_s", "reconcile_failing_s", "supervision_alerts"];
 
     pub(super) fn new(venue: &Venue, counters: &mut CounterFile) -> Self {
         let servers = [

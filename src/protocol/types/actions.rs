@@ -59,7 +59,7 @@ layout! {
         /// An [`ActionKind`].
         pub action: u8 as Text,
         /// Zero.
-        pub reserved: [u8; 7],
+        pub reserved2: [u8; 7],
     }
 }
 

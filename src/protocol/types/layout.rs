@@ -3,7 +3,7 @@
 
 use super::{
     AccountId, ClOrdId, ClientOrderId, Connection, CurrencyCode, CurrencyId, Epoch, FirmCode,
-    FirmId, InstrumentId, MatchNumber, Nanos, OrderRef, PortId, PortName, Price, Quantity,
+    FirmId, InstrumentId, Isin, MatchNumber, Nanos, OrderRef, PortId, PortName, Price, Quantity,
     SessionId, Symbol, UserRefNum,
 };
 
@@ -68,7 +68,7 @@ form!(Unsigned: u8, u16, u32, u64, Nanos, Price, Quantity);
 form!(Unsigned: FirmId, PortId, AccountId, InstrumentId, CurrencyId, Epoch, Connection);
 form!(Unsigned: UserRefNum, OrderRef, MatchNumber);
 form!(Signed: i32, i64);
-form!(Text: Symbol, FirmCode, PortName, CurrencyCode, ClOrdId, ClientOrderId, SessionId);
+form!(Text: Symbol, FirmCode, PortName, CurrencyCode, ClOrdId, ClientOrderId, SessionId, Isin);
 
 /// Defines `repr(C)` structs that are `Copy`, convert from and to bytes, and have a [`Layout`].
 /// `as Text` after a type gives the field that [`Form`]: a `u8` may be a number or a letter.

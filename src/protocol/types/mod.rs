@@ -11,6 +11,7 @@ mod date;
 mod enums;
 pub mod event;
 mod frame;
+mod identifiers;
 mod ids;
 #[doc(hidden)]
 pub mod layout;

@@ -18,6 +18,10 @@ impl Table {
     pub const FIX_MARKS: Self = Self(4);
     /// The ids of the cluster keys, and which hosts have them.
     pub const KEY_RING: Self = Self(5);
+    /// The persons who give administrative commands: notes only.
+    pub const SIGNATURES: Self = Self(6);
+    /// The LEIs of firms.
+    pub const LEIS: Self = Self(7);
     /// API keys.
     pub const API_KEYS: Self = Self(16);
     /// The staff of the desk.
@@ -31,6 +35,13 @@ impl Table {
 
     /// Tables have numbers below this one. Those without a name are spare.
     pub const COUNT: usize = 32;
+
+    /// Whether every administrative port may write it, since version 4.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_of_operators(self) -> bool {
+        matches!(self, Self::SIGNATURES | Self::LEIS)
+    }
 
     /// Whether the table's values are encrypted, as they are from number 16 on.
     #[must_use]
@@ -47,6 +58,8 @@ impl fmt::Display for Table {
             Self::CALENDAR => "calendar",
             Self::FIX_MARKS => "FIX marks",
             Self::KEY_RING => "key ring",
+            Self::SIGNATURES => "signatures",
+            Self::LEIS => "LEIs",
             Self::API_KEYS => "API keys",
             Self::STAFF => "staff",
             Self::PROPOSALS => "proposals",

@@ -210,6 +210,13 @@ impl Rules {
         self.version >= 4
     }
 
+    /// Since version 4 operators sign their commands, and firms have an LEI.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn has_supervision(self) -> bool {
+        self.version >= 4
+    }
+
     /// Since version 4 short positions can be limited.
     #[doc(hidden)]
     #[must_use]
@@ -238,7 +245,9 @@ impl Rules {
             Command::RiskLimit(c) if c.key == RiskLimit::SHORT_SHARES => {
                 self.limits_short_positions()
             }
-            Command::Resume(c) if c.ends_recovery() => self.halts_have_causes(),
+            Command::Resume(c) if c.ends_recovery() || c.price().is_some() => {
+                self.halts_have_causes()
+            }
             Command::PriceBand(c) if c.safeguards() != Safeguards::NONE => self.has_safeguards(),
             Command::InstrumentDefine(c) if c.rules() != no_rules => self.has_listing_rules(),
             Command::InstrumentUpdate(c) if c.rules() != no_rules => self.has_listing_rules(),
@@ -258,6 +267,7 @@ impl Rules {
     pub fn have_any_command(self, command: &AnyCommand<'_>) -> bool {
         match command {
             AnyCommand::Released(command) => self.have_command(command),
+            AnyCommand::Put(c) if super::Table(c.table).is_of_operators() => self.has_supervision(),
             AnyCommand::Put(_) => self.has_registry(),
             AnyCommand::CorporateAction(_) | AnyCommand::IssueDefine(_) => {
                 self.has_corporate_actions()

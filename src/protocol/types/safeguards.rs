@@ -144,6 +144,21 @@ impl SetPhase {
     }
 }
 
+impl Resume {
+    /// The price that takes the place of the last one, as the centre of collar, band and corridors.
+    #[must_use]
+    pub fn price(&self) -> Option<Price> {
+        Some(Price(read(&self.reserved[8..]))).filter(|price| price.0 != 0)
+    }
+
+    /// The command with this [`Resume::price`]; 0 = none.
+    #[must_use]
+    pub fn with_price(mut self, price: Price) -> Self {
+        self.reserved[8..].copy_from_slice(price.as_bytes());
+        self
+    }
+}
+
 #[doc(hidden)]
 impl Resume {
     /// Whether it is about the halt of a recovery.

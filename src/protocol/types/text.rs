@@ -92,6 +92,14 @@ text! {
     /// generation.
     SessionId[10]
 }
+text! {
+    /// An instrument's International Securities Identification Number (ISO 6166).
+    Isin[12]
+}
+text! {
+    /// A firm's Legal Entity Identifier (ISO 17442).
+    Lei[20]
+}
 
 impl FirmCode {
     /// In a request that otherwise applies to the sending port only: all ports of its firm.

@@ -9,6 +9,18 @@ use std::os::fd::{AsRawFd, FromRawFd as _, OwnedFd, RawFd};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command};
 
+/// The person who runs this program, for audit trails: the login name, also behind `sudo`. Those
+/// who share a login add their own in `RIALTO_OPERATOR`.
+#[doc(hidden)]
+#[must_use]
+pub fn operator() -> String {
+    let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
+    let login = ["SUDO_USER", "USER", "LOGNAME"].into_iter().find_map(variable);
+    // SAFETY: `getuid` has no arguments and cannot fail.
+    let login = login.unwrap_or_else(|| format!("uid {}", unsafe { libc::getuid() }));
+    variable("RIALTO_OPERATOR").map(|name| format!("{name} as {login}")).unwrap_or(login)
+}
+
 /// Replaces this process by a new run of its program, with the same arguments and process id.
 /// Returns only if that fails. Call it on the main thread, which alone ends with the parent.
 #[doc(hidden)]

@@ -12,7 +12,7 @@ use zerocopy::FromZeros as _;
 
 use super::{Planner, name};
 use crate::decimal;
-use crate::market::instrument::{Life, SplitOf};
+use crate::market::instrument::{Issue, Life, SplitOf};
 use crate::market::listing::{Listing, describe_ticks};
 use crate::market::{Defined, Market, quoted};
 
@@ -211,17 +211,13 @@ impl Planner<'_> {
         {
             let there = of(market, symbol, defined)
                 .and_then(|it| defined.issues.get(&it.header.instrument));
-            let (was, (account, shares)) = (there.copied().unwrap_or_default(), life.issue);
+            let (was, Issue { account, shares, isin }) =
+                (there.copied().unwrap_or_default(), life.issue);
             if was != life.issue {
-                let text = format!(
-                    "~ issue of {symbol}: issuer_account {} -> {account}, issued_shares {} -> \
-                     {shares}",
-                    was.0, was.1
-                );
+                let text = format!("~ issue of {symbol}: {was} -> {}", life.issue);
                 let (header, account) =
                     (CommandHeader::internal::<IssueDefine>(Nanos::ZERO), AccountId(account));
-                let command =
-                    IssueDefine { header, symbol, shares, account, ..IssueDefine::new_zeroed() };
+                let command = IssueDefine { header, symbol, shares, account, isin, request: 0 };
                 self.add_waiting(text, &command, self.waiting.contains(&symbol));
             }
         }

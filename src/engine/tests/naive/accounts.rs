@@ -74,7 +74,10 @@ impl Naive {
         reference: u64,
     ) -> String {
         let amount = dollars * 10_000;
-        let available = self.cash[&account] - self.cash_held(account);
+        let is_limited = self.done.limits.get(&("symbol CHIP", "ShortShares")) > Some(&0);
+        let short = self.shares.get(&(account, 2)).filter(|_| is_limited).map_or(0, |it| -it);
+        let kept = short.max(0) * self.last_price[2].cast_signed();
+        let available = self.cash[&account] - self.cash_held(account) - kept;
         let is_frozen = self.suspensions.contains(&Cause::Compliance(account));
         if self.references.contains(&reference) {
             return "refused Transfer, RepeatedReference".to_owned();

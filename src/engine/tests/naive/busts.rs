@@ -87,7 +87,7 @@ impl Naive {
 
     fn find_last_price(&mut self, &Trade { listing, in_auction, .. }: &Trade) {
         let last = self.trades.iter().rfind(|trade| trade.listing == listing && !trade.busted);
-        let price = last.map_or(self.rules(listing).map_or(0, |it| it.close), |it| it.price);
+        let price = last.map_or(self.opening_price[listing], |it| it.price);
         if std::mem::replace(&mut self.last_price[listing], price) != price {
             if in_auction {
                 self.trading[listing].anchor = price;

@@ -30,7 +30,7 @@ impl Limit {
 /// The activity of the day, and the limits on it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Done {
-    limits: BTreeMap<(&'static str, &'static str), i64>,
+    pub(super) limits: BTreeMap<(&'static str, &'static str), i64>,
     /// By account and listing.
     shares: BTreeMap<(u32, usize), i64>,
     bought: BTreeMap<u32, i64>,
@@ -40,6 +40,10 @@ pub(super) struct Done {
 }
 
 impl Done {
+    pub(super) fn begin_date(&mut self) {
+        (self.shares, self.bought, self.sold) = Default::default();
+    }
+
     /// Counts the value of a trade; a negative value reverses a trade.
     pub(super) fn count_value(&mut self, (buyer, seller): (u32, u32), paid: i64) {
         *self.bought.entry(buyer).or_default() += paid;
@@ -96,7 +100,7 @@ impl Naive {
         set.map(|((of, _), &value)| (*of, value)).collect::<Vec<_>>().into_iter()
     }
 
-    fn tightest(&self, ticket: &Ticket, key: &str) -> i64 {
+    pub(super) fn tightest(&self, ticket: &Ticket, key: &str) -> i64 {
         self.limits_of(ticket, key).map(|(_, value)| value).min().unwrap_or(i64::MAX)
     }
 

@@ -28,6 +28,7 @@ impl Naive {
         self.has_listing_rules = true;
         for (listing, rules) in RULES.iter().enumerate() {
             self.last_price[listing] = rules.close;
+            (self.opening_price, self.reference_price) = (self.last_price, self.last_price);
             self.trading[listing].anchor = rules.close;
             self.trading[listing].collar = self.cap(listing, rules.close);
         }
@@ -55,9 +56,10 @@ impl Naive {
         let Some(rules) = self.rules(listing).filter(|rules| rules.limit_bps > 0) else {
             return 0..=u64::MAX;
         };
-        let tick = self.tick_at_least(listing, rules.close + 1) - rules.close;
-        let width = tick.max(rules.close * rules.limit_bps / 10_000);
-        let (lowest, highest) = (rules.close - width, rules.close + width);
+        let reference = self.reference_price[listing];
+        let tick = self.tick_at_least(listing, reference + 1) - reference;
+        let width = tick.max(reference * rules.limit_bps / 10_000);
+        let (lowest, highest) = (reference - width, reference + width);
         self.tick_at_least(listing, lowest)..=self.tick_at_most(listing, highest)
     }
 

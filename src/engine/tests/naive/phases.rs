@@ -29,15 +29,15 @@ pub(super) struct Trading {
     /// Time when a timer ends the auction.
     pub(super) ends: Option<Nanos>,
     /// The reasons of its own halt and of the market's.
-    halts: [Option<&'static str>; 2],
-    extensions: u64,
+    pub(super) halts: [Option<&'static str>; 2],
+    pub(super) extensions: u64,
     /// The dynamic and the static corridor, in basis points.
     pub(super) corridors: [u64; 2],
     /// The centre of the static one.
     pub(super) anchor: u64,
 }
 
-const MINUTE: Nanos = Nanos::from_secs(60);
+pub(super) const MINUTE: Nanos = Nanos::from_secs(60);
 
 impl Default for Trading {
     fn default() -> Self {
@@ -66,33 +66,32 @@ pub(super) struct Day {
     /// The remaining entries of the calendar.
     pub(super) ahead: Vec<(Nanos, &'static str)>,
     /// The calendar's current phase; none without a calendar.
-    scheduled: Option<&'static str>,
+    pub(super) scheduled: Option<&'static str>,
     /// Whether trading has begun, and whether it has ended.
-    begun: bool,
-    over: bool,
+    pub(super) begun: bool,
+    pub(super) over: bool,
+    pub(super) is_ending: bool,
+    pub(super) close: Nanos,
+    /// Until then brokers may return after an outage.
+    pub(super) reopening: Nanos,
 }
 
 impl Default for Day {
     fn default() -> Self {
-        Self { ahead: Vec::new(), scheduled: None, begun: true, over: false }
+        let (close, reopening) = (Nanos::MAX, Nanos::ZERO);
+        Self {
+            ahead: Vec::new(),
+            scheduled: None,
+            begun: true,
+            over: false,
+            is_ending: false,
+            close,
+            reopening,
+        }
     }
 }
 
 impl Naive {
-    /// Starts a day with this calendar; no port is logged in.
-    pub(in super::super) fn begin_day(&mut self, calendar: &[(Nanos, &'static str)]) {
-        let (passed, ahead): (Vec<_>, Vec<_>) =
-            calendar.iter().copied().partition(|&(at, _)| at <= self.now);
-        let phase = passed.last().map_or("preopen", |&(_, phase)| phase);
-        let begun = phase == "continuous";
-        self.day = Day { ahead, scheduled: Some(phase), begun, over: false };
-        for trading in &mut self.trading {
-            trading.phase = phase;
-            trading.indicates = collects(phase).then(|| self.now.after(Nanos::SECOND));
-        }
-        self.down.fill(true);
-    }
-
     /// Advances to the next entry of the calendar.
     pub(super) fn follow_calendar(&mut self) -> Vec<String> {
         let (_, phase) = self.day.ahead.remove(0);
@@ -106,7 +105,10 @@ impl Naive {
                 "closing" => !matches!(from, "halted" | "closed" | "closing"),
                 _ => !matches!(from, "halted" | "closed"),
             };
-            if follows {
+            let trades = phase == "continuous" || (from, phase) == ("closing", "closed");
+            if follows && trades && self.earliest_auction(listing) > self.now {
+                self.trading[listing].ends = Some(self.day.reopening);
+            } else if follows {
                 said.extend(self.enter_phase(listing, phase, "", None));
             }
         }
@@ -257,10 +259,10 @@ impl Naive {
     ) -> Vec<String> {
         let from = self.trading[listing].phase;
         let mut said = Vec::new();
-        let before = self.trading[listing].extensions;
+        let (before, is_outage) = (self.trading[listing].extensions, why == " O1");
         let may_extend = match (from, phase) {
             ("closed", _) => false,
-            ("closing", "closed") => before < 2,
+            ("closing", "closed") => before < 2 && !is_outage && !self.day.is_ending,
             _ => phase == "continuous",
         };
         let extends = may_extend && self.collar_edge(listing).is_some();
@@ -274,6 +276,7 @@ impl Naive {
             said.push("system StartOfMarket *".to_owned());
         }
         match (from, phase) {
+            _ if is_outage => {}
             ("closed", "continuous") => {}
             (_, "continuous") | ("closing", "closed") => {
                 said.extend(self.hold_auction(listing, phase));
@@ -286,13 +289,15 @@ impl Naive {
                 said.extend(self.take_all(listing, crosses, "Closed"));
             }
         }
+        let earliest = self.earliest_auction(listing);
         let trading = &mut self.trading[listing];
         trading.phase = phase;
         trading.indicates = collects(phase).then(|| self.now.after(Nanos::SECOND));
         trading.extensions = if extends { before + 1 } else { 0 };
         let why = trading.halts[0].or(trading.halts[1]).unwrap_or(why);
         let ends = extends || matches!(phase, "volatility" | "reopening");
-        trading.ends = ends.then(|| self.now.after(length.unwrap_or(trading.usual_length)));
+        trading.ends =
+            ends.then(|| self.now.after(length.unwrap_or(trading.usual_length)).max(earliest));
         let feed = if told(from) == told(phase) { "" } else { " *" };
         said.push(format!("{} {}{why}{feed}", LISTINGS[listing].symbol, shown(phase)));
         let waited = |naive: &Self| {
@@ -341,7 +346,7 @@ fn length(seconds: u64) -> Option<Nanos> {
 }
 
 /// Whether a phase collects orders for an auction.
-fn collects(phase: &str) -> bool {
+pub(super) fn collects(phase: &str) -> bool {
     !matches!(phase, "continuous" | "halted" | "closed")
 }
 
@@ -351,7 +356,7 @@ fn told(phase: &str) -> &str {
     if matches!(phase, "halted" | "volatility" | "reopening") { phase } else { "" }
 }
 
-fn shown(phase: &str) -> &'static str {
+pub(super) fn shown(phase: &str) -> &'static str {
     match phase {
         "preopen" => "PreOpen",
         "opening" => "OpeningAuction",

@@ -73,15 +73,16 @@ impl Naive {
         if let Some(reason) = self.refuse_for_limits(ticket, value, is_new) {
             return Some(reason);
         }
+        let total = self.shares.get(&(account, ticket.listing)).copied().unwrap_or(0);
+        let short = i64::from(ticket.quantity) + self.shares_held(account, ticket.listing) - total;
         let enough = match ticket.side {
             "buy" => {
                 let available = self.cash[&account] - self.cash_held(account);
                 available >= value + due(value, self.rates.maker.max(self.rates.taker)).max(0)
             }
-            "sell" => {
-                let total = self.shares.get(&(account, ticket.listing)).copied().unwrap_or(0);
-                let available = total - self.shares_held(account, ticket.listing);
-                available >= i64::from(ticket.quantity)
+            "sell" => short <= 0,
+            _ if short > self.tightest(ticket, "ShortShares") => {
+                return Some("ShortSellRestricted");
             }
             _ => true,
         };

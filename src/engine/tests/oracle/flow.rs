@@ -322,7 +322,7 @@ fn ticket(listings: Range<usize>, cross: char) -> impl Strategy<Value = Ticket> 
 }
 
 /// The price that is this many ticks above the usual price of a listing.
-fn price_of(listing: usize, ticks: i64) -> u64 {
+pub(super) fn price_of(listing: usize, ticks: i64) -> u64 {
     let row = &LISTINGS[listing];
     let usual = 100_000_000 / u64::try_from(row.scale).unwrap() / u64::from(row.lot);
     (usual - usual % row.tick).checked_add_signed(ticks * row.tick.cast_signed()).unwrap()

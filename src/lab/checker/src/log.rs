@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rialto_protocol::events_of_version_4;
 use rialto_protocol::types::event::{EventHeader, LogEvent};
-use rialto_protocol::types::{AccountStatus, Line, OrderState, Price};
+use rialto_protocol::types::{AccountStatus, ActionState, Line, OrderState, Phase, Price};
 
 use crate::records::{Time, Wire};
 use crate::script::step_of;
@@ -28,6 +28,12 @@ pub(crate) struct Log {
     pub(crate) transfers: BTreeMap<u64, Vec<u64>>,
     /// Sequence and account of each definition that suspends an account.
     pub(crate) suspensions: Vec<(u64, u32)>,
+    /// The phase of the share, the number of its halts, and its auctions after outages.
+    pub(crate) phase: Option<Phase>,
+    pub(crate) halts: usize,
+    pub(crate) reopenings: usize,
+    /// How often the corporate action of each date was carried out.
+    pub(crate) actions: BTreeMap<u32, u32>,
     /// Host and sequence of events that differ from those that were read before.
     pub(crate) forks: Vec<(u32, u64)>,
     /// The changes of each chain of replaces, by its first order.
@@ -208,6 +214,14 @@ impl Log {
             }
             LogEvent::PortDefined(e) => {
                 self.ports.insert(e.name.text(), e.port.0);
+            }
+            LogEvent::TradingAction(e) => {
+                (self.phase, self.halts) = (Phase::from_byte(e.phase), e.halt_causes().count());
+                self.reopenings += usize::from(e.reason == *b"O1  ");
+            }
+            LogEvent::ActionNoted(e) => {
+                let is_done = e.state == ActionState::Done.byte();
+                *self.actions.entry(e.terms.date).or_default() += u32::from(is_done);
             }
             LogEvent::OrderIdentified(e) => {
                 if let Some(step) = step_of(&e.client_order_id.to_string()) {

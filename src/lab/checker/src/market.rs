@@ -20,6 +20,8 @@ pub(crate) const API_PORT: u16 = 8_080;
 
 /// Seconds between two trading days.
 const NIGHT: u64 = 2;
+/// Seconds without a leader after which trading resumes by an auction.
+pub(crate) const OUTAGE_S: u64 = 20;
 /// Trading days in the calendar.
 const DAYS: u64 = 90;
 /// Trading days of this length fill 24 hours, so the calendar has no end.
@@ -108,7 +110,7 @@ pub(crate) fn market(arguments: &Arguments) -> String {
         "time_zone = 'Etc/GMT{zone}'\n\
          [[currency]]\ncode = 'USD'\ncash_decimals = 4\n\
          [[instrument]]\nsymbol = 'ACME'\ncurrency = 'USD'\ntick_size = '0.01'\n\
-         reference_price = '25.00'\n\
+         reference_price = '25.00'\nissuer_account = 1004\n\
          [[firm]]\ncode = 'ALFA'\nopen_orders_max = 40000\n\
          [[firm]]\ncode = 'BETA'\nopen_orders_max = 10000\n\
          [[firm]]\ncode = 'LOAD'\nopen_orders_max = 10000\n\
@@ -144,7 +146,7 @@ pub(crate) fn settings(arguments: &Arguments) -> String {
          feed.group = '{FEED}'\n\
          recovery = {{ requests = '0.0.0.0:{RECOVERY_PORT}', allow = ['{CLIENTS}'] }}\n\
          order_entry.messages_per_second_max = 1000000\n\
-         api.rate = 0\n",
+         api.rate = 0\nnode.outage_s = {OUTAGE_S}\nnode.reopening_s = 2\n",
         arguments.election_ms,
         if retires { "needed" } else { "all" },
     )

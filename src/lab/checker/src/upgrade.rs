@@ -20,9 +20,10 @@ const DATA: &str = "/var/lib/rialto";
 /// The file of a host of the release, or at the end of the migration.
 fn node_toml(arguments: &Arguments, host: u32, is_migrated: bool) -> String {
     let member = |host| format!("{{ host = {host}, address = '10.9.1.{host}:9200' }}");
-    let settings = market::settings(arguments).replace("api.rate = 0\n", "");
+    let settings = market::settings(arguments);
+    let (settings, later) = settings.split_once("api.rate = 0\n").expect("it has that line");
     let mut text = format!(
-        "{settings}node = {{ id = {host}, name = 'rialto-{host}' }}\n\
+        "{settings}node.id = {host}\nnode.name = 'rialto-{host}'\n\
          logs.directory = '{DATA}/logs'\ncontrol.directory = '{DATA}'\n\
          order_entry.backend = 'kernel'\norder_entry.listen = '{SERVICE}:{OUCH_PORT}'\n\
          order_entry.interface = 'front'\norder_entry.allow = ['10.9.0.0/24']\n\
@@ -30,7 +31,7 @@ fn node_toml(arguments: &Arguments, host: u32, is_migrated: bool) -> String {
         HOSTS.map(member).join(", ")
     );
     if is_migrated {
-        let _infallible = writeln!(text, "api = {{ port = '{}', rate = 0 }}", REST.port);
+        let _infallible = writeln!(text, "{later}api = {{ port = '{}', rate = 0 }}", REST.port);
         let sessions = sessions("fix.session");
         let _infallible = write!(text, "[venue]\naddress = '{SERVICE}'\n{sessions}");
     } else if host == 1 {
@@ -76,6 +77,7 @@ impl Run {
         for host in HOSTS {
             fs::write(site.etc(host).join("node.toml"), node_toml(arguments, host, false))?;
             let market = market::market(arguments) + &market::port(REST);
+            let market = market.replace("issuer_account", "# issuer_account");
             fs::write(site.etc(host).join("market.toml"), market)?;
         }
         fs::write(site.etc(1).join("fix.toml"), sessions("session"))?;
@@ -153,9 +155,10 @@ impl Run {
             fs::write(site.etc(host).join("node.toml"), node_toml(arguments, host, true))?;
             self.roll(host, &site)?;
         }
+        self.venue.insist(1, "cluster activate 4")?;
         let calendar = market::calendar(arguments.day_seconds);
         for file in HOSTS.map(|host| site.etc(host).join("market.toml")) {
-            fs::write(&file, fs::read_to_string(&file)? + &calendar)?;
+            fs::write(&file, fs::read_to_string(&file)?.replace("# ", "") + &calendar)?;
         }
         self.venue.insist(1, "market apply --market /etc/rialto/market.toml")?;
         for name in ["admin1", "admin2"] {

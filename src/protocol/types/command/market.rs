@@ -4,7 +4,8 @@
 use super::CommandHeader;
 use crate::types::layout::record;
 use crate::types::{
-    AccountId, ActionTerms, FirmCode, NAME_BYTES_MAX, Nanos, PortName, Price, Symbol, TickTable,
+    AccountId, ActionTerms, FirmCode, Isin, NAME_BYTES_MAX, Nanos, PortName, Price, Symbol,
+    TickTable,
 };
 
 record! {
@@ -178,7 +179,7 @@ record! {
         pub reserved: [u8; 30],
     }
 
-    /// Sets the issuer's account of an instrument, and its number of issued shares.
+    /// Sets the issuer's account of an instrument, its number of issued shares and its ISIN.
     pub struct IssueDefine {
         /// Common fields.
         pub header: CommandHeader,
@@ -190,8 +191,8 @@ record! {
         pub shares: u64,
         /// The account that pays dividends and fractions, or none.
         pub account: AccountId,
-        /// Zero.
-        pub reserved: [u8; 12],
+        /// The instrument's ISIN; blank = none.
+        pub isin: Isin,
     }
 }
 

@@ -5,7 +5,9 @@ use std::mem::offset_of;
 
 use super::{EventHeader, TimePassed};
 use crate::types::layout::record;
-use crate::types::{AccountId, ActionTerms, FirmCode, NAME_BYTES_MAX, Symbol, TickTable, name_in};
+use crate::types::{
+    AccountId, ActionTerms, FirmCode, Isin, NAME_BYTES_MAX, Symbol, TickTable, name_in,
+};
 
 record! {
     /// The shares of the header's instrument were split. Events follow with its new definition, and
@@ -128,8 +130,10 @@ record! {
         pub shares: u64,
         /// The account that pays dividends and fractions, or none.
         pub account: AccountId,
+        /// The instrument's ISIN; blank = none.
+        pub isin: Isin,
         /// Zero.
-        pub reserved: [u8; 60],
+        pub reserved: [u8; 48],
     }
 }
 

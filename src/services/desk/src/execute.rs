@@ -200,7 +200,7 @@ impl Desk {
                 audit_log.append(&case, (Event::Sent, DESK), (position, request), "")?;
                 request
             };
-            let (event, text) = match self.request(&command, request)? {
+            let (event, text) = match self.request(&case, &command, request)? {
                 Outcome::Done => {
                     let log_end = self.log_end()?;
                     self.audit_log().keep_log_end(number, log_end)?;
@@ -229,17 +229,21 @@ impl Desk {
     }
 
     /// Sends a command to this host's node, through the desk's port.
-    fn request(&self, command: &[Line], request: u64) -> Result<Outcome, CliError> {
+    fn request(&self, case: &Case, command: &[Line], request: u64) -> Result<Outcome, CliError> {
+        let persons = match case.decided_by.as_ref().filter(|name| **name != case.proposed_by) {
+            Some(second) => format!("{}, approved by {second}", case.proposed_by),
+            None => case.proposed_by.clone(),
+        };
         let node = &self.settings().node;
         let login = self.grant.as_ref().and_then(Grant::command_login);
         let Some(((port, secret), venue)) = login.zip(node.config().venue()) else {
-            return node.send(command, request);
+            return node.send_for(&persons, None, command, request);
         };
         let credentials = Credentials::new(&port.text(), &secret.reveal());
         let (admin, credentials) =
             (venue.own(Endpoint::Admin).into(), credentials.ok_or(CliError::Credentials)?);
         let session = SessionClient::login(admin, credentials, SessionId::BLANK, 0, LOGIN_TIMEOUT);
-        node.send_in(&mut session?, command, request)
+        node.send_for(&persons, Some(session?), command, request)
     }
 
     /// Whether the result of a request may be in a part of the event log that this host lacks. A

@@ -2,7 +2,6 @@
 //! that only its owner can read.
 
 use std::collections::HashSet;
-use std::env;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
@@ -183,9 +182,8 @@ pub(crate) fn put(log: &mut AuditLog, person: &Person, expect: Expect) -> Result
     } else {
         "removed".to_owned()
     };
-    let user = env::var("SUDO_USER").or_else(|_| env::var("USER")).unwrap_or_default();
-    let operator = format!("operator {user}");
-    log.record(Event::Staff, operator.trim_end(), &format!("{}: {change}", person.name))?;
+    let operator = format!("operator {}", rialto_runtime::sys::process::operator());
+    log.record(Event::Staff, &operator, &format!("{}: {change}", person.name))?;
     log.ledger().map_or(Ok(()), |ledger| ledger.put_person(person, expect))
 }
 

@@ -2,7 +2,9 @@
 
 use rialto_broker::ledger::{Order, Status};
 use rialto_broker::number::Scale;
-use rialto_protocol::types::{ClientOrderId, Liquidity, Price, RejectReason, TimeInForce};
+use rialto_protocol::types::{
+    ClientOrderId, Lei, Liquidity, PortName, Price, RejectReason, TimeInForce,
+};
 
 use crate::fields;
 use crate::orders::{reject, side_char};
@@ -80,15 +82,20 @@ fn write_execution(execution: &Execution, version: Version, message: &mut Outbou
     message.push_uint(14, cum_qty.into());
     message.push_str(6, scale.average(order.value, cum_qty).as_deref().unwrap_or("0"));
     message.push_str(60, &fields::time(execution.time));
-    if let Some(port) = execution.copy_of {
-        message.push_bool(797, true);
-        // The port, as the party with role 36 (entering trader).
-        message.push_uint(453, 1);
-        message.push_str(448, &port.text());
-        message.push_char(447, 'D');
-        message.push_uint(452, 36);
+    if let Some(owner) = execution.copy_of {
+        push_echo(message, &parties(owner));
     }
     push_text(message, text);
+}
+
+/// What a drop copy adds: the port as the entering trader, and the LEI as the executing firm.
+/// Neither version's standard dictionary has a source for LEIs.
+pub(crate) fn parties((port, lei): (PortName, Option<Lei>)) -> Echo {
+    let mut fields = vec![(797, "Y".into()), (453, if lei.is_some() { "2" } else { "1" }.into())];
+    for (id, role) in [(port.text(), "36")].into_iter().chain(lei.map(|lei| (lei.text(), "1"))) {
+        fields.extend([(448, id), (447, "D".into()), (452, role.into())]);
+    }
+    fields
 }
 
 fn push_trade(message: &mut OutboundMessage, scale: Scale, price: Price, quantity: u32) {

@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use ironfix_core::message::MsgType;
 use rialto_broker::ledger::Order;
 use rialto_broker::number::Scale;
-use rialto_protocol::types::{ClientOrderId, MatchNumber, Nanos, OrderRef, PortName, Price};
+use rialto_protocol::types::{ClientOrderId, Lei, MatchNumber, Nanos, OrderRef, PortName, Price};
 use serde::{Deserialize, Serialize};
 
 /// A message to a broker.
@@ -59,7 +59,7 @@ pub(crate) struct Execution {
     /// The `OrigClOrdID`.
     pub(crate) original: ClientOrderId,
     /// In a drop copy: the port that the order was entered through.
-    pub(crate) copy_of: Option<PortName>,
+    pub(crate) copy_of: Option<(PortName, Option<Lei>)>,
     pub(crate) text: Cow<'static, str>,
     /// The fields that tie it to a status request.
     pub(crate) echo: Echo,

@@ -329,7 +329,14 @@ LEFT JOIN symbols n ON n.instrument = m.instrument AND n.day = m.day;
 CREATE VIEW report_audit AS
 SELECT
     a.sequence, a.time, COALESCE(p.name, '') AS port, a.request, a.action,
-    COALESCE(n.symbol, i.symbol, '') AS symbol, a.details, a.day, a.instrument
+    COALESCE(n.symbol, i.symbol, '') AS symbol, a.details, a.day, a.instrument,
+    -- A signature holds until the port's next one, or its next login. No session outlasts the start of a day.
+    CASE WHEN p.kind = 'A' THEN COALESCE((
+        SELECT s.details ->> 'person' FROM audit_trail s
+        WHERE s.port = a.port AND s.sequence <= a.sequence AND s.action IN ('Signed', 'PortWentUp')
+            AND s.day BETWEEN a.day - 1 AND a.day
+        ORDER BY s.sequence DESC LIMIT 1
+    ), '') ELSE '' END AS person
 FROM audit_trail a
 LEFT JOIN ports p ON p.port = a.port
 LEFT JOIN instruments i ON i.instrument = a.instrument

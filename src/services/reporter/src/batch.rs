@@ -7,14 +7,16 @@ use std::collections::{BTreeMap, HashMap};
 use rialto_engine::order_manager::Asset;
 use rialto_event_store::trades::Flow;
 use rialto_protocol::types::{
-    AccountId, CurrencyId, FirmId, InstrumentId, MatchNumber, Nanos, PortId, Price, Quantity,
+    AccountId, CurrencyId, FirmCode, FirmId, InstrumentId, MatchNumber, Nanos, PortId, Price,
+    Quantity,
 };
 
 use crate::cell::Row;
 use crate::rows::{
     AccountRow, AmendedRow, AmendmentRow, AuditRow, BalanceRow, CandleRow, CurrencyRow,
-    DayPricesRow, DayRow, ExecutionRow, FirmRow, IdentifierRow, InstrumentRow, OptionsRow,
-    OrderEventRow, OrderRow, PortRow, RejectRow, SymbolRow, TickStepRow, TradeRow, TransferRow,
+    DayPricesRow, DayRow, ExecutionRow, FirmRow, IdentifierRow, InstrumentRow, IsinRow, LeiRow,
+    OptionsRow, OrderEventRow, OrderRow, PortRow, RejectRow, SymbolRow, TickStepRow, TradeRow,
+    TransferRow,
 };
 
 /// The values of the columns `currency` and `instrument` for an asset.
@@ -37,6 +39,8 @@ pub(crate) struct Batch {
     pub(crate) tick_steps: BTreeMap<(u8, Price), TickStepRow>,
     pub(crate) day_prices: BTreeMap<(InstrumentId, u64), DayPricesRow>,
     pub(crate) symbols: BTreeMap<(InstrumentId, u64), SymbolRow>,
+    pub(crate) isins: BTreeMap<(InstrumentId, u64), IsinRow>,
+    pub(crate) leis: BTreeMap<(FirmCode, u64), LeiRow>,
     pub(crate) orders: Vec<OrderRow>,
     pub(crate) options: Vec<OptionsRow>,
     pub(crate) identifiers: Vec<IdentifierRow>,
@@ -76,6 +80,8 @@ impl Batch {
         tables.rows(self.tick_steps.values())?;
         tables.rows(self.day_prices.values())?;
         tables.rows(self.symbols.values())?;
+        tables.rows(self.isins.values())?;
+        tables.rows(self.leis.values())?;
         self.write_events(tables)?;
         tables.rows(self.amended.values())?;
         // Sorted, because a database then finds them near each other.
@@ -116,6 +122,8 @@ impl Batch {
         self.tick_steps.clear();
         self.day_prices.clear();
         self.symbols.clear();
+        self.isins.clear();
+        self.leis.clear();
         self.amended.clear();
         self.balances.clear();
         self.candles.clear();

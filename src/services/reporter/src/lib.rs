@@ -53,4 +53,4 @@ pub use reconcile::{
 };
 pub use regulators::{Exported, export_day};
 pub use reporter::{Progress, Reporter};
-pub use reports::{Past, Reports};
+pub use reports::{Past, Reports, Supervision};

@@ -6,7 +6,7 @@ use std::io::ErrorKind;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use rialto_reporter::{Question, ReportError};
+use rialto_reporter::{Question, ReportError, Supervision};
 use rialto_runtime::logging::{LogArgs, fail};
 
 use self::commands::{ask, bench, people, run, status};
@@ -59,6 +59,14 @@ enum Command {
     Candles(ask::Args),
     /// Actions of operators and of the exchange itself.
     Audit(ask::Args),
+    /// Trades of an account with itself, and as account 0 those within a firm.
+    SelfTrades(ask::SupervisionArgs),
+    /// Orders of each account for one execution: the order-to-trade ratio.
+    OrderRatios(ask::SupervisionArgs),
+    /// Five minutes in which one account has moved a price.
+    PriceMoves(ask::SupervisionArgs),
+    /// The accounts whose trades have set the close.
+    Closes(ask::SupervisionArgs),
     /// Applicants for accounts: list them, read or erase their personal data, record decisions.
     #[command(subcommand)]
     People(people::Command),
@@ -91,6 +99,10 @@ fn execute(command: &Command) -> Result<ExitCode, ReportError> {
         Command::Reconcile(args) => return ask::reconcile(args),
         Command::Regulators(args) => return ask::regulators(args),
         Command::Status(args) => return status::run(args),
+        Command::SelfTrades(args) => return ask::supervise(Supervision::SelfTrades, args),
+        Command::OrderRatios(args) => return ask::supervise(Supervision::OrderRatios, args),
+        Command::PriceMoves(args) => return ask::supervise(Supervision::PriceMoves, args),
+        Command::Closes(args) => return ask::supervise(Supervision::Closes, args),
         Command::Run(args) => run::run(args),
         Command::Orders(args) => ask::run(Question::Orders, args),
         Command::Executions(args) => ask::run(Question::Executions, args),

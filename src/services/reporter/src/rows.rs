@@ -102,6 +102,20 @@ rows! {
         symbol: Word,
     }
 
+    /// The ISIN of an instrument on a day.
+    IsinRow in "isins" merge "ON CONFLICT (instrument, day) DO UPDATE SET isin = excluded.isin" {
+        instrument: InstrumentId,
+        day: u64,
+        isin: Word,
+    }
+
+    /// The LEI of a firm on a day.
+    LeiRow in "leis" merge "ON CONFLICT (code, day) DO UPDATE SET lei = excluded.lei" {
+        code: Word,
+        day: u64,
+        lei: String,
+    }
+
     /// An order that was accepted, or that replaced another.
     OrderRow in "orders" {
         order_number: u64,
@@ -458,7 +472,7 @@ mod tests {
         for text in VERSIONS {
             connection.execute_batch(text).unwrap();
         }
-        assert_eq!(columns.0.len(), 23);
+        assert_eq!(columns.0.len(), 25);
         for (table, columns) in columns.0 {
             let sql = format!("SELECT name FROM pragma_table_info('{table}')");
             let mut statement = connection.prepare(&sql).unwrap();

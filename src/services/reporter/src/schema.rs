@@ -10,6 +10,7 @@ pub(crate) const VERSIONS: &[&str] = &[
     include_str!("../schema/4.sql"),
     include_str!("../schema/5.sql"),
     include_str!("../schema/6.sql"),
+    include_str!("../schema/7.sql"),
 ];
 
 /// The views. They are created again whenever this text changes.

@@ -2,6 +2,7 @@
 //! then until the venue is whole again.
 
 mod hosts;
+mod market;
 mod rights;
 mod venue;
 
@@ -69,6 +70,12 @@ pub(crate) enum Fault {
     Resize,
     /// A backup is tried beside the venue, and its restore is refused.
     Drill,
+    /// The share and the market are halted across a failover, and reopen by an auction.
+    Halt,
+    /// All hosts are down for so long that trading resumes by an auction.
+    Outage,
+    /// A split and a dividend are announced, and carried out under another leader.
+    CorporateActions,
 }
 
 impl Fault {
@@ -113,6 +120,9 @@ impl Run {
             Fault::PowerCut => self.cut_power(),
             Fault::Resize => self.resize(),
             Fault::Drill => self.drill(),
+            Fault::Halt => self.halt(),
+            Fault::Outage => self.outage(),
+            Fault::CorporateActions => self.take_actions(),
         }?;
         self.venue.await_whole()?;
         self.await_trading()?;

@@ -24,7 +24,7 @@ impl Run {
         self.venue.hosts.start(wrong)
     }
 
-    fn kill_all(&mut self) -> Result<(), Failure> {
+    pub(super) fn kill_all(&mut self) -> Result<(), Failure> {
         HOSTS.into_iter().try_for_each(|host| self.venue.hosts.stop(host, "KILL"))
     }
 

@@ -29,6 +29,8 @@ pub(crate) struct Account {
     status: &'static str,
     balances: Vec<Balance>,
     positions: Vec<Position>,
+    /// The LEI of the account's firm, if it has one.
+    firm_lei: Option<String>,
 }
 
 /// Returns the account's status, cash balances and positions.
@@ -52,6 +54,7 @@ pub(crate) async fn show(
         },
         balances: views::balances(&state, number),
         positions: views::positions(&state, number),
+        firm_lei: state.view().lei(account.firm).map(|lei| lei.text()),
     }))
 }
 

@@ -7,7 +7,8 @@ use axum::extract::State;
 use axum::http::{Extensions, StatusCode};
 use rialto_engine::matching::BookSide;
 use rialto_market_data::views::Instrument;
-use rialto_protocol::types::TickStep;
+use rialto_protocol::types::event::TradingAction;
+use rialto_protocol::types::{ActionKind, ActionTerms, Date, TickStep};
 use rialto_runtime::agent::real_time;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -101,7 +102,7 @@ pub(crate) async fn leader(State(app): State<Arc<App>>) -> Result<StatusCode, Ap
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct ProductsQuery {
-    /// Only products whose symbol or name contains this text, case-insensitive.
+    /// Only products whose symbol or name contains this text, or whose ISIN it is; in any case.
     query: Option<String>,
     /// Page size: 1 to 1000, default 100.
     #[param(minimum = 1, maximum = 1000)]
@@ -155,6 +156,29 @@ pub(crate) struct Product {
     phase: Option<&'static str>,
     /// Start of the phase, in Unix milliseconds; null if only the day's end has closed it.
     phase_since: Option<u64>,
+    /// The feed's reason code for the phase, if it has one.
+    #[schema(example = "T1")]
+    phase_reason: Option<String>,
+    /// Why it is halted: any of `INSTRUMENT`, `MARKET` and `RECOVERY`.
+    halt_causes: Vec<String>,
+    /// The lowest and the highest price at which an extended auction may trade.
+    #[schema(value_type = Option<Vec<String>>)]
+    auction_collar: Option<[String; 2]>,
+    /// The ISIN, if it has one.
+    isin: Option<String>,
+    /// The announced corporate actions, the earliest first.
+    corporate_actions: Vec<CorporateAction>,
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct CorporateAction {
+    /// `DIVIDEND`, `NEW_SYMBOL`, `SPLIT` or `DELISTING`.
+    r#type: &'static str,
+    /// The ex-date, as YYYY-MM-DD.
+    date: String,
+    /// The cash for each share, the new symbol, or new shares for old ones as in `2:1`.
+    terms: Option<String>,
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -185,6 +209,7 @@ pub(crate) async fn products(
         !instrument.defined.event.is_retired()
             && symbol > after
             && (symbol.contains(&needle)
+                || state.view().isin(instrument).is_some_and(|isin| isin.0 == needle.as_bytes())
                 || name(&state, instrument).to_uppercase().contains(&needle))
     };
     let mut found: Vec<_> = state.view().instruments().iter().filter(matches).collect();
@@ -200,6 +225,22 @@ fn product(state: &MarketState, instrument: &Instrument) -> Product {
     let short = |units: u64| decimal(units.into(), instrument.price_decimals(), 0);
     let step =
         |step: TickStep| TickTableStep { from: short(step.from.0), tick_size: short(step.tick) };
+    let (view, last) = (state.view(), instrument.action.map(|told| told.event));
+    let reason = last.map(|it| String::from_utf8_lossy(&it.reason).trim().to_owned());
+    let (causes, collar) =
+        (last.iter().flat_map(TradingAction::halt_causes), view.collar(instrument));
+    let action = |it: &ActionTerms| {
+        let (r#type, terms) = match it.kind()? {
+            ActionKind::Dividend => {
+                let decimals = state.ledger.currency(defined.currency_id)?.decimals;
+                ("DIVIDEND", Some(decimal(it.amount.into(), decimals, decimals.min(2))))
+            }
+            ActionKind::NewSymbol => ("NEW_SYMBOL", Some(it.new_symbol.text())),
+            ActionKind::Split => ("SPLIT", Some(format!("{}:{}", it.new_shares, it.old_shares))),
+            _ => ("DELISTING", None),
+        };
+        Some(CorporateAction { r#type, date: Date::from_number(it.date)?.to_string(), terms })
+    };
     Product {
         symbol: instrument.symbol().text(),
         instrument_id: instrument.id().0.to_string(),
@@ -216,6 +257,11 @@ fn product(state: &MarketState, instrument: &Instrument) -> Product {
         is_test: defined.rules().is_test,
         phase: phase(state, instrument).map(phase_name),
         phase_since: phase_since(state, instrument),
+        phase_reason: reason.filter(|reason| !reason.is_empty()),
+        halt_causes: causes.map(|cause| cause.name().to_uppercase()).collect(),
+        auction_collar: collar.map(|it| [scale.price(it.lowest), scale.price(it.highest)]),
+        isin: view.isin(instrument).map(|isin| isin.text()),
+        corporate_actions: view.actions(instrument).filter_map(action).collect(),
     }
 }
 

@@ -48,7 +48,10 @@ fn the_examples_with_curl_python_and_ccxt_trade() {
 #[test]
 fn the_committed_document_is_that_of_the_program() {
     let printed = prints(Command::new(env!("CARGO_BIN_EXE_rialto-api")).arg("openapi"));
-    assert!(printed == OPENAPI, "write it anew: rialto api openapi > api/openapi.json");
+    assert!(
+        printed == OPENAPI,
+        "write it anew: rialto api openapi > src/services/api/openapi.json"
+    );
     // Programs that are made of the document have a function for each id.
     let ids: Vec<_> = OPENAPI.lines().filter(|line| line.contains("\"operationId\"")).collect();
     assert_eq!(ids.iter().collect::<HashSet<_>>().len(), ids.len(), "{ids:?}");

@@ -34,3 +34,23 @@ fn products_have_the_rules_that_orders_are_held_to_and_limits_follow_the_close()
     });
     rialto_site::eventually("the limits move", || prices() == ["140500", "200500", "260500"]);
 }
+
+#[test]
+fn a_product_shows_its_halts_and_actions_and_short_sales_have_their_limit() {
+    let site = Site::of_market(include_str!("../../../../../hwconfig/market-us.toml"), &[]);
+    let sale = |shares| json!({ "symbol": "ACME", "side": "SELL", "quantity": shares, "price": "25", "short": true });
+    assert_eq!(site.trader.post("/v1/order", &sale("15001")).problem().0, 422);
+    site.enter(&sale("15000"));
+    assert_eq!(site.trader.get("/v1/account").json["firmLei"], "000000EXAMPLE0ALFA72");
+    for line in ["dividend ACME 0.25 --date 2099-01-02", "halt --symbol ACME --reason T1", "halt"] {
+        site.exchange.operate(&line.split(' ').collect::<Vec<_>>()).unwrap();
+    }
+    let product =
+        || site.anybody().get("/v1/products?query=XX00ACME0103").json["products"][0].clone();
+    rialto_site::eventually("it is halted", || {
+        product()["haltCauses"] == json!(["INSTRUMENT", "MARKET"])
+    });
+    assert_eq!(product()["phaseReason"], "T1");
+    let dividend = json!({ "type": "DIVIDEND", "date": "2099-01-02", "terms": "0.25" });
+    assert_eq!(product()["corporateActions"], json!([dividend]));
+}

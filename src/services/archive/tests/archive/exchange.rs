@@ -49,7 +49,7 @@ pub(crate) struct Exchange {
     events: Writer,
     payload: Vec<Line>,
     count: u16,
-    now: Nanos,
+    pub(crate) now: Nanos,
     epochs: BTreeMap<PortId, Epoch>,
     reference: u64,
     date: Date,
@@ -138,13 +138,17 @@ impl Exchange {
         self.sessions += 1;
         let session = self.date.session(self.sessions);
         self.give(&DayStart { session, ..OPERATOR.day(self.date) });
+        self.log_in();
+        session
+    }
+
+    pub(crate) fn log_in(&mut self) {
         for port in [ALFA, BETA, SLOW] {
             let header = CommandHeader::new::<PortUp>(port, Epoch::NONE, self.now);
             let epoch = Epoch(self.push(&PortUp { header, ..PortUp::new_zeroed() }));
             self.epochs.insert(port, epoch);
             self.seal();
         }
-        session
     }
 
     /// Ends the day, and continues at the same time of the next one.

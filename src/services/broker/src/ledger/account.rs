@@ -16,7 +16,8 @@ use super::holds::Held;
 pub struct Account {
     /// Its trading status.
     pub status: Option<AccountStatus>,
-    pub(super) firm: FirmId,
+    /// The firm that it belongs to.
+    pub firm: FirmId,
     /// Cash, in units of the currency.
     pub cash: BTreeMap<CurrencyId, i64>,
     /// Positions, in shares.

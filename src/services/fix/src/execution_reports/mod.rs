@@ -24,8 +24,8 @@ use rialto_protocol::types::event::{
     PortDefined, Replaced,
 };
 use rialto_protocol::types::{
-    CancelReason, ClientOrderId, FirmId, InstrumentId, Line, Nanos, OrderRef, PortId, PortKind,
-    PortName, Symbol,
+    CancelReason, ClientOrderId, FirmCode, FirmId, InstrumentId, Lei, Line, Nanos, OrderRef,
+    PortId, PortKind, PortName, Symbol,
 };
 use serde::{Deserialize, Serialize};
 
@@ -71,7 +71,8 @@ pub(crate) struct ReportBuilder {
     /// By session index.
     ports: HashMap<usize, Port>,
     definitions: HashMap<usize, Raw<PortDefined>>,
-    port_names: HashMap<PortId, PortName>,
+    port_names: HashMap<PortId, (PortName, FirmCode)>,
+    leis: HashMap<FirmCode, Option<Lei>>,
     firms: HashMap<PortId, FirmId>,
     /// The index of the order entry session of each port.
     order_entry: HashMap<PortId, usize>,
@@ -209,6 +210,7 @@ impl ReportBuilder {
                     session.on_ouch_ready(Answer::Ready { next: e.next_user_ref_num.0 });
                 }
             }
+            LogEvent::RowPut(e) => self.leis.extend(e.lei()),
             LogEvent::FillBusted(e) => self.bust(e, header, at),
             LogEvent::FillCorrected(e) => self.correct(e, header, at),
             events_of_version_4!() => {}
@@ -288,8 +290,14 @@ impl ReportBuilder {
         }
     }
 
+    /// The name of a port, and the LEI of its firm.
+    fn owner(&self, port: PortId) -> Option<(PortName, Option<Lei>)> {
+        let (name, firm) = self.port_names.get(&port)?;
+        Some((*name, self.leis.get(firm).copied().flatten()))
+    }
+
     fn define_port(&mut self, event: &PortDefined) {
-        self.port_names.insert(event.port, event.name);
+        self.port_names.insert(event.port, (event.name, event.firm));
         self.firms.insert(event.port, event.firm_id);
         let name = event.name.upper();
         let Some(session) = self.sessions.iter().find(|session| session.settings.port == name)
@@ -534,7 +542,7 @@ impl ReportBuilder {
         }
         let order_entry_session = session.map(|session| (session.index, None, answers));
         let drop_copies = self.drop_copies_of(header.firm);
-        let copy_of = self.port_names.get(&header.port).copied();
+        let copy_of = self.owner(header.port);
         let recipients =
             order_entry_session.into_iter().chain(drop_copies.map(|index| (index, copy_of, None)));
         let execution = |copy_of| Execution {

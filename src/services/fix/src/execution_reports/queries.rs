@@ -121,7 +121,7 @@ impl ReportBuilder {
         echo.retain(|(tag, _)| !matches!(tag, 54 | 55));
         execution.echo = echo;
         if !self.is_order_entry(session) {
-            execution.copy_of = self.port_names.get(&order.port).copied();
+            execution.copy_of = self.owner(order.port);
         }
         Report::Execution(Box::new(execution))
     }

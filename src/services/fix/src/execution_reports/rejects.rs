@@ -9,7 +9,7 @@ use rialto_protocol::types::event::{EventHeader, Rejected};
 use rialto_protocol::types::{ClientOrderId, Nanos, OrderRef, RejectReason};
 
 use super::{LOG_TARGET, ReportBuilder};
-use crate::encode::{NO_SYMBOL, UNDISCLOSED_SIDE, order_reject_reason};
+use crate::encode::{NO_SYMBOL, UNDISCLOSED_SIDE, order_reject_reason, parties};
 use crate::orders::{Rejection, echo, reject};
 use crate::refusals::REJECTED_BEFORE;
 use crate::report::{
@@ -203,10 +203,7 @@ impl ReportBuilder {
         };
         let original = pending.map(|pending| pending.original).filter(|id| !id.is_none());
         fields.extend(original.map(|original| (41, original.to_string())));
-        if let Some(port) = self.port_names.get(&header.port) {
-            let party = [(797, "Y"), (453, "1"), (448, &port.text()), (447, "D"), (452, "36")];
-            fields.extend(party.map(|(tag, value)| (tag, value.to_owned())));
-        }
+        fields.extend(self.owner(header.port).into_iter().flat_map(parties));
         Report::OrderReject(Box::new(OrderReject {
             id,
             time,

@@ -61,6 +61,9 @@ fn push_instrument(
     let (defined, scale) = (&instrument.defined.event, Scale::of(instrument));
     let (symbol, name) = (instrument.symbol().text(), view.name(instrument));
     list.push_str(55, &symbol);
+    if let Some(isin) = view.isin(instrument) {
+        list.push_str(48, &isin.text()).push_char(22, '4');
+    }
     if version == Version::Fix50Sp2 {
         list.push_str(969, &scale.price(Price(defined.tick_size)));
     }

@@ -16,7 +16,7 @@ fn entry(broker: &mut Broker) -> String {
     let mut list = None;
     eventually("the instrument is listed with its name", || {
         broker.send("x", &[(320, "one"), (559, "0"), (55, "990010")]);
-        list.insert(broker.receive()).all([347, 351]) == ["UTF-8", NAME]
+        list.insert(broker.receive()).all([22, 347, 351]) == ["4", "UTF-8", NAME]
     });
     let fields = list.unwrap().0.into_iter().skip_while(|(tag, _)| *tag != 55);
     let fields = fields.filter(|(tag, _)| ![10, 351].contains(tag));
@@ -34,14 +34,15 @@ fn the_security_list_has_ticks_limits_lots_and_the_name_in_both_versions() {
     site.exchange.operate(&["apply", "--market", &file]).unwrap();
 
     let later = entry(&mut site.alfa50());
-    let start =
-        "55=990010|969=1|107=990010|350=15|870=1|871=34|1205=7|1206=0|1208=1|1206=2000|1208=5|";
+    let start = "55=990010|48=XX7990010008|22=4|969=1|107=990010|350=15|\
+         870=1|871=34|1205=7|1206=0|1208=1|1206=2000|1208=5|";
     let end = "|1206=500000|1208=1000|1148=139600|1149=259000|1150=199400|562=1|561=10|15=KRW";
     assert!(later.starts_with(start) && later.ends_with(end), "{later}");
 
     let mut broker = site.alfa();
     let earlier = entry(&mut broker);
-    let start = "55=990010|107=990010|350=15|870=11|871=99|872=TestInstrument|\
+    let start = "55=990010|48=XX7990010008|22=4|107=990010|350=15|\
+                 870=11|871=99|872=TestInstrument|\
                  871=99|872=TickIncrement=1 from 0|";
     let end = "=259000|871=99|872=TradingReferencePrice=199400|15=KRW|561=10|562=1";
     assert!(earlier.starts_with(start) && earlier.ends_with(end), "{earlier}");

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use rialto_protocol::types::Date;
 use rialto_reporter::{
-    Exported, Filter, Location, Question, Reconciled, Record, ReportError, Reports,
+    Exported, Filter, Location, Question, Reconciled, Record, ReportError, Reports, Supervision,
     reconcile_with_archive,
 };
 
@@ -47,6 +47,21 @@ pub(crate) struct TaxArgs {
     symbol: Option<String>,
     #[command(flatten)]
     days: Days,
+}
+
+/// Arguments of a report of supervision.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Without --from and --to it covers the last trading date.")]
+pub(crate) struct SupervisionArgs {
+    #[command(flatten)]
+    of: TaxArgs,
+    /// Only the rows with an alert; exit status 2 if there is one.
+    #[arg(long)]
+    alerts: bool,
+    /// The `percent`, `ratio` or `move_bps` that raises an alert [default: self-trades 50,
+    /// order-ratios 500, price-moves 300, closes 100].
+    #[arg(long, value_name = "NUMBER")]
+    threshold: Option<u32>,
 }
 
 /// Arguments of `rialto report statement`.
@@ -148,6 +163,22 @@ pub(crate) fn tax(args: &TaxArgs) -> Result<(), ReportError> {
     let (mut reports, mut out) = from.open()?;
     let columns = reports.gains(&filter, &mut |row| out.row(row))?;
     out.finish(&columns)
+}
+
+/// A report of supervision.
+pub(crate) fn supervise(
+    report: Supervision,
+    args: &SupervisionArgs,
+) -> Result<ExitCode, ReportError> {
+    let TaxArgs { from, account, symbol, days } = &args.of;
+    let filter = Filter { account: *account, symbol: symbol.clone(), ..days.filter() };
+    let ((mut reports, mut out), mut alerts) = (from.open()?, 0);
+    let columns = reports.supervise(report, &filter, args.threshold, &mut |row| {
+        alerts += row.integer("alert");
+        if args.alerts && row.integer("alert") == 0 { Ok(()) } else { out.row(row) }
+    })?;
+    out.finish(&columns)?;
+    Ok(ExitCode::from(if args.alerts && alerts > 0 { 2 } else { 0 }))
 }
 
 /// An account's statement.

@@ -1,4 +1,4 @@
-//! Reconciles each day when it has ended, in a thread of its own, while the reporter goes on.
+//! Reconciles and supervises each day that has ended, in a thread of its own.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
@@ -7,7 +7,8 @@ use std::thread;
 
 use rialto_config::venue::{Program, Venue};
 use rialto_reporter::{
-    DueDay, Location, Reconciled, ReportError, due_days, reconcile_due_with_archive,
+    DueDay, Filter, Location, Reconciled, ReportError, Reports, Supervision, due_days,
+    reconcile_due_with_archive,
 };
 use rialto_runtime::sys::process::give_way;
 
@@ -78,8 +79,13 @@ impl Auditor {
                         let is_equal =
                             matches!(compared, Ok(Ok(Reconciled { differences: 0, .. })));
                         let name = if is_equal { "reconciled_s" } else { "reconcile_failing_s" };
+                        let alerts = supervise(&database, &day).unwrap_or_else(|error| {
+                            say(&format!("cannot make the reports of supervision: {error}"));
+                            1
+                        });
+                        let status = [(name, now().second()), ("supervision_alerts", alerts)];
                         // If this fails, the node sees the age of the result before it.
-                        let _ = venue.write_status(Program::Reporter, &[(name, now().second())]);
+                        let _ = venue.write_status(Program::Reporter, &status);
                     }
                     let Ok(compared) = compared else { break };
                     match compared {
@@ -99,6 +105,27 @@ impl Auditor {
         }
         None
     }
+}
+
+/// Counts and logs the alerts of a day's date.
+fn supervise(database: &Location, day: &DueDay) -> Result<u64, ReportError> {
+    let Some(date) = day.date() else { return Ok(0) };
+    let filter = Filter { from: Some(date), to: Some(date), ..Filter::default() };
+    let (mut reports, mut all) = (Reports::open(database)?, 0);
+    for &(report, name) in Supervision::ALL {
+        let mut alerts = 0;
+        reports.supervise(report, &filter, None, &mut |row| {
+            alerts += row.integer("alert").unsigned_abs();
+            Ok(())
+        })?;
+        if alerts > 0 {
+            say(&format!(
+                "{alerts} alerts: rialto report {name} --alerts --from {date} --to {date}"
+            ));
+        }
+        all += alerts;
+    }
+    Ok(all)
 }
 
 fn compare(

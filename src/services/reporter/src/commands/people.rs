@@ -124,8 +124,7 @@ pub(crate) fn run(command: &Command) -> Result<(), ReportError> {
 fn user() -> String {
     let id =
         fs::metadata("/proc/self").map_or_else(|_| "?".to_owned(), |own| own.uid().to_string());
-    let name = ["SUDO_USER", "USER"].into_iter().find_map(|variable| env::var(variable).ok());
-    format!("uid {id} {}", name.unwrap_or_default().escape_default()).trim_end().to_owned()
+    format!("uid {id} {}", rialto_runtime::sys::process::operator().escape_debug())
 }
 
 fn make_key(path: &Path) -> Result<(), ReportError> {

@@ -7,15 +7,16 @@ use rialto_event_store::fields::event_details;
 use rialto_protocol::types::command::Command;
 use rialto_protocol::types::event::{
     AccountDefined, CurrencyDefined, DayStarted, EventHeader, FirmDefined, InstrumentDefined,
-    InstrumentNamed, LogEvent, PortDefined, TickTableDefined,
+    InstrumentNamed, IssueDefined, LogEvent, PortDefined, RowPut, TickTableDefined,
 };
 use rialto_protocol::types::{DayPrices, Safeguards};
+use serde_json::json;
 
 use super::{Extractor, Origin};
 use crate::cell::{Letter, Word};
 use crate::rows::{
-    AccountRow, AuditRow, CurrencyRow, DayPricesRow, DayRow, FirmRow, InstrumentRow, PortRow,
-    SymbolRow, TickStepRow,
+    AccountRow, AuditRow, CurrencyRow, DayPricesRow, DayRow, FirmRow, InstrumentRow, IsinRow,
+    LeiRow, PortRow, SymbolRow, TickStepRow,
 };
 
 impl Extractor {
@@ -118,6 +119,29 @@ impl Extractor {
         }
     }
 
+    pub(super) fn issue_defined(&mut self, defined: &IssueDefined) {
+        let (instrument, day, isin) =
+            (defined.header.instrument, self.day, Word::new(&defined.isin.0));
+        self.batch.isins.insert((instrument, day), IsinRow { instrument, day, isin });
+    }
+
+    /// The other tables of the registry belong to other programs.
+    pub(super) fn row_put(&mut self, row: &RowPut, origin: Origin<'_>) {
+        let (action, details) = if let Some((firm, lei)) = row.lei() {
+            let (code, day, lei) = (Word::new(&firm.0), self.day, lei.unwrap_or_default().text());
+            let details = json!({ "firm": firm.text(), "lei": lei });
+            self.batch.leis.insert((firm, day), LeiRow { code, day, lei });
+            ("LeiSet", details)
+        } else if let Some([person, note]) = row.signature() {
+            ("Signed", json!({ "note": note, "person": person }))
+        } else {
+            return;
+        };
+        if !matches!(origin.cause.command, Command::DayStart(_)) {
+            self.add_to_audit((action, details.to_string()), row.request, origin);
+        }
+    }
+
     /// Adds an event to the audit trail, unless the start of a day only states it again.
     pub(super) fn action(&mut self, event: &LogEvent<'_>, origin: Origin<'_>) {
         if !matches!(origin.cause.command, Command::DayStart(_)) {
@@ -137,6 +161,15 @@ impl Extractor {
         } else {
             event.answers().unwrap_or_default()
         };
+        self.add_to_audit((action, details), request, origin);
+    }
+
+    fn add_to_audit(
+        &mut self,
+        (action, details): (&'static str, String),
+        request: u64,
+        origin: Origin<'_>,
+    ) {
         self.batch.audit.push(AuditRow {
             sequence: origin.sequence,
             day: self.day,
@@ -166,7 +199,9 @@ fn note(event: &LogEvent<'_>, cause: &Command<'_>) -> Vec<String> {
     match (event, cause) {
         (_, Command::AccountUpdate(update)) if update.names_cause() => vec![cause.subject()],
         (LogEvent::TradingAction(action), _) => {
-            action.halt_causes().map(|it| format!("halt of the {}", it.name())).collect()
+            let price = if let Command::Resume(resume) = cause { resume.price() } else { None };
+            let halts = action.halt_causes().map(|it| format!("halt of the {}", it.name()));
+            halts.chain(price.map(|price| format!("price {price}"))).collect()
         }
         (LogEvent::InstrumentDefined(defined), _) => set(&[
             ("retired", defined.is_retired().into()),

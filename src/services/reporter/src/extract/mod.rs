@@ -111,14 +111,19 @@ impl Extractor {
                 self.instrument_named(named);
                 self.action(event, origin);
             }
-            // These only state the market, or belong to other programs.
+            LogEvent::IssueDefined(defined) => {
+                self.issue_defined(defined);
+                self.action(event, origin);
+            }
+            LogEvent::RowPut(row) => self.row_put(row, origin),
+            // These only state the market.
             events! {
                 StateConfirmed SystemMessage AccountAnswered Indication CrossTraded
-                Reprinted TimePassed RowPut
+                Reprinted TimePassed
             } => {}
             events! {
                 TermStarted Refused VenueLimitsSet VersionActivated TradingAction FeeSet
-                RiskLimitSet CalendarSet PriceBandSet ActionNoted IssueDefined TimeZoneSet FeeRemoved
+                RiskLimitSet CalendarSet PriceBandSet ActionNoted TimeZoneSet FeeRemoved
                 ShortSalesSet PortWentUp PortWentDown EntrySwitched MassCanceled
             } => self.action(event, origin),
         }

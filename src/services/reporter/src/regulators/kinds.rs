@@ -105,6 +105,14 @@ const TRADE: &str = "trades e JOIN orders b ON b.order_number = e.buy_order AND 
 /// A trade that was changed. It may be of an earlier day.
 const AMENDED: &str = "trade_amendments e JOIN trades t ON t.match_number = e.match_number";
 
+/// The LEI of the day, of the firm with this short name.
+macro_rules! lei {
+    ($firm:literal) => {
+        concat!("COALESCE((SELECT lei FROM leis WHERE day = $1 AND code = ", $firm, ".code), '')")
+    };
+}
+const ISIN: &str =
+    "COALESCE((SELECT isin FROM isins WHERE day = $1 AND instrument = i.instrument), '')";
 /// The symbol of the day.
 const SYMBOL: &str = "COALESCE(n.symbol, i.symbol)";
 /// The id that the client gave the order.
@@ -124,7 +132,9 @@ pub(super) const KINDS: &[Kind] = &[
             ("orderKeyDate", "o.time", Time),
             ("orderID", "o.order_number", Id),
             ("symbol", SYMBOL, Text),
+            ("isin", ISIN, Text),
             ("senderIMID", "f.code", Text),
+            ("lei", lei!("f"), Text),
             ("session", "p.name", Text),
             ("routedOrderID", CLIENT_ID, Text),
             ("side", "o.side", Side),
@@ -151,7 +161,9 @@ pub(super) const KINDS: &[Kind] = &[
             ("priorOrderKeyDate", "r.time", Time),
             ("priorOrderID", "e.prior", Id),
             ("symbol", SYMBOL, Text),
+            ("isin", ISIN, Text),
             ("senderIMID", "f.code", Text),
+            ("lei", lei!("f"), Text),
             ("session", "p.name", Text),
             ("routedOrderID", CLIENT_ID, Text),
             ("side", "e.side", Side),
@@ -177,7 +189,9 @@ pub(super) const KINDS: &[Kind] = &[
             ("orderKeyDate", "o.time", Time),
             ("orderID", "o.order_number", Id),
             ("symbol", SYMBOL, Text),
+            ("isin", ISIN, Text),
             ("senderIMID", "f.code", Text),
+            ("lei", lei!("f"), Text),
             ("side", "o.side", Side),
             ("cancelQty", "e.quantity", Number),
             ("leavesQty", "e.leaves", Number),
@@ -194,7 +208,9 @@ pub(super) const KINDS: &[Kind] = &[
             ("orderKeyDate", "o.time", Time),
             ("orderID", "o.order_number", Id),
             ("symbol", SYMBOL, Text),
+            ("isin", ISIN, Text),
             ("senderIMID", "f.code", Text),
+            ("lei", lei!("f"), Text),
             ("side", "o.side", Side),
             ("price", "e.price", Price),
             ("displayQty", "e.quantity", Number),
@@ -210,6 +226,7 @@ pub(super) const KINDS: &[Kind] = &[
             ("eventTimestamp", "e.time", Time),
             ("tradeID", "e.match_number", Id),
             ("symbol", SYMBOL, Text),
+            ("isin", ISIN, Text),
             ("price", "e.price", Price),
             ("quantity", "e.quantity", Number),
             ("crossType", "e.auction", Text),
@@ -217,6 +234,7 @@ pub(super) const KINDS: &[Kind] = &[
             ("orderID", "e.buy_order", Id),
             ("orderKeyDate", "b.time", Time),
             ("senderIMID", "bf.code", Text),
+            ("lei", lei!("bf"), Text),
             ("side", "b.side", Side),
             ("capacity", "b.capacity", Text),
             ("", "", End),
@@ -224,6 +242,7 @@ pub(super) const KINDS: &[Kind] = &[
             ("orderID", "e.sell_order", Id),
             ("orderKeyDate", "s.time", Time),
             ("senderIMID", "sf.code", Text),
+            ("lei", lei!("sf"), Text),
             ("side", "s.side", Side),
             ("capacity", "s.capacity", Text),
             ("", "", End),
@@ -241,7 +260,9 @@ pub(super) const KINDS: &[Kind] = &[
             ("orderID", "e.order_number", Id),
             ("tradeID", "e.match_number", Id),
             ("symbol", SYMBOL, Text),
+            ("isin", ISIN, Text),
             ("senderIMID", "f.code", Text),
+            ("lei", lei!("f"), Text),
             ("side", "e.side", Side),
             ("price", "e.price", Price),
             ("quantity", "e.quantity", Number),
@@ -260,6 +281,7 @@ pub(super) const KINDS: &[Kind] = &[
             ("tradeID", "e.match_number", Id),
             ("tradeKeyDate", "t.time", Time),
             ("symbol", SYMBOL, Text),
+            ("isin", ISIN, Text),
             ("price", "e.old_price", Price),
             ("quantity", "e.quantity", Number),
             ("reason", "e.reason", Text),
@@ -275,6 +297,7 @@ pub(super) const KINDS: &[Kind] = &[
             ("tradeID", "e.match_number", Id),
             ("tradeKeyDate", "t.time", Time),
             ("symbol", SYMBOL, Text),
+            ("isin", ISIN, Text),
             ("price", "e.price", Price),
             ("priorPrice", "e.old_price", Price),
             ("quantity", "e.quantity", Number),

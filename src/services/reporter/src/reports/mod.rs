@@ -5,9 +5,11 @@ mod life;
 mod lots;
 mod past;
 mod statement;
+mod supervision;
 
 pub use past::Past;
 use rialto_protocol::types::Date;
+pub use supervision::Supervision;
 
 use crate::answer::Columns;
 use crate::question::{Filter, Question, Span, Statement};

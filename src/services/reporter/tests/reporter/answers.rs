@@ -22,7 +22,7 @@ pub(crate) fn in_both(scratch: &Scratch, mut see: impl FnMut(&Location)) {
 }
 
 /// All balances in the database, by account and name of the asset, as integers of the exchange.
-fn balances(database: &Location) -> BTreeMap<(i64, String), i64> {
+pub(crate) fn balances(database: &Location) -> BTreeMap<(i64, String), i64> {
     let mut found = BTreeMap::new();
     for (question, name) in [(Question::Cash, "currency"), (Question::Positions, "symbol")] {
         for row in ask(database, question, &Filter::default()) {

@@ -89,7 +89,12 @@ fn of_symbol(symbol: &str) -> Filter {
 }
 
 /// The events of a kind in the export of a date.
-fn exported(scratch: &Scratch, database: &Location, date: &str, kind: &str) -> Vec<Json> {
+pub(crate) fn exported(
+    scratch: &Scratch,
+    database: &Location,
+    date: &str,
+    kind: &str,
+) -> Vec<Json> {
     let files = export_day(database, date.parse().unwrap(), &scratch.join("out")).unwrap();
     let name = format!("_{kind}.jsonl");
     let file = files.iter().find(|file| file.path.to_str().unwrap().ends_with(&name)).unwrap();

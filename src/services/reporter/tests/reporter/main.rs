@@ -26,6 +26,8 @@ mod regulators;
 mod released;
 mod schema;
 mod server;
+mod supervision;
+mod year;
 
 use rialto_reporter::{
     Filter, Location, Question, Reconciled, Record, ReportError, Reporter, Reports, reconcile,

@@ -62,7 +62,8 @@ fn the_dictionary_has_every_table_and_every_column() {
 
 #[test]
 fn a_database_has_its_indexes_once_it_has_caught_up() {
-    const NAMES: [&str; 12] = [
+    const NAMES: [&str; 13] = [
+        "audit_trail_signatures",
         "executions_of_account",
         "executions_of_instrument",
         "executions_of_order",
@@ -131,10 +132,11 @@ const BY_DAY: [&str; 10] = [
     "transfers",
 ];
 
-/// Removes what version 6 has for listing rules.
+/// Removes what version 6 has for listing rules, and version 7.
 const WITHOUT_LISTING_RULES: &str = "ALTER TABLE instruments DROP COLUMN round_lot; \
     ALTER TABLE instruments DROP COLUMN tick_table; ALTER TABLE instruments DROP COLUMN is_test; \
-    DROP TABLE tick_steps; DROP TABLE day_prices";
+    DROP TABLE tick_steps; DROP TABLE day_prices; DROP TABLE isins; DROP TABLE leis; \
+    DROP INDEX IF EXISTS audit_trail_signatures";
 
 #[test]
 fn a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_version() {
@@ -159,7 +161,7 @@ fn a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_vers
     client.batch_execute(WITHOUT_LISTING_RULES).unwrap();
     client.batch_execute(restore).unwrap();
     let refused = Reports::open(&database).unwrap_err().to_string();
-    assert!(refused.contains("rialto report run brings it to version 6"), "{refused}");
+    assert!(refused.contains("rialto report run brings it to version 7"), "{refused}");
 
     exchange.end_day();
     eventful_day(&mut exchange, 5_000);
@@ -191,7 +193,7 @@ fn a_database_of_the_first_version_is_brought_to_this_one() {
         .unwrap();
     drop(connection);
     let refused = Reports::open(&database).unwrap_err().to_string();
-    assert!(refused.contains("rialto report run brings it to version 6"), "{refused}");
+    assert!(refused.contains("rialto report run brings it to version 7"), "{refused}");
     exchange.transfer(1, "USD", 1);
     catch_up(&scratch, &database);
     assert_eq!(ask(&database, Question::Trades, &Filter::default()), trades);

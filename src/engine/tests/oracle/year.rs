@@ -1,0 +1,230 @@
+//! A random year with holidays, clock changes, lunch breaks, outages and corporate actions.
+
+use proptest::prelude::*;
+use proptest::strategy::ValueTree as _;
+use proptest::test_runner::{Config, RngSeed, TestRunner};
+use rialto_protocol::types::{Date, Nanos};
+
+use super::super::naive::{Action, LISTINGS, LOGINS, Limit, MARKET, Naive, Rates, TRADED};
+use super::super::render::decimal;
+use super::super::world::{OPENING, SEED, World};
+use super::super::{invariants, script};
+use super::flow::price_of;
+use super::step::answer;
+use super::{Step, line, steps};
+use crate::Engine;
+
+/// Minutes since midnight.
+const SESSIONS: [(u64, u64); 2] = [(540, 720), (780, 962)];
+const SCHEDULE: [(u64, &str); 4] =
+    [(560, "opening"), (570, "continuous"), (930, "closing"), (960, "closed")];
+
+struct Year {
+    world: World,
+    naive: Naive,
+    random: TestRunner,
+    /// The session's lines, each with its events.
+    story: Vec<String>,
+    /// What must happen in a year, and has not yet.
+    missing: Vec<&'static str>,
+    number: u32,
+}
+
+proptest! {
+    #![proptest_config(Config { cases: 2, max_shrink_iters: 0, ..Config::default() })]
+
+    #[test]
+    fn the_oracle_agrees_with_every_event_of_a_year(seed: u64) {
+        Year::new(seed, false).live();
+        Year::new(seed, true).live();
+    }
+}
+
+fn minutes(count: u64) -> Nanos {
+    Nanos::from_secs(60 * count)
+}
+
+impl Year {
+    fn new(seed: u64, has_listing_rules: bool) -> Self {
+        let mut world = World::open().with_listing_rules(has_listing_rules);
+        let set_up = "down OPS; day end; fee venue account=4 maker=-0.20 taker=0.30; \
+            calendar * opening=09:20 open=09:30 closing=15:30 close=16:00; \
+            issue ACME account=3; issue BOLT account=3; issue CHIP account=3";
+        for line in set_up.split(';') {
+            script::run(&mut world, line);
+        }
+        let mut naive = Naive::new(world.now, Rates { maker: -20, taker: 30 }, 0);
+        if has_listing_rules {
+            naive.apply_listing_rules();
+        }
+        let random =
+            TestRunner::new(Config { rng_seed: RngSeed::Fixed(seed), ..Config::default() });
+        let missing =
+            vec!["Cross, ", "Auction O1", "Closed O1", "Halted T1", " split ", " Done", "bust of"];
+        Self { world, naive, random, story: Vec::new(), missing, number: 0 }
+    }
+
+    fn draw<S: Strategy>(&mut self, strategy: S) -> S::Value {
+        strategy.new_tree(&mut self.random).unwrap().current()
+    }
+
+    fn live(mut self) {
+        // The first day is a Monday.
+        for day in (7..372).filter(|day| day % 7 < 5 && day % 37 != 0) {
+            let date = Date::of(OPENING.after(minutes(day * 1_440)));
+            let midnight =
+                date.midnight().after(minutes(if (20..240).contains(&day) { 240 } else { 300 }));
+            for (generation, hours) in (1..).zip(SESSIONS) {
+                let (start, end) =
+                    (midnight.after(minutes(hours.0)), midnight.after(minutes(hours.1)));
+                if self.world.now < end {
+                    self.world.now = self.world.now.max(start);
+                    self.start(date.number(), generation, midnight);
+                    self.administer(day, generation);
+                    self.trade_until(end);
+                    self.both("day end", Naive::end_day);
+                }
+            }
+        }
+        assert_eq!(self.missing, [""; 0]);
+    }
+
+    fn start(&mut self, date: u32, generation: u64, midnight: Nanos) {
+        (self.story, self.number, self.world.events, self.world.command_log) = Default::default();
+        let said =
+            self.run(&format!("day start {date} generation={generation} midnight={}", midnight.0));
+        let (acted, started) =
+            said.split_at(said.iter().position(|it| it.starts_with("day ")).unwrap());
+        self.naive.advance(self.world.now);
+        let (mut acted, mut expected) = (acted.to_vec(), self.naive.act(date));
+        acted.retain(|it| !it.starts_with("instrument") && !it.starts_with("named"));
+        acted.sort();
+        expected.sort();
+        self.compare(&acted, expected);
+        let calendar = SCHEDULE.map(|(at, phase)| (midnight.after(minutes(at)), phase));
+        for phase in self.naive.begin_day(date, &calendar) {
+            assert!(started.contains(&phase), "{phase} is not in {started:#?}");
+        }
+        for account in 1..=5 {
+            let cash = self.run(&format!("show balance {account} USD"));
+            self.compare(&cash, vec![self.naive.cash(account)]);
+        }
+        self.log_in();
+    }
+
+    /// Ends most halts of the day before, pays in, and now and then announces an action.
+    fn administer(&mut self, day: u64, generation: u64) {
+        for listing in [None, Some(0), Some(1), Some(2)] {
+            if self.draw(prop::bool::weighted(0.7)) {
+                self.step(&Step::Resume { listing, seconds: 1 });
+            }
+        }
+        let account = self.draw(1..=3_u32);
+        let dollars = if account == 3 { 30 } else { 50_000 };
+        self.step(&Step::Transfer { account, dollars, reference: 10_000 + 2 * day + generation });
+        let (listing, value) = self.draw((0..TRADED, 0..4_i64));
+        self.step(&Step::Limit(Limit {
+            subject: "symbol CHIP",
+            key: "ShortShares",
+            value: 200 * value,
+        }));
+        let last = self.naive.last_price[listing];
+        if generation == 1 && day.is_multiple_of(3) && last > 0 {
+            let date = Date::of(OPENING.after(minutes((day + 2) * 1_440))).number();
+            let (action, terms) = match self.draw(0..8_i64) {
+                // The oracle knows no parts of lots.
+                0..4 if LISTINGS[listing].lot == 1 => {
+                    let (new, old) = if last > price_of(listing, 0) { (3, 2) } else { (5, 7) };
+                    (Action::Split(new, old), format!("split {new}:{old}"))
+                }
+                cents => (
+                    Action::Dividend(100 * cents + 100),
+                    format!("dividend {}", decimal(cents + 1, 2)),
+                ),
+            };
+            let line = format!("announce {} {date} {terms}", LISTINGS[listing].symbol);
+            self.both(&line, |naive| naive.announce(listing, date, action));
+        }
+    }
+
+    fn trade_until(&mut self, end: Nanos) {
+        let (last, mut lifts) = (self.naive.last_price, Vec::new());
+        for mut step in self.draw(steps(40)) {
+            match &mut step {
+                // Orders follow the splits. The second listing has none, and far prices.
+                Step::Enter(it)
+                    if it.listing != 1
+                        && ![0, MARKET].contains(&it.price)
+                        && last[it.listing] > 0 =>
+                {
+                    it.price = it.price + last[it.listing] - price_of(it.listing, 2);
+                }
+                Step::Suspend { cause, .. } => {
+                    lifts.push(Step::Suspend { cause: *cause, is_on: false });
+                }
+                Step::Limit(limit) if self.draw(prop::bool::weighted(0.8)) => {
+                    lifts.push(Step::Limit(Limit { value: 0, ..*limit }));
+                }
+                _ => {}
+            }
+            self.step(&step);
+            match self.draw((0..60, 0..12_u32)) {
+                (0, length) => self.outage(minutes(1 << length)),
+                (1..12, tens) => self.step(&Step::Wait { seconds: 240 * u64::from(tens) }),
+                _ => {}
+            }
+            if self.world.now >= end {
+                break;
+            }
+        }
+        for lift in lifts {
+            self.step(&lift);
+        }
+        self.step(&Step::Wait { seconds: end.since(self.world.now).second() });
+    }
+
+    /// The engine comes back from its snapshot.
+    fn outage(&mut self, length: Nanos) {
+        let World { engine, now, .. } = &mut self.world;
+        *engine = Engine::from_snapshot(&engine.snapshot(), &engine.limits, SEED).unwrap();
+        *now = now.after(length);
+        let said = self.run("term 2 reopening_ms=60000");
+        let expected = self.naive.come_back(self.world.now);
+        self.compare(&said, expected);
+        self.log_in();
+    }
+
+    fn log_in(&mut self) {
+        (0..LOGINS.len()).for_each(|login| self.step(&Step::LogIn(login)));
+    }
+
+    fn step(&mut self, step: &Step) {
+        self.number += 1;
+        let number = self.number;
+        self.both(&line(step, number), |naive| answer(naive, step, number));
+    }
+
+    fn both(&mut self, line: &str, answer: impl FnOnce(&mut Naive) -> Vec<String>) {
+        let said = self.run(line);
+        let mut expected = self.naive.advance(self.world.now);
+        expected.extend(answer(&mut self.naive));
+        self.naive.look();
+        self.compare(&said, expected);
+        invariants::hold(&self.world);
+    }
+
+    /// The engine's events, without those that the oracle does not count.
+    fn run(&mut self, line: &str) -> Vec<String> {
+        let said = script::run(&mut self.world, line);
+        self.story.push(format!("{line}\n    {}", said.join("\n    ")));
+        self.missing.retain(|part| !said.iter().any(|event| event.contains(part)));
+        let said = said.iter().take_while(|it| !it.starts_with("system EndOfSystem"));
+        let said = said.filter(|it| !it.starts_with("second"));
+        said.map(|event| event.split(", next").next().unwrap().to_owned()).collect()
+    }
+
+    fn compare(&self, said: &[String], mut expected: Vec<String>) {
+        expected.retain(|it| !it.starts_with("second"));
+        assert_eq!(said, expected, "{}", self.story.join("\n"));
+    }
+}

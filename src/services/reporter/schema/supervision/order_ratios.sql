@@ -1,0 +1,17 @@
+-- Orders and replaces of an account for each of its executions. Without an execution the ratio is their number.
+SELECT r.*, CASE WHEN r.ratio >= $5 THEN 1 ELSE 0 END AS alert
+FROM (
+    SELECT
+        d.date, c.instrument, c.firm, c.account, MAX(c.day) AS day,
+        CAST(SUM(c.orders) AS BIGINT) AS orders, CAST(SUM(c.executions) AS BIGINT) AS executions,
+        CAST(SUM(c.orders) AS BIGINT) / COALESCE(NULLIF(CAST(SUM(c.executions) AS BIGINT), 0), 1) AS ratio
+    FROM (
+        SELECT day, instrument, firm, account, COUNT(*) AS orders, 0 AS executions FROM orders
+        WHERE day BETWEEN $1 AND $2 AND order_number BETWEEN $3 AND $4 GROUP BY 1, 2, 3, 4
+        UNION ALL
+        SELECT day, instrument, firm, account, 0, COUNT(*) FROM standing_executions
+        WHERE day BETWEEN $1 AND $2 AND sequence BETWEEN $3 AND $4 GROUP BY 1, 2, 3, 4
+    ) c
+    JOIN days d ON d.day = c.day
+    GROUP BY 1, 2, 3, 4
+) r
