@@ -30,14 +30,17 @@ struct Year {
     number: u32,
 }
 
-proptest! {
-    #![proptest_config(Config { cases: 2, max_shrink_iters: 0, ..Config::default() })]
-
-    #[test]
-    fn the_oracle_agrees_with_every_event_of_a_year(seed: u64) {
+#[test]
+fn the_oracle_agrees_with_every_event_of_a_year() {
+    // A year takes as long as a hundred cases of the other properties.
+    let usual = Config::default();
+    let config = Config { cases: usual.cases.div_ceil(128), max_shrink_iters: 0, ..usual };
+    let years = |seed| {
         Year::new(seed, false).live();
         Year::new(seed, true).live();
-    }
+        Ok(())
+    };
+    TestRunner::new(config).run(&any::<u64>(), years).unwrap();
 }
 
 fn minutes(count: u64) -> Nanos {
