@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, ErrorKind};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use rialto_config::Config;
 use rialto_config::market::{Defined, Market, Outline, TradingCalendar};
 use rialto_event_store::{Reader, StoreError};
 use rialto_protocol::types::AccountId;
 use rialto_protocol::types::event::LogEvent;
+use sha2::{Digest as _, Sha256};
 
 use crate::files::{about, write_private};
 use crate::registry::{Grant, Registry, Table};
@@ -83,9 +84,21 @@ pub fn current_file(config: &Config, node_file: &Path) -> io::Result<String> {
     Ok(logged(config)?.filter(|log| !is_current(log)).map_or(text, |log| log.to_string()))
 }
 
-/// The market that this host has last applied or exported, if any.
-pub fn base(config: &Config) -> io::Result<Option<Outline>> {
-    let path = config.control().directory.join(BASE);
+/// An exported file has a base of its own, so that it does not make other files look current.
+fn own_base(config: &Config, file: &Path) -> PathBuf {
+    let file = fs::canonicalize(file).unwrap_or_else(|_| file.to_owned());
+    let hash = Sha256::digest(file.as_os_str().as_encoded_bytes());
+    config.control().directory.join(format!("{BASE}.{}", rialto_text::hex::encode(&hash[..8])))
+}
+
+fn base_path(config: &Config, file: &Path) -> PathBuf {
+    let own = own_base(config, file);
+    if own.exists() { own } else { config.control().directory.join(BASE) }
+}
+
+/// The market from which `file` was derived: as it was exported, or as this host last applied one.
+pub fn base(config: &Config, file: &Path) -> io::Result<Option<Outline>> {
+    let path = base_path(config, file);
     let damaged = || io::Error::other("is damaged: run `rialto market export --output FILE`");
     match fs::read_to_string(&path).and_then(|text| Outline::read(&text).ok_or_else(damaged)) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
@@ -94,6 +107,11 @@ pub fn base(config: &Config) -> io::Result<Option<Outline>> {
 }
 
 /// Replaces the [`base`].
-pub fn set_base(config: &Config, base: &Outline) -> io::Result<()> {
-    write_private(&config.control().directory.join(BASE), base.stored().as_bytes())
+pub fn set_base(config: &Config, file: &Path, base: &Outline) -> io::Result<()> {
+    write_private(&base_path(config, file), base.stored().as_bytes())
+}
+
+/// Gives a file that was just exported its [`base`].
+pub fn set_exported(config: &Config, file: &Path, base: &Outline) -> io::Result<()> {
+    write_private(&own_base(config, file), base.stored().as_bytes())
 }

@@ -47,7 +47,12 @@ impl Engine {
     /// Carries out the actions up to `date`, whose day is about to start.
     pub(super) fn take_due_actions(&mut self, date: u32, out: &mut dyn Outlet) {
         let due: Vec<_> = self.manager.actions().filter(|(_, terms)| terms.date <= date).collect();
+        let mut failed = None;
         for &(id, terms) in &due {
+            // An instrument's actions keep their order: a dividend must not pass behind a split.
+            if failed == Some(id) {
+                continue;
+            }
             let done = self.manager.take_action(id, &terms);
             let state = if done.is_ok() { ActionState::Done } else { ActionState::Failed };
             let reason = done.as_ref().map_or_else(|why| why.byte(), |_| 0);
@@ -59,7 +64,7 @@ impl Engine {
                     self.finish_split((id, effects), &split, Asker::NOBODY, out);
                 }
                 Ok(effects) => self.say_effects((id, effects), terms.action, out),
-                Err(_) => {}
+                Err(_) => failed = Some(id),
             }
         }
         if !due.is_empty() {

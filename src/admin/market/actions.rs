@@ -100,7 +100,7 @@ fn ratio(text: &str) -> Result<(u32, u32), &'static str> {
     ratio.ok_or("the ratio has two numbers of shares, as in 2:1")
 }
 
-fn refused(why: impl fmt::Display) -> CliError {
+pub(super) fn refused(why: impl fmt::Display) -> CliError {
     io::Error::other(format!("refused: {why}")).into()
 }
 
@@ -197,6 +197,10 @@ const fn cause(why: Refusal, kind: ActionKind) -> Option<&'static str> {
         (Refusal::Exists, ActionKind::NewSymbol) => {
             "the new symbol is taken, or another action contradicts this one"
         }
+        (Refusal::Exists, ActionKind::Dividend) => {
+            "it repeats or contradicts an action that `rialto market show` lists, or its date is \
+             not after that of the last split"
+        }
         (Refusal::Exists, _) => {
             "it repeats or contradicts another action; `rialto market show` lists those that wait"
         }
@@ -224,7 +228,7 @@ pub fn waiting_actions(config: &Config) -> Result<Vec<Waiting>, CliError> {
 
 /// By date.
 pub(super) fn waiting(manager: &OrderManager) -> Vec<Waiting> {
-    let described = manager.actions().filter_map(|(id, terms)| {
+    let described = manager.forecast().into_iter().filter_map(|(id, terms, outcome)| {
         let (row, kind) = (manager.instruments.get(id.0.into())?, terms.kind()?);
         let cash = manager.currencies.get(row.currency.0.into())?;
         let text = match kind {
@@ -237,13 +241,10 @@ pub(super) fn waiting(manager: &OrderManager) -> Vec<Waiting> {
             ActionKind::NewSymbol => format!("rename to {}", terms.new_symbol),
             _ => "delist".to_owned(),
         };
-        let problem =
-            manager.forecast(id, &terms).err().map(|it| cause(it, kind).unwrap_or(it.why()));
+        let problem = outcome.err().map(|it| cause(it, kind).unwrap_or(it.why()));
         Some(Waiting { symbol: row.symbol, date: Date::from_number(terms.date)?, text, problem })
     });
-    let mut all: Vec<_> = described.collect();
-    all.sort_by_key(|it| it.date);
-    all
+    described.collect()
 }
 
 impl fmt::Display for Waiting {

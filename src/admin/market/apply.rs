@@ -3,7 +3,7 @@
 
 use std::fs;
 use std::io::{self, ErrorKind, Write as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use rialto_config::Config;
 use rialto_config::market::{Market, Outline, Plan};
@@ -11,6 +11,7 @@ use rialto_config::secrets::{PortSecrets, load_cluster_key};
 use rialto_control_plane::files::{about, write_private};
 use rialto_control_plane::market::{self as host, learn_trades, read_defined};
 use rialto_protocol::types::SessionId;
+use rialto_restart::current_state;
 use rialto_runtime::agent::real_time;
 
 use super::calendar;
@@ -80,7 +81,7 @@ pub(super) fn export(args: &ExportArgs) -> Result<(), CliError> {
             copied.and_then(|_| fs::write(path, market.to_string())).map_err(|it| about(path, &it))
         }
     };
-    written.and_then(|()| host::set_base(&config, &market))?;
+    written.and_then(|()| host::set_exported(&config, path, &market))?;
     println!("wrote {}", path.display());
     Ok(())
 }
@@ -88,7 +89,8 @@ pub(super) fn export(args: &ExportArgs) -> Result<(), CliError> {
 /// Prints what the market file would change.
 pub(super) fn plan(files: &Files) -> Result<(), CliError> {
     let config = load_to_read(files.config.as_deref())?;
-    let (plan, calendar, _) = make_plan(&config, Market::load(&files.market)?, files.late)?;
+    let (plan, calendar, _) =
+        make_plan(&config, &files.market, Market::load(&files.market)?, files.late)?;
     let dates = calendar.as_ref().map_or(&[][..], |calendar| &calendar.lines);
     for line in dates {
         println!("{line}");
@@ -106,7 +108,7 @@ pub(super) fn apply(args: &Args) -> Result<(), CliError> {
     let config = args.operator.current_config()?;
     let market = Market::load(&args.market)?;
     let file = market.outline();
-    let (plan, calendar, [base, before]) = make_plan(&config, market, args.late)?;
+    let (plan, calendar, [base, before]) = make_plan(&config, &args.market, market, args.late)?;
     let changed = change(args, &config, &plan, calendar.as_ref());
     // Changes that were not made must not pass for those of another host.
     let advanced = |file| {
@@ -114,7 +116,7 @@ pub(super) fn apply(args: &Args) -> Result<(), CliError> {
         Some(base.advanced(file, &before, &log))
     };
     let base = if changed.is_ok() { Some(file) } else { advanced(file) };
-    if let Some(Err(error)) = base.map(|base| host::set_base(&config, &base)) {
+    if let Some(Err(error)) = base.map(|base| host::set_base(&config, &args.market, &base)) {
         eprintln!("{error}; the next apply takes these changes for those of another host");
     }
     changed
@@ -143,7 +145,7 @@ fn change(
     let commands = plan.commands(&key, &secrets);
     let mut requests = args.operator.requests();
     let mut waiting = 0;
-    for (change, command) in plan.changes().iter().zip(commands) {
+    for (place, (change, command)) in plan.changes().iter().zip(commands).enumerate() {
         if change.waits_for_day_end() {
             println!("{change}: possible only after the trading day has ended");
             waiting += 1;
@@ -159,7 +161,9 @@ fn change(
             Ok(Answer::Done) => println!("{change}: done"),
             Ok(Answer::SessionOver) => return Err(CliError::DayRolled),
             Err(error) => {
-                println!("{change}: not done");
+                for change in &plan.changes()[place..] {
+                    println!("{change}: not done");
+                }
                 return Err(error);
             }
         }
@@ -172,6 +176,7 @@ fn change(
 /// Prints what was changed elsewhere, and also returns base and log of that comparison.
 fn make_plan(
     config: &Config,
+    path: &Path,
     market: Market,
     late: bool,
 ) -> Result<(Plan, Option<calendar::Change>, [Outline; 2]), CliError> {
@@ -179,7 +184,7 @@ fn make_plan(
     market.fits(config)?;
     let (mut defined, calendar) = (read_defined(config)?, host::calendar(config)?);
     let log = Outline::of(&defined, calendar.clone());
-    let base = match host::base(config) {
+    let base = match host::base(config, path) {
         Err(error) if error.kind() == ErrorKind::PermissionDenied => {
             eprintln!("{error}; what was changed elsewhere counts as a change of this file");
             None
@@ -192,6 +197,10 @@ fn make_plan(
         println!("  stays as it was changed elsewhere: {name}");
     }
     market.check_dates(&defined, real_time(), late)?;
+    if market.caps_shares(&defined) {
+        market.check_supply(current_state(config)?.order_manager())?;
+    }
+    calendar::check_open_day(calendar.as_ref(), &market, &defined)?;
     let calendar = calendar::Change::find(calendar.as_ref(), &market, &mut defined);
     learn_trades(config, Plan::unfunded(&market, &defined), &mut defined)?;
     Ok((Plan::between(&market, &defined).map_err(CliError::CannotChange)?, calendar, [base, log]))

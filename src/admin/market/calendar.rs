@@ -15,8 +15,9 @@ use rialto_protocol::types::command::{Calendar, DayStart, Put};
 use rialto_protocol::types::event::{CalendarSet, Event};
 use rialto_protocol::types::{Date, Line, Nanos, Record as _, Refusal, SessionId};
 use rialto_runtime::sys::process;
-use zerocopy::FromZeros as _;
+use zerocopy::{FromZeros as _, IntoBytes as _};
 
+use super::actions::refused;
 use super::day;
 use super::operator::Requests;
 use crate::CliError;
@@ -48,6 +49,29 @@ fn write(calendar: Option<&TradingCalendar>) -> Write {
         }
         None => Write::delete(Table::CALENDAR, TradingCalendar::ROW, Expect::Any),
     }
+}
+
+/// Refuses other special hours for the open day, whose auctions the engine has scheduled.
+pub(super) fn check_open_day(
+    there: Option<&TradingCalendar>,
+    market: &Market,
+    defined: &Defined,
+) -> Result<(), CliError> {
+    let (Some(there), Some(wanted), Some(date)) = (there, market.calendar(), defined.open_date())
+    else {
+        return Ok(());
+    };
+    let special = |it: &TradingCalendar| {
+        let [own, usual] = [Some(date), None].map(|on| it.schedules(on).as_bytes().to_vec());
+        (own != usual).then_some(own)
+    };
+    if wanted.trades_on(date) && special(wanted) != special(there) {
+        return Err(refused(format!(
+            "the day of {date} has started, so the file cannot move its auctions; use `rialto \
+             market phase` and `day-end`"
+        )));
+    }
+    Ok(())
 }
 
 /// A change of the calendar's row.

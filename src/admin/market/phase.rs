@@ -7,6 +7,7 @@ use rialto_protocol::types::event::{LogEvent, TradingAction};
 use rialto_protocol::types::{HaltCause, Nanos, Phase, Price, Record, Refusal, SessionId, Symbol};
 use zerocopy::FromZeros as _;
 
+use super::actions::refused;
 use super::operator::{Answer, Operator, on_host};
 use crate::CliError;
 
@@ -71,11 +72,24 @@ pub(super) fn resume(
         auction_ms,
         ..Resume::new_zeroed()
     };
-    give(operator, &resume.with_price(Price(units)), |action| {
+    let done = give(operator, &resume.with_price(Price(units)), |action| {
         let cause = action.halt_causes().next().map(HaltCause::name);
         cause
             .map(|it| format!("; {} keeps the halt of the {it}", action.symbol))
             .unwrap_or_default()
+    });
+    done.map_err(|error| match (&error, on.symbol) {
+        (CliError::Refused(Some(Refusal::Invalid)), _) if price.is_some() => {
+            refused("--price must be on a tick, and within the daily limits")
+        }
+        (CliError::Refused(Some(Refusal::Phase)), Some(symbol)) => refused(format!(
+            "the instrument's phase does not allow this: {symbol} has no halt of its own, \
+             and that of the market ends without --symbol"
+        )),
+        (CliError::Refused(Some(Refusal::Phase)), None) => {
+            refused("the market is not halted; an instrument's own halt ends with --symbol")
+        }
+        _ => error,
     })
 }
 

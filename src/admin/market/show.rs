@@ -9,7 +9,7 @@ use rialto_config::Zone;
 use rialto_engine::Engine;
 use rialto_engine::matching::BookSide;
 use rialto_engine::order_manager::{Asset, Balance, Instrument, Port};
-use rialto_event_store::Reader;
+use rialto_event_store::{Reader, WriterState};
 use rialto_protocol::types::command::{Command, PortUp};
 use rialto_protocol::types::{
     Date, HaltCause, InstrumentId, Nanos, PortKind, Price, SuspensionCauses, is_own_port,
@@ -36,6 +36,9 @@ pub(super) fn show(args: &Args) -> Result<(), CliError> {
     let config = super::operator::load_to_read(args.config.as_deref())?;
     let engine = current_state(&config)?;
     let mut commands = Reader::open(&config.logs().commands())?;
+    if commands.writer()? != WriterState::Lives {
+        eprintln!("no node runs on this host: this is the last state in its log");
+    }
     let mut out = io::stdout().lock();
     let shown = if args.json {
         writeln!(out, "{}", json(&engine, &mut commands)).map_err(CliError::from)

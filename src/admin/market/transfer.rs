@@ -70,7 +70,8 @@ fn explained(error: CliError, command: &Transfer, defined: &Defined) -> CliError
             "the value of short positions stays in the account"
         }
         (CliError::Refused(Some(Refusal::Capacity)), false) => {
-            "all accounts together hold at most the instrument's issued_shares"
+            let usual = "all accounts together hold at most the instrument's issued_shares";
+            return CliError::Transfer(format!("{usual}; if they have room, it is {error}"));
         }
         _ => return error,
     };

@@ -145,6 +145,13 @@ impl Defined {
         self.rules
     }
 
+    /// The date of the trading day that is open.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn open_date(&self) -> Option<Date> {
+        self.last_date.filter(|_| self.day_is_open)
+    }
+
     /// The account with this number.
     #[must_use]
     pub fn account(&self, account: AccountId) -> Option<&AccountDefined> {

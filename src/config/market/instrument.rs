@@ -3,6 +3,7 @@
 use std::fmt;
 
 use rialto_engine::order_manager::RATIO_MAX;
+use rialto_engine::order_manager::{Asset, OrderManager};
 use rialto_protocol::types::command::{CommandHeader, InstrumentDefine};
 use rialto_protocol::types::{AssetKind, Date, Isin, Nanos, Price, Quantity, Symbol, Ticks};
 use zerocopy::FromZeros as _;
@@ -182,14 +183,46 @@ impl Market {
             let sum = &mut opened[self.places[&transfer.asset]];
             *sum = sum.saturating_add(transfer.amount.unsigned_abs());
         }
+        let mut listed = std::collections::BTreeSet::new();
         for (index, (life, opened)) in self.lives.iter().zip(opened).enumerate() {
-            let (keys, Issue { account, shares, .. }) =
+            let (keys, Issue { account, shares, isin }) =
                 (Keys::new(source, "instrument", index), life.issue);
             let is_known = account == 0 || self.numbers.contains(&account);
             keys.rule(is_known, "issuer_account", account, "no account has this number")?;
             let fits = shares == 0 || opened <= shares || life.last_split() != 0;
             let rule = format_args!("is less than the {opened} shares of the opening balances");
             keys.rule(fits, "issued_shares", shares, rule)?;
+            let is_own = isin == Isin::BLANK
+                || life.retired
+                || listed.insert((isin, self.instruments[index].currency));
+            keys.rule(is_own, "isin", isin, "another instrument in this currency has it")?;
+        }
+        Ok(())
+    }
+
+    /// Whether an instrument of `defined` gets another number of issued shares.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn caps_shares(&self, defined: &Defined) -> bool {
+        self.instruments.iter().zip(&self.lives).any(|(wanted, life)| {
+            defined.instrument(wanted.symbol).is_some_and(|there| {
+                life.issue.shares
+                    != defined.issues.get(&there.header.instrument).map_or(0, |it| it.shares)
+            })
+        })
+    }
+
+    /// Checks the issued shares against those that the accounts hold.
+    #[doc(hidden)]
+    pub fn check_supply(&self, manager: &OrderManager) -> Result<(), ConfigError> {
+        let source = Source::new(&self.path);
+        for row in manager.instruments.rows() {
+            let Some(&index) = self.places.get(&row.symbol) else { continue };
+            let (shares, held) =
+                (self.lives[index].issue.shares, manager.wallet.supply(Asset::Shares(row.id)));
+            let fits = shares == 0 || i128::from(held) <= shares.into();
+            let rule = format_args!("is less than the {held} shares that the accounts hold");
+            Keys::new(&source, "instrument", index).rule(fits, "issued_shares", shares, rule)?;
         }
         Ok(())
     }

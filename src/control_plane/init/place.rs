@@ -272,8 +272,8 @@ impl Plan {
             written.set_aside(&market)?;
             write_new(&market, market_toml, 0o640)?;
         }
-        if let Ok(market) = Market::parse(&market, market_toml) {
-            crate::market::set_base(&self.config, &market.outline())?;
+        if let Ok(parsed) = Market::parse(&market, market_toml) {
+            crate::market::set_base(&self.config, &market, &parsed.outline())?;
         }
         let files = [self.place.config(), host_file, market];
         write_new(&files[1], &self.host.text(), 0o640)?;

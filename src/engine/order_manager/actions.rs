@@ -50,11 +50,35 @@ impl OrderManager {
         self.actions.iter().map(|(key, terms)| (key.0, *terms))
     }
 
-    /// Whether an action could be carried out with the present prices and balances.
+    /// The waiting actions by date, and whether each could be carried out with the present prices
+    /// and balances, after those before it have been paid.
     #[doc(hidden)]
-    pub fn forecast(&self, id: InstrumentId, terms: &ActionTerms) -> Result<(), Refusal> {
-        let row = self.instruments.get(id.0.into()).ok_or(Refusal::Unknown)?;
-        self.payments(row, terms, self.price_after(row, terms)?).map(drop)
+    #[must_use]
+    pub fn forecast(&self) -> Vec<(InstrumentId, ActionTerms, Result<(), Refusal>)> {
+        let (mut paid, mut ratios) = (BTreeMap::new(), BTreeMap::new());
+        let mut check = |id: InstrumentId, terms: &ActionTerms| {
+            let row = self.instruments.get(id.0.into()).ok_or(Refusal::Unknown)?;
+            let price = self.price_after(row, terms)?;
+            // Earlier splits multiply the shares that get a dividend.
+            let (new, old) = ratios.entry(id).or_insert((1_u64, 1_u64));
+            let terms =
+                ActionTerms { amount: terms.amount.saturating_mul(*new).div_ceil(*old), ..*terms };
+            *new = new.saturating_mul(terms.new_shares.max(1).into());
+            *old = old.saturating_mul(terms.old_shares.max(1).into());
+            let Some(issuer) = self.account(row.guard.issue.account) else { return Ok(()) };
+            let (cash, payments) = (Asset::Cash(row.currency), self.payments(row, &terms, price)?);
+            let sum = paid.entry((issuer, cash)).or_insert(0);
+            let after =
+                *sum - payments.iter().find(|it| it.0 == issuer).map_or(0, |it| i128::from(it.1));
+            if after > self.wallet.copy(issuer, cash).total.max(0).into() {
+                return Err(Refusal::Balance);
+            }
+            *sum = after;
+            Ok(())
+        };
+        let mut actions: Vec<_> = self.actions().collect();
+        actions.sort_by_key(|(_, terms)| terms.date);
+        actions.into_iter().map(|(id, terms)| (id, terms, check(id, &terms))).collect()
     }
 
     pub(crate) fn define_issue(&mut self, define: &IssueDefine) -> Result<InstrumentId, Refusal> {
@@ -98,17 +122,19 @@ impl OrderManager {
         Ok((id, terms))
     }
 
-    /// Carries out a waiting action between two days. One that fails only halts its instrument.
+    /// Carries out a waiting action between two days. One that fails halts its instrument, and
+    /// keeps waiting.
     pub(crate) fn take_action(
         &mut self,
         id: InstrumentId,
         terms: &ActionTerms,
     ) -> Result<Effects, Refusal> {
-        self.actions.remove(&(id, terms.date, terms.action));
-        self.act(id, terms).inspect_err(|_| {
+        let effects = self.act(id, terms).inspect_err(|_| {
             let row = self.instruments.get_mut(id.0.into()).expect("it has actions");
             row.guard.halts[HaltCause::Instrument as usize].get_or_insert(FAILED);
-        })
+        })?;
+        self.actions.remove(&(id, terms.date, terms.action));
+        Ok(effects)
     }
 
     fn act(&mut self, id: InstrumentId, terms: &ActionTerms) -> Result<Effects, Refusal> {
@@ -136,6 +162,8 @@ impl OrderManager {
         let last = row.trading.last_price;
         match terms.kind() {
             _ if row.retired => Err(Refusal::Phase),
+            // Its amount is for the shares before that split.
+            Some(ActionKind::Dividend) if terms.date <= row.last_split => Err(Refusal::Exists),
             Some(ActionKind::Dividend) => {
                 self.account(row.guard.issue.account).ok_or(Refusal::Unknown)?;
                 let is_fixed = row.rules.has_day_prices() && !row.rules.follows_close;
@@ -146,7 +174,8 @@ impl OrderManager {
                 Ok(row.ticks().nearest(after))
             }
             Some(ActionKind::Split) => {
-                let after = row.terms_after(&CorporateAction::new(row.symbol, *terms).split())?;
+                let after =
+                    row.terms_after(&CorporateAction::new(row.symbol, *terms).split(), self.rules)?;
                 let ticks = Ticks::new(after.tick_size, &row.tick_table);
                 let exact =
                     Price(last.0 * u64::from(terms.old_shares) / u64::from(terms.new_shares));

@@ -126,7 +126,8 @@ impl OrderManager {
         let &InstrumentSplit { symbol, new_shares: new, old_shares: old, date, .. } = split;
         require(is_sound(split))?;
         let id = self.instrument(symbol).ok_or(Refusal::Unknown)?;
-        let after = self.instruments.get(id.0.into()).expect("found").terms_after(split)?;
+        let after =
+            self.instruments.get(id.0.into()).expect("found").terms_after(split, self.rules)?;
         let ratio = Ratio { new, old };
         let balances = self.wallet.split(Asset::Shares(id), |total| ratio.shares(total))?;
         let limit_after = |shares| {
@@ -202,7 +203,11 @@ impl OrderManager {
 
 impl Instrument {
     /// The split with the tick, lot and reference price that apply after it.
-    pub(super) fn terms_after(&self, split: &InstrumentSplit) -> Result<InstrumentSplit, Refusal> {
+    pub(super) fn terms_after(
+        &self,
+        split: &InstrumentSplit,
+        rules: Rules,
+    ) -> Result<InstrumentSplit, Refusal> {
         require(is_sound(split))?;
         if split.date <= self.last_split {
             return Err(Refusal::Exists);
@@ -215,6 +220,13 @@ impl Instrument {
         let ticks = Ticks::new(tick_size, &self.tick_table);
         let price = match ratio.price(self.trading.last_price, tick_size.max(1)) {
             Price(0) => Price(0),
+            // Rounded twice, a price just below the middle of two ticks would go up.
+            price if rules.has_corporate_actions() => {
+                let (below, above) = (ticks.floor(price), ticks.ceil(price));
+                let exact = u128::from(self.trading.last_price.0) * u128::from(ratio.old);
+                let is_low = 2 * exact < u128::from(below.0 + above.0) * u128::from(ratio.new);
+                if is_low { below } else { above }.max(ticks.first())
+            }
             price => ticks.nearest(price).max(ticks.first()),
         };
         let reference_price = Price(given(split.reference_price.0, price.0));

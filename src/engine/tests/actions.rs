@@ -67,6 +67,23 @@ mod tests {
     use super::super::world::{SEED, World};
     use crate::Engine;
 
+    #[test]
+    fn the_forecast_counts_earlier_dividends_and_splits() {
+        let mut world = World::open();
+        // The issuer has 1,000 dollars.
+        let lines = "instrument YEAR USD 4 ref=100.00; issue YEAR account=3; deposit 1 400 YEAR; \
+            announce YEAR 20270110 dividend 1.00; announce YEAR 20270210 split 2:1; \
+            announce YEAR 20270310 dividend 1.00; announce YEAR 20270410 dividend 0.75";
+        for line in lines.split(';') {
+            run(&mut world, line);
+        }
+        let forecast = world.engine.order_manager().forecast();
+        assert!(
+            forecast.iter().map(|it| it.2.is_ok()).eq([true, true, false, true]),
+            "{forecast:?}"
+        );
+    }
+
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(16))]
 

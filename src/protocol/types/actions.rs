@@ -31,7 +31,7 @@ byte_enum! {
         Revoked = b'R',
         /// It was carried out.
         Done = b'D',
-        /// It could not be carried out, and the instrument is halted.
+        /// It could not be carried out, and keeps waiting. The instrument is halted.
         Failed = b'F',
     }
 }

@@ -33,10 +33,22 @@ impl Naive {
     /// Carries out the actions up to `today`. Returns their events in any order, without the
     /// definitions of instruments.
     pub(in super::super) fn act(&mut self, today: u32) -> Vec<String> {
-        let due: Vec<_> = self.actions.extract_if(.., |it| it.1 <= today).collect();
-        due.into_iter()
-            .flat_map(|(listing, date, action)| self.carry_out(listing, date, action))
-            .collect()
+        let mut said = Vec::new();
+        for due @ (listing, date, action) in self.due(today) {
+            if self.actions.iter().find(|it| it.0 == listing) == Some(&due) {
+                said.extend(self.carry_out(listing, date, action));
+            }
+        }
+        said
+    }
+
+    pub(in super::super) fn due(&self, today: u32) -> Vec<(usize, u32, Action)> {
+        self.actions.iter().copied().filter(|it| it.1 <= today).collect()
+    }
+
+    pub(in super::super) fn revoke(&mut self, due: (usize, u32, Action)) -> Vec<String> {
+        self.actions.remove(&due);
+        vec![due.2.noted(due.1, "Revoked")]
     }
 
     fn carry_out(&mut self, listing: usize, date: u32, action: Action) -> Vec<String> {
@@ -78,6 +90,8 @@ impl Naive {
             }
         }
         after.last_price[listing] = price.cast_unsigned();
+        after.reference_price[listing] = price.cast_unsigned();
+        after.actions.remove(&(listing, date, action));
         *self = after;
         said
     }

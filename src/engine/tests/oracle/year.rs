@@ -113,6 +113,14 @@ impl Year {
             self.compare(&cash, vec![self.naive.cash(account)]);
         }
         self.log_in();
+        for due @ (listing, date, action) in self.naive.due(date) {
+            if self.draw(prop::bool::weighted(0.3)) {
+                let terms =
+                    if matches!(action, Action::Split(..)) { "split 2:1" } else { "dividend 0.01" };
+                let line = format!("revoke {} {date} {terms}", LISTINGS[listing].symbol);
+                self.both(&line, |naive| naive.revoke(due));
+            }
+        }
     }
 
     /// Ends most halts of the day before, pays in, and now and then announces an action.

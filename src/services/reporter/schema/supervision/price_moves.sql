@@ -14,8 +14,11 @@ FROM (
                 date, day, instrument, match_number, time, time / 300000000000 AS span, price, quantity,
                 aggressor AS side, CASE WHEN aggressor = 'B' THEN buy_firm ELSE sell_firm END AS firm,
                 CASE WHEN aggressor = 'B' THEN buy_account ELSE sell_account END AS account,
-                LAG(price, 1, price) OVER (PARTITION BY date, instrument ORDER BY match_number) AS prior
-            FROM dated_trades
+                COALESCE(LAG(price) OVER (PARTITION BY date, instrument ORDER BY match_number), (
+                    SELECT NULLIF(p.reference_price, 0) FROM day_prices p
+                    WHERE p.instrument = d.instrument AND p.day = d.day
+                ), price) AS prior
+            FROM dated_trades d
         ) t
     ) s
     WHERE side <> '' GROUP BY 1, 2, 3, 4, 5, 6, 7

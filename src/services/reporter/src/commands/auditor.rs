@@ -120,7 +120,8 @@ fn supervise(database: &Location, day: &DueDay) -> Result<u64, ReportError> {
         })?;
         if alerts > 0 {
             say(&format!(
-                "{alerts} alerts: rialto report {name} --alerts --from {date} --to {date}"
+                "{alerts} alerts: rialto report {name} --alerts --from {date} --to {date} \
+                 --database DATABASE"
             ));
         }
         all += alerts;

@@ -113,6 +113,8 @@ fn a_day_that_an_operator_has_ended_stays_so_and_the_next_may_be_a_half_day() {
     let usual = clock.market(&[], schedule);
     let mut venue = Venue::start(&VenuePlan::new(1).only(&[Program::Days]).market(usual.clone()));
     await_due(&venue, 1, clock.midnight() + 20 * HOUR);
+    let today = clock.market(&[], &format!("half_days.{} = '18:00:00'\n{schedule}", clock.date));
+    must_say(&market(&venue, 1, "apply", &today).1, &["cannot move its auctions"]);
     assert!(venue.run(1, &["market", "day-end"]).0);
     await_due(&venue, 1, clock.midnight() + DAY + 8 * HOUR);
     venue.stop(1);
@@ -194,6 +196,17 @@ fn corporate_actions_reach_reports_and_archive_and_no_old_file_undoes_them() {
         assert!(venue.run(1, &["market", verb]).0);
     }
     must_say(&said("market show"), &["72.0000", "GLB "]);
+    let copy = venue.directory(1).join("copy.toml").display().to_string();
+    must_say(&said(&format!("market export --output {copy}")), &["wrote"]);
+    let exported = fs::read_to_string(&copy).unwrap();
+    for (key, why) in [
+        ("issued_shares = 5", "that the accounts hold"),
+        ("isin = 'XX0000000010'", "another instrument"),
+    ] {
+        fs::write(&copy, exported.replace("[[instrument]]", &format!("[[instrument]]\n{key}")))
+            .unwrap();
+        must_say(&said(&format!("market plan --market {copy}")), &[why]);
+    }
     must_say(&apply(&venue, 1, &file), &["elsewhere: instrument ACME", "nothing to change"]);
     assert_eq!(market(&venue, 1, "plan", &said("market export")).1.trim(), "nothing to change");
 
