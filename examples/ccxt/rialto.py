@@ -12,10 +12,12 @@ import hashlib
 import json
 from collections import deque
 from collections.abc import Iterable, Iterator
+from decimal import Decimal
 from typing import Any
+from urllib.parse import quote
 
 from ccxt.base import errors
-from ccxt.base.decimal_to_precision import TICK_SIZE
+from ccxt.base.decimal_to_precision import ROUND, TICK_SIZE
 from ccxt.base.exchange import Exchange
 
 Json = dict[str, Any]
@@ -94,6 +96,22 @@ def select(rows: Iterable[Json], since: int | None, limit: int | None) -> list[J
 def page_size(limit: int | None) -> int:
     """One row more than `limit` shows whether the last millisecond is complete."""
     return min(limit + 1, PAGE) if limit else PAGE
+
+
+def order_path(id: str | None, params: Json | None) -> tuple[str, Json]:
+    """The path of an order, which `params` names if there is no `id`, and the other params."""
+    rest = dict(params or {})
+    if id:
+        return f"order/{id}", rest
+    if rest.get("clientOrderId") is None:
+        raise errors.ArgumentsRequired("rialto needs the order's id, or params['clientOrderId']")
+    return "order/client:" + quote(rest.pop("clientOrderId"), safe=""), rest
+
+
+def refuse(params: Iterable[str] | None) -> None:
+    """For requests that have no parameters, and would ignore them."""
+    if params:
+        raise errors.BadRequest(f"rialto does not support {', '.join(params)} here")
 
 
 class Rialto(Exchange):
@@ -183,12 +201,13 @@ class Rialto(Exchange):
     # The market
 
     def fetch_time(self, params: Json | None = None) -> int:
+        refuse(params)
         return self.ask("time")["time"]
 
     def fetch_markets(self, params: Json | None = None) -> list[Json]:
         markets, after = [], None
         while True:
-            page = self.ask("products", {"limit": PAGE, "after": after})
+            page = self.ask("products", {"limit": PAGE, **(params or {}), "after": after})
             markets += [self.parse_market(product) for product in page["products"]]
             after = page["next"]
             if after is None:
@@ -198,16 +217,18 @@ class Rialto(Exchange):
         self, symbol: str, limit: int | None = None, params: Json | None = None
     ) -> Json:
         self.load_markets()
-        query = {"symbol": self.market_id(symbol), "depth": limit or 100}
+        query = {"symbol": self.market_id(symbol), "depth": limit or 100, **(params or {})}
         book = self.ask("marketdata/orderBook/L2", query)
         return {**self.parse_order_book(book, symbol, book["time"]), "nonce": book["lastUpdateId"]}
 
     def fetch_ticker(self, symbol: str, params: Json | None = None) -> Json:
         self.load_markets()
-        return self.parse_ticker(self.ask("marketdata/ticker", {"symbol": self.market_id(symbol)}))
+        query = {"symbol": self.market_id(symbol), **(params or {})}
+        return self.parse_ticker(self.ask("marketdata/ticker", query))
 
     def fetch_tickers(self, symbols: list[str] | None = None, params: Json | None = None) -> Json:
         self.load_markets()
+        refuse(params)
         return self.parse_tickers(self.ask("marketdata/tickers")["tickers"], symbols)
 
     def fetch_trades(
@@ -250,6 +271,7 @@ class Rialto(Exchange):
     # The account
 
     def fetch_balance(self, params: Json | None = None) -> Json:
+        refuse(params)
         account = self.ask_signed("GET", "account")
         rows = [(row["currency"], row["amount"], row) for row in account["balances"]]
         rows += [(row["symbol"], row["quantity"], row) for row in account["positions"]]
@@ -258,6 +280,14 @@ class Rialto(Exchange):
             for code, total, row in rows
         }
         return self.safe_balance({**balances, "info": account})
+
+    def price_to_precision(self, symbol: str, price: float | str) -> str:
+        """Rounds to the tick that holds at this price."""
+        steps = self.market(symbol)["info"]["tickTable"]
+        ticks = [step["tickSize"] for step in steps if Decimal(step["from"]) <= Decimal(str(price))]
+        if not ticks:
+            return super().price_to_precision(symbol, price)
+        return self.decimal_to_precision(price, ROUND, float(ticks[-1]), TICK_SIZE)
 
     def create_order(
         self,
@@ -289,7 +319,7 @@ class Rialto(Exchange):
 
     def edit_order(
         self,
-        id: str,
+        id: str | None,
         symbol: str,
         type: str,
         side: str,
@@ -299,16 +329,24 @@ class Rialto(Exchange):
     ) -> Json:
         """Returns the replacement, which has a new id. Terms that are not given stay."""
         self.load_markets()
-        terms = {}
+        path, terms = order_path(id, params)
+        old = self.parse_order(self.ask_signed("GET", path))
+        asked = {"symbol": self.market(symbol)["symbol"], "type": type, "side": side}
+        for name, value in asked.items():
+            if value is not None and value.lower() != old[name].lower():
+                raise errors.InvalidOrder(f"{self.id} cannot change an order's {name}; cancel it")
         if amount is not None:
-            terms["quantity"] = self.amount_to_precision(symbol, amount)
+            terms.setdefault("quantity", self.amount_to_precision(symbol, amount))
         if price is not None:
-            terms["price"] = self.price_to_precision(symbol, price)
-        return self.parse_order(self.ask_signed("PUT", f"order/{id}", {**terms, **(params or {})}))
+            terms.setdefault("price", self.price_to_precision(symbol, price))
+        return self.parse_order(self.ask_signed("PUT", path, terms))
 
-    def cancel_order(self, id: str, symbol: str | None = None, params: Json | None = None) -> Json:
+    def cancel_order(
+        self, id: str | None, symbol: str | None = None, params: Json | None = None
+    ) -> Json:
+        """A cancel lowers risk, so other params than clientOrderId do not make it fail."""
         self.load_markets()
-        return self.parse_order(self.ask_signed("DELETE", f"order/{id}"))
+        return self.parse_order(self.ask_signed("DELETE", order_path(id, params)[0]))
 
     def cancel_all_orders(
         self, symbol: str | None = None, params: Json | None = None
@@ -321,9 +359,13 @@ class Rialto(Exchange):
             for id in ids[status]
         ]
 
-    def fetch_order(self, id: str, symbol: str | None = None, params: Json | None = None) -> Json:
+    def fetch_order(
+        self, id: str | None, symbol: str | None = None, params: Json | None = None
+    ) -> Json:
+        path, rest = order_path(id, params)
+        refuse(rest.keys() - {"clientOrderId"})
         self.load_markets()
-        return self.parse_order(self.ask_signed("GET", f"order/{id}"))
+        return self.parse_order(self.ask_signed("GET", path))
 
     def fetch_orders(
         self,
@@ -413,6 +455,8 @@ class Rialto(Exchange):
                 "low": ticker["low"],
                 "previousClose": ticker["previous"],
                 "baseVolume": ticker["volume"],
+                "quoteVolume": ticker["turnover"],
+                "vwap": ticker["vwap"],
                 "bid": bid,
                 "bidVolume": bid_volume,
                 "ask": ask,

@@ -97,6 +97,10 @@ impl RowKind {
     }
 }
 
+pub(crate) fn behind() -> ApiError {
+    unavailable("the history database has not caught up with these days yet")
+}
+
 impl History {
     /// Opens the database once, to warn the operator early if it is unavailable.
     pub(crate) fn new(database: &Location, market: &Arc<Market>) -> Self {
@@ -133,9 +137,7 @@ impl History {
             Ok(is_complete.then_some(rows))
         };
         let rows = self.query(run).await?;
-        rows.ok_or_else(|| {
-            unavailable("the history database has not caught up with these days yet")
-        })
+        rows.ok_or_else(behind)
     }
 
     /// Runs a query on a blocking thread, if the database has the history of the node's log.

@@ -232,7 +232,7 @@ impl SessionHandler for Dispatcher {
     ) -> Result<(), ClientError> {
         let number = *next;
         let request = match order_request {
-            OrderRequest::Enter(..) => Request::Enter { number },
+            OrderRequest::Enter(_, Options { account, .. }) => Request::Enter { number, account },
             OrderRequest::Replace { order, .. } => Request::Replace { number, order },
             OrderRequest::Cancel { order, number } => Request::Cancel { number, order },
             OrderRequest::Read => Request::Read,

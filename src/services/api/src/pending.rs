@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 use rialto_broker::ledger::Answer;
-use rialto_protocol::types::OrderRef;
+use rialto_protocol::types::{AccountId, OrderRef};
 use tokio::sync::oneshot;
 
 /// Beyond this many requests, the oldest are forgotten once their callers have given up.
@@ -16,7 +16,7 @@ const ABANDONED_MAX: usize = 4_096;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Request {
     /// A new order with this `UserRefNum`.
-    Enter { number: u32 },
+    Enter { number: u32, account: AccountId },
     /// A replace of `order`, with this new `UserRefNum`.
     Replace { number: u32, order: OrderRef },
     /// A cancel of `order`, which has this `UserRefNum`.
@@ -62,7 +62,7 @@ pub(crate) struct Pending {
 impl Request {
     const fn new_number(self) -> Option<u32> {
         match self {
-            Self::Enter { number } | Self::Replace { number, .. } => Some(number),
+            Self::Enter { number, .. } | Self::Replace { number, .. } => Some(number),
             Self::Cancel { .. } | Self::Read => None,
         }
     }
@@ -117,6 +117,12 @@ impl Pending {
     pub(crate) fn is_awaited(&self) -> bool {
         self.ready.as_ref().is_some_and(|ready| !ready.is_closed())
             || self.waiting.values().rev().any(|(_, sender)| !sender.is_closed())
+    }
+
+    /// The requests that may still be carried out, although their callers have given up.
+    pub(crate) fn in_doubt(&self) -> Vec<Request> {
+        let abandoned = self.waiting.values().filter(|(_, sender)| sender.is_closed());
+        abandoned.map(|(request, _)| *request).collect()
     }
 
     /// Whether a cancel, replace or read has no barrier behind it. If so, the caller must send one.
@@ -200,6 +206,7 @@ mod tests {
     use super::*;
 
     const ORDER: OrderRef = OrderRef(70);
+    const ENTER: Request = Request::Enter { number: 5, account: AccountId(1) };
     const CANCEL: Request = Request::Cancel { number: 1, order: ORDER };
 
     fn send(pending: &mut Pending, request: Request) -> oneshot::Receiver<Outcome> {
@@ -220,6 +227,17 @@ mod tests {
     }
 
     #[test]
+    fn an_order_is_in_doubt_from_its_time_out_until_its_answer() {
+        let mut pending = Pending::default();
+        let answer = send(&mut pending, ENTER);
+        assert_eq!(pending.in_doubt(), []);
+        drop(answer);
+        assert_eq!(pending.in_doubt(), [ENTER]);
+        pending.deliver(Answer::Accepted { number: 5, order: ORDER });
+        assert_eq!(pending.in_doubt(), []);
+    }
+
+    #[test]
     fn a_read_waits_for_a_barrier_that_is_sent_after_it() {
         let mut pending = Pending::default();
         let _cancel = send(&mut pending, CANCEL);
@@ -235,7 +253,7 @@ mod tests {
     #[test]
     fn an_answer_of_the_next_term_reaches_no_request_of_the_last() {
         let mut pending = Pending::default();
-        let mut lost = send(&mut pending, Request::Enter { number: 5 });
+        let mut lost = send(&mut pending, ENTER);
         pending.begin_term(1);
         pending.deliver(Answer::Accepted { number: 5, order: ORDER });
         assert_eq!(lost.try_recv(), Ok(Outcome::Unknown));
@@ -267,7 +285,7 @@ mod tests {
     #[test]
     fn a_new_session_fails_only_the_requests_that_the_log_has_not_answered() {
         let mut pending = Pending::default();
-        let mut arrived = send(&mut pending, Request::Enter { number: 5 });
+        let mut arrived = send(&mut pending, ENTER);
         let mut lost = send(&mut pending, CANCEL);
         assert!(pending.needs_barrier());
         let mut ready = pending.begin_session();

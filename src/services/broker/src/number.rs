@@ -1,7 +1,7 @@
 //! Parses and formats prices, amounts and times. Prices and amounts are fixed-point integers
 //! internally and decimal strings externally, never floats.
 
-use rialto_market_data::views::Instrument;
+use rialto_market_data::views::{Candle, Instrument};
 use rialto_protocol::types::{Nanos, Price};
 use rialto_text::decimal::trimmed;
 use serde::{Deserialize, Serialize};
@@ -43,6 +43,17 @@ impl Scale {
     /// decimals than a price, rounded down. `None` without shares.
     #[must_use]
     pub fn average(self, value: u128, shares: u32) -> Option<String> {
+        self.mean(value, shares.into())
+    }
+
+    /// Formats the volume-weighted average price of a candle, as [`Scale::average`] does.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn vwap(self, candle: &Candle) -> Option<String> {
+        self.mean(candle.value, candle.volume)
+    }
+
+    fn mean(self, value: u128, shares: u64) -> Option<String> {
         const EXTRA_DECIMALS: u8 = 4;
         let value = value.saturating_mul(10_u128.pow(EXTRA_DECIMALS.into()));
         let average = i128::try_from(value.checked_div(shares.into())?).unwrap_or(i128::MAX);

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use crate::market::State;
 use crate::number::{Scale, decimal, json_number};
-use crate::views::{name, phase, phase_name, previous};
+use crate::views::{Indicative, indicative, name, phase, phase_name, previous};
 
 /// Maximum number of instruments; no screen shows more.
 const ROWS_MAX: usize = 60;
@@ -98,7 +98,7 @@ fn row(state: &State, instrument: &Instrument) -> Map<String, Value> {
         "isTest": defined.rules().is_test,
         "phase": phase.map(phase_name),
         "ends": null,
-        "indicative": indicative(instrument, scale),
+        "indicative": indicative(state, instrument).map(auction),
         "last": of_day(|day| day.close),
         "previous": price(previous(state, instrument)),
         "high": of_day(|day| day.high),
@@ -113,19 +113,9 @@ fn row(state: &State, instrument: &Instrument) -> Map<String, Value> {
     }
 }
 
-/// An auction's indicative price, paired quantity and imbalance. The imbalance is positive on the
-/// buy side and negative on the sell side.
-fn indicative(instrument: &Instrument, scale: Scale) -> Option<Value> {
-    let indication = instrument.indication.as_ref()?.event;
-    let imbalance = i128::from(indication.imbalance);
-    let imbalance = if indication.direction == b'S' { -imbalance } else { imbalance };
-    (indication.near.0 > 0).then(|| {
-        json!({
-            "price": json_number(&scale.price(indication.near)),
-            "paired": indication.paired,
-            "imbalance": json_number(&imbalance.to_string()),
-        })
-    })
+fn auction(Indicative { price, paired, imbalance }: Indicative) -> Value {
+    let [price, paired, imbalance] = [price, paired, imbalance].map(|text| json_number(&text));
+    json!({ "price": price, "paired": paired, "imbalance": imbalance })
 }
 
 /// The time between two points of a sparkline, and the number of the newest point.

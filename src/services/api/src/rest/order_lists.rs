@@ -12,7 +12,7 @@ use rialto_protocol::types::{InstrumentId, OrderRef};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::orders::check_port;
+use super::orders::{check_port, has_order_in_doubt};
 use crate::admission::{Owner, Trader};
 use crate::app::App;
 use crate::error::{ApiError, Problem};
@@ -77,6 +77,10 @@ pub(crate) async fn list(
 ) -> Result<Json<Orders>, ApiError> {
     let limit = limit(query.limit, DEFAULT_LIMIT)?;
     app.market.check_live()?;
+    if has_order_in_doubt(&app, account) {
+        let term = app.market.read().term();
+        app.order_entry(term)?.read_barrier().await?;
+    }
     let instrument = instrument(&app, query.symbol.as_deref())?;
     let page = PageQuery {
         account,
@@ -138,12 +142,14 @@ pub(crate) async fn cancel_all(
     let order_entry = &app.order_entry(term)?;
     let instrument = instrument(&app, query.symbol.as_deref())?;
     let is_live = app.market.is_live();
-    let mut orders: Vec<_> = {
+    let mut is_in_doubt = has_order_in_doubt(&app, account);
+    let open_orders = || -> Vec<_> {
         let state = app.market.read();
         let open = state.ledger.open_orders(account);
         let open = open.filter(|order| instrument.is_none_or(|wanted| order.instrument == wanted));
         open.map(|order| order.reference).collect()
     };
+    let mut orders = open_orders();
     // OUCH's Mass Cancel cannot select an account, so each order gets a cancel of its own.
     if !is_live {
         return Err(cancel_unconfirmed(&app, order_entry, &orders).await);
@@ -177,6 +183,12 @@ pub(crate) async fn cancel_all(
             }
         }
         orders = replacements;
+        // Only now, so that the cancels of the known orders do not wait.
+        if std::mem::take(&mut is_in_doubt) {
+            order_entry.read_barrier().await.map_err(|_| incomplete())?;
+            outcome.open.clear();
+            orders = open_orders();
+        }
     }
     outcome.open.extend(orders.iter().map(OrderRef::to_string));
     Ok(Json(outcome))

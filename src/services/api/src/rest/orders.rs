@@ -21,7 +21,7 @@ use crate::market::State as MarketState;
 use crate::number::parse;
 use crate::order_entry::{OrderRequest, Reply, unavailable};
 use crate::params::{Body, PathParams};
-use crate::pending::Outcome;
+use crate::pending::{Outcome, Request};
 use crate::rejects::rejected;
 use crate::shares::Claim;
 use crate::views::{self, Execution, Order};
@@ -160,14 +160,26 @@ fn find(state: &MarketState, account: AccountId, id: &str) -> Result<ledger::Ord
 /// Makes sure that an order which the state lacks does not exist. A leader that hangs may have a
 /// successor, whose server has accepted the order; its own server cannot pass a read barrier then.
 async fn confirm_absence(app: &App, account: AccountId, id: &str) -> Result<(), ApiError> {
-    let (is_in_doubt, term) = {
+    let (is_absent, term) = {
         let state = app.market.read();
         (!state.is_day_over() && find(&state, account, id).is_err(), state.term())
     };
-    if is_in_doubt && app.relay.is_some() {
+    if is_absent && (app.relay.is_some() || has_order_in_doubt(app, account)) {
         app.order_entry(term)?.read_barrier().await?;
     }
     Ok(())
+}
+
+/// Whether an order of the account has timed out, and may still come to rest.
+pub(super) fn has_order_in_doubt(app: &App, account: AccountId) -> bool {
+    let requests = app.market.pending().in_doubt();
+    let state = app.market.read();
+    let owner = |request| match request {
+        Request::Enter { account, .. } => Some(account),
+        Request::Replace { order, .. } => state.ledger.order(order).map(|order| order.account),
+        Request::Cancel { .. } | Request::Read => None,
+    };
+    !state.is_day_over() && requests.into_iter().any(|request| owner(request) == Some(account))
 }
 
 fn view(state: &MarketState, order: &ledger::Order) -> Result<Json<Order>, ApiError> {

@@ -20,7 +20,7 @@ use super::account::unknown_account;
 use crate::admission::Owner;
 use crate::app::App;
 use crate::error::{ApiError, Problem};
-use crate::history::unavailable;
+use crate::history::{behind, unavailable};
 use crate::number::{decimal, millis};
 use crate::params::Params;
 
@@ -94,15 +94,21 @@ pub(crate) async fn show(
         .map_err(|_| ApiError::invalid("INVALID_DATE", "date must be a day such as 2026-11-23"))?;
     app.market.live()?.ledger.account(account).ok_or_else(unknown_account)?;
     let spool = spooled_tempfile_in(MEMORY_BYTES_MAX, app.market.directory());
+    let today = app.market.read().ledger.day().0;
     let query = move |reports: &mut Reports| {
+        // Only the latest day may be incomplete. After 48 hours a date is over in every zone.
+        let (last, time) = reports.reached()?;
+        if last + 1 < today && time < day.midnight().after(Nanos::from_secs(2 * 86_400)) {
+            return Ok(None);
+        }
         let mut spool = BufWriter::new(spool);
         write(reports, account, day, &mut spool)?;
         let mut spool = spool.into_inner().map_err(|error| Output(error.into_error()))?;
         let length = spool.stream_position().map_err(Output)?;
         spool.rewind().map_err(Output)?;
-        Ok((spool, length))
+        Ok(Some((spool, length)))
     };
-    let (spool, length) = app.history()?.query(query).await?;
+    let (spool, length) = app.history()?.query(query).await?.ok_or_else(behind)?;
     let permit = spool.is_rolled().then(|| FILES.try_acquire()).transpose();
     let permit = permit.map_err(|_| unavailable("too many large statements are being sent"))?;
     let headers =

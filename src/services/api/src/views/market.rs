@@ -7,7 +7,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::market::State;
-use crate::number::{Scale, millis};
+use crate::number::{Scale, decimal, millis};
 
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -24,6 +24,12 @@ pub(crate) struct Ticker {
     low: Option<String>,
     /// Today's volume, in shares.
     volume: String,
+    /// Today's turnover, in the instrument's currency.
+    turnover: String,
+    /// Today's volume-weighted average price.
+    vwap: Option<String>,
+    /// The result that the instrument's auction would have now; null if nothing would trade.
+    indicative: Option<Indicative>,
     /// Number of trades today.
     trades: u64,
     /// Best bid: price and quantity.
@@ -32,6 +38,25 @@ pub(crate) struct Ticker {
     /// Best ask: price and quantity.
     #[schema(value_type = Option<Vec<String>>)]
     ask: Option<[String; 2]>,
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct Indicative {
+    pub(crate) price: String,
+    /// Shares that would trade.
+    pub(crate) paired: String,
+    /// Shares that would stay unmatched: positive to buy, negative to sell.
+    pub(crate) imbalance: String,
+}
+
+pub(crate) fn indicative(state: &State, instrument: &Instrument) -> Option<Indicative> {
+    let auction = instrument.indication.as_ref()?.event;
+    let imbalance = i128::from(auction.imbalance);
+    (auction.near.0 > 0 && !state.is_day_over()).then(|| Indicative {
+        price: Scale::of(instrument).price(auction.near),
+        paired: auction.paired.to_string(),
+        imbalance: if auction.direction == b'S' { -imbalance } else { imbalance }.to_string(),
+    })
 }
 
 pub(crate) fn ticker_of(state: &State, instrument: &Instrument) -> Ticker {
@@ -50,6 +75,13 @@ pub(crate) fn ticker_of(state: &State, instrument: &Instrument) -> Ticker {
         high: day.map(|day| scale.price(day.high)),
         low: day.map(|day| scale.price(day.low)),
         volume: day.map_or(0, |day| day.volume).to_string(),
+        turnover: decimal(
+            day.map_or(0, |day| day.value.cast_signed()),
+            scale.decimals,
+            scale.shown,
+        ),
+        vwap: day.and_then(|day| scale.vwap(&day)),
+        indicative: indicative(state, instrument),
         trades: day.map_or(0, |day| day.trades),
         bid: best(BookSide::Bids),
         ask: best(BookSide::Asks),

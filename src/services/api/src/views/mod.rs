@@ -8,7 +8,8 @@ mod trades;
 
 pub(crate) use account::{Balance, Position, balances, positions};
 pub(crate) use market::{
-    Ticker, name, phase, phase_name, phase_since, previous, side_name, ticker_of,
+    Indicative, Ticker, indicative, name, phase, phase_name, phase_since, previous, side_name,
+    ticker_of,
 };
 pub(crate) use orders::{Execution, Order, execution, order, past_execution, past_order};
 pub(crate) use trades::{Trade, past_trade, trade};

@@ -40,7 +40,8 @@ assert balance["USD"] == {"total": 1_000_000, "used": 2_400, "free": 997_600}, b
 bought = exchange.create_order(ACME, "market", "buy", 3, 27)
 assert (bought["status"], bought["average"], bought["cost"]) == ("closed", 26.25, 78.75), bought
 assert exchange.fetch_ticker(ACME)["bid"] == 24.0
-assert exchange.fetch_tickers()[ACME]["last"] == 26.25
+ticker = exchange.fetch_tickers()[ACME]
+assert (ticker["last"], ticker["vwap"], ticker["quoteVolume"]) == (26.25, 26.25, 78.75), ticker
 assert list(exchange.fetch_tickers([GLOBX])) == [GLOBX]
 assert [row["amount"] for row in exchange.fetch_trades(ACME)] == [3]
 assert [row[4:] for row in exchange.fetch_ohlcv(ACME, "1m")] == [[26.25, 3]]
@@ -76,7 +77,15 @@ canceled = [(row["id"], row["status"]) for row in exchange.cancel_all_orders(GLO
 assert canceled == [(id, "canceled") for id in [*offers[1_250:], iceberg["id"]]]
 assert {row["symbol"] for row in exchange.fetch_open_orders()} == {ACME}
 
+named = {"clientOrderId": "mine"}
+mine = exchange.create_order(ACME, "limit", "buy", 1, 23, named)["id"]
+assert exchange.fetch_order(None, ACME, named)["id"] == mine
+
 for wrong, error in [
+    (lambda: exchange.edit_order(mine, ACME, "market", "buy", 1), ccxt.InvalidOrder),
+    (lambda: exchange.edit_order(mine, ACME, "limit", "sell", 1, 26), ccxt.InvalidOrder),
+    (lambda: exchange.edit_order(None, GLOBX, "limit", "buy", 1, 23, named), ccxt.InvalidOrder),
+    (lambda: exchange.fetch_balance({"type": "margin"}), ccxt.BadRequest),
     (lambda: exchange.fetch_order("1"), ccxt.OrderNotFound),
     (lambda: exchange.create_order(ACME, "limit", "buy", 100_000, 26), ccxt.InsufficientFunds),
     (lambda: exchange.create_order(ACME, "limit", "buy", 1, 26, {"color": "red"}), ccxt.BadRequest),
@@ -87,4 +96,9 @@ for wrong, error in [
     except error:
         continue
     raise AssertionError(f"{error} should be raised")
+assert exchange.cancel_order(None, ACME, named)["status"] == "canceled"
+
+steps = [{"from": "0", "tickSize": "0.01"}, {"from": "100", "tickSize": "0.5"}]
+exchange.market(ACME)["info"]["tickTable"] = steps
+assert [exchange.price_to_precision(ACME, price) for price in (97.404, 197.4)] == ["97.4", "197.5"]
 print("fine")
