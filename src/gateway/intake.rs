@@ -420,15 +420,18 @@ impl Core {
         let Some(connection) = self.take_connection(slot) else { return };
         self.counters.logins_rejected += 1;
         let peer = connection.peer;
-        let lines = match refusal.letter() {
-            LoginReject::NotAuthorized => &mut self.lines.strangers,
-            LoginReject::SessionNotAvailable => &mut self.lines.sessions,
+        let (lines, now) = match refusal.letter() {
+            _ if matches!(refusal, Refusal::NoDay(_)) => {
+                (&mut self.lines.nights, Nanos(self.now.0 / 60))
+            }
+            LoginReject::NotAuthorized => (&mut self.lines.strangers, self.now),
+            LoginReject::SessionNotAvailable => (&mut self.lines.sessions, self.now),
         };
         // The source address of a datagram can be forged, so over UDP a refusal is only logged if
         // the secret was correct.
         let is_written = refusal.letter() == LoginReject::SessionNotAvailable
             || matches!(connection.link, Link::Tcp(_));
-        if is_written && lines.has_room(self.now) {
+        if is_written && lines.has_room(now) {
             if let Refusal::NotReached(_) = refusal {
                 warn!(%peer, %name, "login refused: {refusal}");
             } else {

@@ -17,6 +17,8 @@ pub(super) struct Lines {
     pub(super) sessions: Bounded,
     /// Errors that need an operator.
     pub(super) alarms: Bounded,
+    /// Logins between two days, which clients repeat all night. Its clock counts minutes.
+    pub(super) nights: Bounded,
 }
 
 /// The limit of one kind of line.
@@ -33,6 +35,7 @@ impl Lines {
             strangers: Bounded::new(1, 100),
             sessions: Bounded::new(10, 20_000),
             alarms: Bounded::new(1, 100),
+            nights: Bounded::new(1, 100),
         }
     }
 

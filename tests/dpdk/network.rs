@@ -70,7 +70,8 @@ fn a_session_goes_on_over_the_standby_link_and_back() {
             reach(&files, "order_entry.link", &expected);
         }
         logs(&files, "the standby link has taken over");
-        assert_eq!(files.counter("order_entry.stack.opened"), Some(1));
+        // The stack publishes its counters later than the link does.
+        reach(&files, "order_entry.stack", &[("opened", 1)]);
     });
 }
 
