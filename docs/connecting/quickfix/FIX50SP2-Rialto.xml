@@ -14,6 +14,8 @@
     </group>
    </group>
    <field name='Account' required='N' />
+   <field name='AccountType' required='N' />
+   <field name='SettlType' required='N' />
    <field name='HandlInst' required='N' />
    <field name='ExecInst' required='N' />
    <field name='MinQty' required='N' />
@@ -34,6 +36,7 @@
    <field name='TimeInForce' required='N' />
    <field name='ExpireTime' required='N' />
    <field name='OrderCapacity' required='N' />
+   <field name='OrderRestrictions' required='N' />
    <field name='Text' required='N' />
    <field name='SelfMatchPreventionInstruction' required='N' />
   </message>
@@ -77,6 +80,8 @@
    <field name='ClOrdID' required='Y' />
    <field name='SecondaryClOrdID' required='N' />
    <field name='Account' required='N' />
+   <field name='AccountType' required='N' />
+   <field name='SettlType' required='N' />
    <field name='HandlInst' required='N' />
    <field name='ExecInst' required='N' />
    <field name='MinQty' required='N' />
@@ -96,6 +101,7 @@
    <field name='TimeInForce' required='N' />
    <field name='ExpireTime' required='N' />
    <field name='OrderCapacity' required='N' />
+   <field name='OrderRestrictions' required='N' />
    <field name='Text' required='N' />
    <field name='LocateReqd' required='N' />
    <field name='SelfMatchPreventionInstruction' required='N' />
@@ -105,8 +111,12 @@
    <field name='SecondaryClOrdID' required='N' />
    <field name='MassCancelRequestType' required='Y' />
    <field name='Symbol' required='N' />
+   <field name='SecurityID' required='N' />
+   <field name='SecurityIDSource' required='N' />
+   <field name='SecurityType' required='N' />
+   <field name='SecurityExchange' required='N' />
    <field name='Side' required='N' />
-   <field name='TransactTime' required='Y' />
+   <field name='TransactTime' required='N' />
    <field name='Text' required='N' />
   </message>
   <message name='OrderStatusRequest' msgtype='H' msgcat='app'>
@@ -163,6 +173,11 @@
    <field name='SecurityReqID' required='Y' />
    <field name='SecurityListRequestType' required='Y' />
    <field name='Symbol' required='N' />
+  </message>
+  <message name='SecurityStatusRequest' msgtype='e' msgcat='app'>
+   <field name='SecurityStatusReqID' required='Y' />
+   <field name='Symbol' required='Y' />
+   <field name='SubscriptionRequestType' required='Y' />
   </message>
   <message name='TradingSessionStatusRequest' msgtype='g' msgcat='app'>
    <field name='TradSesReqID' required='Y' />
@@ -293,6 +308,17 @@
     <field name='RoundLot' required='N' />
     <field name='Currency' required='N' />
    </group>
+  </message>
+  <message name='SecurityStatus' msgtype='f' msgcat='app'>
+   <field name='SecurityStatusReqID' required='N' />
+   <field name='Symbol' required='Y' />
+   <field name='SecurityTradingStatus' required='N' />
+   <field name='BuyVolume' required='N' />
+   <field name='SellVolume' required='N' />
+   <field name='HighPx' required='N' />
+   <field name='LowPx' required='N' />
+   <field name='TransactTime' required='N' />
+   <field name='Text' required='N' />
   </message>
   <message name='TradingSessionStatus' msgtype='h' msgcat='app'>
    <field name='TradSesReqID' required='N' />
@@ -501,6 +527,20 @@
    <value enum='0' description='Normal' />
    <value enum='1' description='Flash' />
    <value enum='2' description='Background' />
+  </field>
+  <field number='63' name='SettlType' type='STRING'>
+   <value enum='0' description='Regular' />
+   <value enum='1' description='Cash' />
+   <value enum='2' description='NextDay' />
+   <value enum='3' description='TPlus2' />
+   <value enum='4' description='TPlus3' />
+   <value enum='5' description='TPlus4' />
+   <value enum='6' description='Future' />
+   <value enum='7' description='WhenAndIfIssued' />
+   <value enum='8' description='SellersOption' />
+   <value enum='9' description='TPlus5' />
+   <value enum='B' description='BrokenDate' />
+   <value enum='C' description='FXSpotNextSettlement' />
   </field>
   <field number='100' name='ExDestination' type='EXCHANGE' />
   <field number='102' name='CxlRejReason' type='INT'>
@@ -827,6 +867,39 @@
   <field number='290' name='MDEntryPositionNo' type='INT' />
   <field number='320' name='SecurityReqID' type='STRING' />
   <field number='322' name='SecurityResponseID' type='STRING' />
+  <field number='324' name='SecurityStatusReqID' type='STRING' />
+  <field number='326' name='SecurityTradingStatus' type='INT'>
+   <value enum='1' description='OpeningDelay' />
+   <value enum='10' description='MarketOnCloseImbalanceSell' />
+   <value enum='12' description='NoMarketImbalance' />
+   <value enum='13' description='NoMarketOnCloseImbalance' />
+   <value enum='14' description='ITSPreOpening' />
+   <value enum='15' description='NewPriceIndication' />
+   <value enum='16' description='TradeDisseminationTime' />
+   <value enum='17' description='ReadyToTrade' />
+   <value enum='18' description='NotAvailableForTrading' />
+   <value enum='19' description='NotTradedOnThisMarket' />
+   <value enum='2' description='TradingHalt' />
+   <value enum='20' description='UnknownOrInvalid' />
+   <value enum='21' description='PreOpen' />
+   <value enum='22' description='OpeningRotation' />
+   <value enum='23' description='FastMarket' />
+   <value enum='24' description='PreCross' />
+   <value enum='25' description='Cross' />
+   <value enum='26' description='PostClose' />
+   <value enum='27' description='NoCancel' />
+   <value enum='3' description='Resumed' />
+   <value enum='4' description='NoOpen' />
+   <value enum='5' description='PriceIndication' />
+   <value enum='6' description='TradingRangeIndication' />
+   <value enum='7' description='MarketImbalanceBuy' />
+   <value enum='8' description='MarketImbalanceSell' />
+   <value enum='9' description='MarketOnCloseImbalanceBuy' />
+  </field>
+  <field number='330' name='BuyVolume' type='QTY' />
+  <field number='331' name='SellVolume' type='QTY' />
+  <field number='332' name='HighPx' type='PRICE' />
+  <field number='333' name='LowPx' type='PRICE' />
   <field number='335' name='TradSesReqID' type='STRING' />
   <field number='336' name='TradingSessionID' type='STRING' />
   <field number='340' name='TradSesStatus' type='INT'>
@@ -1222,6 +1295,26 @@
    <value enum='R' description='RisklessPrincipal' />
    <value enum='W' description='AgentForOtherMember' />
   </field>
+  <field number='529' name='OrderRestrictions' type='MULTIPLECHARVALUE'>
+   <value enum='1' description='ProgramTrade' />
+   <value enum='2' description='IndexArbitrage' />
+   <value enum='3' description='NonIndexArbitrage' />
+   <value enum='4' description='CompetingMarketMaker' />
+   <value enum='5' description='ActingAsMarketMakerOrSpecialistInSecurity' />
+   <value enum='6' description='ActingAsMarketMakerOrSpecialistInUnderlying' />
+   <value enum='7' description='ForeignEntity' />
+   <value enum='8' description='ExternalMarketParticipant' />
+   <value enum='9' description='ExternalInterConnectedMarketLinkage' />
+   <value enum='A' description='RisklessArbitrage' />
+   <value enum='B' description='IssuerHolding' />
+   <value enum='C' description='IssuePriceStabilization' />
+   <value enum='D' description='NonAlgorithmic' />
+   <value enum='E' description='Algorithmic' />
+   <value enum='F' description='Cross' />
+   <value enum='G' description='InsiderAccount' />
+   <value enum='H' description='SignificantShareholder' />
+   <value enum='I' description='NormalCourseIssuerBid' />
+  </field>
   <field number='530' name='MassCancelRequestType' type='CHAR'>
    <value enum='1' description='CancelOrdersForASecurity' />
    <value enum='2' description='CancelOrdersForAnUnderlyingSecurity' />
@@ -1285,6 +1378,20 @@
   </field>
   <field number='561' name='RoundLot' type='QTY' />
   <field number='562' name='MinTradeVol' type='QTY' />
+  <field number='581' name='AccountType' type='INT'>
+   <value enum='1' description='CarriedCustomerSide' />
+   <value enum='10' description='OptionsMarketMaker' />
+   <value enum='11' description='OptionsFirmAccount' />
+   <value enum='12' description='AccountCustomerNonCustomerOrders' />
+   <value enum='13' description='AccountOrdersMultipleCustomers' />
+   <value enum='2' description='CarriedNonCustomerSide' />
+   <value enum='3' description='HouseTrader' />
+   <value enum='4' description='FloorTrader' />
+   <value enum='6' description='CarriedNonCustomerSideCrossMargined' />
+   <value enum='7' description='HouseTraderCrossMargined' />
+   <value enum='8' description='JointBackOfficeAccount' />
+   <value enum='9' description='EquitiesSpecialist' />
+  </field>
   <field number='584' name='MassStatusReqID' type='STRING' />
   <field number='585' name='MassStatusReqType' type='INT'>
    <value enum='1' description='StatusForOrdersForASecurity' />

@@ -216,7 +216,7 @@ pub struct FixSession {
     pub comp_id: String,
     /// The port of the market file through which it trades.
     pub port: String,
-    /// `FIX.4.4` or `FIX.5.0SP2`.
+    /// `FIX.4.2`, `FIX.4.4` or `FIX.5.0SP2`.
     #[serde(default = "tables::fix_version")]
     pub version: String,
     /// The allowlist of source addresses, in CIDR notation.
@@ -225,6 +225,9 @@ pub struct FixSession {
     /// Whether the port is logged in only while the broker is.
     #[serde(default)]
     pub cancel_on_disconnect: bool,
+    /// Whether times have milliseconds instead of microseconds, as they always do in FIX 4.2.
+    #[serde(default)]
+    pub milliseconds: bool,
 }
 
 /// Settings of the desk.

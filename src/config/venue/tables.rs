@@ -426,8 +426,8 @@ impl FixTable {
             source.rule(comp_ids.insert(comp_id.clone()), key("comp_id"), quoted(comp_id), rule)?;
             let name = port_name(source, &key("port"), port)?.to_string();
             source.rule(ports.insert(name), key("port"), quoted(port), rule)?;
-            let is_known = ["FIX.4.4", "FIX.5.0SP2"].contains(&version.as_str());
-            let rule = "must be \"FIX.4.4\" or \"FIX.5.0SP2\"";
+            let is_known = ["FIX.4.2", "FIX.4.4", "FIX.5.0SP2"].contains(&version.as_str());
+            let rule = "must be \"FIX.4.2\", \"FIX.4.4\" or \"FIX.5.0SP2\"";
             source.rule(is_known, key("version"), quoted(version), rule)?;
             check_networks(source, &key("networks"), networks)?;
             if networks.is_empty() {

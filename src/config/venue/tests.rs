@@ -132,7 +132,7 @@ fn errors_name_key_and_rule_and_no_password() {
         ("api.rat = 1", "line 8"),
         ("desk.listen = '10.9.1.1:1'", "must be a loopback address"),
         ("fix.session = [{ comp_id = '../a', port = 'A' }]", "fix.session[0].comp_id"),
-        ("fix.session = [{ comp_id = 'A', port = 'A', version = '4.2' }]", "must be \"FIX.4.4\""),
+        ("fix.session = [{ comp_id = 'A', port = 'A', version = '4.2' }]", "must be \"FIX.4.2\""),
         (
             "fix.session = [{ comp_id = 'A', port = 'a' }, { comp_id = 'B', port = 'A' }]",
             "fix.session[1].port = \"A\": another session has it",

@@ -72,7 +72,8 @@ const SHARED: [(&str, Value); 23] = [
         Some(sorted(venue(config)?.fix.sessions.iter().map(|session| {
             let FixSession { comp_id, port, version, cancel_on_disconnect, .. } = session;
             let networks = sorted(session.networks.iter().cloned());
-            format!("{comp_id} {port} {version} {cancel_on_disconnect} {networks};")
+            let times = if session.milliseconds { " ms" } else { "" };
+            format!("{comp_id} {port} {version} {cancel_on_disconnect} {networks}{times};")
         })))
     }),
     ("desk", |config| Some(venue(config)?.desk.four_eyes_keys.to_string())),

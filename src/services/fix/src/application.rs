@@ -14,7 +14,7 @@ use ironfix_core::message::{MsgType, RawMessage};
 use rialto_broker::ledger::{Order, Status};
 use rialto_protocol::types::{ClientOrderId, Nanos};
 
-use crate::execution_reports::{DAY_OVER, DUPLICATE, Named, UNKNOWN, stamp};
+use crate::execution_reports::{DAY_OVER, DUPLICATE, NOT_READ, Named, UNKNOWN, stamp};
 use crate::fields::{flag, text, time_of};
 use crate::log_follower::{STALLED, State};
 use crate::market_data;
@@ -84,6 +84,10 @@ impl Session {
             return true;
         }
         let outcome = match message.msg_type().as_str() {
+            "D" | "F" | "G" if handler.may_mean_unread_order() => {
+                handler.reject_business(BusinessReject::NOT_AVAILABLE, NOT_READ.into());
+                Ok(())
+            }
             "D" => handler.new_order(),
             "F" => handler.cancel(),
             "G" => handler.replace(),
@@ -331,6 +335,21 @@ impl Handler<'_, '_> {
         Ok(())
     }
 
+    /// Whether it may repeat or name a closed order that the backfill has yet to find. The engine
+    /// would enter it again, if its id has left the window.
+    fn may_mean_unread_order(&self) -> bool {
+        let (session, reports) = (self.session, &self.state.reports);
+        let is_unknown = |tag| {
+            orders::id(self.message, tag).is_ok_and(|id| {
+                reports.asked_order(session, id).is_none() && !self.is_under_way(id)
+            })
+        };
+        let is_new = *self.message.msg_type() == MsgType::NewOrderSingle;
+        (self.is_resend || !is_new)
+            && reports.lacks_orders(session)
+            && is_unknown(if is_new { 11 } else { 41 })
+    }
+
     fn is_under_way(&self, id: ClientOrderId) -> bool {
         self.session.session_state().requests.under_way(id).is_some()
     }
@@ -415,7 +434,7 @@ impl Handler<'_, '_> {
     }
 
     fn reject_business(&self, reason: u32, why: Cow<'static, str>) {
-        let id = [11, 262, 320, 335, 584].iter().find_map(|tag| text(self.message, *tag));
+        let id = [11, 262, 320, 324, 335, 584].iter().find_map(|tag| text(self.message, *tag));
         let id = id.unwrap_or_default().chars().take_while(|c| (' '..='~').contains(c));
         let reject = BusinessReject {
             ref_seq_num: self.seq_num,

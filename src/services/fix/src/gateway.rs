@@ -148,7 +148,7 @@ impl Gateway {
                     kept.push((session, policy));
                 }
                 Some(_) => {
-                    let why = "its port and version cannot change while it exists; remove it and \
+                    let why = "its port, version and milliseconds cannot change; remove it and \
                                reload first, or restart the gateway";
                     return Err(self.invalid(&settings, why).into());
                 }

@@ -185,18 +185,21 @@ impl Listener {
             return Err(rejected(&session, &format!("{address} is not in the allowlist")));
         }
         let (exchange, broker) = (options.comp_id.clone(), sender.to_owned());
-        let identity = Identity { version: session.settings.version, exchange, broker };
+        let (version, milliseconds) = (session.settings.version, session.settings.milliseconds);
+        let identity = Identity { version, milliseconds, exchange, broker };
         identity.check_logon(logon, moment()).map_err(|why| rejected(&session, &why))?;
         // The secret may have been replaced since the last poll.
         session.log_follower().follow();
         let is_live = session.log_follower().tail_state() == TailState::Live;
-        let password = text(&logon.message, 554).unwrap_or_default();
+        // FIX 4.2 has no tag for it, so most engines use `RawData`.
+        let password = [554, 96].into_iter().find_map(|tag| text(&logon.message, tag));
+        let password = password.unwrap_or_default();
         let port = (options.exchange, session.settings.port);
         let why = match session.access.verify(port, password, is_live).await {
             Ok(verifier) => return Ok((session, identity, Grant { address, verifier })),
             Err(Denial::Wrong) => {
                 COUNTS.wrong_passwords.add(1);
-                format!("wrong Password(554) from {address}")
+                format!("wrong Password(554) or RawData(96) from {address}")
             }
             Err(Denial::Unverified(why)) => format!("the node cannot verify the password: {why}"),
         };

@@ -1,6 +1,6 @@
 //! The `rialto-fix` program, which `rialto fix` runs: the FIX gateway.
 //!
-//! It accepts FIX 4.4 and 5.0 SP2 sessions, forwards their orders to the exchange over OUCH, and
+//! It accepts FIX 4.2, 4.4 and 5.0 SP2 sessions, forwards their orders over OUCH, and
 //! builds execution reports from the event log. `docs/connecting/fix.md` is the specification for
 //! brokers.
 //!
@@ -73,9 +73,9 @@ enum Command {
     /// Print a data dictionary for QuickFIX with the supported messages and tags.
     #[expect(clippy::doc_markdown, reason = "this is help text")]
     Dictionary {
-        /// The FIX version: FIX.4.4 or FIX.5.0SP2.
-        #[arg(value_name = "VERSION", value_parser = ["FIX.4.4", "FIX.5.0SP2"])]
-        fix_version: String,
+        /// The FIX version.
+        #[arg(value_name = "VERSION")]
+        fix_version: Version,
     },
     /// Compare order latency over FIX with that over OUCH.
     Bench(bench::Args),
@@ -90,9 +90,8 @@ fn main() -> ExitCode {
             Command::Logout(args) => control::run(args),
             Command::Messages => writeln!(io::stdout(), "{}", rules::page()).map_err(Failure::from),
             Command::Dictionary { fix_version } => {
-                let is_44 = fix_version == "FIX.4.4";
-                let version = if is_44 { Version::Fix44 } else { Version::Fix50Sp2 };
-                write!(io::stdout(), "{}", rules::dictionary_file(version)).map_err(Failure::from)
+                write!(io::stdout(), "{}", rules::dictionary_file(*fix_version))
+                    .map_err(Failure::from)
             }
             Command::Bench(args) => bench::run(args),
         }

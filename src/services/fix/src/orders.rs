@@ -135,8 +135,11 @@ impl Terms {
         self.is_post_only = match text(message, 18) {
             // An immediate order is meant to take liquidity.
             None => self.is_post_only && !self.is_immediate(),
-            Some("6") => true,
-            Some(_) => return rejected(reject::UNSUPPORTED, "ExecInst(18) must be 6 or absent"),
+            // Not held, held, OK to cross, do not increase, do not reduce: these change nothing.
+            Some(all) if all.chars().all(|it| " 156BEF".contains(it)) => all.contains('6'),
+            Some(_) => {
+                return rejected(reject::UNSUPPORTED, "ExecInst(18) may have 1, 5, 6, B, E and F");
+            }
         };
         let note = text(message, 58).map(|note| note.get(..size_of::<ClOrdId>()).unwrap_or(note));
         self.note = note.and_then(ClOrdId::new).unwrap_or(self.note);
@@ -157,8 +160,8 @@ impl Terms {
         if text(message, 59) == Some("4") {
             options.min_quantity = options.min_quantity.max(open);
         }
-        if !matches!(text(message, 21), None | Some("1")) {
-            return rejected(reject::UNSUPPORTED, "HandlInst(21) must be 1 or absent");
+        if !matches!(text(message, 63), None | Some("0")) {
+            return rejected(reject::UNSUPPORTED, "SettlType(63) must be 0 or absent");
         }
         let currency = instrument.defined.event.currency.text();
         if text(message, 15).is_some_and(|named| named != currency) {
@@ -172,7 +175,14 @@ impl Terms {
         message: &RawMessage<'_>,
         now: Nanos,
     ) -> Result<(), Rejection> {
-        let (time, cross) = match text(message, 59) {
+        let named = match (text(message, 40), text(message, 59)) {
+            (Some("5" | "B"), None | Some("0" | "7")) => Some("7"),
+            (Some("5" | "B"), _) => {
+                return rejected(reject::UNSUPPORTED, "an order on close needs TimeInForce(59) 0");
+            }
+            (_, named) => named,
+        };
+        let (time, cross) = match named {
             None => (self.time_in_force, self.cross),
             Some("0") => (TimeInForce::Day.byte(), CONTINUOUS),
             Some("3" | "4") => (TimeInForce::ImmediateOrCancel.byte(), CONTINUOUS),
@@ -225,12 +235,15 @@ pub(crate) fn enter(
         order.time_in_force = TimeInForce::ImmediateOrCancel.byte();
     }
     order.display = terms.display;
-    order.capacity = match text(message, 528) {
-        None | Some("A") => b'A',
+    order.capacity = match text(message, 528).or_else(|| text(message, 47)) {
+        None | Some("A" | "I") => b'A',
         Some("P") => b'P',
         Some("R") => b'R',
         Some(_) => {
-            return rejected(reject::UNSUPPORTED, "OrderCapacity(528) must be A, P or R");
+            return rejected(
+                reject::UNSUPPORTED,
+                "OrderCapacity(528) or Rule80A(47) must be A, P or R",
+            );
         }
     };
     order.cl_ord_id = terms.note;
@@ -293,7 +306,7 @@ pub(crate) fn replace(
 pub(crate) fn mass_status(message: &RawMessage<'_>, state: &State) -> Result<QueryKind, Rejection> {
     let symbol = match text(message, 585) {
         Some("1") => Some(instrument(message, state)?.symbol()),
-        Some("7") if text(message, 55).is_none() => None,
+        Some("7") if matches!(text(message, 55), None | Some("[N/A]")) => None,
         _ => {
             let text = "MassStatusReqType(585) must be 1 with a Symbol(55), or 7 without one";
             return rejected(reject::UNSUPPORTED, text);
@@ -308,7 +321,7 @@ pub(crate) fn mass_status(message: &RawMessage<'_>, state: &State) -> Result<Que
 pub(crate) fn mass_cancel(message: &RawMessage<'_>, state: &State) -> Result<Request, Rejection> {
     let (symbol, kind) = match text(message, 530) {
         Some("1") => (instrument(message, state)?.symbol(), b'1'),
-        Some("7") if text(message, 55).is_none() => (Symbol::BLANK, b'7'),
+        Some("7") if matches!(text(message, 55), None | Some("[N/A]")) => (Symbol::BLANK, b'7'),
         _ => {
             let text = "MassCancelRequestType(530) must be 1 with a Symbol(55), or 7 without one";
             return rejected(reject::UNSUPPORTED, text);
@@ -371,9 +384,9 @@ fn quantity(message: &RawMessage<'_>, tag: u32) -> Result<Quantity, Rejection> {
 
 fn price(message: &RawMessage<'_>, instrument: &Instrument) -> Result<Price, Rejection> {
     match (text(message, 40), text(message, 44)) {
-        (Some("1"), None) => Ok(Price::MARKET),
-        (Some("1"), Some(_)) => rejected(reject::OTHER, "a market order has no Price(44)"),
-        (Some("2"), Some(text)) => {
+        (Some("1" | "5"), None) => Ok(Price::MARKET),
+        (Some("1" | "5"), Some(_)) => rejected(reject::OTHER, "a market order has no Price(44)"),
+        (Some("2" | "B"), Some(text)) => {
             let price = number(text, instrument.price_decimals()).map(Price);
             let price = price.filter(|price| (1..=Price::MAX.0).contains(&price.0));
             price.ok_or_else(|| Rejection {
@@ -383,7 +396,7 @@ fn price(message: &RawMessage<'_>, instrument: &Instrument) -> Result<Price, Rej
                     .into(),
             })
         }
-        (Some("2"), None) => rejected(reject::OTHER, "a limit order needs a Price(44)"),
+        (Some("2" | "B"), None) => rejected(reject::OTHER, "a limit order needs a Price(44)"),
         _ => rejected(reject::UNSUPPORTED, "OrdType(40) must be 1 (market) or 2 (limit)"),
     }
 }

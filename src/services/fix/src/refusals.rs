@@ -61,11 +61,13 @@ impl Refusals {
         let field = |tag| value_of(message, tag).unwrap_or_default();
         let id = |tag| str::from_utf8(field(tag)).ok().and_then(ClientOrderId::new);
         let reason = |tag| number_of(field(tag)).and_then(|reason| reason.try_into().ok());
+        // FIX 4.2 marks a status report in `ExecTransType`.
+        let exec_type = if field(20) == b"3" { b"I" } else { field(150) };
         match field(35) {
-            b"8" if field(150) == b"8" => {
+            b"8" if exec_type == b"8" => {
                 self.note_order(id(11).unwrap_or_default(), reason(103).unwrap_or_default());
             }
-            b"8" if matches!(field(150), b"4" | b"6" | b"I") => {
+            b"8" if matches!(exec_type, b"4" | b"6" | b"I") => {
                 if let Some((id, original)) = id(11).zip(id(41)) {
                     self.note_cancel(id, original);
                 }

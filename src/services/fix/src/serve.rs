@@ -135,7 +135,9 @@ async fn serve(
         let is_stopped = stop.load(Ordering::Relaxed);
         return Err(if is_stopped { Stop::Requested } else { Stop::Again("a reload is due") });
     }
-    std::fs::create_dir_all(&options.state)?;
+    let in_state =
+        |error: io::Error| Failure::File { path: options.state.clone(), why: error.to_string() };
+    std::fs::create_dir_all(&options.state).map_err(in_state)?;
     let files = args.tls_certificate.as_deref().zip(args.tls_key.as_deref());
     let table = venue.and_then(|venue| venue.fix.tls.as_ref());
     let files = files.or(table.map(|tls| (&*tls.certificate, &*tls.key)));
@@ -151,7 +153,7 @@ async fn serve(
     };
     // A venue's broker has other addresses to try, and must not wait in this one's backlog.
     let socket = Some(bind()?).filter(|_| venue.is_none());
-    let mut counter_files = Files::create(&options.state, config.node().id)?;
+    let mut counter_files = Files::create(&options.state, config.node().id).map_err(in_state)?;
     // Preload the dictionaries; otherwise the first invalid message would wait for them.
     thread::Builder::new().name("dictionaries".to_owned()).spawn(dictionaries)?;
 

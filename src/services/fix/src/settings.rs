@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use std::net::IpAddr;
 use std::path::Path;
 
+use clap::ValueEnum;
 use ironfix_core::types::CompId;
 use rialto_config::venue::FixSession;
 use rialto_protocol::types::PortName;
@@ -21,6 +22,8 @@ pub(crate) struct Settings {
     pub(crate) comp_id: CompId,
     pub(crate) port: PortName,
     pub(crate) version: Version,
+    /// Whether times have milliseconds instead of microseconds.
+    pub(crate) milliseconds: bool,
 }
 
 /// The settings of a session that a reload may change.
@@ -33,18 +36,24 @@ pub(crate) struct Policy {
 }
 
 /// A version of FIX.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, ValueEnum)]
 pub(crate) enum Version {
+    #[serde(rename = "FIX.4.2")]
+    #[value(name = "FIX.4.2")]
+    Fix42,
     #[serde(rename = "FIX.4.4")]
+    #[value(name = "FIX.4.4")]
     Fix44,
     /// Over FIXT 1.1.
     #[serde(rename = "FIX.5.0SP2")]
+    #[value(name = "FIX.5.0SP2")]
     Fix50Sp2,
 }
 
 impl Version {
     pub(crate) const fn begin_string(self) -> &'static str {
         match self {
+            Self::Fix42 => "FIX.4.2",
             Self::Fix44 => "FIX.4.4",
             Self::Fix50Sp2 => "FIXT.1.1",
         }
@@ -67,6 +76,8 @@ struct Entry {
     networks: Vec<String>,
     #[serde(default)]
     cancel_on_disconnect: bool,
+    #[serde(default)]
+    milliseconds: bool,
 }
 
 impl Policy {
@@ -90,14 +101,17 @@ pub(crate) fn read(path: &Path) -> Result<Vec<(Settings, Policy)>, Failure> {
 
 /// Validates the sessions of a venue's table `[fix]`.
 pub(crate) fn of_venue(sessions: &[FixSession]) -> Result<Vec<(Settings, Policy)>, String> {
-    let entry = |session: &FixSession| Entry {
-        comp_id: session.comp_id.clone(),
-        port: session.port.clone(),
-        version: if session.version == "FIX.4.4" { Version::Fix44 } else { Version::Fix50Sp2 },
-        networks: session.networks.clone(),
-        cancel_on_disconnect: session.cancel_on_disconnect,
+    let entry = |session: &FixSession| {
+        Ok(Entry {
+            comp_id: session.comp_id.clone(),
+            port: session.port.clone(),
+            version: Version::from_str(&session.version, false)?,
+            networks: session.networks.clone(),
+            cancel_on_disconnect: session.cancel_on_disconnect,
+            milliseconds: session.milliseconds,
+        })
     };
-    check_all(sessions.iter().map(entry).collect())
+    check_all(sessions.iter().map(entry).collect::<Result<_, String>>()?)
 }
 
 fn check_all(entries: Vec<Entry>) -> Result<Vec<(Settings, Policy)>, String> {
@@ -119,7 +133,7 @@ fn check_all(entries: Vec<Entry>) -> Result<Vec<(Settings, Policy)>, String> {
 
 impl Entry {
     fn check(self) -> Result<(Settings, Policy), String> {
-        let Self { comp_id, port, version, networks, cancel_on_disconnect } = self;
+        let Self { comp_id, port, version, networks, cancel_on_disconnect, milliseconds } = self;
         let in_session = |why: String| format!("session {comp_id}: {why}");
         let port = PortName::new(&port).map(PortName::upper).ok_or_else(|| {
             in_session(format!("invalid port {port}: a name has 1 to 6 characters"))
@@ -139,7 +153,7 @@ impl Entry {
         }
         let policy = Policy { networks: networks.map_err(in_session)?, cancel_on_disconnect };
         let comp_id = CompId::new(&comp_id).map_err(|error| in_session(error.to_string()))?;
-        Ok((Settings { comp_id, port, version }, policy))
+        Ok((Settings { comp_id, port, version, milliseconds }, policy))
     }
 }
 
@@ -150,8 +164,15 @@ mod tests {
     fn check(comp_id: &str, port: &str, networks: &[&str]) -> Result<(Settings, Policy), String> {
         let networks = networks.iter().map(|network| (*network).to_owned()).collect();
         let (comp_id, port) = (comp_id.to_owned(), port.to_owned());
-        Entry { comp_id, port, version: Version::Fix44, networks, cancel_on_disconnect: false }
-            .check()
+        Entry {
+            comp_id,
+            port,
+            version: Version::Fix44,
+            networks,
+            cancel_on_disconnect: false,
+            milliseconds: false,
+        }
+        .check()
     }
 
     #[test]

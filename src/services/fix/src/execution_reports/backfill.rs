@@ -15,6 +15,9 @@ use serde::{Deserialize, Serialize};
 use super::{LOG_TARGET, ReportBuilder};
 use crate::session::Session;
 
+pub(crate) const NOT_READ: &str =
+    "the orders from before this session's first logon are not read yet; ask again later";
+
 type Reading = JoinHandle<Result<Ledger, String>>;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -60,7 +63,7 @@ impl ReportBuilder {
     }
 
     /// Whether some closed orders of a session are not known yet.
-    pub(super) fn lacks_orders(&self, session: &Session) -> bool {
+    pub(crate) fn lacks_orders(&self, session: &Session) -> bool {
         let missing = &self.backfill.missing;
         self.port(session).is_some_and(|own| match own.kind {
             Some(PortKind::DropCopy) => {

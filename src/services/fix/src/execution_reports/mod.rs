@@ -30,6 +30,7 @@ use rialto_protocol::types::{
 use serde::{Deserialize, Serialize};
 
 use self::backfill::Backfill;
+pub(crate) use self::backfill::NOT_READ;
 pub(crate) use self::queries::stamp;
 pub(crate) use self::rejects::{DAY_OVER, DUPLICATE, Named, UNKNOWN};
 use crate::command_ids::CommandIds;

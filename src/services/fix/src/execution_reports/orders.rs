@@ -25,7 +25,7 @@ impl ReportBuilder {
 
     /// Today's order that a status request means: on a session's port by any id of its chain, and
     /// for a drop copy the firm's latest with this `ClOrdID`.
-    pub(super) fn asked_order(&self, session: &Session, id: ClientOrderId) -> Option<Order> {
+    pub(crate) fn asked_order(&self, session: &Session, id: ClientOrderId) -> Option<Order> {
         let port = self.port(session)?;
         if port.kind == Some(PortKind::DropCopy) {
             let ports = self.firms.iter().filter(|(_, firm)| **firm == port.firm);

@@ -87,9 +87,7 @@ impl ReportBuilder {
                 }
                 Some(order) => self.status(session, order, echo),
                 None if self.lacks_orders(session) => {
-                    let text = "the orders from before this session's first logon are not read \
-                                yet; ask again later";
-                    return self.refuse_query(session, &(key, pending.clone()), text);
+                    return self.refuse_query(session, &(key, pending.clone()), super::NOT_READ);
                 }
                 None => no_order(session, pending.id, echo, "no order of today has this ClOrdID"),
             },

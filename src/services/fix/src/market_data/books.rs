@@ -10,11 +10,12 @@ use ironfix_core::message::{MsgType, RawMessage};
 use rialto_broker::levels::{Levels, differences, levels};
 use rialto_broker::number::Scale;
 use rialto_engine::matching::BookSide;
-use rialto_protocol::types::{Nanos, Symbol};
+use rialto_protocol::types::{InstrumentId, Nanos, Symbol};
 use tokio::task::yield_now;
 
 use super::prints::{CHANGE, DELETE, NEW, Print};
-use super::{INSUFFICIENT_BANDWIDTH, ticks};
+use super::statistics::{self, Statistics};
+use super::{INSUFFICIENT_BANDWIDTH, UNKNOWN_SYMBOL, renamed, ticks};
 use crate::connection::Connection;
 use crate::fields::{self, text};
 use crate::log_follower::LogFollower;
@@ -39,6 +40,8 @@ struct Subscription {
     has_bids: bool,
     has_offers: bool,
     has_trades: bool,
+    /// Whether each of [`statistics::KINDS`] is wanted.
+    has_statistics: [bool; statistics::KINDS.len()],
     /// Whether updates are incremental refreshes instead of full refreshes.
     is_incremental: bool,
     books: Vec<Book>,
@@ -51,10 +54,13 @@ struct Subscription {
 }
 
 /// An instrument's book as last published to the subscriber.
+#[derive(Default)]
 struct Book {
+    instrument: InstrumentId,
     symbol: Symbol,
     feed_sequence: u64,
     sides: [Levels; 2],
+    statistics: Statistics,
     /// The index of the first print after its first snapshot.
     first_print: u64,
 }
@@ -65,6 +71,7 @@ struct Snapshot {
     time: Nanos,
     feed_sequence: u64,
     sides: [Levels; 2],
+    statistics: Statistics,
     /// The last trades that are not busted, oldest first.
     trades: Vec<Print>,
     next_print: u64,
@@ -107,10 +114,11 @@ impl Subscription {
         connection: &Connection,
         message: &RawMessage<'_>,
     ) -> Result<Self, (char, &'static str)> {
-        const UNKNOWN: (char, &str) = ('0', "unknown Symbol(55)");
+        const UNKNOWN: (char, &str) = (UNKNOWN_SYMBOL, "unknown Symbol(55)");
         let values = |tag| message.fields().filter(move |field| field.tag == tag);
-        if values(269).any(|kind| !matches!(kind.as_bytes(), b"0" | b"1" | b"2")) {
-            return Err(('8', "MDEntryType(269) must be 0 (bids), 1 (offers) or 2 (trades)"));
+        let is_known = |kind: &u8| b"012".contains(kind) || statistics::KINDS.contains(kind);
+        if values(269).any(|kind| !matches!(kind.as_bytes(), [kind] if is_known(kind))) {
+            return Err(('8', "MDEntryType(269) must be 0, 1, 2, 4, 7, 8, 9 or B"));
         }
         if text(message, 266) == Some("N") {
             return Err(('7', "market by order is not supported; AggregatedBook(266) must be Y"));
@@ -119,14 +127,13 @@ impl Subscription {
         for field in values(55) {
             let symbol = field.as_str().ok().and_then(Symbol::new).ok_or(UNKNOWN)?;
             places.entry(symbol).or_insert_with(|| {
-                let sides = Default::default();
-                books.push(Book { symbol, feed_sequence: 0, sides, first_print: 0 });
+                books.push(Book { symbol, ..Book::default() });
                 books.len() - 1
             });
         }
         let state = session.log_follower().read();
-        if books.iter().any(|book| state.view().find(book.symbol).is_none()) {
-            return Err(UNKNOWN);
+        for book in &mut books {
+            book.instrument = state.view().find(book.symbol).ok_or(UNKNOWN)?.id();
         }
         let next_print = state.prints.end();
         drop(state);
@@ -139,6 +146,7 @@ impl Subscription {
             has_bids: has(b"0"),
             has_offers: has(b"1"),
             has_trades: has(b"2"),
+            has_statistics: statistics::KINDS.map(|kind| has(&[kind])),
             is_incremental: text(message, 265) != Some("0"),
             books,
             places,
@@ -155,9 +163,10 @@ impl Subscription {
         Some(())
     }
 
-    fn snapshot(&self, symbol: Symbol) -> Option<Snapshot> {
+    fn snapshot(&self, &Book { instrument, symbol, .. }: &Book) -> Option<Snapshot> {
         let state = self.log_follower.read();
-        let (view, instrument) = (state.view(), state.view().find(symbol)?);
+        let (view, instrument) = (state.view(), state.view().instrument(instrument)?);
+        let day = state.follower().trades().and_then(|trades| trades.day(instrument.id()));
         let side = |is_wanted: bool, side| {
             if is_wanted { levels(view, instrument.id(), side, self.depth) } else { Vec::new() }
         };
@@ -178,6 +187,7 @@ impl Subscription {
             time: view.time(),
             feed_sequence: instrument.feed_sequence,
             sides: [side(self.has_bids, BookSide::Bids), side(self.has_offers, BookSide::Asks)],
+            statistics: Statistics::of(day, Scale::of(instrument), self.has_statistics),
             trades,
             next_print: state.prints.end(),
         })
@@ -186,16 +196,17 @@ impl Subscription {
     /// Sends the first full refresh of each book. `None` if the connection has closed.
     async fn send_snapshots(&mut self) -> Option<()> {
         for place in 0..self.books.len() {
-            let symbol = self.books[place].symbol;
-            let Some(now) = self.snapshot(symbol) else { continue };
+            let Book { instrument, symbol, .. } = self.books[place];
+            let Some(now) = self.snapshot(&self.books[place]) else { continue };
             self.send(self.full_refresh(symbol, &now, &now.trades)).await?;
-            let Snapshot { feed_sequence, sides, next_print: first_print, .. } = now;
-            self.books[place] = Book { symbol, feed_sequence, sides, first_print };
+            let Snapshot { feed_sequence, sides, statistics, next_print: first_print, .. } = now;
+            self.books[place] =
+                Book { instrument, symbol, feed_sequence, sides, statistics, first_print };
         }
         Some(())
     }
 
-    /// Sends updates until the connection closes or trades are lost.
+    /// Sends updates until the connection closes, trades are lost or a symbol changes.
     async fn follow(mut self) {
         let mut ticks = ticks();
         while let Some(has_more) = self.send_updates().await {
@@ -209,19 +220,25 @@ impl Subscription {
 
     /// Sends what has changed. Returns whether more prints wait; `None` ends the subscription.
     async fn send_updates(&mut self) -> Option<bool> {
-        let (prints, mut changed) = {
+        let (prints, mut changed, end) = {
             let state = self.log_follower.read();
             if !self.has_trades {
                 self.next_print = state.prints.end();
             }
             let has_changed = |(_, book): &(usize, &Book)| {
-                let now = state.view().find(book.symbol);
+                let now = state.view().instrument(book.instrument);
                 now.is_some_and(|now| now.feed_sequence != book.feed_sequence)
             };
             let changed = self.books.iter().enumerate().filter(has_changed);
             let changed: BTreeMap<_, _> = changed.map(|(place, _)| (place, Vec::new())).collect();
-            (state.prints.since(self.next_print, PRINTS_PER_ROUND), changed)
+            let end =
+                self.books.iter().find_map(|it| renamed(state.view(), it.instrument, it.symbol));
+            (state.prints.since(self.next_print, PRINTS_PER_ROUND), changed, end)
         };
+        if let Some(why) = end {
+            self.send(reject(&self.id, UNKNOWN_SYMBOL, &why)).await;
+            return None;
+        }
         let Some(prints) = prints else {
             let why = "trades were lost because this session reads too slowly, and the \
                        subscription has ended; subscribe again, and get the trades from the feed";
@@ -236,14 +253,19 @@ impl Subscription {
         }
         self.next_print += prints.len() as u64;
         for (place, prints) in changed {
-            let Some(now) = self.snapshot(self.books[place].symbol) else { continue };
+            let Some(now) = self.snapshot(&self.books[place]) else { continue };
             if self.is_incremental {
                 self.send_changes(&self.books[place], &now, &prints).await?;
+                let Book { symbol, statistics, .. } = &self.books[place];
+                if let Some(changes) = now.statistics.changes(statistics, &self.id, *symbol) {
+                    self.send(changes).await?;
+                }
             } else {
                 self.send_refreshes(self.books[place].symbol, &now, prints).await?;
             }
             let book = &mut self.books[place];
             (book.feed_sequence, book.sides) = (now.feed_sequence, now.sides);
+            book.statistics = now.statistics;
         }
         Some(prints.len() == PRINTS_PER_ROUND)
     }
@@ -274,7 +296,8 @@ impl Subscription {
         if self.version == Version::Fix50Sp2 {
             message.push_str(779, &fields::time(now.time));
         }
-        message.push_uint(268, (now.sides[0].len() + now.sides[1].len() + trades.len()) as u64);
+        let levels = now.sides[0].len() + now.sides[1].len();
+        message.push_uint(268, (levels + trades.len() + now.statistics.len()) as u64);
         for (kind, levels) in ['0', '1'].into_iter().zip(&now.sides) {
             for (position, (price, shares)) in (1..).zip(levels) {
                 message.push_char(269, kind).push_str(270, &now.scale.price(*price));
@@ -285,6 +308,7 @@ impl Subscription {
             message.push_char(269, '2');
             push_trade(&mut message, trade, now.scale);
         }
+        now.statistics.push_all(&mut message);
         message
     }
 

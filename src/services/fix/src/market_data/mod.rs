@@ -1,14 +1,18 @@
-//! Market data, security lists and trading session status over FIX, for brokers without ITCH.
+//! Market data, security lists and trading status over FIX, for brokers without ITCH.
 
 mod books;
 mod prints;
 mod reference;
+mod statistics;
+mod status;
 
 use std::collections::HashMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
 use ironfix_core::message::{MsgType, RawMessage};
+use rialto_market_data::views::MarketView;
+use rialto_protocol::types::{InstrumentId, Symbol};
 use rialto_runtime::sync::lock;
 use tokio::task::AbortHandle;
 use tokio::time::{Interval, MissedTickBehavior, interval};
@@ -25,6 +29,7 @@ const SUBSCRIPTIONS_MAX: usize = 100;
 const BOOKS_MAX: usize = 20_000;
 
 /// Values of `MDReqRejReason`.
+const UNKNOWN_SYMBOL: char = '0';
 const DUPLICATE_ID: char = '1';
 const INSUFFICIENT_BANDWIDTH: char = '2';
 
@@ -64,17 +69,25 @@ impl Subscriptions {
     }
 }
 
-/// Handles a `MarketDataRequest`, `SecurityListRequest` or `TradingSessionStatusRequest`.
+/// Handles a request for market data, a security list or a trading status.
 pub(crate) async fn respond(session: &Session, connection: &Connection, message: &RawMessage<'_>) {
-    let replies = match message.msg_type() {
-        MsgType::MarketDataRequest => return books::respond(session, connection, message).await,
-        MsgType::SecurityListRequest => reference::security_list(session, message),
-        _ => reference::session_status(session, connection, message),
-    };
-    for reply in replies {
-        // Fails if the connection has closed, which also ends its requests.
-        let _closed = connection.send(reply).await;
+    match message.msg_type() {
+        MsgType::MarketDataRequest => books::respond(session, connection, message).await,
+        MsgType::SecurityListRequest => {
+            for reply in reference::security_list(session, message) {
+                // Fails if the connection has closed, which also ends its requests.
+                let _closed = connection.send(reply).await;
+            }
+        }
+        _ => status::respond(session, connection, message).await,
     }
+}
+
+/// Why a subscription ends, if its instrument has given up its symbol: another may take it.
+fn renamed(view: &MarketView, instrument: InstrumentId, symbol: Symbol) -> Option<String> {
+    let now = view.instrument(instrument)?.symbol();
+    (now != symbol)
+        .then(|| format!("{symbol} is now {now}, and the subscription has ended; subscribe again"))
 }
 
 fn ticks() -> Interval {

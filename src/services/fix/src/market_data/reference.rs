@@ -1,16 +1,11 @@
-//! Security lists and trading session status.
-
-use std::sync::Arc;
+//! Security lists.
 
 use ironfix_core::message::{MsgType, RawMessage};
 use rialto_broker::number::Scale;
 use rialto_market_data::views::{Instrument, MarketView};
-use rialto_protocol::types::{Nanos, Phase, Price, Symbol};
+use rialto_protocol::types::{Price, Symbol};
 
-use super::ticks;
-use crate::connection::Connection;
-use crate::fields::{self, text};
-use crate::log_follower::State;
+use crate::fields::text;
 use crate::session::Session;
 use crate::settings::Version;
 use crate::wire::OutboundMessage;
@@ -89,10 +84,11 @@ fn push_instrument(
         let mut texts: Vec<_> =
             rules.is_test.then(|| "TestInstrument".to_owned()).into_iter().collect();
         texts.extend(steps.iter().map(|[from, tick]| format!("TickIncrement={tick} from {from}")));
-        texts.extend(prices.map(|(_, name, price)| format!("{name}={price}")));
-        if !texts.is_empty() {
-            list.push_uint(870, texts.len() as u64);
+        if steps.is_empty() {
+            texts.push(format!("MinPriceIncrement={}", scale.price(Price(defined.tick_size))));
         }
+        texts.extend(prices.map(|(_, name, price)| format!("{name}={price}")));
+        list.push_uint(870, texts.len() as u64);
         for text in texts {
             list.push_uint(871, 99).push_str(872, &text);
         }
@@ -118,101 +114,4 @@ fn push_instrument(
         list.push_uint(562, defined.lot_size.into()).push_uint(561, defined.round_lot().into());
     }
     list.push_str(15, &defined.currency.text());
-}
-
-/// Answers a `TradingSessionStatusRequest`. The phase of the market is that of most instruments.
-pub(super) fn session_status(
-    session: &Session,
-    connection: &Connection,
-    message: &RawMessage<'_>,
-) -> Vec<OutboundMessage> {
-    let id = text(message, 335).unwrap_or_default().to_owned();
-    let request_type = text(message, 263).unwrap_or_default();
-    if request_type == "2" {
-        session.subscriptions.end(&id);
-        return Vec::new();
-    }
-    let symbol = text(message, 336).filter(|symbol| *symbol != DAY).unwrap_or(MARKET).to_owned();
-    let version = session.settings.version;
-    if request_type == "1"
-        && let Some((_, why)) = session.subscriptions.obstacle(&id, 0)
-    {
-        let mut reject = OutboundMessage::new(MsgType::BusinessMessageReject);
-        reject.push_uint(45, message.get_field_as(34).unwrap_or(0)).push_str(372, "g");
-        reject.push_str(379, &id).push_uint(380, 0).push_str(58, why);
-        return vec![reject];
-    }
-    let now = phase_of(&session.log_follower().read(), &symbol);
-    let first = encode_status(version, &id, &symbol, now);
-    if request_type == "1" {
-        let (log_follower, connection) = (Arc::clone(session.log_follower()), connection.clone());
-        let subscription = id.clone();
-        let follow = async move {
-            let (mut published, mut ticks) = (now, ticks());
-            loop {
-                ticks.tick().await;
-                let now = phase_of(&log_follower.read(), &symbol);
-                if now != published {
-                    published = now;
-                    if connection.send(encode_status(version, &id, &symbol, now)).await.is_err() {
-                        return;
-                    }
-                }
-            }
-        };
-        session.subscriptions.add(subscription, 0, follow);
-    }
-    vec![first]
-}
-
-const MARKET: &str = "MARKET";
-/// FIX 5.0 SP2 enumerates `TradingSessionID`. This is its day session.
-const DAY: &str = "1";
-
-/// The trading phase and its start time; `None` for an unknown symbol or before the first day.
-fn phase_of(state: &State, symbol: &str) -> Option<(Phase, Nanos)> {
-    let day = state.view().day()?;
-    if day.is_over {
-        return Some((Phase::Closed, day.started.time));
-    }
-    let of = |instrument: &Instrument| {
-        let action = instrument.action.as_ref()?;
-        Some((Phase::from_byte(action.event.phase)?, action.time))
-    };
-    if symbol != MARKET {
-        return of(state.view().find(Symbol::new(symbol)?)?);
-    }
-    let phases: Vec<_> = state.view().instruments().iter().filter_map(of).collect();
-    let count = |phase: Phase| phases.iter().filter(|(other, _)| *other == phase).count();
-    phases.iter().max_by_key(|(phase, _)| count(*phase)).copied()
-}
-
-fn encode_status(
-    version: Version,
-    id: &str,
-    symbol: &str,
-    phase: Option<(Phase, Nanos)>,
-) -> OutboundMessage {
-    let mut message = OutboundMessage::new(MsgType::TradingSessionStatus);
-    message.push_str(335, id).push_str(336, if version == Version::Fix44 { symbol } else { DAY });
-    if version == Version::Fix50Sp2 && symbol != MARKET {
-        message.push_str(55, symbol);
-    }
-    let (status, why) = match phase.map(|(phase, _)| phase) {
-        None => ('0', "unknown symbol, or no trading day"),
-        Some(Phase::PreOpen) => ('4', "pre-open: collecting orders for the opening auction"),
-        Some(Phase::OpeningAuction) => ('4', "the opening auction is imminent"),
-        Some(Phase::Continuous) => ('2', "continuous trading"),
-        Some(Phase::VolatilityAuction) => ('1', "volatility auction"),
-        Some(Phase::Halted) => ('1', "trading is halted"),
-        Some(Phase::ReopeningAuction) => ('1', "collecting orders for the reopening auction"),
-        Some(Phase::ClosingAuction) => ('5', "collecting orders for the closing auction"),
-        Some(Phase::Closed) => ('3', "the market is closed"),
-    };
-    message.push_char(340, status);
-    if let Some((_, since)) = phase {
-        message.push_str(341, &fields::time(since));
-    }
-    message.push_str(58, why);
-    message
 }

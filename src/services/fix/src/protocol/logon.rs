@@ -39,8 +39,11 @@ impl Identity {
         if *message.msg_type() != MsgType::Logon {
             return Err("the first message is not a Logon".to_owned());
         }
-        if text(message, 8) != Some(self.version.begin_string()) {
-            return Err(format!("BeginString(8) must be {}", self.version.begin_string()));
+        let (given, own) = (text(message, 8).unwrap_or_default(), self.version.begin_string());
+        if given != own {
+            return Err(format!(
+                "BeginString(8) must be {own}, the session's version, not {given:?}"
+            ));
         }
         let checked = checks::origin(message, self, now);
         checked.and_then(|()| checks::form(logon, self.version)).map_err(|reason| {

@@ -4,6 +4,7 @@
 //! takes the bytes to send. A message is journaled before its bytes are handed out.
 
 mod checks;
+mod dialect;
 mod logon;
 mod output;
 mod position;
@@ -57,6 +58,8 @@ pub(crate) struct Now {
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
     pub(crate) version: Version,
+    /// Whether times have milliseconds instead of microseconds.
+    pub(crate) milliseconds: bool,
     /// The `CompID` of the exchange.
     pub(crate) exchange: String,
     /// The `CompID` of the broker.

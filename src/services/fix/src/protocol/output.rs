@@ -7,6 +7,7 @@ use ironfix_core::message::{MsgType, RawMessage};
 use ironfix_core::types::Timestamp;
 use rialto_protocol::types::Nanos;
 
+use super::dialect::translate;
 use super::{Identity, Now, Store};
 use crate::settings::Version;
 use crate::wire::{OutboundMessage, SOH, TRAILER_BYTES, find, push_field, push_frame};
@@ -25,6 +26,7 @@ pub(crate) struct Numbered {
 #[derive(Debug)]
 pub(super) struct Output {
     version: Version,
+    milliseconds: bool,
     /// The encoded fields that name sender and target.
     parties: Vec<u8>,
     /// The next `MsgSeqNum`.
@@ -41,7 +43,7 @@ pub(super) struct Output {
 /// Whether a `ResendRequest` gets a message of this type again. Others are replaced by a gap fill:
 /// old heartbeats and old market data would mislead.
 pub(crate) fn is_resent(kind: &str) -> bool {
-    !matches!(kind, "0" | "1" | "2" | "4" | "5" | "A" | "W" | "X" | "Y" | "y" | "h")
+    !matches!(kind, "0" | "1" | "2" | "4" | "5" | "A" | "W" | "X" | "Y" | "y" | "f" | "h")
 }
 
 /// Appends the fields of `message` with the first tag of each pair under the second, and the
@@ -66,6 +68,7 @@ impl Output {
         push_reversed(&mut parties, logon, &[(50, 57), (142, 143)]);
         Self {
             version: identity.version,
+            milliseconds: identity.milliseconds,
             parties,
             next,
             last_sent: now.instant,
@@ -78,6 +81,7 @@ impl Output {
 
     /// Sends a message under the next number. `routing` are further encoded header fields.
     pub(super) fn push(&mut self, message: &OutboundMessage, routing: &[u8], event: u64, now: Now) {
+        let message = translate(message, self.version, self.milliseconds);
         let (start, number, kind) = (self.bytes.len(), self.next, message.kind());
         self.begin(kind, number, now);
         push_field(&mut self.header, 52, self.time.1.as_bytes());

@@ -1,6 +1,8 @@
 //! The messages from the broker and their tags.
 
-use super::table::Presence::{Fix44, Fix50Sp2, InGroup, InOptionalGroup, Optional, Required};
+use super::table::Presence::{
+    Fix42, Fix44, Fix50Sp2, InGroup, InOptionalGroup, Optional, Required,
+};
 use super::table::{Rule, Tag, tag};
 use crate::orders::SELF_MATCH;
 
@@ -12,6 +14,8 @@ const fn unused(number: u32) -> Tag {
 const fn party(number: u32) -> Tag {
     tag(number, InOptionalGroup, "not used")
 }
+
+pub(super) const ORDER: &Rule = &RULES[0];
 
 pub(super) const RULES: &[Rule] = &[
     Rule {
@@ -31,7 +35,7 @@ pub(super) const RULES: &[Rule] = &[
             tag(
                 40,
                 Required,
-                "`1` market, `2` limit. A market order for the day is immediate or cancel",
+                "`1` market, `2` limit; in FIX 4.2 also `5` market on close, `B` limit on close. A market order for the day is immediate or cancel",
             ),
             tag(44, Optional, "limit price, a multiple of the tick size"),
             tag(
@@ -47,10 +51,16 @@ pub(super) const RULES: &[Rule] = &[
             ),
             tag(111, Fix44, "displayed quantity of an iceberg order; `0` = a hidden order"),
             tag(1138, Fix50Sp2, "displayed quantity of an iceberg order; `0` = a hidden order"),
-            tag(18, Optional, "`6` post-only: the order is canceled instead of taking liquidity"),
+            tag(
+                18,
+                Optional,
+                "`6` post-only: the order is canceled instead of taking liquidity. `1`, `5`, `B`, `E` and `F` have no effect",
+            ),
             tag(528, Optional, "`A` agency (default), `P` principal, `R` riskless principal"),
+            tag(47, Fix42, "the same; `I` is agency too"),
             tag(15, Optional, "currency, which must be the instrument's"),
-            tag(21, Optional, "`1`"),
+            unused(21),
+            tag(63, Optional, "`0` regular"),
             tag(
                 58,
                 Optional,
@@ -66,7 +76,11 @@ pub(super) const RULES: &[Rule] = &[
             unused(167),
             unused(207),
             unused(100),
+            tag(76, Fix42, "not used"),
+            tag(109, Fix42, "not used"),
             unused(114),
+            unused(529),
+            unused(581),
             unused(526),
             unused(453),
             party(448),
@@ -124,7 +138,7 @@ pub(super) const RULES: &[Rule] = &[
             tag(54, Required, "side of the order"),
             tag(60, Required, "not used"),
             tag(38, Required, "total quantity, including CumQty"),
-            tag(40, Required, "`2`"),
+            tag(40, Required, "`2`, or `B`"),
             tag(44, Optional, "the new limit price"),
             tag(59, Optional, "as for new orders; by default unchanged"),
             tag(126, Optional, "as for new orders; by default unchanged"),
@@ -137,16 +151,22 @@ pub(super) const RULES: &[Rule] = &[
                 "as for new orders; a post-only order stays so unless it becomes immediate",
             ),
             tag(528, Optional, "not used: the capacity cannot change"),
+            tag(47, Fix42, "not used"),
             tag(58, Optional, "as for new orders; by default unchanged"),
             tag(15, Optional, "as for new orders"),
-            tag(21, Optional, "`1`"),
+            unused(21),
+            tag(63, Optional, "`0` regular"),
             tag(SELF_MATCH, Optional, "as for new orders; by default unchanged"),
             unused(48),
             unused(22),
             unused(167),
             unused(207),
             unused(100),
+            tag(76, Fix42, "not used"),
+            tag(109, Fix42, "not used"),
             unused(114),
+            unused(529),
+            unused(581),
             unused(526),
             unused(453),
             party(448),
@@ -165,8 +185,16 @@ pub(super) const RULES: &[Rule] = &[
             tag(530, Required, "`1` the orders in Symbol, `7` all orders of the session's port"),
             tag(55, Optional, "symbol, with `1`"),
             tag(54, Optional, "only orders of this side"),
-            tag(60, Required, "not used"),
-            unused(58),
+            tag(60, Optional, "not used; FIX asks for it"),
+            tag(
+                58,
+                Optional,
+                "not used, like any other tag of this message. Account and TargetParties are refused, because they cannot narrow it",
+            ),
+            unused(48),
+            unused(22),
+            unused(167),
+            unused(207),
             unused(526),
         ],
     },
@@ -219,7 +247,11 @@ pub(super) const RULES: &[Rule] = &[
             tag(265, Optional, "`1` incremental refresh (default), `0` full refresh"),
             tag(266, Optional, "`Y`: one entry per price level"),
             tag(267, Required, "number of MDEntryTypes"),
-            tag(269, InGroup, "`0` bids, `1` offers, `2` trades"),
+            tag(
+                269,
+                InGroup,
+                "`0` bids, `1` offers, `2` trades; of the day `4` opening price, `7` high, `8` low, `9` VWAP, `B` volume",
+            ),
             tag(146, Required, "number of symbols"),
             tag(55, InGroup, "symbol; one that is repeated counts once"),
             tag(48, InOptionalGroup, "not used"),
@@ -235,6 +267,15 @@ pub(super) const RULES: &[Rule] = &[
             tag(320, Required, "id of this request"),
             tag(559, Required, "`4` all instruments, `0` the one in Symbol"),
             tag(55, Optional, "symbol, with `0`"),
+        ],
+    },
+    Rule {
+        kind: "e",
+        name: "SecurityStatusRequest",
+        tags: &[
+            tag(324, Required, "id of this request"),
+            tag(55, Required, "symbol"),
+            tag(263, Required, "`0` snapshot, `1` snapshot and updates, `2` unsubscribe"),
         ],
     },
     Rule {

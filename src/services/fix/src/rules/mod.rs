@@ -16,7 +16,10 @@ use ironfix_dictionary::{
 };
 
 pub(crate) use self::quickfix::dictionary_file;
-use self::table::Presence::{Fix44, Fix50Sp2, InGroup, InOptionalGroup, Optional, Required};
+pub(crate) use self::table::FIX42_TAG_MAX;
+use self::table::Presence::{
+    Fix42, Fix44, Fix50Sp2, InGroup, InOptionalGroup, Optional, Required, SinceFix44,
+};
 use self::table::{Rule, Tag};
 use crate::fields::number_of;
 use crate::orders::SELF_MATCH;
@@ -25,19 +28,22 @@ use crate::wire::RejectReason;
 
 /// Standard header tags allowed in every inbound message. The FIX engine handles them, or they are
 /// ignored.
-const HEADER: [u32; 20] =
-    [8, 9, 34, 35, 43, 49, 50, 52, 56, 57, 97, 115, 116, 122, 142, 143, 144, 347, 369, 1128];
+const HEADER: [u32; 22] = [
+    8, 9, 34, 35, 43, 49, 50, 52, 56, 57, 97, 115, 116, 122, 128, 129, 142, 143, 144, 347, 369,
+    1128,
+];
 
 /// Limit on a value other than `Text`. Answers echo values, and must fit a message.
 const VALUE_BYTES_MAX: usize = 256;
 
-fn rules() -> impl Iterator<Item = &'static Rule> {
-    inbound::RULES.iter().chain(outbound::RULES)
+fn rules(version: Version) -> impl Iterator<Item = &'static Rule> {
+    inbound::RULES.iter().chain(outbound::RULES).filter(move |rule| rule.is_in(version))
 }
 
 /// The FIX Orchestra data dictionaries, extended with the user-defined self-match tag.
 #[derive(Debug)]
 pub(crate) struct Dictionaries {
+    pub(crate) fix42: Dictionary,
     pub(crate) fix44: Dictionary,
     pub(crate) fixt11: Dictionary,
     pub(crate) fix50sp2: Dictionary,
@@ -54,6 +60,7 @@ pub(crate) fn dictionaries() -> &'static Dictionaries {
 impl Dictionaries {
     fn new() -> Result<Self, DictionaryError> {
         Ok(Self {
+            fix42: with_self_match_tag(Dictionary::fix42()?.clone()),
             fix44: with_self_match_tag(Dictionary::fix44()?.clone()),
             fixt11: Dictionary::fixt11()?.clone(),
             fix50sp2: with_self_match_tag(Dictionary::fix50sp2()?.clone()),
@@ -62,6 +69,7 @@ impl Dictionaries {
 
     pub(crate) const fn of(&self, version: Version) -> &Dictionary {
         match version {
+            Version::Fix42 => &self.fix42,
             Version::Fix44 => &self.fix44,
             Version::Fix50Sp2 => &self.fix50sp2,
         }
@@ -69,7 +77,7 @@ impl Dictionaries {
 
     fn validate(&self, message: &RawMessage<'_>, version: Version) -> Result<(), InboundRejection> {
         match version {
-            Version::Fix44 => self.fix44.validate(message),
+            Version::Fix42 | Version::Fix44 => self.of(version).validate(message),
             Version::Fix50Sp2 => {
                 // Both dictionaries ship with the FIX engine, so they are compatible.
                 SessionDictionary::new(&self.fixt11, &self.fix50sp2)
@@ -109,7 +117,7 @@ pub(crate) enum Fault {
 /// repeating groups skips dictionary validation.
 pub(crate) fn check(message: &RawMessage<'_>, version: Version) -> Result<(), Fault> {
     let kind = message.msg_type().as_str();
-    let rule = inbound::RULES.iter().find(|rule| rule.kind == kind);
+    let rule = inbound::RULES.iter().find(|rule| rule.kind == kind && rule.is_in(version));
     let violation = match rule {
         Some(rule) => {
             let has_groups = rule.tags.iter().any(|tag| tag.presence == InGroup);
@@ -160,10 +168,19 @@ fn first_violation(
     rule: &Rule,
     version: Version,
 ) -> Option<(u32, Violation)> {
-    // A cancel lowers risk, so it is carried out whatever it has besides its two ids.
-    let is_cancel = rule.kind == "F";
+    // A cancel lowers risk, so it is carried out whatever it has besides what selects its orders.
+    let counts = |tag| match rule.kind {
+        "F" => matches!(tag, 11 | 41),
+        "q" => matches!(tag, 1 | 11 | 54 | 55 | 530 | 1461),
+        _ => true,
+    };
+    // Order management systems repeat an order's tags in their questions.
+    let is_of_order = |number| {
+        matches!(rule.kind, "H" | "AF" | "V" | "x" | "e")
+            && inbound::ORDER.tags.iter().any(|tag| tag.number == number)
+    };
     let (mut seen, mut parties, mut misplaced) = (0_u64, 0, None);
-    for field in message.fields().filter(|field| !is_cancel || matches!(field.tag, 11 | 41)) {
+    for field in message.fields().filter(|field| counts(field.tag)) {
         let (number, value) = (field.tag, field.as_bytes());
         let index = rule.tags.iter().position(|tag| tag.number == number && tag.is_in(version));
         let fault = form_fault(number, value)
@@ -173,7 +190,7 @@ fn first_violation(
         }
         parties += u64::from(number == 448);
         let is_allowed = match index {
-            None => HEADER.contains(&number),
+            None => HEADER.contains(&number) || is_of_order(number),
             Some(index) => {
                 let is_first = seen & (1 << index) == 0;
                 seen |= 1 << index;
@@ -182,7 +199,7 @@ fn first_violation(
         };
         misplaced = misplaced.or((!is_allowed).then_some(number));
     }
-    let declared = message.get_field(453).filter(|_| !is_cancel);
+    let declared = message.get_field(453).filter(|_| counts(453));
     let is_miscounted =
         declared.map_or(Some(0), |count| number_of(count.as_bytes())) != Some(parties);
     let misplaced = misplaced.or(is_miscounted.then_some(453));
@@ -213,6 +230,7 @@ fn value_fault(tag: u32, value: &[u8], version: Version) -> Option<Violation> {
     const RANGE: Violation = Violation::Value(5, "the tag has no such value in this FIX version");
     let value = str::from_utf8(value).unwrap_or_default();
     match (tag, value.as_bytes()) {
+        (54, [b'A'..=b'G']) if version == Version::Fix42 => Some(RANGE),
         // Free text; `TransactTime` is not used; `TradingSessionID` may be a symbol.
         (1 | 11 | 37 | 41 | 55 | 58 | 60 | 336, _)
         | (54, [b'1'..=b'9' | b'A'..=b'G'])
@@ -274,12 +292,15 @@ pub(crate) fn page() -> String {
             for Tag { number, presence, description } in rule.tags {
                 let field = names.fix50sp2.get_field(*number);
                 let field = field.or_else(|| names.fix44.get_field(*number));
+                let field = field.or_else(|| names.fix42.get_field(*number));
                 let name = field.map_or("", |field| field.name.as_str());
                 let presence = match presence {
                     Required => "always",
                     InGroup => "in each entry",
                     Optional | InOptionalGroup => "",
-                    Fix44 => "FIX 4.4",
+                    Fix42 => "FIX 4.2",
+                    SinceFix44 => "since FIX 4.4",
+                    Fix44 => "up to FIX 4.4",
                     Fix50Sp2 => "FIX 5.0 SP2",
                 };
                 let _ = writeln!(page, "| {number} | {name} | {presence} | {description} |");
@@ -299,12 +320,15 @@ mod tests {
     #[test]
     fn the_dictionary_defines_every_tag_for_its_message() {
         let dictionaries = dictionaries();
-        for version in [Version::Fix44, Version::Fix50Sp2] {
+        for version in [Version::Fix42, Version::Fix44, Version::Fix50Sp2] {
             let dictionary = dictionaries.of(version);
-            for rule in rules() {
+            for rule in rules(version) {
                 assert!(rule.tags.len() <= 64, "`first_violation` has a bit for each tag");
                 let message = dictionary.get_message(rule.kind).unwrap();
-                assert_eq!(message.name, rule.name);
+                // FIX 4.2 had another name for it.
+                let name =
+                    if message.name == "OrderSingle" { "NewOrderSingle" } else { &message.name };
+                assert_eq!(name, rule.name);
                 let known = tags_of(dictionary, message.members());
                 let is_missing = |tag: &&Tag| tag.is_in(version) && !known.contains(&tag.number);
                 let mut missing: Vec<_> =

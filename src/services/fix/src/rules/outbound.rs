@@ -1,6 +1,6 @@
 //! The messages to the broker and their tags.
 
-use super::table::Presence::{Fix44, Fix50Sp2, InGroup, Optional, Required};
+use super::table::Presence::{Fix42, Fix44, Fix50Sp2, InGroup, Optional, Required, SinceFix44};
 use super::table::{Rule, tag};
 
 pub(super) const RULES: &[Rule] = &[
@@ -19,6 +19,7 @@ pub(super) const RULES: &[Rule] = &[
                 "sequence of the reported event, with `-` and the generation if the exchange has \
                  lost history; `0-` and a time if the gateway itself answers",
             ),
+            tag(20, Fix42, "`0` new, `1` bust, `2` correction, `3` order status"),
             tag(
                 150,
                 Required,
@@ -65,6 +66,7 @@ pub(super) const RULES: &[Rule] = &[
             tag(6, Required, "average price of those shares, at corrected prices"),
             tag(60, Optional, "log time, in UTC with microseconds"),
             tag(103, Optional, "why the order was rejected"),
+            tag(76, Fix42, "in a drop copy: the port that entered the order"),
             tag(797, Optional, "`Y` in a drop copy"),
             tag(453, Optional, "in a drop copy: `1` party, or `2` if the firm has an LEI"),
             tag(448, Optional, "the port that entered the order; then the LEI"),
@@ -133,7 +135,7 @@ pub(super) const RULES: &[Rule] = &[
             tag(55, Required, "symbol"),
             tag(779, Fix50Sp2, "time of the snapshot"),
             tag(268, Required, "number of entries"),
-            tag(269, InGroup, "`0` bid, `1` offer, `2` trade"),
+            tag(269, InGroup, "as in the request"),
             tag(270, Optional, "price"),
             tag(271, Optional, "shares"),
             tag(290, Optional, "price level of a bid or offer, `1` = the best"),
@@ -152,7 +154,7 @@ pub(super) const RULES: &[Rule] = &[
                 InGroup,
                 "`0` new, `1` change, `2` delete; for a trade `1` is a correction and `2` a bust",
             ),
-            tag(269, Optional, "`0` bid, `1` offer, `2` trade"),
+            tag(269, Optional, "as in the request"),
             tag(278, Optional, "symbol, side and price of a level, or match number of a trade"),
             tag(55, Optional, "symbol"),
             tag(270, Optional, "price"),
@@ -169,7 +171,7 @@ pub(super) const RULES: &[Rule] = &[
             tag(
                 281,
                 Optional,
-                "`0` unknown symbol, `1` duplicate MDReqID, `2` a limit is reached or trades were lost, `7` AggregatedBook is not `Y`, `8` unsupported MDEntryType",
+                "`0` unknown or changed symbol, `1` duplicate MDReqID, `2` a limit is reached or trades were lost, `7` AggregatedBook is not `Y`, `8` unsupported MDEntryType",
             ),
             tag(58, Optional, "the reason as text"),
         ],
@@ -196,7 +198,7 @@ pub(super) const RULES: &[Rule] = &[
             tag(
                 872,
                 Fix44,
-                "`TestInstrument`, `TickIncrement=5 from 2000`, or a price as in FIX 5.0 SP2: `LowLimitPrice=7000`",
+                "`TestInstrument`, `MinPriceIncrement=0.01`, with a tick table `TickIncrement=5 from 2000`, or a price as in FIX 5.0 SP2: `LowLimitPrice=7000`",
             ),
             tag(1205, Fix50Sp2, "steps of the tick table"),
             tag(1206, Fix50Sp2, "first price of the step"),
@@ -218,11 +220,34 @@ pub(super) const RULES: &[Rule] = &[
         ],
     },
     Rule {
+        kind: "f",
+        name: "SecurityStatus",
+        tags: &[
+            tag(324, Optional, "id of the request"),
+            tag(55, Required, "symbol"),
+            tag(
+                326,
+                Optional,
+                "`2` halted, `5` volatility, reopening or closing auction, `17` open, `18` closed, `20` unknown symbol or no trading day, `21` pre-open",
+            ),
+            tag(330, Optional, "shares bid at the indicative price"),
+            tag(331, Optional, "shares offered at the indicative price"),
+            tag(332, Optional, "indicative price of an auction"),
+            tag(333, Optional, "the same"),
+            tag(60, Optional, "start of that status"),
+            tag(58, SinceFix44, "the trading phase as text"),
+        ],
+    },
+    Rule {
         kind: "h",
         name: "TradingSessionStatus",
         tags: &[
             tag(335, Optional, "id of the request"),
-            tag(336, Required, "in FIX 4.4 the symbol, or `MARKET`; in FIX 5.0 SP2 `1`, the day"),
+            tag(
+                336,
+                Required,
+                "up to FIX 4.4 the symbol, or `MARKET`; in FIX 5.0 SP2 `1`, the day",
+            ),
             tag(55, Fix50Sp2, "the symbol; absent for the market as a whole"),
             tag(
                 340,

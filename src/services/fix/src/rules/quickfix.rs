@@ -25,17 +25,21 @@ struct Writer<'a> {
 pub(crate) fn dictionary_file(version: Version) -> String {
     let standard = dictionaries().of(version);
     let mut writer = Writer { standard, version, lines: Vec::new(), used: BTreeSet::new() };
-    let (major, minor, pack) = if version == Version::Fix44 { (4, 4, 0) } else { (5, 0, 2) };
+    let (major, minor, pack) = match version {
+        Version::Fix42 => (4, 2, 0),
+        Version::Fix44 => (4, 4, 0),
+        Version::Fix50Sp2 => (5, 0, 2),
+    };
     writer
         .line(0, &format!("<fix type='FIX' major='{major}' minor='{minor}' servicepack='{pack}'>"));
     writer.envelope("header", &standard.header, &standard.header_groups);
     writer.line(1, "<messages>");
-    if version == Version::Fix44 {
+    if version != Version::Fix50Sp2 {
         for kind in ["0", "1", "2", "3", "4", "5", "A"] {
             standard.get_message(kind).into_iter().for_each(|admin| writer.message(admin, None));
         }
     }
-    for rule in rules() {
+    for rule in rules(version) {
         if let Some(message) = standard.get_message(rule.kind) {
             writer.message(message, Some(rule));
         }
@@ -55,7 +59,7 @@ impl Writer<'_> {
 
     /// The header or the trailer.
     fn envelope(&mut self, name: &str, fields: &[FieldRef], groups: &[GroupDef]) {
-        if self.version != Version::Fix44 {
+        if self.version == Version::Fix50Sp2 {
             return self.line(1, &format!("<{name} />"));
         }
         self.line(1, &format!("<{name}>"));

@@ -1,6 +1,10 @@
 //! The form in which messages and their tags are listed.
 
+use crate::orders::SELF_MATCH;
 use crate::settings::Version;
+
+/// The highest tag of FIX 4.2.
+pub(crate) const FIX42_TAG_MAX: u32 = 446;
 
 /// The tags of one `MsgType`.
 pub(crate) struct Rule {
@@ -24,16 +28,33 @@ pub(super) enum Presence {
     InGroup,
     /// In any entry of an optional repeating group.
     InOptionalGroup,
-    /// Only in FIX 4.4.
+    /// Only in FIX 4.2.
+    Fix42,
+    /// Not in FIX 4.2.
+    SinceFix44,
+    /// Not in FIX 5.0 SP2.
     Fix44,
     /// Only in FIX 5.0 SP2.
     Fix50Sp2,
 }
 
+impl Rule {
+    pub(super) fn is_in(&self, version: Version) -> bool {
+        version != Version::Fix42 || !matches!(self.kind, "q" | "r" | "AF" | "x" | "y")
+    }
+}
+
 impl Tag {
     pub(super) fn is_in(&self, version: Version) -> bool {
         match self.presence {
-            Presence::Fix44 => version == Version::Fix44,
+            _ if version == Version::Fix42
+                && (FIX42_TAG_MAX + 1..SELF_MATCH).contains(&self.number) =>
+            {
+                false
+            }
+            Presence::Fix42 => version == Version::Fix42,
+            Presence::SinceFix44 => version != Version::Fix42,
+            Presence::Fix44 => version != Version::Fix50Sp2,
             Presence::Fix50Sp2 => version == Version::Fix50Sp2,
             _ => true,
         }

@@ -58,13 +58,20 @@ impl Client {
     }
 
     /// `QuickFIX` with the settings that the pages ship, and its files in `directory`.
-    pub(crate) fn quickfix_as(
+    pub(crate) fn quickfix_as(login: (&str, &str), address: SocketAddr, directory: &Path) -> Self {
+        Self::quickfix_with("BeginString=FIX.4.4", login, address, directory)
+    }
+
+    /// The same with other settings for the session's `version`.
+    pub(crate) fn quickfix_with(
+        version: &str,
         (comp_id, password): (&str, &str),
         address: SocketAddr,
         directory: &Path,
     ) -> Self {
         let settings = fs::read_to_string(format!("{OURS}/initiator.cfg")).unwrap();
         let settings = settings
+            .replace("BeginString=FIX.4.4", version)
             .replace("=ALFA", &format!("={comp_id}"))
             .replace("=FIX44", &format!("={OURS}/FIX44"))
             .replace("=9878", &format!("={}", address.port()))

@@ -9,11 +9,13 @@ use ironfix_dictionary::{Dictionary, SessionDictionary, Validator};
 
 use crate::broker::Message;
 
-const STANDARD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/share/quickfix");
+pub(crate) const STANDARD: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../../../.python/share/quickfix");
 /// The directory of the gateway's dictionaries.
 pub(crate) const OURS: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/connecting/quickfix");
 
+static FIX42: LazyLock<[Dictionary; 2]> = LazyLock::new(|| both("FIX42"));
 static FIX44: LazyLock<[Dictionary; 2]> = LazyLock::new(|| both("FIX44"));
 static FIX50SP2: LazyLock<[Dictionary; 2]> = LazyLock::new(|| both("FIX50SP2"));
 static FIXT11: LazyLock<Dictionary> = LazyLock::new(|| read(&format!("{STANDARD}/FIXT11.xml")));
@@ -35,16 +37,19 @@ fn faults(message: &Message) -> Vec<String> {
     let raw =
         RawMessage::with_field_slice(version.as_bytes(), 0..version.len(), 0..0, kind, &fields);
     let raw = raw.unwrap();
-    let is_44 = version == "FIX.4.4";
     let check = |dictionary| {
-        if is_44 {
+        if version.starts_with("FIX.4") {
             Validator::new(dictionary).validate(&raw)
         } else {
             let session = SessionDictionary::new(&FIXT11, dictionary).unwrap();
             Validator::for_session(&session).validate(&raw)
         }
     };
-    let dictionaries = if is_44 { &*FIX44 } else { &*FIX50SP2 };
+    let dictionaries = match version {
+        "FIX.4.2" => &*FIX42,
+        "FIX.4.4" => &*FIX44,
+        _ => &*FIX50SP2,
+    };
     let faults = dictionaries.iter().filter_map(|dictionary| check(dictionary).err());
     faults.flatten().map(|fault| fault.to_string()).collect()
 }

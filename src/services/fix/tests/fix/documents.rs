@@ -27,7 +27,8 @@ fn the_tables_are_those_of_the_program() {
 
 #[test]
 fn the_dictionaries_are_those_of_the_program() {
-    for (version, name) in [("FIX.4.4", "FIX44"), ("FIX.5.0SP2", "FIX50SP2")] {
+    for (version, name) in [("FIX.4.2", "FIX42"), ("FIX.4.4", "FIX44"), ("FIX.5.0SP2", "FIX50SP2")]
+    {
         let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-fix"));
         let path = format!("{OURS}/{name}-Rialto.xml");
         assert!(

@@ -27,6 +27,11 @@ fn a_broker_that_first_logs_on_in_the_afternoon_is_answered_for_the_whole_day() 
     drop(morning);
 
     let mut dealer = Dealer::new(&venue);
+    let resent = wait_for("a resend is judged", || {
+        dealer.send(&(buy("early-3", 1, "24.00") + " 97=Y"));
+        Some(dealer.receive()).filter(|answer| answer.get(35) != "j")
+    });
+    assert_eq!(resent.all([150, 39]), ["I", "4"]);
     let entered = dealer.enter(&buy("late", 5, "24.00"));
     other.sells(5, "ACME", "24.00");
     let fill = dealer.receive();

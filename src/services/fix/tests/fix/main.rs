@@ -10,6 +10,7 @@ mod days;
 mod dictionary;
 mod documents;
 mod failover;
+mod fix42;
 mod listing_rules;
 mod log;
 mod long_day;

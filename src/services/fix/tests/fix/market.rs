@@ -1,8 +1,9 @@
 //! Market data, instruments and phases over FIX.
 
-use crate::broker::Broker;
+use crate::broker::{Broker, Message, now};
 use crate::requests::buy;
 use crate::site::Site;
+use crate::trading::beta_offers;
 
 #[test]
 fn a_book_is_sent_whole_and_then_as_it_changes() {
@@ -69,7 +70,8 @@ fn ask(mut broker: Broker, tick: (u32, &str), session: &str) {
 #[test]
 fn instruments_and_phases_are_told_in_both_versions() {
     let site = Site::new();
-    ask(site.alfa(), (561, "1"), "MARKET");
+    assert_eq!(site.copies().ask("x 320=lot 559=4").get(561), "1");
+    ask(site.alfa(), (872, "MinPriceIncrement=0.01"), "MARKET");
     ask(site.alfa50(), (969, "0.01"), "1");
 }
 
@@ -125,4 +127,71 @@ fn a_repeated_symbol_counts_once_and_subscriptions_have_a_limit() {
     assert_eq!(broker.ask(subscribe(0)).all([35, 281]), ["Y", "1"]);
     assert_eq!(broker.ask(subscribe(100)).all([35, 281]), ["Y", "2"]);
     assert_eq!(broker.ask("g 335=phase 263=1").all([35, 379]), ["j", "phase"]);
+}
+
+/// The next message with this field.
+fn next_with(broker: &mut Broker, tag: u32, value: &str) -> Message {
+    std::iter::repeat_with(|| broker.receive()).find(|message| message.get(tag) == value).unwrap()
+}
+
+#[test]
+fn the_statistics_of_the_day_follow_trades_and_busts() {
+    let site = Site::new();
+    let (mut buyer, mut watcher) = (site.alfa(), site.alfa50());
+    let request = |how| {
+        format!("V 262=day 263={how} 264=0 267=5 269=4 269=7 269=8 269=9 269=B 146=1 55=ACME")
+    };
+    let entries = |message: Message| {
+        let fields = message.0.into_iter().filter(|(tag, _)| [269, 270, 271, 279].contains(tag));
+        fields.map(|(_, value)| value).collect::<Vec<_>>().join(" ")
+    };
+    assert_eq!(watcher.ask(request(1)).all([35, 268]), ["W", "0"]);
+    beta_offers(&site, 1);
+    buyer.ask(buy("a", 60, "25"));
+    let first = buyer.receive();
+    assert_eq!(entries(watcher.receive()), "0 4 25.00 0 7 25.00 0 8 25.00 0 9 25.00 0 B 60");
+    buyer.ask(buy("b", 20, "25.10"));
+    beta_offers(&site, 2);
+    buyer.receive();
+    assert_eq!(entries(watcher.receive()), "1 7 25.10 1 9 25.025 1 B 80");
+    assert_eq!(entries(buyer.ask(request(0))), "4 25.00 7 25.10 8 25.00 9 25.025 B 80");
+    site.exchange.operate(&["bust", "--match", first.get(527), "--yes"]).unwrap();
+    assert_eq!(entries(watcher.receive()), "1 4 25.10 1 8 25.10 1 9 25.10 1 B 20");
+}
+
+#[test]
+fn the_status_of_a_security_has_its_auction_and_the_end_of_the_day() {
+    let site = Site::new();
+    let (mut buyer, mut watcher) = (site.alfa(), site.alfa50());
+    assert_eq!(buyer.ask("e 324=s 55=NONE 263=0").all([35, 326]), ["f", "20"]);
+    assert_eq!(watcher.ask("e 324=s 55=ACME 263=1").all([324, 326, 332]), ["s", "17", ""]);
+    site.exchange.operate(&["phase", "closing-auction"]).unwrap();
+    beta_offers(&site, 1);
+    buyer.ask(buy("a", 100, "25"));
+    for status in [next_with(&mut watcher, 332, "25.00"), buyer.ask("e 324=s 55=ACME 263=0")] {
+        assert_eq!(status.all([326, 330, 331, 333]), ["5", "100", "60", "25.00"]);
+    }
+    let before = now();
+    site.exchange.operate(&["day-end"]).unwrap();
+    let closed = next_with(&mut watcher, 326, "18");
+    assert!(closed.get(60) >= &before[..] && closed.get(332).is_empty(), "{closed:?}");
+    assert!(watcher.ask("g 335=market 263=0").get(341) >= &before[..]);
+}
+
+#[test]
+fn subscriptions_end_when_their_instrument_gives_up_its_symbol() {
+    let site = Site::new();
+    let (mut books, mut phases) = (site.alfa(), site.alfa50());
+    books.ask("V 262=book 263=1 264=0 267=1 269=0 146=1 55=ACME");
+    phases.ask("e 324=phase 55=ACME 263=1");
+    site.exchange.operate(&["day-end"]).unwrap();
+    let (file, symbol) = (site.exchange.path("renamed.toml"), "\nsymbol = \"NEWCO\"");
+    let market = rialto_site::SMALL_MARKET.replace("ACME", "NEWCO");
+    let renamed = market.replacen(symbol, &format!("\nrenamed_from = \"ACME\"{symbol}"), 1);
+    std::fs::write(&file, renamed).unwrap();
+    site.exchange.operate(&["apply", "--market", &file]).unwrap();
+    site.exchange.operate(&["day-start"]).unwrap();
+    for end in [next_with(&mut books, 35, "Y"), next_with(&mut phases, 379, "phase")] {
+        assert!(end.get(58).starts_with("ACME is now NEWCO"), "{end:?}");
+    }
 }

@@ -5,8 +5,11 @@ use std::collections::BTreeSet;
 use rialto_site::installed;
 
 use crate::client::{Client, value};
+use crate::dictionary::{OURS, STANDARD};
+use crate::fix42::site_of;
 use crate::log::{Fact, facts};
 use crate::site::Site;
+use crate::trading::beta_offers;
 
 /// The reports must be what the log has: each event once, in its order.
 fn compare(reports: &[Vec<String>], facts: &[Fact], orders: usize) {
@@ -56,6 +59,25 @@ fn quickfix_trades_while_the_leader_is_killed() {
     site.exchange.node(leader).kill();
     client.read(ORDERS);
     compare(&client.reports, &facts(&site.events(), 1), ORDERS);
+}
+
+#[test]
+fn quickfix_trades_over_the_other_versions() {
+    let old = format!("BeginString=FIX.4.2\nDataDictionary={OURS}/FIX42-Rialto.xml");
+    let new = format!(
+        "BeginString=FIXT.1.1\nDefaultApplVerID=9\nTransportDataDictionary={STANDARD}/FIXT11.xml\n\
+         AppDataDictionary={OURS}/FIX50SP2-Rialto.xml"
+    );
+    for (version, settings, fill) in [("FIX.4.2", old, "2"), ("FIX.5.0SP2", new, "F")] {
+        let site = site_of(version);
+        let (secret, directory) = (site.secret("ALFA01"), site.exchange.directory.join("quickfix"));
+        let mut client =
+            Client::quickfix_with(&settings, ("ALFA", &secret), site.address, &directory);
+        beta_offers(&site, 1);
+        client.enter("a", 1, 60, "25");
+        assert_eq!(client.hear()[value::EXEC_TYPE], "0");
+        assert_eq!(client.hear()[value::EXEC_TYPE], fill);
+    }
 }
 
 #[test]

@@ -32,7 +32,7 @@ impl Broker {
         if fields.contains(&(43, "Y")) {
             fields.push((122, &now));
         }
-        fields.sort_by_key(|(tag, _)| !matches!(tag, 43 | 50 | 97 | 115 | 116 | 122));
+        fields.sort_by_key(|(tag, _)| !matches!(tag, 43 | 50 | 97 | 115 | 116 | 122 | 128));
         self.write(kind, number, &now, &fields)
     }
 

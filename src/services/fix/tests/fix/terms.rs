@@ -95,14 +95,28 @@ fn the_usual_tags_and_spellings_are_accepted() {
     let site = Site::new();
     for (mut broker, id) in [(site.alfa(), "a"), (site.alfa50(), "b")] {
         let usual = format!("{PARTIES}{INSTRUMENT} 50=trader 115=CLIENT 116=desk");
-        let ordering = format!("{usual} 100=XRLT 114=N 528=A 58={}", "long".repeat(100));
+        let harmless = "21=3 18=1 63=0 128=XRLT 529=1 581=1 100=XRLT 114=N 528=A";
+        let ordering = format!("{usual} {harmless} 58={}", "long".repeat(100));
         let new = broker.ask(format!("D 11={id} 54=1 38=0100. 40=2 44=24.{ordering}"));
         assert_eq!(new.all([150, 38, 44]), ["0", "100", "24.00"], "{new:?}");
         let changed = broker.ask(replace(&format!("{id}2"), id, 100, ".5") + &ordering);
         assert_eq!(changed.all([150, 44]), ["5", "0.50"], "{changed:?}");
-        assert_eq!(broker.ask(status(id) + &usual).get(150), "I");
+        assert_eq!(broker.ask(status(id) + &ordering).get(150), "I");
         let canceled = broker.ask(cancel("stop", id) + &usual + " 58=caf\u{e9} 9999=x 44=24");
         assert_eq!(canceled.get(150), "4", "{canceled:?}");
+        for (request, answer) in [
+            ("AF 584=all 585=7", "8"),
+            ("x 320=one 559=0 55=ACME", "y"),
+            ("e 324=s 55=ACME 263=0", "f"),
+        ] {
+            assert_eq!(broker.ask(format!("{request}{usual}")).get(35), answer, "{request}");
+        }
+        let all = broker.ask(format!("q 11=all 530=7 55=[N/A]{usual} 58=caf\u{e9}"));
+        assert_eq!(all.all([35, 531]), ["r", "7"], "{all:?}");
+        assert_eq!(broker.ask("q 11=some 530=7 1=1001").all([35, 371]), ["3", "1"]);
+        for harmful in [" 18=G", " 63=1"] {
+            assert_eq!(broker.ask(buy("odd", 1, "24") + harmful).all([150, 103]), ["8", "11"]);
+        }
     }
 }
 

@@ -74,7 +74,12 @@ impl Story {
     }
 
     fn identity(&self) -> Identity {
-        Identity { version: self.version, exchange: "RIALTO".into(), broker: "ALFA".into() }
+        Identity {
+            version: self.version,
+            milliseconds: false,
+            exchange: "RIALTO".into(),
+            broker: "ALFA".into(),
+        }
     }
 
     /// A message from `MsgType` and `MsgSeqNum` on. The rest of the header is added unless `fields`

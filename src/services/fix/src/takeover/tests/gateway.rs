@@ -158,7 +158,7 @@ impl Gateway {
         let (next_out, next_in) = (state.disk.end.next, state.last_processed + 1);
         let start = Start { next_out, next_in, is_reset_owed: false, refusal: None };
         let (exchange, broker) = ("RIALTO".into(), "ALFA".into());
-        let identity = Identity { version: Version::Fix44, exchange, broker };
+        let identity = Identity { version: Version::Fix44, milliseconds: false, exchange, broker };
         let inbound = Inbound::parse(logon).unwrap();
         let protocol = Protocol::accept(identity, &inbound.message, start, &self.journal, now);
         if protocol.is_active() {

@@ -1,0 +1,83 @@
+//! Rewrites outbound messages for older engines: as FIX 4.2, and with times in milliseconds.
+//!
+//! The rest of the gateway writes FIX 4.4 for such a session. The journal has what the broker gets.
+
+use std::borrow::Cow;
+
+use crate::fields::value_of;
+use crate::rules::FIX42_TAG_MAX;
+use crate::settings::Version;
+use crate::wire::{OutboundMessage, SOH};
+
+/// The tags with a time of day, which the gateway writes with microseconds.
+const TIMES: [u32; 4] = [60, 273, 341, 779];
+
+pub(super) fn translate(
+    message: &OutboundMessage,
+    version: Version,
+    milliseconds: bool,
+) -> Cow<'_, OutboundMessage> {
+    if version != Version::Fix42 && !milliseconds {
+        return Cow::Borrowed(message);
+    }
+    let mut translated = OutboundMessage::new(message.kind().clone());
+    let fields = message.body().split(|byte| *byte == SOH).filter_map(|field| {
+        let (tag, value) = str::from_utf8(field).ok()?.split_once('=')?;
+        Some((tag.parse().ok()?, value))
+    });
+    for (tag, value) in fields {
+        let point = value.find('.').filter(|_| TIMES.contains(&tag));
+        let value = point.and_then(|point| value.get(..=point + 3)).unwrap_or(value);
+        if version == Version::Fix42 {
+            push_fix42(&mut translated, (tag, value), message);
+        } else {
+            translated.push_str(tag, value);
+        }
+    }
+    Cow::Owned(translated)
+}
+
+/// Appends what FIX 4.2 has for a field of `whole`, if anything.
+fn push_fix42(message: &mut OutboundMessage, (tag, value): (u32, &str), whole: &OutboundMessage) {
+    let other =
+        |tag| value_of(whole.body(), tag).and_then(|it| str::from_utf8(it).ok()).unwrap_or("");
+    let exceeds = |most: u32| value.parse().is_ok_and(|number: u32| number > most);
+    let value = match (tag, value) {
+        (150, _) => {
+            let fill = || if other(151) == "0" { "2" } else { "1" };
+            let (transaction, kind) = match value {
+                "F" => ("0", fill()),
+                "H" => ("1", fill()),
+                "G" => ("2", fill()),
+                "I" => ("3", other(39)),
+                _ => ("0", value),
+            };
+            message.push_str(20, transaction);
+            kind
+        }
+        // The status "replaced" takes precedence over "new" alone.
+        (39, "0") if other(150) == "5" => "5",
+        // On close is an order type.
+        (40, "1") if other(59) == "7" => "5",
+        (40, "2") if other(59) == "7" => "B",
+        (59, "7") => "0",
+        // "Broker option" stands for the reasons that came later.
+        (102, _) if exceeds(3) => "2",
+        (103, _) if exceeds(8) => "0",
+        (378, _) => "4",
+        (373, _) if exceeds(11) => return,
+        // A security's "pre-open" becomes "price indication", a session's "unknown" "closed".
+        (326, "21") => "5",
+        (340, "0") => "3",
+        (58, _) if whole.kind().as_str() == "f" => return,
+        // The first party of a drop copy is the port.
+        (453, _) => {
+            message.push_str(76, other(448));
+            return;
+        }
+        // A Logon has tag 789 only if the broker's had it.
+        (..=FIX42_TAG_MAX | 789, _) => value,
+        _ => return,
+    };
+    message.push_str(tag, value);
+}
