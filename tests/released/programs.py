@@ -42,6 +42,22 @@ REPLACED = ["src/services/venue/tests/registry/main.rs"]
 LEFT_OUT = [
     # Entry points of child processes.
     "test(=site::a_node) | test(=onboarding::a_desk) | test(=process::child)",
+    # These compare the release's pages with lists that have grown.
+    "test(the_reference_has_every_configuration_key)",
+    "test(the_committed_document_is_that_of_the_program)",
+    "test(the_tables_are_those_of_the_program)",
+    "test(the_dictionaries_are_those_of_the_program)",
+    # These expect the release's schema of the reporter.
+    "test(the_dictionary_has_every_table_and_every_column)",
+    "test(a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_version)",
+    "test(a_database_of_the_first_version_is_brought_to_this_one)",
+    "test(a_database_has_its_indexes_once_it_has_caught_up)",
+    # It expects a login to the day before to be rejected.
+    "test(=day::a_day_ends_and_the_next_one_begins)",
+    # These expect a split of a past date without `--late`, or new limits within a date.
+    "test(short_sale_bans_apply_at_once_and_splits_and_new_names_between_two_days)",
+    "test(changes_are_measured_from_the_last_close_also_after_a_restart_and_a_split)",
+    "test(products_have_the_rules_that_orders_are_held_to_and_limits_follow_the_close)",
 ]
 # These test programs read only the layout of the sources, and are not compiled.
 OF_LAYOUT = ["tests/architecture.rs"]
@@ -50,8 +66,6 @@ RELEASES: dict[str, list[str]] = {}
 RELEASES["836a6f34"] = [
     # It expects a port's new secret without the second person of `four_eyes_keys`.
     "test(the_log_has_no_usable_secret_and_nothing_about_an_applicant)",
-    # It compares the release's page with a list that has grown.
-    "test(the_reference_has_every_configuration_key)",
     # It may trace while Aeron still frees the streams with which the cluster was founded.
     "test(orders_replicated_over_aeron_make_no_system_call_on_any_host)",
     # It expects a new log to have the quota of client order ids.
@@ -62,12 +76,9 @@ RELEASES["836a6f34"] = [
 RELEASES["86137802"] = [
     # It reserves huge pages on the host.
     "test(huge_pages) & package(=rialto-bench)",
-    # These expect schema 5, shares left of a replaced order, or an unknown cost of 0.
+    # These expect shares left of a replaced order, or an unknown cost of 0.
     "test(the_life_of_an_order_has_those_that_it_replaced_and_that_replaced_it)",
     "test(busted_trades_are_in_no_candle_and_no_gain)",
-    "test(the_dictionary_has_every_table_and_every_column)",
-    "test(a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_version)",
-    "test(a_database_of_the_first_version_is_brought_to_this_one)",
     # These expect a result that docs/reference/compatibility.md lists as corrected.
     "test(what_the_exchange_refuses_has_its_reason)",
     "test(what_is_refused_has_its_reason)",
@@ -80,7 +91,6 @@ RELEASES["86137802"] = [
     "test(bind_writes_the_files_of_the_kernel_and_verifies_the_driver)",
     "test(errors_name_the_cause_and_have_their_exit_status)",
     # These compare the release's pages or fixtures with lists that have grown.
-    "test(the_reference_has_every_configuration_key)",
     "test(the_documentation_lists_every_check)",
     "test(every_check_has_a_host_that_passes_and_one_that_does_not)",
     # It expects the suspensions of version 2 of the rules in a new log.
@@ -89,10 +99,8 @@ RELEASES["86137802"] = [
     "test(a_trade_is_seen_by_its_buyer_and_by_everybody)",
     "test(yesterday_is_as_it_was)",
     # These read a wording, which is not promised.
-    "test(the_committed_document_is_that_of_the_program)",
     "test(a_desk_that_was_killed_between_approval_and_answer_deposits_once)",
     "test(money_moves_once_when_two_people_agree)",
-    "test(the_tables_are_those_of_the_program)",
     "test(a_snapshot_gives_the_same_results_without_identifying_data)",
     "test(commands_print_the_expected_output)",
     "test(a_small_terminal_shows_one_view_at_a_time)",

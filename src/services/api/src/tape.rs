@@ -93,8 +93,12 @@ impl Tape {
         sequence: u64,
         time: Nanos,
     ) {
+        // A reader begins at the frame of a day's start, which can have other events before it.
+        if sequence != self.sequence + 1 {
+            self.seen_from = Horizon { sequence, time };
+        }
         match event {
-            LogEvent::DayStarted(_) => self.begin_day(Horizon { sequence, time }),
+            LogEvent::DayStarted(_) => self.begin_day(),
             LogEvent::Executed(e) => {
                 if let Some(trade) = Trade::of(e, sequence, time) {
                     self.add(header.instrument, trade);
@@ -146,10 +150,7 @@ impl Tape {
         self.instruments.get(&id).map_or(&[], |traded| &traded.amendments)
     }
 
-    fn begin_day(&mut self, start: Horizon) {
-        if start.sequence != self.sequence + 1 {
-            self.seen_from = start;
-        }
+    fn begin_day(&mut self) {
         self.kept = VecDeque::new();
         for traded in self.instruments.values_mut() {
             let last = traded.trades.back().or(traded.dropped.as_ref());
@@ -189,7 +190,7 @@ impl Tape {
 #[cfg(test)]
 mod tests {
     use rialto_protocol::types::{Price, Quantity};
-    use zerocopy::FromZeros as _;
+    use zerocopy::FromZeros;
 
     use super::*;
 
@@ -222,6 +223,14 @@ mod tests {
         assert_eq!(found(2, 1, 3), [3, 4, 5]);
         assert!(found(6, 0, 2).is_empty() && found(0, 3, 1).is_empty());
         assert_eq!(tape.after(BOLT, MatchNumber::NONE).len(), 0);
+    }
+
+    #[test]
+    fn a_tape_that_begins_just_before_a_day_lacks_the_earlier_ones() {
+        let (mut tape, header) = (Tape::default(), EventHeader::new_zeroed());
+        tape.apply(&LogEvent::TimePassed(&FromZeros::new_zeroed()), &header, 70, Nanos(5));
+        tape.apply(&LogEvent::DayStarted(&FromZeros::new_zeroed()), &header, 71, Nanos(5));
+        assert_eq!(tape.horizon(ACME), Horizon { sequence: 70, time: Nanos(5) });
     }
 
     #[test]

@@ -36,6 +36,8 @@ fn yesterday_is_as_it_was() {
     let missing = site.reader.get("/v1/execution?startTime=0");
     assert_eq!(missing.problem(), (503, "UNAVAILABLE"));
     let mut reporter = Reporter::open(&site.logs(), &location).unwrap();
+    let behind = site.reader.get("/v1/account/statement?date=2026-11-23");
+    assert!(behind.status == 503 && behind.json.to_string().contains("caught up"), "{behind:?}");
     while !reporter.step().unwrap().is_current() {}
 
     assert_eq!(of("/v1/execution?startTime=0", "executions"), executions);

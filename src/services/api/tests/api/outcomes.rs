@@ -1,5 +1,8 @@
 //! Each request gets one answer that is true of the log, and a log that stands still gives none.
 
+use std::io::{self, Read as _, Write as _};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::sync::Mutex;
 use std::thread;
 
 use rialto_site::{eventually, signal, wait_for};
@@ -139,4 +142,51 @@ fn a_server_whose_logs_are_replaced_starts_again_with_them() {
     let candles = site.anybody().get("/v1/marketdata/candles?symbol=ACME&resolution=1d").json;
     assert_eq!(candles["candles"], json!([]));
     site.enter(&order("BUY", "10", "24.00"));
+}
+
+/// Starts a proxy, which holds up what goes to `node` while `gate` is locked.
+fn proxy(node: SocketAddr, gate: &'static Mutex<()>) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let carry = move |mut near: TcpStream| -> io::Result<()> {
+        let (mut far, mut bytes) = (TcpStream::connect(node)?, [0; 4_096]);
+        let (mut from, mut to) = (far.try_clone()?, near.try_clone()?);
+        thread::spawn(move || (io::copy(&mut from, &mut to), to.shutdown(Shutdown::Both)));
+        while let count @ 1.. = near.read(&mut bytes)? {
+            drop(gate.lock());
+            far.write_all(&bytes[..count])?;
+        }
+        far.shutdown(Shutdown::Write)
+    };
+    thread::spawn(move || {
+        for near in listener.incoming().flatten() {
+            thread::spawn(move || carry(near));
+        }
+    });
+    address
+}
+
+#[test]
+fn an_order_that_is_held_up_on_its_way_is_denied_by_no_answer() {
+    static GATE: Mutex<()> = Mutex::new(());
+    let mut site = Site::new(&[]);
+    site.exchange.order_entry = proxy(site.exchange.order_entry, &GATE);
+    site.restart_api();
+    let held = GATE.lock();
+    let mut doubted = order("BUY", "1", "24.00");
+    doubted["clientOrderId"] = json!("doubt");
+    assert_eq!(site.trader.post("/v1/order", &doubted).status, 504);
+    let (trader, one, all) = (&site.trader, "/v1/order/client:doubt", "/v1/orders");
+    thread::scope(|scope| {
+        for (method, path, status) in
+            [("GET", one, 503), ("DELETE", one, 503), ("GET", all, 503), ("DELETE", all, 504)]
+        {
+            scope.spawn(move || {
+                assert_eq!(trader.send(method, path, "").status, status, "{method} {path}");
+            });
+        }
+    });
+    drop(held);
+    eventually("a cancel-all succeeds", || trader.send("DELETE", all, "").status == 200);
+    assert_eq!(trader.get("/v1/orders?open=true").json["orders"], json!([]));
 }
