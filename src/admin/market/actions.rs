@@ -17,7 +17,7 @@ use super::operator::{Answer, Operator};
 use super::phase::symbol;
 use crate::CliError;
 
-/// What all these commands take.
+/// The arguments that these commands share.
 #[derive(Debug, clap::Args)]
 pub(super) struct Dated {
     /// The instrument.
@@ -214,7 +214,7 @@ const fn cause(why: Refusal, kind: ActionKind) -> Option<&'static str> {
 pub struct Waiting {
     pub symbol: Symbol,
     pub date: Date,
-    /// What it does.
+    /// Its kind and terms, as in "split 2:1".
     pub text: String,
     /// Why it would fail today.
     pub problem: Option<&'static str>,

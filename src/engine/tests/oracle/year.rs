@@ -25,7 +25,7 @@ struct Year {
     random: TestRunner,
     /// The session's lines, each with its events.
     story: Vec<String>,
-    /// What must happen in a year, and has not yet.
+    /// Parts of events that every year must have, and this one still lacks.
     missing: Vec<&'static str>,
     number: u32,
 }

@@ -88,7 +88,7 @@ fn write_execution(execution: &Execution, version: Version, message: &mut Outbou
     push_text(message, text);
 }
 
-/// What a drop copy adds: the port as the entering trader, and the LEI as the executing firm.
+/// A drop copy's parties: the port as the entering trader, and the LEI as the executing firm.
 /// Neither version's standard dictionary has a source for LEIs.
 pub(crate) fn parties((port, lei): (PortName, Option<Lei>)) -> Echo {
     let mut fields = vec![(797, "Y".into()), (453, if lei.is_some() { "2" } else { "1" }.into())];

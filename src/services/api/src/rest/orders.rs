@@ -170,7 +170,7 @@ async fn confirm_absence(app: &App, account: AccountId, id: &str) -> Result<(), 
     Ok(())
 }
 
-/// Whether an order of the account has timed out, and may still come to rest.
+/// Whether an order of the account has timed out, and may still be accepted.
 pub(super) fn has_order_in_doubt(app: &App, account: AccountId) -> bool {
     let requests = app.market.pending().in_doubt();
     let state = app.market.read();

@@ -38,7 +38,11 @@ fn products_have_the_rules_that_orders_are_held_to_and_limits_follow_the_close()
 #[test]
 fn a_product_shows_its_halts_and_actions_and_short_sales_have_their_limit() {
     let site = Site::of_market(include_str!("../../../../../hwconfig/market-us.toml"), &[]);
-    let sale = |shares| json!({ "symbol": "ACME", "side": "SELL", "quantity": shares, "price": "25", "short": true });
+    let sale = |shares| {
+        json!({
+            "symbol": "ACME", "side": "SELL", "quantity": shares, "price": "25", "short": true
+        })
+    };
     assert_eq!(site.trader.post("/v1/order", &sale("15001")).problem().0, 422);
     site.enter(&sale("15000"));
     assert_eq!(site.trader.get("/v1/account").json["firmLei"], "000000EXAMPLE0ALFA72");
