@@ -13,6 +13,7 @@ use std::sync::mpsc::Receiver;
 use rialto_event_store::{Frame, FrameStream, LogWalk, WalkStart};
 use rialto_protocol::types::{FRAME_BYTES_MAX, Line};
 use rialto_text::hex;
+use serde::{Deserialize, Serialize};
 use zerocopy::IntoBytes as _;
 
 use crate::ArchiveError;
@@ -33,18 +34,25 @@ pub(crate) enum Reach {
     Ended(LogPart),
 }
 
-/// Writes the frames of a day into files in `directory`, each with some `records_max` records. It
-/// gives up, with no file, if `reaches` end before the day.
+/// The finished files of a copy, and the position after their last frame.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Copied {
+    pub(crate) files: Vec<FileEntry>,
+    pub(crate) end: u64,
+}
+
+/// Adds files in `directory` to `files`, each with some `records_max` records, until the day or
+/// the `reaches` end.
 ///
 /// # Errors
 /// Errors of the log and the operating system.
 pub(crate) fn write(
-    mut walk: LogWalk,
+    (mut walk, mut files): (LogWalk, Vec<FileEntry>),
     reaches: Receiver<Reach>,
     (directory, name): (&Path, &str),
     records_max: u64,
-) -> Result<Vec<FileEntry>, ArchiveError> {
-    let (mut files, mut open) = (Vec::new(), None::<Open>);
+) -> Result<Copied, ArchiveError> {
+    let mut open = None::<Open>;
     for reach in reaches {
         let (Reach::Open(part) | Reach::Ended(part)) = &reach;
         // A frame that ends just before the last one may be followed by the rest of its segment.
@@ -68,12 +76,10 @@ pub(crate) fn write(
             } else {
                 open = Some(file);
             }
-            if is_last {
-                return Ok(files);
-            }
         }
     }
-    Ok(Vec::new())
+    files.extend(open.map(|file| file.finish(directory, walk.last().1)).transpose()?);
+    Ok(Copied { files, end: walk.reader().position().0 })
 }
 
 /// The number of records of a frame that belong to the part: the first and the last frame may also

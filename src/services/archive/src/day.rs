@@ -1,19 +1,25 @@
 //! Writes the files of one day, after its end or while it goes on. The tables and the copy of each
 //! log have a thread each.
+//!
+//! A day is written in parts. After each all files are closed, and a restart goes on from there.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::mpsc::channel;
 use std::{fs, thread};
 
+use rialto_event_store::checkpoint::Checkpoint;
 use rialto_event_store::trades::Origin;
 use rialto_event_store::{Causes, LogWalk, WalkStart};
 use rialto_protocol::types::event::{DayEnded, EventHeader, LogEvent};
-use rialto_protocol::types::{Date, Record as _, SessionId};
+use rialto_protocol::types::{Date, Position, Record as _, SessionId};
 use rialto_runtime::sys::file::sync_directory;
+use serde::{Deserialize, Serialize};
 
-use crate::copy::{self, Reach};
-use crate::extract::{Extractor, Refused};
+use crate::copy::{self, Copied, Reach};
+use crate::extract::{Extractor, Known, Refused};
 use crate::file::Cut;
+use crate::manifest::FileEntry;
 use crate::names::Names;
 use crate::tables::Tables;
 use crate::verify::{Verified, joined, verify_files};
@@ -21,18 +27,38 @@ use crate::{ArchiveError, LogPart, Manifest};
 
 /// The copies follow the tables in steps of so many events.
 const STEP: u64 = 1 << 16;
+/// Some ten seconds of work, and 900 parts for a billion orders.
+pub const PART_EVENTS: u64 = 4 << 20;
+const CHECKPOINT: &str = "checkpoint";
 const UNPAIRED: &str = "starts and ends of days do not alternate";
 
 /// A day that has begun.
 pub(crate) struct Day {
     pub(crate) session: SessionId,
     date: Date,
-    /// The names that its start repeats. Transfers before the start need them too.
-    names: Names,
+    /// The number of events after which a part ends.
+    pub(crate) part_events: u64,
+    progress: Progress,
     /// The last event of its start.
     begun: u64,
     events: LogWalk,
     commands: Causes,
+}
+
+/// The state after the finished parts of a day.
+#[derive(Serialize, Deserialize)]
+struct Progress {
+    known: Known,
+    tables: Vec<FileEntry>,
+    copies: [Copied; 2],
+    /// How much of the event log and the command log the tables have.
+    taken: Option<[LogPart; 2]>,
+}
+
+impl Progress {
+    fn files(&self) -> impl Iterator<Item = &FileEntry> {
+        self.tables.iter().chain(self.copies.iter().flat_map(|copied| &copied.files))
+    }
 }
 
 fn wrong(log: &Path, sequence: u64, what: &(impl ToString + ?Sized)) -> ArchiveError {
@@ -66,8 +92,21 @@ impl Day {
                 let is_last = EventHeader::view(record.lines)
                     .is_some_and(|it| it.flags & EventHeader::LAST != 0);
                 if let Some((session, date)) = day.filter(|_| is_last) {
+                    let copies = [&events, &commands]
+                        .map(|walk| Copied { files: Vec::new(), end: walk.first().0.0 });
+                    // Transfers before the start need the names that it repeats.
+                    let known = Known::at_start(names);
+                    let progress = Progress { known, tables: Vec::new(), copies, taken: None };
                     let (begun, commands) = (record.sequence, Causes::new(commands));
-                    return Ok(Some(Self { session, date, names, begun, events, commands }));
+                    return Ok(Some(Self {
+                        session,
+                        date,
+                        part_events: PART_EVENTS,
+                        progress,
+                        begun,
+                        events,
+                        commands,
+                    }));
                 }
             }
         }
@@ -85,6 +124,31 @@ impl Day {
         Ok(has_ended)
     }
 
+    fn checkpoint(&self, folder: &Path) -> Checkpoint {
+        Checkpoint::new(folder.join(CHECKPOINT), format!("{} {}", self.session, self.begun))
+    }
+
+    /// Goes on after the parts in `folder`, if they are of this day and these logs.
+    pub(crate) fn resume(&mut self, folder: &Path) -> Option<()> {
+        let progress: Progress = self.checkpoint(folder).read()?;
+        let [events, commands] = progress.taken.as_ref()?;
+        let resume = |walk: &LogWalk, part: &LogPart| {
+            LogWalk::resume(walk.path(), walk.reader(), part.next()).ok()?
+        };
+        let walks = (resume(&self.events, events)?, resume(self.commands.walk(), commands)?);
+        let names = progress.files().map(|file| file.name.as_str()).chain([CHECKPOINT]);
+        let mut wanted: BTreeSet<_> = names.map(|name| folder.join(name)).collect();
+        for entry in fs::read_dir(folder).ok()? {
+            let path = entry.ok()?.path();
+            if !wanted.remove(&path) {
+                fs::remove_file(path).ok()?;
+            }
+        }
+        wanted.is_empty().then(|| {
+            (self.events, self.commands, self.progress) = (walks.0, Causes::new(walks.1), progress);
+        })
+    }
+
     /// Writes the files into `folder`, and reads them back. At the end of the log `wait` pauses,
     /// and says whether to go on.
     pub(crate) fn write(
@@ -93,51 +157,74 @@ impl Day {
         cut: Cut,
         wait: &mut dyn FnMut() -> bool,
     ) -> Result<Verified, ArchiveError> {
-        fs::create_dir(folder).map_err(ArchiveError::io("create", folder))?;
-        // As many records in a file of frames as rows in a file of a table.
-        let records_max = (cut.group_rows * cut.file_groups) as u64;
-        let (files, [events, commands]) = thread::scope(|scope| {
-            let start = |name, walk: &LogWalk| {
-                let first = WalkStart { frame: walk.first().0, after: walk.after(), hash: None };
-                let (walk, (tell, told)) =
-                    (LogWalk::new(walk.path(), walk.reader(), first)?, channel());
-                let copy = move || copy::write(walk, told, (folder, name), records_max);
-                Ok::<_, ArchiveError>((tell, scope.spawn(copy)))
-            };
-            let copies =
-                [start(copy::EVENTS, &self.events)?, start(copy::COMMANDS, self.commands.walk())?];
-            // A copy that has failed says why when it is joined.
-            let tell = |reaches: [Reach; 2]| {
-                copies.iter().zip(reaches).for_each(|((tell, _), reach)| drop(tell.send(reach)));
-            };
-            let (tables, parts) = self.extract(Tables::new(folder, cut), wait, &tell)?;
-            tell(parts.clone().map(Reach::Ended));
-            let mut files = tables.finish()?;
-            for (_, copy) in copies {
-                files.extend(joined(copy)?);
-            }
-            Ok::<_, ArchiveError>((files, parts))
-        })?;
+        fs::create_dir_all(folder).map_err(ArchiveError::io("create", folder))?;
+        while !self.write_part(folder, cut, wait)? {
+            self.checkpoint(folder).write(&self.progress);
+        }
+        let _absent_with_one_part = fs::remove_file(folder.join(CHECKPOINT));
         sync_directory(folder).map_err(ArchiveError::io("sync", folder))?;
+        let files = self.progress.files().cloned().collect();
+        let [events, commands] = self.progress.taken.expect("a part was written");
         let (session, date) = (self.session.text(), self.date.to_string());
         verify_files(folder, Manifest::new(session, date, events, commands, files))
     }
 
-    /// Fills the tables. Returns them with the day's parts of the event log and the command log.
+    /// Returns whether the day has ended.
+    fn write_part(
+        &mut self,
+        folder: &Path,
+        cut: Cut,
+        wait: &mut dyn FnMut() -> bool,
+    ) -> Result<bool, ArchiveError> {
+        // As many records in a file of frames as rows in a file of a table.
+        let records_max = (cut.group_rows * cut.file_groups) as u64;
+        thread::scope(|scope| {
+            let start = |name, walk: &LogWalk, Copied { files, end }| {
+                let first = WalkStart { frame: Position(end), ..WalkStart::BEGINNING };
+                let (walk, (tell, told)) =
+                    (LogWalk::new(walk.path(), walk.reader(), first)?, channel());
+                let copy = move || copy::write((walk, files), told, (folder, name), records_max);
+                Ok::<_, ArchiveError>((tell, scope.spawn(copy)))
+            };
+            let [events, commands] = self.progress.copies.clone();
+            let copies = [
+                start(copy::EVENTS, &self.events, events)?,
+                start(copy::COMMANDS, self.commands.walk(), commands)?,
+            ];
+            // A copy that has failed says why when it is joined.
+            let tell = |reaches: [Reach; 2]| {
+                copies.iter().zip(reaches).for_each(|((tell, _), reach)| drop(tell.send(reach)));
+            };
+            let known = std::mem::replace(&mut self.progress.known, Known::at_start(Names::new()));
+            let mut extractor =
+                Extractor::new(Tables::new(folder, cut, &self.progress.tables), known);
+            let (taken, has_ended) = self.extract(&mut extractor, wait, &tell)?;
+            tell(taken.clone().map(if has_ended { Reach::Ended } else { Reach::Open }));
+            let [events, commands] = copies.map(|(_, copy)| copy);
+            let (tables, known) = extractor.finish()?;
+            let copies = [joined(events)?, joined(commands)?];
+            self.progress = Progress { known, tables, copies, taken: Some(taken) };
+            Ok(has_ended)
+        })
+    }
+
+    /// Fills the tables of a part. Returns how much of the event log and the command log they have
+    /// now, and whether that is the whole day.
     fn extract(
         &mut self,
-        tables: Tables,
+        extractor: &mut Extractor,
         wait: &mut dyn FnMut() -> bool,
         tell: &dyn Fn([Reach; 2]),
-    ) -> Result<(Tables, [LogPart; 2]), ArchiveError> {
-        let Self { session, names, begun, events, commands, .. } = self;
-        let mut extractor = Extractor::new(tables, std::mem::replace(names, Names::new()));
+    ) -> Result<([LogPart; 2], bool), ArchiveError> {
+        let Self { session, progress, part_events, begun, events, commands, .. } = self;
+        let earlier = progress.taken.as_ref();
+        let first = earlier.map_or(events.after(), |[events, _]| events.last_sequence);
         let path = events.path().to_owned();
         let refused = |sequence, refused| match refused {
             Refused::Archive(error) => error,
             Refused::Event(what) => wrong(&path, sequence, &what),
         };
-        let (mut last, mut last_command, mut has_ended) = (events.after(), 0, false);
+        let (mut last, mut last_command, mut has_ended) = (first, 0, false);
         loop {
             let Some(frame) = events.next_frame()? else {
                 if wait() {
@@ -172,9 +259,15 @@ impl Day {
                 })();
                 taken.map_err(|error| refused(last, error))?;
             }
-            let parts = || [LogPart::of(events, last), LogPart::of(commands.walk(), last_command)];
+            let parts = || {
+                let parts = [LogPart::of(events, last), LogPart::of(commands.walk(), last_command)];
+                [0, 1].map(|log| earlier.unwrap_or(&parts)[log].up_to(&parts[log]))
+            };
             if has_ended {
-                return Ok((extractor.finish().map_err(|error| refused(last, error))?, parts()));
+                extractor.end_day().map_err(|error| refused(last, error))?;
+            }
+            if has_ended || last - first >= *part_events && extractor.is_between_trades() {
+                return Ok((parts(), has_ended));
             } else if before / STEP != last / STEP {
                 tell(parts().map(Reach::Open));
             }

@@ -11,6 +11,8 @@ use rialto_protocol::types::event::LogEvent;
 use rialto_runtime::sys::file::{DirectoryLock, create_directory, sync_directory};
 
 use crate::day::Day;
+#[doc(hidden)]
+pub use crate::day::PART_EVENTS;
 use crate::file::Cut;
 use crate::verify::{Verified, verify};
 use crate::{ArchiveError, Manifest};
@@ -90,7 +92,7 @@ pub fn archive_days(
 
 /// Archives the day after the newest archive, if it has begun. With `wait` it follows a day that is
 /// open: at the end of the log `wait` pauses, and says whether to go on. Returns the day's path,
-/// if it is in the archive now.
+/// if it is in the archive now. A later call repeats at most some `part_events` of an open day.
 ///
 /// Only one process may call this for a directory. Others can add days meanwhile.
 ///
@@ -100,16 +102,21 @@ pub fn archive_days(
 pub fn archive_next(
     logs: &Path,
     directory: &Path,
+    part_events: u64,
     wait: Option<&mut dyn FnMut() -> bool>,
 ) -> Result<Option<PathBuf>, ArchiveError> {
     let (logs, folder) = (Logs::open(logs, directory)?, directory.join(OPEN));
-    let _may_be_missing = fs::remove_dir_all(&folder);
     if let Ok(_lock) = lock(directory) {
         remove_unfinished(directory)?;
     }
     sync_directory(directory).map_err(ArchiveError::io("sync", directory))?;
     let last = newest(directory)?.map(|(_, manifest)| manifest);
-    let Some(day) = logs.day_after(last.as_ref(), false)? else { return Ok(None) };
+    let mut day = logs.day_after(last.as_ref(), false)?;
+    if day.as_mut().and_then(|day| day.resume(&folder)).is_none() {
+        let _may_be_missing = fs::remove_dir_all(&folder);
+    }
+    let Some(mut day) = day else { return Ok(None) };
+    day.part_events = part_events;
     let path = directory.join(day.session.text());
     // A reader that is not live would keep the node from opening its log.
     let written = match wait.filter(|_| logs.events.is_live()) {
@@ -128,11 +135,11 @@ pub fn archive_next(
             Manifest::read(&path)?.is_some_and(|it| it.events == verified.manifest.events);
         if is_there { Ok(()) } else { publish(directory, &folder, verified).map(drop) }
     });
-    let _gone_if_published = fs::remove_dir_all(&folder);
-    match published {
-        Err(ArchiveError::DayOpen { .. }) => Ok(None),
-        published => published.map(|()| Some(path)),
+    if let Err(ArchiveError::DayOpen { .. }) = published {
+        return Ok(None);
     }
+    let _gone_if_published = fs::remove_dir_all(&folder);
+    published.map(|()| Some(path))
 }
 
 fn lock(directory: &Path) -> Result<DirectoryLock, ArchiveError> {

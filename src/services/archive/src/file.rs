@@ -35,7 +35,7 @@ pub struct Cut {
 }
 
 impl Cut {
-    /// The usual sizes: about 70 MB of orders in memory, and files of 64 Mi rows.
+    /// The usual sizes: about 70 MB of orders in memory, and files of at most 64 Mi rows.
     pub const USUAL: Self = Self { group_rows: 64 << 10, file_groups: 1 << 10 };
 }
 
@@ -62,15 +62,16 @@ struct OpenFile {
 }
 
 impl<R: Row> TableWriter<R> {
-    /// Creates a writer without rows, for files in `directory`.
-    pub(crate) fn new(directory: &Path, cut: Cut) -> Self {
+    /// Creates a writer for the files in `directory` that follow its own among `done`.
+    pub(crate) fn new(directory: &Path, cut: Cut, done: &[FileEntry]) -> Self {
+        let is_own = |file: &&FileEntry| file.name.split('-').next() == Some(R::TABLE);
         Self {
             directory: directory.to_owned(),
             cut,
             properties: properties::<R>(),
             columns: R::COLUMNS.iter().map(|column| Values::new(column.kind)).collect(),
             file: None,
-            done: Vec::new(),
+            done: done.iter().filter(is_own).cloned().collect(),
             row: PhantomData,
         }
     }
@@ -84,8 +85,7 @@ impl<R: Row> TableWriter<R> {
         if self.columns[0].len() == self.cut.group_rows { self.end_group() } else { Ok(()) }
     }
 
-    /// Completes the table and returns its files, which are durable. There is one file even without
-    /// rows.
+    /// Ends the open file and returns all files, which are durable. There is one even without rows.
     ///
     /// # Errors
     /// Errors of the operating system.

@@ -9,9 +9,10 @@ use std::collections::BTreeMap;
 use rialto_engine::order_manager::Asset;
 use rialto_event_store::trades::Flow;
 use rialto_protocol::types::AccountId;
+use serde::{Deserialize, Serialize};
 
 /// Movements and balance of one asset of an account.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Line {
     pub(crate) opening: i64,
     pub(crate) transferred: i64,
@@ -21,7 +22,7 @@ pub(crate) struct Line {
 }
 
 /// The ledger of all accounts.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Ledger {
     lines: BTreeMap<(AccountId, Asset), Line>,
     /// Whether the day has begun. From then on a balance that was not stated is zero.

@@ -68,6 +68,12 @@ impl LogPart {
         }
     }
 
+    /// From the beginning of this part to the end of a `later` one.
+    pub(crate) fn up_to(&self, later: &Self) -> Self {
+        let Self { first_sequence, first_frame, hash_before, .. } = self.clone();
+        Self { first_sequence, first_frame, hash_before, ..later.clone() }
+    }
+
     /// Where the next archive begins.
     pub(crate) fn next(&self) -> WalkStart {
         // A hash that is no number is that of no log.

@@ -6,18 +6,19 @@ use std::collections::BTreeMap;
 use rialto_protocol::events;
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{AccountId, CurrencyId, FirmId, InstrumentId, PortId};
+use serde::{Deserialize, Serialize};
 
 use crate::table::Text;
 
 /// A name, and the number of decimals of its amounts.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Named {
     pub(crate) name: Text,
     pub(crate) decimals: i64,
 }
 
 /// The names of everything that was defined.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Names {
     /// Names by number. Number 0 is never used.
     currencies: Vec<Named>,

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use parquet::basic::{ConvertedType, LogicalType, Repetition, TimeUnit, Type as PhysicalType};
 use parquet::data_type::ByteArray;
 use parquet::schema::types::{Type, TypePtr};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest, Sha256};
 
 /// A row of a table.
@@ -52,6 +53,18 @@ pub struct Time(pub i64);
 /// A short text, cheap to clone.
 #[derive(Clone, PartialEq)]
 pub struct Text(ByteArray);
+
+impl Serialize for Text {
+    fn serialize<S: Serializer>(&self, output: S) -> Result<S::Ok, S::Error> {
+        self.as_str().serialize(output)
+    }
+}
+
+impl<'de> Deserialize<'de> for Text {
+    fn deserialize<D: Deserializer<'de>>(input: D) -> Result<Self, D::Error> {
+        Ok(String::deserialize(input)?.as_str().into())
+    }
+}
 
 impl Eq for Text {}
 

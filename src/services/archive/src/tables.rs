@@ -23,20 +23,20 @@ pub(crate) struct Tables {
 }
 
 impl Tables {
-    /// Creates writers without rows, for files in `directory`.
-    pub(crate) fn new(directory: &Path, cut: Cut) -> Self {
+    /// Creates writers for the files in `directory` that follow those `done`.
+    pub(crate) fn new(directory: &Path, cut: Cut, done: &[FileEntry]) -> Self {
         Self {
-            orders: TableWriter::new(directory, cut),
-            executions: TableWriter::new(directory, cut),
-            trades: TableWriter::new(directory, cut),
-            trade_amendments: TableWriter::new(directory, cut),
-            cash_movements: TableWriter::new(directory, cut),
-            position_movements: TableWriter::new(directory, cut),
-            balances: TableWriter::new(directory, cut),
+            orders: TableWriter::new(directory, cut, done),
+            executions: TableWriter::new(directory, cut, done),
+            trades: TableWriter::new(directory, cut, done),
+            trade_amendments: TableWriter::new(directory, cut, done),
+            cash_movements: TableWriter::new(directory, cut, done),
+            position_movements: TableWriter::new(directory, cut, done),
+            balances: TableWriter::new(directory, cut, done),
         }
     }
 
-    /// Completes all tables and returns their files, which are durable.
+    /// Ends the open files and returns all files, which are durable.
     ///
     /// # Errors
     /// Errors of the operating system.

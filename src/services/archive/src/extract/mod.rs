@@ -10,9 +10,11 @@ use rialto_event_store::trades::{Origin, Trades};
 use rialto_protocol::events;
 use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{AccountId, AssetKind, Nanos};
+use serde::{Deserialize, Serialize};
 
 use crate::ArchiveError;
 use crate::ledger::Ledger;
+use crate::manifest::FileEntry;
 use crate::names::{Named, Names};
 use crate::rows::BalanceRow;
 use crate::table::{Text, Time};
@@ -26,6 +28,20 @@ pub(crate) struct Extractor {
     ledger: Ledger,
     trades: Trades,
     actions: Actions,
+}
+
+/// The state that one part of a day leaves to the next.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Known {
+    names: Names,
+    ledger: Ledger,
+    fee_account: AccountId,
+}
+
+impl Known {
+    pub(crate) fn at_start(names: Names) -> Self {
+        Self { names, ledger: Ledger::default(), fee_account: AccountId::NONE }
+    }
 }
 
 /// Why the rows of an event cannot be written.
@@ -50,9 +66,19 @@ impl From<ArchiveError> for Refused {
 }
 
 impl Extractor {
-    pub(crate) fn new(tables: Tables, names: Names) -> Self {
-        let trades = Trades::new(AccountId::NONE);
-        Self { tables, names, ledger: Ledger::default(), trades, actions: Actions::new() }
+    pub(crate) fn new(tables: Tables, Known { names, ledger, fee_account }: Known) -> Self {
+        Self { tables, names, ledger, trades: Trades::new(fee_account), actions: Actions::new() }
+    }
+
+    /// Whether no trade lacks an event, so that a part can end here.
+    pub(crate) const fn is_between_trades(&self) -> bool {
+        self.trades.are_complete()
+    }
+
+    /// Ends a part. Returns the files of all tables, and what the next part needs.
+    pub(crate) fn finish(self) -> Result<(Vec<FileEntry>, Known), ArchiveError> {
+        let Self { tables, names, ledger, trades, .. } = self;
+        Ok((tables.finish()?, Known { names, ledger, fee_account: trades.fee_account }))
     }
 
     /// Notes a name that is defined during the day.
@@ -96,8 +122,8 @@ impl Extractor {
         }
     }
 
-    /// Ends the day: writes the balances, and returns the tables.
-    pub(crate) fn finish(mut self) -> Result<Tables, Refused> {
+    /// Ends the day: writes the balances.
+    pub(crate) fn end_day(&mut self) -> Result<(), Refused> {
         if !self.trades.are_complete() {
             return Err(Refused::Event("the day ends with an incomplete trade".to_owned()));
         }
@@ -123,7 +149,7 @@ impl Extractor {
                 closing: line.balance,
             })?;
         }
-        Ok(self.tables)
+        Ok(())
     }
 }
 

@@ -3,7 +3,7 @@
 use rialto::event_store::Reader;
 use rialto::node::{Below, archived};
 use rialto::types::Position;
-use rialto_archive::eod::archive_next;
+use rialto_archive::eod::{PART_EVENTS, archive_next};
 use rialto_archive::rows::{CashMovementRow, ExecutionRow, OrderRow, TradeRow};
 use rialto_archive::{ArchiveError, Cut, Manifest, verify};
 
@@ -193,9 +193,9 @@ fn only_one_process_archives_into_a_directory() {
 fn a_day_that_is_written_while_it_goes_on_has_the_same_files() {
     let (scratch, mut exchange) = open_day(200);
     let (logs, live) = (scratch.logs(), scratch.logs().with_file_name("live"));
-    assert_eq!(archive_next(&logs, &live, None).unwrap(), None);
-    assert_eq!(archive_next(&logs, &live, Some(&mut || false)).unwrap(), None);
-    assert!(crate::names_in(&live).is_empty());
+    assert_eq!(archive_next(&logs, &live, PART_EVENTS, None).unwrap(), None);
+    assert_eq!(archive_next(&logs, &live, PART_EVENTS, Some(&mut || false)).unwrap(), None);
+    assert_eq!(crate::names_in(&live), [".open"]);
     let mut numbers = 10_000..;
     let mut trade = || {
         // Enough for the copies to follow before the end.
@@ -208,11 +208,39 @@ fn a_day_that_is_written_while_it_goes_on_has_the_same_files() {
         }
         true
     };
-    let day = archive_next(&logs, &live, Some(&mut trade)).unwrap().unwrap();
+    let day = archive_next(&logs, &live, PART_EVENTS, Some(&mut trade)).unwrap().unwrap();
     assert_eq!(crate::names_in(&live), ["2611230001"]);
     scratch.eod(Cut::USUAL).unwrap();
     let [during, after] =
         [day, scratch.archive_of("2611230001")].map(|it| Manifest::read(&it).unwrap().unwrap());
     assert!(during.events.last_sequence > 1 << 16);
     assert_eq!((during.files, during.events), (after.files, after.events));
+}
+
+#[test]
+fn a_restart_keeps_the_finished_parts_of_an_open_day_unless_one_is_missing() {
+    let (scratch, mut exchange) = open_day(200);
+    let (logs, live) = (scratch.logs(), scratch.logs().with_file_name("live"));
+    let first_part = live.join(".open/orders-0000.parquet");
+    let (mut numbers, mut written) = (10_000.., Vec::new());
+    for restart in 0..4 {
+        for number in numbers.by_ref().take(2_000) {
+            exchange.buy(ALFA, number, "1 BOLT 1000");
+            exchange.sell(crate::exchange::BETA, number, "1 BOLT 1000");
+        }
+        if restart == 1 {
+            std::fs::remove_file(live.join(".open/trades-0000.parquet")).unwrap();
+        }
+        assert_eq!(archive_next(&logs, &live, 3_000, Some(&mut || false)).unwrap(), None);
+        written.push(first_part.metadata().unwrap().modified().unwrap());
+    }
+    assert!(written[0] != written[1] && written[1] == written[3], "{written:?}");
+    exchange.end_day();
+    let parts = verify(&archive_next(&logs, &live, 3_000, None).unwrap().unwrap()).unwrap();
+    scratch.eod(Cut::USUAL).unwrap();
+    let whole = verify(&scratch.archive_of("2611230001")).unwrap();
+    assert_eq!(crate::names_in(&parts.path).len(), parts.manifest.files.len() + 1);
+    assert_eq!(rows_of::<OrderRow>(&parts.path), rows_of(&whole.path));
+    assert_eq!(rows_of::<CashMovementRow>(&parts.path), rows_of(&whole.path));
+    assert_eq!(Manifest { files: whole.manifest.files.clone(), ..parts.manifest }, whole.manifest);
 }

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
-use rialto_archive::eod::archive_next;
+use rialto_archive::eod::{PART_EVENTS, archive_next};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::log::{info, warn};
 use rialto_runtime::sync::lock;
@@ -40,7 +40,7 @@ struct Shared {
     failing_since: AtomicU64,
 }
 
-/// The running thread, which ends with the process. An unfinished archive is removed next time.
+/// The running thread, which ends with the process. An unfinished archive is continued next time.
 #[derive(Debug)]
 pub(super) struct Archiver(Arc<Shared>);
 
@@ -90,29 +90,30 @@ fn work((logs, directory): &(PathBuf, PathBuf), shared: &Shared) {
             thread::sleep(POLL_INTERVAL);
             lock(&shared.seen).openings == seen.openings
         };
-        let patience = match archive_next(logs, directory, seen.leads.then_some(&mut follow)) {
-            Ok(archived) => {
-                shared.failing_since.store(0, Ordering::Relaxed);
-                (wait, logged) = (Duration::ZERO, String::new());
-                if let Some(path) = archived {
-                    info!(path = %path.display(), "archived and verified a trading day");
-                    continue;
+        let patience =
+            match archive_next(logs, directory, PART_EVENTS, seen.leads.then_some(&mut follow)) {
+                Ok(archived) => {
+                    shared.failing_since.store(0, Ordering::Relaxed);
+                    (wait, logged) = (Duration::ZERO, String::new());
+                    if let Some(path) = archived {
+                        info!(path = %path.display(), "archived and verified a trading day");
+                        continue;
+                    }
+                    Duration::MAX
                 }
-                Duration::MAX
-            }
-            // Usual on a host that has joined: its log begins late, and the link brings those days.
-            Err(error) => {
-                if shared.failing_since.load(Ordering::Relaxed) == 0 {
-                    shared.failing_since.store(real_time().second(), Ordering::Relaxed);
+                // Usual on a host that has joined: its log begins late, and the link brings those days.
+                Err(error) => {
+                    if shared.failing_since.load(Ordering::Relaxed) == 0 {
+                        shared.failing_since.store(real_time().second(), Ordering::Relaxed);
+                    }
+                    if logged != error.to_string() {
+                        warn!(%error, "cannot archive yet; trying again");
+                        logged = error.to_string();
+                    }
+                    wait = (wait * 2).clamp(RETRY.0, RETRY.1);
+                    wait
                 }
-                if logged != error.to_string() {
-                    warn!(%error, "cannot archive yet; trying again");
-                    logged = error.to_string();
-                }
-                wait = (wait * 2).clamp(RETRY.0, RETRY.1);
-                wait
-            }
-        };
+            };
         shared.sleep_while(patience, |now| now == seen);
         let events = shared.sequence.load(Ordering::Relaxed).saturating_sub(first);
         let turn = LEADERS_TURN + Duration::from_micros(events * EVENT_MICROS);
