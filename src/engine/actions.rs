@@ -97,7 +97,12 @@ impl Engine {
         out: &mut dyn Outlet,
     ) {
         // Earlier trades were of shares before the split and can no longer be busted.
-        self.manager.busts.start_day(self.events.next_sequence());
+        let first = self.events.next_sequence();
+        if self.manager.rules.limits_are_of_the_date() {
+            self.instrument_mut(id).guard.final_before = first;
+        } else {
+            self.manager.busts.start_day(first);
+        }
         let header = header_of::<SharesSplit>(id);
         let event = SharesSplit { header, request, new_shares, old_shares, date, reserved: [0; 4] };
         self.emit(Route::port(port), &event, out);

@@ -16,7 +16,7 @@ use rialto_protocol::types::event::{
     FillBusted, FillCorrected, Reprinted, TradeBusted, TradeCorrected, below_zero,
 };
 use rialto_protocol::types::{
-    CancelReason, MatchNumber, Price, Refusal, Side, TradeSide, TradeTerms,
+    CancelReason, MatchNumber, Price, Refusal, Side, TradeSide, TradeTerms, UserRefNum,
 };
 
 use super::administration::Asker;
@@ -58,7 +58,7 @@ impl Engine {
                 fee: side.fee,
                 cash,
                 shares,
-                user_ref_num: side.user_ref_num,
+                user_ref_num: self.number_in_session(&trade, side),
                 quantity: terms.quantity,
                 account: side.account,
                 currency: trade.currency,
@@ -115,7 +115,7 @@ impl Engine {
                 fee,
                 cash,
                 shares,
-                user_ref_num: side.user_ref_num,
+                user_ref_num: self.number_in_session(&trade, side),
                 quantity: terms.quantity,
                 account: side.account,
                 currency: trade.currency,
@@ -140,6 +140,12 @@ impl Engine {
         }
         self.cancel_uncovered(&trade, was, out);
         Ok(())
+    }
+
+    /// None for an order of an earlier session, whose number may name another order now.
+    fn number_in_session(&self, trade: &StandingTrade, side: &TradeSide) -> UserRefNum {
+        let row = self.manager.instruments.get(trade.instrument.0.into()).expect("it traded");
+        if side.order.0 < row.guard.session_start { UserRefNum::NONE } else { side.user_ref_num }
     }
 
     /// `price` is the trade's new one; 0 for a bust.

@@ -44,8 +44,7 @@ impl Engine {
         self.take_due_actions(date, out);
         let (last_date, _) = std::mem::replace(&mut self.last_day, name);
         self.day = Some(Day { date, midnight, session });
-        self.manager.start_day(date != last_date);
-        self.manager.busts.start_day(self.events.next_sequence());
+        self.manager.start_day(date != last_date, self.events.next_sequence());
         self.events.start_day();
         self.start_phases(midnight);
         let started = DayStarted {

@@ -128,6 +128,18 @@ impl Reader {
         Ok(None)
     }
 
+    /// The starts of the trading days, newest first, with their frames. Damage ends them.
+    pub fn days_back(&self) -> impl Iterator<Item = (FrameHeader, DayStarted)> + use<> {
+        let (mut log, mut until) = (self.clone(), Nanos::MAX);
+        std::iter::from_fn(move || {
+            let start = log.last_day(until).ok()??;
+            let frame = log.frame_containing(start).ok()?;
+            until = Nanos(frame.header.time.0.checked_sub(1)?);
+            let starts = frame.rare_events().filter(|it| it.lines[0].0[0] == DayStarted::KIND);
+            Some((*frame.header, *DayStarted::view(starts.last()?.lines)?))
+        })
+    }
+
     /// The first frame in this range in which a day begins.
     ///
     /// # Errors

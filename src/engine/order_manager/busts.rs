@@ -1,8 +1,8 @@
-//! Busts and corrections of the current day's trades.
+//! Busts and corrections of the current date's trades.
 //!
 //! The command contains the trade's full terms, which the operator's tool read from the event log.
 //! The order manager does not remember trades, but checks the terms against everything else it
-//! knows. For each busted or corrected trade it remembers, until the day ends, the number of the
+//! knows. For each busted or corrected trade it remembers, until the date ends, the number of the
 //! current print, or that there is none. So a trade can be busted only once, and is corrected
 //! starting from its current price. Payments and deliveries are reversed exactly, whatever the
 //! status of the accounts.
@@ -194,7 +194,7 @@ impl OrderManager {
         let value =
             TradeValue { notional, buyer_fee: terms.buyer.fee, seller_fee: terms.seller.fee };
 
-        require(match_number.0 > self.busts.day_start, Refusal::Day)?;
+        require(match_number.0 > self.busts.day_start.max(row.guard.final_before), Refusal::Day)?;
         require(print_number.0 < next_event, Refusal::Unknown)?;
         let fee_cash = self.fee_cash(row.currency);
         let found = |side: &TradeSide| self.party(side, match_number.0, row.currency, instrument);

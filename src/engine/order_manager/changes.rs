@@ -91,7 +91,8 @@ impl OrderManager {
         }
         let row = self.instruments.get_mut(id.0.into()).expect("found");
         if reference_price != row.reference_price {
-            (row.trading.last_price, row.guard.date_reference) = (reference_price, Price(0));
+            row.trading.last_price = reference_price;
+            row.guard.begin_anew();
         }
         row.guard.cuts_limit_width = cuts;
         *row = Instrument {
@@ -237,7 +238,7 @@ impl Instrument {
     /// Gives the next session this reference price.
     pub(super) fn rebase(&mut self, price: Price, rules: Rules) {
         (self.reference_price, self.trading.last_price) = (price, price);
-        self.guard.date_reference = Price(0);
+        self.guard.begin_anew();
         self.prepare_day(rules);
     }
 

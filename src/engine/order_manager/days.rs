@@ -1,13 +1,11 @@
 //! What begins anew with a session, and what with a date.
 
-use rialto_protocol::types::Price;
-
-use super::OrderManager;
 use super::wallet::Activity;
+use super::{Instrument, OrderManager};
 
 impl OrderManager {
-    /// Starts a day. No order is open.
-    pub(crate) fn start_day(&mut self, is_new_date: bool) {
+    /// Starts a day with the event `first`. No order is open.
+    pub(crate) fn start_day(&mut self, is_new_date: bool, first: u64) {
         for port in self.ports.rows_mut() {
             port.start_day();
         }
@@ -16,6 +14,13 @@ impl OrderManager {
         }
         if is_new_date || !self.rules.limits_are_of_the_date() {
             self.start_date();
+            self.busts.start_day(first);
+        }
+        for Instrument { guard, .. } in self.instruments.rows_mut() {
+            guard.session_start = first;
+            if guard.begins_anew {
+                guard.final_before = first;
+            }
         }
         self.references.start_day(self.rules);
         self.client_order_ids.start_day();
@@ -28,7 +33,7 @@ impl OrderManager {
             firm.today = Activity::default();
         }
         for row in self.instruments.rows_mut() {
-            row.guard.date_reference = Price(0);
+            row.guard.begin_anew();
         }
         self.firm_activity.start_day();
         self.wallet.start_day();

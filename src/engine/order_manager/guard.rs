@@ -24,11 +24,21 @@ pub(crate) struct Guard {
     pub(crate) anchor: Price,
     /// The reference price for further sessions of the date; 0 = they compute their own.
     pub(super) date_reference: Price,
+    /// The first event of the session.
+    pub(crate) session_start: u64,
+    /// Trades before this event were made under another reference price, perhaps before a split.
+    pub(crate) final_before: u64,
+    /// Whether the next session has another date or reference price.
+    pub(super) begins_anew: bool,
     pub(crate) cuts_limit_width: bool,
     pub(crate) issue: Issue,
 }
 
 impl Guard {
+    pub(super) fn begin_anew(&mut self) {
+        (self.date_reference, self.begins_anew) = (Price(0), true);
+    }
+
     pub(super) fn new(last_price: Price) -> Self {
         Self {
             prints: Prints::after(last_price),
@@ -37,6 +47,9 @@ impl Guard {
             extensions: 0,
             anchor: last_price,
             date_reference: Price(0),
+            session_start: 0,
+            final_before: 0,
+            begins_anew: false,
             cuts_limit_width: false,
             issue: Issue::NONE,
         }

@@ -118,7 +118,10 @@ impl Instrument {
         self.find_usual_prices();
         self.set_collar();
         let (guard, price) = (&mut self.guard, self.trading.last_price);
-        (guard.prints, guard.anchor, guard.extensions) = (Prints::after(price), price, 0);
+        if std::mem::take(&mut guard.begins_anew) || guard.prints.last_price() != price {
+            guard.prints = Prints::after(price);
+        }
+        (guard.anchor, guard.extensions) = (price, 0);
         guard.date_reference = self.day.reference;
     }
 

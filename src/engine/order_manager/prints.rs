@@ -3,7 +3,7 @@
 use rialto_protocol::types::{MatchNumber, Price};
 use serde::{Deserialize, Serialize};
 
-/// If so many last trades are all busted, the price is that of the session's start again.
+/// If so many last trades are all busted, the price is that of the date's start again.
 const PRINTS_MAX: usize = 32;
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -13,7 +13,7 @@ pub(crate) struct Prints {
     closing: Print,
     /// The number of trades, which wraps.
     count: u8,
-    /// The last price when the session began.
+    /// The last price when the date began.
     opening: Price,
     last: [Print; PRINTS_MAX],
 }

@@ -96,6 +96,7 @@ pub(super) fn terms(world: &World, trade: MatchNumber, as_made: bool) -> TradeTe
     for (sequence, record) in world.events.records().chain(world.events.records()) {
         match Event::parse(record).unwrap() {
             Event::TradeBusted(_) | Event::DayEnded(_) => {}
+            Event::DayStarted(_) if sequence > trade.0 => {}
             Event::TradeCorrected(_) if as_made => {}
             event => search.learn(sequence, &event),
         }

@@ -29,6 +29,20 @@ pub fn day(steps_max: usize) -> impl Strategy<Value = Vec<String>> {
     steps(steps_max).prop_map(lines)
 }
 
+/// Lives through a year in which the oracle agrees with every event, and writes both logs.
+pub fn write_year(seed: u64, has_listing_rules: bool, logs: &Path) {
+    let kinds = [("commands", LogKind::Commands), ("events", LogKind::Events)];
+    let year = super::oracle::year::logs(seed, has_listing_rules);
+    let sizes = [crate::MEMORY_SEGMENT_BYTES, SEGMENT_BYTES];
+    for (((name, kind), bytes), frames) in kinds.into_iter().zip(sizes).zip(year) {
+        let (mut log, _) = Writer::open(&logs.join(name), Options::new(kind, bytes)).unwrap();
+        for (header, payload) in &frames.0 {
+            log.append(header, payload).unwrap();
+        }
+        log.commit(log.chain().end);
+    }
+}
+
 impl Exchange {
     /// Opens a day in the market of `tests/golden/market.txt`. The key defines which orders of a
     /// firm must not trade with each other.

@@ -70,6 +70,8 @@ pub(super) struct Naive {
     day: phases::Day,
     done: limits::Done,
     trades: Vec<busts::Trade>,
+    /// By listing: so many trades came before its last corporate action.
+    final_trades: [usize; LISTINGS.len()],
     cash: BTreeMap<u32, i64>,
     shares: BTreeMap<(u32, usize), i64>,
     last_number: [u32; LOGINS.len()],

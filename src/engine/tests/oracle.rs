@@ -3,8 +3,7 @@
 
 mod flow;
 mod step;
-#[cfg(test)]
-mod year;
+pub(super) mod year;
 
 use proptest::prelude::*;
 use rialto_protocol::types::Nanos;

@@ -91,6 +91,8 @@ impl Naive {
         }
         after.last_price[listing] = price.cast_unsigned();
         after.reference_price[listing] = price.cast_unsigned();
+        after.opening_price[listing] = price.cast_unsigned();
+        after.final_trades[listing] = self.trades.len();
         after.actions.remove(&(listing, date, action));
         *self = after;
         said

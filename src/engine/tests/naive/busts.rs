@@ -23,6 +23,9 @@ impl Naive {
     /// Undoes the trade with this index, counted in a circle.
     pub(in super::super) fn bust(&mut self, number: usize) -> Vec<String> {
         let Some(trade) = self.pick(number) else { return Vec::new() };
+        if number % self.trades.len() < self.final_trades[trade.listing] {
+            return vec!["refused BustTrade, Day".to_owned()];
+        }
         if trade.busted {
             return vec!["refused BustTrade, TradeOver".to_owned()];
         }
@@ -47,6 +50,9 @@ impl Naive {
     /// Changes the price of a trade by this many ticks.
     pub(in super::super) fn correct(&mut self, number: usize, ticks: i64) -> Vec<String> {
         let Some(was) = self.pick(number) else { return Vec::new() };
+        if number % self.trades.len() < self.final_trades[was.listing] {
+            return vec!["refused TradeCorrection, Day".to_owned()];
+        }
         if was.busted {
             return vec!["refused TradeCorrection, TradeOver".to_owned()];
         }
@@ -86,7 +92,9 @@ impl Naive {
     }
 
     fn find_last_price(&mut self, &Trade { listing, in_auction, .. }: &Trade) {
-        let last = self.trades.iter().rfind(|trade| trade.listing == listing && !trade.busted);
+        let last = self.trades[self.final_trades[listing]..]
+            .iter()
+            .rfind(|trade| trade.listing == listing && !trade.busted);
         let price = last.map_or(self.opening_price[listing], |it| it.price);
         if std::mem::replace(&mut self.last_price[listing], price) != price {
             if in_auction {

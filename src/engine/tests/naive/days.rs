@@ -14,10 +14,11 @@ impl Naive {
     ) -> Vec<String> {
         if std::mem::replace(&mut self.date, date) != date {
             self.done.begin_date();
+            self.final_trades.fill(0);
             self.reference_price = self.last_price;
+            (self.opening_price, self.trades) = (self.last_price, Vec::new());
         }
-        self.opening_price = self.last_price;
-        (self.trades, self.last_number, self.used_ids, self.disabled) = Default::default();
+        (self.last_number, self.used_ids, self.disabled) = Default::default();
         self.down.fill(true);
         let (passed, ahead): (Vec<_>, Vec<_>) =
             calendar.iter().copied().partition(|&(at, _)| at <= self.now);

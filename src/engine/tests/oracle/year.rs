@@ -12,7 +12,7 @@ use super::super::{invariants, script};
 use super::flow::price_of;
 use super::step::answer;
 use super::{Step, line, steps};
-use crate::Engine;
+use crate::{Engine, FrameList};
 
 /// Minutes since midnight.
 const SESSIONS: [(u64, u64); 2] = [(540, 720), (780, 962)];
@@ -28,6 +28,14 @@ struct Year {
     /// Parts of events that every year must have, and this one still lacks.
     missing: Vec<&'static str>,
     number: u32,
+    date: u32,
+    /// The commands and events of earlier dates, in which no bust looks for its trade.
+    logs: [FrameList; 2],
+}
+
+/// The commands and the events of a year in which the oracle agrees with every event.
+pub(in super::super) fn logs(seed: u64, has_listing_rules: bool) -> [FrameList; 2] {
+    Year::new(seed, has_listing_rules).live()
 }
 
 #[test]
@@ -36,8 +44,8 @@ fn the_oracle_agrees_with_every_event_of_a_year() {
     let usual = Config::default();
     let config = Config { cases: usual.cases.div_ceil(128), max_shrink_iters: 0, ..usual };
     let years = |seed| {
-        Year::new(seed, false).live();
-        Year::new(seed, true).live();
+        logs(seed, false);
+        logs(seed, true);
         Ok(())
     };
     TestRunner::new(config).run(&any::<u64>(), years).unwrap();
@@ -64,14 +72,28 @@ impl Year {
             TestRunner::new(Config { rng_seed: RngSeed::Fixed(seed), ..Config::default() });
         let missing =
             vec!["Cross, ", "Auction O1", "Closed O1", "Halted T1", " split ", " Done", "bust of"];
-        Self { world, naive, random, story: Vec::new(), missing, number: 0 }
+        Self {
+            world,
+            naive,
+            random,
+            story: Vec::new(),
+            missing,
+            number: 0,
+            date: 0,
+            logs: <_>::default(),
+        }
     }
 
     fn draw<S: Strategy>(&mut self, strategy: S) -> S::Value {
         strategy.new_tree(&mut self.random).unwrap().current()
     }
 
-    fn live(mut self) {
+    fn put_logs_away(&mut self) {
+        self.logs[0].0.append(&mut self.world.command_log.0);
+        self.logs[1].0.append(&mut self.world.events.0);
+    }
+
+    fn live(mut self) -> [FrameList; 2] {
         // The first day is a Monday.
         for day in (7..372).filter(|day| day % 7 < 5 && day % 37 != 0) {
             let date = Date::of(OPENING.after(minutes(day * 1_440)));
@@ -90,10 +112,15 @@ impl Year {
             }
         }
         assert_eq!(self.missing, [""; 0]);
+        self.put_logs_away();
+        self.logs
     }
 
     fn start(&mut self, date: u32, generation: u64, midnight: Nanos) {
-        (self.story, self.number, self.world.events, self.world.command_log) = Default::default();
+        (self.story, self.number) = Default::default();
+        if std::mem::replace(&mut self.date, date) != date {
+            self.put_logs_away();
+        }
         let said =
             self.run(&format!("day start {date} generation={generation} midnight={}", midnight.0));
         let (acted, started) =

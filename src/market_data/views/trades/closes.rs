@@ -46,7 +46,13 @@ impl Close {
         days: &[PastDay],
     ) -> Result<Self, CandleError> {
         let (reference_price, last_split) = (defined.reference_price, defined.last_split());
-        let reference = Self { price: reference_price, reference_price, last_split, reserved: 0 };
+        Self { price: reference_price, reference_price, last_split, reserved: 0 }.after(id, days)
+    }
+
+    /// The close after `days` under the same definition.
+    pub(super) fn after(self, id: InstrumentId, days: &[PastDay]) -> Result<Self, CandleError> {
+        let Self { reference_price, last_split, .. } = self;
+        let reference = Self { price: reference_price, ..self };
         for day in days.iter().rev() {
             if let Some(close) = day.close(id)? {
                 let terms = (close.reference_price, close.last_split);

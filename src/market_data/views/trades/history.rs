@@ -1,4 +1,5 @@
-//! The candles of earlier days: one file for each session of the market, which is never changed.
+//! The candles of earlier days: one file for each session of the market, which only a bust
+//! or correction in a later session of its date changes.
 //!
 //! The event log has the same data, so a file is used only if it agrees with the log. A file that
 //! is damaged, missing or made from another log is rebuilt if the log still has its day.
@@ -35,7 +36,7 @@ pub(super) struct History {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct PastDay {
     pub(super) mark: DayMark,
-    pages: Pages,
+    pub(super) pages: Pages,
 }
 
 /// Identifies a day, and the part of a log that it was made from.
@@ -239,6 +240,22 @@ impl History {
         self.days.retain(|day| day.mark.began < position);
     }
 
+    /// All trades of an instrument in the ended sessions of a date.
+    ///
+    /// # Errors
+    /// As [`Pages::read`].
+    pub(super) fn of_date(&self, id: InstrumentId, date: u32) -> Result<Candle, CandleError> {
+        let mut all = Candle::default();
+        for day in self.days.iter().filter(|day| day.mark.date == date) {
+            match day.entry(id)? {
+                Some(entry) if all.is_empty() => all = entry.day,
+                Some(entry) => all.join(&entry.day),
+                None => {}
+            }
+        }
+        Ok(all)
+    }
+
     /// The days, in time order.
     pub(super) fn days(&self) -> &[PastDay] {
         &self.days
@@ -279,6 +296,20 @@ impl PastDay {
         Ok(Some(page.entries[place % ENTRIES_MAX]).filter(|entry| !entry.day.is_empty()))
     }
 
+    /// Replaces the day's candle of an instrument, and makes all changes of the file durable.
+    ///
+    /// # Errors
+    /// As [`Pages::read`] and [`Pages::write`].
+    pub(super) fn set_day(&mut self, id: InstrumentId, day: Candle) -> Result<(), CandleError> {
+        let Some(place) = self.place(id) else { return Ok(()) };
+        let number = self.mark.directory + u32::try_from(place / ENTRIES_MAX).expect("a u16");
+        let mut page: DirectoryPage = self.pages.read(number)?;
+        page.entries[place % ENTRIES_MAX].day = day;
+        self.pages.write(number, &mut page)?;
+        let Pages::File { file, path, .. } = &self.pages else { return Ok(()) };
+        file.sync_data().map_err(CandleError::io("write", path))
+    }
+
     /// An instrument's close, if the day had the instrument and its file has closes.
     ///
     /// # Errors
@@ -316,7 +347,8 @@ fn file_of(directory: &Path, session: SessionId, extension: &str) -> PathBuf {
 
 /// Opens a file and checks all its pages. A damaged file is renamed, and gives `None`.
 fn sound(path: &Path) -> Result<Option<PastDay>, CandleError> {
-    let file = File::open(path).map_err(CandleError::io("open", path))?;
+    let file = File::options().read(true).write(true).open(path);
+    let file = file.map_err(CandleError::io("open", path))?;
     let bytes = file.metadata().map_err(CandleError::io("read", path))?.len();
     let count = u32::try_from(bytes / PAGE_BYTES as u64).unwrap_or(0);
     let pages = Pages::of(file, path, count);

@@ -6,14 +6,17 @@
 //! the day's candle from the minutes. This reads one second of the log and the day's candles of the
 //! instrument.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 
-use rialto_event_store::Reader;
-use rialto_protocol::types::event::LogEvent;
-use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, Price};
+use rialto_event_store::{Reader, StoreError};
+use rialto_protocol::types::event::{DayEnded, LogEvent};
+use rialto_protocol::types::{InstrumentId, MatchNumber, Nanos, Price, Record as _};
 
 use super::candle::{Candle, Resolution, join_all};
-use super::{Amended, OpenDay, Trade, Traded, Trades};
+use super::history::PastDay;
+use super::pages::Pages;
+use super::series::Series;
+use super::{Amended, Held, OpenDay, Trade, Traded, Trades};
 use crate::views::follower::ViewError;
 use crate::views::market::Contradiction;
 
@@ -31,26 +34,21 @@ impl Trades {
         if self.open.is_none() || self.instruments.get(place).is_some_and(|row| !row.is_wanted) {
             return Ok(());
         }
+        if self.open.as_ref().is_some_and(|open| number.0 < open.first) {
+            return match self.amend_earlier(id, number, (sequence, events)) {
+                Err(ViewError::Store(StoreError::Retired { .. })) => Ok(()),
+                amended => amended,
+            };
+        }
         let Self { open, instruments, amended, .. } = self;
         let (Some(open), Some(traded)) = (open, instruments.get_mut(place)) else {
             return Err(wrong.into());
         };
         amended.insert(number, price);
-        let amended = |trade| as_it_stands(trade, amended);
-
-        let made = time_of(number, events)?.ok_or(wrong)?;
-        let second = Resolution::Second.start_of(made);
-        let candle = candle_at(traded, open, second)?.ok_or(wrong)?;
-        let mut mended = Candle::empty(candle.time, candle.first);
-        each_trade(id, second, candle.first, (sequence, events), |trade| {
-            let trade = amended(trade);
-            if trade.stands() {
-                mended.add(trade.price, trade.quantity);
-            }
-        })?;
-        join_again(traded, open, mended)?;
-
         let Some(held) = &mut traded.held else { return Err(wrong.into()) };
+        let candles = (&mut *held, &mut traded.day, &mut open.pages);
+        mend(candles, (id, number), amended, (sequence, events))?;
+        let amended = |trade| as_it_stands(trade, amended);
         if let Some(trade) = held.tape.iter_mut().find(|trade| trade.match_number == number) {
             *trade = amended(*trade);
         }
@@ -64,6 +62,73 @@ impl Trades {
         }
         Ok(())
     }
+
+    /// As [`Trades::amend`], for a trade of an earlier session of the date.
+    fn amend_earlier(
+        &mut self,
+        id: InstrumentId,
+        number: MatchNumber,
+        (sequence, events): (u64, &mut Reader),
+    ) -> Result<(), ViewError> {
+        let Self { history, instruments, .. } = self;
+        let made = time_of(number, events)?.unwrap_or_default();
+        let has_it = |day: &&mut PastDay| (day.mark.began_at..=day.mark.ended_at).contains(&made);
+        let Some(day) = history.days.iter_mut().find(has_it) else { return Ok(()) };
+        if let Some(mut entry) = day.entry(id)? {
+            // Any trade of that second may have been amended, in any session.
+            let mut amended = HashMap::new();
+            events.seek(day.mark.began.max(events.beginning().end))?;
+            events.read_rare(events.committed(), &mut |record| {
+                amended.extend(match LogEvent::parse(record.lines) {
+                    Ok(LogEvent::TradeBusted(e)) => Some((e.terms.match_number, None)),
+                    Ok(LogEvent::TradeCorrected(e)) => {
+                        Some((e.terms.match_number, Some(e.terms.price)))
+                    }
+                    _ => None,
+                });
+            })?;
+            let [seconds, minutes] =
+                [entry.seconds, entry.minutes].map(|last| Series::ending_with(id, last));
+            let held = &mut Held { seconds, minutes, tape: VecDeque::new() };
+            mend(
+                (held, &mut entry.day, &mut day.pages),
+                (id, number),
+                &amended,
+                (sequence, events),
+            )?;
+            day.set_day(id, entry.day)?;
+        }
+        let (date, place) = (day.mark.date, usize::from(id.0).wrapping_sub(1));
+        let Some(traded) = instruments.get_mut(place) else { return Ok(()) };
+        traded.earlier = history.of_date(id, date)?;
+        traded.previous.price = traded.earlier.close;
+        if traded.earlier.is_empty() {
+            let before = history.days.partition_point(|day| day.mark.date < date);
+            traded.previous = traded.previous.after(id, &history.days[..before])?;
+        }
+        Ok(())
+    }
+}
+
+/// Rebuilds a session's candles that have this trade.
+fn mend(
+    (held, day, pages): (&mut Held, &mut Candle, &mut Pages),
+    (id, number): (InstrumentId, MatchNumber),
+    amended: &HashMap<MatchNumber, Option<Price>>,
+    (sequence, events): (u64, &mut Reader),
+) -> Result<(), ViewError> {
+    let wrong = Contradiction { sequence, instrument: id };
+    let second = Resolution::Second.start_of(time_of(number, events)?.ok_or(wrong)?);
+    let found = held.seconds.newest_first(&(second..second.after(Nanos::SECOND)), pages)?;
+    let first = found.first().ok_or(wrong)?.first;
+    let mut mended = Candle::empty(second, first);
+    each_trade(id, second, first, (sequence, events), |trade| {
+        let trade = as_it_stands(trade, amended);
+        if trade.stands() {
+            mended.add(trade.price, trade.quantity);
+        }
+    })?;
+    join_again((held, day, pages), mended)
 }
 
 /// Applies a bust or correction to the trade, if there is one.
@@ -82,7 +147,7 @@ fn time_of(number: MatchNumber, events: &mut Reader) -> Result<Option<Nanos>, Vi
 }
 
 /// Passes every trade of an instrument in a second to `see`, beginning with match number `first`
-/// and ending before event `until`.
+/// and ending before event `until`, or with the session.
 fn each_trade(
     id: InstrumentId,
     second: Nanos,
@@ -99,6 +164,9 @@ fn each_trade(
         }
         for record in frame.records().map_while(Result::ok) {
             let sequence = record.sequence;
+            if sequence > first.0 && record.lines[0].0[0] == DayEnded::KIND {
+                return Ok(());
+            }
             if let Ok(LogEvent::Executed(e)) = LogEvent::parse(record.lines)
                 && e.header.instrument == id
                 && (first.0..until).contains(&sequence)
@@ -109,12 +177,6 @@ fn each_trade(
         }
     }
     Ok(())
-}
-
-fn candle_at(traded: &Traded, open: &OpenDay, time: Nanos) -> Result<Option<Candle>, ViewError> {
-    let Some(held) = &traded.held else { return Ok(None) };
-    let times = time..time.after(Nanos::SECOND);
-    Ok(held.seconds.newest_first(&times, &open.pages)?.first().copied())
 }
 
 /// The newest one-second candle that has a trade.
@@ -130,22 +192,23 @@ fn last_candle(traded: &Traded, open: &OpenDay) -> Result<Option<Candle>, ViewEr
 }
 
 /// Replaces a one-second candle, and recomputes the minute and the day that contain it.
-fn join_again(traded: &mut Traded, open: &mut OpenDay, second: Candle) -> Result<(), ViewError> {
-    let Some(held) = &mut traded.held else { return Ok(()) };
-    held.seconds.replace(&second, &mut open.pages)?;
+fn join_again(
+    (held, day, pages): (&mut Held, &mut Candle, &mut Pages),
+    second: Candle,
+) -> Result<(), ViewError> {
+    held.seconds.replace(&second, pages)?;
 
     let time = Resolution::Minute.start_of(second.time);
     let times = time..time.after(Nanos::from_secs(60));
-    let seconds = held.seconds.newest_first(&times, &open.pages)?;
+    let seconds = held.seconds.newest_first(&times, pages)?;
     let first = seconds.last().map_or(second.first, |candle| candle.first);
     let joined = join_all(seconds.into_iter().rev(), Resolution::Minute);
     let minute =
         joined.first().map_or(Candle::empty(time, first), |minute| Candle { first, ..*minute });
-    held.minutes.replace(&minute, &mut open.pages)?;
+    held.minutes.replace(&minute, pages)?;
 
-    let minutes = held.minutes.newest_first(&(Nanos::ZERO..Nanos::MAX), &open.pages)?;
-    let mut day = Candle::empty(traded.day.time, traded.day.first);
+    let minutes = held.minutes.newest_first(&(Nanos::ZERO..Nanos::MAX), pages)?;
+    *day = Candle::empty(day.time, day.first);
     minutes.iter().rev().for_each(|minute| day.join(minute));
-    traded.day = day;
     Ok(())
 }

@@ -111,6 +111,8 @@ pub struct Trades {
 #[derive(Debug, Serialize, Deserialize)]
 struct OpenDay {
     mark: DayMark,
+    /// The sequence of its first event.
+    first: u64,
     pages: Pages,
 }
 
@@ -242,7 +244,7 @@ impl Trades {
                 let price = Some(e.terms.price);
                 self.amend(header.instrument, e.terms.match_number, price, (sequence, events))?;
             }
-            LogEvent::DayStarted(e) => self.start_day(e, frame)?,
+            LogEvent::DayStarted(e) => self.start_day(e, sequence, frame)?,
             LogEvent::DayEnded(_) => self.end_day(frame)?,
             LogEvent::InstrumentDefined(e) => self.define(header.instrument, e)?,
             events_of_version_4!() => {}
@@ -357,7 +359,12 @@ impl Trades {
         self.instruments.get(usize::from(id.0).checked_sub(1)?)
     }
 
-    fn start_day(&mut self, event: &DayStarted, frame: &Frame<'_>) -> Result<(), CandleError> {
+    fn start_day(
+        &mut self,
+        event: &DayStarted,
+        first: u64,
+        frame: &Frame<'_>,
+    ) -> Result<(), CandleError> {
         let &DayStarted { midnight, date, session, .. } = event;
         let (began, began_at) = (frame.header.start, frame.header.time);
         let mark = DayMark {
@@ -374,14 +381,14 @@ impl Trades {
             session,
             reserved: [0; 6],
         };
-        self.open = Some(OpenDay { mark, pages: self.history.begin(session)? });
+        self.open = Some(OpenDay { mark, first, pages: self.history.begin(session)? });
         self.instruments.clear();
         self.amended.clear();
         Ok(())
     }
 
     fn end_day(&mut self, frame: &Frame<'_>) -> Result<(), CandleError> {
-        let Some(OpenDay { mut mark, mut pages }) = self.open.take() else { return Ok(()) };
+        let Some(OpenDay { mut mark, mut pages, .. }) = self.open.take() else { return Ok(()) };
         mark.ended = frame.header.start;
         mark.ended_at = frame.header.time;
         mark.hash = chain_hash(frame.header, frame.payload);
@@ -409,16 +416,7 @@ impl Trades {
         }
         let symbol = defined.symbol;
         let previous = Close::before(id, defined, self.history.days())?;
-        let mut earlier = Candle::default();
-        for day in self.history.days().iter().filter(|day| day.mark.date == open.mark.date) {
-            if let Some(entry) = day.entry(id)? {
-                if earlier.is_empty() {
-                    earlier = entry.day;
-                } else {
-                    earlier.join(&entry.day);
-                }
-            }
-        }
+        let earlier = self.history.of_date(id, open.mark.date)?;
         let day = Candle::empty(open.mark.midnight, MatchNumber::NONE);
         let is_wanted =
             self.wanted == Some(id) || self.settings.symbol.is_none_or(|wanted| wanted == symbol);

@@ -61,6 +61,13 @@ impl Series {
         Self { page }
     }
 
+    /// The finished series whose chain of pages ends with `last`.
+    pub(super) fn ending_with(instrument: InstrumentId, last: u32) -> Self {
+        let mut series = Self::new(instrument);
+        series.page.previous = last;
+        series
+    }
+
     /// Adds a trade to the candle that starts at `time`: the last one, or a new one after it.
     ///
     /// # Errors

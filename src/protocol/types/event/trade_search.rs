@@ -12,7 +12,7 @@ pub struct TradeSearch {
     number: MatchNumber,
     /// The date of the trade, YYYYMMDD, 0 = no day has started yet.
     date: u32,
-    /// Whether that day has ended.
+    /// Whether no session of that date is open.
     over: bool,
     buyer: Found,
     seller: Found,
@@ -68,6 +68,7 @@ impl TradeSearch {
     pub fn learn_logged(&mut self, sequence: u64, event: &LogEvent<'_>) {
         match event {
             LogEvent::DayStarted(e) if sequence < self.number.0 => self.date = e.date,
+            LogEvent::DayStarted(e) => self.over = e.date != self.date,
             LogEvent::DayEnded(_) if sequence > self.number.0 => self.over = true,
             LogEvent::Executed(e) if e.match_number == self.number => {
                 let side = if e.side == b'B' { &mut self.buyer } else { &mut self.seller };

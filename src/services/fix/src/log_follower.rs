@@ -166,7 +166,13 @@ fn catch_up(
     log: Reader,
     next: &Follower,
 ) -> Result<(), ViewError> {
-    let Some(last_reported) = reports.oldest_reported() else { return Ok(()) };
+    // A bust can name an order of any session of the date.
+    let mut days = log.days_back().peekable();
+    let date = days.peek().map(|(_, day)| day.date);
+    let first_session = days.take_while(|(_, day)| Some(day.date) == date).last();
+    let before_date = first_session.map(|(frame, _)| frame.first_sequence - 1);
+    let needed = reports.oldest_reported().into_iter().chain(before_date).min();
+    let Some(last_reported) = needed else { return Ok(()) };
     let first = next.events().clone().next_frame()?.map(|frame| frame.header.first_sequence);
     if first.is_none_or(|first| first <= last_reported + 1) {
         return Ok(());

@@ -224,7 +224,7 @@ SELECT
         ) l WHERE l.sequence < a.sequence ORDER BY l.sequence DESC LIMIT 1
     ), a.reason, a.match_number, e.instrument, e.day
 FROM executions e
-JOIN trade_amendments a ON a.match_number = e.match_number AND a.day = e.day;
+JOIN trade_amendments a ON a.match_number = e.match_number AND a.day >= e.day;
 
 -- Standing executions, with transfers and corporate actions. Gains are computed from these.
 CREATE VIEW share_movements AS

@@ -46,6 +46,7 @@ pub struct Ledger {
     orders: HashMap<OrderRef, Entry>,
     /// The sequence and time of the day's first event.
     day: (u64, Nanos),
+    date: u32,
     /// Orders by [`Scope::id_of`].
     by_client_id: HashMap<(u32, ClientOrderId), OrderRef>,
     /// The last order of each replace chain, by its first.
@@ -162,7 +163,7 @@ impl Ledger {
     ) {
         self.tariff.learn(event, header, &self.currencies);
         match event {
-            LogEvent::DayStarted(_) => self.begin_day(sequence, time),
+            LogEvent::DayStarted(e) => self.begin_day(e.date, sequence, time),
             LogEvent::CurrencyDefined(e) => {
                 let currency = Currency { code: e.code, decimals: e.cash_decimals };
                 self.currencies.insert(e.currency, currency);
@@ -325,12 +326,18 @@ impl Ledger {
         std::mem::take(&mut self.changes)
     }
 
-    fn begin_day(&mut self, sequence: u64, time: Nanos) {
+    fn begin_day(&mut self, date: u32, sequence: u64, time: Nanos) {
+        // The report of a bust needs the order, which may be of an earlier session of the date.
+        if self.spill.scope == Scope::Port && date == self.date {
+            self.day = (sequence, time);
+            return self.firms.clear();
+        }
         let (day, changes, totals) = ((sequence, time), vec![Change::Day], self.totals);
         // Responses of the day before that were not taken yet are still owed.
         let (answers, spill) = (self.take_answers(), self.spill.next_day());
         *self = Self {
             day,
+            date,
             spill,
             answers,
             changes,

@@ -217,7 +217,8 @@ impl Ledger {
     #[must_use]
     pub fn find_by_id(&self, owner: u32, id: ClientOrderId) -> Option<Order> {
         let spilled = || self.spill.newest(|store| store.last_with_id((owner, id)));
-        Some(self.find(self.by_client_id.get(&(owner, id)).copied().or_else(spilled)?)?.0)
+        let order = self.by_client_id.get(&(owner, id)).copied().or_else(spilled);
+        Some(self.find(order.filter(|order| order.0 > self.day.0)?)?.0)
     }
 
     /// The latest order in this order's replace chain.

@@ -96,6 +96,7 @@ pub(crate) struct ReportBuilder {
     late_busts: HashMap<OrderRef, u32>,
     /// The `ExecID` of the last correction, by that of its fill.
     corrections: HashMap<u64, u64>,
+    date: u32,
     #[serde(skip)]
     drafts: Vec<(usize, Entry)>,
     /// Whether further events of the current command follow.
@@ -179,7 +180,7 @@ impl ReportBuilder {
                 self.leader = Some(e.node);
                 self.sessions.iter().flat_map(|s| &s.seat).for_each(|seat| seat.on_term(e.node));
             }
-            LogEvent::DayStarted(_) => self.begin_day(sequence),
+            LogEvent::DayStarted(e) => self.begin_day(e.date, sequence),
             LogEvent::DayEnded(_) => self.end_day(time),
             LogEvent::PortDefined(e) => self.define_port(e),
             LogEvent::InstrumentDefined(e) => {
@@ -250,7 +251,7 @@ impl ReportBuilder {
         session.session_state().requests.close(answered?)
     }
 
-    fn begin_day(&mut self, sequence: u64) {
+    fn begin_day(&mut self, date: u32, sequence: u64) {
         for session in &self.sessions {
             session.begin_day(sequence);
             let requests = &mut session.session_state().requests;
@@ -266,8 +267,10 @@ impl ReportBuilder {
         self.drop_copies.clear();
         self.expiries.clear();
         self.cancel_pending.clear();
-        self.late_busts.clear();
-        self.corrections.clear();
+        if std::mem::replace(&mut self.date, date) != date {
+            self.late_busts.clear();
+            self.corrections.clear();
+        }
     }
 
     /// Moves the drafts to their sessions' outboxes.

@@ -75,6 +75,33 @@ fn quickfix_goes_on_from_one_trading_day_to_the_next() {
 }
 
 #[test]
+fn a_trade_of_the_morning_is_amended_after_lunch_also_by_a_gateway_that_has_started_since() {
+    let mut site = Site::new();
+    let (mut copies, mut client) = (site.copies(), Client::quickfix(&site));
+    beta_offers(&site, 1);
+    client.enter("a", 1, 60, "25");
+    both(&mut client, &mut copies);
+    assert_eq!(both(&mut client, &mut copies), ["F", "2", "a", "60", "0"]);
+    let trade = client.reports.last().unwrap().clone();
+    let number = &trade[value::SECONDARY_EXEC_ID];
+    for (command, ports) in [("day-end", 0), ("day-start", 2)] {
+        site.exchange.operate(&[command]).unwrap();
+        await_ports(&site, ports);
+    }
+    client.enter("a", 1, 100, "24");
+    assert_eq!(both(&mut client, &mut copies), ["0", "0", "a", "0", "100"]);
+    site.exchange.operate(&["correct", "--match", number, "--price", "24.90", "--yes"]).unwrap();
+    assert_eq!(both(&mut client, &mut copies), ["G", "2", "a", "60", "0"]);
+    site.kill_gateway();
+    assert!(!site.exchange.path("fix/checkpoint").exists(), "it must read the morning again");
+    site.start_gateway();
+    let mut copies = copies.come_back(site.address, &site.secret("ALFACC"));
+    site.exchange.operate(&["bust", "--match", number, "--yes"]).unwrap();
+    assert_eq!(both(&mut client, &mut copies), ["H", "4", "a", "0", "0"]);
+    assert_eq!(client.reports.last().unwrap()[value::EXEC_REF_ID], trade[value::EXEC_ID]);
+}
+
+#[test]
 fn a_long_journal_is_cut_once_its_broker_has_logged_on_again() {
     // Each has two reports, which take over a megabyte together.
     const ORDERS: usize = 3_000;

@@ -2,6 +2,8 @@
 
 use std::cmp::Ordering;
 
+use rialto_protocol::types::MatchNumber;
+
 use super::Reconciled;
 use super::engine::Balances;
 use crate::ReportError;
@@ -10,7 +12,7 @@ use crate::batch::{Batch, Tables};
 use crate::cell::{Cells, Row};
 use crate::extract::as_released;
 use crate::question::Statement;
-use crate::rows::{BalanceRow, SymbolRow};
+use crate::rows::{AmendedRow, BalanceRow, SymbolRow};
 use crate::store::{See, Store};
 
 /// Compares the tables of a database with the right rows.
@@ -55,15 +57,30 @@ impl<'a, 'b> Comparer<'a, 'b> {
         batch.write_events(self)
     }
 
-    /// Compares the present terms of the trades from `first` to `last`, a whole day.
+    /// Compares the present terms of the trades that were made or amended from `first` to `last`, a
+    /// whole day. Those that a later session has amended are its own, and leave the batch.
     pub(super) fn amended(
         &mut self,
-        batch: &Batch,
+        batch: &mut Batch,
         first: u64,
         last: u64,
     ) -> Result<(), ReportError> {
-        self.events = (first, last);
-        self.rows(batch.amended.values())
+        let amended = "SELECT match_number FROM trade_amendments WHERE sequence";
+        let later = format!("{amended} > $1 AND sequence > $2 AND match_number <= $2");
+        let parameters = [first, last].map(|event| Value::Integer(event.cast_signed()));
+        let statement = |text| Statement { text, parameters: parameters.to_vec() };
+        self.store.ask(&statement(later.clone()), &mut |row| {
+            batch.amended.remove(&MatchNumber(row.integer("match_number").cast_unsigned()));
+            Ok(())
+        })?;
+        let (table, columns) = (AmendedRow::TABLE, AmendedRow::COLUMNS);
+        let text = format!(
+            "SELECT {} FROM {table} WHERE (match_number BETWEEN $1 AND $2 OR match_number IN \
+             ({amended} BETWEEN $1 AND $2)) AND match_number NOT IN ({later}) ORDER BY 1",
+            columns.join(", ")
+        );
+        let right = batch.amended.values().map(cells_of).collect();
+        self.compare(table, columns, 1, &statement(text), right)
     }
 
     /// Compares a day's row and its symbols, and of its definitions the columns that never change.

@@ -69,7 +69,7 @@ const CHAIN: &str = "WITH RECURSIVE chain AS (
         WHERE c.executed_before > 0 AND o.day = $2
      ) SELECT e.quantity, COALESCE(a.price, e.price) AS price, COALESCE((
         SELECT b.sequence FROM trade_amendments b
-        WHERE b.match_number = e.match_number AND b.day = $2 AND b.action = 'busted'
+        WHERE b.match_number = e.match_number AND b.day >= $2 AND b.action = 'busted'
      ), 0) AS bust
      FROM chain c CROSS JOIN executions e
      LEFT JOIN amended_trades a ON a.match_number = e.match_number

@@ -1,5 +1,4 @@
-//! A year of a market file's calendar, with outages, halts and corporate actions. The engine's own
-//! tests compare such a year with the oracle.
+//! Years with holidays, clock changes, lunch breaks, outages, halts and corporate actions.
 
 use std::path::Path;
 
@@ -26,6 +25,20 @@ const MARKET: &str = "time_zone = 'America/New_York'
     holidays = [2027-01-01, 2027-07-05, 2027-12-24]
     extra_days = [2027-03-14, 2027-11-07] # The clocks change.
     half_days = { 2027-11-26 = '14:30:00' }";
+
+#[test]
+fn a_year_in_which_the_oracle_agrees_with_every_event_reconciles() {
+    let scratch = crate::Scratch::new();
+    std::fs::create_dir(scratch.logs()).unwrap();
+    rialto_engine::tests::days::write_year(51, true, &scratch.logs());
+    let database = scratch.file();
+    catch_up(&scratch, &database);
+    assert!(reconciled(&scratch, &database).days > 400);
+    let after_lunch = "SELECT COUNT(*) FROM trade_amendments a JOIN trades t USING (match_number) \
+                       WHERE a.day > t.day";
+    let file = rusqlite::Connection::open(scratch.join("report.db")).unwrap();
+    assert!(file.query_row(after_lunch, [], |row| row.get::<_, i64>(0)).unwrap() > 0);
+}
 
 #[test]
 fn a_year_reconciles_and_has_no_trade_outside_its_hours() {
