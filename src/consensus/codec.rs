@@ -437,7 +437,10 @@ pub(super) fn copy_to_lines(payload: &[u8], lines: &mut Vec<Line>) -> bool {
 #[cfg(feature = "aeron")]
 #[must_use]
 pub(super) fn is_bulk(message: &[u8]) -> bool {
-    matches!(message.get(std::mem::offset_of!(Envelope, kind)), Some(&(FRAME | PART)))
+    Envelope::read_from_prefix(message).is_ok_and(|(Envelope { kind, reject_hint, .. }, _)| {
+        let is_probe = kind == report::REPORT && reject_hint & crate::path_mtu::IS_PROBE != 0;
+        matches!(kind, FRAME | PART) || is_probe
+    })
 }
 
 fn read_body<'a>(envelope: &Envelope, rest: &'a [u8]) -> Option<Body<'a>> {

@@ -116,6 +116,8 @@ pub(super) struct Report {
     pub(super) confirmed: Nanos,
     /// The flags of [`Paths`](super::path_mtu::Paths).
     pub(super) path: u64,
+    /// The last event of the newest day that its host knows to be reconciled.
+    pub(super) reconciled: u64,
 }
 
 impl Report {

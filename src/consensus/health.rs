@@ -49,6 +49,7 @@ pub(super) struct Health {
     attempt: Option<(Nanos, u64)>,
     /// End of the pause after the last hand-over of another node.
     others_pause: Nanos,
+    reconciled: u64,
     hand_overs: u64,
 }
 
@@ -122,7 +123,8 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         };
         let hosts = hash(1, &self.settings.voters) ^ hash(2, &self.settings.learners);
         settings[0] = u32::try_from(hosts >> 32).expect("32 bits") | 1;
-        let report = Report { fitness, settings, ..Report::default() };
+        let report =
+            Report { fitness, settings, reconciled: self.health.reconciled, ..Report::default() };
         self.health.own = Some(report).filter(|_| !self.channels.is_earlier_release);
     }
 
@@ -175,6 +177,14 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             && !can_elect
             && self.log().chain().index > 0
             && returned.count() >= self.voters_needed()
+    }
+
+    /// Reports the last event of the newest day that this host has reconciled. Returns the highest
+    /// that another host reports.
+    #[doc(hidden)]
+    pub fn share_reconciled(&mut self, sequence: u64) -> u64 {
+        self.health.reconciled = sequence;
+        self.health.reports.values().map(|(.., report)| report.reconciled).max().unwrap_or(0)
     }
 
     /// Makes this node test its paths with packets of this size.
@@ -312,10 +322,14 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         report: &Report,
         transport: &mut impl Transport,
     ) {
+        self.paths.note(from.host, report.path);
+        // A probe may have waited behind payloads.
+        if report.path & IS_PROBE != 0 {
+            return;
+        }
         if let Some(refusal) = self.note_history(from, &report.history) {
             self.report(now, from, Some(refusal), transport);
         }
-        self.paths.note(from.host, report.path);
         // A report that has waited while this node stood still shows a past time.
         let is_prompt = now.monotonic.since(self.next_tick) < SURVEY_INTERVAL;
         if report.clock != Nanos::ZERO && is_prompt {

@@ -38,6 +38,13 @@ impl Paths {
         };
     }
 
+    /// A long message is as good as a probe, which a busy path may drop.
+    pub(super) fn note_length(&mut self, host: u32, bytes: usize) {
+        if bytes > self.probe_bytes {
+            self.missed.insert(host, 0);
+        }
+    }
+
     /// Whether the sender of a report with these flags misses this node's probes.
     pub(super) const fn is_narrow(flags: u64) -> bool {
         flags & PROBES_MISSED != 0

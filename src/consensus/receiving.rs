@@ -55,6 +55,7 @@ impl<L: FrameLog, C: Control> Node<L, C> {
             return Ok(());
         }
         let Incoming { from, to, contents, .. } = incoming;
+        self.paths.note_length(from.host, message.len());
         match contents {
             Contents::Body(Body::Raft(_) | Body::Frame { .. })
             | Contents::Carried(_)

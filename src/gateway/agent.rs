@@ -6,13 +6,15 @@
 
 use rialto_event_store::{Reader, StoreError};
 use rialto_net::{Datagram, Transport};
+use rialto_protocol::types::event::DayStarted;
 use rialto_protocol::types::{Nanos, PortKind, Position, Standing};
 use rialto_runtime::agent::{Agent, AgentError, Leads, WorkResult};
 use rialto_runtime::counters::{CounterBlock, CounterSet as _};
 use rialto_runtime::log::info;
 use rialto_runtime::ring;
 
-use super::core::Core;
+use super::core::{Core, Day};
+use super::ports::Ports;
 use super::{GatewayConfig, GatewayCounters};
 
 /// Event frames read in one duty cycle.
@@ -68,6 +70,21 @@ impl<T: Transport> Gateway<T> {
         Ok(self)
     }
 
+    /// For a gateway that starts in the log's last day: recalls the streams of the day before, if
+    /// the log has them undamaged.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_day_before(mut self) -> Self {
+        if self.core.config.serves != PortKind::Admin
+            && let Some((frame, DayStarted { session, midnight, .. })) =
+                self.tail.days_back().nth(1)
+        {
+            let ports = Ports::of_ended_day(self.tail.clone(), frame.start, session).ok();
+            self.core.day_before = Some(Day { session, midnight, open: false }).zip(ports);
+        }
+        self
+    }
+
     /// For a [`Standing`] from after the end of its day.
     #[doc(hidden)]
     #[must_use]
@@ -105,7 +122,7 @@ impl<T: Transport> Gateway<T> {
         for sent in 0..DATAGRAMS_PER_CYCLE_MAX {
             let Some(message) = ring.peek() else { return sent };
             if let Some((to, payload)) = Datagram::read(message)
-                && !self.transport.send_datagram(to, payload)
+                && !self.transport.queue_datagram(to, payload)
             {
                 return sent;
             }

@@ -4,11 +4,11 @@
 use std::collections::HashMap;
 use std::mem;
 
-use rialto_event_store::{Reader, StoreError};
+use rialto_event_store::{LogRecord, Reader, StoreError};
 use rialto_protocol::types::event::{DayStarted, EventHeader, LogEvent, PortDefined};
 use rialto_protocol::types::{
     DisconnectPolicy, Epoch, FirmId, LINE_BYTES, Nanos, OuchVersion, PortId, PortKind, PortName,
-    PortStanding, Position, Record as _, Standing, StreamEnd,
+    PortStanding, Position, Record as _, SessionId, Standing, StreamEnd,
 };
 
 use super::connection::{Next, Outbound};
@@ -125,6 +125,34 @@ impl Ports {
             ports.firm_mut(FirmId(number)).stream = Stream::resume(Lane::Firm, *end);
         }
         ports
+    }
+
+    /// The ports at the end of a day that began in the frame at `day_start`. Every stream ends with
+    /// a system message, so no order is read.
+    pub(super) fn of_ended_day(
+        mut log: Reader,
+        day_start: Position,
+        session: SessionId,
+    ) -> Result<Self, StoreError> {
+        let (mut ports, mut is_within) = (Self { day_start, ..Self::default() }, false);
+        log.seek(day_start)?;
+        log.read_rare(log.committed(), &mut |LogRecord { lines, position, .. }| {
+            match LogEvent::parse(lines) {
+                Ok(LogEvent::DayStarted(started)) => is_within = started.session == session,
+                Ok(LogEvent::PortDefined(defined)) if is_within => ports.define(defined),
+                _ => {}
+            }
+            let Some(header) = EventHeader::view(lines).filter(|_| is_within) else { return };
+            let up_to = |lane, sequence| Stream::resume(lane, StreamEnd { sequence, position });
+            if let Some(port) = ports.get_mut(header.port).filter(|_| header.port_sequence != 0) {
+                port.stream = up_to(Lane::Port, header.port_sequence);
+            }
+            if header.firm_sequence != 0 {
+                ports.firm_mut(header.firm).stream = up_to(Lane::Firm, header.firm_sequence);
+            }
+        })?;
+        ports.recall_tokens(&mut log)?;
+        Ok(ports)
     }
 
     /// Reads the tokens of resumed ports from their streams.

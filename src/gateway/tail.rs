@@ -83,7 +83,8 @@ impl Core {
                     self.begin_end(slot, transport);
                     self.end_at_once(slot, transport);
                 }
-                self.day_before = before.zip(Some(self.ports.start_day()));
+                let ended = before.zip(Some(self.ports.start_day()));
+                self.day_before = ended.or(self.day_before.take());
             }
             LogEvent::DayEnded(_) => {
                 if let Some(day) = &mut self.day {

@@ -199,6 +199,10 @@ impl<T: Transport> Transport for WithEcho<T> {
         self.transport.send_datagram(to, payload)
     }
 
+    fn queue_datagram(&mut self, to: SocketAddrV4, payload: &[u8]) -> bool {
+        self.transport.queue_datagram(to, payload)
+    }
+
     fn next_datagram(&mut self) -> Option<(SocketAddrV4, &[u8])> {
         self.datagrams.pop()
     }

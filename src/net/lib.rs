@@ -170,6 +170,12 @@ pub trait Transport: Send {
     /// or if a unicast neighbour's address is not known yet; it is then requested.
     fn send_datagram(&mut self, to: SocketAddrV4, payload: &[u8]) -> bool;
 
+    /// As [`Transport::send_datagram`], but it may wait for the next [`Transport::flush`].
+    #[doc(hidden)]
+    fn queue_datagram(&mut self, to: SocketAddrV4, payload: &[u8]) -> bool {
+        self.send_datagram(to, payload)
+    }
+
     /// Removes the oldest datagram received at the configured port, and returns its sender and its
     /// payload of at most [`DATAGRAM_BYTES_MAX`] bytes. Only datagrams from allowed networks are
     /// returned. Datagrams are lost if they are not taken in time.

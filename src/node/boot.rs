@@ -174,7 +174,7 @@ pub(super) fn boot(
     }
     let (reader, held) = (events.reader(), Held::new(&commands, &events));
     let Resumed { engine, commands: to_apply, events: existing } = resumed;
-    let entry_point = EntryPoint::of(&engine, events.reader());
+    let entry_point = EntryPoint::of(&engine, &events.reader());
     let mut progress = Progress::new("applying commands");
     let all = commands.committed();
     let (mut engine, replayed) =

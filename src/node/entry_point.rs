@@ -4,7 +4,7 @@ use rialto_engine::Engine;
 use rialto_event_store::{Reader, StoreError};
 use rialto_market_data::MarketData;
 use rialto_protocol::types::event::DayStarted;
-use rialto_protocol::types::{Nanos, Position, Record as _, Standing};
+use rialto_protocol::types::{Position, Standing};
 
 #[derive(Debug)]
 pub(super) struct EntryPoint {
@@ -18,9 +18,9 @@ pub(super) struct EntryPoint {
 
 impl EntryPoint {
     /// `engine` is that of the snapshot.
-    pub(super) fn of(engine: &Engine, events: Reader) -> Self {
+    pub(super) fn of(engine: &Engine, events: &Reader) -> Self {
         // Damage before the snapshot concerns only the sessions that ask for those messages.
-        let day = last_day(events);
+        let day = events.days_back().next().map(|(frame, started)| (frame.start, started));
         let standing = match day {
             Some((day, DayStarted { session, midnight, .. })) => {
                 Some(engine.standing_in(session, midnight)).filter(|it| it.position > day)
@@ -37,11 +37,4 @@ impl EntryPoint {
             _ => Ok(feed),
         }
     }
-}
-
-fn last_day(mut events: Reader) -> Option<(Position, DayStarted)> {
-    let day = events.last_day(Nanos::MAX).ok()??;
-    let records = events.frame_containing(day).ok()?.rare_events();
-    let started = records.filter(|record| record.lines[0].0[0] == DayStarted::KIND).last()?;
-    Some((day, *DayStarted::view(started.lines)?))
 }

@@ -2,7 +2,7 @@
 //! counters of the FIX gateway: its package compares those.
 
 use rialto_consensus::udp::BatchCounters;
-use rialto_control_plane::supervisor::{CompanionCounters, UNCONFINED};
+use rialto_control_plane::supervisor::{CompanionCounters, UNCONFINED, WatchCounters};
 use rialto_engine::{EngineCounters, EngineGauges, FastPathCounters};
 use rialto_gateway::GatewayCounters;
 #[cfg(feature = "aeron")]
@@ -46,7 +46,7 @@ fn sets() -> Vec<(&'static str, Vec<&'static str>)> {
         ("engine", FastPathCounters::NAMES.to_vec()),
         ("reporter", vec!["behind_bytes"]),
         ("shadow", CompanionCounters::NAMES.to_vec()),
-        ("companion.api", CompanionCounters::NAMES.to_vec()),
+        ("companion.api", [CompanionCounters::NAMES, WatchCounters::NAMES].concat()),
         ("node", [ReloadCounters::NAMES, &[UNCONFINED]].concat()),
         ("host", HostCounters::NAMES.to_vec()),
         ("access", AccessCounters::NAMES.to_vec()),

@@ -278,7 +278,8 @@ impl Front<'_> {
         let history = events.clone();
         entry_point.day.map(|day| events.seek(day)).transpose()?;
         let gateway =
-            Gateway::new(config, transport, commands, datagrams, events, history, published);
+            Gateway::new(config, transport, commands, datagrams, events, history, published)
+                .with_day_before();
         let gateway = match &entry_point.standing {
             Some(standing) if entry_point.is_day_over => {
                 gateway.resume(standing)?.after_the_close()

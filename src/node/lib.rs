@@ -62,8 +62,8 @@ pub use boot::has_begun;
 use cluster::Role;
 #[doc(hidden)]
 pub use cluster::{
-    Evidence, Replica, ReplicaLog, answering_host, forget_lone_founding, founds, life, members_of,
-    setting_names,
+    Evidence, Found, Replica, ReplicaLog, answering_host, forget_lone_founding, founds,
+    setting_names, start_up,
 };
 pub use cluster::{Link, LinkCounters};
 pub use data_loss::CommandLogPast;

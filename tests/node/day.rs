@@ -81,7 +81,9 @@ fn a_day_ends_and_the_next_one_begins() {
     operator.starts_the_day(3);
     operator.must_hear(&["4: refused Day"]);
 
-    // The day before can be read by those who lack some of it.
+    // The day before can be read by those who lack some of it, also after a restart.
+    reads_the_end_of_the_day(&node, first_day);
+    node.crash_and_restart();
     reads_the_end_of_the_day(&node, first_day);
     is_refused(&node, "ALFA01", first_day, 6);
     is_refused(&node, "ALFA01", SessionId::BLANK, 3);

@@ -17,8 +17,8 @@ pub(super) enum Stream {
     Payload,
     /// Consensus messages without payloads, from each host to each other host.
     Consensus,
-    /// Requested payloads, from each host to each other host. They have their own stream, so that
-    /// votes do not wait behind them.
+    /// Requested payloads and probes, from each host to each other host. They have their own
+    /// stream, so that votes do not wait behind them.
     Repair,
 }
 
@@ -87,8 +87,10 @@ impl AeronConfig {
     }
 
     fn publication(&self, stream: Stream) -> String {
+        // A lost packet blocks its stream, and reports of a narrow path must pass that path.
+        let mtu = if stream == Stream::Consensus { super::MTU_MIN } else { self.mtu };
         // Aeron's MTU is the size of a datagram without the IP and UDP headers.
-        let mtu = (self.mtu - super::IP_AND_UDP_BYTES) / 32 * 32;
+        let mtu = (mtu - super::IP_AND_UDP_BYTES) / 32 * 32;
         format!("term-length={}|mtu={mtu}|linger=0", stream.term_bytes())
     }
 }
@@ -150,7 +152,7 @@ mod tests {
         let peer = config.peers[0].1;
         assert_eq!(
             config.direct_out(peer, Stream::Consensus),
-            "aeron:udp?endpoint=10.77.0.2:26801|term-length=262144|mtu=1472|linger=0"
+            "aeron:udp?endpoint=10.77.0.2:26801|term-length=262144|mtu=1248|linger=0"
         );
         assert_eq!(config.direct_in(), "aeron:udp?endpoint=10.77.0.1:26801");
         let numbers = [Stream::Payload, Stream::Consensus, Stream::Repair].map(|s| s.number(7));

@@ -149,6 +149,7 @@ pub struct AeronTransport {
     is_read: bool,
     counters: AeronCounters,
     config: AeronConfig,
+    silence: Silence,
     // Dropped last, because the streams belong to the driver.
     driver: Driver,
 }
@@ -228,6 +229,7 @@ impl AeronTransport {
             is_read: true,
             counters: AeronCounters::default(),
             config: config.clone(),
+            silence,
             driver,
         };
         for &(host, address) in &config.peers {
@@ -278,6 +280,27 @@ impl AeronTransport {
         self.config.peers.retain(|(peer, _)| *peer != host);
         self.join(host, address)?;
         self.config = config;
+        Ok(())
+    }
+
+    /// Begins the streams of payloads anew, with the smallest packets. The old ones are revoked,
+    /// because Aeron would repeat their lost packets for ever. Blocks as [`Self::reach`] does.
+    ///
+    /// # Errors
+    /// [`AeronError`]: the remaining streams are unchanged.
+    #[doc(hidden)]
+    pub fn use_small_packets(&mut self) -> Result<(), AeronError> {
+        let Self { config, driver, .. } = self;
+        config.mtu = MTU_MIN;
+        for (peer, (_, address)) in self.peers.iter_mut().zip(&config.peers) {
+            let channel = config.direct_out(*address, Stream::Repair);
+            let repair = driver.publication(&channel, Stream::Repair.number(config.host))?;
+            std::mem::replace(&mut peer.repair, repair).revoke_on_close();
+        }
+        let channel = config.payload_out(self.silence);
+        let payload = driver.publication(&channel, Stream::Payload.number(config.host))?;
+        (self.sending, self.released, self.held_back) = (driver.sending(&channel, &payload)?, 0, 0);
+        std::mem::replace(&mut self.payload, payload).revoke_on_close();
         Ok(())
     }
 

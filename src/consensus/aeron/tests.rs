@@ -375,3 +375,14 @@ fn a_message_does_not_leave_before_the_payloads_that_precede_it() {
     leader.send(2, &message(HEARTBEAT, 10, 64));
     assert!(leader.sending.position() - before >= i64::try_from(8 * PAYLOAD_BYTES).unwrap());
 }
+
+#[test]
+fn payloads_go_on_in_new_streams_with_smaller_packets() {
+    let mut cluster = Cluster::new(3, 26_990, group(26_991));
+    cluster.hosts[0].use_small_packets().unwrap();
+    cluster.until("the new streams connect", Cluster::is_connected);
+    assert!(cluster.hosts[0].payload.get_constants().unwrap().max_payload_length() < MTU_MIN);
+    cluster.hosts[0].publish(&[7; 5_000]);
+    let has_it = |heard: &Vec<_>| heard.contains(&(1, vec![7; 5_000]));
+    cluster.until("a voter has the payload", |it| it.heard.iter().any(has_it));
+}

@@ -57,6 +57,7 @@ impl Codec {
             refusal: refusal.map_or(0, |why| why as u64),
         };
         out.extend_from_slice(payload.as_bytes());
+        out.extend_from_slice(report.reconciled.as_bytes());
         out.resize(out.len() + padding, 0);
         self.sign(out);
     }
@@ -65,8 +66,8 @@ impl Codec {
 /// Ignores other fields and further bytes, so that a later release can report more.
 pub(super) fn read(envelope: &Envelope, payload: &[u8]) -> Option<Report> {
     let troubles = Troubles(envelope.wanted.try_into().ok()?);
-    let Payload { settings, exchange, generation, committed, mark, refusal } =
-        Payload::read_from_prefix(payload).ok()?.0;
+    let (Payload { settings, exchange, generation, committed, mark, refusal }, more) =
+        Payload::read_from_prefix(payload).ok()?;
     let identity = Identity { exchange: ExchangeId(exchange), generation };
     let identity = (exchange != [0; 16]).then_some(identity);
     let refusals = [Stranger::OtherExchange, Stranger::OtherHistory, Stranger::EarlierRelease];
@@ -79,6 +80,7 @@ pub(super) fn read(envelope: &Envelope, payload: &[u8]) -> Option<Report> {
         clock: Nanos(envelope.term),
         confirmed: Nanos(envelope.log_term),
         path: envelope.reject_hint,
+        reconciled: u64::read_from_prefix(more).map_or(0, |(sequence, _)| sequence),
     })
 }
 
@@ -95,7 +97,7 @@ mod tests {
         fn a_report_is_read_back_also_with_more_bytes_but_not_cut_or_changed(
             (troubles, companions, pause, settings) in any::<(u32, u32, u64, SettingHashes)>(),
             (id, generation, committed, mark) in any::<(u128, u64, u64, u64)>(),
-            (clock, confirmed, path) in any::<(u64, u64, u64)>(),
+            (clock, confirmed, path, reconciled) in any::<(u64, u64, u64, u64)>(),
             at in 0..ENVELOPE_BYTES + size_of::<Payload>(),
         ) {
             let codec = Codec::new(7, &ClusterKey::new([7; ClusterKey::BYTES]));
@@ -105,7 +107,8 @@ mod tests {
             let refusal = (mark % 2 == 0).then_some(Stranger::OtherHistory);
             let history = History { identity, committed, mark, refusal };
             let [pause, clock, confirmed] = [pause, clock, confirmed].map(Nanos);
-            let report = Report { fitness, pause, settings, history, clock, confirmed, path };
+            let report =
+                Report { fitness, pause, settings, history, clock, confirmed, path, reconciled };
             let (from, to, mut bytes) = (NodeId::first(1), NodeId::first(2), Vec::new());
             codec.encode_report((from, to), (&report, 0), Seal::Version1, &mut bytes);
             let contents = Contents::Report(report);

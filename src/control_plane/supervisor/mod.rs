@@ -20,7 +20,7 @@ use rialto_protocol::types::Nanos;
 use rialto_runtime::counters::{CounterBlock, CounterFile, CounterSet as _};
 use rialto_runtime::log::warn;
 
-pub use self::process::{Companion, CompanionCounters, StartCompanion};
+pub use self::process::{Companion, CompanionCounters, StartCompanion, WatchCounters};
 use self::venue::{Starter, line};
 
 /// The gauge of the companions that run without Landlock.
@@ -30,7 +30,7 @@ pub const UNCONFINED: &str = "unconfined_companions";
 #[derive(Debug)]
 pub struct Supervisor {
     /// The counters of the companions that have not been started.
-    counters: Vec<(Program, CounterBlock)>,
+    counters: Vec<(Program, [CounterBlock; 2])>,
     unconfined: CounterBlock,
     /// Only a venue has one.
     starter: Option<Arc<Starter>>,
@@ -49,7 +49,8 @@ impl Supervisor {
         let unconfined = file.block("node", &[UNCONFINED]);
         let counters = Program::ALL.into_iter().filter(runs).map(|program| {
             let name = format!("companion.{}", program.name());
-            (program, file.block(&name, CompanionCounters::NAMES))
+            let names = [CompanionCounters::NAMES, WatchCounters::NAMES];
+            (program, names.map(|names| file.block(&name, names)))
         });
         Self { counters: counters.collect(), unconfined, starter: None, running: Vec::new() }
     }
@@ -89,8 +90,9 @@ impl Supervisor {
     fn supervise(&mut self, program: Program, start: StartCompanion) {
         let (name, ..) = line(program);
         let at = self.counters.iter().position(|(known, _)| *known == program);
-        let counters = at.map_or_else(CounterBlock::none, |at| self.counters.swap_remove(at).1);
-        match Companion::start(name, start, counters) {
+        let none = || [(); 2].map(|()| CounterBlock::none());
+        let counters = at.map_or_else(none, |at| self.counters.swap_remove(at).1);
+        match Companion::watched(name, start, counters) {
             Ok(companion) => self.running.push((program, companion)),
             Err(error) => warn!(%error, "cannot start the {name}"),
         }

@@ -49,6 +49,16 @@ counter_set! {
     }
 }
 
+counter_set! {
+    /// The state of a process.
+    pub struct WatchCounters {
+        /// Whether it ends again and again, or is paused.
+        failing,
+        /// Seconds since its main thread last ran.
+        still_s,
+    }
+}
+
 /// A supervised process.
 #[derive(Debug)]
 pub struct Companion {
@@ -74,6 +84,15 @@ impl Companion {
         name: &'static str,
         start: StartCompanion,
         published: CounterBlock,
+    ) -> io::Result<Self> {
+        Self::watched(name, start, [published, CounterBlock::none()])
+    }
+
+    /// As [`Companion::start`]. The second block gets the [`WatchCounters`].
+    pub(super) fn watched(
+        name: &'static str,
+        start: StartCompanion,
+        published: [CounterBlock; 2],
     ) -> io::Result<Self> {
         let flags = Flags::default();
         let shared = flags.clone();
@@ -118,13 +137,23 @@ impl Drop for Companion {
 /// The kernel shows this many bytes.
 const THREAD_NAME_MAX: usize = 15;
 
-fn supervise(name: &str, mut start: StartCompanion, mut published: CounterBlock, flags: &Flags) {
+fn supervise(
+    name: &str,
+    mut start: StartCompanion,
+    [mut published, mut watched]: [CounterBlock; 2],
+    flags: &Flags,
+) {
     let Flags { stop, failing, .. } = flags;
     let mut failures = 0;
+    let mut tell = |fails: bool, still_s| {
+        failing.store(fails, Ordering::Relaxed);
+        watched.is_due(Nanos::MAX);
+        WatchCounters { failing: fails.into(), still_s }.publish(&mut watched);
+    };
     let (mut counters, mut back_off) = (CompanionCounters { restarts: 0 }, BACK_OFF_MIN);
     loop {
         let begun = Instant::now();
-        let why = match start().and_then(|child| watch(name, child, flags)) {
+        let why = match start().and_then(|child| watch(name, child, flags, &mut tell)) {
             Ok(None) => return,
             Ok(Some(ended)) => ended,
             Err(error) => error.to_string(),
@@ -133,7 +162,7 @@ fn supervise(name: &str, mut start: StartCompanion, mut published: CounterBlock,
             (back_off, failures) = (BACK_OFF_MIN, 0);
         }
         failures += 1;
-        failing.store(failures >= FAILING_AFTER, Ordering::Relaxed);
+        tell(failures >= FAILING_AFTER, 0);
         counters.restarts += 1;
         published.is_due(Nanos::MAX);
         counters.publish(&mut published);
@@ -150,23 +179,25 @@ fn supervise(name: &str, mut start: StartCompanion, mut published: CounterBlock,
 }
 
 /// Waits until the process ends, and returns its exit status. `None` if the node stops.
-fn watch(name: &str, mut child: Child, flags: &Flags) -> io::Result<Option<String>> {
-    let Flags { stop, failing, hangs_up, is_probed } = flags;
+fn watch(
+    name: &str,
+    mut child: Child,
+    flags: &Flags,
+    tell: &mut impl FnMut(bool, u64),
+) -> io::Result<Option<String>> {
+    let Flags { stop, hangs_up, is_probed, .. } = flags;
     info!(pid = child.id(), "started the {name}");
     let begun = Instant::now();
-    let (mut check_at, mut paused) = (RECOVERED_AFTER, 0);
+    let (mut check_at, mut activity) = (RECOVERED_AFTER, Activity::default());
     while !stop.is_set() {
         if begun.elapsed() >= check_at {
             check_at = begun.elapsed() + Duration::from_secs(1);
-            paused = if !is_probed.load(Ordering::Relaxed) && is_paused(&child) {
-                paused + 1
-            } else {
-                0
-            };
+            activity.look(child.id());
+            let paused = if is_probed.load(Ordering::Relaxed) { 0 } else { activity.paused };
             if paused == PAUSED_SECONDS {
                 warn!(companion = name, "a companion hangs: kill it, and it restarts");
             }
-            failing.store(paused >= PAUSED_SECONDS, Ordering::Relaxed);
+            tell(paused >= PAUSED_SECONDS, activity.still);
         }
         // A process that has just been started has not set the signal aside yet.
         if begun.elapsed() >= HANG_UP_AFTER && hangs_up.swap(false, Ordering::Relaxed) {
@@ -190,10 +221,27 @@ fn watch(name: &str, mut child: Child, flags: &Flags) -> io::Result<Option<Strin
     Ok(None)
 }
 
-/// Whether a signal or a debugger has stopped the process.
-fn is_paused(child: &Child) -> bool {
-    let stat = std::fs::read_to_string(format!("/proc/{}/stat", child.id())).unwrap_or_default();
-    stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with(['T', 't']))
+/// What the kernel says of a process's main thread.
+#[derive(Debug, Default)]
+struct Activity {
+    switches: String,
+    /// Looks in a row at which a signal or a debugger had stopped it.
+    paused: u32,
+    /// Looks in a row since which it has slept. Waiting for a core does not count.
+    still: u64,
+}
+
+impl Activity {
+    fn look(&mut self, pid: u32) {
+        let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
+        let field = |name| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
+        let state = field("State:").unwrap_or("R");
+        let switches = field("voluntary_ctxt_switches:").unwrap_or_default();
+        self.paused = if state.starts_with(['T', 't']) { self.paused + 1 } else { 0 };
+        let has_run = state.starts_with('R') || switches != self.switches;
+        self.still = if has_run { 0 } else { self.still + 1 };
+        switches.clone_into(&mut self.switches);
+    }
 }
 
 /// A subcommand of this program, in a process that ends with the node.
@@ -209,4 +257,28 @@ pub(super) fn spawn(command: &mut Command) -> io::Result<Child> {
     let out = io::stderr().as_fd().try_clone_to_owned()?;
     // In its own process group, so that an interrupt from the keyboard reaches only the node.
     command.stdin(Stdio::null()).stdout(out).process_group(0).spawn()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read as _, Write as _};
+
+    use super::*;
+
+    #[test]
+    fn a_process_stands_still_while_it_waits_for_what_does_not_come() {
+        let mut child =
+            Command::new("cat").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let mut activity = Activity::default();
+        for _ in 0..2 {
+            child.stdin.as_mut().unwrap().write_all(b"x").unwrap();
+            child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+            activity.look(child.id());
+            assert_eq!((activity.still, activity.paused), (0, 0));
+            while activity.still < 100 {
+                activity.look(child.id());
+            }
+        }
+        child.wait().unwrap();
+    }
 }

@@ -86,15 +86,6 @@ impl SimLog {
         self.sync_done();
     }
 
-    /// The state of the frame chain after the frame with this index, if the log contains that frame
-    /// or begins right after it.
-    pub(super) fn chain_at(&self, index: u64) -> Option<FrameChain> {
-        if index == self.base.index {
-            return Some(self.base);
-        }
-        self.get(index).map(|frame| chain_behind(&frame.0, &frame.1))
-    }
-
     /// Deletes the frames up to this index, which an image replaces. Frames in an image are
     /// durable.
     pub(super) fn retire(&mut self, index: u64) {
@@ -168,7 +159,14 @@ impl SimLog {
     }
 }
 
-impl ReplicaLog for SimLog {}
+impl ReplicaLog for SimLog {
+    fn chain_at(&self, index: u64) -> Option<FrameChain> {
+        if index == self.base.index {
+            return Some(self.base);
+        }
+        self.get(index).map(|frame| chain_behind(&frame.0, &frame.1))
+    }
+}
 
 impl FrameLog for SimLog {
     fn chain(&self) -> &FrameChain {

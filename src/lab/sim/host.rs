@@ -1,6 +1,6 @@
 //! A simulated host: its replica, its disk and its engine.
 
-use rialto_consensus::{Fitness, Node, NodeId, Troubles};
+use rialto_consensus::{Fitness, Members, Node, NodeId, Troubles};
 use rialto_node::Replica;
 use rialto_protocol::types::Nanos;
 use rialto_runtime::ring::Producer;
@@ -43,6 +43,8 @@ pub(super) struct Host {
     pub(super) loss: Loss,
     pub(super) fuse: Fuse,
     pub(super) images: SimImages,
+    /// The members in an image that the next start installs, and the index of their last change.
+    pub(super) installed: Option<(Members, u64)>,
     pub(super) machine: Machine,
     /// The state for the next image, if a sabotage makes images stale.
     pub(super) stale: Option<MachineState>,
@@ -78,6 +80,7 @@ impl Host {
             fuse: Fuse::default(),
             images: SimImages::default(),
             machine: Machine::new(),
+            installed: None,
             stale: None,
             next_image: 0,
             paused_until: Nanos::ZERO,

@@ -7,6 +7,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 
 use rialto_consensus::{FrameLog as _, Members};
 use rialto_control_plane::requests::{Request, Task};
+use rialto_node::ReplicaLog as _;
 use rialto_protocol::types::Nanos;
 
 use super::disk::SimLog;

@@ -1,10 +1,10 @@
-//! Starts and stops the simulated nodes. The node's own rules decide on incarnation and members:
+//! Starts and stops the simulated nodes. The node's own start-up runs on the simulated disk:
 //! host 1 founds the cluster, and the others join it.
 
 use rialto_consensus::{ControlState, FrameLog as _, Members, Node, Settings, Timing};
 use rialto_engine::VERSION_MAX;
 use rialto_event_store::{Control, Durability};
-use rialto_node::{Evidence, Replica, life, members_of};
+use rialto_node::{Evidence, Found, Replica, ReplicaLog as _, start_up};
 use rialto_protocol::types::{ClusterKey, Nanos, RECORD_LINES_MAX};
 use rialto_runtime::ring::ring;
 
@@ -27,16 +27,12 @@ impl World {
         let may_run = !target.has_halted && !target.is_away;
         let Some((mut log, mut file)) = target.disk.take_if(|_| may_run) else { return };
         let image = target.images.newest(|end| log.chain_at(end.index) == Some(*end));
-        // Frames in an image are committed.
-        if let Some(image) = &image {
-            log.commit(image.chain.index.max(log.committed()));
-        }
         target.fuse.set(0);
         (log.is_full, log.fuse, file.fuse) = (false, target.fuse.clone(), target.fuse.clone());
         if self.plan.durability == Durability::Disk {
             log.sync_now();
         }
-        self.begin_life(host, &log, &mut file);
+        self.start_up(host, (&mut log, &mut file), image.as_ref());
         let process = self.process(host, log, file);
         let target = self.host_mut(host);
         target.process = Some(process);
@@ -54,13 +50,17 @@ impl World {
         self.schedule_wake(host);
     }
 
-    /// Writes the incarnation of this start into the control file, with its vote and members.
-    fn begin_life(&mut self, host: u32, log: &SimLog, file: &mut ControlFile) {
+    fn start_up(
+        &mut self,
+        host: u32,
+        (log, file): (&mut SimLog, &mut ControlFile),
+        newest: Option<&Image>,
+    ) {
         let mut loss = std::mem::replace(&mut self.host_mut(host).loss, Loss::None);
         if self.plan.sabotage == Some(Sabotage::KeepIdentity) {
             loss = Loss::None;
         }
-        let mut was = Control {
+        let was = Control {
             incarnation: file.incarnation,
             vote: file.state.vote,
             members: file.state.members.to_records(),
@@ -69,20 +69,27 @@ impl World {
             ..Control::default()
         };
         let (log_is_empty, has_run) = (log.chain().index == 0, was.incarnation != 0);
-        let life = life(Evidence {
+        let evidence = Evidence {
             control: has_run.then_some(&was),
             log_is_empty,
             cache_lost: loss != Loss::None,
             new_incarnation: loss == Loss::Log,
             now: self.moment(host).wall,
-        });
-        let life = life.expect("no file is missing without the operator's consent");
-        self.incarnations += u64::from(has_run && life.incarnation() != was.incarnation);
-        file.incarnation = life.incarnation();
-        self.host_mut(host).id.incarnation = life.incarnation();
-        let founds = host == 1 && log_is_empty && self.checks.committed() == 0;
-        let (vote, members) = members_of(life, founds, self.host(host).id, (&mut was, log));
-        let (members, members_index) = (Members::from_records(&members), was.members_index);
+        };
+        let installed = self.host_mut(host).installed.take().filter(|_| log.base().0 > 0);
+        let snapshot = newest.map(|image| image.chain);
+        let found = Found {
+            host,
+            founds: host == 1 && log_is_empty && self.checks.committed() == 0,
+            durability: self.plan.durability,
+            image: installed.as_ref().map(|(members, index)| (members, *index)),
+            snapshots: snapshot.as_slice(),
+        };
+        let (_, Control { incarnation, vote, members, members_index, .. }) =
+            start_up(evidence, found, log).expect("no file is lost without the operator's word");
+        self.incarnations += u64::from(has_run && incarnation != was.incarnation);
+        (file.incarnation, self.host_mut(host).id.incarnation) = (incarnation, incarnation);
+        let members = Members::from_records(&members);
         file.state = ControlState { vote, members, members_index, term: file.state.term };
     }
 
@@ -126,11 +133,9 @@ impl World {
         let Some(Image { chain, members, members_index, .. }) = target.images.installed() else {
             return;
         };
-        let Some((log, control)) = &mut target.disk else { return };
+        let Some((log, _)) = &mut target.disk else { return };
         *log = SimLog::behind(chain);
-        if members_index > control.state.members_index {
-            control.state = ControlState { members, members_index, ..control.state.clone() };
-        }
+        target.installed = Some((members, members_index));
         self.images += 1;
     }
 

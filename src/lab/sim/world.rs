@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use rialto_consensus::{FrameLog, Moment, Node, NodeFailure};
 use rialto_event_store::Durability;
+use rialto_node::ReplicaLog as _;
 use rialto_protocol::types::{FrameKind, Nanos};
 use twox_hash::XxHash3_64;
 

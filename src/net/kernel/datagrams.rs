@@ -4,7 +4,9 @@
 
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
+use std::ops::Range;
 
+use rialto_runtime::sys::datagrams::{self, BATCH_MAX};
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
 
 use super::{KernelCounters, choose_among};
@@ -18,6 +20,9 @@ pub(super) struct Datagrams {
     pub(super) may_receive: bool,
     /// One byte longer than the longest allowed datagram, to recognize longer ones.
     buffer: [u8; DATAGRAM_BYTES_MAX + 1],
+    /// The receivers of the multicast datagrams that wait for one `sendmmsg`, and their payloads.
+    queued: Vec<(SocketAddrV4, Range<usize>)>,
+    payloads: Vec<u8>,
 }
 
 /// Why a datagram is dropped.
@@ -41,7 +46,9 @@ impl Datagrams {
         options.set_multicast_if_v4(&interface)?;
         options.set_multicast_ttl_v4(u32::from(ttl))?;
         let buffer = [0; DATAGRAM_BYTES_MAX + 1];
-        Ok(Self { sending, receiving: None, may_receive: false, buffer })
+        let queued = Vec::with_capacity(BATCH_MAX);
+        let payloads = Vec::with_capacity(BATCH_MAX * DATAGRAM_BYTES_MAX);
+        Ok(Self { sending, receiving: None, may_receive: false, buffer, queued, payloads })
     }
 
     /// Opens the receiving socket at `address`, which `shards` transports share. Unicast is sent
@@ -84,6 +91,42 @@ impl Datagrams {
             // The datagram can never be sent, so it is dropped.
             Err(_) => counters.datagram_errors += 1,
         }
+        true
+    }
+
+    /// As [`Datagrams::send`], but multicast waits for [`Datagrams::flush`].
+    pub(super) fn queue(
+        &mut self,
+        to: SocketAddrV4,
+        payload: &[u8],
+        counters: &mut KernelCounters,
+    ) -> bool {
+        if !to.ip().is_multicast() {
+            return self.send(to, payload, counters);
+        }
+        let is_full = self.queued.len() == BATCH_MAX
+            || self.payloads.len() + payload.len() > self.payloads.capacity();
+        if is_full && !self.flush(counters) {
+            return false;
+        }
+        self.queued.push((to, self.payloads.len()..self.payloads.len() + payload.len()));
+        self.payloads.extend_from_slice(payload);
+        true
+    }
+
+    /// Returns whether the kernel had room for all queued datagrams.
+    pub(super) fn flush(&mut self, counters: &mut KernelCounters) -> bool {
+        while !self.queued.is_empty() {
+            let batch = self.queued.iter().map(|(to, bytes)| (*to, &self.payloads[bytes.clone()]));
+            let (counter, count) = match datagrams::send(&self.sending, batch) {
+                Ok(sent) => (&mut counters.datagrams, sent),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => return false,
+                Err(_) => (&mut counters.datagram_errors, 1),
+            };
+            *counter += count as u64;
+            self.queued.drain(..count);
+        }
+        self.payloads.clear();
         true
     }
 

@@ -520,6 +520,7 @@ impl Transport for KernelTransport {
 
     fn flush(&mut self, now: Nanos) -> usize {
         self.clock.advance(now);
+        self.datagrams.flush(&mut self.counters);
         self.serve()
     }
 
@@ -532,6 +533,10 @@ impl Transport for KernelTransport {
 
     fn send_datagram(&mut self, to: SocketAddrV4, payload: &[u8]) -> bool {
         self.datagrams.send(to, payload, &mut self.counters)
+    }
+
+    fn queue_datagram(&mut self, to: SocketAddrV4, payload: &[u8]) -> bool {
+        self.datagrams.queue(to, payload, &mut self.counters)
     }
 
     fn next_datagram(&mut self) -> Option<(SocketAddrV4, &[u8])> {

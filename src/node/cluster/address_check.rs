@@ -1,8 +1,8 @@
 //! Keeps a node from taking a service address at which another venue answers, such as the hosts
 //! that a restore has replaced.
 //!
-//! Whoever answers there is a stranger as long as this node has seen no leader of its own cluster
-//! serve. Later it may be a deposed leader, for which a failover must not wait.
+//! Whoever answers there is a stranger if this node has seen no leader of its own cluster serve
+//! lately. In a failover it may be a deposed leader, for which nobody must wait.
 
 use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
@@ -19,38 +19,82 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 const INTERVAL: Duration = Duration::from_millis(500);
 /// Longer than a deposed leader's lease of the address.
 const FOREIGN_AFTER: Nanos = Nanos::from_secs(6);
+/// After an outage of this length another venue may have been restored.
+const OUTAGE: Nanos = Nanos::from_secs(10);
+/// A finding holds for this time.
+const FRESH: Nanos = Nanos::from_secs(2);
 
-/// A thread that connects to the address until nothing answers, or this is dropped.
+/// The guard of a service address.
 #[derive(Debug, Default)]
 pub(crate) struct AddressCheck {
+    address: Option<SocketAddr>,
+    /// Shared with a thread that connects until nothing answers, or this is dropped.
     has_answered: Arc<AtomicBool>,
     /// Since when the address has answered while this cluster's leader served nobody.
     foreign_since: Option<Nanos>,
     is_foreign: bool,
+    /// When a leader of this cluster last served, or the node started.
+    served_at: Option<Nanos>,
+    /// A leader that was paused believes for a moment that it serves, so an outage ends later.
+    outage_until: Nanos,
+    asked_until: Nanos,
 }
 
 impl AddressCheck {
     pub(super) fn start(config: &Config) -> io::Result<Self> {
-        let check = Self::default();
         let venue = config.venue().filter(|it| it.address.is_some() && config.service().is_some());
-        if let Some(venue) = venue {
-            let address = SocketAddr::from(venue.public(Endpoint::OrderEntry));
-            let is_taken = Arc::clone(&check.has_answered);
-            thread::Builder::new().name("address-check".to_owned()).spawn(move || {
-                while Arc::strong_count(&is_taken) > 1
-                    && TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).is_ok()
-                {
-                    is_taken.store(true, Ordering::Relaxed);
-                    thread::sleep(INTERVAL);
-                }
-            })?;
-        }
+        let address = venue.map(|venue| SocketAddr::from(venue.public(Endpoint::OrderEntry)));
+        let mut check = Self { address, ..Self::default() };
+        check.ask()?;
+        // On loopback a paused leader answers for ever, and nobody can take an address in use.
+        check.address = address.filter(|address| !address.ip().is_loopback());
         Ok(check)
+    }
+
+    fn ask(&mut self) -> io::Result<()> {
+        let Some(address) = self.address else { return Ok(()) };
+        self.has_answered = Arc::default();
+        let is_taken = Arc::clone(&self.has_answered);
+        thread::Builder::new().name("address-check".to_owned()).spawn(move || {
+            while Arc::strong_count(&is_taken) > 1
+                && TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).is_ok()
+            {
+                is_taken.store(true, Ordering::Relaxed);
+                thread::sleep(INTERVAL);
+            }
+        })?;
+        Ok(())
+    }
+
+    /// Whether a node that is elected may take the address. After an outage it asks first.
+    pub(super) fn may_take(&mut self, now: Nanos) -> bool {
+        self.note_time(now);
+        if self.is_free() && (self.asked_until..self.outage_until).contains(&now) {
+            self.asked_until = now.after(FRESH);
+            return self.ask().is_ok() && self.is_free();
+        }
+        self.is_free()
+    }
+
+    fn note_time(&mut self, now: Nanos) {
+        if now.since(*self.served_at.get_or_insert(now)) >= OUTAGE {
+            self.outage_until = now.after(FRESH);
+        }
+    }
+
+    /// Notes that a leader of this cluster serves: the address is its own.
+    pub(super) fn note_served(&mut self, now: Nanos) {
+        self.note_time(now);
+        (self.served_at, self.foreign_since) = (Some(now), None);
+        if !self.is_free() {
+            (self.has_answered, self.is_foreign) = (Arc::default(), false);
+        }
     }
 
     /// Notes whether this cluster has a leader that does not serve. If the address goes on
     /// answering meanwhile, it never counts as free again, not even in the other's failover.
     pub(super) fn note(&mut self, now: Nanos, leader_waits: bool) {
+        self.note_time(now);
         self.foreign_since =
             self.foreign_since.or(Some(now)).filter(|_| leader_waits && self.is_taken());
         self.is_foreign |=
@@ -58,7 +102,7 @@ impl AddressCheck {
     }
 
     /// Whether the thread has ended, because nothing answers.
-    pub(super) fn is_free(&self) -> bool {
+    fn is_free(&self) -> bool {
         !self.is_foreign && Arc::strong_count(&self.has_answered) == 1
     }
 
@@ -70,6 +114,20 @@ impl AddressCheck {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_running_node_asks_again_after_an_outage_and_not_in_a_failover() {
+        let stranger = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        for (served, elected, expected) in
+            [(&[1, 9][..], 12, true), (&[1, 9], 19, false), (&[1, 60], 61, false)]
+        {
+            let mut check = AddressCheck { address: stranger.local_addr().ok(), ..<_>::default() };
+            for at in served {
+                check.note_served(Nanos::from_secs(*at));
+            }
+            assert_eq!(check.may_take(Nanos::from_secs(elected)), expected, "at {elected} s");
+        }
+    }
 
     #[test]
     fn an_address_that_another_venue_has_held_is_not_taken_in_its_failover() {

@@ -2,7 +2,7 @@
 //! and restores the engine up to the last command known to be committed.
 
 use rialto_config as config;
-use rialto_config::{ClusterTransport, Config, Failover, secrets};
+use rialto_config::{Config, Failover, secrets};
 use rialto_consensus as consensus;
 use rialto_consensus::{
     CommandLog, FrameLog as _, Members, Moment, NodeId, STAGING_BYTES_MAX, Settings, Timing,
@@ -10,8 +10,7 @@ use rialto_consensus::{
 use rialto_control_plane::requests::Queue;
 use rialto_engine::{EngineAgent, EngineCounters, EngineGauges, FastPathCounters, VERSION_MAX};
 use rialto_event_store::{
-    Control, Durability, Landmark, LogKind, Options, SnapshotMark, Snapshots, StoreError, Writer,
-    is_blank_log,
+    Control, Durability, Landmark, LogKind, Options, Snapshots, StoreError, Writer, is_blank_log,
 };
 use rialto_protocol::types::command::VenueLimits;
 use rialto_protocol::types::{ClusterKey, Line, Nanos, Position};
@@ -23,7 +22,7 @@ use rialto_runtime::sys::file::boot_id;
 
 use super::address_check::AddressCheck;
 use super::heap::HeapReserve;
-use super::identity::{Evidence, Life, life, members_of};
+use super::identity::{Evidence, Found, Life, life, start_up};
 use super::images::NodeImages;
 use super::installing::{install, remove_taken};
 use super::peers::{PeerCounters, Peers};
@@ -63,18 +62,11 @@ pub(crate) fn boot(
     if !log_is_empty {
         check_past(config, known.as_ref(), &start)?;
     }
-    let life = |cache_lost| {
-        let control = known.as_ref();
-        let new_incarnation = start.new_incarnation;
-        let evidence = Evidence { control, log_is_empty, cache_lost, new_incarnation, now };
-        life(evidence).map_err(|gone| gone.error(config))
-    };
+    let (control, new_incarnation) = (known.as_ref(), start.new_incarnation);
+    let evidence = Evidence { control, log_is_empty, cache_lost, new_incarnation, now };
     // For missing files, this error is more precise than that of opening a damaged log.
-    life(cache_lost)?;
-    let mut was = known.unwrap_or_default();
-    if let Some(image) = image.filter(|image| image.members_index > was.members_index) {
-        (was.members, was.members_index) = (image.members.to_records(), image.members_index);
-    }
+    life(evidence).map_err(|gone| gone.error(config))?;
+    let was = known.unwrap_or_default();
     let snapshots = Snapshots::new(&config.snapshots().directory);
     let (landmark, events_landmark) = landmarks(&snapshots)?.unzip();
     let configured = config.capacity().tables().limits(logs.event_segment_bytes);
@@ -84,19 +76,19 @@ pub(crate) fn boot(
     let landmark = landmark.filter(|_| !start.new_incarnation);
     let open = |cache_lost| open_commands(config, &was, &start, (cache_lost, landmark));
     let last_run = (known.as_ref(), file.failed_syncs(), cache_lost);
-    let (commands, cache_lost) = open_written_again(config, last_run, open)?;
-    let life = life(cache_lost)?;
-    let mut commands = committed_as_snapshots_know(commands, &snapshots)?;
-    if was.cut
-        && matches!(life, Life::Goes(_))
-        && let Some(refounded) = commands.chain_at(was.members_index)
-    {
-        // Giving up a quorum commits the whole log, and the new session must follow its last day.
-        commands.commit_below(refounded.end);
-    }
+    let (mut commands, cache_lost) = open_written_again(config, last_run, open)?;
+    let marks = snapshots.newest_first()?.into_iter().flat_map(|path| Snapshots::mark(&path));
+    let found = Found {
+        host: config.node().id,
+        founds: start.market.is_some(),
+        durability: logs.durability,
+        image: image.as_ref().map(|image| (&image.members, image.members_index)),
+        snapshots: &marks.map(|mark| mark.commands).collect::<Vec<_>>(),
+    };
+    let started = start_up(Evidence { cache_lost, ..evidence }, found, &mut commands);
+    let (life, begins) = started.map_err(|gone| gone.error(config))?;
 
-    let id = NodeId { host: config.node().id, incarnation: life.incarnation() };
-    let founds = start.market.is_some();
+    let id = NodeId { host: begins.node, incarnation: begins.incarnation };
     if log_is_empty {
         exchange::begin_empty(config)?;
     }
@@ -112,35 +104,15 @@ pub(crate) fn boot(
         }
     };
     let cluster_key = secrets::load_cluster_key(&config.control().cluster_key_file)?;
-    let (vote, members) = members_of(life, founds, id, (&mut was, &commands));
     let limits = known_limits(&commands.reader(), &snapshots)?.unwrap_or(configured);
-    let (durable, durable_sequence) = match was.durable {
-        // An earlier incarnation may have known of commits that this one does not.
-        durable if durable <= commands.reader().committed() => (durable, was.durable_sequence),
-        _ => (Position::FIRST, 1),
-    };
     let may_lack = cache_lost || matches!(life, Life::Begins(_));
     let events = if is_late(&commands.reader()) {
         open_late_events(config, (&limits, &commands, &snapshots), may_lack, events_landmark)?
     } else {
         open_derived(config, &limits, &commands, (may_lack, events_landmark), now)?
     };
-    let begins = Control {
-        vote,
-        members,
-        members_index: if founds { 0 } else { was.members_index },
-        node: id.host,
-        incarnation: id.incarnation,
-        boot_id,
-        durable,
-        durable_sequence,
-        clean: false,
-        cut: was.cut,
-        durability: logs.durability,
-        ..was
-    };
-    file.begin(&begins, cache_lost)?;
-    let members = Members::from_records(&members);
+    file.begin(&Control { boot_id, ..begins }, cache_lost)?;
+    let members = Members::from_records(&begins.members);
     info!(%id, ?life, ?members, "starting as a node of the cluster");
     name_missing(&members, cluster);
     remove_taken(config)?;
@@ -171,10 +143,7 @@ pub(crate) fn boot(
     if config.replication().refuses_old_messages {
         node.refuse_version_1();
     }
-    // Aeron repeats a lost packet for ever, so a probe would block all messages after it.
-    if matches!(cluster.transport, ClusterTransport::Udp) {
-        node.probe_paths(cluster.mtu);
-    }
+    node.probe_paths(cluster.mtu);
     let published = counters.block("replica", PeerCounters::NAMES);
     let mut peers = Peers::new(SharedSettings::new(config), published);
     peers.is_manual = cluster.failover == Failover::Manual;
@@ -305,22 +274,6 @@ fn open_commands(
     Ok(log)
 }
 
-/// Commits the part of the log that a snapshot includes, because snapshots have only committed
-/// commands.
-fn committed_as_snapshots_know(
-    mut commands: CommandLog,
-    snapshots: &Snapshots,
-) -> Result<CommandLog, NodeError> {
-    for path in snapshots.newest_first()? {
-        let Ok(SnapshotMark { commands: end, .. }) = Snapshots::mark(&path) else { continue };
-        if commands.chain_at(end.index) == Some(end) {
-            commands.commit_below(end.end);
-            break;
-        }
-    }
-    Ok(commands)
-}
-
 /// Opens the event log. If commands may be lost, or may no longer be known as committed, the event
 /// log is cut after the events of the committed commands.
 fn open_derived(
@@ -367,7 +320,7 @@ fn recover(
     let fast_path = counters.block("engine", FastPathCounters::NAMES);
     let resumed = restart.resume(limits, commands.reader(), events.reader())?;
     let Resumed { engine, commands: to_apply, events: existing } = resumed;
-    let entry_point = EntryPoint::of(&engine, events.reader());
+    let entry_point = EntryPoint::of(&engine, &events.reader());
     let mut progress = Progress::new("applying commands");
     let all = commands.writer().committed();
     let (engine, replayed) =

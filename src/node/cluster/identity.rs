@@ -1,11 +1,12 @@
 //! Determines the incarnation of a node in its cluster. A node that may have lost acknowledged
 //! frames returns under a new incarnation, which has promised nothing yet; otherwise it could
-//! contradict its own votes. Pure; `boot` acts on the result.
+//! contradict its own votes. `boot` opens the files, and acts on the result.
 
 use rialto_consensus::{FrameLog, Members, NodeId};
 use rialto_event_store::{Control, Durability, MEMBERS_MAX, MemberRecord};
-use rialto_protocol::types::{Nanos, Position};
+use rialto_protocol::types::{FrameChain, Nanos, Position};
 
+use super::ReplicaLog;
 use crate::data_loss::Gone;
 
 /// What is known when a node of a cluster starts.
@@ -46,7 +47,7 @@ impl Life {
 ///
 /// # Errors
 /// The missing part, if the operator should look for it first.
-pub fn life(evidence: Evidence<'_>) -> Result<Life, Gone> {
+pub(super) fn life(evidence: Evidence<'_>) -> Result<Life, Gone> {
     let Evidence { control, log_is_empty, cache_lost, new_incarnation, now } = evidence;
     let Some(known) = control else {
         let first = u32::try_from(now.second()).unwrap_or(u32::MAX);
@@ -69,8 +70,59 @@ pub fn life(evidence: Evidence<'_>) -> Result<Life, Gone> {
     Ok(if lost { Life::Begins(next) } else { Life::Goes(known.incarnation) })
 }
 
+/// What a starting node finds beside its control file and its log.
+#[derive(Clone, Copy, Debug)]
+pub struct Found<'a> {
+    /// The node's host.
+    pub host: u32,
+    /// Whether the node was given a market to found the cluster with.
+    pub founds: bool,
+    /// The durability of this run.
+    pub durability: Durability,
+    /// The members in an image that was just installed, and the index of their last change.
+    pub image: Option<(&'a Members, u64)>,
+    /// Where the snapshots end, the newest first.
+    pub snapshots: &'a [FrameChain],
+}
+
+/// Makes all decisions of a start, for real nodes and simulated ones: commits the frames of the
+/// opened `log` that are known to be committed, and returns the control file of this run.
+///
+/// # Errors
+/// Those of `life`.
+pub fn start_up(
+    evidence: Evidence<'_>,
+    Found { host, founds, durability, image, snapshots }: Found<'_>,
+    log: &mut impl ReplicaLog,
+) -> Result<(Life, Control), Gone> {
+    let life = life(evidence)?;
+    let mut was = evidence.control.copied().unwrap_or_default();
+    if let Some((members, index)) = image.filter(|(_, index)| *index > was.members_index) {
+        (was.members, was.members_index) = (members.to_records(), index);
+    }
+    // Snapshots have only committed commands.
+    let snapshot = snapshots.iter().copied().find(|end| log.chain_at(end.index) == Some(*end));
+    // Giving up a quorum commits the whole log, and the new session must follow its last day.
+    let is_refounded = was.cut && matches!(life, Life::Goes(_));
+    let refounded = log.chain_at(was.members_index).filter(|_| is_refounded);
+    for FrameChain { index, .. } in [snapshot, refounded].into_iter().flatten() {
+        if index > log.committed() {
+            log.commit(index);
+        }
+    }
+    // An earlier incarnation may have known of commits that this one does not.
+    if log.chain_at(log.committed()).is_none_or(|committed| was.durable > committed.end) {
+        (was.durable, was.durable_sequence) = (Position::FIRST, 1);
+    }
+    let incarnation = life.incarnation();
+    let (vote, members) = members_of(life, founds, NodeId { host, incarnation }, (&mut was, log));
+    let members_index = if founds { 0 } else { was.members_index };
+    let known = Control { vote, members, members_index, ..was };
+    Ok((life, Control { node: host, incarnation, clean: false, durability, ..known }))
+}
+
 /// The node's vote and the members of the cluster, as far as this node knows.
-pub fn members_of(
+fn members_of(
     life: Life,
     founds: bool,
     id: NodeId,

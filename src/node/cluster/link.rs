@@ -109,6 +109,12 @@ impl<W: Wire + Send> Link for UdpTransport<W> {
 
 #[cfg(feature = "aeron")]
 impl Link for AeronTransport {
+    fn use_small_packets(&mut self) {
+        if let Err(error) = Self::use_small_packets(self) {
+            rialto_runtime::log::warn!(%error, "cannot change to smaller packets");
+        }
+    }
+
     fn do_work(&mut self) -> WorkResult {
         Self::do_work(self).map_err(AgentError::from)
     }

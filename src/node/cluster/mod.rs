@@ -22,7 +22,7 @@ mod settings;
 
 pub(super) use boot::boot;
 pub use founding::{answering_host, forget_lone_founding, founds};
-pub use identity::{Evidence, life, members_of};
+pub use identity::{Evidence, Found, start_up};
 pub use link::{Link, LinkCounters};
 #[cfg(test)]
 pub(super) use peers::PeerCounters;
@@ -31,7 +31,7 @@ pub(super) use replica::{ReplicaCounters, ReplicaParts};
 use rialto_consensus as consensus;
 use rialto_consensus::{CommandLog, ControlState, FrameLog, Members, NodeId, StoreFailure};
 use rialto_event_store::Control;
-use rialto_protocol::types::Position;
+use rialto_protocol::types::{FrameChain, Position};
 use rialto_runtime::log::warn;
 pub(super) use role::{Led, Role};
 pub(crate) use settings::SharedSettings;
@@ -42,8 +42,11 @@ use super::durable::SharedControl;
 /// The consensus node over a real command log and control file.
 pub(super) type ConsensusNode = consensus::Node<CommandLog, KeptControl>;
 
-/// What the replica publishes of its log. A simulated log has neither segments nor other readers.
+/// The log of a replica. A simulated log has neither segments nor other readers.
 pub trait ReplicaLog: FrameLog {
+    /// The chain after the frame with this index, if the log has it or begins right after it.
+    fn chain_at(&self, index: u64) -> Option<FrameChain>;
+
     /// The end of the frames that are committed and, if commits need the disk, durable here.
     fn durable_end(&self) -> Position {
         Position::FIRST
@@ -56,6 +59,10 @@ pub trait ReplicaLog: FrameLog {
 }
 
 impl ReplicaLog for CommandLog {
+    fn chain_at(&self, index: u64) -> Option<FrameChain> {
+        Self::chain_at(self, index)
+    }
+
     fn durable_end(&self) -> Position {
         self.committed_and_durable()
     }

@@ -49,6 +49,8 @@ counter_set! {
         narrow_host,
         /// The host for which the node has changed to smaller packets; 0 = none.
         small_packets_for,
+        /// The last event of the newest day that another host has reconciled.
+        reconciled_event,
     }
 }
 
@@ -167,6 +169,7 @@ impl Peers {
             quorum_lost: seen.is_quorum_lost.into(),
             narrow_host: seen.narrow_host.into(),
             small_packets_for: last.small_packets_for,
+            reconciled_event: node.share_reconciled(self.fitness.reconciled()),
         };
         self.published.is_due(Nanos::MAX);
         self.last.publish(&mut self.published);

@@ -297,7 +297,7 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
     /// Tells the stages when the leadership changes, and begins a new term when this node becomes
     /// the leader.
     fn follow_or_lead(&mut self, now: Moment) {
-        let ReplicaParts { node, role, .. } = &self.parts;
+        let ReplicaParts { node, role, address, .. } = &mut self.parts;
         let term = u32::try_from(node.term()).expect("terms count elections");
         if self.term != 0 && (self.term != term || !node.is_leader()) {
             warn!(was = self.term, term, leader = ?node.leader(), "no longer leads");
@@ -306,9 +306,8 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
         }
         let may_lead = node.is_serving()
             && node.members().voters.len() >= node.voters_needed()
-            && !node.has_wrong_clock()
-            && self.parts.address.is_free();
-        if self.term == 0 && may_lead {
+            && !node.has_wrong_clock();
+        if self.term == 0 && may_lead && address.may_take(now.monotonic) {
             info!(term, id = %node.id(), "leads");
             self.term = term;
             // The stages must know before the log can have the start of the term.
@@ -399,12 +398,10 @@ impl<L: ReplicaLog, C: Control> Replica<L, C> {
 
     fn check_address(&mut self, now: Nanos) {
         let ReplicaParts { node, address, .. } = &mut self.parts;
-        if !address.is_free() {
-            let last = node.stand(now).hears.and_then(|_| node.log().header(node.committed()));
-            match last.filter(|frame| u64::from(frame.term) == node.term()) {
-                Some(FrameHeader { count: 1.., .. }) => *address = AddressCheck::default(),
-                last => address.note(now, last.is_some()),
-            }
+        let last = node.stand(now).hears.and_then(|_| node.log().header(node.committed()));
+        match last.filter(|frame| u64::from(frame.term) == node.term()) {
+            Some(FrameHeader { count: 1.., .. }) => address.note_served(now),
+            last => address.note(now, last.is_some()),
         }
         let waits = node.is_leader() && address.is_taken();
         if waits && self.counters.address_taken == 0 {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use rialto_config::venue::Program;
 use rialto_consensus::Troubles;
 use rialto_control_plane::Role;
 use rialto_protocol::types::Nanos;
@@ -41,6 +42,8 @@ const CHECKS: &[(&str, Question, Check)] = &[
 type Check = fn(&Facts) -> Option<Outcome>;
 
 const DAY_S: u64 = 86_400;
+/// Three times the longest sleep of a companion between two attempts.
+const STILL_MAX_S: u64 = 30;
 /// A node checks itself twice a second. After this time its counters say nothing about the present.
 const CHECKED_AGE_MAX_S: u64 = 5;
 /// A leader commits at least one command a second.
@@ -465,9 +468,19 @@ fn lag(facts: &Facts) -> Option<Outcome> {
 }
 
 fn companions(facts: &Facts) -> Option<Outcome> {
-    let failing = facts.find("health.companions_failing").filter(|failing| *failing > 0)?;
-    let remedy = "the node's log names them in `is started again` or `a companion hangs`";
-    Some(failed(format!("companions that end again and again, or hang: {failing}"), remedy))
+    let get = |program: Program, name| facts.get(&format!("companion.{}.{name}", program.name()));
+    if let failing @ 1.. = facts.get("health.companions_failing") {
+        let names = Program::ALL.into_iter().filter(|program| get(*program, "failing") != 0);
+        let names = names.flat_map(|program| [", ", program.name()]).collect::<String>();
+        let remedy = "the node's log names them in `is started again` or `a companion hangs`";
+        let text = format!("companions that end again and again, or hang: {failing}{names}");
+        return Some(failed(text, remedy));
+    }
+    // These poll the log. The servers wait for clients, and are probed.
+    let still = [Program::Days, Program::Reporter].map(|it| (get(it, "still_s"), it.name()));
+    let (seconds, name) = still.into_iter().find(|(seconds, _)| *seconds > STILL_MAX_S)?;
+    let remedy = "check its disk or database; if those work, kill it, and it restarts";
+    Some(failed(format!("the companion `{name}` has stood still for {}", span(seconds)), remedy))
 }
 
 fn certificates(facts: &Facts) -> Option<Outcome> {

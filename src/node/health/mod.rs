@@ -25,6 +25,7 @@ use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::interface;
 #[cfg(test)]
 pub(crate) use services::Services;
+pub(crate) use services::read_status;
 pub(crate) use upkeep::{RenewedCertificate, Upkeep, UpkeepCounters};
 
 use crate::disk::DiskGuard;
@@ -84,6 +85,8 @@ pub(crate) struct SharedFitness {
     fitness: Arc<AtomicU64>,
     /// The time that an operator has last confirmed.
     confirmed: Arc<AtomicU64>,
+    /// The last event of the newest reconciled day.
+    reconciled: Arc<AtomicU64>,
 }
 
 impl Default for SharedFitness {
@@ -91,6 +94,7 @@ impl Default for SharedFitness {
         Self {
             fitness: Arc::new(AtomicU64::new(Troubles::LAG.0.into())),
             confirmed: Arc::default(),
+            reconciled: Arc::default(),
         }
     }
 }
@@ -105,6 +109,10 @@ impl SharedFitness {
 
     pub(crate) fn confirmed(&self) -> Nanos {
         Nanos(self.confirmed.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn reconciled(&self) -> u64 {
+        self.reconciled.load(Ordering::Relaxed)
     }
 
     pub(crate) fn set(&self, Fitness { troubles, companions }: Fitness) {
@@ -209,6 +217,7 @@ impl Health {
             .with(Troubles::COMPANION, failing > 0);
         let companions = u32::try_from(self.companions.len() - failing).expect("few");
         self.fitness.set(Fitness { troubles, companions });
+        self.fitness.reconciled.store(facts.get("health.reconciled_event"), Ordering::Relaxed);
         if facts.get("replica.refuses_jump") != 0 {
             let confirmed = time_jump::confirmed(&self.confirmation_file);
             self.fitness.confirmed.store(confirmed.0, Ordering::Relaxed);

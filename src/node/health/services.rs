@@ -33,7 +33,7 @@ pub(crate) struct Services {
 impl Services {
     pub(crate) const DAYS: &[&str] = &["calendar_due_s", "archive_failing_s"];
     pub(crate) const REPORTER: &[&str] =
-        &["reconciled_s", "reconcile_failing_s", "supervision_alerts"];
+        &["reconciled_s", "reconcile_failing_s", "supervision_alerts", "reconciled_event"];
 
     pub(super) fn new(venue: &Venue, counters: &mut CounterFile) -> Self {
         let servers = [
@@ -78,7 +78,7 @@ impl Services {
     }
 }
 
-fn read_status(path: &Path) -> Option<BTreeMap<String, u64>> {
+pub(crate) fn read_status(path: &Path) -> Option<BTreeMap<String, u64>> {
     path.symlink_metadata().ok().filter(std::fs::Metadata::is_file)?;
     serde_json::from_reader(std::fs::File::open(path).ok()?.take(STATUS_BYTES_MAX)).ok()
 }

@@ -6,6 +6,7 @@
 //! they next need a segment.
 
 mod archive;
+mod days;
 mod reporter;
 
 use std::io;
@@ -29,15 +30,17 @@ use rialto_runtime::log::{info, warn};
 use rialto_runtime::sys::file::used_percent;
 use rialto_runtime::sys::process::give_way;
 
+use self::days::{Days, Start};
 use super::NodeError;
 use super::durable::SharedControl;
+use super::health::read_status;
 
 /// Interval between two checks of the logs, and between two checks of the stop flag.
 const INTERVAL: Duration = Duration::from_millis(500);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// From this use of the disk on, the node does not wait for the reporter.
-const REPORTER_DISK_PERCENT: u64 = 80;
+/// From this use of the disk on, the node waits neither for the reporter nor for brokers.
+const WAITING_DISK_PERCENT: u64 = 80;
 
 /// The handles through which segments of both logs are released.
 #[derive(Clone, Debug)]
@@ -93,7 +96,11 @@ impl Retention {
             proven: Vec::new(),
             published,
             day: events.clone(),
-            day_began: None,
+            days: Days::default(),
+            fix_status: config
+                .venue()
+                .filter(|_| !is_load_test)
+                .map(|it| it.status_file(Program::Fix)),
             durable_events: events.beginning().end,
             commands,
             events,
@@ -150,8 +157,9 @@ struct Keeper {
     published: CounterBlock,
     /// Follows the events to find the starts of trading days.
     day: Reader,
-    /// Position of the event frame in which the last trading day started.
-    day_began: Option<Position>,
+    days: Days,
+    /// In a venue, the file in which the FIX gateway says how far its brokers have got.
+    fix_status: Option<PathBuf>,
     /// Segments of the event log before this position are durable.
     durable_events: Position,
     commands: Reader,
@@ -238,8 +246,9 @@ impl Keeper {
         let end = self.day.committed();
         while !stop.is_set() && self.day.position() < end {
             self.day.read_rare(self.day.next_segment(), &mut |event| {
-                if let Ok(LogEvent::DayStarted(_)) = LogEvent::parse(event.lines) {
-                    self.day_began = Some(event.header.start);
+                if let Ok(LogEvent::DayStarted(day)) = LogEvent::parse(event.lines) {
+                    let (frame, sequence) = (event.header.start, event.sequence);
+                    self.days.note(Start { frame, sequence, date: day.date });
                 }
             })?;
         }
@@ -249,7 +258,7 @@ impl Keeper {
     /// The positions below which the logs are not needed; `None` as long as everything is needed.
     fn unneeded(&mut self) -> Result<Option<Below>, NotNow> {
         let reported = if self.kept.reporter { self.reported()? } else { None };
-        let Some(day_began) = self.day_began else { return Ok(None) };
+        let Some(day_began) = self.days.last() else { return Ok(None) };
         let day_began = if self.is_load_test { self.day.position() } else { day_began };
         let Some(oldest) = self.oldest_snapshot()? else { return Ok(None) };
         let durable = self.is_behind.then(|| self.control.durable());
@@ -266,6 +275,13 @@ impl Keeper {
         }
         if let Some(reported) = reported {
             below = below.min(reported);
+        }
+        if let Some(path) = &self.fix_status
+            && self.used_percent()? < WAITING_DISK_PERCENT
+        {
+            let reported = read_status(path).and_then(|it| it.get("reported_event").copied());
+            let needed = self.days.needed(reported.unwrap_or(u64::MAX));
+            below.events = below.events.min(needed.unwrap_or(day_began));
         }
         let Kept { time, bytes, .. } = self.kept;
         let newest = Newest { bytes, time };
@@ -319,13 +335,13 @@ impl Keeper {
         if self.published.is_due(Nanos::MAX) {
             self.published.put(behind);
         }
-        let is_waited_for = self.used_percent()? < REPORTER_DISK_PERCENT;
+        let is_waited_for = self.used_percent()? < WAITING_DISK_PERCENT;
         if self.waits_for_reporter != is_waited_for {
             self.waits_for_reporter = is_waited_for;
             if is_waited_for {
                 info!("segments are kept again until the reporter has read them");
             } else {
-                let percent = REPORTER_DISK_PERCENT;
+                let percent = WAITING_DISK_PERCENT;
                 warn!(
                     behind,
                     percent,

@@ -62,6 +62,7 @@ fn each_fact_changes_the_answer_that_depends_on_it() {
         ("order_entry.link.crc_errors", 3, "true true cables:Warning"),
         ("health.disk_low", 1, "true true disk:Failed"),
         ("health.lags", 1, "true true lag:Failed"),
+        ("companion.days.still_s", 31, "true true companions:Failed"),
         ("health.companions_failing", 1, "true true companions:Failed"),
         ("health.certificate_expires_s", NOW + DAY_S, "true true certificates:Warning"),
         ("health.certificate_expires_s", NOW - 1, "true true certificates:Failed"),

@@ -10,6 +10,7 @@ use std::sync::{Arc, OnceLock};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
+use rialto_config::venue::{Program, Venue};
 use rialto_control_plane::registry::{RegistryError, Table, Write, Writer};
 use rialto_control_plane::{ControlPlane, Role};
 use rialto_runtime::sync::lock;
@@ -24,10 +25,25 @@ use crate::session::Session;
 
 /// The node publishes its role every 100 ms.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const STATUS_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a write waits for a leader and its answer.
 const PATIENCE: Duration = Duration::from_secs(2);
 /// How long a gateway that stops waits for its last marks.
 const LAST_MARKS_MAX: Duration = Duration::from_secs(1);
+
+/// Tells the node up to which event all brokers have their reports, so that it keeps the days after
+/// that. An outdated value only keeps more.
+fn hold_days(venue: &Venue, gateway: &Gateway) -> ! {
+    let mut told = None;
+    loop {
+        let reported = gateway.sessions().iter().filter_map(|it| it.last_reported()).min();
+        let status = [("reported_event", reported.unwrap_or(u64::MAX))];
+        if told != Some(status) && venue.write_status(Program::Fix, &status).is_ok() {
+            told = Some(status);
+        }
+        thread::sleep(STATUS_INTERVAL);
+    }
+}
 
 /// The host of a venue's gateway.
 #[derive(Debug)]
@@ -72,6 +88,12 @@ impl Host {
 
     /// Starts the threads, which run until the process ends.
     pub(crate) fn start(self: &Arc<Self>, gateway: Arc<Gateway>) -> io::Result<()> {
+        if let Some(venue) = self.plane.venue().cloned() {
+            let gateway = Arc::clone(&gateway);
+            thread::Builder::new()
+                .name("status".to_owned())
+                .spawn(move || hold_days(&venue, &gateway))?;
+        }
         let host = Arc::clone(self);
         let keeper = thread::Builder::new().name("marks".to_owned());
         let _set_once =

@@ -101,6 +101,33 @@ impl DueDay {
     pub fn date(&self) -> Option<Date> {
         u32::try_from(self.0.date).ok().and_then(Date::from_number)
     }
+
+    /// The last event before the day, and its own last.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn events(&self) -> (u64, u64) {
+        (self.0.before.0, self.0.end_sequence)
+    }
+
+    /// Records a result in the database.
+    ///
+    /// # Errors
+    /// Errors of the database.
+    #[doc(hidden)]
+    pub fn record(
+        &self,
+        database: &Location,
+        now: Nanos,
+        done: Reconciled,
+    ) -> Result<(), ReportError> {
+        let text = "INSERT INTO reconciliations (day, time, compared, differences) \
+                    VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING RETURNING day";
+        let numbers = [now.0, done.rows + done.balances, done.differences].map(u64::cast_signed);
+        let parameters = [self.0.number].into_iter().chain(numbers).map(Value::Integer).collect();
+        let statement = Statement { text: text.to_owned(), parameters };
+        Store::open(database)?.ask(&statement, &mut |_| Ok(()))?;
+        Ok(())
+    }
 }
 
 /// The days that ended after the last one that [`reconcile_due`] has reconciled.
@@ -147,12 +174,7 @@ pub fn reconcile_due_with_archive(
 ) -> Result<Reconciled, ReportError> {
     let mut store = Store::open_to_read(database)?;
     let (done, _) = compare(Places { logs, archive, database }, &mut store, &[day.0], see)?;
-    let text = "INSERT INTO reconciliations (day, time, compared, differences) VALUES ($1, $2, $3, \
-                $4) ON CONFLICT DO NOTHING RETURNING day";
-    let numbers = [now.0, done.rows + done.balances, done.differences].map(u64::cast_signed);
-    let parameters = [day.0.number].into_iter().chain(numbers).map(Value::Integer).collect();
-    let statement = Statement { text: text.to_owned(), parameters };
-    Store::open(database)?.ask(&statement, &mut |_| Ok(()))?;
+    day.record(database, now, done)?;
     Ok(done)
 }
 
@@ -190,7 +212,7 @@ fn compare(
             samples.take(&extractor.batch);
             extractor.batch.clear_events();
         }
-        comparer.amended(&extractor.batch, day.before.0 + 1, day.end_sequence)?;
+        comparer.amended(&mut extractor.batch, day.before.0 + 1, day.end_sequence)?;
         comparer.definitions(&extractor.batch, day.number)?;
         comparer.balances(&extractor.batch, day.number)?;
         comparer.candles(day.number)?;

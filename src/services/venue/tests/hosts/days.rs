@@ -101,6 +101,10 @@ fn days_are_ended_archived_reconciled_and_started_also_by_the_next_leader() {
             });
             assert_eq!(venue.counter(host, "health.reconcile_failing_s"), Some(0));
         }
+        let shared = venue.counter(hosts[0], "health.reconciled_event").max(Some(1));
+        eventually("the result is shared", || {
+            venue.counter(3, "replica.reconciled_event") >= shared
+        });
     }
     assert_eq!(venue.broker("ALFA01").client.session(), clock.date.session(3));
 }
