@@ -298,8 +298,8 @@ class Rialto(Exchange):
         price: float | None = None,
         params: Json | None = None,
     ) -> Json:
-        """`params` may have clientOrderId, timeInForce (DAY, IOC, FOK or PO), postOnly, hidden,
-        displayQuantity and auction (OPENING, CLOSING or REOPENING)."""
+        """`params` may have clientOrderId, timeInForce (DAY, IOC, FOK, GTC, GTD or PO), expireDate,
+        triggerPrice, postOnly, hidden, displayQuantity and auction (OPENING, CLOSING, REOPENING)."""
         self.load_markets()
         order = {
             "symbol": self.market_id(symbol),
@@ -309,13 +309,25 @@ class Rialto(Exchange):
             **(params or {}),
         }
         # In ccxt the price of a market order is only an estimate.
-        if price is not None and order["type"] != "MARKET":
+        if price is not None and order["type"] not in ("MARKET", "STOP"):
             order["price"] = self.price_to_precision(symbol, price)
+        if self.take_stop_price(symbol, order):
+            stops = {"MARKET": "STOP", "LIMIT": "STOP_LIMIT"}
+            order["type"] = stops.get(order["type"], order["type"])
         if order.get("timeInForce") == "PO":
             order |= {"timeInForce": "DAY", "postOnly": True}
         if order.get("displayQuantity") is not None:
             order["displayQuantity"] = self.amount_to_precision(symbol, order["displayQuantity"])
         return self.parse_order(self.ask_signed("POST", "order", order))
+
+    def take_stop_price(self, symbol: str, terms: Json) -> bool:
+        """Gives a stop price the API's name, and says if there is one."""
+        named = [terms.pop(name, None) for name in ("triggerPrice", "stopPrice", "stopLossPrice")]
+        prices = {self.price_to_precision(symbol, price) for price in named if price is not None}
+        if len(prices) > 1:
+            raise errors.InvalidOrder(f"{self.id} takes one stop price for an order")
+        terms.update(("stopPrice", price) for price in prices)
+        return bool(prices)
 
     def edit_order(
         self,
@@ -335,6 +347,7 @@ class Rialto(Exchange):
         for name, value in asked.items():
             if value is not None and value.lower() != old[name].lower():
                 raise errors.InvalidOrder(f"{self.id} cannot change an order's {name}; cancel it")
+        self.take_stop_price(symbol, terms)
         if amount is not None:
             terms.setdefault("quantity", self.amount_to_precision(symbol, amount))
         if price is not None:
@@ -493,7 +506,8 @@ class Rialto(Exchange):
             "datetime": self.iso8601(order["time"]),
             "symbol": market["symbol"],
             "side": order["side"].lower(),
-            "type": order["type"].lower(),
+            "type": "market" if order["price"] is None else "limit",
+            "triggerPrice": order.get("stopPrice"),
             "timeInForce": order["timeInForce"],
             "postOnly": order["postOnly"],
             "price": order["price"],

@@ -7,11 +7,12 @@ use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::time::Duration;
 
-use rialto_protocol::types::SessionId;
+use rialto_protocol::types::{Conditions, SessionId};
 use rialto_protocol::wire::inquiry::{Answer, Question};
 use rialto_protocol::wire::ouch::{
-    CANCEL_BYTES_MAX, Cancel, ENTER_BYTES_MAX, Enter, Options, PRICE_DECIMALS_BYTES,
-    REPLACE_BYTES_MAX, REPLACE_OR_KEEP_BYTES_MAX, Replace, emit_enter_of, emit_replace_or_keep,
+    CANCEL_BYTES_MAX, CONDITIONAL_BYTES_MAX, Cancel, ENTER_BYTES_MAX, Enter, Options,
+    PRICE_DECIMALS_BYTES, REPLACE_BYTES_MAX, REPLACE_OR_KEEP_BYTES_MAX, Replace, emit_enter_of,
+    emit_enter_with, emit_replace_or_keep, emit_replace_with,
 };
 use rialto_protocol::wire::soup::{LoginAccepted, LoginRequest, Packet};
 
@@ -275,6 +276,38 @@ impl SessionClient {
     ) -> Result<(), ClientError> {
         let mut message = [0; REPLACE_OR_KEEP_BYTES_MAX];
         let size = emit_replace_or_keep(replace, options, &mut message);
+        self.queue(&message[..size])
+    }
+
+    /// Queues an order with a stop price, an expiry or a last date. It needs version 4 of the
+    /// rules: a node of an earlier release ignores the stop price.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub fn enter_with(
+        &mut self,
+        order: &Enter,
+        options: &Options,
+        conditions: Conditions,
+    ) -> Result<(), ClientError> {
+        let mut message = [0; CONDITIONAL_BYTES_MAX];
+        let size = emit_enter_with(order, options, conditions, &mut message);
+        self.queue(&message[..size])
+    }
+
+    /// Like [`SessionClient::replace_or_keep`], with conditions. An order that only gets smaller
+    /// keeps its place in the queue.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub fn replace_with(
+        &mut self,
+        replace: &Replace,
+        options: &Options,
+        conditions: Conditions,
+    ) -> Result<(), ClientError> {
+        let mut message = [0; CONDITIONAL_BYTES_MAX];
+        let size = emit_replace_with(replace, options, conditions, &mut message);
         self.queue(&message[..size])
     }
 

@@ -120,6 +120,7 @@ impl Engine {
         kind: u8,
         out: &mut dyn Outlet,
     ) {
+        self.lapse_parked(id);
         self.say_instrument(id, Route::NONE, 0, out);
         for limit in effects.limits {
             self.emit(Route::NONE, &limit_set(&self.manager, limit, 0), out);

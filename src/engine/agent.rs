@@ -186,7 +186,7 @@ impl EngineAgent {
     #[must_use]
     #[doc(hidden)]
     pub fn waking(self, alarm: Alarm) -> Self {
-        alarm.set(self.engine.next_due());
+        alarm.set(self.engine.next_wake());
         Self { alarm, ..self }
     }
 
@@ -265,7 +265,7 @@ impl Agent for EngineAgent {
             work += 1;
         }
         if work > 0 {
-            self.alarm.set(self.engine.next_due());
+            self.alarm.set(self.engine.next_wake());
         }
         self.propose_state(now);
         self.publish(now);

@@ -33,6 +33,7 @@ impl Engine {
         out: &mut dyn Outlet,
     ) -> Result<(), Refusal> {
         let &BustTrade { terms, reason, .. } = bust;
+        self.carry_all(out);
         let trade = self.standing_trade(&terms, reason)?;
         let was = self.totals_of(&trade);
         self.manager.bust(&trade)?;
@@ -82,6 +83,7 @@ impl Engine {
         out: &mut dyn Outlet,
     ) -> Result<(), Refusal> {
         let &TradeCorrection { terms, price, reason, .. } = correction;
+        self.carry_all(out);
         let trade = self.standing_trade(&terms, reason)?;
         let print_number = MatchNumber(self.events.next_sequence());
         let was = self.totals_of(&trade);
@@ -153,6 +155,7 @@ impl Engine {
         if !self.manager.rules.prices_follow_busts() {
             return;
         }
+        self.note_amendment(terms, price);
         let row = self.instrument_mut(trade.instrument);
         row.guard.prints.amend(terms.match_number, price);
         let last_price = row.guard.prints.last_price();

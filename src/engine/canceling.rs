@@ -30,9 +30,15 @@ impl Engine {
         }
         let found =
             self.manager.find_order(cancel.header.port, cancel.user_ref_idx, cancel.user_ref_num);
-        let decrement = found.and_then(|handle| self.decrement(handle, cancel.quantity));
+        let decrement = found.and_then(|handle| {
+            self.decrement(
+                self.manager.orders.get(handle),
+                self.books.order(handle).open,
+                cancel.quantity,
+            )
+        });
         let (Some(handle), Some(decrement)) = (found, decrement) else {
-            self.counters.idle_cancels += 1;
+            self.counters.idle_cancels += u64::from(!self.cancel_parked(cancel, out));
             return;
         };
         if !self.is_final(handle) {
@@ -62,9 +68,13 @@ impl Engine {
     /// The shares to remove so that `intended` is the order's total size, executed shares included;
     /// all remaining ones if `intended` is less than the executed shares. `None` if that removes
     /// none or leaves part of a lot.
-    fn decrement(&self, handle: OrderHandle, intended: Quantity) -> Option<Quantity> {
-        let open = self.books.order(handle).open;
-        let &OpenOrder { executed, instrument, .. } = self.manager.orders.get(handle);
+    pub(super) fn decrement(
+        &self,
+        order: &OpenOrder,
+        open: Quantity,
+        intended: Quantity,
+    ) -> Option<Quantity> {
+        let &OpenOrder { executed, instrument, .. } = order;
         let leaves = intended.0.saturating_sub(executed.0);
         let instrument = self.manager.instruments.get(instrument.0.into()).expect("it trades");
         (leaves < open.0 && leaves.is_multiple_of(instrument.lot_size))

@@ -216,6 +216,9 @@ impl Engine {
         };
         self.emit(route_of(&of_buyer, &bid_cut), &bought, out);
         self.emit(route_of(&of_seller, &ask_cut), &sold, out);
+        if self.instrument_row(id).guard.conditional != 0 {
+            self.note_fill(id, [of_buyer.order, of_seller.order], price, quantity);
+        }
         quantity
     }
 

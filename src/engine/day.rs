@@ -1,6 +1,7 @@
-//! The trading day: its start emits every definition again, its end cancels every order.
+//! The trading day: its start emits every definition again, its end cancels or parks every
+//! order.
 //!
-//! No order, no session of a broker and no sequence number of a stream outlives it.
+//! No session of a broker and no sequence number of a stream outlives it.
 
 use rialto_protocol::types::command::{DayEnd, DayStart, TimeZone};
 use rialto_protocol::types::event::{DayEnded, DayStarted, EventHeader};
@@ -41,7 +42,12 @@ impl Engine {
         if Date::from_number(date).is_none() || begun >= DAY_LENGTH_MAX.0 {
             return Err(Refusal::Invalid);
         }
+        self.end_sessions_of_day(out);
         self.take_due_actions(date, out);
+        if start.follows_loss() {
+            self.lapse_all_parked();
+        }
+        self.conditional.is_busy = true;
         let (last_date, _) = std::mem::replace(&mut self.last_day, name);
         self.day = Some(Day { date, midnight, session });
         self.manager.start_day(date != last_date, self.events.next_sequence());
@@ -77,16 +83,11 @@ impl Engine {
         if self.day.is_none() {
             return Err(Refusal::Day);
         }
+        self.carry_all(out);
         self.end_phases(out);
         self.say_system(SystemCode::EndOfSystem, out);
         self.emit(Route::FEED, &system_message(SystemCode::EndOfMessages), out);
-        for number in 1..=self.manager.ports.len() {
-            let port = self.manager.ports.get(number).expect("numbers are dense");
-            if port.is_of_the_day() {
-                self.deadlines.grace.disarm(number);
-                self.end_session(PortId(number), DownReason::EndOfSession, out);
-            }
-        }
+        self.end_sessions_of_day(out);
         self.day = None;
         assert!(self.manager.wallet.is_conserved(), "balances are not conserved");
         let ended = DayEnded {
@@ -96,6 +97,16 @@ impl Engine {
         };
         self.emit(Route::port(asker.port), &ended, out);
         Ok(())
+    }
+
+    fn end_sessions_of_day(&mut self, out: &mut dyn Outlet) {
+        for number in 1..=self.manager.ports.len() {
+            let port = self.manager.ports.get(number).expect("numbers are dense");
+            if port.is_of_the_day() {
+                self.deadlines.grace.disarm(number);
+                self.end_session(PortId(number), DownReason::EndOfSession, out);
+            }
+        }
     }
 
     /// Sends a system message to every order entry port, every firm and the feed, once each: the

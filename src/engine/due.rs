@@ -36,11 +36,17 @@ impl Engine {
         self.phases.timers.next().min(grace.next()).min(expiry.next())
     }
 
+    /// When the engine needs a command, if none comes by itself.
+    pub(super) fn next_wake(&self) -> Nanos {
+        if self.conditional.is_busy { self.now } else { self.next_due() }
+    }
+
     /// Fires the timers that are due at the current log time.
     pub(super) fn fire_due(&mut self, out: &mut dyn Outlet) {
         loop {
             let first = self.next_due();
-            if first > self.now {
+            // No auction takes place with a part of its orders.
+            if first > self.now || self.is_carrying() {
                 return;
             }
             let (phases, Deadlines { grace, expiry }) =
@@ -70,8 +76,14 @@ impl Engine {
     pub(super) fn close_order(&mut self, handle: OrderHandle) {
         let &OpenOrder { expires, .. } = self.manager.orders.get(handle);
         if expires {
-            self.deadlines.expiry.disarm(handle.0);
+            self.end_timer(handle);
         }
         self.manager.close_order(handle);
+    }
+
+    #[cold]
+    fn end_timer(&mut self, handle: OrderHandle) {
+        self.deadlines.expiry.disarm(handle.0);
+        self.forget(&{ *self.manager.orders.get(handle) });
     }
 }

@@ -69,6 +69,9 @@ impl Engine {
             let row = self.instrument_mut(instrument);
             row.guard.prints.add(number, fill.price, fill.quantity.0 >= row.rules.round_lot);
             row.trade_at(fill.price);
+            if row.guard.conditional != 0 {
+                self.note_fill(instrument, [fill.order, incoming.order], fill.price, fill.quantity);
+            }
         }
         if self.books.crosses(instrument, incoming.side, incoming.price) {
             Filling::TooMany

@@ -40,6 +40,7 @@ impl Engine {
         }
         let to =
             Move { auction_ms, asker, ..Move::to(Phase::ReopeningAuction, reason(resume.reason)?) };
+        self.carry_all(out);
         if self.manager.rules.halts_have_causes() {
             resume.price().map_or(Ok(()), |price| self.recentre(symbol, price))?;
             return self.switch_halt(symbol, HaltCause::of(symbol, &resume.reserved), to, out);
@@ -77,6 +78,7 @@ impl Engine {
             return Err(Refusal::Invalid);
         }
         let to = Move { auction_ms: set.auction_ms, asker, ..Move::to(phase, reason(set.reason)?) };
+        self.carry_all(out);
         let cause = HaltCause::of(set.symbol, &set.reserved);
         if phase == Phase::Halted && self.manager.rules.halts_have_causes() {
             return self.switch_halt(set.symbol, cause, to, out);

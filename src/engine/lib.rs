@@ -19,6 +19,7 @@ mod busts;
 mod calendar;
 mod canceling;
 mod changes;
+mod conditional;
 mod crossing;
 mod day;
 mod definitions;
@@ -217,6 +218,7 @@ pub struct Engine {
     books: Books,
     events: EventWriter,
     deadlines: Deadlines,
+    conditional: conditional::Conditional,
     /// Trading phases: calendar, timers and auctions.
     phases: Phases,
     /// The limits in force.
@@ -306,6 +308,7 @@ impl Engine {
             events: EventWriter::new(limits),
             deadlines: Deadlines::new(capacity.all_ports(), orders),
             phases: Phases::new(instruments, orders),
+            conditional: conditional::Conditional::default(),
             day: None,
             time_zone: [b' '; TimeZone::NAME_BYTES],
             last_day: (0, 0),
@@ -367,6 +370,9 @@ impl Engine {
                 Some(after) => after,
                 None => self.apply_next(rest, &mut out)?,
             };
+            if self.conditional.is_busy {
+                self.go_on(&mut out);
+            }
             if self.events.has_full() {
                 self.close_full_streams(&mut out);
             }

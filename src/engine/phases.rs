@@ -16,7 +16,7 @@
 //! An auction of the collected orders takes place when continuous trading begins and when the
 //! closing auction ends. The start of the closing auction cancels the orders for the opening. With
 //! any other change of phase, collected orders stay for the next auction. Closed instruments have
-//! no orders. Timers fire in the order of (deadline, id), those of the calendar before those of
+//! no day orders. Timers fire in the order of (deadline, id), those of the calendar before those of
 //! instruments. A timer fires with the first command at or after its deadline.
 
 use rialto_protocol::types::command::PriceBand;
@@ -32,7 +32,7 @@ use super::definitions::{feed_state, system_message, trading_action};
 use super::events::{Outlet, Route};
 use super::timers::TimerQueue;
 use super::{Engine, header_of};
-use crate::matching::{Auction, BookSide, Section};
+use crate::matching::{Auction, BookSide, Section, ladders};
 use crate::order_manager::{AUCTION_MS_DEFAULT, Instrument, Trading};
 
 /// Calendar, timers and working memory for the phases of all instruments.
@@ -191,7 +191,7 @@ impl Engine {
         self.start_band(id);
     }
 
-    /// Ends the day's phases: cancels all resting orders and stops all timers.
+    /// Ends the day's phases: cancels or parks all orders, and stops all timers.
     pub(super) fn end_phases(&mut self, out: &mut dyn Outlet) {
         for id in self.instrument_ids() {
             self.hurry_close(id, out);
@@ -199,7 +199,7 @@ impl Engine {
                 let row = self.instrument_mut(id);
                 row.trade_at(row.guard.prints.close());
             }
-            self.cancel_all(id, CancelReason::Closed, out);
+            self.close_book(id, true, out);
             self.phases.timers.disarm(indication(id));
             self.phases.timers.disarm(indication(id) + 1);
         }
@@ -261,6 +261,14 @@ impl Engine {
 
     /// Moves an instrument to another phase, unless its auction must be extended.
     pub(super) fn move_to(&mut self, id: InstrumentId, mut to: Move, out: &mut dyn Outlet) {
+        let is_crossed = || {
+            self.books.best_bid(id).is_some_and(|bid| self.books.crosses(id, BookSide::Bids, bid))
+        };
+        if (self.trading_of(id).phase, to.phase) == (Phase::Closed, Phase::Continuous)
+            && is_crossed()
+        {
+            to.phase = Phase::ReopeningAuction;
+        }
         if let Some(phase) = self.extension(id, to.phase) {
             let extensions = self.instrument_row(id).guard.extensions.saturating_add(1);
             to = Move { phase, extensions, auction_ms: 0, ..to };
@@ -290,7 +298,7 @@ impl Engine {
             _ => {}
         }
         if to.phase == Phase::Closed {
-            self.cancel_all(id, CancelReason::Closed, out);
+            self.close_book(id, false, out);
         }
         self.instrument_mut(id).guard.extensions = to.extensions;
         let trading = self.trading_mut(id);
@@ -302,6 +310,7 @@ impl Engine {
         let is_news = !rules.only_halts_are_told() || event.state != feed_state(from, rules).byte();
         self.emit(Route::port(to.asker.port).and_feed(is_news), &event, out);
         self.cancel_what_waited(id, out);
+        self.resume_stops(id);
         self.start_band(id);
         if to.phase.cross().is_some() {
             if rules.only_halts_are_told() {
@@ -324,11 +333,25 @@ impl Engine {
         }
     }
 
-    /// Cancels all resting orders of an instrument.
-    fn cancel_all(&mut self, id: InstrumentId, reason: CancelReason, out: &mut dyn Outlet) {
-        for section in [Section::Continuous, Section::Opening, Section::Closing] {
-            self.cancel_section(id, section, reason, out);
+    /// Cancels the orders of an instrument. Those that outlive the date stay, or are parked.
+    fn close_book(&mut self, id: InstrumentId, parks: bool, out: &mut dyn Outlet) {
+        let mut all = std::mem::take(&mut self.to_cancel);
+        all.clear();
+        for (section, side) in ladders() {
+            let first = all.len();
+            all.extend(self.books.orders_of(id, section, side).map(|it| (it.order, it.handle)));
+            if section.is_none() {
+                all[first..].sort_unstable();
+            }
         }
+        for &(_, handle) in &all {
+            if !self.outlives(handle, self.last_day.0) {
+                self.cancel_rest(handle, CancelReason::Closed, out);
+            } else if parks {
+                self.park(handle, out);
+            }
+        }
+        self.to_cancel = all;
     }
 
     /// Cancels the resting orders of one section, in the order in which they would trade.

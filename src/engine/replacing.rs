@@ -25,7 +25,7 @@
 
 use rialto_protocol::types::command::{Identity, NewOrder, Replace};
 use rialto_protocol::types::event::{EventHeader, Rejected, Replaced};
-use rialto_protocol::types::{CancelReason, OrderRef, Price, Quantity, RejectReason};
+use rialto_protocol::types::{CancelReason, OrderHandle, OrderRef, Price, Quantity, RejectReason};
 
 use super::display::Cut;
 use super::events::{Outlet, Route};
@@ -45,6 +45,13 @@ impl Engine {
         let Some(row) = self.trading_port(&replace.header) else { return };
         let is_new = row.user_refs.is_new(channel, replace.user_ref_num);
         let Some(handle) = self.manager.find_order(port, channel, replace.orig_user_ref_num) else {
+            if is_new && self.find_parked(port, channel, replace.orig_user_ref_num).is_some() {
+                return self.reject_replace(
+                    (replace, identity),
+                    RejectReason::PostMarket.code(),
+                    out,
+                );
+            }
             self.counters.idle_replaces += 1;
             return;
         };
@@ -63,31 +70,63 @@ impl Engine {
             return self.reject_replace((replace, identity), reason.code(), out);
         }
 
+        if replace.keeps_place()
+            && self.manager.rules.has_conditions()
+            && self.replace_in_place((replace, identity), handle, out)
+        {
+            return;
+        }
+
         // An order that left the book would lose its time priority, so the checks come first. They
         // read the best bid only for a sale, whose original is not among the bids.
         let resting = self.books.order(handle);
         let held = (resting.open, self.manager.release_resting(&original, resting.open));
+        if let Some(it) = identity
+            && it.has_conditions()
+            && self.manager.rules.has_conditions()
+        {
+            let order = self.manager.successor_of(replace, &original);
+            let accepted = order.and_then(|order| {
+                self.accept_conditional((&order, named), it, Some((replace, handle)), out)
+            });
+            return accepted.unwrap_or_else(|reason| {
+                self.refuse_successor((replace, identity), (handle, held), reason, out);
+            });
+        }
         let bid = |id| self.books.best_bid(id);
         let (mut order, admission) =
             match self.manager.admit_successor((replace, named), &original, bid) {
                 Ok(admitted) => admitted,
                 Err(reason) => {
-                    self.manager.hold_resting(&original, held);
-                    if replace.keeps_original() && self.manager.rules.replace_may_keep_original() {
-                        return self.reject_replace((replace, identity), reason, out);
-                    }
-                    return self.cancel_rest(handle, CancelReason::User, out);
+                    return self.refuse_successor((replace, identity), (handle, held), reason, out);
                 }
             };
         let moves_band = self.is_noted_best(original.instrument, handle);
         self.close_order(handle);
         self.books.remove(handle);
         let cut = Cut::of(&resting, resting.open);
-        order.display = self.display_as_before(&order, &original, &cut);
+        order.display = self.display_as_before(&order, &original, cut.shown_as);
         self.enter_successor((replace, identity), (&original, &cut), &order, &admission, out);
         if moves_band {
             self.note_best(original.instrument);
         }
+    }
+
+    /// Gives the original its holds back, and cancels it unless the Replace asks that it stays.
+    #[cold]
+    fn refuse_successor(
+        &mut self,
+        asked: (&Replace, Option<&Identity>),
+        (handle, held): (OrderHandle, (Quantity, i64)),
+        reason: u16,
+        out: &mut dyn Outlet,
+    ) {
+        let original = *self.manager.orders.get(handle);
+        self.manager.hold_resting(&original, held);
+        if asked.0.keeps_original() && self.manager.rules.replace_may_keep_original() {
+            return self.reject_replace(asked, reason, out);
+        }
+        self.cancel_rest(handle, CancelReason::User, out);
     }
 
     /// Rejects a Replace, which uses up its number. The original stays.
@@ -137,8 +176,13 @@ impl Engine {
     /// The successor's `display`. If both orders are shown, the feed names the successor's firm if
     /// and only if it named the original's: ITCH's Order Replace has no firm, so readers keep the
     /// original's.
-    fn display_as_before(&self, order: &NewOrder, original: &OpenOrder, cut: &Cut) -> u8 {
-        let both_shown = !cut.shown_as.is_none() && order.display != b'N';
+    pub(super) fn display_as_before(
+        &self,
+        order: &NewOrder,
+        original: &OpenOrder,
+        shown_as: OrderRef,
+    ) -> u8 {
+        let both_shown = !shown_as.is_none() && order.display != b'N';
         if !both_shown || !self.manager.rules.feed_names_firms_and_bans() {
             return order.display;
         }
@@ -165,7 +209,7 @@ fn rejected(replace: &Replace, reason: u16) -> Rejected {
 /// The event for a replaced order, with the price that applies to its successor, the executed
 /// shares of the whole chain, and the shares that the feed shows.
 #[inline(always)]
-fn replaced(
+pub(super) fn replaced(
     replace: &Replace,
     (original, shown_as): (&OpenOrder, OrderRef),
     order: &NewOrder,

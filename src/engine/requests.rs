@@ -134,6 +134,9 @@ impl Engine {
             return;
         }
         let asked = match self.check_firm(header, code) {
+            Ok(_) if self.day.is_none() => {
+                return self.reject_request(request, RejectReason::PostMarket.code(), out);
+            }
             Ok(asked) => asked,
             Err(reason) => return self.reject_request(request, reason, out),
         };

@@ -6,7 +6,8 @@
 use rialto_protocol::types::command::{PortDown, PortUp, TermStart};
 use rialto_protocol::types::event::{EventHeader, PortWentDown, PortWentUp, TermStarted};
 use rialto_protocol::types::{
-    CancelReason, DisconnectPolicy, DownReason, Epoch, FirmId, Nanos, Phase, PortId, PortKind, Side,
+    CancelReason, Connection, DisconnectPolicy, DownReason, Epoch, FirmId, Nanos, OrderHandle,
+    Phase, PortId, PortKind, Side,
 };
 
 use super::Engine;
@@ -29,6 +30,7 @@ impl Engine {
         };
         self.emit(Route::NONE, &started, out);
         self.registry.drop_parts(PortId::NONE);
+        self.conditional.logins.clear();
         for number in 1..=self.manager.ports.len() {
             self.lose_session(PortId(number), DownReason::Lost, start.term_grace_ms, out);
         }
@@ -48,20 +50,37 @@ impl Engine {
     /// Starts the session of a port that has logged in. It replaces an existing one.
     pub(super) fn port_up(&mut self, up: &PortUp, out: &mut dyn Outlet) {
         let id = up.header.port;
+        let is_open =
+            self.day.is_some() || up.is_for_parked() && self.manager.rules.has_conditions();
         let may_log_in = self
             .manager
             .ports
             .get(id.0)
-            .filter(|port| self.day.is_some() || !port.is_of_the_day())
+            .filter(|port| is_open || !port.is_of_the_day())
             .is_some_and(|port| self.has_numbers(port));
         if !may_log_in {
             self.counters.refused_logins += 1;
             return;
         }
+        let login = (id, up.connection, Epoch(self.sequence));
+        if self.is_carrying() && self.manager.ports.get(id.0).is_some_and(Port::is_of_the_day) {
+            return self.conditional.logins.push(login);
+        }
+        self.begin_session(login, out);
+    }
+
+    pub(super) fn begin_session(
+        &mut self,
+        (id, connection, epoch): (PortId, Connection, Epoch),
+        out: &mut dyn Outlet,
+    ) {
         self.end_session(id, DownReason::Replaced, out);
         self.deadlines.grace.disarm(id.0);
-        let port = self.manager.ports.get_mut(id.0).expect("found above");
-        port.epoch = Epoch(self.sequence);
+        let port = self.manager.ports.get_mut(id.0).expect("it may log in");
+        port.epoch = epoch;
+        if self.day.is_none() && port.is_of_the_day() {
+            port.switch_entry(false);
+        }
         let last = match port.kind {
             PortKind::DropCopy => {
                 self.manager.firms.get(port.firm.0.into()).expect("it has one").stream.end()
@@ -71,7 +90,7 @@ impl Engine {
         let went_up = PortWentUp {
             header: EventHeader::new::<PortWentUp>(),
             epoch: port.epoch,
-            connection: up.connection,
+            connection,
             next_sequence: last.sequence + 1,
             reserved: [0; 4],
         };
@@ -108,9 +127,9 @@ impl Engine {
         }
     }
 
-    /// Cancels the orders of a port that has not logged in again in time.
+    /// Cancels the day orders of a port that has not logged in again in time.
     pub(super) fn end_grace(&mut self, id: PortId, out: &mut dyn Outlet) {
-        self.cancel_orders(id, CancelReason::Supervisory, out);
+        self.cancel_open(id, CancelReason::Supervisory, |engine, it| !engine.outlives(it, 0), out);
     }
 
     /// Whether neither the port's nor its firm's stream is full.
@@ -128,7 +147,7 @@ impl Engine {
                 let port = self.manager.ports.get(number).expect("numbers are dense");
                 let (id, firm) = (port.id, port.firm);
                 if owner == Owner::Port(id) || owner == Owner::Firm(firm) {
-                    self.cancel_orders(id, CancelReason::System, out);
+                    self.cancel_open(id, CancelReason::System, |_, _| true, out);
                     self.deadlines.grace.disarm(number);
                     self.end_session(id, DownReason::EndOfSession, out);
                 }
@@ -136,12 +155,21 @@ impl Engine {
         }
     }
 
-    /// Cancels every order of a port, oldest first.
-    fn cancel_orders(&mut self, id: PortId, reason: CancelReason, out: &mut dyn Outlet) {
-        while let Some(port) = self.manager.ports.get(id.0)
-            && !port.oldest.is_none()
-        {
-            self.cancel_rest(port.oldest, reason, out);
+    /// Cancels open orders of a port, oldest first.
+    fn cancel_open(
+        &mut self,
+        id: PortId,
+        reason: CancelReason,
+        is_meant: impl Fn(&Self, OrderHandle) -> bool,
+        out: &mut dyn Outlet,
+    ) {
+        let mut next = self.manager.ports.get(id.0).expect("it exists").oldest;
+        while !next.is_none() {
+            let handle = next;
+            next = self.manager.orders.get(handle).younger;
+            if is_meant(self, handle) {
+                self.cancel_rest(handle, reason, out);
+            }
         }
     }
 
@@ -188,15 +216,12 @@ impl Engine {
         matches: impl Fn(&OpenOrder, Phase) -> bool,
         out: &mut dyn Outlet,
     ) {
-        let mut next = self.manager.ports.get(id.0).expect("it exists").oldest;
-        while !next.is_none() {
-            let handle = next;
-            let order = self.manager.orders.get(handle);
-            next = order.younger;
-            if matches(order, self.trading_of(order.instrument).phase) {
-                self.cancel_rest(handle, reason, out);
-            }
-        }
+        let is_meant = |engine: &Self, handle| {
+            let order = engine.manager.orders.get(handle);
+            matches(order, engine.trading_of(order.instrument).phase)
+        };
+        self.cancel_open(id, reason, is_meant, out);
+        self.cancel_parked_of_port(id, reason, &matches, out);
     }
 
     /// Cancels orders of one side that hold part of a balance, the youngest first, while more is

@@ -9,8 +9,8 @@ use rialto_protocol::types::event::{
     Accepted, Canceled, EventHeader, OrderIdentified, Rejected, Rested,
 };
 use rialto_protocol::types::{
-    AccountId, CancelReason, FirmId, InstrumentId, OrderHandle, OrderRef, OrderState, Phase,
-    PortId, Price, Quantity, notional,
+    AccountId, CancelReason, ClientOrderId, FirmId, InstrumentId, OrderHandle, OrderHistory,
+    OrderRef, OrderState, Phase, PortId, Price, Quantity, RejectReason, notional,
 };
 
 use super::crossing::section_of;
@@ -67,6 +67,13 @@ impl Engine {
             taken.err().or_else(|| self.manager.check_client_order_id(account, identity?).err());
         if let Some(reason) = refused {
             return self.reject(order, identity, reason.code(), out);
+        }
+        if let Some(it) = identity
+            && it.has_conditions()
+            && self.manager.rules.has_conditions()
+        {
+            let accepted = self.accept_conditional((order, named), it, None, out);
+            return accepted.unwrap_or_else(|reason| self.reject(order, identity, reason, out));
         }
         match self.manager.admit((order, named), now, |id| self.books.best_bid(id)) {
             Ok(admission) => self.enter(order, &admission, identity, out),
@@ -127,16 +134,14 @@ impl Engine {
         reference: OrderRef,
         out: &mut dyn Outlet,
     ) {
-        self.manager.use_client_order_id(order, admission, identity);
-        let identified = || OrderIdentified {
-            header: header_of::<OrderIdentified>(admission.instrument),
-            order: reference,
-            account: admission.account,
-            user_ref_num: order.user_ref_num,
-            client_order_id: identity.id,
-            user_ref_idx: order.user_ref_idx,
-            reserved: [0; 35],
-        };
+        self.manager.use_client_order_id(order, (admission.owner, admission.firm), identity);
+        let identified =
+            || identified(order, (admission.instrument, admission.account), reference, identity.id);
+        if accepted_price(order, admission) != order.price && self.manager.rules.has_conditions() {
+            let asked = OrderHistory::default().with_prices(order.price, Price(0));
+            self.emit(Route::about(order.header.port), &identified().with_history(asked), out);
+            return;
+        }
         self.emit_new(Route::about(order.header.port), identified, out);
     }
 
@@ -358,6 +363,7 @@ impl Engine {
         reason: u16,
         out: &mut dyn Outlet,
     ) {
+        let reason = if self.day.is_some() { reason } else { RejectReason::PostMarket.code() };
         let rejected = Rejected {
             header: EventHeader::new::<Rejected>(),
             user_ref_num: order.user_ref_num,
@@ -418,9 +424,27 @@ pub(super) const fn accepted_price(order: &NewOrder, admission: &Admission) -> P
     if order.price.0 == Price::MARKET.0 { order.price } else { admission.limit }
 }
 
+#[inline(always)]
+pub(super) fn identified(
+    order: &NewOrder,
+    (instrument, account): (InstrumentId, AccountId),
+    reference: OrderRef,
+    client_order_id: ClientOrderId,
+) -> OrderIdentified {
+    OrderIdentified {
+        header: header_of::<OrderIdentified>(instrument),
+        order: reference,
+        account,
+        user_ref_num: order.user_ref_num,
+        client_order_id,
+        user_ref_idx: order.user_ref_idx,
+        reserved: [0; 35],
+    }
+}
+
 /// The acceptance of an order, with the price that applies and its account.
 #[inline(always)]
-fn accepted(
+pub(super) fn accepted(
     order: &NewOrder,
     (instrument, price, account): (InstrumentId, Price, AccountId),
     state: OrderState,

@@ -6,10 +6,11 @@ use rialto_protocol::types::command::{
     AnyCommand, AnyCommandKind, Command, CommandHeader, Identity, TimeZone,
 };
 use rialto_protocol::types::{
-    ClientOrderId, Epoch, LINE_BYTES, Line, Nanos, PortId, PortKind, Quantity, RECORD_LINES_MAX,
-    Record, RejectReason, Rules, Safeguards, Side, Symbol, TradeTerms, split_record,
+    ClientOrderId, Conditions, Epoch, LINE_BYTES, Line, Nanos, PortId, PortKind, Quantity,
+    RECORD_LINES_MAX, Record, RejectReason, Rules, Safeguards, Side, Symbol, TradeTerms,
+    split_record,
 };
-use rialto_protocol::wire::ouch::{AccountQuery, Inbound, taken_price_decimals};
+use rialto_protocol::wire::ouch::{AccountQuery, Inbound, conditions_in, taken_price_decimals};
 use rialto_protocol::wire::ouch42;
 
 use super::ports::Port;
@@ -129,12 +130,14 @@ fn order(
                 command.header.form_error = RejectReason::InvalidPrice.code();
             }
             put(command.lines());
-            identify(client_order_id, market, lines)
+            identify(client_order_id, conditions_in(enter.time_in_force, options), market, lines)
         }
         Inbound::Replace(replace, options) => {
             let (command, client_order_id) = replace.with_identity(options, port, epoch, now);
-            put(command.lines());
-            identify(client_order_id, market, lines)
+            put(command
+                .keeping_place(command.keeps_place() && market.rules.has_conditions())
+                .lines());
+            identify(client_order_id, conditions_in(replace.time_in_force, options), market, lines)
         }
         Inbound::Cancel(cancel, options) => {
             put(cancel.to_command(options, port, epoch, now).lines())
@@ -157,12 +160,33 @@ fn order(
     })
 }
 
-/// Adds the client order id, if there is one, to the command in `lines`, and returns the command's
+/// Adds the client order id and the conditions to the command in `lines`, and returns the command's
 /// size. A command with a form error needs its id only for the rejection. Under version 1 of the
 /// rules an order with an id gets a form error: without its id it would be accepted as often as it
 /// is sent.
-fn identify(id: ClientOrderId, market: &Market, lines: &mut [Line; RECORD_LINES_MAX]) -> usize {
+fn identify(
+    mut id: ClientOrderId,
+    conditions: Option<Conditions>,
+    market: &Market,
+    lines: &mut [Line; RECORD_LINES_MAX],
+) -> usize {
     let header = CommandHeader::view_mut(lines).expect("it was just written");
+    let is_new = market.rules.has_conditions();
+    if !is_new && id.text().iter().any(|byte| b"/:".contains(byte)) {
+        id = ClientOrderId::MALFORMED;
+    }
+    match conditions {
+        _ if header.form_error != 0 => {}
+        Some(Conditions::NONE) if is_new => {}
+        Some(conditions) if is_new => {
+            let size = Identity::add(id, lines);
+            lines[size - 1] = Identity::line(id, conditions);
+            return size;
+        }
+        // Earlier rules go by the lifetime in seconds, which an order with an expiry also has.
+        Some(it) if (it.stop.0, it.last_date) == (0, 0) && id != ClientOrderId::MALFORMED => {}
+        _ => header.form_error = RejectReason::Other.code(),
+    }
     if !id.is_none()
         && (header.form_error == 0 || market.rules.rejections_have_ids() && id.is_sound())
     {

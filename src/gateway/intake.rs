@@ -310,9 +310,13 @@ impl Core {
             return self.read_ended_day(slot, (id, true), login.sequence, transport, now);
         }
         let next = self.ports.stream_of(port).last_sequence() + 1;
-        let open = self.day.is_some_and(|day| day.open) || serves == PortKind::Admin;
+        let is_for_parked =
+            login.session == SessionId::PARKED && self.market.rules.has_conditions();
+        let open =
+            self.day.is_some_and(|day| day.open || is_for_parked) || serves == PortKind::Admin;
         let session = self.day.map(|day| day.session);
-        let asked = Some(login.session).filter(|&asked| asked != SessionId::BLANK);
+        let asked =
+            Some(login.session).filter(|&asked| asked != SessionId::BLANK && !is_for_parked);
         let refusal = if login.sequence > u64::from(next) {
             self.counters.sequence_alarms += 1;
             Some(Refusal::NotReached(next))
@@ -347,7 +351,7 @@ impl Core {
             transport: connection.link.transport_code(),
             ..PortUp::new_zeroed()
         };
-        if self.commands.push(up.lines()).is_ok() {
+        if self.commands.push(up.for_parked(is_for_parked).lines()).is_ok() {
             connection.login = LoginState::Sequencing { port: port.id, sequence: login.sequence };
         } else {
             connection.login = LoginState::Held { login: *login, not_before: now };

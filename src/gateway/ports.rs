@@ -140,7 +140,7 @@ impl Ports {
             match LogEvent::parse(lines) {
                 Ok(LogEvent::DayStarted(started)) => is_within = started.session == session,
                 Ok(LogEvent::PortDefined(defined)) if is_within => ports.define(defined),
-                _ => {}
+                Ok(rialto_protocol::events_of_version_4!()) | Err(_) => {}
             }
             let Some(header) = EventHeader::view(lines).filter(|_| is_within) else { return };
             let up_to = |lane, sequence| Stream::resume(lane, StreamEnd { sequence, position });

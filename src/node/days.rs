@@ -55,14 +55,15 @@ pub(super) fn used_by_now(engine: &Engine, now: Nanos) -> SessionId {
 
 /// The commands that put the log past the session `used` after commands may have been lost, and
 /// their session id. An open day ends and starts again. Between two days, an empty day starts and
-/// ends, because operators take the next id from the log; `None` if the log has reached `used`.
+/// ends, because operators take the next id from the log; `None` if the log has reached `used`
+/// and has no order to cancel.
 pub(super) fn day_after_loss(
     engine: &Engine,
     used: SessionId,
     now: Nanos,
 ) -> Option<(Vec<Line>, SessionId)> {
     let last = engine.last_session()?;
-    if engine.day().is_none() && last >= used {
+    if engine.day().is_none() && last >= used && !engine.may_carry_orders() {
         return None;
     }
     let (commands, session) = day_around(engine, used, now, &[])?;
@@ -91,6 +92,7 @@ pub(super) fn day_around(
     };
     let (date, session) = date.session_behind(last.max(used));
     let start = day_start(date, now, session, &zone).in_zone(engine.time_zone());
+    let start = start.following_loss(engine.may_carry_orders());
     let header = CommandHeader::internal::<DayEnd>(now);
     let end = DayEnd { header, request: 0, reserved: [0; 32] };
     let commands = if engine.day().is_some() {

@@ -4,8 +4,9 @@
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{Sender, channel};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use std::{env, thread};
 
@@ -16,7 +17,7 @@ use rialto_lab::network;
 use rialto_protocol::types::Symbol;
 
 use super::proxy::Connections;
-use super::users::USERS;
+use super::users::{COPY, USERS};
 
 const REQUEST_BYTES_MAX: u64 = 256;
 /// Each request has a thread, which a silent client must not hold for long.
@@ -52,6 +53,8 @@ enum Fault {
     },
     /// Undo the trade with this match number.
     Bust { match_number: u64 },
+    /// Lose the host: all connections end, and the exchange goes on from its log.
+    Failover,
 }
 
 fn symbol(name: &str) -> Result<String, &'static str> {
@@ -60,7 +63,7 @@ fn symbol(name: &str) -> Result<String, &'static str> {
 }
 
 fn port(name: &str) -> Result<String, String> {
-    let (name, ports) = (name.to_uppercase(), USERS.map(|user| user.port));
+    let (name, ports) = (name.to_uppercase(), [&USERS.map(|user| user.port)[..], &[COPY]].concat());
     if ports.contains(&name.as_str()) {
         Ok(name)
     } else {
@@ -93,6 +96,7 @@ pub(super) fn request(args: &FaultArgs) -> Result<()> {
         Fault::Halt { symbol } => format!("halt {symbol}"),
         Fault::Resume { symbol } => format!("resume {symbol}"),
         Fault::Bust { match_number } => format!("bust {match_number}"),
+        Fault::Failover => "failover".to_owned(),
     };
     let mut answer = String::new();
     let asked = TcpStream::connect(&args.connect).and_then(|mut stream| {
@@ -109,6 +113,9 @@ pub(super) fn request(args: &FaultArgs) -> Result<()> {
     Ok(())
 }
 
+/// The way to the main thread, once that is free for failovers. It answers with the page's link.
+pub(super) type Failovers = Arc<OnceLock<Sender<Sender<Option<String>>>>>;
+
 /// The server that injects faults on request.
 #[derive(Debug)]
 pub(super) struct Control {
@@ -119,6 +126,7 @@ pub(super) struct Control {
     pub(super) secrets: PathBuf,
     pub(super) connections: Arc<Connections>,
     pub(super) to_drop: Arc<AtomicU64>,
+    pub(super) failovers: Failovers,
 }
 
 impl Control {
@@ -166,6 +174,14 @@ impl Control {
             Fault::Delay { port, milliseconds } => {
                 self.connections.delay(&port, Duration::from_millis(milliseconds));
                 Ok(format!("{port} is delayed by {milliseconds} ms"))
+            }
+            Fault::Failover => {
+                let busy = || "a failover must wait until the record has been played".to_owned();
+                let (reply, replies) = channel();
+                let _seen_below = self.failovers.get().ok_or_else(busy)?.send(reply).is_ok();
+                let link = replies.recv().map_err(|_| "the sandbox has ended".to_owned())?;
+                let page = link.map(|link| format!("; page {link}")).unwrap_or_default();
+                Ok(format!("the exchange is back{page}"))
             }
             Fault::Halt { symbol } => self.operate(&["halt", &format!("--symbol={symbol}")]),
             Fault::Resume { symbol } => {

@@ -12,12 +12,13 @@ extern crate rialto_admin;
 mod faults;
 mod proxy;
 mod relay;
+mod rules;
 mod users;
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
 use rialto_admin::CliError;
@@ -30,9 +31,10 @@ use rialto_lab::network;
 use rialto_replay::{Playback, Selection};
 use rialto_runtime::sys::file::free_bytes;
 
-use self::faults::{Control, FaultArgs};
+use self::faults::{Control, Failovers, FaultArgs};
 use self::proxy::{Connections, Protocol};
-use self::users::{FIX_USER, USER_2, USERS};
+use self::rules::Rule;
+use self::users::{FIX_SESSIONS, USER_2, USERS};
 
 /// The demo's named companies, and as many of its brokers as a market needs.
 const SYMBOLS: u64 = 18;
@@ -62,6 +64,9 @@ pub struct Args {
     /// Play this record in place of the demo's traders, as `rialto replay` does.
     #[arg(long, value_name = "FILE", num_args = 1..)]
     replay: Vec<PathBuf>,
+    /// Turn on these rules of a real market.
+    #[arg(long, value_name = "RULE", value_delimiter = ',')]
+    with: Vec<Rule>,
     #[command(flatten)]
     selection: Selection,
     #[command(flatten)]
@@ -90,11 +95,11 @@ pub fn run(args: &Args) -> Result<(), CliError> {
 }
 
 fn with_record(args: &Args) -> Result<()> {
-    let playback = Playback::open(&args.replay, &args.selection, &USERS)?;
+    let mut playback = Playback::open(&args.replay, &args.selection, &USERS)?;
     let stop = stop_flag()?;
-    let (local, node) = open(args, &playback.market, playback.log_bytes)?;
+    let (local, node, failovers) = open(args, &mut playback.market, playback.log_bytes)?;
     playback.play(&local, node.into(), &stop)?;
-    stay(local, &stop, Duration::MAX)
+    stay(local, &failovers, &stop, Duration::MAX)
 }
 
 fn with_traders(args: &Args) -> Result<()> {
@@ -103,9 +108,9 @@ fn with_traders(args: &Args) -> Result<()> {
     }
     let (file, symbols, orders) = brokers_market(SYMBOLS, BROKERS);
     let [brokers, orders] = [BROKERS, orders].map(|count| usize::try_from(count).expect("small"));
-    let (market, stop) =
+    let (mut market, stop) =
         (Market::with_users(file, &symbols, brokers, orders, &USERS), stop_flag()?);
-    let (mut local, node) = open(args, &market, 0)?;
+    let (mut local, node, failovers) = open(args, &mut market, 0)?;
     // Whatever is traded stays in the logs and in the reporter's database, which is no larger.
     // Together they may take half of the free space.
     let room = free_bytes(&local.file(""))? / if local.runs(Program::Reporter) { 4 } else { 2 };
@@ -113,7 +118,7 @@ fn with_traders(args: &Args) -> Result<()> {
     for broker in (0..BROKERS).filter(|_| args.rate > 0) {
         let mut command = network::rialto()?;
         command
-            .args(["demo-broker", "--connect", &node.to_string(), "--secrets"])
+            .args(["demo-broker", "--returns", "--connect", &node.to_string(), "--secrets"])
             .arg(local.file("secrets"));
         let numbers =
             [("--broker", broker), ("--brokers", BROKERS), ("--symbols", SYMBOLS), ("--seed", 1)];
@@ -126,12 +131,14 @@ fn with_traders(args: &Args) -> Result<()> {
         local.run_trader(&format!("broker-{}", broker + 1), command)?;
     }
     println!("ready");
-    stay(local, &stop, seconds.map_or(Duration::MAX, Duration::from_secs))
+    stay(local, &failovers, &stop, seconds.map_or(Duration::MAX, Duration::from_secs))
 }
 
 /// Keeps the venue open until the flag is set, or for as long as its logs have room.
-fn stay(mut local: Local, stop: &AtomicBool, room: Duration) -> Result<()> {
+fn stay(mut local: Local, failovers: &Failovers, stop: &AtomicBool, room: Duration) -> Result<()> {
     let start = Instant::now();
+    let (ask, asked) = mpsc::channel();
+    failovers.get_or_init(|| ask);
     while !stop.load(Ordering::Relaxed) {
         if start.elapsed() > room {
             local.stop()?;
@@ -140,12 +147,20 @@ fn stay(mut local: Local, stop: &AtomicBool, room: Duration) -> Result<()> {
                 .into());
         }
         local.watch(TURN)?;
+        if let Ok(answer) = asked.try_recv() {
+            let _client_left = answer.send(local.fail_over()?);
+        }
     }
     local.stop()
 }
 
 /// Starts the venue and prints how to use it. Also returns the node's own order-entry address.
-fn open(args: &Args, market: &Market, log_bytes: u64) -> Result<(Local, SocketAddrV4)> {
+fn open(
+    args: &Args,
+    market: &mut Market,
+    log_bytes: u64,
+) -> Result<(Local, SocketAddrV4, Failovers)> {
+    rules::add(market, &args.with);
     let site = &args.site;
     let (mut public, fix, control) =
         (site.addresses(), site.public(9_878, 5), site.public(CONTROL_PORT.0, CONTROL_PORT.1));
@@ -168,10 +183,10 @@ fn open(args: &Args, market: &Market, log_bytes: u64) -> Result<(Local, SocketAd
     let companions = &mut vec![Program::Fix, Program::Reporter, Program::Days];
     companions.extend(bind(desk).map(|_| Program::Desk));
     companions.extend(bind(metrics).map(|_| Program::Metrics));
-    let (inner, port) = (site.private(9_012, 8), FIX_USER.port);
+    let (inner, sessions) = (site.private(9_012, 8), rules::fix_sessions(&args.with));
     let tables = &format!(
         "[desk]\nlisten = \"{desk}\"\n[metrics]\nlisten = \"{metrics}\"\n[fix]\nlisten = \"{inner}\"\n\
-         [[fix.session]]\ncomp_id = \"{port}\"\nport = \"{port}\"\n"
+         {sessions}"
     );
     let connections = Arc::new(Connections::default());
     connections.serve(ouch_listener, node.order_entry, Protocol::Ouch);
@@ -180,15 +195,18 @@ fn open(args: &Args, market: &Market, log_bytes: u64) -> Result<(Local, SocketAd
     local.await_server(Program::Desk, Endpoint::Desk)?;
     if local.await_server(Program::Fix, Endpoint::Fix)?.is_some() {
         connections.serve(fix_listener, inner, Protocol::Fix);
-        let (fix, password) = (reachable(fix), local.secret(port)?);
-        println!(
-            "  FIX    {fix}  FIX.4.4  SenderCompID {port}  TargetCompID RIALTO  password {password}"
-        );
+        for (port, version) in FIX_SESSIONS {
+            let (fix, password) = (reachable(fix), local.secret(port)?);
+            let login = format!("SenderCompID {port}  TargetCompID RIALTO  password {password}");
+            println!("  {port:<6} {fix}  {version}  {login}");
+        }
     }
     let secret = local.secret(OPERATOR)?;
     println!("  faults {}  secret {secret}", reachable(control));
     let (config, secrets) = (local.file("node.toml"), local.file("secrets"));
-    Control { secret, config, secrets, connections, to_drop }.serve(control_listener);
+    let failovers = Failovers::default();
+    Control { secret, config, secrets, connections, to_drop, failovers: Arc::clone(&failovers) }
+        .serve(control_listener);
     local.introduce(&public, market, &[USER, USER_2])?;
-    Ok((local, node.order_entry))
+    Ok((local, node.order_entry, failovers))
 }

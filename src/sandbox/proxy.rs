@@ -10,13 +10,13 @@ use std::time::{Duration, Instant};
 
 use rialto_lab::local::TURN;
 
-use super::users::FIX_USER;
-
 /// Further connections are closed at once.
 const CONNECTIONS_MAX: usize = 128;
 /// Reads that wait for their delay. Beyond them the client gets backpressure.
 const WAITING_MAX: usize = 1_024;
 const READ_BYTES: usize = 4_096;
+/// A connection names its port within so many bytes.
+const HEAD_BYTES: usize = 256;
 /// The user name in a SoupBinTCP Login Request.
 const NAME: std::ops::Range<usize> = 3..9;
 
@@ -24,6 +24,17 @@ const NAME: std::ops::Range<usize> = 3..9;
 pub(super) enum Protocol {
     Ouch,
     Fix,
+}
+
+impl Protocol {
+    fn port_in(self, head: &[u8]) -> Option<&[u8]> {
+        match self {
+            Self::Ouch => head.get(NAME),
+            Self::Fix => head
+                .split_inclusive(|byte| *byte == 1)
+                .find_map(|field| field.strip_prefix(b"49=")?.strip_suffix(&[1])),
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -72,10 +83,10 @@ impl Connections {
                 if state.open.len() < CONNECTIONS_MAX {
                     state.accepted += 1;
                     let (number, all) = (state.accepted, Arc::clone(&all));
-                    let port = if protocol == Protocol::Fix { FIX_USER.port } else { "" };
-                    state.open.insert(number, (port.to_owned(), Arc::clone(&client)));
+
+                    state.open.insert(number, (String::new(), Arc::clone(&client)));
                     thread::spawn(move || {
-                        let _either_side_left = all.pass(number, &client, inner);
+                        let _either_side_left = all.pass(number, &client, inner, protocol);
                         all.state().open.remove(&number);
                     });
                 }
@@ -84,7 +95,13 @@ impl Connections {
     }
 
     /// Copies in both directions until the exchange closes the connection.
-    fn pass(&self, number: u64, client: &TcpStream, inner: SocketAddrV4) -> io::Result<()> {
+    fn pass(
+        &self,
+        number: u64,
+        client: &TcpStream,
+        inner: SocketAddrV4,
+        protocol: Protocol,
+    ) -> io::Result<()> {
         let exchange = &TcpStream::connect(inner)?;
         client.set_nodelay(true)?;
         exchange.set_nodelay(true)?;
@@ -93,8 +110,8 @@ impl Connections {
             scope.spawn(move || {
                 let (mut client, mut head, mut buffer) = (client, Vec::new(), [0; READ_BYTES]);
                 while let Ok(count @ 1..) = client.read(&mut buffer) {
-                    head.extend(buffer[..count].iter().take(NAME.end - head.len()));
-                    let due = Instant::now() + self.delay_of(number, &head);
+                    head.extend(buffer[..count].iter().take(HEAD_BYTES - head.len()));
+                    let due = Instant::now() + self.delay_of(number, protocol.port_in(&head));
                     if send.send((due, buffer[..count].to_vec())).is_err() {
                         break;
                     }
@@ -114,11 +131,11 @@ impl Connections {
         })
     }
 
-    /// The delay of a connection that began with `head`, from which its port is learned.
-    fn delay_of(&self, number: u64, head: &[u8]) -> Duration {
+    /// The delay of a connection whose port has this name, once that is known.
+    fn delay_of(&self, number: u64, name: Option<&[u8]>) -> Duration {
         let State { open, delays, .. } = &mut *self.state();
         let Some((port, _)) = open.get_mut(&number) else { return Duration::ZERO };
-        if let Some(name) = head.get(NAME).filter(|_| port.is_empty()) {
+        if let Some(name) = name.filter(|_| port.is_empty()) {
             *port = String::from_utf8_lossy(name).trim_matches([' ', '\0']).to_uppercase();
         }
         delays.get(port).copied().unwrap_or_default()

@@ -16,7 +16,7 @@ const OUCH_5_ONLY: &str = "discretion_price discretion_price_type discretion_peg
                            peg_offset random_reserves route handling locate_broker shares_located \
                            trade_now";
 
-/// A place, its file or folder in `src`, and the terms that it deliberately leaves out.
+/// A place, its files or folders in `src`, and the terms that it deliberately leaves out.
 const PLACES: &[(&str, &str, &[&str])] = &[
     ("OUCH 5.0", "protocol/wire/ouch/convert.rs", &[]),
     (
@@ -69,12 +69,12 @@ const PLACES: &[(&str, &str, &[&str])] = &[
     ),
     (
         "FIX",
-        "services/fix/src",
+        "services/fix/src services/broker/src/terms.rs",
         &[OUCH_5_ONLY, "bbo_weight customer_type group_id intermarket_sweep orig_user_ref_num"],
     ),
     (
         "REST",
-        "services/api/src/rest",
+        "services/api/src/rest services/broker/src/terms.rs",
         &[
             OUCH_5_ONLY,
             "bbo_weight capacity cross_type customer_type display expire_time_s group_id",
@@ -111,7 +111,7 @@ fn every_place_handles_every_term_or_lists_it_as_left_out() {
 
     let mut missing = Vec::new();
     for (place, path, left_out) in PLACES {
-        let code = code(&source.join(path));
+        let code: String = path.split(' ').map(|path| code(&source.join(path))).collect();
         let mut known: BTreeSet<_> =
             code.split(|c: char| !c.is_alphanumeric() && c != '_').collect();
         for term in left_out.iter().flat_map(|terms| terms.split(' ')) {

@@ -112,7 +112,7 @@ fn the_demos_traders_fill_the_books() {
 }
 
 #[test]
-fn the_next_day_can_be_started_after_the_traders_have_left() {
+fn the_traders_return_on_the_next_day() {
     let place = Place::new();
     let sandbox = Started::new(&mut place.command("sandbox", &["--dir", "exchange"]));
     let operate = |words: &str| {
@@ -131,7 +131,9 @@ fn the_next_day_can_be_started_after_the_traders_have_left() {
     operate("day-start");
     let login = Credentials::new("USER", &sandbox.secret("user USER")).unwrap();
     let user = Broker::login_to((place.host, 9_001).into(), login, SessionId::BLANK, 0);
-    user.unwrap().bids(1, "GLAS", "84.00");
+    let mut user = user.unwrap();
+    user.bids(1, "GLAS", "99.00");
+    must_say(&user.hears(), &["executed #1 1"]);
     stop(sandbox);
 }
 

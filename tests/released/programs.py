@@ -52,6 +52,9 @@ LEFT_OUT = [
     "test(a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_version)",
     "test(a_database_of_the_first_version_is_brought_to_this_one)",
     "test(a_database_has_its_indexes_once_it_has_caught_up)",
+    # These expect FIX to know neither GTC nor stop orders.
+    "test(what_is_refused_has_its_reason)",
+    "test(no_answer_repeats_a_value_that_is_not_valid_fix)",
     # It expects a login to the day before to be rejected.
     "test(=day::a_day_ends_and_the_next_one_begins)",
     # These expect a split of a past date without `--late`, or new limits within a date.
@@ -81,7 +84,6 @@ RELEASES["86137802"] = [
     "test(busted_trades_are_in_no_candle_and_no_gain)",
     # These expect a result that docs/reference/compatibility.md lists as corrected.
     "test(what_the_exchange_refuses_has_its_reason)",
-    "test(what_is_refused_has_its_reason)",
     "test(instruments_and_phases_are_told_in_both_versions)",
     "test(a_log_without_a_control_file_is_refused_and_a_new_incarnation_continues_it)",
     "test(an_unnecessary_new_incarnation_only_changes_the_session)",

@@ -91,15 +91,17 @@
    <field name='OrderQty' required='Y' />
    <field name='OrdType' required='Y' />
    <field name='Price' required='N' />
+   <field name='StopPx' required='N' />
    <field name='Currency' required='N' />
    <field name='TimeInForce' required='N' />
+   <field name='ExpireDate' required='N' />
    <field name='ExpireTime' required='N' />
    <field name='Rule80A' required='N' />
    <field name='Text' required='N' />
    <field name='SelfMatchPreventionInstruction' required='N' />
   </message>
   <message name='OrderCancelRequest' msgtype='F' msgcat='app'>
-   <field name='OrigClOrdID' required='Y' />
+   <field name='OrigClOrdID' required='N' />
    <field name='OrderID' required='N' />
    <field name='ClOrdID' required='Y' />
    <field name='Account' required='N' />
@@ -136,8 +138,10 @@
    <field name='OrderQty' required='Y' />
    <field name='OrdType' required='Y' />
    <field name='Price' required='N' />
+   <field name='StopPx' required='N' />
    <field name='Currency' required='N' />
    <field name='TimeInForce' required='N' />
+   <field name='ExpireDate' required='N' />
    <field name='ExpireTime' required='N' />
    <field name='Rule80A' required='N' />
    <field name='Text' required='N' />
@@ -200,7 +204,9 @@
    <field name='OrderQty' required='N' />
    <field name='OrdType' required='N' />
    <field name='Price' required='N' />
+   <field name='StopPx' required='N' />
    <field name='TimeInForce' required='N' />
+   <field name='ExpireDate' required='N' />
    <field name='LastShares' required='N' />
    <field name='LastPx' required='N' />
    <field name='LeavesQty' required='Y' />
@@ -544,6 +550,7 @@
    <value enum='5' description='PGPDESMD5' />
    <value enum='6' description='PEM' />
   </field>
+  <field number='99' name='StopPx' type='PRICE' />
   <field number='100' name='ExDestination' type='EXCHANGE' />
   <field number='102' name='CxlRejReason' type='INT'>
    <value enum='0' description='TooLateToCancel' />
@@ -783,6 +790,7 @@
    <value enum='R' description='Receive' />
    <value enum='S' description='Send' />
   </field>
+  <field number='432' name='ExpireDate' type='LOCALMKTDATE' />
   <field number='434' name='CxlRejResponseTo' type='CHAR'>
    <value enum='1' description='OrderCancelRequest' />
    <value enum='2' description='OrderCancel' />

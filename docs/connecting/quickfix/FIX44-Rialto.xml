@@ -108,8 +108,10 @@
    <field name='OrderQty' required='Y' />
    <field name='OrdType' required='Y' />
    <field name='Price' required='N' />
+   <field name='StopPx' required='N' />
    <field name='Currency' required='N' />
    <field name='TimeInForce' required='N' />
+   <field name='ExpireDate' required='N' />
    <field name='ExpireTime' required='N' />
    <field name='OrderCapacity' required='N' />
    <field name='OrderRestrictions' required='N' />
@@ -117,7 +119,7 @@
    <field name='SelfMatchPreventionInstruction' required='N' />
   </message>
   <message name='OrderCancelRequest' msgtype='F' msgcat='app'>
-   <field name='OrigClOrdID' required='Y' />
+   <field name='OrigClOrdID' required='N' />
    <field name='OrderID' required='N' />
    <field name='ClOrdID' required='Y' />
    <field name='SecondaryClOrdID' required='N' />
@@ -173,8 +175,10 @@
    <field name='OrderQty' required='Y' />
    <field name='OrdType' required='Y' />
    <field name='Price' required='N' />
+   <field name='StopPx' required='N' />
    <field name='Currency' required='N' />
    <field name='TimeInForce' required='N' />
+   <field name='ExpireDate' required='N' />
    <field name='ExpireTime' required='N' />
    <field name='OrderCapacity' required='N' />
    <field name='OrderRestrictions' required='N' />
@@ -286,7 +290,9 @@
    <field name='OrderQty' required='N' />
    <field name='OrdType' required='N' />
    <field name='Price' required='N' />
+   <field name='StopPx' required='N' />
    <field name='TimeInForce' required='N' />
+   <field name='ExpireDate' required='N' />
    <field name='LastQty' required='N' />
    <field name='LastPx' required='N' />
    <field name='LeavesQty' required='Y' />
@@ -708,6 +714,7 @@
    <value enum='5' description='PGPDESMD5' />
    <value enum='6' description='PEM' />
   </field>
+  <field number='99' name='StopPx' type='PRICE' />
   <field number='100' name='ExDestination' type='EXCHANGE' />
   <field number='102' name='CxlRejReason' type='INT'>
    <value enum='0' description='TooLateToCancel' />
@@ -1148,6 +1155,7 @@
    <value enum='S' description='Send' />
   </field>
   <field number='393' name='TotNoRelatedSym' type='INT' />
+  <field number='432' name='ExpireDate' type='LOCALMKTDATE' />
   <field number='434' name='CxlRejResponseTo' type='CHAR'>
    <value enum='1' description='OrderCancelRequest' />
    <value enum='2' description='OrderCancel' />

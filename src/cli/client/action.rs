@@ -6,7 +6,7 @@ use std::fmt;
 use rialto_config::decimal;
 use rialto_config::decimal::DECIMALS_MAX;
 use rialto_protocol::types::{
-    ClientOrderId, Price, Quantity, Side, Symbol, TimeInForce, UserRefNum,
+    ClientOrderId, Conditions, Date, Price, Quantity, Side, Symbol, TimeInForce, UserRefNum,
 };
 use rialto_protocol::wire::ouch::Options;
 
@@ -14,7 +14,8 @@ use rialto_protocol::wire::ouch::Options;
 pub(super) const GRAMMAR: &str = "\
     buy QUANTITY SYMBOL PRICE [HOW..]       PRICE may be `market`, SYMBOL \"BRK A\"\n  \
     sell QUANTITY SYMBOL PRICE [HOW..]      HOW is ioc, fok, post, hidden, show=SHARES,\n  \
-    short QUANTITY SYMBOL PRICE [HOW..]     for=SECONDS, min=SHARES or id=ID\n  \
+    short QUANTITY SYMBOL PRICE [HOW..]     for=SECONDS, min=SHARES, id=ID,\n  \
+    \x20                                       stop=PRICE, gtc or until=YYYY-MM-DD\n  \
     replace REF QUANTITY [PRICE] [id=ID]    by default the old PRICE; QUANTITY includes\n  \
     \x20                                       executed shares, here and below\n  \
     cancel REF [QUANTITY]                   reduce the order to QUANTITY, by default 0\n  \
@@ -69,6 +70,9 @@ pub(super) struct Order {
     pub(super) time_in_force: TimeInForce,
     /// Whether the order is not displayed.
     pub(super) hidden: bool,
+    pub(super) stop: Option<Limit>,
+    /// As in [`Conditions`].
+    pub(super) last_date: u32,
     /// Further options of the order.
     pub(super) options: Options,
 }
@@ -126,9 +130,7 @@ pub(super) enum ActionError {
     Price(String),
     #[error("`{0}` is not a reference, which is the number of an earlier order")]
     Reference(String),
-    #[error(
-        "`{0}` is not an id, which has up to 36 letters, digits, dots, underscores and hyphens"
-    )]
+    #[error("`{0}` is not an id, which has up to 36 letters, digits and the signs . _ - / :")]
     Id(String),
 }
 
@@ -179,10 +181,16 @@ pub(super) fn parse(line: &str) -> Result<Action, ActionError> {
         limit: if is_market { None } else { Some(limit(price)?) },
         time_in_force: if is_market { TimeInForce::ImmediateOrCancel } else { TimeInForce::Day },
         hidden: false,
+        stop: None,
+        last_date: 0,
         options: Options::default(),
     };
     for how in hows {
         wish(&mut order, how)?.ok_or_else(unknown)?;
+    }
+    let is_brief = |how: &&str| matches!(*how, "ioc" | "fok" | "day") || how.starts_with("for=");
+    if order.last_date != 0 && hows.iter().any(is_brief) {
+        return Err(unknown());
     }
     Ok(Action::Enter(order))
 }
@@ -211,6 +219,19 @@ fn wish(order: &mut Order, how: &str) -> Result<Option<()>, ActionError> {
         ("fok", "") => {
             order.time_in_force = TimeInForce::ImmediateOrCancel;
             options.min_quantity = order.quantity.0;
+        }
+        ("stop", price) => {
+            order.stop = Some(
+                limit(price)
+                    .ok()
+                    .filter(|it| it.units != 0)
+                    .ok_or_else(|| ActionError::Price(price.to_owned()))?,
+            );
+        }
+        ("gtc", "") => order.last_date = Conditions::NO_DATE,
+        ("until", date) => {
+            let Ok(date) = date.parse::<Date>() else { return Ok(None) };
+            order.last_date = date.number();
         }
         ("post", "") => options.post_only = b'P',
         ("hidden", "") => order.hidden = true,
@@ -277,6 +298,8 @@ mod tests {
             limit: Some(typed("10.50")),
             time_in_force: TimeInForce::Day,
             hidden: false,
+            stop: None,
+            last_date: 0,
             options: Options::default(),
         }
     }

@@ -3,8 +3,10 @@
 
 use std::collections::HashMap;
 
-use rialto_protocol::types::{ClOrdId, OrderState, Price, Quantity, Symbol, UserRefNum};
-use rialto_protocol::wire::ouch::{Options, Outbound, Replace};
+use rialto_protocol::types::{
+    ClOrdId, Conditions, OrderState, Price, Quantity, Symbol, UserRefNum,
+};
+use rialto_protocol::wire::ouch::{Options, Outbound, Replace, conditions_in};
 
 /// The orders of a port in the part of its stream that was read.
 #[derive(Debug, Default)]
@@ -30,11 +32,12 @@ pub(super) struct Order {
     intermarket_sweep: u8,
     cl_ord_id: ClOrdId,
     options: Options,
+    pub(super) conditions: Conditions,
 }
 
 /// The order in an Accepted or a Replaced; both have the same fields.
 macro_rules! order_in {
-    ($message:ident, $options:ident) => {{
+    ($message:ident, $options:ident, $elements:ident) => {{
         let is_live = $message.order_state == OrderState::Live.byte();
         Order {
             symbol: $message.symbol,
@@ -47,6 +50,7 @@ macro_rules! order_in {
             intermarket_sweep: $message.intermarket_sweep,
             cl_ord_id: $message.cl_ord_id,
             options: $options,
+            conditions: conditions_in($message.time_in_force, $elements).unwrap_or_default(),
         }
     }};
 }
@@ -56,10 +60,10 @@ impl Orders {
     pub(super) fn learn(&mut self, message: &Outbound<'_>) {
         let Some(options) = own_options(message) else { return };
         let (used, order) = match message {
-            Outbound::Accepted(m, _) => (m.user_ref_num, Some(order_in!(m, options))),
-            Outbound::Replaced(m, _) => {
+            Outbound::Accepted(m, more) => (m.user_ref_num, Some(order_in!(m, options, more))),
+            Outbound::Replaced(m, more) => {
                 self.lose(m.orig_user_ref_num.get(), u32::MAX, true);
-                (m.user_ref_num, Some(order_in!(m, options)))
+                (m.user_ref_num, Some(order_in!(m, options, more)))
             }
             Outbound::Rejected(m, _) => (m.user_ref_num, None),
             Outbound::MassCanceled(m, _) => (m.user_ref_num, None),
@@ -97,9 +101,12 @@ impl Orders {
         self.known.get(&number)
     }
 
-    /// The number of open orders.
+    /// The number of open orders that a disconnect can cancel.
     pub(super) fn open(&self) -> usize {
-        self.known.values().filter(|order| order.open > Quantity::ZERO).count()
+        self.known
+            .values()
+            .filter(|order| order.open > Quantity::ZERO && order.conditions.last_date == 0)
+            .count()
     }
 }
 

@@ -1,8 +1,12 @@
 //! Formats OUCH messages as text for people and as JSON for programs.
 
 use rialto_admin::units::{show_price, show_time};
-use rialto_protocol::types::{BustReason, FirmCode, Price, RejectReason, Side};
-use rialto_protocol::wire::ouch::{CancelRejected, EntryAnswer, Options, Outbound};
+use rialto_protocol::types::{
+    BustReason, Conditions, Date, FirmCode, Lapse, OrderRef, Price, RejectReason, Side,
+};
+use rialto_protocol::wire::ouch::{
+    CancelRejected, EntryAnswer, Options, Outbound, Replaced, conditions_in, first_reference,
+};
 use serde_json::{Value, json};
 
 /// The exchange's timestamp of a message, in nanoseconds since its midnight.
@@ -50,8 +54,8 @@ pub(super) fn text(sequence: u64, message: &Outbound<'_>, decimals: u8) -> Strin
         Outbound::Replaced(m, _) => (
             m.timestamp,
             format!(
-                "replaced  ref {} by ref {} {} {} {} at {} as order {}{}",
-                m.orig_user_ref_num,
+                "{} ref {} {} {} {} at {} as order {}{}",
+                replaced(m),
                 m.user_ref_num,
                 side(m.side),
                 m.quantity,
@@ -150,11 +154,53 @@ pub(super) fn text(sequence: u64, message: &Outbound<'_>, decimals: u8) -> Strin
         }
         Outbound::NotBuilt(kind) => return format!("{sequence} message of type {kind:#04x}"),
     };
-    format!("{sequence} {} {what}", show_time(timestamp.get()))
+    format!("{sequence} {} {what}{}", show_time(timestamp.get()), remarks(message, decimals))
+}
+
+fn replaced(m: &Replaced) -> String {
+    match m.orig_user_ref_num.get() {
+        0 => "carried  ".to_owned(),
+        same if same == m.user_ref_num.get() => "triggered".to_owned(),
+        other => format!("replaced  ref {other} by"),
+    }
+}
+
+fn remarks(message: &Outbound<'_>, decimals: u8) -> String {
+    let (conditions, first) = conditions_of(message);
+    let remarks = [
+        conditions.stop().map(|stop| format!(", stop {}", show_price(stop.0, decimals))),
+        (conditions.last_date == Conditions::NO_DATE).then(|| ", good till canceled".to_owned()),
+        Date::from_number(conditions.last_date).map(|date| format!(", until {date}")),
+        first.map(|first| format!(", first order {first}")),
+    ];
+    remarks.map(Option::unwrap_or_default).concat()
+}
+
+/// The conditions and the first reference of the order in a message.
+fn conditions_of(message: &Outbound<'_>) -> (Conditions, Option<OrderRef>) {
+    let (time_in_force, elements) = match message {
+        Outbound::Accepted(m, elements) => (m.time_in_force, elements),
+        Outbound::Replaced(m, elements) => (m.time_in_force, elements),
+        _ => return Default::default(),
+    };
+    (conditions_in(time_in_force, elements).unwrap_or_default(), first_reference(elements))
 }
 
 /// A JSON object for programs. Prices are integers, as on the wire.
 pub(super) fn json(sequence: u64, message: &Outbound<'_>) -> Value {
+    let (mut object, (conditions, first)) = (fields(sequence, message), conditions_of(message));
+    let more = [
+        ("stop_price", conditions.stop().map(|it| it.0)),
+        ("last_date", conditions.date().map(u64::from)),
+        ("first_order_ref", first.map(|it| it.0)),
+    ];
+    for (name, value) in more.into_iter().filter(|(_, value)| value.is_some()) {
+        object[name] = json!(value);
+    }
+    object
+}
+
+fn fields(sequence: u64, message: &Outbound<'_>) -> Value {
     match message {
         Outbound::SystemEvent(m) => json!({
             "sequence": sequence, "type": "system_event", "timestamp": m.timestamp.get(),
@@ -310,7 +356,7 @@ fn cancel_reason(reason: u8) -> &'static str {
         b'G' => "post-only",
         b'C' => "auction over",
         b'K' => "outside the price collar",
-        _ => "?",
+        _ => Lapse::from_byte(reason).map_or("?", Lapse::text),
     }
 }
 
@@ -351,6 +397,8 @@ fn reject_reason(code: u16) -> String {
     ];
     match NAMED.iter().find(|reason| reason.code() == code) {
         Some(reason) => format!("{code:#04x} {reason:?}"),
+        None if code == Conditions::STOP_PASSED => format!("{code:#04x} StopPassed"),
+        None if code == Conditions::INVALID_EXPIRY => format!("{code:#04x} InvalidExpiry"),
         None => format!("{code:#04x}"),
     }
 }

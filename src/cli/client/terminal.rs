@@ -12,7 +12,9 @@ use std::{iter, thread};
 
 use rialto_admin::CliError;
 use rialto_client::{ClientError, SessionClient};
-use rialto_protocol::types::{ClientOrderId, DisconnectPolicy, Price, Side, Symbol, UserRefNum};
+use rialto_protocol::types::{
+    ClientOrderId, Conditions, DisconnectPolicy, Price, Side, Symbol, UserRefNum,
+};
 use rialto_protocol::wire::ouch::{
     AccountQuery, Cancel, Enter, EntrySwitch, MassCancel, Modify, Options, Outbound,
     REQUEST_BYTES_MAX,
@@ -321,30 +323,43 @@ impl<'a, W: Write> Terminal<'a, W> {
         self.note(&reason.to_string())
     }
 
+    fn enter(&mut self, order: &Order) -> Result<Result<Request, String>, CliError> {
+        let &Order { side, quantity, symbol, limit, stop, last_date, time_in_force, .. } = order;
+        // Without a side no decimals are assumed, which an order with conditions could not state.
+        let plain = Some(side).filter(|_| stop.is_none() && last_date == 0);
+        let prices = [(limit, Price::MARKET), (stop, Price(0))].map(|(typed, none)| {
+            typed.map_or(Ok((none, false)), |typed| self.price(symbol, plain, typed))
+        });
+        let (price, is_assumed, stop) = match prices {
+            [Ok((price, is_assumed)), Ok((stop, _))] => (price, is_assumed, stop),
+            [Err(reason), _] | [_, Err(reason)] => return Ok(Err(reason)),
+        };
+        let number = self.take_ref()?;
+        self.note(&format!("enter ref {number}{}", shown(order.options.client_order_id)))?;
+        let mut enter = Enter::new(number, side, quantity, symbol, price, time_in_force);
+        enter.display = if order.hidden { b'N' } else { b'Y' };
+        if last_date != 0 {
+            enter.time_in_force = Conditions::GOOD_TILL_CANCELED;
+        }
+        let client = &mut self.exchange.client;
+        if is_assumed {
+            self.assumed.insert(number, symbol);
+            client.enter_of(&enter, &order.options, DECIMALS)?;
+        } else {
+            client.enter_with(
+                &enter,
+                &order.options,
+                Conditions { stop, last_date, ..Conditions::NONE },
+            )?;
+        }
+        Ok(Ok(Request::Enter(number)))
+    }
+
     /// Queues the message of an action, or returns the reason why it cannot be sent.
     fn request(&mut self, action: Action) -> Result<Result<Request, String>, CliError> {
         let request = match action {
             Action::Quit => return Ok(Err("no request".to_owned())),
-            Action::Enter(order) => {
-                let Order { side, quantity, symbol, limit, time_in_force, .. } = order;
-                let price = limit.map(|limit| self.price(symbol, Some(side), limit)).transpose();
-                let (price, is_assumed) = match price {
-                    Ok(price) => price.unwrap_or((Price::MARKET, false)),
-                    Err(reason) => return Ok(Err(reason)),
-                };
-                let number = self.take_ref()?;
-                self.note(&format!("enter ref {number}{}", shown(order.options.client_order_id)))?;
-                let mut enter = Enter::new(number, side, quantity, symbol, price, time_in_force);
-                enter.display = if order.hidden { b'N' } else { b'Y' };
-                let client = &mut self.exchange.client;
-                if is_assumed {
-                    self.assumed.insert(number, symbol);
-                    client.enter_of(&enter, &order.options, DECIMALS)?;
-                } else {
-                    client.enter(&enter, &order.options)?;
-                }
-                Request::Enter(number)
-            }
+            Action::Enter(order) => return self.enter(&order),
             Action::Replace { order: original, quantity, limit, client_order_id } => {
                 self.await_answers()?;
                 let Some(order) = self.orders.get(original).copied() else {
@@ -366,7 +381,12 @@ impl<'a, W: Write> Terminal<'a, W> {
                 let numbers = (original, number);
                 let (replace, options) = order.replacement(numbers, quantity, price, now);
                 let options = Options { client_order_id, ..options };
-                self.exchange.client.replace(&replace, &options)?;
+                match order.conditions {
+                    Conditions::NONE => self.exchange.client.replace(&replace, &options)?,
+                    conditions => {
+                        self.exchange.client.replace_with(&replace, &options, conditions)?;
+                    }
+                }
                 Request::Replace { original, number }
             }
             Action::Cancel { order, quantity } => {

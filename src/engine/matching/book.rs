@@ -72,11 +72,22 @@ pub enum Section {
 }
 
 impl Section {
-    const ALL: [Self; 3] = [Self::Continuous, Self::Opening, Self::Closing];
+    /// By pair of ladders. The last pair has the orders that are set aside.
+    const ALL: [Self; 4] = [Self::Continuous, Self::Opening, Self::Closing, Self::Continuous];
 }
 
-/// Ladders per instrument: two sides of each section.
-const LADDERS: u32 = 6;
+/// The sections and sides of a book; without a section, the orders that are set aside.
+pub(crate) fn ladders() -> impl Iterator<Item = (Option<Section>, BookSide)> {
+    let sections =
+        [Some(Section::Continuous), Some(Section::Opening), Some(Section::Closing), None];
+    sections.into_iter().flat_map(|section| [(section, BookSide::Bids), (section, BookSide::Asks)])
+}
+
+/// Ladders per instrument: two sides of each section, and of the orders that are set aside.
+const LADDERS: u32 = 8;
+
+/// The display of an order that shows all its shares, as the one part of a reserve order.
+pub(crate) const ALL_SHOWN_AS_OTHER: Quantity = Quantity(Quantity::MAX.0 - 1);
 
 /// The books of all instruments, which share one slab of orders and one of levels.
 #[derive(Debug)]
@@ -86,8 +97,8 @@ pub struct Books {
     /// Indexed by [`place_of`]: the sections of instrument 1 in their order, each with bids and
     /// asks, then those of instrument 2.
     pub(super) ladders: Vec<Ladder>,
-    /// By slot: the references under which reserve orders are visible. Other orders are visible
-    /// under their own, or hidden.
+    /// By slot: the references under which reserve orders are visible, and by which hidden orders
+    /// rank. Other orders are visible under their own.
     reserves: Vec<OrderRef>,
 }
 
@@ -168,7 +179,7 @@ impl Books {
     /// If there are more instruments than an [`InstrumentId`] can number.
     pub fn open(&mut self, tick: u64) {
         for _ in 0..LADDERS {
-            let index = u32::try_from(self.ladders.len()).expect("six for each of 65,535");
+            let index = u32::try_from(self.ladders.len()).expect("eight for each of 65,535");
             self.ladders.push(Ladder::new(index, tick));
         }
     }
@@ -255,8 +266,36 @@ impl Books {
         section: Section,
         order: &Incoming,
     ) -> OrderHandle {
+        self.collect_at(place_of(instrument, section, order.side), order)
+    }
+
+    /// Adds a hidden order that neither trades nor takes part in auctions: a waiting stop order.
+    pub(crate) fn set_aside(&mut self, instrument: InstrumentId, order: &Incoming) -> OrderHandle {
+        self.collect_at(place_aside(instrument, order.side), order)
+    }
+
+    /// The reference from which an order has its time priority.
+    pub(crate) fn rank(&self, OrderHandle(slot): OrderHandle) -> OrderRef {
+        let &RestingOrder { order, display, .. } = self.orders.get(slot);
+        if display == Quantity::MAX { order } else { self.reserves[slot as usize] }
+    }
+
+    /// Gives an order another reference than its rank. It must have fewer than the most shares.
+    pub(crate) fn rename(
+        &mut self,
+        OrderHandle(slot): OrderHandle,
+        order: OrderRef,
+        rank: OrderRef,
+    ) {
+        let resting = self.orders.get_mut(slot);
+        (resting.order, resting.display) = (order, resting.display.min(ALL_SHOWN_AS_OTHER));
+        self.reserves[slot as usize] = rank;
+    }
+
+    #[inline(always)]
+    fn collect_at(&mut self, place: usize, order: &Incoming) -> OrderHandle {
         assert!(!order.open.is_zero(), "order {} has no shares", order.order);
-        let ladder = &mut self.ladders[place_of(instrument, section, order.side)];
+        let ladder = &mut self.ladders[place];
         let level = ladder.level_at(&mut self.rungs, order.price);
         let slot = self
             .orders
@@ -274,7 +313,7 @@ impl Books {
         row.quantity += u64::from(order.open.0);
         row.orders += 1;
         link(&mut self.orders, row, slot, order.display.is_zero());
-        if is_reserve(order.display) {
+        if order.display != Quantity::MAX {
             self.reserves[slot as usize] = order.order;
         }
         OrderHandle(slot)
@@ -459,6 +498,10 @@ pub(super) const fn place_of(instrument: InstrumentId, section: Section, side: B
     book.wrapping_add(2 * section as usize + side as usize)
 }
 
+pub(super) const fn place_aside(instrument: InstrumentId, side: BookSide) -> usize {
+    place_of(instrument, Section::Closing, side).wrapping_add(2)
+}
+
 /// The instrument, section and side of a ladder.
 pub(super) fn owner_of(ladder: u32) -> (InstrumentId, Section, BookSide) {
     let instrument = u16::try_from(ladder / LADDERS + 1).expect("the number comes from a u16");
@@ -468,124 +511,4 @@ pub(super) fn owner_of(ladder: u32) -> (InstrumentId, Section, BookSide) {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
-    use super::*;
-    use crate::matching::LevelView;
-
-    pub(in crate::matching) const ACME: InstrumentId = InstrumentId(1);
-
-    pub(in crate::matching) fn books() -> Books {
-        let mut books = Books::new(8, 1);
-        books.open(1);
-        books
-    }
-
-    pub(in crate::matching) fn order(
-        number: u64,
-        side: BookSide,
-        quantity: u32,
-        price: u64,
-    ) -> Incoming {
-        Incoming {
-            order: OrderRef(number),
-            side,
-            price: Price(price),
-            open: Quantity(quantity),
-            display: Quantity::MAX,
-        }
-    }
-
-    /// Matches an order, adds what is left to the book, and returns (resting order, quantity,
-    /// price) of each fill.
-    pub(in crate::matching) fn enter(
-        books: &mut Books,
-        mut incoming: Incoming,
-    ) -> Vec<(u64, u32, u64)> {
-        let mut fills = Vec::new();
-        while let Some(fill) = books.next_fill(ACME, &mut incoming) {
-            fills.push((fill.order.0, fill.quantity.0, fill.price.0));
-            if !fill.refresh.is_zero() {
-                books.refresh(fill.handle, OrderRef(fill.order.0 + 100));
-            }
-        }
-        if !incoming.open.is_zero() {
-            books.rest(ACME, &incoming);
-        }
-        fills
-    }
-
-    #[test]
-    fn the_oldest_order_at_the_best_price_trades_first() {
-        let mut books = books();
-        enter(&mut books, order(1, BookSide::Asks, 10, 101));
-        enter(&mut books, order(2, BookSide::Asks, 10, 100));
-        enter(&mut books, order(3, BookSide::Asks, 10, 100));
-        let fills = enter(&mut books, order(4, BookSide::Bids, 25, 101));
-        assert_eq!(fills, [(2, 10, 100), (3, 10, 100), (1, 5, 101)]);
-        let left: Vec<_> =
-            books.orders(ACME, BookSide::Asks).map(|o| (o.order.0, o.open.0)).collect();
-        assert_eq!(left, [(1, 5)]);
-    }
-
-    #[test]
-    fn a_reduced_order_keeps_its_priority_and_a_removed_one_frees_its_level() {
-        let mut books = books();
-        enter(&mut books, order(1, BookSide::Bids, 10, 100));
-        enter(&mut books, order(2, BookSide::Bids, 10, 100));
-        let first = books.first(ACME, BookSide::Bids).unwrap();
-        assert_eq!(books.reduce(first, Quantity(4)), Quantity(6));
-        assert_eq!(books.first(ACME, BookSide::Bids), Some(first));
-        let level = LevelView { price: Price(100), quantity: 16, orders: 2 };
-        assert_eq!(books.levels(ACME, BookSide::Bids).collect::<Vec<_>>(), [level]);
-        books.reduce(first, Quantity(6));
-        let second = books.first(ACME, BookSide::Bids).unwrap();
-        assert_eq!(books.order(second).order, OrderRef(2));
-        books.reduce(second, Quantity(10));
-        assert_eq!((books.order_count(), books.levels(ACME, BookSide::Bids).count()), (0, 0));
-    }
-
-    #[test]
-    fn shown_orders_trade_first_and_refreshed_parts_go_after_all_shown_orders() {
-        let mut books = books();
-        let shows = |number, display| Incoming {
-            display: Quantity(display),
-            ..order(number, BookSide::Asks, 30, 100)
-        };
-        enter(&mut books, shows(1, 0));
-        enter(&mut books, shows(2, 10));
-        enter(&mut books, shows(3, 30));
-        enter(&mut books, shows(4, 0));
-        let fills = enter(&mut books, order(5, BookSide::Bids, 75, 100));
-        assert_eq!(fills, [(2, 10, 100), (3, 30, 100), (2, 10, 100), (2, 10, 100), (1, 15, 100)]);
-        let left: Vec<_> = books
-            .orders(ACME, BookSide::Asks)
-            .map(|o| (o.order.0, o.open.0, o.shown.0, o.shown_as.0))
-            .collect();
-        assert_eq!(left, [(1, 15, 0, 0), (4, 30, 0, 0)]);
-        enter(&mut books, shows(6, 10));
-        enter(&mut books, order(7, BookSide::Bids, 15, 100));
-        let first = books.first(ACME, BookSide::Asks).map(|first| books.order(first)).unwrap();
-        assert_eq!((first.open.0, first.shown.0, first.shown_as), (15, 5, OrderRef(106)));
-        assert_eq!(books.reduce(first.handle, Quantity(12)), Quantity(3));
-        assert_eq!(books.order(first.handle).shown, Quantity(3));
-    }
-
-    #[test]
-    fn every_order_may_have_its_own_price() {
-        let mut books = books();
-        for price in 1..=8 {
-            enter(&mut books, order(price, BookSide::Bids, 1, price));
-        }
-        assert_eq!(books.levels(ACME, BookSide::Bids).count(), 8);
-        let fills = enter(&mut books, order(9, BookSide::Asks, 2, 7));
-        assert_eq!(fills, [(8, 1, 8), (7, 1, 7)]);
-        enter(&mut books, order(10, BookSide::Bids, 1, 5));
-        assert_eq!(books.order_count(), 7);
-    }
-
-    #[test]
-    fn an_instrument_without_a_book_has_no_orders() {
-        assert_eq!(books().orders(InstrumentId(9), BookSide::Bids).count(), 0);
-        assert_eq!(books().levels(InstrumentId::NONE, BookSide::Bids).count(), 0);
-    }
-}
+pub(super) mod tests;

@@ -30,7 +30,7 @@ impl Books {
             };
             let waits = order.section != Section::Continuous;
             let is_hidden = order.shown_as.is_none() && !waits;
-            (rank, is_hidden, if order.shown_as.is_none() { order.order } else { order.shown_as })
+            (rank, is_hidden, self.rank(*handle))
         })
     }
 

@@ -21,6 +21,7 @@ mod tree;
 mod views;
 
 pub use auction::{Auction, Clearing};
+pub(crate) use book::{ALL_SHOWN_AS_OTHER, ladders};
 pub use book::{BookSide, Books, Fill, Incoming, Section};
 pub use depth::Wanted;
 #[doc(hidden)]

@@ -2,7 +2,7 @@
 
 use rialto_protocol::types::{InstrumentId, OrderHandle, OrderRef, Price, Quantity};
 
-use super::book::{BookSide, Books, RestingOrder, Section, owner_of, place_of};
+use super::book::{BookSide, Books, RestingOrder, Section, owner_of, place_aside, place_of};
 use super::ladder::Level;
 
 /// A price level.
@@ -130,7 +130,21 @@ impl Books {
         section: Section,
         side: BookSide,
     ) -> impl Iterator<Item = OrderView> {
-        self.level_slots(instrument, section, side).flat_map(move |(_, level)| {
+        self.orders_of(instrument, Some(section), side)
+    }
+
+    /// As [`Books::orders_in`]; without a section, the orders that are set aside.
+    pub(crate) fn orders_of(
+        &self,
+        instrument: InstrumentId,
+        section: Option<Section>,
+        side: BookSide,
+    ) -> impl Iterator<Item = OrderView> {
+        let place =
+            section.map_or(place_aside(instrument, side), |it| place_of(instrument, it, side));
+        let levels =
+            self.ladders.get(place).into_iter().flat_map(|ladder| ladder.iter(&self.rungs));
+        levels.flat_map(move |(_, level)| {
             let mut slot = self.level(level).oldest;
             std::iter::from_fn(move || {
                 if slot == 0 {

@@ -148,7 +148,7 @@ impl OrderManager {
         if order.header.form_error != 0 {
             return Err(order.header.form_error);
         }
-        self.admit_formed((order, named), Some(now), best_bid).map_err(RejectReason::code)
+        self.admit_formed((order, named), (Some(now), 0), best_bid).map_err(RejectReason::code)
     }
 
     /// The new order of `replace`, if it passes the checks and may replace `original`. The original
@@ -166,6 +166,19 @@ impl OrderManager {
         original: &OpenOrder,
         best_bid: impl Fn(InstrumentId) -> Option<Price>,
     ) -> Result<(NewOrder, Admission), u16> {
+        let order = self.successor_of(replace, original)?;
+        let admission =
+            self.admit_formed((&order, named), (None, 1), best_bid).map_err(RejectReason::code)?;
+        Ok((order, Admission { executed: original.executed, ..admission }))
+    }
+
+    /// The new order of a Replace that has no error of form.
+    #[inline(always)]
+    pub(crate) fn successor_of(
+        &self,
+        replace: &Replace,
+        original: &OpenOrder,
+    ) -> Result<NewOrder, u16> {
         if replace.header.form_error != 0 {
             return Err(replace.header.form_error);
         }
@@ -174,18 +187,16 @@ impl OrderManager {
         require(replace.quantity <= Quantity::MAX, RejectReason::InvalidQuantity).map_err(code)?;
         require(same_side, RejectReason::InvalidSide).map_err(code)?;
         let instrument = self.instruments.get(original.instrument.0.into()).expect("it trades");
-        let order = successor(replace, original, instrument.symbol, self.rules);
-        let admission = self.admit_formed((&order, named), None, best_bid).map_err(code)?;
-        Ok((order, Admission { executed: original.executed, ..admission }))
+        Ok(successor(replace, original, instrument.symbol, self.rules))
     }
 
-    /// `now` is the log time, or `None` for the new order of a Replace, which is never a duplicate
-    /// and takes the place of its original among the open orders.
+    /// `now` is the log time, or `None` for an order that is never a duplicate. It takes the place
+    /// of `replaced` open orders.
     #[inline(always)]
-    fn admit_formed(
+    pub(super) fn admit_formed(
         &mut self,
         (order, named): (&NewOrder, Named),
-        now: Option<Nanos>,
+        (now, replaced): (Option<Nanos>, u32),
         best_bid: impl Fn(InstrumentId) -> Option<Price>,
     ) -> Result<Admission, RejectReason> {
         let port = self.ports.get(order.header.port.0).expect("the port has a session");
@@ -218,7 +229,7 @@ impl OrderManager {
         let row = self.accounts.get_mut(owner).expect("it was found");
         require(row.status == AccountStatus::Approved, RejectReason::FirmNotAuthorized)?;
         require(!is_short(side) || row.short_allowed, RejectReason::ShortSellRestricted)?;
-        let replaced = u32::from(now.is_none());
+
         // An immediate order never rests.
         require(has_room || immediate || has_place(port, firm, replaced), RejectReason::Other)?;
 
@@ -334,7 +345,7 @@ impl OrderManager {
 
 /// Opens the missing balances of an order that has passed all other checks.
 #[cold]
-fn open_balances(
+pub(super) fn open_balances(
     wallet: &mut Wallet,
     account: u32,
     [cash, shares]: [Asset; 2],
@@ -356,7 +367,7 @@ fn self_match(order: &NewOrder, firm: &Firm) -> Option<SelfMatch> {
 }
 
 /// Whether a port and its firm may open another order, once `replaced` of theirs are closed.
-fn has_place(port: &Port, firm: &Firm, replaced: u32) -> bool {
+pub(super) fn has_place(port: &Port, firm: &Firm, replaced: u32) -> bool {
     let port_full =
         port.open_orders_max != 0 && port.open_orders - replaced >= port.open_orders_max;
     !port_full && firm.open_orders - replaced < firm.open_orders_max
@@ -364,7 +375,12 @@ fn has_place(port: &Port, firm: &Firm, replaced: u32) -> bool {
 
 /// The new order of a Replace.
 #[inline(always)]
-fn successor(replace: &Replace, original: &OpenOrder, symbol: Symbol, rules: Rules) -> NewOrder {
+pub(crate) fn successor(
+    replace: &Replace,
+    original: &OpenOrder,
+    symbol: Symbol,
+    rules: Rules,
+) -> NewOrder {
     let self_match = match replace.self_match() {
         _ if !rules.replace_keeps_self_match() => 0,
         0 => original.self_match(),

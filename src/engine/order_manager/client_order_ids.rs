@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use zerocopy::IntoBytes as _;
 
 use super::capacity::CLIENT_ORDER_IDS_PER_ORDER;
-use super::{Admission, Capacity, IdMap, IndexSeed, OrderManager};
+use super::{Capacity, IdMap, IndexSeed, OrderManager};
 
 /// Slots that the hand passes for each new id. So about one slot in eight is wasted at most.
 const SWEEP: usize = 8;
@@ -177,7 +177,9 @@ impl OrderManager {
         let Some(account) = account else { return Ok(()) };
         let id = identity.id;
         if !id.is_sound() {
-            return Err(RejectReason::Other);
+            let needs_none =
+                id.is_none() && identity.has_conditions() && self.rules.has_conditions();
+            return if needs_none { Ok(()) } else { Err(RejectReason::Other) };
         }
         let slot = self.client_order_ids.find(&UsedId { account, id });
         if slot.is_some_and(|slot| self.remembers_id(slot)) {
@@ -191,7 +193,7 @@ impl OrderManager {
     pub(crate) fn use_client_order_id(
         &mut self,
         order: &NewOrder,
-        &Admission { owner: account, firm, .. }: &Admission,
+        (account, firm): (u32, FirmId),
         identity: &Identity,
     ) {
         let used = UsedId { account, id: identity.id };

@@ -16,6 +16,9 @@ pub(crate) type Halts = [Option<[u8; 4]>; HaltCause::ALL.len()];
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Guard {
     pub(crate) prints: Prints,
+    /// The number of open orders with conditions.
+    #[serde(skip)]
+    pub(crate) conditional: u32,
     pub(crate) halts: Halts,
     pub(crate) safeguards: Safeguards,
     /// How often the present auction was extended.
@@ -42,6 +45,7 @@ impl Guard {
     pub(super) fn new(last_price: Price) -> Self {
         Self {
             prints: Prints::after(last_price),
+            conditional: 0,
             halts: Halts::default(),
             safeguards: Safeguards::NONE,
             extensions: 0,

@@ -16,7 +16,7 @@ use super::table::index;
 use super::{BalanceId, FeeMeter, IndexSeed, OrderManager, Port};
 
 /// The data of a resting order that matching does not need. One cache line.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, serde::Serialize, serde::Deserialize)]
 #[repr(C, align(64))]
 pub struct OpenOrder {
     /// The order's reference.
@@ -34,8 +34,10 @@ pub struct OpenOrder {
     /// Shares executed so far, including those of the orders that this order replaced in turn.
     pub executed: Quantity,
     /// The port's previous open order, in the order of entry.
+    #[serde(skip)]
     pub older: OrderHandle,
     /// The port's next open order, in the order of entry.
+    #[serde(skip)]
     pub younger: OrderHandle,
     /// Computes the order's fees.
     pub(crate) fee: FeeMeter,
@@ -56,7 +58,7 @@ pub struct OpenOrder {
     pub capacity: u8,
     /// OUCH cross type, as entered.
     pub cross_type: u8,
-    /// Whether the order expires at a time.
+    /// Whether the order has a timer: it expires at a time, or has conditions.
     pub expires: bool,
     /// The self-match strategy that the order named, combined with [`CANCEL_PENDING`] and
     /// [`ATTRIBUTED`].

@@ -422,11 +422,15 @@ impl OrderManager {
         consistent(sound, "an invalid port")
     }
 
-    /// Checks that every session began with a command before `next`, and that brokers have sessions
+    /// Checks that every session began with a command before `next`, and that brokers enter orders
     /// only while a day is open, which `day` says.
     pub(crate) fn check_sessions(&self, next: u64, day: bool) -> Result<(), SnapshotError> {
         let sound = self.ports.rows().iter().all(|port| {
-            !port.is_up() || port.epoch < Epoch(next) && (day || !port.is_of_the_day())
+            !port.is_up()
+                || port.epoch < Epoch(next)
+                    && (day
+                        || !port.is_of_the_day()
+                        || port.entry_disabled && self.rules.has_conditions())
         });
         consistent(sound, "a session that cannot be up")
     }

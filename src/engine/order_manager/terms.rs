@@ -11,7 +11,7 @@ use super::checks::{is_short, require};
 use super::phase::{check_cross, check_held, cross_of};
 
 /// Largest lifetime of a good-till-time order, in seconds: less than a day.
-const EXPIRE_TIME_S_MAX: u32 = 86_399;
+pub(super) const EXPIRE_TIME_S_MAX: u32 = 86_399;
 
 /// Whether this is a fully displayed order for continuous trading that is immediate or for the day,
 /// and has no rare term. In continuous trading it would pass [`check_rare_terms`].

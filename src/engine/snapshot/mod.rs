@@ -32,6 +32,7 @@
 //! - Timers: calendar, phases, grace periods of ports.
 //! - Registry, since format 9: rows, unfinished values, and the latest requests.
 //! - Books: the orders by instrument, section and side, in the order in which they would trade.
+//! - Conditions, since format 10: those of open orders, parked orders, and waiting logins.
 //!
 //! Counters for monitoring, such as [`EngineCounters`](super::EngineCounters), are not included.
 //!
@@ -92,14 +93,18 @@ impl Engine {
         let mut out = SnapshotWriter::default();
         self.write_all_but_orders(&mut out);
         orders::write(&self.manager, &self.books, &self.deadlines, &mut out);
+        if out.format() >= 10 {
+            self.conditional.write(&mut out);
+        }
         out.finish()
     }
 
     fn write_all_but_orders(&self, out: &mut SnapshotWriter<'_>) {
         let Self {
             manager,
-            // The books contain nothing but orders.
+            // These two contain nothing but orders.
             books: _,
+            conditional: _,
             events,
             deadlines,
             phases,

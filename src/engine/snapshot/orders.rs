@@ -4,6 +4,8 @@
 //! The order manager's list of each port's orders is not written, because it follows from the
 //! references: a port's orders are in the order of entry, and references increase.
 
+use std::collections::BTreeMap;
+
 use rialto_protocol::types::{
     AccountId, Cross, FirmId, InstrumentId, Nanos, OrderHandle, OrderRef, Phase, PortId, Price,
     Quantity, SelfMatchStrategy, Side, SnapshotError, SnapshotReader, SnapshotWriter, UserRefNum,
@@ -45,10 +47,9 @@ struct Row {
 /// Reading prefetches the data of the order that is this many places ahead.
 const SOON: usize = 8;
 
-/// The sections and sides of a book.
-fn ladders() -> impl Iterator<Item = (Section, BookSide)> {
-    let sides = |section| [(section, BookSide::Bids), (section, BookSide::Asks)];
-    [Section::Continuous, Section::Opening, Section::Closing].into_iter().flat_map(sides)
+/// The sections and sides of a book in this format.
+fn ladders(format: u16) -> impl Iterator<Item = (Option<Section>, BookSide)> {
+    crate::matching::ladders().filter(move |(section, _)| section.is_some() || format >= 10)
 }
 
 /// Writes every order.
@@ -59,9 +60,13 @@ pub(super) fn write(
     out: &mut SnapshotWriter<'_>,
 ) {
     for instrument in manager.instruments.rows() {
-        for (section, side) in ladders() {
-            let orders = books.orders_in(instrument.id, section, side);
-            write_ladder(orders.map(|view| with_owner(view, manager, deadlines)), deadlines, out);
+        for (section, side) in ladders(out.format()) {
+            let orders = books.orders_of(instrument.id, section, side);
+            write_ladder(
+                orders.map(|view| with_owner(view, manager, deadlines)),
+                (books, deadlines),
+                out,
+            );
         }
     }
 }
@@ -86,14 +91,24 @@ fn with_owner<'a>(
 /// Writes the orders of one side and section of a book.
 fn write_ladder<'a>(
     orders: impl Iterator<Item = (OrderView, &'a OpenOrder)>,
-    deadlines: &Deadlines,
+    (books, deadlines): (&Books, &Deadlines),
     out: &mut SnapshotWriter<'_>,
 ) {
+    // Hidden orders that have kept an original's place.
+    let mut ranks = BTreeMap::new();
+    let orders = orders.inspect(|(view, _)| {
+        if view.display.is_zero() && books.rank(view.handle) != view.order {
+            ranks.insert(view.order, books.rank(view.handle));
+        }
+    });
     let (rows, marks): (Vec<_>, Vec<_>) =
         orders.map(|(view, owned)| (row(view, owned, deadlines), owned.marks)).unzip();
     out.put(&rows);
     if out.format() >= 8 {
         out.put(&marks);
+    }
+    if out.format() >= 10 {
+        out.put(&ranks);
     }
 }
 
@@ -187,19 +202,22 @@ pub(super) fn read(
     prefer_huge_pages(&read.places);
     for number in 1..=engine.manager.instruments.len() {
         let instrument = InstrumentId(u16::try_from(number).expect("ids are u16"));
-        for (section, side) in ladders() {
+        for (section, side) in ladders(input.format()) {
             read_ladder(engine, (instrument, section, side), input, &mut read)?;
         }
         check_uncrossed(engine, instrument)?;
     }
     reopen(engine, &read.orders, read.places)?;
+    if input.format() >= 10 {
+        engine.read_conditional(input, &read.orders, &mut read.held)?;
+    }
     engine.manager.check_orders(&read.held)
 }
 
 /// Reads the orders of one side and section of a book. Checks them and adds them to the book.
 fn read_ladder(
     engine: &mut Engine,
-    place: (InstrumentId, Section, BookSide),
+    place: (InstrumentId, Option<Section>, BookSide),
     input: &mut SnapshotReader<'_>,
     read: &mut Read,
 ) -> Result<(), SnapshotError> {
@@ -212,17 +230,29 @@ fn read_ladder(
     )?;
     let marks = if input.format() >= 8 { input.take()? } else { vec![0; rows.len()] };
     consistent(marks.len() == rows.len(), "the marks do not fit the orders")?;
+    let ranks: BTreeMap<OrderRef, OrderRef> =
+        if input.format() >= 10 { input.take()? } else { BTreeMap::new() };
     for (at, row) in rows.iter().enumerate() {
         if let Some(soon) = rows.get(at + SOON) {
             engine.manager.prefetch_check(soon.cash, soon.shares, &read.held);
         }
-        let mut owned = open_order(row, engine, place)?;
+        let mut owned = open_order(row, engine, (instrument, section.unwrap_or_default(), side))?;
         owned.marks = marks[at];
         consistent(has_sound_marks(engine, &owned), "invalid marks of an order")?;
         let &Row { order, price, open, shown, shown_as, display, expires, .. } = row;
         engine.manager.check_open_order(&owned, (price, open), &mut read.held)?;
         let incoming = Incoming { order, side, price, open, display };
-        let handle = engine.books.restore(instrument, section, &incoming, (shown, shown_as));
+        let handle = match section {
+            Some(section) => {
+                engine.books.restore(instrument, section, &incoming, (shown, shown_as))
+            }
+            None => engine
+                .books
+                .set_aside(instrument, &Incoming { display: Quantity::ZERO, ..incoming }),
+        };
+        if let Some(&rank) = ranks.get(&order).filter(|rank| **rank < order) {
+            engine.books.rename(handle, order, rank);
+        }
         if let Some(deadline) = expires {
             engine.deadlines.expiry.arm_ranked(handle.0, order.0, deadline);
         }
@@ -234,8 +264,8 @@ fn read_ladder(
     let (written, _) = before.split_at(before.len() - input.rest().len());
     let mut again = SnapshotWriter::comparing(written);
     again.set_format(input.format());
-    let views = engine.books.orders_in(instrument, section, side);
-    write_ladder(views.zip(&read.orders[first..]), &engine.deadlines, &mut again);
+    let views = engine.books.orders_of(instrument, section, side);
+    write_ladder(views.zip(&read.orders[first..]), (&engine.books, &engine.deadlines), &mut again);
     consistent(again.is_as_expected(), "orders are not in canonical form")
 }
 

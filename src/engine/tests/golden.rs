@@ -42,6 +42,16 @@ fn post_only_orders_never_take() {
 }
 
 #[test]
+fn stop_orders_wait_for_their_price() {
+    tell("stops");
+}
+
+#[test]
+fn orders_outlive_the_day() {
+    tell("good_till_canceled");
+}
+
+#[test]
 fn good_till_time_orders_expire() {
     tell("good_till_time");
 }

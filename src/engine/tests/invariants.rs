@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use rialto_protocol::types::{CurrencyId, InstrumentId, OrderRef, Phase, notional};
+use rialto_protocol::types::{CurrencyId, InstrumentId, Phase, notional};
 
 use super::busts;
 use super::world::World;
-use crate::matching::{BookSide, Section};
+use crate::matching::{BookSide, Section, ladders};
 use crate::order_manager::{Asset, Balance, OrderManager};
 
 /// # Panics
@@ -29,13 +29,10 @@ pub(super) fn hold(world: &World) {
         {
             assert!(bid < ask, "{} is crossed: {bid} {ask}", instrument.symbol);
         }
-        let sections = [Section::Continuous, Section::Opening, Section::Closing];
-        let sides = [BookSide::Bids, BookSide::Asks];
-        for (section, side) in sections.into_iter().flat_map(|section| sides.map(|s| (section, s)))
-        {
+        for (section, side) in ladders() {
             let mut at_price: BTreeMap<_, (u64, u32)> = BTreeMap::new();
             let mut last = None;
-            for order in books.orders_in(instrument.id, section, side) {
+            for order in books.orders_of(instrument.id, section, side) {
                 orders += 1;
                 let owner = manager.orders.get(order.handle);
                 assert_eq!((owner.order, owner.instrument), (order.order, instrument.id));
@@ -47,14 +44,14 @@ pub(super) fn hold(world: &World) {
                 assert!((is_whole || instrument.has_odd_lots(manager.rules)) && order.open.0 > 0);
                 let is_allowed =
                     instrument.ticks().allows(order.price) && instrument.day.allows(order.price);
-                assert!(is_allowed || order.price == side.no_limit(), "{order:?}");
+                assert!(
+                    is_allowed || section.is_none() || order.price == side.no_limit(),
+                    "{order:?}"
+                );
                 assert_eq!(order.shown.is_zero(), order.shown_as.is_none());
                 assert_eq!(order.shown, order.shown.min(order.open).min(order.display));
                 // Hidden orders trade after shown ones, each group by age.
-                let place = match order.shown_as {
-                    OrderRef::NONE => (true, order.order),
-                    shown_as => (false, shown_as),
-                };
+                let place = (order.shown_as.is_none(), books.rank(order.handle));
                 if let Some((price, older)) = last {
                     assert!(price != order.price || older < place, "priority");
                 }
@@ -76,7 +73,7 @@ pub(super) fn hold(world: &World) {
                 };
                 *held.entry((account, format!("{asset:?}"))).or_insert(0) += amount;
             }
-            if section == Section::Continuous {
+            if section == Some(Section::Continuous) {
                 for level in books.levels(instrument.id, side) {
                     assert_eq!(at_price.remove(&level.price), Some((level.quantity, level.orders)));
                 }
@@ -85,7 +82,8 @@ pub(super) fn hold(world: &World) {
             }
             // Orders wait for an auction only while it is still to come.
             let ahead = match section {
-                Section::Closing => phase != Phase::Closed,
+                None => true,
+                Some(Section::Closing) => phase != Phase::Closed,
                 _ => !matches!(phase, Phase::Continuous | Phase::ClosingAuction | Phase::Closed),
             };
             assert!(ahead || at_price.is_empty(), "{} waits in {phase:?}", instrument.symbol);
@@ -108,6 +106,17 @@ pub(super) fn hold(world: &World) {
     }
     firms_are_their_accounts(manager, &open_value);
 
+    balances_are_held(world, held);
+}
+
+/// `held` is what the open orders hold.
+fn balances_are_held(world: &World, mut held: BTreeMap<(u32, String), i64>) {
+    let manager = world.engine.order_manager();
+    for parked in world.engine.conditional.parked.values() {
+        let (balance, amount) = manager.parked_need(&parked.row, parked.open).unwrap();
+        let Balance { account, asset, .. } = manager.wallet.get(balance);
+        *held.entry((*account, format!("{asset:?}"))).or_insert(0) += amount;
+    }
     let mut sums: BTreeMap<String, (Asset, i128)> = BTreeMap::new();
     for balance in manager.wallet.balances() {
         let asset = format!("{:?}", balance.asset);

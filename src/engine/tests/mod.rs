@@ -13,6 +13,7 @@ mod busts;
 #[cfg(test)]
 mod capacity;
 mod changes;
+mod conditions;
 pub mod days;
 #[cfg(test)]
 mod every_field;

@@ -8,6 +8,7 @@ mod accounts;
 mod actions;
 mod auctions;
 mod busts;
+mod conditions;
 mod days;
 mod fills;
 mod limits;
@@ -51,11 +52,20 @@ struct Order {
     traded: i64,
     /// Whether its owner canceled it while it was final.
     is_canceled: bool,
+    /// The number under which its shown part was shown.
+    shown_as: u32,
+    /// The place of the trade that has triggered a stop order.
+    trigger: Option<u64>,
+    last_date: u32,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Naive {
     orders: Vec<Order>,
+    /// With whether their listing has had a corporate action.
+    parked: Vec<(Order, bool)>,
+    /// Set in a copy in which a stop order is checked: it has no band and no bids.
+    is_supposed: bool,
     /// Which orders of a firm must not trade with each other: 0 = none, 1 = all, 2 = those of one
     /// account, 3 = those of one group.
     self_match_key: u8,
@@ -136,7 +146,7 @@ impl Naive {
                 }
                 Due::Grace(login) => {
                     self.down_until[login] = None;
-                    let is_of = |order: &Order| order.ticket.login == login;
+                    let is_of = |order: &Order| order.ticket.login == login && order.last_date == 0;
                     while let Some(at) = self.orders.iter().position(is_of) {
                         said.extend(self.take(at, self.orders[at].open, "Supervisory"));
                     }
@@ -196,8 +206,11 @@ impl Naive {
         if self.has_used(login, account_of(ticket), ticket.id) {
             return rejected(ticket, "ClientOrderIdUsed");
         }
-        if let Some(reason) = self.refuse(ticket, true) {
+        if let Some(reason) = self.refuse_conditional(ticket, None) {
             return rejected(ticket, reason);
+        }
+        if ticket.wishes.stop != 0 {
+            return self.set_aside("accepted", ticket, 0);
         }
         let end = match (ticket.cross, self.trades(ticket), ticket.immediate) {
             ('O', ..) => " for Opening",
@@ -234,7 +247,7 @@ impl Naive {
             return vec![format!("canceled {} {} PostOnly, 0 left", name(ticket), ticket.quantity)];
         }
         let crosses = self.opposite(ticket).is_some();
-        let account = account_of(ticket);
+        let order = self.order_of(ticket, counted_at);
         let Filled { mut said, open, traded } = self.fill(ticket);
         if open == 0 {
             return said;
@@ -249,26 +262,7 @@ impl Naive {
             let price = price_text(ticket.listing, ticket.price);
             said.push(format!("rested {} {shown} {symbol} @{price} *", name(ticket)));
         }
-        let executed = executed_before + traded;
-        let lifetime = Some(ticket.wishes.expires).filter(|&seconds| seconds != 0);
-        let deadline = lifetime.map(|seconds| self.now.after(Nanos::from_secs(seconds)));
-        self.places += 1;
-        let is_hidden = shown == 0 && !ticket.waits();
-        let (part, place) = (0, (is_hidden, self.places));
-        let order = Order {
-            ticket: *ticket,
-            account,
-            counted_at,
-            open,
-            executed,
-            traded: 0,
-            deadline,
-            shown,
-            part,
-            place,
-            is_canceled: false,
-        };
-        self.orders.push(order);
+        self.orders.push(Order { open, shown, executed: executed_before + traded, ..order });
         said
     }
 
@@ -395,7 +389,7 @@ impl Naive {
     fn cut(&mut self, at: usize, quantity: u32, gone: String) -> Vec<String> {
         let order = &mut self.orders[at];
         order.open -= quantity;
-        let (leaves, name) = (order.open, name(&order.ticket));
+        let (leaves, name) = (order.open, name(&Ticket { number: order.shown_as, ..order.ticket }));
         let shown_leaves = order.shown.min(leaves);
         let shown = order.shown - shown_leaves;
         order.shown = shown_leaves;

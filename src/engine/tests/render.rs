@@ -123,6 +123,9 @@ pub(super) fn decimal(amount: i64, decimals: u8) -> String {
 
 pub(super) fn reject_reason(code: u16) -> String {
     use RejectReason as R;
+    if let 0x81 | 0x82 = code {
+        return if code == 0x81 { "StopPassed" } else { "InvalidExpiry" }.to_owned();
+    }
     let known = [
         R::InvalidDisplay,
         R::InvalidMaxFloor,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rialto_protocol::types::event::Event;
 use rialto_protocol::types::{
-    CancelReason, Liquidity, OrderRef, OrderState, RestateReason, SelfMatchStrategy, Side,
+    CancelReason, Lapse, Liquidity, OrderRef, OrderState, RestateReason, SelfMatchStrategy, Side,
 };
 
 use super::phases::waits_for;
@@ -28,24 +28,30 @@ pub(super) fn order_event(
                 e.symbol,
                 words.price(e.price),
                 if e.order_state == OrderState::Dead.byte() { " dead" } else { "" },
-                waits_for(e.cross_type),
+                if e.waits() { " waits".to_owned() } else { waits_for(e.cross_type) },
                 echo(e.trade_now, e.locate_broker)
             )
         }
         Event::Replaced(e) => {
             let name = words.name(e.header.port, e.user_ref_idx, e.user_ref_num);
             let original = words.name(e.header.port, e.user_ref_idx, e.orig_user_ref_num);
-            assert_eq!(original, orders[&e.original]);
+            assert!(e.is_carried() || original == orders[&e.original]);
+            let how = match e.continues() {
+                None => format!("replaced {original} by"),
+                Some(_) if e.is_carried() => format!("carried {} as", orders[&e.original]),
+                Some(_) => "triggered".to_owned(),
+            };
             orders.insert(OrderRef(sequence), name.clone());
             let dead = e.order_state == OrderState::Dead.byte();
             format!(
-                "replaced {original} by {name} {} {} {} @{}{}{}",
+                "{how} {name} {} {} {} @{}{}{}",
                 side(e.side),
                 e.quantity,
                 e.symbol,
                 words.price(e.price),
                 // The feed deletes the original if the new order does not rest as it is.
                 match (e.rests, dead) {
+                    (1, false) if e.waits() => " waits",
                     (1, false) => "",
                     (0, false) => " trading",
                     (0, true) => " dead",
@@ -57,6 +63,9 @@ pub(super) fn order_event(
         Event::OrderIdentified(e) => {
             let name = words.name(e.header.port, e.user_ref_idx, e.user_ref_num);
             assert_eq!(name, orders[&e.order]);
+            if e.client_order_id.is_none() {
+                return format!("kept {name}");
+            }
             format!("identified {name} as {} of {}", e.client_order_id, e.account)
         }
         Event::Rested(e) => format!(
@@ -82,8 +91,12 @@ pub(super) fn order_event(
         Event::Canceled(e) => {
             let name = words.name(e.header.port, e.user_ref_idx, e.user_ref_num);
             assert_eq!(name, orders[&e.order]);
-            let reason = CancelReason::from_byte(e.reason).unwrap();
-            format!("canceled {name} {} {reason:?}, {} left", e.decrement, e.leaves)
+            let reason = match Lapse::from_byte(e.reason) {
+                Some(Lapse::StopRejected) => reject_reason(e.reject_code()),
+                Some(lapse) => format!("{lapse:?}"),
+                None => format!("{:?}", CancelReason::from_byte(e.reason).unwrap()),
+            };
+            format!("canceled {name} {} {reason}, {} left", e.decrement, e.leaves)
         }
         Event::SelfMatchCanceled(e) => {
             let name = words.name(e.header.port, e.user_ref_idx, e.user_ref_num);
@@ -109,6 +122,16 @@ pub(super) fn order_event(
         Event::Reduced(e) => {
             format!("shown {} {} less, {} left", orders[&e.shown_as], e.quantity, e.leaves)
         }
+        event => request_event(event, words, orders),
+    }
+}
+
+fn request_event(
+    event: &Event<'_>,
+    words: &Words<'_>,
+    orders: &BTreeMap<OrderRef, String>,
+) -> String {
+    match event {
         Event::Modified(e) => {
             let name = words.name(e.header.port, e.user_ref_idx, e.user_ref_num);
             assert_eq!(name, orders[&e.order]);

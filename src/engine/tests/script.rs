@@ -2,17 +2,18 @@
 
 use rialto_protocol::types::command::{
     AccountOpen, AccountUpdate, Cancel, CommandHeader, CurrencyDefine, DayEnd, DayStart, Fee,
-    FirmDefine, Halt, Identity, InstrumentDefine, NewOrder, PortDefine, PortDown, PortUp, Replace,
-    RiskLimit, TermStart, Tick, Transfer,
+    FirmDefine, Halt, InstrumentDefine, NewOrder, PortDefine, PortDown, PortUp, Replace, RiskLimit,
+    TermStart, Tick, Transfer,
 };
 use rialto_protocol::types::{
-    AccountId, AccountStatus, AssetKind, ClOrdId, ClientOrderId, Connection, CurrencyCode,
-    DisconnectPolicy, DownReason, Epoch, FirmCode, Line, ListingRules, Nanos, PortKind, PortName,
-    Price, Quantity, Record, SessionId, Side, Symbol, TimeInForce, UserRefNum,
+    AccountId, AccountStatus, AssetKind, ClOrdId, Connection, CurrencyCode, DisconnectPolicy,
+    DownReason, Epoch, FirmCode, ListingRules, Nanos, PortKind, PortName, Price, Quantity, Record,
+    SessionId, Side, Symbol, TimeInForce, UserRefNum,
 };
 use zerocopy::FromZeros;
 
 use super::super::{Engine, EngineCounters};
+use super::conditions::identified;
 use super::render::{book, decimal};
 use super::world::World;
 use super::{changes, listing, phases, risk};
@@ -56,6 +57,7 @@ impl<'a> Speaker<'a> {
             ["briefly", ref rest @ ..] => {
                 self.run(rest).into_iter().take_while(|it| !it.starts_with("day ")).collect()
             }
+            ["finally", ref rest @ ..] => super::conditions::after_start(&self.run(rest)).to_vec(),
             ["stale", ref rest @ ..] => {
                 self.stale = true;
                 self.run(rest)
@@ -78,17 +80,7 @@ impl<'a> Speaker<'a> {
                     .with_reopening_ms(option(options, "reopening_ms").unwrap_or(0)),
                 )
             }
-            ["nearly", "full", name] => {
-                let Engine { events, manager, .. } = &mut self.world.engine;
-                let firm = FirmCode::new(name).and_then(|code| manager.firm(code));
-                let port = manager.ports.rows_mut().iter_mut().find(|p| p.name.text() == *name);
-                let stream = match port {
-                    Some(port) => &mut port.stream,
-                    None => &mut manager.firms.get_mut(firm.unwrap().0.into()).unwrap().stream,
-                };
-                events.leave(stream, 2);
-                Vec::new()
-            }
+            ["nearly", "full", name] => self.nearly_fill(name),
             ["away", time] => {
                 self.world.now = self.world.now.after(span(time));
                 Vec::new()
@@ -104,11 +96,14 @@ impl<'a> Speaker<'a> {
                 let header = CommandHeader::internal::<Tick>(Nanos::ZERO);
                 self.world.apply(&Tick { header, reserved: [0; 40] })
             }
-            ["up", port] => {
+            ["up", port, ref options @ ..] => {
                 let header =
                     CommandHeader::new::<PortUp>(self.world.port(port), Epoch::NONE, Nanos::ZERO);
                 let connection = Connection(7);
-                self.world.apply(&PortUp { header, connection, ..FromZeros::new_zeroed() })
+                self.world.apply(
+                    &PortUp { header, connection, ..FromZeros::new_zeroed() }
+                        .for_parked(options == ["parked"]),
+                )
             }
             ["down", port, ref reason @ ..] => {
                 self.port = Some(port);
@@ -162,6 +157,19 @@ impl<'a> Speaker<'a> {
             }
             _ => self.request(words).unwrap_or_else(|| self.administer(words)),
         }
+    }
+
+    /// Leaves two numbers in the stream of a port or a firm.
+    fn nearly_fill(&mut self, name: &str) -> Vec<String> {
+        let Engine { events, manager, .. } = &mut self.world.engine;
+        let firm = FirmCode::new(name).and_then(|code| manager.firm(code));
+        let port = manager.ports.rows_mut().iter_mut().find(|p| p.name.text() == *name);
+        let stream = match port {
+            Some(port) => &mut port.stream,
+            None => &mut manager.firms.get_mut(firm.unwrap().0.into()).unwrap().stream,
+        };
+        events.leave(stream, 2);
+        Vec::new()
     }
 
     /// The lines of operators, and of the market file.
@@ -434,8 +442,9 @@ impl<'a> Speaker<'a> {
         let (current, tick, decimals) = found.map_or((Price(1_000_000), 1, 4), |handle| {
             let order = books.order(handle);
             let instrument = manager.instruments.get(order.instrument.0.into()).unwrap();
-            let no_limit = order.price == order.side.no_limit();
-            let price = if no_limit { instrument.trading.last_price } else { order.price };
+            let price = self.world.engine.kept(handle).map_or(order.price, |kept| kept.price);
+            let no_limit = [Price(0), Price::MARKET].contains(&price);
+            let price = if no_limit { instrument.trading.last_price } else { price };
             (price, instrument.tick_size, instrument.price_decimals)
         });
         let price = price.strip_prefix('@').unwrap();
@@ -478,6 +487,7 @@ impl<'a> Speaker<'a> {
         }
         .with_self_match(byte("selfmatch", 0))
         .keeping_original(options.contains(&"keep"))
+        .keeping_place(options.contains(&"place"))
     }
 
     fn ignored(&self) -> String {
@@ -526,12 +536,6 @@ impl<'a> Speaker<'a> {
         let (total, held) = balance.map_or((0, 0), |balance| (balance.total, balance.held));
         format!("{} {asset}, {} held", decimal(total, decimals), decimal(held, decimals))
     }
-}
-
-/// The lines of an order's command, with the client order id if the options have one.
-fn identified(order: &[Line], options: &[&str]) -> Vec<Line> {
-    let id = option::<String>(options, "id").map(|id| ClientOrderId::new(&id).unwrap());
-    id.map_or(order.to_vec(), |id| Identity::added_to(order, id).to_vec())
 }
 
 pub(super) fn side_of(side: &str) -> u8 {

@@ -13,8 +13,10 @@ use std::time::{Duration, Instant};
 use rialto_admin::error::BrokerError;
 use rialto_client::{Credentials, Incoming, SessionClient};
 use rialto_config::secrets::PortSecrets;
-use rialto_protocol::types::{Liquidity, OrderState, Quantity, SessionId, UserRefNum};
-use rialto_protocol::wire::ouch::{Cancel, Enter, Options, Outbound};
+use rialto_protocol::types::{Liquidity, OrderState, Quantity, SessionId, Symbol, UserRefNum};
+use rialto_protocol::wire::ouch::{
+    Cancel, Enter, MassCancel, Options, Outbound, REQUEST_BYTES_MAX,
+};
 
 use super::market::DemoMarket;
 use super::report::{self, Counts, Latencies};
@@ -50,6 +52,9 @@ pub struct Args {
     /// Minutes for which the market has traded already.
     #[arg(long, default_value_t = 0)]
     pub(super) history: u64,
+    /// Log in again after a lost connection, and on the next day.
+    #[arg(long)]
+    pub(super) returns: bool,
 }
 
 /// What a broker prints when it may be told to begin.
@@ -78,7 +83,8 @@ const STAY_MAX: Duration = Duration::from_secs(5);
 pub fn run(args: &Args) -> Result<(), BrokerError> {
     let credentials = credentials(args)?;
     let to = args.connect.into();
-    let session = SessionClient::login(to, credentials, SessionId::BLANK, 0, LOGIN_MAX)?;
+    let log_in = || SessionClient::login(to, credentials, SessionId::BLANK, 0, LOGIN_MAX);
+    let session = log_in()?;
     say(READY)?;
     let market = DemoMarket { symbols: args.symbols, brokers: args.brokers };
     let mut trader = Trader::new(args.seed, args.broker, market.instruments());
@@ -90,7 +96,20 @@ pub fn run(args: &Args) -> Result<(), BrokerError> {
         broker.hear(Duration::from_millis(1))?;
     }
     broker.start = Instant::now();
-    broker.trade(&Schedule::new(args), &stop)?;
+    while let Err(error) = broker.trade(&Schedule::new(args), &stop) {
+        if !args.returns {
+            return Err(error);
+        }
+        loop {
+            thread::sleep(QUIET);
+            if stop.load(Ordering::Relaxed) {
+                return Ok(());
+            }
+            if log_in().is_ok_and(|session| broker.resume(session).is_ok()) {
+                break;
+            }
+        }
+    }
     broker.leave()
 }
 
@@ -154,6 +173,16 @@ impl Broker {
             last_heard: Duration::ZERO,
             next_report: SECOND,
         }
+    }
+
+    /// Cancels whatever the last session has left, and begins anew at the present prices.
+    fn resume(&mut self, session: SessionClient) -> Result<(), BrokerError> {
+        let number = self.desk.trader.forget(self.start.elapsed());
+        (self.session, self.start, self.desk.unanswered) = (session, Instant::now(), 0);
+        (self.last_heard, self.next_report) = (Duration::ZERO, SECOND);
+        let mut message = [0; REQUEST_BYTES_MAX];
+        let size = MassCancel::new(number, Symbol::BLANK).emit(&Options::default(), &mut message);
+        Ok(self.session.send(&message[..size])?)
     }
 
     fn trade(&mut self, schedule: &Schedule, stop: &AtomicBool) -> Result<(), BrokerError> {
@@ -360,6 +389,7 @@ mod tests {
             duration,
             seed: 1,
             history: 0,
+            returns: false,
         })
     }
 

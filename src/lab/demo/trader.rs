@@ -106,6 +106,15 @@ impl Trader {
         self.history = history;
     }
 
+    /// Forgets its orders, and counts time anew after `elapsed`. Returns a number for their cancel.
+    pub(super) fn forget(&mut self, elapsed: Duration) -> UserRefNum {
+        self.orders.clear();
+        self.quotes.clear();
+        self.resting.fill(VecDeque::new());
+        (self.history, self.last) = (self.history + elapsed, UserRefNum(self.last.0 + 1));
+        self.last
+    }
+
     /// The walk's price of an instrument, in ticks.
     fn middle(&self, index: usize, elapsed: Duration) -> u64 {
         self.walk.ticks(

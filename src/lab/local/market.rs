@@ -54,6 +54,23 @@ impl Market {
         );
         Self { text: file.0, capacity, first_symbol: symbols.first().cloned().unwrap_or_default() }
     }
+
+    /// Appends tables.
+    pub fn add(&mut self, tables: &str) {
+        self.text += tables;
+    }
+
+    /// Gives every table of this name further keys.
+    pub fn set(&mut self, table: &str, keys: &str) {
+        let header = format!("[[{table}]]\n");
+        self.text = self.text.replace(&header, &format!("{header}{keys}\n"));
+    }
+
+    /// Makes a user's port lose its orders one second after its session.
+    pub fn cancel_on_disconnect(&mut self, Participant { account, .. }: Participant) {
+        let with = |policy| format!("disconnect = {policy}\ndefault_account = {account}\n");
+        self.text = self.text.replace(&with("\"keep\""), &with("\"cancel\"\ngrace_ms = 1000"));
+    }
 }
 
 impl Participant {

@@ -17,7 +17,7 @@ use std::process::{self, Command};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
-use std::{env, fs, io};
+use std::{env, fs, io, thread};
 
 use rialto_client::Credentials;
 use rialto_config::Config;
@@ -39,6 +39,8 @@ use crate::scratch::Scratch;
 
 /// Interval at which an idle command looks at its stop flag.
 pub const TURN: Duration = Duration::from_millis(100);
+/// About as long as a cluster is without a leader.
+const ELECTION: Duration = Duration::from_millis(500);
 const PATIENCE: Duration = Duration::from_mins(2);
 
 /// The venue. Its processes are killed when it is dropped, and when this process dies.
@@ -50,7 +52,7 @@ pub struct Local {
     config: Config,
     dir: PathBuf,
     /// After the processes, so that they have ended when these are removed.
-    _temporary: [Option<Scratch>; 2],
+    temporary: [Option<Scratch>; 2],
 }
 
 impl Local {
@@ -81,28 +83,46 @@ impl Local {
         fs::rename(dir.join(init::SECRETS_FILE), dir.join("secrets"))?;
         let key = programs.contains(&Program::Api).then(|| write_web_files(&dir)).transpose()?;
 
-        let mut command = network::rialto()?;
-        command.args(["run", "--child-of", &process::id().to_string()]);
-        command.arg("--config").arg(place.config());
-        if site.dir.is_some() {
-            command.arg("--books-out").arg(dir.join("node.books"));
-        }
         let mut children = Children::new(&dir);
-        let node = children.start("node", command)?;
-        children.await_line(node, "ready", PATIENCE)?;
+        let node = start_node(&mut children, &dir, site.dir.is_some())?;
         let mut local = Self {
             children,
             node,
             traders: Vec::new(),
             config,
             dir,
-            _temporary: [temporary, on_disk],
+            temporary: [temporary, on_disk],
         };
         if let Some((link, key)) = local.await_server(Program::Api, Endpoint::Api)?.zip(key) {
             println!("  page   {}", link.replace("//0.0.0.0:", "//127.0.0.1:"));
             println!("  REST   http://{}/v1  {key}", reachable(at.api));
         }
         Ok(local)
+    }
+
+    /// Kills the node with its companions, and starts it without the FIX journals, which another
+    /// host would lack. Returns the new link to the page. The node ends with the calling thread.
+    pub fn fail_over(&mut self) -> Result<Option<String>> {
+        self.children.kill(self.node)?;
+        while let Some((process, said)) = self.children.next_said(PATIENCE) {
+            if process == self.node && matches!(said, Said::End) {
+                break;
+            }
+        }
+        thread::sleep(ELECTION);
+        if let Some(venue) = self.config.venue().filter(|venue| venue.runs(Program::Fix)) {
+            for file in fs::read_dir(venue.state(Program::Fix))? {
+                let file = file?.path();
+                if file.extension().is_some_and(|it| it == "journal") {
+                    fs::remove_file(file)?;
+                }
+            }
+        }
+        fs::rename(self.file("node.log"), self.file("node-before.log"))?;
+        self.node = start_node(&mut self.children, &self.dir, self.temporary[0].is_none())?;
+        self.await_server(Program::Fix, Endpoint::Fix)?;
+        let link = self.await_server(Program::Api, Endpoint::Api)?;
+        Ok(link.map(|link| link.replace("//0.0.0.0:", "//127.0.0.1:")))
     }
 
     /// A file in the venue's directory.
@@ -191,8 +211,7 @@ impl Local {
         self.children.pid(self.node)
     }
 
-    /// Waits so long. Fails if the node has ended. Traders end with the trading day, and the
-    /// exchange goes on without them.
+    /// Waits so long. Fails if the node has ended. The exchange goes on without a trader that has.
     pub fn watch(&mut self, time: Duration) -> Result<()> {
         match self.children.next_said(time) {
             Some((process, Said::End)) if self.traders.contains(&process) => {
@@ -216,6 +235,18 @@ impl Local {
         self.children.terminate(self.node)?;
         Ok(self.children.join(self.node, PATIENCE)?)
     }
+}
+
+fn start_node(children: &mut Children, dir: &Path, is_kept: bool) -> Result<ProcessId> {
+    let mut command = network::rialto()?;
+    command.args(["run", "--child-of", &process::id().to_string()]);
+    command.arg("--config").arg(Place::within(dir).config());
+    if is_kept {
+        command.arg("--books-out").arg(dir.join("node.books"));
+    }
+    let node = children.start("node", command)?;
+    children.await_line(node, "ready", PATIENCE)?;
+    Ok(node)
 }
 
 fn make_directory(named: Option<&Path>) -> Result<(PathBuf, Option<Scratch>)> {

@@ -35,10 +35,10 @@ impl Services {
     pub(crate) const REPORTER: &[&str] =
         &["reconciled_s", "reconcile_failing_s", "supervision_alerts", "reconciled_event"];
 
-    pub(super) fn new(venue: &Venue, counters: &mut CounterFile) -> Self {
+    pub(super) fn new(venue: &Venue, is_cluster: bool, counters: &mut CounterFile) -> Self {
         let servers = [
             (Program::Fix, Endpoint::Fix),
-            (Program::Api, Endpoint::ApiPrivate),
+            (Program::Api, if is_cluster { Endpoint::ApiPrivate } else { Endpoint::Api }),
             (Program::Desk, Endpoint::Desk),
         ];
         let servers = servers.into_iter().filter(|(program, _)| venue.runs(*program));

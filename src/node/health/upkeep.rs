@@ -66,7 +66,9 @@ impl UpkeepCounters {
 
     pub(crate) fn new(config: &Config, health: &mut Health, counters: &mut CounterFile) -> Self {
         let venue = config.venue();
-        let services = venue.map(|venue| Services::new(venue, counters)).unwrap_or_default();
+        let services = venue
+            .map(|venue| Services::new(venue, config.cluster().is_some(), counters))
+            .unwrap_or_default();
         health.companions.extend(services.hanging());
         let mut block = |names| counters.block("health", names);
         let every = config.snapshots().every_commands;

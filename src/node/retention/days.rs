@@ -2,7 +2,9 @@
 
 use std::collections::VecDeque;
 
+use rialto_event_store::{Reader, StoreError};
 use rialto_protocol::types::Position;
+use rialto_protocol::types::event::LogEvent;
 
 /// A FIX broker that stays away for more trading days is not waited for.
 const DAYS_MAX: usize = 10;
@@ -20,7 +22,18 @@ pub(super) struct Start {
 pub(super) struct Days(VecDeque<Start>);
 
 impl Days {
-    pub(super) fn note(&mut self, start: Start) {
+    /// A day that ends without a trade is forgotten: it has no fill to report or to bust.
+    pub(super) fn begin(&mut self, start: Start, log: &Reader) -> Result<(), StoreError> {
+        if let Some(last) = self.last()
+            && !has_trade(log.clone(), last, start.frame)?
+        {
+            self.0.pop_back();
+        }
+        self.note(start);
+        Ok(())
+    }
+
+    fn note(&mut self, start: Start) {
         if self.0.len() > DAYS_MAX {
             self.0.pop_front();
         }
@@ -40,6 +53,22 @@ impl Days {
         })?;
         Some(day.frame)
     }
+}
+
+fn has_trade(mut log: Reader, from: Position, to: Position) -> Result<bool, StoreError> {
+    log.seek(from)?;
+    while log.position() <= to
+        && let Some(frame) = log.next_frame()?
+    {
+        if frame
+            .records()
+            .flatten()
+            .any(|it| matches!(LogEvent::parse(it.lines), Ok(LogEvent::Executed(_))))
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 #[cfg(test)]

@@ -245,12 +245,14 @@ impl Keeper {
     fn follow_days(&mut self, stop: &StopFlag) -> Result<(), StoreError> {
         let end = self.day.committed();
         while !stop.is_set() && self.day.position() < end {
+            let mut starts = Vec::new();
             self.day.read_rare(self.day.next_segment(), &mut |event| {
                 if let Ok(LogEvent::DayStarted(day)) = LogEvent::parse(event.lines) {
                     let (frame, sequence) = (event.header.start, event.sequence);
-                    self.days.note(Start { frame, sequence, date: day.date });
+                    starts.push(Start { frame, sequence, date: day.date });
                 }
             })?;
+            starts.into_iter().try_for_each(|start| self.days.begin(start, &self.day))?;
         }
         Ok(())
     }

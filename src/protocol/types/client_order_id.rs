@@ -7,7 +7,7 @@ use serde::de::{Deserialize, Deserializer, Error, Unexpected, Visitor};
 use serde::ser::{Serialize, Serializer};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-/// An id of 1 to 36 ASCII letters, digits, dots, underscores and hyphens, for example a UUID. It is
+/// An id of 1 to 36 ASCII letters, digits and the signs `._-/:`, for example a UUID. It is
 /// padded with spaces; zeroes mean that an order has no id.
 ///
 /// An account can use each id for one order per trading day. In contrast, the free text
@@ -104,7 +104,8 @@ impl ClientOrderId {
 #[inline]
 #[allow(clippy::needless_bitwise_bool, reason = "no branches")]
 const fn is_allowed(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() | (byte == b'.') | (byte == b'_') | (byte == b'-')
+    // The range has `-`, `.`, `/`, the digits and `:`.
+    byte.is_ascii_alphabetic() | (byte.wrapping_sub(b'-') <= b':' - b'-') | (byte == b'_')
 }
 
 impl Default for ClientOrderId {
@@ -148,7 +149,7 @@ impl Visitor<'_> for Text {
     type Value = ClientOrderId;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("1 to 36 letters, digits, dots, underscores and hyphens")
+        f.write_str("1 to 36 letters, digits, dots, underscores and hyphens, / and :")
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<Self::Value, E> {

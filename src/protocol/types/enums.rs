@@ -205,7 +205,7 @@ byte_enum! {
         /// Orders are collected for the closing auction; on-close orders can no longer be canceled
         /// or replaced.
         ClosingAuction = 7,
-        /// The book is empty and new orders are refused.
+        /// New orders are refused, and the book has only those that outlive the day.
         Closed = 8,
     }
 }

@@ -217,6 +217,14 @@ impl Rules {
         self.version >= 4
     }
 
+    /// Since version 4 orders can have [`Conditions`](super::Conditions) and keep their place in a
+    /// Replace, and their ids can have `/` and `:`.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn has_conditions(self) -> bool {
+        self.version >= 4
+    }
+
     /// Since version 4 short positions can be limited.
     #[doc(hidden)]
     #[must_use]

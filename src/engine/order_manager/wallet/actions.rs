@@ -47,7 +47,7 @@ impl Wallet {
     }
 
     /// Changes every balance in `asset` to the result of `after`, and returns the changed balances
-    /// with their differences. No order is open, so nothing is held.
+    /// with their differences. Parked orders keep their holds until they are canceled.
     ///
     /// # Errors
     /// [`Refusal::Invalid`] if a balance or the supply would be out of range. Then nothing has
@@ -61,7 +61,6 @@ impl Wallet {
         let mut changes = Vec::new();
         let (mut supply, mut most) = (0_i128, 0_i128);
         for (balance, id) in owned {
-            assert_eq!(balance.held, 0, "a split with open orders: {balance:?}");
             let total = after(balance.total);
             supply += i128::from(total);
             most = most.max(i128::from(total).abs());

@@ -93,6 +93,9 @@ impl Naive {
         after.reference_price[listing] = price.cast_unsigned();
         after.opening_price[listing] = price.cast_unsigned();
         after.final_trades[listing] = self.trades.len();
+        for (order, lapses) in &mut after.parked {
+            *lapses |= order.ticket.listing == listing;
+        }
         after.actions.remove(&(listing, date, action));
         *self = after;
         said

@@ -53,9 +53,7 @@ impl Naive {
                 self.day.is_ending = true;
                 said.extend(self.enter_phase(listing, "closed", "", None));
             }
-            for crosses in ["N", "OH", "C"] {
-                said.extend(self.take_all(listing, crosses, "Closed"));
-            }
+            said.extend(self.close_book(listing, true));
             (self.trading[listing].indicates, self.trading[listing].ends) = (None, None);
         }
         said.extend((self.day.begun && !self.day.over).then(|| "system EndOfMarket *".to_owned()));
@@ -89,7 +87,8 @@ impl Naive {
 
     /// Before this time no timer lets the orders of a listing trade.
     pub(super) fn earliest_auction(&self, listing: usize) -> Nanos {
-        let has_orders = self.orders.iter().any(|order| order.ticket.listing == listing);
+        let has_orders =
+            self.orders.iter().any(|order| order.ticket.listing == listing && !order.is_aside());
         if has_orders { self.day.reopening } else { Nanos::ZERO }
     }
 }

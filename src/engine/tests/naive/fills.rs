@@ -57,6 +57,7 @@ impl Naive {
                 self.places += 1;
                 resting.shown = shown_of(&resting.ticket, resting.open);
                 resting.part += 1;
+                resting.shown_as = resting.ticket.number;
                 resting.place = (false, self.places);
             }
             let resting = *resting;
@@ -107,6 +108,7 @@ impl Naive {
         if self.trading[trade.listing].collar == 0 {
             self.trading[trade.listing].collar = self.cap(trade.listing, trade.price);
         }
+        self.trigger(trade.listing, trade.price);
         self.trades.push(trade);
     }
 

@@ -158,7 +158,7 @@ impl Naive {
         }
         // A bid counts only in continuous trading or before the first trade, since one bid in an
         // auction says little about the price.
-        let bids_count = trading.phase == "continuous" || last == 0;
+        let bids_count = (trading.phase == "continuous" || last == 0) && !self.is_supposed;
         let bids = self.in_turn(ticket.listing, true, "N");
         let best_bid = bids.first().filter(|_| bids_count).map_or(0, |(_, bid)| bid.ticket.price);
         self.limited(ticket).price.max(best_bid).max(last)
@@ -215,6 +215,17 @@ impl Naive {
         };
         let repeats = is_new && recent.is_some_and(|orders| orders.iter().any(is_same));
         repeats.then_some("DuplicateOrder")
+    }
+
+    /// The reason why an order may not be open beside the others.
+    pub(super) fn refuse_room(&self, ticket: &Ticket) -> Option<&'static str> {
+        let is_full = |(of, most)| self.open_orders(&counted_for(of, account_of(ticket))) >= most;
+        let is_full =
+            self.is_full(ticket.login) || self.limits_of(ticket, "OpenOrders").any(is_full);
+        self.limits_of(ticket, "Restricted")
+            .next()
+            .map(|_| "Regulatory")
+            .or(is_full.then_some("NoRoom"))
     }
 
     fn orders_of(&self, accounts: &[u32]) -> impl Iterator<Item = &Order> {

@@ -182,7 +182,7 @@ impl Naive {
     pub(super) fn band(&self, listing: usize) -> Option<RangeInclusive<u64>> {
         let Trading { phase, band: bps, middle, .. } = self.trading[listing];
         let middle = if middle == 0 { self.last_price[listing] } else { middle };
-        self.around(listing, middle, bps).filter(|_| phase == "continuous")
+        self.around(listing, middle, bps).filter(|_| phase == "continuous" && !self.is_supposed)
     }
 
     fn around(&self, listing: usize, middle: u64, bps: u64) -> Option<RangeInclusive<u64>> {
@@ -258,6 +258,8 @@ impl Naive {
         length: Option<Nanos>,
     ) -> Vec<String> {
         let from = self.trading[listing].phase;
+        let reopens = (from, phase) == ("closed", "continuous") && self.is_crossed(listing);
+        let phase = if reopens { "reopening" } else { phase };
         let mut said = Vec::new();
         let (before, is_outage) = (self.trading[listing].extensions, why == " O1");
         let may_extend = match (from, phase) {
@@ -285,9 +287,7 @@ impl Naive {
             _ => {}
         }
         if phase == "closed" {
-            for crosses in ["N", "OH", "C"] {
-                said.extend(self.take_all(listing, crosses, "Closed"));
-            }
+            said.extend(self.close_book(listing, false));
         }
         let earliest = self.earliest_auction(listing);
         let trading = &mut self.trading[listing];

@@ -17,21 +17,8 @@ impl Naive {
             "closed" => return Some("PostMarket"),
             _ => {}
         }
-        if ticket.side == "short" && !listing.short {
-            return Some("ShortSellRestricted");
-        }
-        let Wishes { min, post_only, display, .. } = ticket.wishes;
-        if display.is_some_and(|shown| !shown.is_multiple_of(listing.lot)) {
-            return Some("InvalidMaxFloor");
-        }
-        if let Some(reason) = self.refuse_cross(ticket) {
+        if let Some(reason) = self.refuse_terms(ticket) {
             return Some(reason);
-        }
-        if min > ticket.quantity || (min > 0 && !ticket.immediate) {
-            return Some("InvalidMinQuantity");
-        }
-        if post_only && ticket.immediate {
-            return Some("Other");
         }
         let known = matches!(ticket.strategy, None | Some('W' | 'O' | 'D'));
         let prevents = self.self_match_key != 0 && !ticket.waits();
@@ -60,13 +47,7 @@ impl Naive {
         if ticket.side == "short" && account != 5 {
             return Some("ShortSellRestricted");
         }
-        let of_port = self.orders.iter().filter(|order| order.ticket.login == ticket.login).count();
-        let of_firm = self
-            .orders
-            .iter()
-            .filter(|order| LOGINS[order.ticket.login].firm == login.firm)
-            .count();
-        if !ticket.immediate && (of_port >= login.open_max || of_firm >= login.firm_open_max) {
+        if !ticket.immediate && self.is_full(ticket.login) {
             return Some("Other");
         }
         let value = worth(self.price_held(ticket), ticket.quantity, ticket.listing);
@@ -95,6 +76,34 @@ impl Naive {
         None
     }
 
+    pub(super) fn refuse_terms(&self, ticket: &Ticket) -> Option<&'static str> {
+        let listing = &LISTINGS[ticket.listing];
+        if ticket.side == "short" && !listing.short {
+            return Some("ShortSellRestricted");
+        }
+        let Wishes { min, post_only, display, .. } = ticket.wishes;
+        if display.is_some_and(|shown| !shown.is_multiple_of(listing.lot)) {
+            return Some("InvalidMaxFloor");
+        }
+        if let Some(reason) = self.refuse_cross(ticket) {
+            return Some(reason);
+        }
+        if min > ticket.quantity || (min > 0 && !ticket.immediate) {
+            return Some("InvalidMinQuantity");
+        }
+        if post_only && ticket.immediate {
+            return Some("Other");
+        }
+        None
+    }
+
+    pub(super) fn is_full(&self, login: usize) -> bool {
+        let logins = self.orders.iter().map(|order| order.ticket.login);
+        let of_firm = logins.clone().filter(|it| LOGINS[*it].firm == LOGINS[login].firm).count();
+        logins.filter(|it| *it == login).count() >= LOGINS[login].open_max
+            || of_firm >= LOGINS[login].firm_open_max
+    }
+
     /// Whether an account of the login's firm has used this client order id; 0 means no id.
     pub(super) fn has_used(&self, login: usize, account: u32, id: u32) -> bool {
         id != 0 && owns(login, account) && self.used_ids.contains(&(account, id))
@@ -103,6 +112,9 @@ impl Naive {
     /// Notes the client order id of an accepted order and returns the event.
     pub(super) fn identify(&mut self, ticket: &Ticket) -> Option<String> {
         let (account, id) = (account_of(ticket), ticket.id);
+        if id == 0 && ticket.has_conditions() {
+            return Some(format!("kept {}", name(ticket)));
+        }
         (id != 0).then(|| {
             self.used_ids.insert((account, id));
             format!("identified {} as web-{id} of {account}", name(ticket))
@@ -127,7 +139,7 @@ impl Naive {
             'C' => true,
             _ => false,
         };
-        let Wishes { min, post_only, expires, display } = ticket.wishes;
+        let Wishes { min, post_only, expires, display, .. } = ticket.wishes;
         match display {
             _ if !fits => Some("InvalidCross"),
             Some(0) => Some("InvalidDisplay"),
@@ -152,7 +164,7 @@ impl Naive {
     }
 
     pub(super) fn cash_held(&self, account: u32) -> i64 {
-        let buys = self.orders.iter().filter(|o| o.account == account && o.ticket.side == "buy");
+        let buys = self.holding().filter(|o| o.account == account && o.ticket.side == "buy");
         let maker = self.rates.maker;
         let holds = buys.map(|order| {
             let worth = worth(order.counted_at, order.open, order.ticket.listing);
@@ -164,7 +176,7 @@ impl Naive {
 
     pub(super) fn shares_held(&self, account: u32, listing: usize) -> i64 {
         let is_of = |order: &&Order| order.account == account && order.ticket.listing == listing;
-        let sells = self.orders.iter().filter(is_of).filter(|order| order.ticket.side != "buy");
+        let sells = self.holding().filter(is_of).filter(|order| order.ticket.side != "buy");
         sells.map(|order| i64::from(order.open)).sum()
     }
 }

@@ -14,7 +14,7 @@ impl Naive {
             return Vec::new();
         }
         let order = self.orders[at];
-        let asked = Ticket { number, id, ..order.ticket };
+        let asked = Ticket { number, id, ..order.entered() };
         let refused = if !self.takes_message(login) {
             Some("PortMessageRate")
         } else if self.is_final(&order.ticket) {
@@ -41,8 +41,14 @@ impl Naive {
         let (account, strategy) = (order.account, change.strategy.or(order.ticket.strategy));
         let ticket =
             Ticket { quantity, price, immediate, account, strategy, wishes, ..asked }.timed();
+        if change.keeps_place
+            && (order.is_aside() || !immediate)
+            && self.only_shrinks(&order, &ticket)
+        {
+            return self.shrink(at, &ticket);
+        }
         let gone = self.take(at, order.open, "User");
-        let refused = self.refuse(&ticket, false);
+        let refused = self.refuse_conditional(&ticket, Some(&order));
         if refused.is_some() && !change.keeps {
             return gone;
         }
@@ -51,18 +57,28 @@ impl Naive {
             self.orders.insert(at, order);
             return rejected(&ticket, reason);
         }
+        let how = format!("replaced {} by", name(&order.ticket));
+        if ticket.stops(Some(&order)) {
+            let mut said = self.set_aside(&how, &ticket, order.executed);
+            said[0] += if order.shown > 0 { " *" } else { "" };
+            return said;
+        }
+        self.succeed(&how, &order, ticket)
+    }
+
+    pub(super) fn succeed(&mut self, how: &str, order: &Order, ticket: Ticket) -> Vec<String> {
         let end = match (self.trades(&ticket), ticket.immediate) {
             (true, _) => " trading",
             (false, true) => " dead",
             (false, false) => "",
         };
         let rests = !ticket.immediate && !self.trades(&ticket);
-        let is_seen = order.shown > 0 || (rests && shown_of(&ticket, quantity) > 0);
-        let (old, new) = (name(&order.ticket), name(&ticket));
+        let is_seen = order.shown > 0 || (rests && shown_of(&ticket, ticket.quantity) > 0);
+
         let feed = if is_seen { " *" } else { "" };
         let terms = terms(&self.accepted(&ticket));
-        let mut said = vec![format!("replaced {old} by {new} {terms}{end}{feed}")];
-        said.extend(self.identify(&ticket));
+        let mut said = vec![format!("{how} {} {terms}{end}{feed}", name(&ticket))];
+        said.extend(self.identify(&ticket).filter(|_| ticket.number != order.ticket.number));
         said.extend(self.trade(&ticket, order.executed));
         said
     }

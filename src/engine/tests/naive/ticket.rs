@@ -36,6 +36,10 @@ pub(in super::super) struct Wishes {
     pub(in super::super) expires: u64,
     /// Shares that are shown at a time; 0 = hidden, none = all are shown.
     pub(in super::super) display: Option<u32>,
+    /// The stop price, 0 = none.
+    pub(in super::super) stop: u64,
+    /// Whether it is good till canceled.
+    pub(in super::super) lasts: bool,
 }
 
 /// The price of an order without a limit.
@@ -57,6 +61,7 @@ pub(in super::super) struct Change {
     pub(in super::super) id: u32,
     /// Whether the original stays if the replace is invalid.
     pub(in super::super) keeps: bool,
+    pub(in super::super) keeps_place: bool,
     pub(in super::super) wishes: Wishes,
 }
 
@@ -81,7 +86,11 @@ impl Ticket {
     pub(super) fn timed(self) -> Self {
         let expires = if self.immediate { 0 } else { self.wishes.expires };
         let immediate = self.immediate && !self.waits();
-        Self { immediate, wishes: Wishes { expires, ..self.wishes }, ..self }
+        Self {
+            immediate,
+            wishes: Wishes { expires, lasts: self.wishes.lasts && !self.immediate, ..self.wishes },
+            ..self
+        }
     }
 }
 

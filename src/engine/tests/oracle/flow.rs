@@ -100,6 +100,17 @@ fn amended(listings: Range<usize>, cross: char) -> impl Strategy<Value = Vec<Ste
         let mut back = 1;
         for (change, same_side) in changes {
             let change = match change {
+                Step::Replace(change) if change.keeps_place && same_side => {
+                    let Ticket { immediate, wishes, .. } = ticket;
+                    Step::Replace(Change {
+                        login,
+                        original: back,
+                        ticks: Shift::Ticks(0),
+                        immediate,
+                        wishes,
+                        ..change
+                    })
+                }
                 Step::Replace(change) => Step::Replace(Change { login, original: back, ..change }),
                 Step::Cancel { intended, .. } => Step::Cancel { login, back, intended },
                 Step::Modify { side, intended, .. } => {
@@ -280,11 +291,17 @@ fn ticket(listings: Range<usize>, cross: char) -> impl Strategy<Value = Ticket> 
     let account = prop_oneof![30 => Just(0), 1 => 1_u32..7, 2 => Just(5)];
     let owner = (login(), account, strategy(), id());
     let is_immediate = prop::bool::weighted(if cross == 'N' { 0.2 } else { 0.1 });
-    let kind = (is_immediate, crosses(cross), 0_u8..100, prop::bool::weighted(0.1));
+    let kind = (
+        is_immediate,
+        crosses(cross),
+        0_u8..100,
+        prop::bool::weighted(0.1),
+        prop::option::weighted(0.15, 0_i64..6),
+    );
     (owner, side, terms, kind, wishes()).prop_map(|(owner, side, terms, kind, wishes)| {
         let (login, account, strategy, id) = owner;
         let (listing, price, quantity) = terms;
-        let (immediate, cross, luck, is_odd) = kind;
+        let (immediate, cross, luck, is_odd, stop) = kind;
         let (row, waits) = (&LISTINGS[listing], cross != 'N');
         let price = if luck < 5 || (waits && luck < 25) { MARKET } else { price };
         // No account owns shares of the instrument that may be sold short, and one account may sell
@@ -303,7 +320,11 @@ fn ticket(listings: Range<usize>, cross: char) -> impl Strategy<Value = Ticket> 
         let immediate = immediate
             || (wishes.min > 0 && !is_odd)
             || (price == MARKET && !waits && quantity % 70 != 0);
-        let wishes = Wishes { display, ..wishes };
+        let wishes = Wishes {
+            display,
+            stop: stop.filter(|_| !plain).map_or(0, |ticks| price_of(listing, ticks)),
+            ..wishes
+        };
         Ticket {
             login,
             number: 0,
@@ -410,6 +431,8 @@ fn wishes() -> impl Strategy<Value = Wishes> {
         3 => prop_oneof![Just(0), (1_u32..6).prop_map(|tens| tens * 10)]
             .prop_map(|display| Wishes { display: Some(display), ..Wishes::default() }),
         1 => Just(Wishes { post_only: true, ..Wishes::default() }),
+        2 => prop::option::weighted(0.3, prop_oneof![Just(0), Just(10)])
+            .prop_map(|display| Wishes { display, lasts: true, ..Wishes::default() }),
     ]
 }
 
@@ -432,6 +455,7 @@ fn change() -> impl Strategy<Value = Change> {
             strategy,
             id,
             keeps,
+            keeps_place: original % 2 == 1,
             wishes,
         },
     )

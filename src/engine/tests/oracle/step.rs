@@ -97,7 +97,7 @@ fn id_word(id: u32) -> String {
 
 /// The options of an order in the notation.
 fn words(immediate: bool, wishes: Wishes) -> String {
-    let Wishes { min, post_only, expires, display } = wishes;
+    let Wishes { min, post_only, expires, display, stop, lasts } = wishes;
     let display = match display {
         None => String::new(),
         Some(0) => " display=N".to_owned(),
@@ -106,10 +106,11 @@ fn words(immediate: bool, wishes: Wishes) -> String {
     let post_only = if post_only { " postonly=P" } else { "" };
     let life = match (immediate, expires) {
         (true, _) => "ioc".to_owned(),
+        (false, 0) if lasts => "tif=1".to_owned(),
         (false, 0) => "day".to_owned(),
         (false, seconds) => format!("tif=6 expires={seconds}"),
     };
-    format!("{life} min={min}{post_only}{display}")
+    format!("{life} min={min}{post_only}{display} stop={stop}")
 }
 
 /// The events of the naive exchange for a step.
@@ -180,7 +181,9 @@ pub(in super::super) fn line(step: &Step, number: u32) -> String {
             };
             let (port, wishes) = (LOGINS[login].name, words(immediate, wishes));
             let strategy = strategy.map_or(String::new(), |byte| format!(" selfmatch={byte}"));
-            let id = id_word(id) + if change.keeps { " keep" } else { "" };
+            let id = id_word(id)
+                + if change.keeps { " keep" } else { "" }
+                + if change.keeps_place { " place" } else { "" };
             format!(
                 "{port} replace {original} by {number} {quantity} @{price} {wishes}{strategy}{id}"
             )

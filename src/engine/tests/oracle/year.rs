@@ -5,6 +5,7 @@ use proptest::strategy::ValueTree as _;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 use rialto_protocol::types::{Date, Nanos};
 
+use super::super::conditions::after_start;
 use super::super::naive::{Action, LISTINGS, LOGINS, Limit, MARKET, Naive, Rates, TRADED};
 use super::super::render::decimal;
 use super::super::world::{OPENING, SEED, World};
@@ -70,8 +71,17 @@ impl Year {
         }
         let random =
             TestRunner::new(Config { rng_seed: RngSeed::Fixed(seed), ..Config::default() });
-        let missing =
-            vec!["Cross, ", "Auction O1", "Closed O1", "Halted T1", " split ", " Done", "bust of"];
+        let missing = vec![
+            "Cross, ",
+            "Auction O1",
+            "Closed O1",
+            "Halted T1",
+            " split ",
+            " Done",
+            "bust of",
+            "triggered",
+            "carried",
+        ];
         Self {
             world,
             naive,
@@ -135,6 +145,8 @@ impl Year {
         for phase in self.naive.begin_day(date, &calendar) {
             assert!(started.contains(&phase), "{phase} is not in {started:#?}");
         }
+        let carried = self.naive.carry();
+        self.compare(after_start(started), carried);
         for account in 1..=5 {
             let cash = self.run(&format!("show balance {account} USD"));
             self.compare(&cash, vec![self.naive.cash(account)]);
@@ -196,6 +208,10 @@ impl Year {
                         && last[it.listing] > 0 =>
                 {
                     it.price = it.price + last[it.listing] - price_of(it.listing, 2);
+                    if it.wishes.stop != 0 {
+                        it.wishes.stop =
+                            it.wishes.stop + last[it.listing] - price_of(it.listing, 2);
+                    }
                 }
                 Step::Suspend { cause, .. } => {
                     lifts.push(Step::Suspend { cause: *cause, is_on: false });
@@ -227,7 +243,7 @@ impl Year {
         *engine = Engine::from_snapshot(&engine.snapshot(), &engine.limits, SEED).unwrap();
         *now = now.after(length);
         let said = self.run("term 2 reopening_ms=60000");
-        let expected = self.naive.come_back(self.world.now);
+        let expected = [self.naive.come_back(self.world.now), self.naive.go_on()].concat();
         self.compare(&said, expected);
         self.log_in();
     }
@@ -246,7 +262,7 @@ impl Year {
         let said = self.run(line);
         let mut expected = self.naive.advance(self.world.now);
         expected.extend(answer(&mut self.naive));
-        self.naive.look();
+        expected.extend(self.naive.go_on());
         self.compare(&said, expected);
         invariants::hold(&self.world);
     }

@@ -32,6 +32,8 @@ pub(crate) struct Log {
     pub(crate) phase: Option<Phase>,
     pub(crate) halts: usize,
     pub(crate) reopenings: usize,
+    /// The stop orders that were triggered.
+    pub(crate) triggers: usize,
     /// How often the corporate action of each date was carried out.
     pub(crate) actions: BTreeMap<u32, u32>,
     /// Host and sequence of events that differ from those that were read before.
@@ -219,6 +221,9 @@ impl Log {
                 (self.phase, self.halts) = (Phase::from_byte(e.phase), e.halt_causes().count());
                 self.reopenings += usize::from(e.reason == *b"O1  ");
             }
+            LogEvent::Replaced(e) => {
+                self.triggers += usize::from(e.continues().is_some() && !e.is_carried());
+            }
             LogEvent::ActionNoted(e) => {
                 let is_done = e.state == ActionState::Done.byte();
                 *self.actions.entry(e.terms.date).or_default() += u32::from(is_done);
@@ -323,10 +328,14 @@ fn as_itch(event: &LogEvent<'_>, sequence: u64) -> Wire {
         LogEvent::Rested(e) => ('A', e.order.0, [e.quantity.0.into(), e.price.0, 0]),
         LogEvent::Executed(e) => ('E', e.shown_as.0, [e.shown.0.into(), 0, e.match_number.0]),
         LogEvent::Canceled(e) => ('D', e.order.0, [0; 3]),
-        LogEvent::Replaced(e) if e.rests == 1 => {
-            ('U', e.original.0, [e.quantity.0.into(), e.price.0, sequence])
+        LogEvent::Replaced(e) if e.original_shown_as.is_none() => {
+            ('A', sequence, [e.quantity.0.into(), e.price.0, 0])
         }
-        LogEvent::Replaced(e) => ('D', e.original.0, [0; 3]),
+        LogEvent::Reduced(e) if e.leaves.is_zero() => ('D', e.shown_as.0, [0; 3]),
+        LogEvent::Replaced(e) if e.rests == 1 => {
+            ('U', e.original_shown_as.0, [e.quantity.0.into(), e.price.0, sequence])
+        }
+        LogEvent::Replaced(e) => ('D', e.original_shown_as.0, [0; 3]),
         events_of_version_4!() => return Wire::OTHER,
     };
     Wire { kind, order, values }

@@ -55,6 +55,10 @@ pub(crate) const COPY: Party =
 pub(crate) const SPARE: Party =
     Party { name: "spare", port: "ALFA04", firm: "ALFA", account: 1004 };
 
+/// It has stop orders, and orders that are good till canceled.
+pub(crate) const PARKER: Party =
+    Party { name: "parker", port: "BETA02", firm: "BETA", account: 2002 };
+
 /// The ports of the brokers that enter orders at a steady rate.
 const LOAD: [&str; 16] = [
     "LOAD01", "LOAD02", "LOAD03", "LOAD04", "LOAD05", "LOAD06", "LOAD07", "LOAD08", "LOAD09",
@@ -116,7 +120,7 @@ pub(crate) fn market(arguments: &Arguments) -> String {
          [[firm]]\ncode = 'LOAD'\nopen_orders_max = 10000\n\
          [[port]]\nname = '{OPERATOR}'\nfirm = 'BETA'\nkind = 'admin'\n"
     );
-    let parties = [FIX, OUCH, REST, QUICKFIX, SPARE].into_iter().chain(load(arguments));
+    let parties = [FIX, OUCH, REST, QUICKFIX, SPARE, PARKER].into_iter().chain(load(arguments));
     for party @ Party { port, firm, account, .. } in parties {
         let _infallible = writeln!(
             text,

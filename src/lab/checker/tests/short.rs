@@ -13,7 +13,10 @@ fn a_venue_keeps_its_rules_under_faults_and_the_rules_find_planted_ones() {
     let mut checker = Command::new(env!("CARGO_BIN_EXE_rialto-checker"));
     checker.arg(folder.path().join("run")).args(["--python", PYTHON]);
     checker.args(["--day-seconds", "15", "--election-ms", "1000"]);
-    checker.args(["--faults", "revoke-key,destroy-leader,suspend,revoke-secret,repeat-transfer"]);
+    checker.args([
+        "--faults",
+        "night,revoke-key,destroy-leader,suspend,revoke-secret,repeat-transfer",
+    ]);
     checker.args(["--seed", &std::env::var("RIALTO_SEED").unwrap_or_else(|_| "1".to_owned())]);
     let status = checker.status().unwrap();
     assert!(status.success(), "its logs are kept in {}", folder.keep().display());

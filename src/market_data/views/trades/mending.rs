@@ -84,7 +84,7 @@ impl Trades {
                     Ok(LogEvent::TradeCorrected(e)) => {
                         Some((e.terms.match_number, Some(e.terms.price)))
                     }
-                    _ => None,
+                    Ok(rialto_protocol::events_of_version_4!()) | Err(_) => None,
                 });
             })?;
             let [seconds, minutes] =

@@ -37,7 +37,10 @@ pub enum TradeError {
     )]
     Unknown(MatchNumber),
     /// The trading day of the trade has ended.
-    #[error("trade {0} was made on {1} and that day has ended: correct the balances by transfers")]
+    #[error(
+        "trade {0} was made on {1} and that day has ended: correct the balances by transfers, or \
+         try again if another session of that date follows"
+    )]
     Over(MatchNumber, u32),
     /// The trade was busted.
     #[error("trade {0} was busted")]

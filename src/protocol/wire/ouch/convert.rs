@@ -6,6 +6,7 @@
 use zerocopy::FromZeros;
 use zerocopy::byteorder::big_endian::U64;
 
+use super::conditions::{append, keeps_place};
 use super::options::keeps_original;
 use super::{
     Accepted, AiqCanceled, Cancel, CancelRejected, Canceled, Enter, Executed, MalformedAppendage,
@@ -132,7 +133,7 @@ impl Replace {
             replace.header.form_error = RejectReason::Other.code();
         }
         // A sender who got the value wrong most likely wanted to keep the order.
-        (replace.keeping_original(keeps.unwrap_or(true)), id)
+        (replace.keeping_original(keeps.unwrap_or(true)).keeping_place(keeps_place(elements)), id)
     }
 
     /// Converts the replace, with these options, to a command.
@@ -342,7 +343,8 @@ fn accepted(event: &event::Accepted, stamp: &Stamp, out: &mut [u8; OUT_MAX]) -> 
         account: stamp.account(event.account),
         ..stamp.options(event.user_ref_idx)
     };
-    message.emit(&options, out)
+    let size = message.emit(&options, out);
+    append::<Accepted>((event.conditions(), event.waits()), None, out, size)
 }
 
 /// Echoes the options of the Replace.
@@ -384,7 +386,8 @@ fn replaced(event: &event::Replaced, stamp: &Stamp, out: &mut [u8; OUT_MAX]) -> 
         account: stamp.account(event.account),
         ..stamp.options(event.user_ref_idx)
     };
-    message.emit(&options, out)
+    let size = message.emit(&options, out);
+    append::<Replaced>((event.conditions(), event.waits()), event.continues(), out, size)
 }
 
 fn executed(event: &event::Executed, stamp: &Stamp, out: &mut [u8; OUT_MAX]) -> usize {

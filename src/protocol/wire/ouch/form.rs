@@ -4,7 +4,7 @@
 //! engine to check.
 
 use super::{Enter, Options, Replace};
-use crate::types::{Price, Quantity, RejectReason, Side, TimeInForce};
+use crate::types::{Conditions, Price, Quantity, RejectReason, Side, TimeInForce};
 
 /// Largest lifetime of a good-till-time order, in seconds: less than a day.
 const EXPIRE_TIME_S_MAX: u32 = 86_399;
@@ -17,7 +17,7 @@ const EXPIRE_TIME_S_MAX: u32 = 86_399;
 /// | side | `B` `S` `T` `E` | 0x09 |
 /// | quantity | 1 to 999,999 | 0x13 |
 /// | price | 1 to [`Price::MAX`], or [`Price::MARKET`] | 0x1D |
-/// | time in force | `0` `3` `5` `6` `E` | 0x0F |
+/// | time in force | `0` `1` `3` `5` `6` `E` | 0x0F |
 /// | display | `Y` `N` `A` `Z` | 0x03 |
 /// | capacity | `A` `P` `R` `O` | 0x0F |
 /// | ISO | `Y` `N` | 0x08 |
@@ -26,7 +26,7 @@ const EXPIRE_TIME_S_MAX: u32 = 86_399;
 /// | side option | absent, or the order's side | 0x09 |
 /// | expire time | 1 to 86,399 s, if the time in force is `6` | 0x0F |
 /// | self-match group | must be absent | 0x40 |
-/// | client order id | 1 to 36 letters, digits, `.`, `_`, `-` | 0x0F |
+/// | client order id | 1 to 36 letters, digits, `.`, `_`, `-`, `/`, `:` | 0x0F |
 #[must_use]
 pub fn form_error(enter: &Enter, options: Option<&Options>) -> Option<RejectReason> {
     check_enter(enter, options).err()
@@ -85,7 +85,8 @@ fn check_price(price: Price) -> Result<(), RejectReason> {
 }
 
 fn check_time_in_force(time_in_force: u8) -> Result<TimeInForce, RejectReason> {
-    TimeInForce::from_byte(time_in_force).ok_or(RejectReason::Other)
+    let lasts = (time_in_force == Conditions::GOOD_TILL_CANCELED).then_some(TimeInForce::Day);
+    TimeInForce::from_byte(time_in_force).or(lasts).ok_or(RejectReason::Other)
 }
 
 fn check_display(display: u8) -> Result<(), RejectReason> {
@@ -153,7 +154,7 @@ mod tests {
         assert_eq!(error_of(|e| e.price = (Price::MAX.0 + 1).into()), Some(InvalidPrice));
         assert_eq!(error_of(|e| e.price = Price::MARKET.0.into()), None);
         assert_eq!(error_of(|e| e.price = u64::MAX.into()), Some(InvalidPrice));
-        assert_eq!(error_of(|e| e.time_in_force = b'1'), Some(Other));
+        assert_eq!(error_of(|e| e.time_in_force = b'2'), Some(Other));
         assert_eq!(error_of(|e| e.time_in_force = b'6'), Some(Other));
         assert_eq!(error_of(|e| e.display = b'?'), Some(InvalidDisplay));
         assert_eq!(error_of(|e| e.capacity = b'?'), Some(Other));
@@ -178,7 +179,7 @@ mod tests {
         assert_eq!(error_of_replace(|r, _| r.quantity = 1_000_000.into()), Some(InvalidQuantity));
         assert_eq!(error_of_replace(|r, _| r.price = 0.into()), Some(InvalidPrice));
         assert_eq!(error_of_replace(|r, _| r.price = Price::MARKET.0.into()), None);
-        assert_eq!(error_of_replace(|r, _| r.time_in_force = b'1'), Some(Other));
+        assert_eq!(error_of_replace(|r, _| r.time_in_force = b'2'), Some(Other));
         assert_eq!(error_of_replace(|r, _| r.time_in_force = b'6'), Some(Other));
         assert_eq!(error_of_replace(|r, _| r.display = b'?'), Some(InvalidDisplay));
         assert_eq!(error_of_replace(|r, _| r.intermarket_sweep = 0), Some(IsoNotAllowed));

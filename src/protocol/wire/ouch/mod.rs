@@ -6,6 +6,7 @@
 //! allows them.
 
 mod answers;
+mod conditions;
 mod convert;
 mod form;
 mod inbound;
@@ -15,6 +16,9 @@ mod requests;
 mod trades;
 
 pub use answers::{AccountAnswer, EntryAnswer, MassCanceled, Modified, Restated};
+pub use conditions::{
+    CONDITIONAL_BYTES_MAX, conditions_in, emit_enter_with, emit_replace_with, first_reference,
+};
 pub use convert::{Stamp, emit, emit_logged};
 pub use form::{form_error, replace_form_error};
 pub use inbound::{

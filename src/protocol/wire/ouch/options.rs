@@ -251,15 +251,16 @@ pub(crate) const fn price_decimals_element(decimals: u8) -> [u8; PRICE_DECIMALS_
 /// The number of price decimals stated in `elements`, if any.
 #[doc(hidden)]
 #[must_use]
-pub fn taken_price_decimals(mut elements: &[u8]) -> Option<u8> {
-    while let Some((&length, rest)) = elements.split_first() {
-        let (element, remainder) = rest.split_at_checked(usize::from(length))?;
-        if let &[tag::PRICE_DECIMALS, decimals] = element {
-            return Some(decimals);
-        }
-        elements = remainder;
-    }
-    None
+pub fn taken_price_decimals(elements: &[u8]) -> Option<u8> {
+    each_element(elements).find_map(|it| character(it.strip_prefix(&[tag::PRICE_DECIMALS])?))
+}
+
+/// Each element as its tag and value, up to one that is cut off.
+pub(super) fn each_element(mut elements: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        let length = *elements.split_off_first()?;
+        elements.split_off(..usize::from(length))
+    })
 }
 
 /// The element with which a Replace asks that its original stays if the Replace is invalid. It is
@@ -268,11 +269,9 @@ pub(super) const KEEP_ORIGINAL: [u8; 3] = [2, tag::KEEP_ORIGINAL, b'Y'];
 
 /// Whether `elements` ask that the original of a Replace stays; `None` if the option has an invalid
 /// value. Elements after a malformed one do not count.
-pub(super) fn keeps_original(mut elements: &[u8]) -> Option<bool> {
+pub(super) fn keeps_original(elements: &[u8]) -> Option<bool> {
     let mut keeps = Some(false);
-    while let Some((&length, rest)) = elements.split_first()
-        && let Some((element, rest)) = rest.split_at_checked(usize::from(length))
-    {
+    for element in each_element(elements) {
         keeps = match element {
             [] => break,
             [tag::KEEP_ORIGINAL, b'Y'] => Some(true),
@@ -280,7 +279,6 @@ pub(super) fn keeps_original(mut elements: &[u8]) -> Option<bool> {
             [tag::KEEP_ORIGINAL, ..] => None,
             _ => keeps,
         };
-        elements = rest;
     }
     keeps
 }
@@ -429,7 +427,7 @@ pub(super) mod tests {
     #[test]
     fn no_bytes_make_the_parser_panic() {
         crate::wire::tests::each_damaged(&[&all(), b"\x05\x02MLRO\x02\x120\x02\x84Y"], |bytes| {
-            let _any = keeps_original(bytes);
+            let _any = (keeps_original(bytes), super::super::conditions_in(b'1', bytes));
             if let Ok(options) = Options::parse(bytes) {
                 let mut out = [0; OPTIONS_BYTES_MAX];
                 let size = options.emit(&mut out);

@@ -242,6 +242,8 @@ impl PageQuery {
         let is_earlier = self.reaches_before(day_start)
             || (self.start.is_none()
                 && self.order.is_some_and(|order| (1..today).contains(&order)));
+        let is_carried = |order| market.read().ledger.find(OrderRef(order)).is_some();
+        let is_earlier = is_earlier && (history.is_some() || !self.order.is_some_and(is_carried));
         if !is_known || events.is_empty() || !is_earlier {
             return Ok(HistoryPage { rows: Vec::new(), today });
         }
@@ -295,8 +297,10 @@ impl<T> HistoryPage<T> {
         if state.ledger.day().0 != self.today {
             return Err(unavailable("the trading day changed during the request; retry it"));
         }
-        let mut rows = self.rows;
-        rows.extend(today.take((limit + 1).saturating_sub(rows.len())));
+        // A carried order is in both, and today's row is the newer.
+        let mut rows: Vec<_> = today.take(limit + 1).chain(self.rows).collect();
+        rows.sort_by_key(|row| row.0);
+        rows.dedup_by_key(|row| row.0);
         let has_more = rows.len() > limit;
         rows.truncate(limit);
         let next = rows.last().filter(|_| has_more).map(|(number, _)| number.to_string());

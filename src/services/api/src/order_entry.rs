@@ -13,7 +13,7 @@ use axum::http::StatusCode;
 use rialto_broker::ledger::Answer;
 use rialto_broker::session::{ANSWER_MAX, ReconnectingSession, SessionHandler};
 use rialto_client::{ClientError, Credentials, SessionClient};
-use rialto_protocol::types::{OrderRef, Quantity, SessionId, UserRefNum};
+use rialto_protocol::types::{Conditions, OrderRef, Quantity, SessionId, UserRefNum};
 use rialto_protocol::wire::ouch::{Cancel, Enter, Options, Replace};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
@@ -49,9 +49,9 @@ pub(crate) struct Port {
 /// A request to the exchange. Enters and replaces get their `UserRefNum` when they are sent.
 #[derive(Clone, Debug)]
 pub(crate) enum OrderRequest {
-    Enter(Enter, Options),
-    Replace { order: OrderRef, message: Replace, options: Options },
-    Cancel { order: OrderRef, number: u32 },
+    Enter(Enter, Options, Conditions),
+    Replace { order: OrderRef, message: Replace, options: Options, conditions: Conditions },
+    Cancel { order: OrderRef },
     Read,
 }
 
@@ -111,9 +111,10 @@ impl OrderEntry {
         let is_cancel = matches!(order_request, OrderRequest::Cancel { .. });
         // Beside a stalled log no session gets ready, but it carries cancels.
         let may_be_sent = self.is_up() || (is_cancel && !self.market.is_live());
-        if !may_be_sent {
+        let is_day_over = self.market.read().is_day_over();
+        if !may_be_sent || is_day_over && !is_cancel {
             let mut error = unavailable();
-            if self.market.read().is_day_over() {
+            if is_day_over {
                 error.message = "the trading day has ended; the request was not executed and can \
                     be retried when the next day has begun"
                     .into();
@@ -211,6 +212,12 @@ impl SessionHandler for Dispatcher {
         self.market.wake();
     }
 
+    fn has_parked_orders(&self) -> bool {
+        let state = self.market.read();
+        state.is_day_over()
+            && state.ledger.all_open_orders().any(|it| state.ledger.is_own_port(it.port))
+    }
+
     fn is_stalled_in(&self, session: SessionId) -> bool {
         !self.market.is_live()
             && self.market.read().view().day().is_some_and(|day| day.session == session)
@@ -231,19 +238,24 @@ impl SessionHandler for Dispatcher {
         Job { order_request, term, sent }: Job,
     ) -> Result<(), ClientError> {
         let number = *next;
+        // A request may have waited here for the next day, on which its order has another number.
+        let original = match order_request {
+            OrderRequest::Replace { order, .. } | OrderRequest::Cancel { order } => {
+                let Some((order, _)) = self.market.read().ledger.find(order) else { return Ok(()) };
+                order.number
+            }
+            _ => UserRefNum::NONE,
+        };
         let request = match order_request {
-            OrderRequest::Enter(_, Options { account, .. }) => Request::Enter { number, account },
+            OrderRequest::Enter(_, Options { account, .. }, _) => {
+                Request::Enter { number, account }
+            }
             OrderRequest::Replace { order, .. } => Request::Replace { number, order },
-            OrderRequest::Cancel { order, number } => Request::Cancel { number, order },
+            OrderRequest::Cancel { order } => Request::Cancel { number: original.0, order },
             OrderRequest::Read => Request::Read,
         };
         let (sender, answer) = oneshot::channel();
         if sent.send(Sent { at: Instant::now(), answer }).is_err() {
-            return Ok(());
-        }
-        // A request may have waited here for the next day's session, in which its order's
-        // `UserRefNum` belongs to another order.
-        if request.order().is_some_and(|order| self.market.read().ledger.find(order).is_none()) {
             return Ok(());
         }
         {
@@ -255,17 +267,26 @@ impl SessionHandler for Dispatcher {
             pending.register(request, sender);
         }
         match order_request {
-            OrderRequest::Enter(order, options) => {
+            OrderRequest::Enter(order, options, conditions) => {
                 *next += 1;
-                session.enter(&Enter { user_ref_num: number.into(), ..order }, &options)
+                session.enter_with(
+                    &Enter { user_ref_num: number.into(), ..order },
+                    &options,
+                    conditions,
+                )
             }
-            OrderRequest::Replace { message, options, .. } => {
+            OrderRequest::Replace { message, options, conditions, .. } => {
                 *next += 1;
-                let replace = Replace { user_ref_num: number.into(), ..message };
-                session.replace_or_keep(&replace, &options)
+                let replace = Replace {
+                    user_ref_num: number.into(),
+                    orig_user_ref_num: original.0.into(),
+                    ..message
+                };
+                session.replace_with(&replace, &options, conditions)
             }
-            OrderRequest::Cancel { number, .. } => session
-                .cancel(&Cancel::new(UserRefNum(number), Quantity::ZERO), &Options::default()),
+            OrderRequest::Cancel { .. } => {
+                session.cancel(&Cancel::new(original, Quantity::ZERO), &Options::default())
+            }
             OrderRequest::Read => Ok(()),
         }
     }

@@ -100,6 +100,15 @@ impl<R: Row> TableWriter<R> {
         Ok(self.done)
     }
 
+    /// As [`Self::finish`], but a table without rows gets no file.
+    pub(crate) fn finish_if_used(self) -> Result<Vec<FileEntry>, ArchiveError> {
+        if self.file.is_none() && self.columns[0].is_empty() {
+            Ok(self.done)
+        } else {
+            self.finish()
+        }
+    }
+
     fn end_group(&mut self) -> Result<(), ArchiveError> {
         let mut file = match self.file.take() {
             Some(file) => file,

@@ -375,6 +375,24 @@ table! {
     }
 }
 
+table! {
+    /// The stop price and the lifetime of an order. A day without such orders has no file.
+    OrderConditionsRow in "order_conditions" {
+        /// The exchange's number of the order.
+        order: i64,
+        /// Its first number, if it was triggered or carried; otherwise 0.
+        first_order: i64,
+        /// 0 = none.
+        stop_price: i64 = "price units",
+        /// 1 = it waits for its stop price.
+        waits: i64,
+        /// 0 = none.
+        expires: Time = "ns",
+        /// YYYYMMDD; 4294967295 = good till canceled, 0 = an order of one day.
+        last_date: i64,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -403,6 +421,7 @@ mod tests {
             lines::<CashMovementRow>(),
             lines::<PositionMovementRow>(),
             lines::<BalanceRow>(),
+            lines::<OrderConditionsRow>(),
         ];
         let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/operating/archive.md");
         let page = std::fs::read_to_string(page).unwrap();

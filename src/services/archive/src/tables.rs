@@ -6,14 +6,15 @@ use crate::ArchiveError;
 use crate::file::{Cut, TableWriter};
 use crate::manifest::FileEntry;
 use crate::rows::{
-    BalanceRow, CashMovementRow, ExecutionRow, OrderRow, PositionMovementRow, TradeAmendmentRow,
-    TradeRow,
+    BalanceRow, CashMovementRow, ExecutionRow, OrderConditionsRow, OrderRow, PositionMovementRow,
+    TradeAmendmentRow, TradeRow,
 };
 
 /// One writer for each table.
 #[derive(Debug)]
 pub(crate) struct Tables {
     pub(crate) orders: TableWriter<OrderRow>,
+    pub(crate) conditions: TableWriter<OrderConditionsRow>,
     pub(crate) executions: TableWriter<ExecutionRow>,
     pub(crate) trades: TableWriter<TradeRow>,
     pub(crate) trade_amendments: TableWriter<TradeAmendmentRow>,
@@ -27,6 +28,7 @@ impl Tables {
     pub(crate) fn new(directory: &Path, cut: Cut, done: &[FileEntry]) -> Self {
         Self {
             orders: TableWriter::new(directory, cut, done),
+            conditions: TableWriter::new(directory, cut, done),
             executions: TableWriter::new(directory, cut, done),
             trades: TableWriter::new(directory, cut, done),
             trade_amendments: TableWriter::new(directory, cut, done),
@@ -49,6 +51,7 @@ impl Tables {
             self.cash_movements.finish()?,
             self.position_movements.finish()?,
             self.balances.finish()?,
+            self.conditions.finish_if_used()?,
         ];
         Ok(files.concat())
     }

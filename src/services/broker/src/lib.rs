@@ -12,4 +12,6 @@ pub mod network;
 pub mod number;
 pub mod refusal;
 pub mod session;
+#[doc(hidden)]
+pub mod terms;
 pub mod tls;

@@ -52,10 +52,20 @@ pub const REASONS: [(u16, &str, &str); 31] = [
     (0x40, "INVALID_SELF_MATCH", "the self-match strategy is not valid"),
 ];
 
+/// The reasons of version 4.
+const LATER: [(u16, &str, &str); 2] = [
+    (0x81, "STOP_PRICE_PASSED", "the last price has already reached the stop price"),
+    (
+        0x82,
+        "INVALID_EXPIRY",
+        "the expiry is past or too far ahead, or a day order that has traded cannot get one",
+    ),
+];
+
 /// The code and description of an OUCH reject reason.
 #[must_use]
 pub fn reason(number: u16) -> (&'static str, &'static str) {
-    let known = REASONS.iter().find(|(known, ..)| *known == number);
+    let known = REASONS.iter().chain(&LATER).find(|(known, ..)| *known == number);
     known.map_or(("REFUSED", "the exchange refused the order"), |&(_, code, description)| {
         (code, description)
     })

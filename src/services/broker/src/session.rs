@@ -68,6 +68,11 @@ pub trait SessionHandler: Send + Sync + 'static {
         Ok(())
     }
 
+    /// Whether the day has ended with open orders. The session then logs in for their cancels.
+    fn has_parked_orders(&self) -> bool {
+        false
+    }
+
     /// Whether the engine may ignore this job. The others set no timer for a barrier.
     fn may_be_ignored(&self, _job: &Self::Job) -> bool {
         true
@@ -195,8 +200,9 @@ impl<T: SessionHandler> ReconnectingSession<T> {
 
     async fn log_in(&self) -> Result<SessionClient, ClientError> {
         let (address, credentials) = (self.address, self.credentials);
-        let login =
-            move || SessionClient::login(address, credentials, SessionId::BLANK, 0, ANSWER_MAX);
+        let session =
+            if self.handler.has_parked_orders() { SessionId::PARKED } else { SessionId::BLANK };
+        let login = move || SessionClient::login(address, credentials, session, 0, ANSWER_MAX);
         let failed = |error: tokio::task::JoinError| ClientError::Io {
             action: "log in",
             source: error.into(),

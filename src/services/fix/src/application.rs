@@ -18,7 +18,7 @@ use crate::execution_reports::{DAY_OVER, DUPLICATE, NOT_READ, Named, UNKNOWN, st
 use crate::fields::{flag, text, time_of};
 use crate::log_follower::{STALLED, State};
 use crate::market_data;
-use crate::orders::{self, Rejection, Terms, reject, rejected};
+use crate::orders::{self, Rejection, reject, rejected};
 use crate::protocol::CLOCK_SKEW_MAX;
 use crate::refusals::REJECTED_BEFORE;
 use crate::report::{BusinessReject, Echo, MassCancelReport, Report};
@@ -135,7 +135,7 @@ impl Handler<'_, '_> {
         if self.may_be_of_previous_day(id) {
             return Ok(());
         }
-        let (order, options) = orders::enter(message, self.state, now())?;
+        let request = orders::enter(message, self.state, now())?;
         if self.is_resend {
             let sent = self.first_sent();
             let day = self.state.view().day().map(|day| day.started.time);
@@ -144,7 +144,7 @@ impl Handler<'_, '_> {
             }
         }
         self.may_add_risk(id)?;
-        self.forward(Request::Enter(order, options), (id, ClientOrderId::NONE));
+        self.forward(request, (id, ClientOrderId::NONE));
         Ok(())
     }
 
@@ -208,8 +208,7 @@ impl Handler<'_, '_> {
                 }
                 Named::Open(order) => reports.terms(order),
                 Named::UnderWay(pending) => match &pending.request {
-                    Request::Enter(order, options) => Some(Terms::of_enter(order, options, now)),
-                    Request::Replace(_, _, terms) => Some(*terms),
+                    Request::Enter(_, _, terms) | Request::Replace(_, _, terms) => Some(*terms),
                     _ => None,
                 },
             }
@@ -245,7 +244,7 @@ impl Handler<'_, '_> {
                 return rejected(reject::OTHER, text);
             }
         }
-        if self.state.is_day_over() {
+        if self.state.is_day_over() && !self.state.reports.has_open_order(self.session, |_| true) {
             return Err(DAY_OVER);
         }
         self.forward(request, (id, ClientOrderId::NONE));
@@ -305,8 +304,16 @@ impl Handler<'_, '_> {
 
     /// The `ClOrdID` and `OrigClOrdID` of a cancel or replace, if the session may trade.
     fn request_ids(&self) -> Result<(ClientOrderId, ClientOrderId), Rejection> {
-        let ids = (orders::id(self.message, 11)?, orders::id(self.message, 41)?);
+        let ids = (orders::id(self.message, 11)?, self.id_in(41)?);
         self.may_trade().map(|()| ids)
+    }
+
+    /// The id in a tag. If `OrigClOrdID` is absent or `NONE`, `OrderID` names the order.
+    fn id_in(&self, tag: u32) -> Result<ClientOrderId, Rejection> {
+        let is_absent = tag == 41 && matches!(text(self.message, 41), None | Some("NONE"));
+        let number = text(self.message, 37).filter(|_| is_absent);
+        let id = number.and_then(|number| self.state.reports.id_of(self.session, number));
+        id.map_or_else(|| orders::id(self.message, tag), Ok)
     }
 
     fn may_trade(&self) -> Result<(), Rejection> {
@@ -340,7 +347,7 @@ impl Handler<'_, '_> {
     fn may_mean_unread_order(&self) -> bool {
         let (session, reports) = (self.session, &self.state.reports);
         let is_unknown = |tag| {
-            orders::id(self.message, tag).is_ok_and(|id| {
+            self.id_in(tag).is_ok_and(|id| {
                 reports.asked_order(session, id).is_none() && !self.is_under_way(id)
             })
         };
@@ -399,7 +406,7 @@ impl Handler<'_, '_> {
     /// the reject requires, a `BusinessMessageReject` has `business_reason`.
     fn reject_as(&self, business_reason: u32, rejection: Rejection) {
         let (session, message, reports) = (self.session, self.message, &self.state.reports);
-        let [id, original] = [11, 41].map(|tag| orders::id(message, tag).unwrap_or_default());
+        let [id, original] = [11, 41].map(|tag| self.id_in(tag).unwrap_or_default());
         let report = match message.msg_type() {
             MsgType::NewOrderSingle => reports.order_reject(
                 session,

@@ -3,11 +3,11 @@
 use rialto_broker::ledger::{Order, Status};
 use rialto_broker::number::Scale;
 use rialto_protocol::types::{
-    ClientOrderId, Lei, Liquidity, PortName, Price, RejectReason, TimeInForce,
+    ClientOrderId, Conditions, Lei, Liquidity, PortName, Price, RejectReason, TimeInForce,
 };
 
 use crate::fields;
-use crate::orders::{reject, side_char};
+use crate::orders::{order_type, reject, side_char};
 use crate::report::{
     BusinessReject, CancelReject, Echo, ExecType, Execution, MassCancelReport, OrderReject, Report,
 };
@@ -49,13 +49,7 @@ fn write_execution(execution: &Execution, version: Version, message: &mut Outbou
     // An open order's quantity may have been reduced.
     let quantity = if order.end.is_none() { cum_qty + leaves } else { order.quantity };
     message.push_uint(38, quantity.into());
-    if order.price == Price::MARKET {
-        message.push_char(40, '1');
-    } else {
-        message.push_char(40, '2');
-        message.push_str(44, &scale.price(order.price));
-    }
-    message.push_char(59, time_in_force(order));
+    push_terms(message, execution);
     match *exec_type {
         ExecType::Trade { match_number, price, quantity, liquidity } => {
             push_trade(message, *scale, price, quantity);
@@ -72,6 +66,9 @@ fn write_execution(execution: &Execution, version: Version, message: &mut Outbou
         }
         ExecType::Restated => {
             message.push_uint(378, 8);
+        }
+        ExecType::Renewed => {
+            message.push_uint(378, 1);
         }
         ExecType::Duplicate => {
             message.push_uint(103, reject::DUPLICATE.into());
@@ -96,6 +93,24 @@ pub(crate) fn parties((port, lei): (PortName, Option<Lei>)) -> Echo {
         fields.extend([(448, id), (447, "D".into()), (452, role.into())]);
     }
     fields
+}
+
+fn push_terms(
+    message: &mut OutboundMessage,
+    Execution { order, conditions, scale, .. }: &Execution,
+) {
+    message.push_char(40, order_type(order.price, *conditions));
+    if order.price != Price::MARKET {
+        message.push_str(44, &scale.price(order.price));
+    }
+    if let Some(stop) = conditions.stop() {
+        message.push_str(99, &scale.price(stop));
+    }
+    match conditions.last_date {
+        0 => message.push_char(59, time_in_force(order)),
+        Conditions::NO_DATE => message.push_char(59, '1'),
+        date => message.push_char(59, '6').push_uint(432, date.into()),
+    };
 }
 
 fn push_trade(message: &mut OutboundMessage, scale: Scale, price: Price, quantity: u32) {
@@ -190,7 +205,7 @@ fn exec_type_char(exec_type: ExecType, order: &Order) -> char {
         ExecType::Canceled if order.end == Some(Status::Expired) => 'C',
         ExecType::Canceled => '4',
         ExecType::PendingCancel => '6',
-        ExecType::Restated => 'D',
+        ExecType::Restated | ExecType::Renewed => 'D',
         ExecType::Busted { .. } => 'H',
         ExecType::Corrected { .. } => 'G',
         ExecType::Status => 'I',

@@ -183,12 +183,13 @@ impl OuchLink {
 fn transmit(client: &mut SessionClient, pending: &PendingRequest) -> Result<(), ClientError> {
     let user_ref_num = pending.number.unwrap_or_default().into();
     match (&pending.request, pending.target) {
-        (Request::Enter(order, options), _) => {
-            client.enter(&Enter { user_ref_num, ..*order }, options)
+        (Request::Enter(order, options, terms), _) => {
+            client.enter_with(&Enter { user_ref_num, ..*order }, options, terms.conditions)
         }
-        (Request::Replace(by, options, _), Some(Target { number, .. })) => client.replace_or_keep(
+        (Request::Replace(by, options, terms), Some(Target { number, .. })) => client.replace_with(
             &Replace { user_ref_num, orig_user_ref_num: number.into(), ..*by },
             options,
+            terms.conditions,
         ),
         (Request::Cancel, Some(order)) => cancel(client, order),
         (Request::MassCancel { message, options, .. }, _) => {
@@ -224,6 +225,11 @@ impl SessionHandler for OuchLink {
     fn resume(&self, client: &mut SessionClient, next: &mut u32) -> Result<(), ClientError> {
         let unsent = self.0.session_state().requests.begin_ouch_session(*next);
         (0..unsent).try_for_each(|_| self.send_next(client, next))
+    }
+
+    fn has_parked_orders(&self) -> bool {
+        let state = self.0.log_follower().read();
+        state.is_day_over() && state.reports.has_open_order(&self.0, |_| true)
     }
 
     fn is_stalled_in(&self, session: SessionId) -> bool {

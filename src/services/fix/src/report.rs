@@ -6,7 +6,9 @@ use std::borrow::Cow;
 use ironfix_core::message::MsgType;
 use rialto_broker::ledger::Order;
 use rialto_broker::number::Scale;
-use rialto_protocol::types::{ClientOrderId, Lei, MatchNumber, Nanos, OrderRef, PortName, Price};
+use rialto_protocol::types::{
+    ClientOrderId, Conditions, Lei, MatchNumber, Nanos, OrderRef, PortName, Price,
+};
 use serde::{Deserialize, Serialize};
 
 /// A message to a broker.
@@ -51,6 +53,7 @@ pub(crate) struct Execution {
     pub(crate) exec_type: ExecType,
     /// The order's state after the event.
     pub(crate) order: Order,
+    pub(crate) conditions: Conditions,
     /// The `OrdStatus`.
     pub(crate) status: char,
     pub(crate) scale: Scale,
@@ -84,6 +87,8 @@ pub(crate) enum ExecType {
     PendingCancel,
     /// The order's quantity was reduced, or an iceberg order was replenished.
     Restated,
+    /// The order was carried into a new day.
+    Renewed,
     /// A trade bust.
     Busted {
         exec_ref_id: EventId,

@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
+use rialto_broker::terms::Terms;
 use rialto_protocol::types::{AccountId, ClientOrderId, Symbol};
 use rialto_protocol::wire::ouch::{Enter, MassCancel, Options, Replace};
 
 use crate::mass_cancels::MassCancels;
-use crate::orders::Terms;
 use crate::refusals::Refusals;
 use crate::report::{Echo, MassCancelReport, Report};
 
@@ -20,7 +20,7 @@ use crate::report::{Echo, MassCancelReport, Report};
 /// replaces, are filled in when it is sent.
 #[derive(Clone, Debug)]
 pub(crate) enum Request {
-    Enter(Enter, Options),
+    Enter(Enter, Options, Terms),
     Replace(Replace, Options, Terms),
     Cancel,
     MassCancel {

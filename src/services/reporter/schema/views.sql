@@ -1,7 +1,7 @@
 -- The views that answer questions. They are created again whenever this text changes.
 --
--- Prices are in units of 10^-price_decimals, cash in units of 10^-cash_decimals. No order outlives its day, so the
--- tables are joined by day too: PostgreSQL then looks at one partition.
+-- Prices are in units of 10^-price_decimals, cash in units of 10^-cash_decimals. A carried order gets a new number,
+-- and the night belongs to the next day. So tables are joined by day too: PostgreSQL looks at one or two partitions.
 --
 -- A row has the symbol of its day. A day that has not begun may have no row in `symbols` yet; the present one holds.
 
@@ -84,13 +84,13 @@ FROM (
                 WHERE e.order_number = o.order_number AND e.day = o.day
                 UNION ALL
                 SELECT v.sequence, v.leaves FROM order_events v
-                WHERE v.order_number = o.order_number AND v.day = o.day
+                WHERE v.order_number = o.order_number AND v.day BETWEEN o.day AND o.day + 1
                     AND v.action IN ('canceled', 'self_match_canceled', 'modified')
             ) l ORDER BY l.sequence DESC LIMIT 1
         ), CASE WHEN o.order_state = 'D' THEN 0 ELSE o.quantity END) AS leaves,
         COALESCE((
             SELECT r.order_number FROM orders r
-            WHERE r.replaces = o.order_number AND r.replaces <> 0 AND r.day = o.day
+            WHERE r.replaces = o.order_number AND r.replaces <> 0 AND r.day BETWEEN o.day AND o.day + 1
         ), 0) AS successor,
         o.replaces, o.time_in_force, p.name AS port, o.user_ref_num,
         COALESCE((
@@ -194,7 +194,12 @@ WHERE b.fees <> 0;
 CREATE VIEW report_order_life AS
 SELECT
     o.order_number, o.order_number AS sequence, o.time,
-    CASE WHEN o.replaces = 0 THEN 'accepted' ELSE 'replaces ' || o.replaces END AS action,
+    CASE
+        WHEN o.replaces = 0 THEN 'accepted'
+        WHEN (SELECT c.first_order FROM order_conditions c WHERE c.order_number = o.order_number) <> o.order_number
+        THEN 'continues ' || o.replaces
+        ELSE 'replaces ' || o.replaces
+    END AS action,
     o.side, o.price, o.quantity, CASE WHEN o.order_state = 'D' THEN 0 ELSE o.quantity END AS leaves,
     '' AS reason, 0 AS match_number, o.instrument, o.day
 FROM orders o

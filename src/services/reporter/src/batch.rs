@@ -13,10 +13,10 @@ use rialto_protocol::types::{
 
 use crate::cell::Row;
 use crate::rows::{
-    AccountRow, AmendedRow, AmendmentRow, AuditRow, BalanceRow, CandleRow, CurrencyRow,
-    DayPricesRow, DayRow, ExecutionRow, FirmRow, IdentifierRow, InstrumentRow, IsinRow, LeiRow,
-    OptionsRow, OrderEventRow, OrderRow, PortRow, RejectRow, SymbolRow, TickStepRow, TradeRow,
-    TransferRow,
+    AccountRow, AmendedRow, AmendmentRow, AuditRow, BalanceRow, CandleRow, ConditionsRow,
+    CurrencyRow, DayPricesRow, DayRow, ExecutionRow, FirmRow, IdentifierRow, InstrumentRow,
+    IsinRow, LeiRow, OptionsRow, OrderEventRow, OrderRow, PortRow, RejectRow, SymbolRow,
+    TickStepRow, TradeRow, TransferRow,
 };
 
 /// The values of the columns `currency` and `instrument` for an asset.
@@ -43,6 +43,7 @@ pub(crate) struct Batch {
     pub(crate) leis: BTreeMap<(FirmCode, u64), LeiRow>,
     pub(crate) orders: Vec<OrderRow>,
     pub(crate) options: Vec<OptionsRow>,
+    pub(crate) conditions: Vec<ConditionsRow>,
     pub(crate) identifiers: Vec<IdentifierRow>,
     pub(crate) order_events: Vec<OrderEventRow>,
     pub(crate) rejects: Vec<RejectRow>,
@@ -95,6 +96,7 @@ impl Batch {
     pub(crate) fn write_events<T: Tables>(&self, tables: &mut T) -> Result<(), T::Error> {
         tables.rows(self.orders.iter())?;
         tables.rows(self.options.iter())?;
+        tables.rows(self.conditions.iter())?;
         tables.rows(self.identifiers.iter())?;
         tables.rows(self.order_events.iter())?;
         tables.rows(self.rejects.iter())?;
@@ -133,6 +135,7 @@ impl Batch {
     pub(crate) fn clear_events(&mut self) {
         self.orders.clear();
         self.options.clear();
+        self.conditions.clear();
         self.identifiers.clear();
         self.order_events.clear();
         self.rejects.clear();

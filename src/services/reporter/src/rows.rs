@@ -170,6 +170,17 @@ rows! {
         named_firm: Word,
     }
 
+    /// The stop price and the lifetime of an order.
+    ConditionsRow in "order_conditions" {
+        order_number: u64,
+        day: u64,
+        first_order: u64,
+        stop_price: Price,
+        waits: u8,
+        expires: Nanos,
+        last_date: u32,
+    }
+
     /// The client order id of up to 36 characters.
     IdentifierRow in "order_identifiers" {
         sequence: u64,
@@ -472,7 +483,7 @@ mod tests {
         for text in VERSIONS {
             connection.execute_batch(text).unwrap();
         }
-        assert_eq!(columns.0.len(), 25);
+        assert_eq!(columns.0.len(), 26);
         for (table, columns) in columns.0 {
             let sql = format!("SELECT name FROM pragma_table_info('{table}')");
             let mut statement = connection.prepare(&sql).unwrap();

@@ -10,7 +10,11 @@ use crate::run::Run;
 
 impl Run {
     /// Repeats a command until the log shows its effect. Its answer is lost if a day starts.
-    fn command(&mut self, line: &str, has_effect: impl Fn(&Log) -> bool) -> Result<(), Failure> {
+    pub(super) fn command(
+        &mut self,
+        line: &str,
+        has_effect: impl Fn(&Log) -> bool,
+    ) -> Result<(), Failure> {
         let host = self.random.pick(&HOSTS);
         self.venue.until(line, |venue| {
             if has_effect(venue.witness.log()) {

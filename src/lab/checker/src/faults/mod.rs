@@ -3,6 +3,7 @@
 
 mod hosts;
 mod market;
+mod night;
 mod rights;
 mod venue;
 
@@ -76,6 +77,8 @@ pub(crate) enum Fault {
     Outage,
     /// A split and a dividend are announced, and carried out under another leader.
     CorporateActions,
+    /// Stop orders and orders that are good till canceled lose their leader in the night.
+    Night,
 }
 
 impl Fault {
@@ -123,6 +126,7 @@ impl Run {
             Fault::Halt => self.halt(),
             Fault::Outage => self.outage(),
             Fault::CorporateActions => self.take_actions(),
+            Fault::Night => self.park(),
         }?;
         self.venue.await_whole()?;
         self.await_trading()?;

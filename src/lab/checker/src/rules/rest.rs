@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::{Evidence, Finding, SLACK_MS, demand};
-use crate::log::{Log, is_average};
+use crate::log::{Change, Kind, Log, is_average};
 use crate::market::REST;
 use crate::records::{Answer, Call, FillRow, OrderRow, Span};
 use crate::script::Action;
@@ -152,7 +152,11 @@ fn stream(log: &Log, span: &Span, findings: &mut Vec<Finding>) {
     let entered = span.orders.iter().filter(|(_, row)| row.id > newest && is_open(row));
     let range = owed(span, entered.map(|(is_change, row)| (*is_change, row.id)));
     for (id, _) in log.orders.range(range.clone()).filter(|(_, o)| o.account == REST.account) {
-        let is_settled = log.history(*id).all(|(at, _)| at < range.end);
+        // An order leaves this channel with its session. Later amendments come in `fills` alone.
+        let is_late = |it: &Change| {
+            matches!(it.kind, Kind::Busted | Kind::Corrected) && !log.is_of_today(*id, it.time)
+        };
+        let is_settled = log.history(*id).all(|(at, it)| at < range.end && !is_late(it));
         let row = latest.get(id);
         let holds = row.is_some_and(|row| !is_settled || is_true(row, log));
         demand!(findings, Delivery, holds, "{name} lacks the end of order {id}, after {row:?}");

@@ -189,16 +189,21 @@ impl Hub {
     }
 
     /// Publishes account changes to their subscribers.
-    pub(crate) fn publish_accounts(&self, changes: &[Change], state: &State) {
+    pub(crate) fn publish_accounts(&self, all: &[Change], state: &State) {
         let mut subscriptions = lock(&self.subscriptions);
         let first_of_day = subscriptions.first_of_day(state);
         let by_topic = &mut subscriptions.by_topic;
+        let amendments: Vec<_>;
+        let mut changes = all;
         if changes.contains(&Change::Day) {
             for (&topic, subscription) in by_topic.range_mut(FIRST_PRIVATE..) {
                 let snapshot = first_of_day(accounts::snapshot(topic, state));
                 subscription.publish(topic, u64::MAX, vec![snapshot]);
             }
-            return;
+            // The snapshots lack the trades of earlier sessions.
+            amendments =
+                changes.iter().filter(|it| matches!(it, Change::Amended(_))).copied().collect();
+            changes = &amendments;
         }
         let topics = |number| [Topic::Account(number), Topic::Orders(number), Topic::Fills(number)];
         let is_wanted = |number| topics(number).iter().any(|topic| by_topic.contains_key(topic));

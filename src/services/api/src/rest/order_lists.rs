@@ -86,7 +86,7 @@ pub(crate) async fn list(
         account,
         instrument,
         order: None,
-        // Orders of earlier days are never open.
+        // Open orders of earlier days are in the ledger.
         start: query.start_time.filter(|_| !query.open),
         end: query.end_time.filter(|_| !query.open),
         after: query.after.unwrap_or(0),
@@ -213,8 +213,7 @@ async fn cancel_unconfirmed(app: &App, order_entry: &OrderEntry, orders: &[Order
 fn cancels(state: &MarketState, orders: &[OrderRef]) -> Vec<OrderRequest> {
     let orders = orders.iter().filter_map(|order| state.ledger.order(*order));
     let own = orders.filter(|order| order.end.is_none() && check_port(state, order).is_ok());
-    own.map(|order| OrderRequest::Cancel { order: order.reference, number: order.number.0 })
-        .collect()
+    own.map(|order| OrderRequest::Cancel { order: order.reference }).collect()
 }
 
 fn incomplete() -> ApiError {

@@ -12,7 +12,7 @@ use rialto_runtime::agent::real_time;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::terms::{NewOrder, Terms, is_same};
+use super::terms::{NewOrder, Terms, refusal};
 use crate::admission::{Owner, Trader};
 use crate::app::App;
 use crate::error::{ApiError, Problem};
@@ -61,13 +61,19 @@ pub(crate) async fn enter(
     Body(order): Body<NewOrder>,
 ) -> Result<(StatusCode, [(HeaderName, String); 1], Json<Placed>), ApiError> {
     let order_entry = app.order_entry(term)?;
-    let (message, options) = {
+    let (terms, message, options) = {
         let state = app.market.live()?;
-        order.message(state.find(&order.symbol)?, account)?
+        let instrument = state.find(&order.symbol)?;
+        let (terms, id) = order.terms(instrument)?;
+        let made = terms.enter(state.ledger.rules(), real_time());
+        let (message, mut options) =
+            made.map_err(|why| refusal(why, terms.price, instrument, &state))?;
+        (options.account, options.client_order_id) = (account, id);
+        (terms, message, options)
     };
     let duplicate = || {
         let id = (account, options.client_order_id);
-        find_duplicate(&app.market.read(), id, |existing| is_same(existing, &message, &options))
+        find_duplicate(&app.market.read(), id, |(order, details)| terms.have_made(order, details))
     };
     let (status, placed) = if let Some(placed) = duplicate()? {
         (StatusCode::OK, placed)
@@ -75,11 +81,11 @@ pub(crate) async fn enter(
         let _under_way = {
             let state = app.market.read();
             let open = state.ledger.account(account).map(ledger::Account::open_count);
-            let open = open.filter(|_| order.may_stay_open());
+            let open = open.filter(|_| terms.may_stay_open());
             let has_client_id = !options.client_order_id.is_none();
             app.claim(&state, Claim { account, symbol: message.symbol, open, has_client_id })?
         };
-        match order_entry.submit(OrderRequest::Enter(message, options)).await? {
+        match order_entry.submit(OrderRequest::Enter(message, options, terms.conditions)).await? {
             // A concurrent duplicate of this request won the race.
             reply if is_duplicate_id(&reply) => {
                 (StatusCode::OK, duplicate()?.ok_or_else(status_unknown)?)
@@ -234,7 +240,7 @@ pub(crate) async fn cancel(
 ) -> Result<Json<Order>, ApiError> {
     let order_entry = app.order_entry(term)?;
     confirm_absence(&app, account, &id).await?;
-    let (order, number) = {
+    let order = {
         // A cancel lowers risk, so it is sent even if the view is out of date. Such a view is still
         // right about an order that has ended, but not about one that it lacks.
         let state = app.market.read();
@@ -246,9 +252,9 @@ pub(crate) async fn cancel(
             return canceled(&state, &order);
         }
         check_port(&state, &order)?;
-        (order.reference, order.number.0)
+        order.reference
     };
-    order_entry.submit(OrderRequest::Cancel { order, number }).await?;
+    order_entry.submit(OrderRequest::Cancel { order }).await?;
     let state = app.market.read();
     canceled(&state, &known(&state, order)?.0)
 }
@@ -285,7 +291,7 @@ pub(super) fn check_port(state: &MarketState, order: &ledger::Order) -> Result<(
 }
 
 /// Replaces an order's price and quantity (cancel/replace), and keeps its other terms. The order
-/// gets a new `orderId` and loses its time priority.
+/// gets a new `orderId` and loses its time priority, unless it only gets smaller.
 #[utoipa::path(put, path = "/v1/order/{id}", tag = "trading", request_body = Terms,
     params(OrderPath), security(("key" = []), ("session" = [])), responses(
     (status = 200, body = Placed),
@@ -319,7 +325,7 @@ pub(crate) async fn replace(
             made => Ok(made.map(Json)),
         }
     };
-    let (message, options) = {
+    let request = {
         let state = app.market.read();
         if let Some(made) = settled(&state)? {
             return Ok(made);
@@ -328,17 +334,13 @@ pub(crate) async fn replace(
         check_port(&state, original)?;
         let instrument = state.view().instrument(original.instrument);
         let instrument = instrument.ok_or_else(status_unknown)?;
-        let replace = amendment.message(
-            (original, details),
-            (instrument, state.view().ticks(instrument)),
-            real_time(),
-        )?;
+        let replace = amendment.request((original, details), instrument, &state)?;
         let has_client_id = !amendment.client_order_id.is_none();
         let symbol = instrument.symbol();
         app.claim(&state, Claim { account, symbol, open: None, has_client_id })?;
         replace
     };
-    let reply = order_entry.submit(OrderRequest::Replace { order, message, options }).await?;
+    let reply = order_entry.submit(request).await?;
     let state = app.market.read();
     match reply.outcome {
         Outcome::Closed if known(&state, order)?.1.cancel_reason == Some(CancelReason::User) => {

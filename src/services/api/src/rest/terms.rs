@@ -1,18 +1,20 @@
 //! The terms of new orders and replaces, and their translation to OUCH messages.
 
 use rialto_broker::ledger::{Details, Order};
+use rialto_broker::terms::{Invalid, Terms as OrderTerms};
 use rialto_market_data::views::Instrument;
 use rialto_protocol::types::{
-    AccountId, ClientOrderId, Cross, Nanos, Price, Quantity, RejectReason, Side as WireSide, Ticks,
-    TimeInForce as WireTime, UserRefNum,
+    ClientOrderId, Conditions, Cross, Date, Price, Quantity, Side as WireSide,
+    TimeInForce as WireTime,
 };
-use rialto_protocol::wire::ouch::{Enter, Options, Replace};
+use rialto_runtime::agent::real_time;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
 use crate::error::ApiError;
+use crate::market::State;
 use crate::number::{Scale, parse};
-use crate::rejects::rejected;
+use crate::order_entry::OrderRequest;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, ToSchema)]
 #[serde(rename_all = "UPPERCASE")]
@@ -22,7 +24,7 @@ pub(crate) enum Side {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ToSchema)]
-#[serde(rename_all = "UPPERCASE")]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub(crate) enum Kind {
     /// Trades at its limit price or better.
     #[default]
@@ -30,6 +32,10 @@ pub(crate) enum Kind {
     /// Trades at the best available prices. Unless it is for an auction, any quantity that does
     /// not trade at once is canceled.
     Market,
+    /// Becomes a market order at a trade at or beyond `stopPrice`.
+    Stop,
+    /// Becomes a limit order then.
+    StopLimit,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ToSchema)]
@@ -42,6 +48,10 @@ pub(crate) enum TimeInForce {
     Ioc,
     /// Fill or kill: trades in full at once, or is canceled.
     Fok,
+    /// Good till canceled, for at most 90 days.
+    Gtc,
+    /// Good till the end of `expireDate`.
+    Gtd,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, ToSchema)]
@@ -66,6 +76,12 @@ pub(crate) struct NewOrder {
     /// The limit price, a multiple of the tick size; omit it for a market order.
     #[schema(example = "25.00", pattern = "^[0-9]+([.][0-9]+)?$")]
     price: Option<String>,
+    /// The price that triggers a stop order.
+    #[schema(pattern = "^[0-9]+([.][0-9]+)?$")]
+    stop_price: Option<String>,
+    /// With `GTD`: the last date, as YYYY-MM-DD.
+    #[schema(format = Date)]
+    expire_date: Option<String>,
     /// A multiple of the lot size, at most 999999.
     #[schema(example = "100", pattern = "^[1-9][0-9]{0,5}$")]
     quantity: String,
@@ -83,14 +99,14 @@ pub(crate) struct NewOrder {
     display_quantity: Option<String>,
     /// Trade only in this auction, which cancels any quantity that it does not fill.
     auction: Option<Auction>,
-    /// Idempotency key: 1 to 36 letters, digits, dots, underscores and hyphens, unique per account
+    /// Idempotency key: 1 to 36 letters, digits and the signs `._-/:`, unique per account
     /// and trading day. Resending the same order with the same id returns the original order's
     /// current state instead of entering it again.
     #[schema(
         example = "3f0c2f1e-8d43-4a7e-9d57-0c3d1a5b7e21",
         min_length = 1,
         max_length = 36,
-        pattern = "^[A-Za-z0-9._-]+$"
+        pattern = "^[A-Za-z0-9._/:-]+$"
     )]
     client_order_id: Option<String>,
 }
@@ -101,36 +117,41 @@ pub(crate) struct Terms {
     /// The new limit price. Without it the price stays.
     #[schema(example = "25.10", pattern = "^[0-9]+([.][0-9]+)?$")]
     price: Option<String>,
+    /// The new stop price of an order that waits for one.
+    #[schema(pattern = "^[0-9]+([.][0-9]+)?$")]
+    stop_price: Option<String>,
     /// The new total quantity, including `executedQuantity`. Without it the open shares stay.
     #[schema(example = "100", pattern = "^[1-9][0-9]{0,5}$")]
     quantity: Option<String>,
     /// A client id for the replacement order, as in `POST /v1/order`. Resending the same replace
     /// with the same id returns the replacement's current state.
-    #[schema(min_length = 1, max_length = 36, pattern = "^[A-Za-z0-9._-]+$")]
+    #[schema(min_length = 1, max_length = 36, pattern = "^[A-Za-z0-9._/:-]+$")]
     client_order_id: Option<String>,
 }
 
 impl NewOrder {
-    /// Whether the order can wait in the book or for an auction.
-    pub(super) fn may_stay_open(&self) -> bool {
-        let rests = self.r#type == Kind::Limit && self.time_in_force == TimeInForce::Day;
-        rests || self.auction.is_some()
-    }
-
-    /// Builds the OUCH message.
-    pub(super) fn message(
+    pub(super) fn terms(
         &self,
         instrument: &Instrument,
-        account: AccountId,
-    ) -> Result<(Enter, Options), ApiError> {
+    ) -> Result<(OrderTerms, ClientOrderId), ApiError> {
+        let stop = match (matches!(self.r#type, Kind::Stop | Kind::StopLimit), &self.stop_price) {
+            (true, Some(text)) => price(text, instrument)?,
+            (false, None) => Price(0),
+            _ => {
+                return Err(ApiError::invalid(
+                    "INVALID_PRICE",
+                    "STOP and STOP_LIMIT need a stopPrice, and no other type has one",
+                ));
+            }
+        };
         let quantity = quantity(&self.quantity)?;
         let price = match (self.r#type, &self.price) {
-            (Kind::Limit, Some(text)) => price(text, instrument)?,
-            (Kind::Market, None) => Price::MARKET,
-            (Kind::Limit, None) => {
+            (Kind::Limit | Kind::StopLimit, Some(text)) => price(text, instrument)?,
+            (Kind::Market | Kind::Stop, None) => Price::MARKET,
+            (Kind::Limit | Kind::StopLimit, None) => {
                 return Err(ApiError::invalid("INVALID_PRICE", "a limit order needs a price"));
             }
-            (Kind::Market, Some(_)) => {
+            (Kind::Market | Kind::Stop, Some(_)) => {
                 let message = "a market order must not have a price";
                 return Err(ApiError::invalid("INVALID_PRICE", message));
             }
@@ -143,22 +164,26 @@ impl NewOrder {
                 return Err(ApiError::invalid("INVALID_BODY", "only a sale can be short"));
             }
         };
-        // A market order can rest only to wait for an auction.
-        let may_rest = self.r#type == Kind::Limit || self.auction.is_some();
-        let rests = may_rest && self.time_in_force == TimeInForce::Day;
-        let time = if rests { WireTime::Day } else { WireTime::ImmediateOrCancel };
-        let options = Options {
-            account,
-            min_quantity: if self.time_in_force == TimeInForce::Fok { quantity.0 } else { 0 },
-            post_only: if self.post_only { b'P' } else { 0 },
-            max_floor: self.display_quantity.as_deref().map_or(Ok(0), display_quantity)?,
-            client_order_id: client_id(self.client_order_id.as_deref())?,
-            ..Options::default()
+        let mut terms = OrderTerms::new(instrument.symbol(), side, quantity.0, price);
+        let date = self.expire_date.as_deref().map(str::parse::<Date>);
+        (terms.time_in_force, terms.conditions.last_date) = match (self.time_in_force, date) {
+            (TimeInForce::Day, None) => (WireTime::Day.byte(), 0),
+            (TimeInForce::Ioc | TimeInForce::Fok, None) => (WireTime::ImmediateOrCancel.byte(), 0),
+            (TimeInForce::Gtc, None) => (Conditions::GOOD_TILL_CANCELED, Conditions::NO_DATE),
+            (TimeInForce::Gtd, Some(Ok(date))) => (Conditions::GOOD_TILL_CANCELED, date.number()),
+            _ => {
+                return Err(ApiError::invalid(
+                    "INVALID_BODY",
+                    "GTD, and no other timeInForce, needs an expireDate as YYYY-MM-DD",
+                ));
+            }
         };
-        let plain = Enter::new(UserRefNum::NONE, side, quantity, instrument.symbol(), price, time);
-        let display = if self.hidden { b'N' } else { plain.display };
-        let cross_type = self.auction.map_or(plain.cross_type, |auction| auction.cross().byte());
-        Ok((Enter { display, cross_type, ..plain }, options))
+        (terms.conditions.stop, terms.is_post_only) = (stop, self.post_only);
+        terms.is_fill_or_kill = self.time_in_force == TimeInForce::Fok;
+        terms.max_floor = self.display_quantity.as_deref().map_or(Ok(0), display_quantity)?;
+        terms.display = if self.hidden { b'N' } else { terms.display };
+        terms.cross = self.auction.map_or(terms.cross, |auction| auction.cross().byte());
+        Ok((terms, client_id(self.client_order_id.as_deref())?))
     }
 }
 
@@ -172,27 +197,28 @@ impl Auction {
     }
 }
 
-/// Whether an existing order was entered with the terms of this message.
-pub(super) fn is_same(
-    (existing, details): (&Order, &Details),
-    message: &Enter,
-    options: &Options,
-) -> bool {
-    existing.symbol == message.symbol
-        && existing.side == message.side
-        && existing.price.0 == message.price.get()
-        && existing.asked_quantity == message.quantity.get()
-        && existing.time_in_force == message.time_in_force
-        && existing.min_quantity == options.min_quantity
-        && existing.cross == message.cross_type
-        && details.is_post_only == (options.post_only == b'P')
-        && (details.display == b'N') == (message.display == b'N')
-        && details.max_floor == options.max_floor
+pub(super) fn refusal(
+    invalid: Invalid,
+    price: Price,
+    instrument: &Instrument,
+    state: &State,
+) -> ApiError {
+    match invalid {
+        Invalid::Quantity | Invalid::TooManyShares => {
+            ApiError::invalid("INVALID_QUANTITY", invalid.text())
+        }
+        Invalid::Tick => {
+            let tick = Scale::of(instrument).price(Price(state.view().ticks(instrument).at(price)));
+            ApiError::invalid("INVALID_PRICE", format!("{} {tick}", invalid.text()))
+        }
+        _ => ApiError::invalid("INVALID_BODY", invalid.text()),
+    }
 }
 
 /// What a replace asks for.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Amendment {
+    stop: Option<Price>,
     price: Price,
     /// The executed shares without busted ones, and the shares that are to be open. `None` keeps
     /// them.
@@ -204,12 +230,13 @@ impl Terms {
     pub(super) fn parse(&self, order: &Order, of: &Instrument) -> Result<Amendment, ApiError> {
         let client_order_id = client_id(self.client_order_id.as_deref())?;
         let quantity = self.quantity.as_deref().map(quantity).transpose()?;
+        let stop = self.stop_price.as_deref().map(|text| price(text, of)).transpose()?;
         let price = match &self.price {
             Some(text) => price(text, of)?,
-            None if quantity.is_some() => order.price,
+            None if quantity.is_some() || stop.is_some() => order.price,
             None => return Err(ApiError::invalid("INVALID_BODY", "give a price or a quantity")),
         };
-        Ok(Amendment { price, quantity, client_order_id })
+        Ok(Amendment { stop, price, quantity, client_order_id })
     }
 }
 
@@ -221,64 +248,45 @@ impl Amendment {
         original: &Order,
     ) -> bool {
         details.predecessor == original.reference
-            && existing.price == self.price
+            && details.asked_price == self.price
+            && self.stop.is_none_or(|stop| details.conditions.stop == stop)
             && self
                 .quantity
                 .is_none_or(|asked| existing.asked_quantity - details.busted_before == asked.0)
     }
 
-    /// Builds the OUCH message, which repeats the order's other terms because the exchange does not
-    /// carry them over. It validates in advance, because an invalid replace cancels the order.
-    pub(super) fn message(
+    pub(super) fn request(
         &self,
         (order, details): (&Order, &Details),
-        (instrument, ticks): (&Instrument, Ticks<'_>),
-        now: Nanos,
-    ) -> Result<(Replace, Options), ApiError> {
-        let defined = &instrument.defined.event;
-        // The exchange counts busted shares as executed.
-        let quantity =
-            self.quantity.map_or(order.executed + order.leaves, |asked| asked.0 + order.busted);
-        let quantity = Quantity(quantity);
-        let open = quantity.0.saturating_sub(order.executed);
-        if !open.is_multiple_of(defined.lot_size.max(1)) || open == 0 {
-            let message =
-                "quantity must be a multiple of the lot size and above the executed quantity";
-            return Err(ApiError::invalid("INVALID_QUANTITY", message));
+        instrument: &Instrument,
+        state: &State,
+    ) -> Result<OrderRequest, ApiError> {
+        if self.stop.is_some() && !details.is_waiting {
+            return Err(ApiError::invalid(
+                "INVALID_BODY",
+                "only a waiting stop order takes a stopPrice",
+            ));
         }
-        if quantity > Quantity::MAX {
-            let message = "quantity and the order's busted shares must not exceed 999999 together";
-            return Err(ApiError::invalid("INVALID_QUANTITY", message));
-        }
-        if self.price != Price::MARKET && !ticks.allows(self.price) {
-            let tick = Scale::of(instrument).price(Price(ticks.at(self.price)));
-            let message = format!("price must be a multiple of the tick size {tick}");
-            return Err(ApiError::invalid("INVALID_PRICE", message));
-        }
-        if self.price != Price::MARKET && !defined.day_prices().allows(self.price) {
-            return Err(rejected(RejectReason::FatFinger.code()));
-        }
-        let age_s = now.0.saturating_sub(order.time.0) / Nanos::SECOND.0;
-        let left_s = details.expire_time_s.saturating_sub(age_s.try_into().unwrap_or(u32::MAX));
-        let options = Options {
-            client_order_id: self.client_order_id,
-            post_only: if details.is_post_only { b'P' } else { 0 },
-            max_floor: details.max_floor,
-            expire_time_s: if details.expire_time_s == 0 { 0 } else { left_s.max(1) },
-            ..Options::default()
-        };
-        let message = Replace {
-            time_in_force: order.time_in_force,
-            display: details.display,
-            cl_ord_id: details.text,
-            ..Replace::new(order.number, UserRefNum::NONE, quantity, self.price)
-        };
-        Ok((message, options))
+        let original @ mut terms = OrderTerms::of(order, details);
+        (terms.price, terms.quantity) =
+            (self.price, self.quantity.map_or(terms.quantity, |it| it.0));
+        terms.conditions.stop = self.stop.unwrap_or(terms.conditions.stop);
+        let listing = (instrument.defined.event.lot_size, state.view().ticks(instrument));
+        let made = terms.replace(&original, listing, state.ledger.rules(), real_time());
+        let (message, mut options) =
+            made.map_err(|why| refusal(why, self.price, instrument, state))?;
+        options.client_order_id = self.client_order_id;
+        Ok(OrderRequest::Replace {
+            order: order.reference,
+            message,
+            options,
+            conditions: terms.conditions,
+        })
     }
 }
 
 fn client_id(text: Option<&str>) -> Result<ClientOrderId, ApiError> {
-    let message = "clientOrderId must have 1 to 36 letters, digits, dots, underscores and hyphens";
+    let message = "clientOrderId must have 1 to 36 letters, digits and the signs `._-/:`";
     let error = || ApiError::invalid("INVALID_CLIENT_ORDER_ID", message);
     text.map_or(Ok(ClientOrderId::NONE), |text| ClientOrderId::new(text).ok_or_else(error))
 }

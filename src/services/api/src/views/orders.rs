@@ -1,7 +1,9 @@
 //! Orders and executions as clients see them, in REST and on the WebSocket.
 
 use rialto_broker::ledger::{self, Status};
-use rialto_protocol::types::{CancelReason, Cross, Nanos, Price, Side, TimeInForce};
+use rialto_protocol::types::{
+    CancelReason, Conditions, Cross, Date, Lapse, Nanos, Price, Side, TimeInForce,
+};
 use rialto_reporter::Record;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -12,7 +14,7 @@ use crate::number::{Scale, decimal, millis};
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Order {
-    /// The exchange's order id, which the market data feed uses too.
+    /// The exchange's order id, which the feed uses too for an ordinary order.
     pub(crate) order_id: String,
     /// The id that the client assigned.
     client_order_id: Option<String>,
@@ -25,12 +27,14 @@ pub(crate) struct Order {
     instrument_id: String,
     /// BUY or SELL.
     side: &'static str,
-    /// LIMIT or MARKET.
+    /// LIMIT, MARKET, STOP or `STOP_LIMIT`.
     r#type: &'static str,
-    /// DAY, IOC or FOK; OTHER for a time in force that only other gateways offer.
+    /// DAY, IOC, FOK, GTC or GTD; OTHER for a time in force that only other gateways offer.
     time_in_force: &'static str,
     /// The limit price; null for a market order.
     price: Option<String>,
+    #[serde(flatten)]
+    conditions: OrderConditions,
     /// Total quantity, including the executed part.
     quantity: String,
     /// The executed quantity without busted trades, including that of the orders it replaced.
@@ -52,7 +56,8 @@ pub(crate) struct Order {
     auction: Option<&'static str>,
     /// Why the order was canceled or expired: `USER`, `IMMEDIATE_OR_CANCEL`, `POST_ONLY`,
     /// `SELF_MATCH`, `TIMEOUT`, `MARKET_CLOSED`, `AUCTION_ENDED`, `COLLAR`, `HALTED`,
-    /// `SUPERVISION`, `REGULATORY` or `SYSTEM`.
+    /// `SUPERVISION`, `REGULATORY`, `SYSTEM`, `CORPORATE_ACTION`, `TERMS_CHANGED`, `NO_ROOM` or
+    /// `STOP_REJECTED`.
     cancel_reason: Option<&'static str>,
     /// The `orderId` of the order that this one replaced.
     replaces: Option<String>,
@@ -88,6 +93,45 @@ pub(crate) struct Execution {
     busted: bool,
 }
 
+#[derive(Clone, Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct OrderConditions {
+    /// Only for a stop order.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stop_price: Option<String>,
+    /// Only for a stop order: whether it has entered the book.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    triggered: Option<bool>,
+    /// Only with GTD: the last date.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expire_date: Option<String>,
+}
+
+impl OrderConditions {
+    fn new(of: Conditions, is_waiting: bool, scale: Scale) -> Self {
+        Self {
+            stop_price: of.stop().map(|stop| scale.price(stop)),
+            triggered: of.stop().map(|_| !is_waiting),
+            expire_date: Date::from_number(of.last_date).map(|date| date.to_string()),
+        }
+    }
+}
+
+fn kind(is_market: bool, conditions: Conditions) -> &'static str {
+    [["LIMIT", "MARKET"], ["STOP_LIMIT", "STOP"]][usize::from(conditions.stop().is_some())]
+        [usize::from(is_market)]
+}
+
+const fn lapse(lapse: Lapse) -> &'static str {
+    match lapse {
+        Lapse::CorporateAction => "CORPORATE_ACTION",
+        Lapse::Terms => "TERMS_CHANGED",
+        Lapse::NoRoom => "NO_ROOM",
+        Lapse::StopRejected => "STOP_REJECTED",
+        _ => "SYSTEM",
+    }
+}
+
 const fn side(is_buy: bool) -> &'static str {
     if is_buy { "BUY" } else { "SELL" }
 }
@@ -101,11 +145,13 @@ const fn liquidity(is_maker: Option<bool>) -> &'static str {
 }
 
 /// `is_all_or_none`: whether the minimum quantity is the order's full quantity.
-fn time_in_force(byte: u8, is_all_or_none: bool) -> &'static str {
+fn time_in_force(byte: u8, is_all_or_none: bool, conditions: Conditions) -> &'static str {
     match TimeInForce::from_byte(byte) {
         Some(TimeInForce::ImmediateOrCancel) if is_all_or_none => "FOK",
         Some(TimeInForce::ImmediateOrCancel) => "IOC",
         Some(TimeInForce::Day) => "DAY",
+        _ if conditions.date().is_some() => "GTD",
+        _ if conditions.last_date != 0 => "GTC",
         _ => "OTHER",
     }
 }
@@ -157,8 +203,9 @@ pub(crate) fn order(state: &State, order: &ledger::Order) -> Option<Order> {
         symbol: instrument.symbol().text(),
         instrument_id: order.instrument.0.to_string(),
         side: side(order.is_buy),
-        r#type: if is_market { "MARKET" } else { "LIMIT" },
-        time_in_force: time_in_force(order.time_in_force, is_all_or_none),
+        r#type: kind(is_market, details.conditions),
+        time_in_force: time_in_force(order.time_in_force, is_all_or_none, details.conditions),
+        conditions: OrderConditions::new(details.conditions, details.is_waiting, scale),
         price: (!is_market).then(|| scale.price(order.price)),
         quantity: (order.quantity - details.busted_before).to_string(),
         executed_quantity: order.net_executed().to_string(),
@@ -169,7 +216,7 @@ pub(crate) fn order(state: &State, order: &ledger::Order) -> Option<Order> {
         hidden: details.display == b'N',
         display_quantity: unless_zero(details.max_floor.into()),
         auction: auction(order.cross),
-        cancel_reason: details.cancel_reason.map(cancel_reason),
+        cancel_reason: details.cancel_reason.map(cancel_reason).or(details.lapse.map(lapse)),
         replaces: unless_zero(details.predecessor.0),
         replaced_by: unless_zero(order.successor.0),
         status: status.name(),
@@ -215,6 +262,9 @@ pub(crate) fn past_order(row: &Record<'_>) -> Order {
         _ => None,
     };
     let unsigned = |column| row.integer(column).cast_unsigned();
+    let last_date = row.integer("last_date").try_into().unwrap_or_default();
+    let conditions =
+        Conditions { stop: Price(unsigned("stop_price")), last_date, ..Conditions::NONE };
     let executed = u32::try_from(row.integer("executed")).unwrap_or_default();
     Order {
         order_id: row.integer("order_number").to_string(),
@@ -223,8 +273,9 @@ pub(crate) fn past_order(row: &Record<'_>) -> Order {
         symbol: row.text("symbol").to_owned(),
         instrument_id: row.integer("instrument").to_string(),
         side: side(letter(row, "side") == Side::Buy.byte()),
-        r#type: if price.is_none() { "MARKET" } else { "LIMIT" },
-        time_in_force: time_in_force(letter(row, "time_in_force"), is_all_or_none),
+        r#type: kind(price.is_none(), conditions),
+        time_in_force: time_in_force(letter(row, "time_in_force"), is_all_or_none, conditions),
+        conditions: OrderConditions::new(conditions, unsigned("waits") == 1, past_scale(row)),
         price,
         quantity: row.integer("quantity").to_string(),
         executed_quantity: executed.to_string(),
@@ -235,7 +286,9 @@ pub(crate) fn past_order(row: &Record<'_>) -> Order {
         hidden: letter(row, "display") == b'N',
         display_quantity: unless_zero(unsigned("max_floor")),
         auction: auction(letter(row, "cross_type")),
-        cancel_reason: reason.map(cancel_reason),
+        cancel_reason: reason
+            .map(cancel_reason)
+            .or(Lapse::from_byte(letter(row, "reason")).map(lapse)),
         replaces: unless_zero(unsigned("replaces")),
         replaced_by: unless_zero(unsigned("successor")),
         status: status.name(),

@@ -102,3 +102,9 @@ steps = [{"from": "0", "tickSize": "0.01"}, {"from": "100", "tickSize": "0.5"}]
 exchange.market(ACME)["info"]["tickTable"] = steps
 assert [exchange.price_to_precision(ACME, price) for price in (97.404, 197.4)] == ["97.4", "197.5"]
 print("fine")
+
+terms = {"triggerPrice": 27, "timeInForce": "GTC"}
+stop = exchange.create_order(ACME, "market", "buy", 1, None, terms)
+assert {name: stop[name] for name in terms} == terms and stop["status"] == "open", stop
+stop = exchange.edit_order(stop["id"], ACME, "market", "buy", None, None, {"triggerPrice": 28})
+assert exchange.cancel_order(stop["id"])["triggerPrice"] == 28

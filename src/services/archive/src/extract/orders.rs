@@ -2,15 +2,15 @@
 //! have are empty.
 
 use rialto_protocol::commands;
-use rialto_protocol::types::Quantity;
 use rialto_protocol::types::command::Command;
 use rialto_protocol::types::event::{
     Accepted, CancelRejected, Canceled, Modified, OrderIdentified, Reduced, Rejected, Replaced,
     Restated, Rested, SelfMatchCanceled,
 };
+use rialto_protocol::types::{Conditions, OrderRef, Quantity};
 
 use super::{Extractor, Origin, Refused, moment, signed};
-use crate::rows::OrderRow;
+use crate::rows::{OrderConditionsRow, OrderRow};
 use crate::table::Text;
 
 /// Adds the terms of an order to a row. Orders, replaced orders and the commands for both have
@@ -47,6 +47,7 @@ macro_rules! with_terms {
 
 impl Extractor {
     pub(super) fn accepted(&mut self, event: &Accepted, origin: Origin<'_>) -> Result<(), Refused> {
+        self.conditions((event.conditions(), event.waits()), None, origin)?;
         let character = |byte| self.names.character(byte);
         let row = OrderRow {
             action: self.actions.accepted.clone(),
@@ -72,6 +73,7 @@ impl Extractor {
     }
 
     pub(super) fn replaced(&mut self, event: &Replaced, origin: Origin<'_>) -> Result<(), Refused> {
+        self.conditions((event.conditions(), event.waits()), event.continues(), origin)?;
         let character = |byte| self.names.character(byte);
         let row = OrderRow {
             action: self.actions.replaced.clone(),
@@ -97,12 +99,34 @@ impl Extractor {
         Ok(self.tables.orders.push(row)?)
     }
 
+    fn conditions(
+        &mut self,
+        (of, waits): (Conditions, bool),
+        first: Option<OrderRef>,
+        origin: Origin<'_>,
+    ) -> Result<(), Refused> {
+        if of == Conditions::NONE {
+            return Ok(());
+        }
+        Ok(self.tables.conditions.push(OrderConditionsRow {
+            order: signed(origin.sequence),
+            first_order: signed(first.unwrap_or_default().0),
+            stop_price: signed(of.stop.0),
+            waits: waits.into(),
+            expires: moment(of.expires),
+            last_date: of.last_date.into(),
+        })?)
+    }
+
     /// The event belongs to no stream, so its header names no firm.
     pub(super) fn identified(
         &mut self,
         event: &OrderIdentified,
         origin: Origin<'_>,
     ) -> Result<(), Refused> {
+        if event.client_order_id.is_none() {
+            return Ok(());
+        }
         let row = OrderRow {
             action: self.actions.identified.clone(),
             order: signed(event.order.0),

@@ -38,6 +38,8 @@ pub(super) struct Hold {
     rate: i32,
     /// The fee of earlier fills that rounding has not charged yet, in millionths of a cash unit.
     remainder: u32,
+    /// The price that a stop order holds.
+    pub(super) price: Option<Price>,
 }
 
 /// The sums of an account's holds.
@@ -88,6 +90,7 @@ impl Tariff {
             scale,
             rate: rate.copied().unwrap_or(self.venue_rate).max(0),
             remainder: 0,
+            price: None,
         }
     }
 }
@@ -128,8 +131,10 @@ impl Held {
         if !order.is_buy {
             let shares = i64::from(sign) * i64::from(order.leaves);
             *self.shares.entry(order.instrument).or_default() += shares;
-        } else if order.price != Price::MARKET {
-            let cash = i128::from(sign) * hold.cash(order.price, order.leaves);
+        } else if let Some(price) =
+            hold.price.or((order.price != Price::MARKET).then_some(order.price))
+        {
+            let cash = i128::from(sign) * hold.cash(price, order.leaves);
             *self.cash.entry(hold.currency).or_default() += cash;
         } else if sign > 0 {
             self.unpriced.insert(order.reference);

@@ -5,6 +5,7 @@
 //! and balance.
 
 mod account;
+mod continued;
 mod holds;
 mod order;
 mod spill;
@@ -22,8 +23,8 @@ use rialto_protocol::types::event::{
 };
 use rialto_protocol::types::{
     AccountId, AccountStatus, AssetKind, CancelReason, ClientOrderId, CurrencyCode, CurrencyId,
-    FirmId, InstrumentId, Liquidity, MatchNumber, Nanos, OrderRef, PortId, PortName, Price,
-    Quantity, Side,
+    FirmId, InstrumentId, Lapse, Liquidity, Nanos, OrderRef, PortId, PortName, Price, Quantity,
+    Rules, Side,
 };
 use serde::{Deserialize, Serialize};
 use spill::Spill;
@@ -51,6 +52,9 @@ pub struct Ledger {
     by_client_id: HashMap<(u32, ClientOrderId), OrderRef>,
     /// The last order of each replace chain, by its first.
     chains: HashMap<OrderRef, OrderRef>,
+    /// The first reference of triggered and carried orders, by their later ones.
+    continued: HashMap<OrderRef, OrderRef>,
+    rules: Rules,
     /// The busted and corrected fills, by sequence. The engine limits their number.
     amended: HashMap<u64, Fill>,
     spill: Spill,
@@ -74,6 +78,8 @@ struct Entry {
     hold: Hold,
     /// The first order of its replace chain.
     first: OrderRef,
+    /// The reference under which the engine has it.
+    latest: OrderRef,
 }
 
 /// Market-wide counts since the program started.
@@ -139,6 +145,26 @@ fn value(price: Price, quantity: Quantity) -> u128 {
     u128::from(price.0) * u128::from(quantity.0)
 }
 
+/// A fill as the event of its bust or correction tells it, with that event's sequence and time.
+macro_rules! told {
+    ($event:ident, $order:ident, $sequence:ident, $time:ident) => {
+        Fill {
+            sequence: $sequence,
+            match_number: $event.match_number,
+            order: $order,
+            instrument: $event.header.instrument,
+            time: $time,
+            is_buy: $event.side == Side::Buy.byte(),
+            price: $event.price,
+            quantity: $event.quantity,
+            fee: $event.fee,
+            currency: $event.currency,
+            is_maker: is_maker($event.liquidity),
+            is_busted: false,
+        }
+    };
+}
+
 impl Ledger {
     /// A ledger of the port's firm, or of all firms if `port` is `None`. Unless `tracks_accounts`
     /// is set, it keeps only totals and responses.
@@ -180,12 +206,8 @@ impl Ledger {
             }
             LogEvent::BalanceChanged(e) => self.set_balance(e, header.instrument),
             LogEvent::Accepted(e) => self.accept(e, header, sequence, time),
-            LogEvent::OrderIdentified(e) => {
-                if let Some(Entry { order, .. }) = self.orders.get_mut(&e.order) {
-                    order.client_id = e.client_order_id;
-                    self.by_client_id.insert(self.spill.scope.id_of(order), e.order);
-                }
-            }
+            LogEvent::OrderIdentified(e) => self.identify(e),
+            LogEvent::VersionActivated(e) => self.rules = Rules::of(e.version),
             LogEvent::Replaced(e) => self.replace(e, header, sequence, time),
             LogEvent::Executed(e) => self.execute(e, header.instrument, sequence, time),
             LogEvent::Canceled(e) => self.cancel(e.order, e.leaves, e.reason),
@@ -210,18 +232,22 @@ impl Ledger {
             }
             LogEvent::FillBusted(e) => {
                 self.restate(e.account, (e.currency, e.cash), (header.instrument, e.shares));
-                self.amend(e.account, (e.match_number, e.order), |fill| fill.is_busted = true);
-                self.amend_orders(e.order, |order| {
+                let order = self.order_of_fill(e.account, e.match_number, (e.order, e.side));
+                self.amend(e.account, told!(e, order, sequence, time), |fill| {
+                    fill.is_busted = true
+                });
+                self.amend_orders(order, |order| {
                     order.busted += e.quantity.0;
                     order.value = order.value.saturating_sub(value(e.price, e.quantity));
                 });
             }
             LogEvent::FillCorrected(e) => {
                 self.restate(e.account, (e.currency, e.cash), (header.instrument, e.shares));
-                self.amend(e.account, (e.match_number, e.order), |fill| {
+                let order = self.order_of_fill(e.account, e.match_number, (e.order, e.side));
+                self.amend(e.account, told!(e, order, sequence, time), |fill| {
                     (fill.price, fill.fee) = (e.price, e.fee);
                 });
-                self.amend_orders(e.order, |order| {
+                self.amend_orders(order, |order| {
                     let others = order.value.saturating_sub(value(e.old_price, e.quantity));
                     order.value = others + value(e.price, e.quantity);
                 });
@@ -249,7 +275,7 @@ impl Ledger {
     /// An order of a tracked account.
     #[must_use]
     pub fn order(&self, order: OrderRef) -> Option<&Order> {
-        self.orders.get(&order).map(|entry| &entry.order)
+        self.orders.get(&self.first_of(order)).map(|entry| &entry.order)
     }
 
     /// More about an order of a tracked account.
@@ -342,6 +368,7 @@ impl Ledger {
             answers,
             changes,
             totals,
+            rules: self.rules,
             ..Self::new(self.port, self.tracks_accounts)
         };
     }
@@ -377,12 +404,19 @@ impl Ledger {
     }
 
     fn replace(&mut self, event: &Replaced, header: &EventHeader, sequence: u64, time: Nanos) {
+        if let Some(first) = event.continues() {
+            return self.continue_order(event, first, sequence, time);
+        }
         self.totals.orders += 1;
         let (number, order) = (event.user_ref_num.0, OrderRef(sequence));
         self.answer(header, event.user_ref_idx, Answer::Accepted { number, order });
         if let Some(original) = self.order(event.original) {
             let details = Details::replacing(original, event);
+            let hold = self.orders[&original.reference].hold;
             self.enter(original.replaced_by(event, header, sequence, time), details);
+            if event.kept_place() {
+                self.reduce(order, event.quantity, Status::Canceled, |entry| entry.hold = hold);
+            }
             self.reduce(event.original, Quantity::ZERO, Status::Replaced, |original| {
                 original.order.successor = order;
             });
@@ -408,11 +442,12 @@ impl Ledger {
         if first != last {
             self.chains.insert(first, last);
         }
-        self.orders.insert(last, Entry { order, details, hold, first });
+        self.orders.insert(last, Entry { order, details, hold, first, latest: last });
     }
 
     fn execute(&mut self, event: &Executed, instrument: InstrumentId, sequence: u64, time: Nanos) {
         self.totals.trades += u64::from(event.match_number.0 == sequence);
+        let order = self.first_of(event.order);
         let Some(account) = self.accounts.get_mut(&event.account) else { return };
         let is_buy = event.side == Side::Buy.byte();
         let (sign, shares) = (if is_buy { 1 } else { -1 }, i64::from(event.quantity.0));
@@ -422,7 +457,7 @@ impl Ledger {
         account.fills.push(Fill {
             sequence,
             match_number: event.match_number,
-            order: event.order,
+            order,
             instrument,
             time,
             is_buy,
@@ -452,6 +487,10 @@ impl Ledger {
         self.reduce(order, leaves, Status::after_cancel(reason), |entry| {
             entry.details.cancel_reason =
                 CancelReason::from_byte(reason).filter(|_| leaves.is_zero());
+            entry.details.lapse = Lapse::from_byte(reason);
+            if !leaves.is_zero() {
+                entry.order.quantity = entry.order.executed + leaves.0;
+            }
         });
     }
 
@@ -464,6 +503,7 @@ impl Ledger {
         end: Status,
         change: impl FnOnce(&mut Entry),
     ) {
+        let reference = self.first_of(reference);
         let Some(entry) = self.orders.get_mut(&reference) else { return };
         let owner = (self.spill.scope == Scope::Account).then_some(entry.order.account);
         let mut account = owner.and_then(|owner| self.accounts.get_mut(&owner));
@@ -517,14 +557,14 @@ impl Ledger {
         }
     }
 
-    /// Amends an earlier fill, identified by match number and order.
+    /// Amends a fill. Of one from an earlier session, only what the event has told is known.
     fn amend(
         &mut self,
         account: AccountId,
-        (number, order): (MatchNumber, OrderRef),
+        told @ Fill { match_number: number, order, .. }: Fill,
         change: impl FnOnce(&mut Fill),
     ) {
-        let Some(mut fill) = self.find_fill(account, number, order) else { return };
+        let mut fill = self.find_fill(account, number, order).unwrap_or(told);
         let Some(known) = self.accounts.get_mut(&account) else { return };
         change(&mut fill);
         if let Some(index) = known.find_fill(number, order) {

@@ -2,8 +2,8 @@
 
 use rialto_protocol::types::event::{Accepted, EventHeader, Replaced};
 use rialto_protocol::types::{
-    AccountId, CancelReason, ClOrdId, ClientOrderId, InstrumentId, Nanos, OrderRef, OrderState,
-    PortId, Price, Quantity, Side, Symbol, UserRefNum,
+    AccountId, CancelReason, ClOrdId, ClientOrderId, Conditions, InstrumentId, Lapse, Nanos,
+    OrderRef, OrderState, PortId, Price, Quantity, Side, Symbol, UserRefNum,
 };
 use serde::{Deserialize, Serialize};
 
@@ -79,6 +79,14 @@ pub struct Details {
     /// Shares of the orders it replaced that were busted before it was entered. The engine counts
     /// them as executed, so [`Order::quantity`] includes them.
     pub busted_before: u32,
+    /// Its stop price and its end, as entered.
+    pub conditions: Conditions,
+    /// Whether it is a stop order that was not triggered.
+    pub is_waiting: bool,
+    /// The limit before a band changed it. Only known for an order with an id or with conditions.
+    pub asked_price: Price,
+    /// Why it was canceled, if `cancel_reason` cannot say it.
+    pub lapse: Option<Lapse>,
 }
 
 impl Details {
@@ -92,6 +100,10 @@ impl Details {
             expire_time_s: event.expire_time_s,
             text: event.cl_ord_id,
             busted_before: 0,
+            conditions: event.conditions(),
+            is_waiting: event.waits(),
+            asked_price: event.price,
+            lapse: None,
         }
     }
 
@@ -105,6 +117,10 @@ impl Details {
             expire_time_s: event.expire_time_s,
             text: event.cl_ord_id,
             busted_before: original.busted,
+            conditions: event.conditions(),
+            is_waiting: event.waits(),
+            asked_price: event.price,
+            lapse: None,
         }
     }
 }

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use rialto_protocol::types::{
-    AccountId, ClientOrderId, InstrumentId, MatchNumber, Nanos, OrderRef, PortId,
+    AccountId, ClientOrderId, InstrumentId, MatchNumber, Nanos, OrderRef, PortId, Side,
 };
 use serde::{Deserialize, Serialize};
 
@@ -164,7 +164,7 @@ impl Ledger {
         &mut self,
         mut wanted: impl FnMut(PortId) -> bool,
     ) -> Result<(), Box<dyn Error>> {
-        let Self { spill, accounts, orders, by_client_id, chains, .. } = self;
+        let Self { spill, accounts, orders, by_client_id, chains, continued, .. } = self;
         let mut traded = spill.traded.clone();
         traded.sort_unstable();
         traded.dedup();
@@ -185,9 +185,13 @@ impl Ledger {
         for account in traded {
             accounts.entry(account).and_modify(super::Account::forget_fills);
         }
-        for Entry { order, first, .. } in spill.closed.drain(..).filter_map(|it| orders.remove(&it))
+        for Entry { order, first, latest, .. } in
+            spill.closed.drain(..).filter_map(|it| orders.remove(&it))
         {
             let id = spill.scope.id_of(&order);
+            if latest != order.reference {
+                continued.remove(&latest);
+            }
             if !id.1.is_none() && by_client_id.get(&id) == Some(&order.reference) {
                 by_client_id.remove(&id);
             }
@@ -218,7 +222,7 @@ impl Ledger {
     pub fn find_by_id(&self, owner: u32, id: ClientOrderId) -> Option<Order> {
         let spilled = || self.spill.newest(|store| store.last_with_id((owner, id)));
         let order = self.by_client_id.get(&(owner, id)).copied().or_else(spilled);
-        Some(self.find(order.filter(|order| order.0 > self.day.0)?)?.0)
+        self.entry(order?).filter(|entry| entry.latest.0 > self.day.0).map(|entry| entry.order)
     }
 
     /// The latest order in this order's replace chain.
@@ -246,6 +250,25 @@ impl Ledger {
         let mut sides = self.spill.stores.iter().flat_map(|store| store.rows_from(number.0, 2));
         let is_it = |fill: &Fill| (fill.match_number, fill.order) == (number, order);
         in_memory.or_else(|| sides.find(is_it)).map(|fill| self.as_amended(fill))
+    }
+
+    /// The first reference of the order that a bust or correction names, with its side.
+    #[must_use]
+    pub fn order_of_fill(
+        &self,
+        account: AccountId,
+        number: MatchNumber,
+        (order, side): (OrderRef, u8),
+    ) -> OrderRef {
+        let in_memory = self.account(account).into_iter().flat_map(|it| it.fills.iter().copied());
+        let spilled = self.spill.stores.iter().flat_map(|store| store.rows_from(number.0, 2));
+        let is_it =
+            |fill: &Fill| fill.match_number == number && fill.is_buy == (side == Side::Buy.byte());
+        let first = self.first_of(order);
+        if self.entry(first).is_some() {
+            return first;
+        }
+        in_memory.chain(spilled).find(is_it).map_or(order, |fill| fill.order)
     }
 
     fn as_amended(&self, fill: Fill) -> Fill {

@@ -92,7 +92,7 @@ impl Fixture {
     fn fill(&mut self, order: OrderRef, shares: u32, leaves: u32) {
         let (side, quantity, leaves) = (Side::Buy.byte(), Quantity(shares), Quantity(leaves));
         let (price, notional) = (Price(100), 100 * i64::from(shares));
-        let match_number = MatchNumber(self.sequence + 1);
+        let match_number = rialto_protocol::types::MatchNumber(self.sequence + 1);
         apply!(
             self,
             Executed {

@@ -34,11 +34,12 @@ pub(crate) use self::backfill::NOT_READ;
 pub(crate) use self::queries::stamp;
 pub(crate) use self::rejects::{DAY_OVER, DUPLICATE, Named, UNKNOWN};
 use crate::command_ids::CommandIds;
+use crate::encode::order_status;
 use crate::mass_cancels::{MassCancels, Scope};
 use crate::orders::{Rejection, reject};
 use crate::refusals::Refusals;
 use crate::report::{EventId, ExecId, ExecType, Execution, MassCancelReport, Report};
-use crate::requests::{Closed, PendingRequest, Request, RequestKey, Target};
+use crate::requests::{Closed, Request, RequestKey, Target};
 use crate::session::Session;
 use crate::session_state::Entry;
 use crate::takeover::Rows;
@@ -87,9 +88,6 @@ pub(crate) struct ReportBuilder {
     last_ids: HashMap<PortId, VecDeque<ClientOrderId>>,
     /// The ids of each port's last earlier day with orders: they may be resent to fill a gap.
     previous_day_ids: HashMap<PortId, HashSet<ClientOrderId>>,
-    /// The exact expiry of each replacement that has one. OUCH counts whole seconds, which would
-    /// drift with each replace.
-    expiries: HashMap<OrderRef, Nanos>,
     /// The orders whose cancel waits for the end of their auction.
     cancel_pending: HashSet<OrderRef>,
     /// The shares that were busted after their order had ended.
@@ -190,6 +188,12 @@ impl ReportBuilder {
             }
             LogEvent::Accepted(_) => self.accept(header, at, answered.as_ref()),
             LogEvent::OrderIdentified(e) => self.identify(e, header),
+            LogEvent::Replaced(e) if e.is_carried() => {
+                self.draft(OrderRef(sequence), header, at, ExecType::Renewed, "", None);
+            }
+            LogEvent::Replaced(e) if e.continues().is_some() => {
+                self.reduce(OrderRef(sequence), header, at, "stop order triggered");
+            }
             LogEvent::Replaced(e) => self.replace(e, header, at, answered.as_ref()),
             LogEvent::Executed(e) => self.execute(e, header, at),
             LogEvent::Canceled(e) => self.cancel(e, header, at),
@@ -230,7 +234,9 @@ impl ReportBuilder {
     fn reach(&mut self, event: &LogEvent<'_>, header: &EventHeader, time: Nanos) -> Option<Closed> {
         let (channel, number) = match event {
             LogEvent::Accepted(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
-            LogEvent::Replaced(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
+            LogEvent::Replaced(e) if e.continues().is_none() => {
+                (e.user_ref_idx, Some(e.user_ref_num.0))
+            }
             LogEvent::Rejected(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
             LogEvent::MassCanceled(e) => (e.user_ref_idx, Some(e.user_ref_num.0)),
             _ if is_barrier(&event.released()) => (0, None),
@@ -265,7 +271,7 @@ impl ReportBuilder {
         self.ports.clear();
         self.order_entry.clear();
         self.drop_copies.clear();
-        self.expiries.clear();
+
         self.cancel_pending.clear();
         if std::mem::replace(&mut self.date, date) != date {
             self.late_busts.clear();
@@ -368,17 +374,20 @@ impl ReportBuilder {
     fn identify(&mut self, event: &OrderIdentified, header: &EventHeader) {
         self.newest = None;
         let session = self.order_entry_session(header.port).filter(|_| event.user_ref_idx == 0);
-        if session.is_some_and(|session| !session.is_unmarked()) {
+        if session.is_some_and(|session| !session.is_unmarked()) && !event.client_order_id.is_none()
+        {
             let ids = self.last_ids.entry(header.port).or_default();
             if ids.len() == LAST_IDS_MAX {
                 ids.pop_front();
             }
             ids.push_back(event.client_order_id);
         }
-        for execution in self.drafts_from(0) {
-            if execution.order.reference == event.order {
-                execution.order.client_id = event.client_order_id;
-            }
+        let Some(order) = self.ledger.order(event.order).map(|it| self.reported(it)) else {
+            return;
+        };
+        let id = ExecId::Event(self.event_id(event.order.0));
+        for execution in self.drafts_from(0).rev().take_while(|it| it.id == id) {
+            (execution.order, execution.status) = (order.clone(), order_status(&order));
         }
     }
 
@@ -391,10 +400,6 @@ impl ReportBuilder {
     ) {
         let Some(original) = self.ledger.order(event.original) else { return };
         let (original, latest) = (original.client_id, OrderRef(at.0));
-        self.expiries.remove(&event.original);
-        if let Some((_, PendingRequest { request: Request::Replace(_, _, terms), .. })) = answered {
-            self.expiries.extend(terms.expires.map(|expires| (latest, expires)));
-        }
         let (first, key) = (self.drafts.len(), self.take_id(header, at, answered));
         self.draft(latest, header, at, ExecType::Replaced, "", key);
         self.drafts_from(first).for_each(|execution| execution.original = original);
@@ -413,11 +418,12 @@ impl ReportBuilder {
     fn cancel(&mut self, event: &Canceled, header: &EventHeader, at: (u64, Nanos)) {
         if let Some((_, Entry { report: Report::MassCancel(report), .. })) = self.drafts.first_mut()
             && let Some(count) = &mut report.affected
+            && event.reason == CancelReason::User.byte()
         {
             *count += 1;
         }
         let reason = CancelReason::from_byte(event.reason);
-        let text = cancel_text(reason);
+        let text = rejects::cancel_text(event);
         if !event.leaves.is_zero() {
             return self.draft(event.order, header, at, ExecType::Restated, text, None);
         }
@@ -457,7 +463,7 @@ impl ReportBuilder {
         }
     }
 
-    fn drafts_from(&mut self, first: usize) -> impl Iterator<Item = &mut Execution> {
+    fn drafts_from(&mut self, first: usize) -> impl DoubleEndedIterator<Item = &mut Execution> {
         self.drafts[first..].iter_mut().filter_map(|(_, entry)| match &mut entry.report {
             Report::Execution(execution) => Some(&mut **execution),
             _ => None,
@@ -535,7 +541,6 @@ impl ReportBuilder {
     ) {
         let Some(order) = self.ledger.order(order) else { return };
         if order.end.is_some() {
-            self.expiries.remove(&order.reference);
             self.cancel_pending.remove(&order.reference);
         }
         let mut drafts = std::mem::take(&mut self.drafts);
@@ -559,26 +564,5 @@ impl ReportBuilder {
             (index, Entry { report, answers })
         }));
         self.drafts = drafts;
-    }
-}
-
-fn cancel_text(reason: Option<CancelReason>) -> &'static str {
-    match reason {
-        Some(CancelReason::User) => "canceled on request",
-        Some(CancelReason::ImmediateOrCancel) => "there was no more to trade with at once",
-        Some(CancelReason::Timeout) => "ExpireTime(126) reached",
-        Some(CancelReason::Supervisory) => {
-            "supervisory cancel: the port disconnected, or the account no longer covers the order"
-        }
-        Some(CancelReason::Regulatory) => {
-            "regulatory cancel: the account may no longer enter this order"
-        }
-        Some(CancelReason::SelfMatch) => "self-match prevention",
-        Some(CancelReason::Closed) => "the market closed",
-        Some(CancelReason::Halted) => "the instrument was halted",
-        Some(CancelReason::PostOnly) => "post-only order would have taken liquidity",
-        Some(CancelReason::Cross) => "not filled in its auction",
-        Some(CancelReason::Collars) => "the auction price was outside the collar",
-        Some(CancelReason::System) | None => "canceled by the exchange",
     }
 }

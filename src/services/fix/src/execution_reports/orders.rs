@@ -1,6 +1,7 @@
 //! Today's orders as brokers see them: by `ClOrdID`, with a chain of replaces as one order.
 
 use rialto_broker::ledger::Order;
+use rialto_broker::terms::Terms;
 use rialto_protocol::types::event::{EventHeader, FillBusted, FillCorrected};
 use rialto_protocol::types::{
     AccountId, ClientOrderId, MatchNumber, Nanos, OrderRef, PortId, PortKind,
@@ -9,9 +10,12 @@ use rialto_protocol::types::{
 use super::ReportBuilder;
 use super::rejects::ids_of_chain;
 use crate::encode::order_status;
-use crate::orders::Terms;
+use crate::fields::number_of;
 use crate::report::{ExecId, ExecType, Execution};
 use crate::session::Session;
+
+/// Begins the `OrigClOrdID` of an order that has none, or is unknown.
+const BY_ORDER_ID: &str = "OrderID:";
 
 impl ReportBuilder {
     /// Today's order with this `ClOrdID` on a session's port.
@@ -19,8 +23,22 @@ impl ReportBuilder {
         let port = self.port(session)?.id;
         match self.newest {
             Some((newest, order)) if newest == (port, id) => self.ledger.order(order).cloned(),
-            _ => self.ledger.find_by_id(port.0, id),
+            _ => self.ledger.find_by_id(port.0, id).or_else(|| {
+                let number = number_of(id.text().strip_prefix(BY_ORDER_ID.as_bytes())?)?;
+                Some(self.ledger.find(OrderRef(number))?.0).filter(|order| order.port == port)
+            }),
         }
+    }
+
+    /// The id under which [`ReportBuilder::order`] finds the order with this `OrderID`.
+    pub(crate) fn id_of(&self, session: &Session, number: &str) -> Option<ClientOrderId> {
+        let stand_in = ClientOrderId::new(&format!("{BY_ORDER_ID}{number}"))?;
+        let is_found = |order: &Order| self.order(session, order.client_id).as_ref() == Some(order);
+        Some(
+            self.order(session, stand_in)
+                .filter(is_found)
+                .map_or(stand_in, |order| order.client_id),
+        )
     }
 
     /// Today's order that a status request means: on a session's port by any id of its chain, and
@@ -68,14 +86,12 @@ impl ReportBuilder {
 
     /// The terms of an open order.
     pub(crate) fn terms(&self, order: &Order) -> Option<Terms> {
-        let mut terms = Terms::of_order(order, self.ledger.details(order.reference)?);
-        terms.expires = self.expiries.get(&order.reference).copied().or(terms.expires);
-        Some(terms)
+        Some(Terms::of(order, self.ledger.details(order.reference)?))
     }
 
     /// An order as it is reported. Shares that were busted while it was open have left its
     /// quantity; only those busted later count as `busted`, because they undo a filled order.
-    fn reported(&self, order: &Order) -> Order {
+    pub(super) fn reported(&self, order: &Order) -> Order {
         let mut order = order.clone();
         if order.busted > 0 {
             let late = self.late_busts.get(&order.reference).copied().unwrap_or(0);
@@ -104,6 +120,11 @@ impl ReportBuilder {
             time,
             exec_type,
             order: self.reported(order),
+            conditions: self
+                .ledger
+                .find(order.reference)
+                .map(|it| it.1.conditions)
+                .unwrap_or_default(),
             status: self.status_of(order),
             scale: self.scale(order.instrument),
             request: ClientOrderId::NONE,
@@ -117,13 +138,14 @@ impl ReportBuilder {
     /// A bust names the fill that it undoes.
     pub(super) fn bust(&mut self, event: &FillBusted, header: &EventHeader, at: (u64, Nanos)) {
         self.backfill.note_amendment(header.port);
-        let last = self.ledger.find_last(event.order);
-        let (order, is_closed) =
-            last.map_or((event.order, true), |it| (it.reference, it.end.is_some()));
+        let traded =
+            self.ledger.order_of_fill(event.account, event.match_number, (event.order, event.side));
+        let last = self.ledger.find_last(traded);
+        let (order, is_closed) = last.map_or((traded, true), |it| (it.reference, it.end.is_some()));
         if is_closed {
             *self.late_busts.entry(order).or_default() += event.quantity.0;
         }
-        let fill = self.exec_id_of_fill(event.account, event.match_number, event.order);
+        let fill = self.exec_id_of_fill(event.account, event.match_number, traded);
         let exec_type = ExecType::Busted {
             exec_ref_id: self.event_id(fill),
             match_number: event.match_number,
@@ -141,10 +163,12 @@ impl ReportBuilder {
         at: (u64, Nanos),
     ) {
         self.backfill.note_amendment(header.port);
-        let Some(Order { reference: order, .. }) = self.ledger.find_last(event.order) else {
+        let traded =
+            self.ledger.order_of_fill(event.account, event.match_number, (event.order, event.side));
+        let Some(Order { reference: order, .. }) = self.ledger.find_last(traded) else {
             return;
         };
-        let fill = self.exec_id_of_fill(event.account, event.match_number, event.order);
+        let fill = self.exec_id_of_fill(event.account, event.match_number, traded);
         let corrected = self.corrections.insert(fill, at.0).unwrap_or(fill);
         let exec_type = ExecType::Corrected {
             exec_ref_id: self.event_id(corrected),

@@ -5,8 +5,8 @@ use std::borrow::Cow;
 
 use rialto_broker::ledger::{Order, Status};
 use rialto_broker::refusal;
-use rialto_protocol::types::event::{EventHeader, Rejected};
-use rialto_protocol::types::{ClientOrderId, Nanos, OrderRef, RejectReason};
+use rialto_protocol::types::event::{Canceled, EventHeader, Rejected};
+use rialto_protocol::types::{CancelReason, ClientOrderId, Lapse, Nanos, OrderRef, RejectReason};
 
 use super::{LOG_TARGET, ReportBuilder};
 use crate::encode::{NO_SYMBOL, UNDISCLOSED_SIDE, order_reject_reason, parties};
@@ -196,7 +196,7 @@ impl ReportBuilder {
         rejection: &Rejection,
     ) -> Report {
         let mut fields = match pending.map(|pending| &pending.request) {
-            Some(Request::Enter(order, options)) => {
+            Some(Request::Enter(_, options, order)) => {
                 echo(order, options, self.scale_of(order.symbol))
             }
             _ => vec![(55, NO_SYMBOL.to_owned()), (54, UNDISCLOSED_SIDE.to_owned())],
@@ -238,7 +238,7 @@ impl ReportBuilder {
         rejection: Rejection,
     ) {
         let report = match &pending.request {
-            Request::Enter(order, options) => {
+            Request::Enter(_, options, order) => {
                 let echo = echo(order, options, self.scale_of(order.symbol));
                 self.order_reject(session, pending.id, echo, (id, time), rejection)
             }
@@ -336,7 +336,7 @@ impl ReportBuilder {
         }
     }
 
-    /// Rejects all pending requests: no order carries over to the next day.
+    /// Rejects all pending requests: the next day has other numbers.
     pub(super) fn end_day(&mut self, time: Nanos) {
         self.flush_drafts();
         for session in &self.sessions {
@@ -352,4 +352,28 @@ pub(super) fn ids_of_chain(
     id: ClientOrderId,
 ) -> impl Iterator<Item = ClientOrderId> {
     std::iter::successors(Some(id), |id| requests.refusals.original_of(*id)).take(STEPS_MAX)
+}
+
+pub(super) fn cancel_text(event: &Canceled) -> &'static str {
+    match CancelReason::from_byte(event.reason) {
+        Some(CancelReason::User) => "canceled on request",
+        Some(CancelReason::ImmediateOrCancel) => "there was no more to trade with at once",
+        Some(CancelReason::Timeout) => "ExpireTime(126) reached",
+        Some(CancelReason::Supervisory) => {
+            "supervisory cancel: the port disconnected, or the account no longer covers the order"
+        }
+        Some(CancelReason::Regulatory) => {
+            "regulatory cancel: the account may no longer enter this order"
+        }
+        Some(CancelReason::SelfMatch) => "self-match prevention",
+        Some(CancelReason::Closed) => "the market closed",
+        Some(CancelReason::Halted) => "the instrument was halted",
+        Some(CancelReason::PostOnly) => "post-only order would have taken liquidity",
+        Some(CancelReason::Cross) => "not filled in its auction",
+        Some(CancelReason::Collars) => "the auction price was outside the collar",
+        None if event.reject_code() != 0 => refusal::reason(event.reject_code()).1,
+        Some(CancelReason::System) | None => {
+            Lapse::from_byte(event.reason).map_or("canceled by the exchange", Lapse::text)
+        }
+    }
 }

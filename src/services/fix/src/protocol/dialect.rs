@@ -64,7 +64,7 @@ fn push_fix42(message: &mut OutboundMessage, (tag, value): (u32, &str), whole: &
         // "Broker option" stands for the reasons that came later.
         (102, _) if exceeds(3) => "2",
         (103, _) if exceeds(8) => "0",
-        (378, _) => "4",
+        (378, _) if exceeds(5) => "4",
         (373, _) if exceeds(11) => return,
         // A security's "pre-open" becomes "price indication", a session's "unknown" "closed".
         (326, "21") => "5",

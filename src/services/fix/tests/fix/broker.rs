@@ -81,6 +81,21 @@ impl Broker {
         broker
     }
 
+    /// As [`Broker::log_on`], to a gateway that may not serve yet.
+    pub(crate) fn log_on_soon(
+        address: SocketAddr,
+        version: &'static str,
+        comp_id: &str,
+        password: &str,
+    ) -> Self {
+        rialto_site::wait_for("a gateway serves", || {
+            TcpStream::connect(address).ok()?;
+            let mut broker = Self::connect(address, version, comp_id);
+            broker.send_logon(password, &[(141, "Y")]);
+            (broker.hear()?.get(35) == "A").then_some(broker)
+        })
+    }
+
     /// Logs on again after a lost connection, and continues both numberings.
     pub(crate) fn come_back(self, address: SocketAddr, password: &str) -> Self {
         let mut broker = Self::connect(address, self.version, &self.comp_id);

@@ -93,7 +93,10 @@ fn a_trade_of_the_morning_is_amended_after_lunch_also_by_a_gateway_that_has_star
     site.exchange.operate(&["correct", "--match", number, "--price", "24.90", "--yes"]).unwrap();
     assert_eq!(both(&mut client, &mut copies), ["G", "2", "a", "60", "0"]);
     site.kill_gateway();
-    assert!(!site.exchange.path("fix/checkpoint").exists(), "it must read the morning again");
+    assert!(
+        !fs::exists(site.exchange.path("fix/checkpoint")).unwrap(),
+        "it must read the morning again"
+    );
     site.start_gateway();
     let mut copies = copies.come_back(site.address, &site.secret("ALFACC"));
     site.exchange.operate(&["bust", "--match", number, "--yes"]).unwrap();

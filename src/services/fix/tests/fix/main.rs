@@ -4,6 +4,9 @@
 mod away;
 mod bad_input;
 mod broker;
+#[path = "../../../api/tests/api/caller.rs"]
+#[expect(dead_code, reason = "the tests of the API use the rest")]
+mod caller;
 mod client;
 mod counters;
 mod days;
@@ -15,6 +18,7 @@ mod listing_rules;
 mod log;
 mod long_day;
 mod market;
+mod night;
 mod once;
 mod others;
 mod pipelined;
@@ -22,6 +26,8 @@ mod recovery;
 mod requests;
 mod resends;
 mod rights;
+mod same;
+mod sandbox;
 mod secured;
 mod sessions;
 mod site;

@@ -141,7 +141,7 @@ fn no_answer_repeats_a_value_that_is_not_valid_fix() {
         }
         broker.send("D", &[(11, "a"), (54, "1"), (60, &now()), (38, "1"), (40, "1")]);
         assert_eq!(broker.receive().all([35, 371, 373]), ["3", "55", "1"]);
-        assert_eq!(broker.ask("D 11=a 54=1 38=1 40=3").all([150, 103, 40]), ["8", "11", ""]);
+        assert_eq!(broker.ask("D 11=a 54=1 38=1 40=P").all([150, 103, 40]), ["8", "11", ""]);
         assert_eq!(broker.ask("q 11=a 530=3").all([35, 530, 531]), ["r", "3", "0"]);
     }
 }

@@ -69,7 +69,7 @@ fn what_is_refused_has_its_reason() {
     for (terms, reason, words) in [
         (limit("24.001"), "99", "tick size"),
         (limit("24.00001"), "99", "decimal"),
-        ([limit("24.00"), vec![(59, "1")]].concat(), "11", "TimeInForce(59)"),
+        ([limit("24.00"), vec![(59, "5")]].concat(), "11", "TimeInForce(59)"),
         ([limit("24.00"), vec![(99, "23.00")]].concat(), "11", "StopPx(99)"),
         ([limit("24.00"), vec![(1, "2001")]].concat(), "15", "not approved"),
         (vec![(54, "1"), (38, "100"), (40, "1"), (44, "24")], "99", "market order"),

@@ -6,10 +6,11 @@ use rialto_protocol::types::event::{
     Accepted, CancelRejected, Canceled, Modified, OrderIdentified, Reduced, Rejected, Replaced,
     Restated, Rested, SelfMatchCanceled,
 };
+use rialto_protocol::types::{Conditions, OrderRef};
 
 use super::{Extractor, Origin};
 use crate::cell::{Letter, Word};
-use crate::rows::{IdentifierRow, OptionsRow, OrderEventRow, OrderRow, RejectRow};
+use crate::rows::{ConditionsRow, IdentifierRow, OptionsRow, OrderEventRow, OrderRow, RejectRow};
 
 /// Adds the terms of an order to a row. Accepted and replaced orders and the commands for both have
 /// these fields under the same names.
@@ -80,6 +81,7 @@ impl Extractor {
         };
         self.batch.orders.push(row);
         self.options(options_of_new!(event), origin);
+        self.conditions((event.conditions(), event.waits()), None, origin);
     }
 
     pub(super) fn replaced(&mut self, event: &Replaced, origin: Origin<'_>) {
@@ -99,9 +101,30 @@ impl Extractor {
         };
         self.batch.orders.push(row);
         self.options(options!(event), origin);
+        self.conditions((event.conditions(), event.waits()), event.continues(), origin);
+    }
+
+    fn conditions(
+        &mut self,
+        (of, waits): (Conditions, bool),
+        first: Option<OrderRef>,
+        origin: Origin<'_>,
+    ) {
+        self.batch.conditions.extend((of != Conditions::NONE).then(|| ConditionsRow {
+            order_number: origin.sequence,
+            day: self.day,
+            first_order: first.map_or(origin.sequence, |first| first.0),
+            stop_price: of.stop,
+            waits: waits.into(),
+            expires: of.expires,
+            last_date: of.last_date,
+        }));
     }
 
     pub(super) fn identified(&mut self, event: &OrderIdentified, origin: Origin<'_>) {
+        if event.client_order_id.is_none() {
+            return;
+        }
         self.batch.identifiers.push(IdentifierRow {
             sequence: origin.sequence,
             day: self.day,

@@ -78,7 +78,8 @@ const MODIFIED: &str = "(SELECT order_number AS sequence, order_number, day, tim
                         SELECT sequence, order_number, day, time, instrument, order_number, \
                             reason, leaves, 0 FROM order_events WHERE action = 'modified') e \
                         JOIN orders o ON o.order_number = e.order_number AND o.day = e.day \
-                        JOIN orders r ON r.order_number = e.prior AND r.day = e.day \
+                        JOIN orders r ON r.order_number = e.prior \
+                        AND r.day BETWEEN e.day - 1 AND e.day \
                         JOIN firms f ON f.firm = o.firm JOIN ports p ON p.port = o.port";
 /// The shares of such an order: those that are left, and those executed before.
 const MODIFIED_QUANTITY: &str = "e.leaves + o.executed_before + COALESCE((SELECT \
@@ -96,7 +97,8 @@ const CANCELED: &str = "(SELECT sequence, order_number, day, time, instrument, q
                         UNION ALL \
                         SELECT order_number, order_number, day, time, instrument, quantity, 0, 'I' \
                         FROM orders WHERE order_state = 'D') e \
-                        JOIN orders o ON o.order_number = e.order_number AND o.day = e.day \
+                        JOIN orders o ON o.order_number = e.order_number \
+                        AND o.day BETWEEN e.day - 1 AND e.day \
                         JOIN firms f ON f.firm = o.firm";
 /// A trade, and its orders `b` and `s`.
 const TRADE: &str = "trades e JOIN orders b ON b.order_number = e.buy_order AND b.day = e.day \
@@ -119,6 +121,14 @@ const SYMBOL: &str = "COALESCE(n.symbol, i.symbol)";
 const CLIENT_ID: &str = "COALESCE((SELECT x.identifier FROM order_identifiers x WHERE \
                          x.order_number = o.order_number AND x.day = o.day), o.client_order_id)";
 const ORDER_TYPE: &str = "CASE WHEN o.price = 2147483647 THEN 'MKT' ELSE 'LMT' END";
+
+/// Left out like the price of a market order, unless the order waits for it.
+const STOP_PRICE: &str = "COALESCE((SELECT c.stop_price FROM order_conditions c WHERE \
+                          c.order_number = o.order_number AND c.waits = 1), 2147483647)";
+
+const TIME_IN_FORCE: &str = "COALESCE((SELECT 'GTD=' || c.last_date FROM order_conditions c WHERE \
+                             c.order_number = o.order_number AND \
+                             c.last_date BETWEEN 1 AND 99991231), o.time_in_force)";
 
 /// All kinds.
 pub(super) const KINDS: &[Kind] = &[
@@ -143,7 +153,8 @@ pub(super) const KINDS: &[Kind] = &[
             ("minQty", "o.min_quantity", Optional),
             ("displayQty", "o.shown", Optional),
             ("orderType", ORDER_TYPE, Text),
-            ("timeInForce", "o.time_in_force", TimeInForce),
+            ("stopPrice", STOP_PRICE, Price),
+            ("timeInForce", TIME_IN_FORCE, TimeInForce),
             ("capacity", "o.capacity", Text),
             ("isoInd", "o.intermarket_sweep", Text),
             ("crossType", "o.cross_type", Text),
@@ -173,7 +184,8 @@ pub(super) const KINDS: &[Kind] = &[
             ("minQty", "o.min_quantity", Optional),
             ("displayQty", "e.shown", Optional),
             ("orderType", ORDER_TYPE, Text),
-            ("timeInForce", "o.time_in_force", TimeInForce),
+            ("stopPrice", STOP_PRICE, Price),
+            ("timeInForce", TIME_IN_FORCE, TimeInForce),
             ("capacity", "o.capacity", Text),
             ("isoInd", "o.intermarket_sweep", Text),
             ("crossType", "o.cross_type", Text),

@@ -75,6 +75,7 @@ fn show(form: Form, value: &Value, day: &Day, decimals: u8) -> Option<String> {
         })),
         (Form::TimeInForce, Value::Text(letter)) => Some(text(&match letter.as_str() {
             "0" => format!("DAY={}", day.date),
+            "1" => "GTC".to_owned(),
             "3" => "IOC".to_owned(),
             "5" => format!("GTX={}", day.date),
             "6" => "GTT".to_owned(),

@@ -31,49 +31,58 @@ pub struct Past {
     pub limit: u32,
 }
 
-/// Orders, each with its own shares and fills only.
-const ORDERS: &str = "SELECT o.order_number, o.time, r.symbol, o.side, o.price, i.price_decimals, \
-     i.tick_size, o.min_quantity, o.time_in_force, o.order_state, r.state, COALESCE((
+/// Orders `o`, in the state of their last continuation `z`, with its own shares and fills only.
+const ORDERS: &str = "SELECT o.order_number, o.time, r.symbol, o.side, z.price, i.price_decimals, \
+    i.tick_size, o.min_quantity, o.time_in_force, z.order_state, r.state, COALESCE((
         SELECT CASE v.action WHEN 'canceled' THEN v.reason ELSE 'Q' END FROM order_events v
-        WHERE v.order_number = o.order_number AND v.day = o.day AND v.leaves = 0
-            AND v.action IN ('canceled', 'self_match_canceled')
-     ), '') AS reason, COALESCE((
+        WHERE v.order_number = z.order_number AND v.day BETWEEN z.day AND z.day + 1
+        AND v.leaves = 0 AND v.action IN ('canceled', 'self_match_canceled')
+    ), '') AS reason, COALESCE((
         SELECT x.identifier FROM order_identifiers x
         WHERE x.order_number = o.order_number AND x.day = o.day
-     ), '') AS identifier, o.replaces, r.successor, o.post_only, o.display, o.max_floor,
-     o.cross_type, o.instrument, o.day, o.executed_before, COALESCE((
+    ), '') AS identifier, COALESCE(b.first_order, o.replaces) AS replaces, r.successor, o.post_only,
+    o.display, o.max_floor, o.cross_type, o.instrument, z.day, z.executed_before, COALESCE((
         SELECT m.leaves + COALESCE((
             SELECT CAST(SUM(e.quantity) AS BIGINT) FROM executions e
-            WHERE e.order_number = m.order_number AND e.day = m.day AND e.sequence < m.sequence
+            WHERE e.order_number = m.order_number AND e.day = z.day AND e.sequence < m.sequence
         ), 0) FROM order_events m
-        WHERE m.order_number = o.order_number AND m.day = o.day AND m.action = 'modified'
+        WHERE m.order_number = z.order_number AND m.day BETWEEN z.day AND z.day + 1
+        AND m.leaves > 0 AND m.action IN ('modified', 'canceled', 'self_match_canceled')
         ORDER BY m.sequence DESC LIMIT 1
-     ), o.quantity) AS own_quantity, r.executed AS own_executed, COALESCE((
+    ), z.quantity) AS own_quantity, r.executed AS own_executed, COALESCE((
         SELECT CAST(SUM(e.price * e.quantity) AS BIGINT) FROM standing_executions e
-        WHERE e.order_number = o.order_number AND e.day = o.day
-     ), 0) AS own_value, (
+        WHERE e.order_number = z.order_number AND e.day = z.day
+    ), 0) AS own_value, (
         SELECT COUNT(*) FROM executions e JOIN amended_trades a ON a.match_number = e.match_number
-        WHERE e.order_number = o.order_number AND e.day = o.day AND a.action = 'busted'
-     ) AS own_busts
-     FROM orders o JOIN report_orders r ON r.order_number = o.order_number AND r.day = o.day
-     JOIN instruments i ON i.instrument = o.instrument WHERE o.account = $1";
+        WHERE e.order_number = z.order_number AND e.day = z.day AND a.action = 'busted'
+    ) AS own_busts, z.order_number AS last_number, COALESCE(c.stop_price, 0) AS stop_price,
+    COALESCE(c.waits, 0) AS waits, COALESCE(c.last_date, 0) AS last_date
+    FROM orders o LEFT JOIN order_conditions c ON c.order_number = (
+        SELECT MAX(l.order_number) FROM order_conditions l WHERE l.first_order = o.order_number
+    ) LEFT JOIN order_conditions b ON b.order_number = o.replaces
+    LEFT JOIN order_conditions k ON k.order_number = o.order_number
+    JOIN orders z
+    ON z.order_number = COALESCE(c.order_number, o.order_number) AND z.day = COALESCE(c.day, o.day)
+    JOIN report_orders r ON r.order_number = z.order_number AND r.day = z.day
+    JOIN instruments i ON i.instrument = o.instrument
+    WHERE COALESCE(k.first_order, o.order_number) = o.order_number AND o.account = $1";
 
 /// The executions of the order `$1` of the day `$2` and of the orders that it replaced, each with
 /// its present price and the event that busted it, if one did.
 const CHAIN: &str = "WITH RECURSIVE chain AS (
-        SELECT order_number, replaces, executed_before FROM orders
+        SELECT order_number, replaces, executed_before, day FROM orders
         WHERE order_number = $1 AND day = $2
         UNION ALL
-        SELECT o.order_number, o.replaces, o.executed_before
+        SELECT o.order_number, o.replaces, o.executed_before, o.day
         FROM chain c JOIN orders o ON o.order_number = c.replaces
-        WHERE c.executed_before > 0 AND o.day = $2
+        WHERE c.executed_before > 0 AND o.day BETWEEN c.day - 1 AND c.day
      ) SELECT e.quantity, COALESCE(a.price, e.price) AS price, COALESCE((
         SELECT b.sequence FROM trade_amendments b
-        WHERE b.match_number = e.match_number AND b.day >= $2 AND b.action = 'busted'
+        WHERE b.match_number = e.match_number AND b.day >= c.day AND b.action = 'busted'
      ), 0) AS bust
      FROM chain c CROSS JOIN executions e
      LEFT JOIN amended_trades a ON a.match_number = e.match_number
-     WHERE e.order_number = c.order_number AND e.day = $2";
+     WHERE e.order_number = c.order_number AND e.day = c.day";
 
 /// The fills of an order and of the orders that it replaced.
 #[derive(Debug, Default)]
@@ -93,7 +102,8 @@ const TRADES: &str = "SELECT t.match_number, t.time, t.symbol, t.price, t.price_
      ORDER BY t.match_number";
 
 /// Executions at their present prices and fees; `busted` is 1 if the trade was undone.
-const EXECUTIONS: &str = "SELECT o.sequence, o.time, o.match_number, o.order_number, \
+const EXECUTIONS: &str = "SELECT o.sequence, o.time, o.match_number,
+    COALESCE(k.first_order, o.order_number) AS order_number,
      COALESCE(n.symbol, i.symbol) AS symbol,
      o.side, o.liquidity, i.price_decimals, i.tick_size, o.quantity, c.cash_decimals,
      CASE WHEN a.action = 'corrected' THEN a.price ELSE o.price END AS price,
@@ -103,7 +113,8 @@ const EXECUTIONS: &str = "SELECT o.sequence, o.time, o.match_number, o.order_num
      FROM executions o JOIN instruments i ON i.instrument = o.instrument
      JOIN currencies c ON c.currency = o.currency
      LEFT JOIN symbols n ON n.instrument = o.instrument AND n.day = o.day
-     LEFT JOIN amended_trades a ON a.match_number = o.match_number WHERE o.account = $1";
+     LEFT JOIN order_conditions k ON k.order_number = o.order_number
+    LEFT JOIN amended_trades a ON a.match_number = o.match_number WHERE o.account = $1";
 
 impl Reports {
     /// The number and the time of the last event in the database. Later ones are missing in all
@@ -164,14 +175,15 @@ impl Reports {
         for mut values in page {
             let row = own.record(&values);
             let (order, before) = (row.integer("order_number"), row.integer("executed_before"));
-            let earlier = chains.remove(&row.integer("replaces"));
+            let last = row.integer("last_number");
+            let earlier = chains.remove(&row.integer("replaces")).filter(|_| last == order);
             let fills = match earlier.or_else(|| (before == 0).then(Fills::default)) {
                 Some(Fills { executed, value, busts }) if row.integer("own_busts") == 0 => Fills {
                     executed: executed + row.integer("own_executed"),
                     value: value + row.integer("own_value"),
                     busts,
                 },
-                _ => self.fills(order, row.integer("day"))?,
+                _ => self.fills(last, row.integer("day"))?,
             };
             let busted_until = |event: i64| -> i64 {
                 fills.busts.iter().filter(|bust| bust.0 < event).map(|bust| bust.1).sum()
@@ -275,11 +287,17 @@ impl Past {
              o.time < $5 AND o.{sequence} >= COALESCE((SELECT MAX(d.start_sequence) FROM days d \
              WHERE d.start_time < $4), 0)"
         );
-        let others = [("instrument", instrument.map(u64::from)), ("order_number", *order)];
-        for (column, value) in others {
+        let numbers = "order_number IN (SELECT order_number FROM order_conditions WHERE \
+                       first_order = ? UNION SELECT CAST(? AS BIGINT))";
+        for (condition, value) in [("instrument = ?", instrument.map(u64::from)), (numbers, *order)]
+        {
             if let Some(value) = value {
                 parameters.push(integer(value));
-                let _infallible = write!(text, " AND o.{column} = ${}", parameters.len());
+                let _infallible = write!(
+                    text,
+                    " AND o.{}",
+                    condition.replace('?', &format!("${}", parameters.len()))
+                );
             }
         }
         let _infallible = write!(text, " ORDER BY o.{sequence} LIMIT {limit}");

@@ -101,7 +101,7 @@ fn work((logs, directory): &(PathBuf, PathBuf), shared: &Shared) {
                     }
                     Duration::MAX
                 }
-                // Usual on a host that has joined: its log begins late, and the link brings those days.
+                // Usual on a new host: its log begins late, and the link brings those days.
                 Err(error) => {
                     if shared.failing_since.load(Ordering::Relaxed) == 0 {
                         shared.failing_since.store(real_time().second(), Ordering::Relaxed);

@@ -72,6 +72,16 @@ fn init_takes_the_durability_and_config_check_refuses_a_url_without_repeating_it
 }
 
 #[test]
+fn the_doctor_notices_the_paused_api_server_of_a_lone_host() {
+    let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Api]));
+    eventually("it serves", || venue.log_text(1).contains("ready http"));
+    let api = venue.companion(1, Program::Api);
+    signal(api, "STOP");
+    eventually("it is noticed", || venue.run(1, &["doctor"]).1.contains("FAILED   companions"));
+    signal(api, "CONT");
+}
+
+#[test]
 fn the_doctor_logs_in_without_a_trace_and_notices_a_paused_calendar() {
     let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Days]));
     let says = |words: &str| eventually(words, || venue.run(1, &["doctor"]).1.contains(words));

@@ -1,0 +1,81 @@
+//! A Replace that only makes its order smaller, and keeps its place. Like a Modify it passes no
+//! risk check; unlike one it gives the order a new number, id and reference.
+
+use rialto_protocol::types::command::{Identity, NewOrder, Replace};
+use rialto_protocol::types::{Conditions, OrderHandle, OrderRef, Price, Quantity, TimeInForce};
+
+use crate::Engine;
+use crate::display::display_of;
+use crate::events::{Outlet, Route};
+use crate::matching::ALL_SHOWN_AS_OTHER;
+use crate::order_manager::OpenOrder;
+use crate::replacing::replaced;
+use crate::trading::Arrival;
+
+impl Engine {
+    /// Returns false, and changes nothing, if the Replace asks for more than fewer shares.
+    #[inline(never)]
+    pub(crate) fn replace_in_place(
+        &mut self,
+        (replace, identity): (&Replace, Option<&Identity>),
+        handle: OrderHandle,
+        out: &mut dyn Outlet,
+    ) -> bool {
+        let original = *self.manager.orders.get(handle);
+        let conditions = identity.map_or(Conditions::NONE, Identity::conditions);
+        let order = self.manager.successor_of(replace, &original).ok();
+        let Some(order) = order.filter(|it| self.only_shrinks(handle, it, conditions)) else {
+            return false;
+        };
+        let cut =
+            self.withdraw(handle, Quantity(self.books.order(handle).open.0 - order.quantity.0));
+        let waits = self.kept(handle).is_some_and(|kept| kept.turn.is_some());
+        let terms = (order.price, original.executed, Quantity::ZERO);
+        let event = replaced(replace, (&original, OrderRef::NONE), &order, terms, Arrival::Rests)
+            .with_self_match(replace.self_match())
+            .with_conditions(conditions, waits)
+            .continuing(OrderRef::NONE, true);
+        let reference =
+            OrderRef(self.emit(Route::order_entry(original.port, original.firm), &event, out));
+        let row = OpenOrder { order: reference, user_ref_num: order.user_ref_num, ..original };
+        self.books.rename(handle, reference, self.books.rank(handle));
+        self.manager.close_order(handle);
+        self.manager.open_order(handle, row, self.owner_of(&row));
+        if let Some(deadline) = self.deadlines.expiry.deadline(handle.0) {
+            self.deadlines.expiry.arm_ranked(handle.0, reference.0, deadline);
+        }
+        let kept = self.conditional.open.remove(&original.order).zip(identity);
+        let kept =
+            kept.map(|(kept, identity)| kept.succeeded(&order, identity, reference, self.now));
+        let history = kept.as_ref().map(|kept| kept.history).unwrap_or_default();
+        self.conditional.open.extend(kept.map(|kept| (reference, kept)));
+        self.name_order(&order, &row, (identity.map(|it| it.id).unwrap_or_default(), history), out);
+        self.tell_reduced(&row, &cut, out);
+        true
+    }
+
+    fn only_shrinks(&self, handle: OrderHandle, order: &NewOrder, conditions: Conditions) -> bool {
+        let (row, resting) = (self.manager.orders.get(handle), self.books.order(handle));
+        let has_same_terms = if let Some(kept) = self.kept(handle) {
+            (kept.conditions, kept.price, kept.time_in_force, kept.max_floor, kept.display == b'N')
+                == (
+                    conditions,
+                    order.price,
+                    order.time_in_force,
+                    order.max_floor,
+                    order.display == b'N',
+                )
+        } else {
+            let life = if row.expires { TimeInForce::GoodTillTime } else { TimeInForce::Day };
+            let price = if resting.price == Price(0) { Price::MARKET } else { resting.price };
+            let [was, is] =
+                [resting.display, display_of(order)].map(|it| it.min(ALL_SHOWN_AS_OTHER));
+            (Conditions::NONE, price, life.byte(), was)
+                == (conditions, order.price, order.time_in_force, is)
+        };
+        has_same_terms
+            && (1..resting.open.0).contains(&order.quantity.0)
+            && order.self_match == row.self_match()
+            && self.manager.takes_terms(order, row.instrument)
+    }
+}

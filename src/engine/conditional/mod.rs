@@ -1,0 +1,330 @@
+//! Orders with [`Conditions`]: stop orders, and orders with an exact expiry or a last date.
+//!
+//! Such an order is an open order with a timer, and has a [`Kept`] beside it. When it is triggered
+//! or carried into another day, the exchange replaces it by itself: readers of the log see a
+//! `Replaced` that names the order's first reference.
+
+mod in_place;
+mod parking;
+mod snapshot;
+mod stops;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rialto_protocol::types::command::{CommandHeader, Identity, NewOrder, Replace};
+use rialto_protocol::types::{
+    ClOrdId, ClientOrderId, Conditions, Connection, Epoch, InstrumentId, Nanos, OrderHandle,
+    OrderHistory, OrderRef, PortId, Price, Quantity, TradeTerms, UserRefNum,
+};
+use serde::{Deserialize, Serialize};
+use zerocopy::FromZeros as _;
+
+use self::parking::Parked;
+use self::stops::Turn;
+use crate::Engine;
+use crate::events::{Outlet, Route};
+use crate::matching::Incoming;
+use crate::order_manager::{Admission, Named, OpenOrder, lifetime};
+use crate::replacing::replaced;
+use crate::trading::{Arrival, accepted, accepted_price, identified};
+
+#[derive(Debug, Default)]
+pub(crate) struct Conditional {
+    /// Whether work may be left for the end of a command.
+    pub(crate) is_busy: bool,
+    open: BTreeMap<OrderRef, Kept>,
+    stops: BTreeMap<(InstrumentId, Turn), OrderHandle>,
+    /// Includes every instrument that trades continuously and has triggered stops.
+    ready: BTreeSet<InstrumentId>,
+    /// By time priority.
+    pub(crate) parked: BTreeMap<OrderRef, Parked>,
+    parked_by_number: BTreeMap<(PortId, u8, UserRefNum), OrderRef>,
+    /// Logins that wait until all parked orders are carried.
+    pub(crate) logins: Vec<(PortId, Connection, Epoch)>,
+}
+
+/// What it takes to enter an order again.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Kept {
+    conditions: Conditions,
+    id: ClientOrderId,
+    first: OrderRef,
+    history: OrderHistory,
+    /// The references under which it and its originals have traded on this date, for busts.
+    traded_as: Vec<OrderRef>,
+    deadline: Nanos,
+    /// 0 for an order of one day.
+    last_date: u32,
+    /// Set until a stop order enters the book.
+    turn: Option<Turn>,
+    pub(crate) price: Price,
+    min_quantity: Quantity,
+    max_floor: Quantity,
+    expire_time_s: u32,
+    text: ClOrdId,
+    locate: (u8, [u8; 4]),
+    time_in_force: u8,
+    display: u8,
+    post_only: u8,
+}
+
+impl Kept {
+    /// The record of a new order, or of the successor of `self`.
+    fn succeeded(
+        self,
+        order: &NewOrder,
+        identity: &Identity,
+        first: OrderRef,
+        entered: Nanos,
+    ) -> Self {
+        let history = OrderHistory { entered, busted_before: self.history.busted, ..self.history };
+        Self {
+            conditions: identity.conditions(),
+            id: identity.id,
+            first,
+            history: history.with_prices(order.price, Price(history.held_price.into())),
+            min_quantity: order.min_quantity,
+            max_floor: order.max_floor,
+            expire_time_s: order.expire_time_s,
+            text: order.cl_ord_id,
+            locate: (order.shares_located, order.locate_broker),
+            time_in_force: order.time_in_force,
+            display: order.display,
+            post_only: order.post_only,
+            ..self
+        }
+    }
+
+    /// The Replace that enters the order again as it is.
+    fn as_replace(&self, order: &OpenOrder, open: Quantity) -> Replace {
+        Replace {
+            header: CommandHeader::new::<Replace>(order.port, Epoch::NONE, Nanos::ZERO),
+            price: self.price,
+            orig_user_ref_num: order.user_ref_num,
+            user_ref_num: order.user_ref_num,
+            user_ref_idx: order.user_ref_idx,
+            quantity: Quantity(order.executed.0 + open.0),
+            min_quantity: self.min_quantity.min(open),
+            max_floor: self.max_floor,
+            expire_time_s: self.expire_time_s,
+            cl_ord_id: self.text,
+            shares_located: self.locate.0,
+            locate_broker: self.locate.1,
+            time_in_force: self.time_in_force,
+            display: self.display,
+            intermarket_sweep: b'N',
+            post_only: self.post_only,
+            ..Replace::new_zeroed()
+        }
+    }
+}
+
+impl Engine {
+    /// Carries orders and enters triggered stops, as many as one command may.
+    #[cold]
+    pub(crate) fn go_on(&mut self, out: &mut dyn Outlet) {
+        self.carry_batch(out);
+        if !self.is_carrying() {
+            self.enter_triggered(out);
+        }
+        self.conditional.is_busy = self.is_carrying() || !self.conditional.ready.is_empty();
+    }
+
+    /// Accepts a new order, or the successor of an open one whose holds are released.
+    #[cold]
+    pub(crate) fn accept_conditional(
+        &mut self,
+        (order, named): (&NewOrder, Named),
+        identity: &Identity,
+        replaces: Option<(&Replace, OrderHandle)>,
+        out: &mut dyn Outlet,
+    ) -> Result<(), u16> {
+        if order.header.form_error != 0 {
+            return Err(order.header.form_error);
+        }
+        let conditions = identity.conditions();
+        let (deadline, last_date) = lifetime(order, conditions, self.now, self.last_day.0)?;
+        let original = replaces.map(|(_, handle)| *self.manager.orders.get(handle));
+        let before = original.and_then(|it| self.conditional.open.get(&it.order));
+        // Only orders that outlive the day are known with the prices of all their fills.
+        let has_traded = original.is_some_and(|it| !it.executed.is_zero());
+        if last_date != 0 && has_traded && before.is_none_or(|it| it.last_date == 0) {
+            return Err(Conditions::INVALID_EXPIRY);
+        }
+        let was_reached =
+            |stop| before.is_some_and(|it| it.turn.is_none() && it.conditions.stop == stop);
+        let stop = conditions.stop().filter(|stop| !was_reached(*stop));
+        let bid = |id| self.books.best_bid(id);
+        let admission = self.manager.admit_conditional(
+            (order, named),
+            (stop, original.as_ref()),
+            self.now,
+            &bid,
+        )?;
+
+        let first = OrderRef(self.events.next_sequence());
+        let before = original.and_then(|it| self.forget(&it)).unwrap_or_default();
+        let turn = stop.map(|stop| Turn::new(admission.side, stop, first));
+        let mut kept = Kept { deadline, last_date, turn, ..before }
+            .succeeded(order, identity, first, self.now);
+        kept.history = kept.history.with_prices(order.price, admission.worth);
+        self.book_kept(order, &admission, kept, replaces, out);
+        Ok(())
+    }
+
+    /// Announces an admitted order, and trades it or sets it aside.
+    fn book_kept(
+        &mut self,
+        order: &NewOrder,
+        admission: &Admission,
+        mut kept: Kept,
+        replaces: Option<(&Replace, OrderHandle)>,
+        out: &mut dyn Outlet,
+    ) {
+        let (mut order, id, waits) = (*order, admission.instrument, kept.turn.is_some());
+        let reference = OrderRef(self.events.next_sequence());
+        let arrival = if waits { Arrival::Rests } else { self.arrival(&order, admission) };
+        let shown = if waits { Quantity::ZERO } else { arrival.shown_of(&order, false) };
+        let route = Route::order_entry(order.header.port, admission.firm);
+        kept.price = accepted_price(&order, admission);
+        if let Some((replace, handle)) = replaces {
+            let (original, shown_as) =
+                (*self.manager.orders.get(handle), self.books.order(handle).shown_as);
+            self.close_order(handle);
+            self.books.remove(handle);
+            order.display = self.display_as_before(&order, &original, shown_as);
+            kept.display = order.display;
+            let event = replaced(
+                replace,
+                (&original, shown_as),
+                &order,
+                (kept.price, admission.executed, shown),
+                arrival,
+            )
+            .with_self_match(replace.self_match())
+            .attributed_to(self.attribution(&order, admission))
+            .with_conditions(kept.conditions, waits)
+            .continuing(if kept.first == reference { OrderRef::NONE } else { kept.first }, false);
+            self.emit(route.and_feed(!shown_as.is_none() || !shown.is_zero()), &event, out);
+        } else {
+            let event =
+                accepted(&order, (id, kept.price, admission.account), arrival.order_state(), shown)
+                    .attributed_to(self.attribution(&order, admission))
+                    .with_conditions(kept.conditions, waits);
+            self.emit(route.and_feed(!shown.is_zero()), &event, out);
+        }
+        let row = self.open_order(&order, admission, reference, admission.executed);
+        if kept.first == reference {
+            self.name_order(&order, &row, (kept.id, kept.history), out);
+        }
+        self.keep(&row, kept);
+        if waits {
+            self.hold_aside(&row, (order.quantity, admission.notional));
+            self.note_best(id);
+        } else {
+            self.trade(&order, admission, arrival, reference, out);
+        }
+        self.watch(&row);
+    }
+
+    /// Uses up the number and the id of an order, and emits the id with the order's history.
+    fn name_order(
+        &mut self,
+        order: &NewOrder,
+        row: &OpenOrder,
+        (id, history): (ClientOrderId, OrderHistory),
+        out: &mut dyn Outlet,
+    ) {
+        let port = self.manager.ports.get_mut(row.port.0).expect("orders come from ports");
+        port.user_refs.consume(row.user_ref_idx, row.user_ref_num);
+        let (owner, identity) = (self.owner_of(row), Identity { id, reserved: [0; 28] });
+        if self.manager.check_client_order_id(Some(owner), &identity).is_ok() {
+            self.manager.use_client_order_id(order, (owner, row.firm), &identity);
+        }
+        if (id, history) != Default::default() {
+            let event = identified(order, (row.instrument, row.account), row.order, id);
+            self.emit(Route::about(row.port), &event.with_history(history), out);
+        }
+    }
+
+    fn owner_of(&self, row: &OpenOrder) -> u32 {
+        self.manager.account(row.account).expect("accounts stay")
+    }
+
+    /// Opens a stop order with so many shares of this value.
+    fn hold_aside(&mut self, row: &OpenOrder, (open, value): (Quantity, i64)) {
+        let (side, price) = (row.side.into(), row.worth());
+        let hidden = Incoming { order: row.order, side, price, open, display: Quantity::ZERO };
+        let handle = self.books.set_aside(row.instrument, &hidden);
+        self.manager.hold_resting(row, (open, value));
+        self.manager.open_order(handle, *row, self.owner_of(row));
+    }
+
+    fn keep(&mut self, row: &OpenOrder, kept: Kept) {
+        self.instrument_mut(row.instrument).guard.conditional += 1;
+        self.conditional.open.insert(row.order, kept);
+    }
+
+    /// Sets the timer and the trigger of a kept order, or forgets one that did not stay open.
+    fn watch(&mut self, row: &OpenOrder) {
+        let Some(handle) = self.manager.orders.find(row.port, row.user_ref_idx, row.user_ref_num)
+        else {
+            return drop(self.forget(row));
+        };
+        let &Kept { deadline, turn, .. } = &self.conditional.open[&row.order];
+        self.manager.orders.get_mut(handle).expires = true;
+        self.deadlines.expiry.arm_ranked(handle.0, row.order.0, deadline);
+        if let Some(turn) = turn {
+            self.conditional.stops.insert((row.instrument, turn), handle);
+            self.resume_stops(row.instrument);
+        }
+    }
+
+    /// Takes the record of an order, if it has one.
+    #[cold]
+    pub(crate) fn forget(&mut self, row: &OpenOrder) -> Option<Kept> {
+        let kept = self.conditional.open.remove(&row.order)?;
+        self.instrument_mut(row.instrument).guard.conditional -= 1;
+        kept.turn.map(|turn| self.conditional.stops.remove(&(row.instrument, turn)));
+        Some(kept)
+    }
+
+    pub(crate) fn kept(&self, handle: OrderHandle) -> Option<&Kept> {
+        self.conditional.open.get(&self.manager.orders.get(handle).order)
+    }
+
+    /// Whether an open order lasts beyond this date; with 0, whether it has a last date.
+    pub(crate) fn outlives(&self, handle: OrderHandle, date: u32) -> bool {
+        self.kept(handle).is_some_and(|kept| kept.last_date > date)
+    }
+
+    /// Two orders have traded, in an instrument that has orders with conditions.
+    #[cold]
+    pub(crate) fn note_fill(
+        &mut self,
+        id: InstrumentId,
+        orders: [OrderRef; 2],
+        price: Price,
+        quantity: Quantity,
+    ) {
+        for order in orders {
+            if let Some(Kept { history, traded_as, .. }) = self.conditional.open.get_mut(&order) {
+                history.value = history.value.saturating_add(price.0 * u64::from(quantity.0));
+                traded_as.extend((traded_as.last() != Some(&order)).then_some(order));
+            }
+        }
+        self.trigger(id, price);
+    }
+
+    /// A trade has another price now; 0 if it was busted.
+    pub(crate) fn note_amendment(&mut self, trade: &TradeTerms, price: Price) {
+        let [was, is] = [trade.price, price].map(|price| price.0 * u64::from(trade.quantity.0));
+        for Kept { history, traded_as, .. } in self.conditional.open.values_mut() {
+            if traded_as.contains(&trade.buyer.order) || traded_as.contains(&trade.seller.order) {
+                history.value = history.value.saturating_sub(was).saturating_add(is);
+                history.busted =
+                    history.busted.saturating_add(if is == 0 { trade.quantity.0 } else { 0 });
+            }
+        }
+    }
+}

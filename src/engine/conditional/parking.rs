@@ -1,0 +1,226 @@
+//! Orders that outlive the day: its end parks them with their holds, and the next start carries
+//! them into the books, in their old order and before any login.
+
+use rialto_protocol::types::command::{Cancel, Replace};
+use rialto_protocol::types::{
+    CancelReason, InstrumentId, Lapse, OrderHandle, OrderRef, Phase, PortId, Quantity, UserRefNum,
+};
+use serde::{Deserialize, Serialize};
+
+use super::Kept;
+use super::stops::Turn;
+use crate::Engine;
+use crate::canceling::canceled;
+use crate::display::{display_of, shown_of};
+use crate::events::{Outlet, Route};
+use crate::matching::{Incoming, Section};
+use crate::order_manager::{OpenOrder, successor};
+use crate::phases::{Move, NO_REASON};
+use crate::replacing::replaced;
+use crate::trading::Arrival;
+
+/// Orders that one command carries.
+const BATCH_MAX: usize = 4_096;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Parked {
+    pub(crate) row: OpenOrder,
+    pub(crate) open: Quantity,
+    pub(super) kept: Kept,
+    date: u32,
+    /// Why the exchange has canceled it. Nobody listens at night, so the next day says it.
+    lapse: Option<u8>,
+}
+
+impl Parked {
+    pub(super) const fn key(&self) -> (PortId, u8, UserRefNum) {
+        (self.row.port, self.row.user_ref_idx, self.row.user_ref_num)
+    }
+}
+
+impl Engine {
+    pub(crate) fn is_carrying(&self) -> bool {
+        self.day.is_some() && !self.conditional.parked.is_empty()
+    }
+
+    /// Takes an order out of the book and the feed. Its owner gets no message.
+    pub(crate) fn park(&mut self, handle: OrderHandle, out: &mut dyn Outlet) {
+        let (row, open) = (*self.manager.orders.get(handle), self.books.order(handle).open);
+        let (rank, kept) =
+            (self.books.rank(handle), self.forget(&row).expect("it has a last date"));
+        let cut = self.withdraw(handle, open);
+        self.tell_reduced(&row, &cut, out);
+        self.add_parked(rank, Parked { row, open, kept, date: self.last_day.0, lapse: None });
+    }
+
+    fn add_parked(&mut self, rank: OrderRef, parked: Parked) {
+        self.manager.hold_parked(&parked.row, parked.open, 1);
+        self.conditional.parked_by_number.insert(parked.key(), rank);
+        self.conditional.parked.insert(rank, parked);
+    }
+
+    fn take_parked(&mut self, rank: OrderRef) -> Parked {
+        let parked = self.conditional.parked.remove(&rank).expect("it was found");
+        self.conditional.parked_by_number.remove(&parked.key());
+        self.manager.hold_parked(&parked.row, parked.open, -1);
+        parked
+    }
+
+    pub(crate) fn find_parked(
+        &self,
+        port: PortId,
+        channel: u8,
+        number: UserRefNum,
+    ) -> Option<OrderRef> {
+        self.conditional.parked_by_number.get(&(port, channel, number)).copied()
+    }
+
+    /// Returns false if the cancel names no parked order, or changes nothing.
+    pub(crate) fn cancel_parked(&mut self, cancel: &Cancel, out: &mut dyn Outlet) -> bool {
+        let Some(rank) =
+            self.find_parked(cancel.header.port, cancel.user_ref_idx, cancel.user_ref_num)
+        else {
+            return false;
+        };
+        let Parked { row, open, .. } = &self.conditional.parked[&rank];
+        let decrement = self.decrement(row, *open, cancel.quantity);
+        decrement.map(|shares| self.reduce_parked(rank, shares, out)).is_some()
+    }
+
+    fn reduce_parked(&mut self, rank: OrderRef, shares: Quantity, out: &mut dyn Outlet) {
+        let mut parked = self.take_parked(rank);
+        parked.open.0 -= shares.0;
+        let event = canceled(&parked.row, (shares, parked.open), CancelReason::User);
+        self.emit(Route::order_entry(parked.row.port, parked.row.firm), &event, out);
+        if !parked.open.is_zero() {
+            self.add_parked(rank, parked);
+        }
+    }
+
+    pub(crate) fn cancel_parked_of_port(
+        &mut self,
+        port: PortId,
+        reason: CancelReason,
+        matches: &dyn Fn(&OpenOrder, Phase) -> bool,
+        out: &mut dyn Outlet,
+    ) {
+        let later = self.conditional.parked_by_number.range((port, 0, UserRefNum::NONE)..);
+        let own: Vec<_> = later.map_while(|(key, rank)| (key.0 == port).then_some(*rank)).collect();
+        for rank in own {
+            let parked = self.conditional.parked.get_mut(&rank).expect("it was found");
+            match (matches(&parked.row, Phase::Closed), parked.open) {
+                (true, open) if reason == CancelReason::User => self.reduce_parked(rank, open, out),
+                (true, _) => parked.lapse = parked.lapse.or(Some(reason.byte())),
+                (false, _) => {}
+            }
+        }
+    }
+
+    /// An instrument has had a corporate action.
+    pub(crate) fn lapse_parked(&mut self, id: InstrumentId) {
+        for parked in self.conditional.parked.values_mut().filter(|it| it.row.instrument == id) {
+            parked.lapse.get_or_insert(Lapse::CorporateAction.byte());
+        }
+    }
+
+    pub(crate) fn lapse_all_parked(&mut self) {
+        for parked in self.conditional.parked.values_mut() {
+            parked.lapse.get_or_insert(CancelReason::System.byte());
+        }
+    }
+
+    /// Whether any order is parked, or could be.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn may_carry_orders(&self) -> bool {
+        !(self.conditional.parked.is_empty() && self.conditional.open.is_empty())
+    }
+
+    /// For an operator's command that needs whole books.
+    pub(crate) fn carry_all(&mut self, out: &mut dyn Outlet) {
+        while self.is_carrying() {
+            self.carry_batch(out);
+        }
+    }
+
+    pub(super) fn carry_batch(&mut self, out: &mut dyn Outlet) {
+        for _ in 0..BATCH_MAX {
+            let Some((&rank, _)) = self.day.and(self.conditional.parked.first_key_value()) else {
+                break;
+            };
+            let parked = self.take_parked(rank);
+            self.carry(parked, out);
+        }
+        if !self.is_carrying() {
+            for login in std::mem::take(&mut self.conditional.logins) {
+                self.begin_session(login, out);
+            }
+        }
+    }
+
+    /// An order that lapses is carried first, so that the day's log knows what it cancels.
+    fn carry(
+        &mut self,
+        Parked { mut row, open, mut kept, date, lapse }: Parked,
+        out: &mut dyn Outlet,
+    ) {
+        let (id, side, today) = (row.instrument, row.side.into(), self.last_day.0);
+        let stop = kept.turn.map(|_| kept.conditions.stop);
+        let lot = self.instrument_row(id).lot_size;
+        let value = match lapse {
+            _ if kept.last_date < today => Err(CancelReason::Timeout.byte()),
+            Some(reason) => Err(reason),
+            None if !kept.max_floor.0.is_multiple_of(lot) => Err(Lapse::Terms.byte()),
+            None => self.manager.readmit(&mut row, open, (kept.price, stop)),
+        };
+        let rests = value.is_ok() && stop.is_none();
+        if rests
+            && self.trading_of(id).phase == Phase::Continuous
+            && self.books.crosses(id, side, kept.price)
+        {
+            self.enter_phase(id, Move::to(Phase::ReopeningAuction, NO_REASON), out);
+        }
+        let port = self.manager.ports.get(row.port.0).expect("ports stay");
+        row.user_ref_num = port.user_refs.next(row.user_ref_idx);
+        let replace =
+            Replace { orig_user_ref_num: UserRefNum::NONE, ..kept.as_replace(&row, open) };
+        let order = successor(&replace, &row, self.instrument_row(id).symbol, self.manager.rules);
+        let shown = if rests { shown_of(&order, open) } else { Quantity::ZERO };
+        let event = replaced(
+            &replace,
+            (&row, OrderRef::NONE),
+            &order,
+            (kept.price, row.executed, shown),
+            Arrival::Rests,
+        )
+        .with_self_match(row.self_match())
+        .attributed_to(row.attribution())
+        .with_conditions(kept.conditions, stop.is_some())
+        .continuing(kept.first, false);
+        let route = Route::order_entry(row.port, row.firm).and_feed(!shown.is_zero());
+        row.order = OrderRef(self.emit(route, &event, out));
+        self.name_order(&order, &row, (kept.id, kept.history), out);
+        match value {
+            Err(reason) => return self.tell_lapsed(&row, open, (reason, 0), out),
+            Ok(value) if rests => {
+                let incoming = Incoming {
+                    order: row.order,
+                    side,
+                    price: kept.price,
+                    open,
+                    display: display_of(&order),
+                };
+                let handle = self.books.collect(id, Section::Continuous, &incoming);
+                self.manager.hold_resting(&row, (open, value));
+                self.manager.open_order(handle, row, self.owner_of(&row));
+            }
+            Ok(value) => self.hold_aside(&row, (open, value)),
+        }
+        if let Some(Turn { rank, .. }) = &mut kept.turn {
+            *rank = row.order;
+        }
+        kept.traded_as.retain(|_| date == today);
+        self.keep(&row, kept);
+        self.watch(&row);
+    }
+}

@@ -1,0 +1,112 @@
+//! Triggering: trades mark the stop orders that they reach, which enter at the end of the command.
+
+use rialto_protocol::types::event::Canceled;
+use rialto_protocol::types::{
+    CancelReason, InstrumentId, Lapse, OrderHandle, OrderRef, Phase, Price, Quantity, Side,
+};
+use serde::{Deserialize, Serialize};
+
+use super::Kept;
+use crate::Engine;
+use crate::canceling::canceled;
+use crate::events::{Outlet, Route};
+use crate::order_manager::{OpenOrder, as_triggered, successor};
+
+/// Stop orders that one command enters.
+const CASCADE_MAX: usize = 64;
+
+/// Stop orders enter in the order of these fields.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Turn {
+    /// The next event's sequence at the trade that triggered it, or [`Turn::WAITING`].
+    trade: u64,
+    sells: bool,
+    /// The stop price, inverted for a sale: a moving price reaches the lowest first.
+    distance: u64,
+    pub(super) rank: OrderRef,
+}
+
+impl Turn {
+    const WAITING: u64 = u64::MAX;
+
+    pub(super) const fn new(side: Side, stop: Price, rank: OrderRef) -> Self {
+        let sells = !side.is_buy();
+        Self { trade: Self::WAITING, sells, distance: if sells { !stop.0 } else { stop.0 }, rank }
+    }
+}
+
+impl Engine {
+    pub(super) fn trigger(&mut self, id: InstrumentId, price: Price) {
+        let trade = self.events.next_sequence();
+        for side in [Side::Buy, Side::Sell] {
+            let last = Turn::new(side, price, OrderRef(u64::MAX));
+            let reached = (id, Turn { distance: 0, ..last })..=(id, last);
+            while let Some((&key, &handle)) = self.conditional.stops.range(reached.clone()).next() {
+                let (turn, order) =
+                    (Turn { trade, ..key.1 }, self.manager.orders.get(handle).order);
+                self.conditional.stops.remove(&key);
+                self.conditional.stops.insert((id, turn), handle);
+                self.conditional.open.entry(order).and_modify(|kept| kept.turn = Some(turn));
+            }
+        }
+        self.resume_stops(id);
+    }
+
+    /// The instrument may have triggered stops that can enter.
+    pub(crate) fn resume_stops(&mut self, id: InstrumentId) {
+        if self.next_stop(id).is_some() {
+            self.conditional.ready.insert(id);
+            self.conditional.is_busy = true;
+        }
+    }
+
+    fn next_stop(&self, id: InstrumentId) -> Option<(Turn, OrderHandle)> {
+        let (&(of, turn), &handle) =
+            self.conditional.stops.range((id, Turn::default())..).next()?;
+        let trades = self.trading_of(id).phase == Phase::Continuous;
+        (of == id && turn.trade != Turn::WAITING && trades).then_some((turn, handle))
+    }
+
+    pub(super) fn enter_triggered(&mut self, out: &mut dyn Outlet) {
+        for _ in 0..CASCADE_MAX {
+            // A stream has numbers in reserve for one order only.
+            self.close_full_streams(out);
+            let next = self.conditional.ready.iter().filter_map(|id| self.next_stop(*id)).min();
+            let Some((_, handle)) = next else { return self.conditional.ready.clear() };
+            self.enter_stop(handle, out);
+        }
+    }
+
+    fn enter_stop(&mut self, handle: OrderHandle, out: &mut dyn Outlet) {
+        let (row, open) = (*self.manager.orders.get(handle), self.books.order(handle).open);
+        let kept = Kept { turn: None, ..self.forget(&row).expect("a stop order is kept") };
+        let (replace, symbol) =
+            (kept.as_replace(&row, open), self.instrument_row(row.instrument).symbol);
+        let order = as_triggered(&successor(&replace, &row, symbol, self.manager.rules));
+        self.manager.release_resting(&row, open);
+        let (named, bid) = (self.manager.named_by_successor(&row), |id| self.books.best_bid(id));
+        match self.manager.admit_conditional((&order, named), (None, Some(&row)), self.now, &bid) {
+            Ok(admission) => {
+                self.book_kept(&order, &admission, kept, Some((&replace, handle)), out);
+            }
+            Err(code) => {
+                self.close_order(handle);
+                self.books.remove(handle);
+                self.tell_lapsed(&row, open, (Lapse::StopRejected.byte(), code), out);
+            }
+        }
+    }
+
+    /// Emits the cancel of an order that the feed does not show.
+    pub(super) fn tell_lapsed(
+        &mut self,
+        row: &OpenOrder,
+        open: Quantity,
+        (reason, code): (u8, u16),
+        out: &mut dyn Outlet,
+    ) {
+        let event = canceled(row, (open, Quantity::ZERO), CancelReason::System);
+        let event = Canceled { reason, reserved: code.to_le_bytes(), ..event };
+        self.emit(Route::order_entry(row.port, row.firm), &event, out);
+    }
+}

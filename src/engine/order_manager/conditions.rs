@@ -1,0 +1,221 @@
+//! The checks and holds of orders with [`Conditions`].
+
+use rialto_protocol::types::command::NewOrder;
+use rialto_protocol::types::{
+    CancelReason, Conditions, Date, InstrumentId, Lapse, Nanos, Phase, PortId, Price, Quantity,
+    RejectReason, Side, TimeInForce, notional,
+};
+
+use super::checks::{has_place, open_balances, require};
+use super::phase::check_phase;
+use super::terms::{EXPIRE_TIME_S_MAX, check_terms};
+use super::{Admission, Asset, BalanceId, FeeMeter, Named, OpenOrder, OrderManager, Trading};
+
+/// The order with a time in force that the other checks know.
+fn for_today(order: &NewOrder) -> NewOrder {
+    let lasts = order.time_in_force == Conditions::GOOD_TILL_CANCELED;
+    NewOrder {
+        time_in_force: if lasts { TimeInForce::Day.byte() } else { order.time_in_force },
+        ..*order
+    }
+}
+
+/// The order that a stop order becomes. A market order does not rest.
+pub(crate) fn as_triggered(order: &NewOrder) -> NewOrder {
+    let time_in_force = TimeInForce::ImmediateOrCancel.byte();
+    if order.price == Price::MARKET {
+        NewOrder { time_in_force, expire_time_s: 0, ..*order }
+    } else {
+        *order
+    }
+}
+
+/// Checks that the conditions suit an order of `today`. Returns its deadline and its last date.
+pub(crate) fn lifetime(
+    order: &NewOrder,
+    conditions: Conditions,
+    now: Nanos,
+    today: u32,
+) -> Result<(Nanos, u32), u16> {
+    let Conditions { expires, last_date, .. } = conditions;
+    let is_timed = order.time_in_force == TimeInForce::GoodTillTime.byte();
+    let fits = order.cross_type == b'N'
+        && order.time_in_force != TimeInForce::AfterHours.byte()
+        && (order.time_in_force == Conditions::GOOD_TILL_CANCELED) == (last_date != 0)
+        && is_timed == (order.expire_time_s != 0)
+        && (is_timed || expires == Nanos::ZERO);
+    require(fits, RejectReason::Other).map_err(RejectReason::code)?;
+    let after = |seconds: u32| now.after(Nanos::from_secs(seconds.into()));
+    let mut deadline = if is_timed { after(order.expire_time_s) } else { Nanos::MAX };
+    if expires != Nanos::ZERO {
+        if expires <= now || expires > after(EXPIRE_TIME_S_MAX + 1) {
+            return Err(Conditions::INVALID_EXPIRY);
+        }
+        deadline = deadline.min(expires);
+    }
+    let span = Nanos::from_secs(Conditions::DAYS_MAX * 86_400);
+    let limit =
+        || Date::from_number(today).map_or(0, |it| Date::of(it.midnight().after(span)).number());
+    match last_date {
+        0 => Ok((deadline, 0)),
+        Conditions::NO_DATE => Ok((deadline, limit())),
+        date if Date::from_number(date).is_some() && (today..=limit()).contains(&date) => {
+            Ok((deadline, date))
+        }
+        _ => Err(Conditions::INVALID_EXPIRY),
+    }
+}
+
+impl OrderManager {
+    /// As [`OrderManager::admit`], for an order that takes the place of `original`, if any. One
+    /// that waits for `stop` is checked as if the market traded there.
+    #[inline(never)]
+    pub(crate) fn admit_conditional(
+        &mut self,
+        (order, named): (&NewOrder, Named),
+        (stop, original): (Option<Price>, Option<&OpenOrder>),
+        now: Nanos,
+        best_bid: &dyn Fn(InstrumentId) -> Option<Price>,
+    ) -> Result<Admission, u16> {
+        let (code, mut order) = (RejectReason::code, for_today(order));
+        let id = named.instrument.ok_or(RejectReason::InvalidSymbol.code())?;
+        let row = self.instruments.get_mut(id.0.into()).expect("it was found");
+        let real @ Trading { last_price, phase, .. } = row.trading;
+        if let Some(stop) = stop {
+            check_phase(phase).map_err(code)?;
+            require(stop <= Price::MAX && row.ticks().allows(stop), RejectReason::InvalidPrice)
+                .map_err(code)?;
+            let is_ahead =
+                if order.side == Side::Buy.byte() { stop > last_price } else { stop < last_price };
+            if !is_ahead && last_price != Price(0) {
+                return Err(Conditions::STOP_PASSED);
+            }
+            row.trading =
+                Trading { last_price: stop, band_bps: 0, phase: Phase::Continuous, ..real };
+            order = as_triggered(&order);
+        }
+        let replaced = u32::from(original.is_some());
+        let now = (original.is_none() && stop.is_none()).then_some(now);
+        let admitted = self.admit_formed((&order, named), (now, replaced), |id| {
+            best_bid(id).filter(|_| stop.is_none())
+        });
+        self.instruments.get_mut(id.0.into()).expect("as above").trading = real;
+        let it = admitted.map_err(code)?;
+        if stop.is_some() {
+            self.check_room(order.header.port, id, (it.cash, it.shares), replaced).map_err(code)?;
+        }
+        Ok(Admission {
+            executed: original.map_or(Quantity::ZERO, |it| it.executed),
+            is_fast: false,
+            ..it
+        })
+    }
+
+    /// Whether the order has only terms that its instrument takes now.
+    pub(crate) fn takes_terms(&self, order: &NewOrder, id: InstrumentId) -> bool {
+        let row = self.instruments.get(id.0.into()).expect("it has an order");
+        check_terms(&for_today(order), row, false).is_ok()
+            && order.quantity.0.is_multiple_of(row.lot_size)
+    }
+
+    /// Checks that a port and the owner of these balances may have another open order.
+    fn check_room(
+        &mut self,
+        port: PortId,
+        id: InstrumentId,
+        (cash, shares): (BalanceId, BalanceId),
+        replaced: u32,
+    ) -> Result<(), RejectReason> {
+        let port = self.ports.get(port.0).expect("orders come from ports");
+        let firm = self.firms.get(port.firm.0.into()).expect("their ports have a firm");
+        let currency = self.instruments.get(id.0.into()).expect("it has an order").currency;
+        let owner = self.wallet.get(cash).account;
+        let open = self.accounts.get(owner).expect("it has balances").open_orders;
+        let (limits, _) = self.limits.resolve(
+            &mut self.wallet.pair_mut(cash, shares),
+            (owner, port.firm),
+            (id, currency),
+        );
+        require(!limits.restricted, RejectReason::RestrictedStock)?;
+        let is_within = open - replaced < limits.open_orders_max
+            && firm.open_orders - replaced < limits.firm_open_orders_max;
+        require(is_within && has_place(port, firm, replaced), RejectReason::Other)
+    }
+
+    /// The balance that a parked order holds part of, and that part. Balances get new
+    /// numbers with each date, so those in `order` mean nothing.
+    pub(crate) fn parked_need(
+        &self,
+        order: &OpenOrder,
+        open: Quantity,
+    ) -> Option<(BalanceId, i64)> {
+        let row = self.instruments.get(order.instrument.0.into())?;
+        let value = notional(order.worth(), open, row.scale)?;
+        let (asset, amount) = if order.side.is_buy() {
+            (Asset::Cash(row.currency), value.checked_add(order.fee.hold(value))?)
+        } else {
+            (Asset::Shares(row.id), open.0.into())
+        };
+        Some((self.wallet.find(self.account(order.account)?, asset)?, amount))
+    }
+
+    /// Holds what a parked order needs, or releases it with the sign -1. No limit counts it.
+    pub(crate) fn hold_parked(&mut self, order: &OpenOrder, open: Quantity, sign: i64) {
+        let (balance, amount) = self.parked_need(order, open).expect("it was held while open");
+        self.wallet.get_mut(balance).hold_more(sign * amount);
+    }
+
+    /// Whether a parked order of a snapshot has an owner and fits. Adds its hold to `held`.
+    pub(crate) fn check_parked(&self, order: &OpenOrder, open: Quantity, held: &mut [i64]) -> bool {
+        let account = self.account(order.account).and_then(|it| self.accounts.get(it));
+        let port = self.ports.get(order.port.0).filter(|port| port.enters_orders());
+        let is_sound = [port.map(|it| it.firm), account.map(|it| it.firm)] == [Some(order.firm); 2]
+            && (Price(1)..=Price::MAX).contains(&order.worth())
+            && (1..=Quantity::MAX.0.saturating_sub(order.executed.0)).contains(&open.0)
+            && order.cross_type == b'N'
+            && order.fee.is_sound();
+        let add = |(id, amount): (BalanceId, i64)| {
+            held[id.index()] = held[id.index()].saturating_add(amount);
+        };
+        is_sound && self.parked_need(order, open).map(add).is_some()
+    }
+
+    /// Gives a parked order, which holds nothing now, today's balances and fees. Returns its value,
+    /// or the reason to cancel it.
+    pub(crate) fn readmit(
+        &mut self,
+        order: &mut OpenOrder,
+        open: Quantity,
+        (limit, stop): (Price, Option<Price>),
+    ) -> Result<i64, u8> {
+        let require = |rule: bool, reason: u8| if rule { Ok(()) } else { Err(reason) };
+        let row = self.instruments.get(order.instrument.0.into()).expect("it had an order");
+        require(!row.retired, Lapse::CorporateAction.byte())?;
+        let fits = (limit == Price::MARKET || row.check_limit(limit).is_ok())
+            && stop.is_none_or(|stop| row.ticks().allows(stop))
+            && (open.0.is_multiple_of(row.lot_size) || row.has_odd_lots(self.rules));
+        require(fits, Lapse::Terms.byte())?;
+        let owner = self.account(order.account).expect("accounts stay");
+        let may_short = row.short_allowed && self.accounts.get(owner).expect("found").short_allowed;
+        require(may_short || !order.side.is_short(), CancelReason::Regulatory.byte())?;
+        let firm = self.firms.get(order.firm.0.into()).expect("firms stay");
+        order.fee = FeeMeter::new(self.fees.rates(firm, row).maker);
+        let value = notional(order.worth(), open, row.scale).expect("as on its entry");
+        let assets = [Asset::Cash(row.currency), Asset::Shares(row.id)];
+        let lapse = |reason| {
+            if reason == RejectReason::Other {
+                Lapse::NoRoom.byte()
+            } else {
+                CancelReason::Regulatory.byte()
+            }
+        };
+        (order.cash, order.shares) =
+            open_balances(&mut self.wallet, owner, assets).map_err(lapse)?;
+        self.check_room(order.port, order.instrument, (order.cash, order.shares), 0)
+            .map_err(lapse)?;
+        let need = self.parked_need(order, open);
+        let is_covered = need.is_some_and(|(id, amount)| self.wallet.get(id).available() >= amount);
+        require(is_covered || may_short && !order.side.is_buy(), CancelReason::Supervisory.byte())?;
+        Ok(value)
+    }
+}
