@@ -179,8 +179,8 @@ impl Control {
                 let busy = || "a failover must wait until the record has been played".to_owned();
                 let (reply, replies) = channel();
                 let _seen_below = self.failovers.get().ok_or_else(busy)?.send(reply).is_ok();
-                let link = replies.recv().map_err(|_| "the sandbox has ended".to_owned())?;
-                let page = link.map(|link| format!("; page {link}")).unwrap_or_default();
+                let page = replies.recv().map_err(|_| "the sandbox has ended".to_owned())?;
+                let page = page.map(|url| format!("; page {url}")).unwrap_or_default();
                 Ok(format!("the exchange is back{page}"))
             }
             Fault::Halt { symbol } => self.operate(&["halt", &format!("--symbol={symbol}")]),

@@ -114,7 +114,8 @@ impl OrderEntry {
         let is_day_over = self.market.read().is_day_over();
         if !may_be_sent || is_day_over && !is_cancel {
             let mut error = unavailable();
-            if is_day_over {
+            // A cancel can be retried as soon as the session for parked orders is up.
+            if is_day_over && !is_cancel {
                 error.message = "the trading day has ended; the request was not executed and can \
                     be retried when the next day has begun"
                     .into();

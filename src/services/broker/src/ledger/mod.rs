@@ -234,7 +234,7 @@ impl Ledger {
                 self.restate(e.account, (e.currency, e.cash), (header.instrument, e.shares));
                 let order = self.order_of_fill(e.account, e.match_number, (e.order, e.side));
                 self.amend(e.account, told!(e, order, sequence, time), |fill| {
-                    fill.is_busted = true
+                    fill.is_busted = true;
                 });
                 self.amend_orders(order, |order| {
                     order.busted += e.quantity.0;

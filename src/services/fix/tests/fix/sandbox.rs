@@ -49,7 +49,7 @@ fn every_version_meets_the_rules_of_a_real_market_and_a_failover() {
     let banded = enter(&mut new, "far", "1", "120.00");
     assert!(banded.get(44).parse::<f64>().unwrap() < 90.0, "{banded:?}");
     let mut fees = rialto();
-    fees.args(["report", "fees"]).env("RIALTO_CONFIG", folder.join("venue/node.toml"));
+    fees.args(["report", "fees", "--database"]).arg(folder.join("venue/reporter/report.db"));
     eventually("the taker has paid", || run(&mut fees).1.contains("2.52"));
     enter(&mut fix, "rests", "1", "83.00");
     fault(&["cut", "FIX"]);
