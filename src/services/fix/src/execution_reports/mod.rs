@@ -109,6 +109,8 @@ pub(crate) struct ReportBuilder {
     pub(crate) time: Nanos,
     /// The generation at that event.
     pub(crate) generation: u64,
+    /// Earlier generations, each behind the sequence at which it ended.
+    ended_generations: Vec<(u64, u64)>,
     /// The node that leads, if a term has begun in the events applied.
     pub(crate) leader: Option<u32>,
 }
@@ -143,9 +145,10 @@ impl ReportBuilder {
         self.port(session).is_some_and(|port| port.kind == Some(PortKind::OrderEntry))
     }
 
-    /// A generation begins with a new trading day, so all events of a day have the same.
-    const fn event_id(&self, event: u64) -> EventId {
-        EventId { event, generation: self.generation }
+    /// A bust may name a fill of an earlier generation.
+    fn event_id(&self, event: u64) -> EventId {
+        let ended = self.ended_generations.iter().find(|(end, _)| event < *end);
+        EventId { event, generation: ended.map_or(self.generation, |it| it.1) }
     }
 
     fn scale(&self, instrument: InstrumentId) -> Scale {
@@ -154,7 +157,10 @@ impl ReportBuilder {
 
     /// Takes the record of the next event, before [`ReportBuilder::apply`].
     pub(crate) fn learn(&mut self, rows: &mut Rows, record: &[Line]) {
-        self.generation = rows.learn(record, &self.sessions).unwrap_or(self.generation);
+        if let Some(new) = rows.learn(record, &self.sessions).filter(|it| *it != self.generation) {
+            self.ended_generations.push((self.sequence + 1, self.generation));
+            self.generation = new;
+        }
     }
 
     /// Applies the next event of the log.
