@@ -76,8 +76,9 @@ impl<T: Transport> Gateway<T> {
     #[must_use]
     pub fn with_day_before(mut self) -> Self {
         if self.core.config.serves != PortKind::Admin
-            && let Some((frame, DayStarted { session, midnight, .. })) =
-                self.tail.days_back().nth(1)
+            && let [(_, last), (frame, DayStarted { session, midnight, .. })] =
+                self.tail.days_back().take(2).collect::<Vec<_>>()[..]
+            && !super::tail::follows_loss(&last)
         {
             let ports = Ports::of_ended_day(self.tail.clone(), frame.start, session).ok();
             self.core.day_before = Some(Day { session, midnight, open: false }).zip(ports);

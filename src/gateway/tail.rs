@@ -7,7 +7,7 @@
 use rialto_event_store::{Frame, LogRecord};
 use rialto_net::Transport;
 use rialto_protocol::events_of_version_4;
-use rialto_protocol::types::event::{EventHeader, LogEvent, PortWentUp};
+use rialto_protocol::types::event::{DayStarted, EventHeader, LogEvent, PortWentUp};
 use rialto_protocol::types::{
     DownReason, Epoch, Nanos, PortId, PortKind, PortName, Rules, SessionId,
 };
@@ -84,7 +84,8 @@ impl Core {
                     self.end_at_once(slot, transport);
                 }
                 let ended = before.zip(Some(self.ports.start_day()));
-                self.day_before = ended.or(self.day_before.take());
+                self.day_before =
+                    ended.or(self.day_before.take()).filter(|_| !follows_loss(started));
             }
             LogEvent::DayEnded(_) => {
                 if let Some(day) = &mut self.day {
@@ -433,4 +434,10 @@ impl Core {
         }
         self.disconnect(slot, DownReason::EndOfSession, transport);
     }
+}
+
+/// A node starts a day by itself only if commands may be lost. The streams of the day before then
+/// have other messages under numbers that brokers have seen, so nobody may continue in them.
+pub(super) const fn follows_loss(started: &DayStarted) -> bool {
+    started.header.port.is_none()
 }

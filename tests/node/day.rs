@@ -38,6 +38,17 @@ fn reads_the_end_of_the_day(node: &Node, session: SessionId) {
 }
 
 #[test]
+fn a_session_that_may_have_lost_messages_cannot_be_continued() {
+    let mut node = Node::start();
+    let lost = Broker::with_a_bid(&node).client.session();
+    node.stop_in_order();
+    node.start_again_with(&["--new-incarnation"]);
+    is_refused(&node, "ALFA01", lost, 2);
+    node.crash_and_restart();
+    is_refused(&node, "ALFA01", lost, 2);
+}
+
+#[test]
 fn a_day_ends_and_the_next_one_begins() {
     let mut node = Node::start();
     let mut operator = Operator::login(&node);
