@@ -27,6 +27,7 @@ pub use self::{ReconnectingSession as Keeper, SessionHandler as Trade};
 pub const ANSWER_MAX: Duration = Duration::from_secs(5);
 /// Delay before reconnecting.
 const RECONNECT_DELAY: Duration = Duration::from_secs(1);
+const CLOSE_DELAY: Duration = Duration::from_millis(20);
 /// Interval at which an idle session is polled, so that it sends its heartbeats.
 const IDLE_POLL: Duration = Duration::from_millis(500);
 /// Jobs sent per flush.
@@ -192,6 +193,11 @@ impl<T: SessionHandler> ReconnectingSession<T> {
                 None => {
                     last_error.clear();
                     tracing::info!("{port}: the exchange ended the OUCH session; reconnecting");
+                    // Cancels of parked orders must not wait. The log tells of the close in a moment.
+                    sleep(CLOSE_DELAY).await;
+                    if self.handler.has_parked_orders() {
+                        continue;
+                    }
                 }
             }
             sleep(RECONNECT_DELAY).await;
