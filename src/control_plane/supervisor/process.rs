@@ -221,7 +221,7 @@ fn watch(
     Ok(None)
 }
 
-/// What the kernel says of a process's main thread.
+/// The state of a process's main thread, from `/proc`.
 #[derive(Debug, Default)]
 struct Activity {
     switches: String,

@@ -43,7 +43,7 @@ pub(crate) struct Conditional {
     pub(crate) logins: Vec<(PortId, Connection, Epoch)>,
 }
 
-/// What it takes to enter an order again.
+/// The terms with which an order is entered again.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Kept {
     conditions: Conditions,

@@ -1,7 +1,7 @@
 //! Keeps a node from taking a service address at which another venue answers, such as the hosts
 //! that a restore has replaced.
 //!
-//! Whoever answers there is a stranger if this node has seen no leader of its own cluster serve
+//! A server there is a foreign one if this node has seen no leader of its own cluster serve
 //! lately. In a failover it may be a deposed leader, for which nobody must wait.
 
 use std::net::{SocketAddr, TcpStream};

@@ -70,7 +70,7 @@ pub(super) fn life(evidence: Evidence<'_>) -> Result<Life, Gone> {
     Ok(if lost { Life::Begins(next) } else { Life::Goes(known.incarnation) })
 }
 
-/// What a starting node finds beside its control file and its log.
+/// A starting node's state outside its control file and its log.
 #[derive(Clone, Copy, Debug)]
 pub struct Found<'a> {
     /// The node's host.
@@ -89,7 +89,7 @@ pub struct Found<'a> {
 /// opened `log` that are known to be committed, and returns the control file of this run.
 ///
 /// # Errors
-/// Those of `life`.
+/// The files, the options and the peers contradict each other.
 pub fn start_up(
     evidence: Evidence<'_>,
     Found { host, founds, durability, image, snapshots }: Found<'_>,

@@ -95,7 +95,7 @@ impl Lapse {
     }
 }
 
-/// What readers of one day's log cannot know of an order. Only `asked_price` is set for an order
+/// An order's original terms and fills of earlier days. Only `asked_price` is set for an order
 /// without [`Conditions`], and only if a band has changed it.
 #[derive(
     Clone,

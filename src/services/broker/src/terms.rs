@@ -1,4 +1,4 @@
-//! What an order or a replace means, and which OUCH message it becomes. FIX and REST only fill in
+//! Validates an order or a replace, and turns it into an OUCH message. FIX and REST only fill in
 //! [`Terms`], and put an [`Invalid`] into their own words.
 
 use rialto_protocol::types::{
