@@ -88,8 +88,10 @@ impl ClientOrderId {
             let (before, byte) = (bytes[at - 1], bytes[at]);
             (byte == b' ') | (is_allowed(byte) & (before != b' '))
         };
-        let part = |from: usize| (from..from + 16).fold(true, |all, at| all & may_follow(at));
-        is_allowed(bytes[0]) && part(1) && part(17) && part(Self::SIZE - 16)
+        let lanes = std::array::from_fn(|at| {
+            may_follow(at + 1) & may_follow(at + 17) & may_follow(at + Self::SIZE - 16)
+        });
+        is_allowed(bytes[0]) && lanes == [true; 16]
     }
 
     /// The id without its padding; empty if there is none.
@@ -104,8 +106,10 @@ impl ClientOrderId {
 #[inline]
 #[allow(clippy::needless_bitwise_bool, reason = "no branches")]
 const fn is_allowed(byte: u8) -> bool {
-    // The range has `-`, `.`, `/`, the digits and `:`.
-    byte.is_ascii_alphabetic() | (byte.wrapping_sub(b'-') <= b':' - b'-') | (byte == b'_')
+    // The first range has the letters, the second `-`, `.`, `/`, the digits and `:`.
+    ((byte | 0x20).wrapping_sub(b'a') < 26)
+        | (byte.wrapping_sub(b'-') <= b':' - b'-')
+        | (byte == b'_')
 }
 
 impl Default for ClientOrderId {
