@@ -40,6 +40,8 @@ lint_scripts() {
     "${list[@]}" .ci/run '*.sh' "${UNLINTED[@]}" | xargs -0 shellcheck --external-sources
     "${list[@]}" '*.py' "${UNLINTED[@]}" | xargs -0 -r ruff check --no-cache --line-length 100
     "${list[@]}" '*.py' "${UNLINTED[@]}" | xargs -0 -r ruff format --no-cache --line-length 100 --check
+    ty check --python-version 3.10 --extra-search-path src/client/python \
+        src/client/python examples/market_maker.py
 }
 
 lint() {

@@ -190,12 +190,12 @@ install_python_packages() {
 
 install_ruff() {
     cmp -s "${0%/*}/ruff.txt" "$TOOLS/ruff.txt" && return 0
-    say "installing ruff in $TOOLS"
+    say "installing ruff and ty in $TOOLS"
     {
         python3 -m venv "$TOOLS/python" &&
             "$TOOLS/python/bin/pip" install --quiet --disable-pip-version-check \
                 --require-hashes --only-binary :all: --requirement "${0%/*}/ruff.txt" &&
-            mkdir -p "$TOOLS/bin" && ln -sf ../python/bin/ruff "$TOOLS/bin/ruff"
+            mkdir -p "$TOOLS/bin" && ln -sf ../python/bin/ruff ../python/bin/ty "$TOOLS/bin"
     } >&2 || stop "ruff could not be installed, see above"
     cp "${0%/*}/ruff.txt" "$TOOLS/ruff.txt"
 }

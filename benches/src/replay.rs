@@ -1,6 +1,7 @@
 //! `rialto bench replay`: plays an ITCH file through a live node at full speed, next to the bare
 //! reading of the file. A file ten times as long shows that memory does not follow the file, and
-//! one with many symbols how long a large market takes to start.
+//! one with many symbols how long a large market takes to start. In lockstep, a Rust program
+//! hears every message, and the Python example trades.
 #![expect(clippy::float_arithmetic, reason = "figures for people")]
 
 use std::collections::BTreeMap;
@@ -9,9 +10,11 @@ use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
+use std::process::{self, Command};
 use std::time::Instant;
 
 use rialto::cli::replay::count_messages;
+use rialto::client::{BookBuilder, Update, Venue};
 use rialto_site::{Port, Random};
 use serde_json::{Value, json};
 
@@ -46,14 +49,23 @@ pub(crate) struct Args {
     /// Rounds of the short file.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..))]
     rounds: u8,
+    /// A Python with the package `rialto`. Without one, its figures are left out.
+    #[arg(long, default_value = "python3")]
+    python: String,
+    /// Be the program of a lockstep replay.
+    #[arg(long, hide = true)]
+    hear: bool,
 }
 
 pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
+    if args.hear {
+        hear();
+    }
     let host = Host::look(&[0])?;
     let directory = scratch(env::temp_dir(), "replay")?;
     let make = |name: &str, symbols, messages| {
         let path = directory.path().join(name);
-        write_day(&path, symbols, messages).map_err(BenchError::file(&path)).map(|()| path)
+        write_day(&path, symbols, (messages, 1_000)).map_err(BenchError::file(&path)).map(|()| path)
     };
     let messages = args.options.at_most(args.messages, 200_000);
     let short = make("short.itch", SYMBOLS, messages)?;
@@ -74,7 +86,7 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
             |run| steps.iter().map(|step| at(run, &format!("/milliseconds/{step}"))).sum::<f64>();
         Figure::higher(runs.iter().map(|run| at(run, "/messages") * 1e3 / millis(run).max(1.0)))
     };
-    let figures: Figures = [
+    let mut figures: Figures = [
         ("read_per_s", Figure::higher(reads)),
         ("played_per_s", rate(&rounds, &["play"])),
         ("long_played_per_s", rate(&long, &["play"])),
@@ -87,14 +99,72 @@ pub(crate) fn run(args: &Args) -> Result<Outcome, BenchError> {
     ]
     .map(|(name, figure)| (name.to_owned(), figure))
     .into();
+    let sparse = directory.path().join("sparse.itch");
+    write_day(&sparse, 1, (messages / 10, 1_000_000)).map_err(BenchError::file(&sparse))?;
+    lockstep(args, "", (&short, messages), &mut figures)?;
+    lockstep(args, "sparse_", (&sparse, messages / 10), &mut figures)?;
     let mut json = json!({"host": host, "messages": messages, "large_symbols": args.symbols});
     let mut text =
         format!("{messages} messages; long: ten times as many; large: {} symbols\n", args.symbols);
     for (name, figure) in &figures {
         json[name] = figure.value.into();
-        let _infallible = writeln!(text, "{name:24} {:>12.0}", figure.value);
+        let _infallible = writeln!(text, "{name:28} {:>12.0}", figure.value);
     }
     Ok(Outcome::new(&host, json, text, &figures))
+}
+
+/// Decodes an ITCH file, and does nothing else.
+const DECODE: &str = "import sys, rialto
+def run(data, at=0):
+    while at < len(data):
+        end = at + 2 + data[at + 1]
+        rialto.itch.decode(data[at + 2:end])
+        at = end
+run(open(sys.argv[1], 'rb').read())";
+
+/// Adds the rates of whole commands, with their start and the check of the record.
+fn lockstep(
+    args: &Args,
+    prefix: &str,
+    (file, messages): (&Path, u64),
+    figures: &mut Figures,
+) -> Result<(), BenchError> {
+    let replay = |program: &Command| {
+        let mut command = beside("rialto")?;
+        command.arg("replay").arg(file).args(["--lockstep", "--"]);
+        command.arg(program.get_program()).args(program.get_args());
+        Ok::<_, BenchError>(command)
+    };
+    let python = |code: &str, argument: &Path| {
+        let mut command = Command::new(&args.python);
+        command.args(["-c", code]).arg(argument);
+        command
+    };
+    let mut runs = vec![("lockstep", replay(beside("rialto-bench")?.args(["replay", "--hear"]))?)];
+    if said(&mut python("import rialto.itch", file)).is_ok() {
+        let example = python(include_str!("../../examples/market_maker.py"), "S1".as_ref());
+        runs.extend([("python", replay(&example)?), ("python_decode", python(DECODE, file))]);
+    }
+    for (name, mut command) in runs {
+        let rates = (0..args.options.at_most(args.rounds, 1)).map(|_| {
+            let start = Instant::now();
+            said(&mut command).map(|_| float(messages) / start.elapsed().as_secs_f64())
+        });
+        let rates = rates.collect::<Result<Vec<_>, _>>()?;
+        figures.insert(format!("{prefix}{name}_per_s"), Figure::higher(rates));
+    }
+    Ok(())
+}
+
+/// Builds the books, and fails if a message contradicts them.
+fn hear() -> ! {
+    let (mut venue, mut books) = (Venue::connect().expect("a replay"), BookBuilder::new());
+    while let Some(update) = venue.receive().expect("a replay") {
+        if let Update::Feed(message) = update {
+            books.apply(message);
+        }
+    }
+    process::exit((books.anomalies() > 0 || books.orders() == 0).into())
 }
 
 /// Plays a file on a node of its own, and returns the summary.
@@ -126,7 +196,7 @@ fn play(file: &Path) -> Result<Value, BenchError> {
 
 /// Writes a made-up day: each message changes a random side of a random book. Once the books are
 /// full, 43 % are adds and 40 % deletes, and the rest replaces, executions and partial cancels.
-fn write_day(path: &Path, symbols: u16, messages: u64) -> io::Result<()> {
+fn write_day(path: &Path, symbols: u16, (messages, gap_ns): (u64, u64)) -> io::Result<()> {
     let mut out = BufWriter::new(File::create(path)?);
     let mut random = Random(1);
     // By symbol and side: the shares of each order, by its distance from the middle and its id.
@@ -139,8 +209,9 @@ fn write_day(path: &Path, symbols: u16, messages: u64) -> io::Result<()> {
         let locate = u16::try_from(at / 2 + 1).expect("a symbol's number");
         let (symbol, middle) = (format!("S{locate:<7}"), (2_000 + u32::from(locate)) * CENT);
         let price = |away: u32| if is_buy { middle - away * CENT } else { middle + away * CENT };
-        let mut put =
-            |kind: u8, fields: &[&[u8]]| write_message(&mut out, (kind, locate, id), fields);
+        let mut put = |kind: u8, fields: &[&[u8]]| {
+            write_message(&mut out, (kind, locate, id * gap_ns), fields)
+        };
         let (away, shares) = (1 + below(&mut random, DEPTH), 100 * (1 + below(&mut random, 5)));
         let (new_shares, new_price) = (shares.to_be_bytes(), price(away).to_be_bytes());
         let (choice, is_full) = (random.below(100), orders.len() >= RESTING);
@@ -178,13 +249,13 @@ fn write_day(path: &Path, symbols: u16, messages: u64) -> io::Result<()> {
     out.flush()
 }
 
-/// Writes message `number`, a microsecond after the one before.
+/// Writes a message, so many nanoseconds after the open.
 fn write_message(
     out: &mut impl Write,
-    (kind, locate, number): (u8, u16, u64),
+    (kind, locate, nanos): (u8, u16, u64),
     fields: &[&[u8]],
 ) -> io::Result<()> {
-    let time = (34_200_000_000_000 + number * 1_000).to_be_bytes();
+    let time = (34_200_000_000_000 + nanos).to_be_bytes();
     let message =
         [&[kind][..], &locate.to_be_bytes(), &[0; 2], &time[2..], &fields.concat()].concat();
     out.write_all(&u16::try_from(message.len()).expect("a short message").to_be_bytes())?;

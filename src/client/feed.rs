@@ -216,6 +216,10 @@ impl FeedSocket {
         Ok(Self { socket: socket.into(), receive_buffer_bytes, wait: None, datagram })
     }
 
+    pub(super) fn into_socket(self) -> UdpSocket {
+        self.socket
+    }
+
     /// Size of the receive buffer in bytes, as the kernel reports it.
     #[must_use]
     pub fn receive_buffer_bytes(&self) -> usize {

@@ -10,11 +10,15 @@ mod aeron;
 mod book_builder;
 mod error;
 mod feed;
+mod live;
+#[doc(hidden)]
+pub mod lockstep;
 mod recovery;
 mod session;
 mod snapshot;
 mod soup_client;
 mod ufo_client;
+mod venue;
 
 #[cfg(feature = "aeron")]
 pub use aeron::{AeronFeed, AeronNotice};
@@ -28,3 +32,4 @@ pub use session::{Incoming, Protocol, SessionClient};
 pub use snapshot::{SnapshotEnd, read_snapshot};
 pub use soup_client::{Credentials, SoupClient};
 pub use ufo_client::UfoClient;
+pub use venue::{Update, Venue};

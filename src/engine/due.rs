@@ -37,7 +37,9 @@ impl Engine {
     }
 
     /// When the engine needs a command, if none comes by itself.
-    pub(super) fn next_wake(&self) -> Nanos {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn next_wake(&self) -> Nanos {
         if self.conditional.is_busy { self.now } else { self.next_due() }
     }
 

@@ -19,11 +19,11 @@ use super::tokens::Tokens;
 
 /// What the gateway knows of the market to read an order.
 #[derive(Debug, Default)]
-pub(super) struct Market {
+pub struct Market {
     /// Number of decimals of each instrument's prices.
-    pub(super) price_decimals: HashMap<Symbol, u8>,
+    pub price_decimals: HashMap<Symbol, u8>,
     /// The active rules.
-    pub(super) rules: Rules,
+    pub rules: Rules,
 }
 
 /// Writes the command for a port's `message` into `lines` and returns its size in lines. The size
@@ -107,6 +107,20 @@ fn order42(
     }
 }
 
+/// The command for a message of OUCH 5.0, as a gateway makes it. `None` if it is malformed.
+#[doc(hidden)]
+pub fn command_of<'a>(
+    message: &[u8],
+    port: PortId,
+    at: (Epoch, Nanos),
+    market: &Market,
+    lines: &'a mut [Line; RECORD_LINES_MAX],
+) -> Option<&'a [Line]> {
+    let size = order(message, port, at, market, lines).ok()?;
+    Some(&lines[..size])
+}
+
+#[inline(always)]
 fn order(
     message: &[u8],
     port: PortId,

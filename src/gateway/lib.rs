@@ -48,6 +48,8 @@ mod traces;
 mod unread;
 
 pub use agent::Gateway;
+#[doc(hidden)]
+pub use inbound::{Market, command_of};
 use rialto_net::PortNetworks;
 use rialto_protocol::types::{ClusterKey, PortKind, Position, SessionId};
 use rialto_runtime::agent::{ReadyFlag, Watch};

@@ -16,6 +16,8 @@ pub use agent::{FeedCounters, HEARTBEAT_INTERVAL, MarketData, MarketDataConfig, 
 pub use capped::CapCounters;
 #[doc(hidden)]
 pub use file::{DayExport, FeedFile};
+#[doc(hidden)]
+pub use messages::Messages;
 
 #[cfg(test)]
 mod tests;

@@ -15,7 +15,7 @@ use super::firms::Firms;
 
 /// Creates the messages of events, which it must be given in log order.
 #[derive(Debug)]
-pub(super) struct Messages {
+pub struct Messages {
     day: Option<FeedDay>,
     /// By the instrument's number, which begins with 1.
     listings: Vec<Listing>,
@@ -39,7 +39,8 @@ pub(super) struct FeedDay {
 
 impl Messages {
     /// Creates a writer of messages whose prices have `price_decimals` decimals.
-    pub(super) const fn new(price_decimals: u8) -> Self {
+    #[must_use]
+    pub const fn new(price_decimals: u8) -> Self {
         let message = [0; itch::OUT_MAX];
         Self {
             day: None,
@@ -104,7 +105,7 @@ impl Messages {
     }
 
     /// Updates the state that later messages depend on.
-    pub(super) fn learn(&mut self, event: &LogEvent<'_>, header: &EventHeader) {
+    pub fn learn(&mut self, event: &LogEvent<'_>, header: &EventHeader) {
         match event {
             LogEvent::DayStarted(day) => {
                 let (session, midnight) = (day.session, day.midnight);
@@ -142,7 +143,7 @@ impl Messages {
     ///
     /// An event with a feed sequence number but without a message type gives an empty message,
     /// which the protocol allows: leaving it out would shift the numbers of all later messages.
-    pub(super) fn message(
+    pub fn message(
         &mut self,
         event: &LogEvent<'_>,
         header: &EventHeader,

@@ -99,7 +99,18 @@ impl Book {
         Some((*id, self.orders[id]))
     }
 
-    fn levels(&self, side: Side) -> impl Iterator<Item = (u32, u64)> {
+    /// The orders of one price, oldest first.
+    pub(crate) fn level(
+        &self,
+        side: Side,
+        price: u32,
+    ) -> impl DoubleEndedIterator<Item = (u64, Order)> {
+        let at = rank(side, price);
+        let ids = self.sides[side as usize].queue.range((at, 0)..=(at, u64::MAX));
+        ids.map(|(_, id)| (*id, self.orders[id]))
+    }
+
+    pub(crate) fn levels(&self, side: Side) -> impl Iterator<Item = (u32, u64)> {
         self.sides[side as usize].levels.iter().map(move |(at, shares)| (rank(side, *at), *shares))
     }
 

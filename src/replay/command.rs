@@ -11,21 +11,28 @@ use std::{env, fs};
 use rialto_admin::CliError;
 use rialto_client::Credentials;
 use rialto_lab::local::market::{Market, Participant, USER, WEB};
+use rialto_lab::local::operate;
 use rialto_lab::local::{Local, Plan, SiteArgs, TURN, credentials, stop_flag};
 use serde_json::json;
 
+use crate::cursor::Cursor;
 use crate::error::{Error, Result};
+use crate::lockstep;
 use crate::market::{REPLAY, of_record};
 use crate::player::{Player, Speed};
-use crate::record::{Record, Symbols, check_gzip};
+use crate::record::{Record, Symbols, check_compressed};
 use crate::session::Session;
 use crate::summary::Summary;
 use crate::survey::Survey;
 use crate::units::{clock, grouped, parse_clock};
+use crate::users::Users;
 use crate::verify::Verifier;
 
 /// Bytes in both logs for a message of the record, generously.
 const LOG_BYTES_PER_MESSAGE: u64 = 512;
+
+const USELESS: &str = " that can be entered: it has only trades, or no price is within 0.0001 to \
+                       199,999.99 with a size of 1 to 999,999";
 
 /// Arguments of `rialto replay`.
 #[derive(Debug, clap::Args)]
@@ -33,20 +40,18 @@ const LOG_BYTES_PER_MESSAGE: u64 = 512;
     rialto replay AAPL_2012-06-21_34200000_37800000_message_50.csv.gz --speed 10\n  \
     rialto replay 01302020.NASDAQ_ITCH50.gz --symbols AAPL,MSFT --from 09:30 --to 10:00\n  \
     rialto replay mbo.csv mbp10.csv --speed max --verify\n  \
+    rialto replay day.mbo.dbn.zst --lockstep --fills fills.csv -- python3 strategy.py\n  \
     rialto replay day.pcap --connect 10.9.0.1:9001 --user ALFA01 --secrets secrets.txt\n\n\
     Without --connect it starts a node with the record's symbols, and prints how to trade on it. \
     An order that is ahead of a recorded one in the queue gets its fill. \
     docs/connecting/replay.md says what a replay cannot show.")]
 pub struct Args {
-    /// LOBSTER messages, Databento MBO as CSV, or ITCH 5.0 as binary file or pcap; plain or gzip.
-    /// Several files of one day are merged by time.
+    /// LOBSTER's messages and books, Databento MBO as DBN or CSV, or ITCH 5.0 as binary file or
+    /// pcap; plain, gzip or zstd. Several files of one session are merged by time.
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
     #[command(flatten)]
     selection: Selection,
-    /// Wait for a line on standard input before playing, with the book of --from in place.
-    #[arg(long)]
-    wait: bool,
     /// Compare the node's executions and books with the record, and with the vendor's books if
     /// those are among the files. Exit status 1 if they differ.
     #[arg(long)]
@@ -57,6 +62,7 @@ pub struct Args {
     /// Drive the node with this order-entry address, instead of starting one.
     #[arg(long, value_name = "ADDRESS:PORT", requires = "user")]
     #[arg(conflicts_with_all = ["listen", "port_base", "feed", "dir", "no_page", "stay"])]
+    #[arg(conflicts_with = "credentials")]
     connect: Option<SocketAddr>,
     /// The port to log in as. Its secret is in --secrets, or else in the variable `RIALTO_SECRET`.
     #[arg(long, value_name = "NAME", requires = "connect")]
@@ -69,6 +75,8 @@ pub struct Args {
     /// After the record, keep the exchange until Ctrl-C [default: on a terminal, without --verify].
     #[arg(long)]
     stay: bool,
+    #[command(flatten)]
+    lockstep: lockstep::Options,
 }
 
 /// Which part of a record is played, and how fast.
@@ -86,6 +94,9 @@ pub struct Selection {
     /// Play only these symbols.
     #[arg(long, value_name = "SYMBOL,...", value_delimiter = ',')]
     symbols: Vec<String>,
+    /// Wait for a line on standard input before playing, with the book of --from in place.
+    #[arg(long)]
+    wait: bool,
 }
 
 fn time(text: &str) -> Result<u64, &'static str> {
@@ -99,6 +110,18 @@ impl Selection {
         self.speed == Speed::Permille(1_000)
             && self.from.or(self.to).is_none()
             && self.symbols.is_empty()
+            && !self.wait
+    }
+
+    /// Also returns how long the playing itself took.
+    fn play(&self, mut player: Player<'_>) -> Result<(Summary, Duration)> {
+        player.prepare(self.from, self.wait)?;
+        let start = Instant::now();
+        player.play(self.speed)?;
+        let (Player { cursor, session, .. }, playing) = (player, start.elapsed());
+        let summary = Summary::of(&cursor, &session.answers, session.verifier.as_ref());
+        session.close()?;
+        Ok((summary, playing))
     }
 
     /// Checks the whole record, and opens it again for playing.
@@ -111,7 +134,7 @@ impl Selection {
         let survey = Survey::of(&mut open(Symbols::only(&self.symbols))?, from);
         // Only a survey that read to the end has seen the checksums.
         if survey.is_err() || self.to.is_some() {
-            files.iter().try_for_each(|file| check_gzip(file))?;
+            files.iter().try_for_each(|file| check_compressed(file))?;
         }
         let survey = survey?;
         let listed: Vec<_> = survey.listings().map(|(_, listing)| listing.symbol.text()).collect();
@@ -121,13 +144,16 @@ impl Selection {
         {
             return Err(format!("the record has no order of {missing}{before}").into());
         }
-        let Some(first) = survey.first.filter(|_| !listed.is_empty()) else {
-            return Err(format!("the record has no order{before}").into());
+        let Some(first) = survey.first.filter(|_| survey.has_orders()) else {
+            let why = if survey.first.is_some() { USELESS } else { "" };
+            return Err(format!("the record has no order{before}{why}").into());
         };
         if from > survey.last {
             return Err(format!("the record ends at {}, before --from", clock(survey.last)).into());
         }
         let record = open(survey.symbols.clone())?;
+        // Refuses the books of another symbol.
+        Verifier::new(&survey, record.open_books()?)?;
         let symbols = match &listed[..] {
             [symbol] => symbol.clone(),
             all => format!("{} symbols", grouped(all.len() as u64)),
@@ -135,7 +161,7 @@ impl Selection {
         let (messages, format) = (grouped(survey.messages), record.format.name());
         println!(
             "{symbols}: {messages} messages of {format}, {} to {}",
-            clock(first),
+            record.moment(first, clock),
             clock(survey.last)
         );
         Ok((survey, record))
@@ -175,12 +201,10 @@ impl<'a> Playback<'a> {
     /// The node does not answer.
     pub fn play(self, local: &Local, order_entry: SocketAddr, stop: &AtomicBool) -> Result<()> {
         let session = Session::open(order_entry, local.login(REPLAY.port)?, &self.survey)?;
-        let mut player = Player::new(self.record, &self.survey, session, stop);
-        self.selection.from.map_or(Ok(()), |from| player.skip_to(from))?;
-        println!("ready");
-        player.play(self.selection.speed)?;
-        print!("{}", Summary::of(&player).text);
-        player.session.close()
+        let mut cursor = Cursor::new(self.record, &self.survey, stop);
+        cursor.converter.users = Users::in_log(local.events()?);
+        print!("{}", self.selection.play(Player::new(cursor, session, Some(local)))?.0.text);
+        Ok(())
     }
 }
 
@@ -200,25 +224,42 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
     if args.site.listen.is_unspecified() {
         return Err(Error::from("--listen must be one address of this host".to_owned()).into());
     }
-    let (survey, mut record) = args.selection.survey(&args.files)?;
-    let verifier = args.verifier(&survey, &mut record)?;
+    let (survey, record) = args.selection.survey(&args.files)?;
+    let verifier = args.verifier(&survey, &record)?;
     let (surveyed, stop) = (started.elapsed(), stop_flag()?);
+    let mut cursor = Cursor::new(record, &survey, &stop);
+    if args.lockstep.lockstep {
+        if let Some(from) = args.selection.from {
+            cursor.skip_to(from, |_| Ok(()))?;
+        }
+        let summary = lockstep::run(&args.lockstep, &args.files, cursor, &stop)?;
+        if args.json {
+            println!("{}", summary.json);
+        } else {
+            print!("{}", summary.text);
+        }
+        return Ok(ExitCode::SUCCESS);
+    }
     let (mut local, (address, login)) = match remote {
         Some(remote) => (None, remote),
         None => start(&args.site, &survey).map(|(local, login)| (Some(local), login))?,
     };
     let mut session = Session::open(address, login, &survey)?;
     session.verifier = verifier;
-    let mut player = Player::new(record, &survey, session, &stop);
+    cursor.converter.users = match &local {
+        Some(local) => Users::in_log(local.events()?),
+        // A user's order fails the verification in any case.
+        None if args.verify => Users::default(),
+        None => Users::anywhere(),
+    };
+    let player = Player::new(cursor, session, local.as_ref());
     let opened = started.elapsed();
-    let outcome = args.play(&mut player);
+    let outcome = args.selection.play(player);
     // If the node has failed, its log says more than the lost connection.
     if let Some(local) = local.as_mut().filter(|_| outcome.is_err()) {
         local.watch(TURN)?;
     }
-    let playing = outcome?;
-    let mut summary = Summary::of(&player);
-    player.session.close()?;
+    let (mut summary, playing) = outcome?;
     if args.json {
         summary.json["milliseconds"] = json!({
             "survey": surveyed.as_millis(),
@@ -241,6 +282,10 @@ pub fn run(args: &Args) -> Result<ExitCode, CliError> {
                 local.watch(TURN)?;
             }
         }
+        // The end of the session tells a strategy that the record has ended.
+        if args.site.credentials.is_some() && !stop.load(Ordering::Relaxed) {
+            operate(&local.file(""), &["day-end"])?;
+        }
         local.stop()?;
     }
     Ok(if summary.has_failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
@@ -258,35 +303,21 @@ impl Args {
         Ok(credentials(port, &secret)?)
     }
 
-    fn verifier(&self, survey: &Survey, record: &mut Record) -> Result<Option<Verifier>> {
-        match record.depth_files.first() {
-            Some(file) if self.verify && self.selection.from.is_some() => Err(Error::in_file(
-                &file.path,
-                "is compared from its first row on; leave out --from",
-            )),
-            _ if self.verify => {
-                Verifier::new(survey, std::mem::take(&mut record.depth_files)).map(Some)
+    fn verifier(&self, survey: &Survey, record: &Record) -> Result<Option<Verifier>> {
+        let files = record.open_books()?;
+        for file in &files {
+            if self.verify && self.selection.from.is_some() {
+                return Err(Error::in_file(
+                    &file.path,
+                    "is compared from its first row on; leave out --from",
+                ));
             }
-            Some(file) => {
-                eprintln!("{}: has books, which only --verify reads", file.path.display());
-                Ok(None)
+            if !self.verify && !record.is_completed_by(file) {
+                let why = "only --verify reads these books: no message file has their name";
+                eprintln!("{}: {why}", file.path.display());
             }
-            None => Ok(None),
         }
-    }
-
-    /// Returns how long the playing itself took.
-    fn play(&self, player: &mut Player<'_>) -> Result<Duration> {
-        if let Some(from) = self.selection.from {
-            player.skip_to(from)?;
-        }
-        println!("ready{}", if self.wait { "; Enter starts the record" } else { "" });
-        if self.wait {
-            player.await_enter()?;
-        }
-        let start = Instant::now();
-        player.play(self.selection.speed)?;
-        Ok(start.elapsed())
+        self.verify.then(|| Verifier::new(survey, files)).transpose()
     }
 }
 
@@ -297,6 +328,7 @@ fn start(site: &SiteArgs, survey: &Survey) -> Result<(Local, (SocketAddr, Creden
     let plan = Plan { site, at, market, log_bytes, companions: &[], tables: "", names: &[] };
     let local = Local::start(&plan)?;
     local.introduce(&at, market, &[USER])?;
+    local.write_credentials(site, &at, &[USER], json!({}))?;
     let login = local.login(REPLAY.port)?;
     Ok((local, (at.order_entry.into(), login)))
 }

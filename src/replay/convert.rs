@@ -4,16 +4,22 @@
 //! size. That order names no resting order: whoever is first in the queue gets the fill, a user's
 //! order too. The conversion reads no answers. It cancels every order that the record has finished
 //! with, so the node's book returns to the record's after a user has traded.
+//!
+//! An order can only join the back of a queue. Where that would put a user ahead of a recorded
+//! order, its execution becomes a cancel, so that the user gains nothing.
 
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+use rialto_protocol::types::Symbol;
 
 use crate::book::{Book, Order, rank};
 use crate::mending::{Mend, Mendings};
 use crate::record::{Action, Event, Format, Message, Place, Removal, Side, Terms, is_in_range};
 use crate::survey::Survey;
+use crate::users::Users;
 
 /// The most orders that are entered again to bring one to the front of its level.
 const REQUEUED_MAX: usize = 256;
@@ -59,12 +65,21 @@ pub(crate) struct Recorded {
     earlier: BTreeMap<u64, Terms>,
     /// Those of them that would have traded then. They wait for their first message.
     postponed: BTreeMap<u64, Terms>,
+    /// Orders that a mending entered behind a user's, although they may be older.
+    overtaken: BTreeSet<u64>,
+    /// Orders that the current snapshot has not restated yet.
+    unconfirmed: BTreeSet<u64>,
+    symbol: Symbol,
+    pub(crate) last_trade: Option<u32>,
+    /// The users' tick.
+    tick: u32,
 }
 
 #[derive(Debug)]
 pub(crate) struct Converter {
     pub(crate) books: Vec<Recorded>,
     pub(crate) out: Output,
+    pub(crate) users: Users,
 }
 
 /// What messages have led to.
@@ -87,8 +102,16 @@ pub(crate) struct Output {
 impl Converter {
     pub(crate) fn new(format: Format, survey: &Survey) -> Self {
         let earlier = survey.books.iter().map(|book| book.earlier.clone());
-        let books = earlier.map(|earlier| Recorded { earlier, ..Recorded::default() }).collect();
-        Self { books, out: Output { is_partial: format == Format::Lobster, ..Output::default() } }
+        let mut books: Vec<_> =
+            earlier.map(|earlier| Recorded { earlier, ..Recorded::default() }).collect();
+        for (at, listing) in survey.listings() {
+            (books[at].symbol, books[at].tick) = (listing.symbol, listing.displayed.0);
+        }
+        Self {
+            books,
+            users: Users::default(),
+            out: Output { is_partial: format == Format::Lobster, ..Output::default() },
+        }
     }
 
     pub(crate) fn take(&mut self, event: &Event) {
@@ -97,9 +120,16 @@ impl Converter {
             self.out.note(Mend::Backwards);
         }
         match event.message {
-            Message::Book(index, action) => {
+            Message::Book(index, action) | Message::Correction(index, action) => {
                 if let Some(book) = self.books.get_mut(index) {
-                    Step { index, book, out: &mut self.out }.take(action);
+                    let mut step = Step { index, book, out: &mut self.out, users: &mut self.users };
+                    step.take(action);
+                    if let Message::Correction(..) = event.message {
+                        step.out.note(Mend::Corrected);
+                    }
+                    if let Message::Correction(_, Action::Add { id, terms }) = event.message {
+                        step.note_late(id, terms);
+                    }
                 }
             }
             Message::LeftOut(mend) => self.out.note(mend),
@@ -112,7 +142,8 @@ impl Converter {
         self.out = Output { is_partial: self.out.is_partial, ..Output::default() };
         for (index, book) in self.books.iter_mut().enumerate() {
             let resting = std::mem::take(&mut book.entered);
-            let mut step = Step { index, book, out: &mut self.out };
+            book.overtaken.clear();
+            let mut step = Step { index, book, out: &mut self.out, users: &mut self.users };
             for (id, order) in Side::BOTH.into_iter().flat_map(|side| resting.queue(side)) {
                 step.enter(id, order.terms);
             }
@@ -137,14 +168,23 @@ struct Step<'a> {
     index: usize,
     book: &'a mut Recorded,
     out: &'a mut Output,
+    users: &'a mut Users,
 }
 
 impl Step<'_> {
     fn take(&mut self, action: Action) {
+        if !matches!(action, Action::Restate { .. }) {
+            self.end_snapshot();
+        }
         match action {
             Action::Add { id, terms } => {
                 self.enter_earlier(id);
                 self.add(id, terms);
+            }
+            Action::Remove { id, how: Removal::Execute, shares, was: Some(was) }
+                if self.find(id).is_some_and(|it| (it.terms.side, it.terms.price) != was) =>
+            {
+                self.remove(id, Removal::ExecuteElsewhere, shares);
             }
             Action::Remove { id, how, shares, .. } => self.remove(id, how, shares),
             Action::Replace { id, new_id, price, shares } => match self.find(id) {
@@ -155,16 +195,22 @@ impl Step<'_> {
                 }
                 None => self.out.note(Mend::UnknownOrder),
             },
-            Action::Modify { id, terms } => match self.find(id).map(|order| order.terms) {
-                Some(old) if Terms { shares: old.shares.min(terms.shares), ..old } == terms => {
-                    self.cancel(id, old.shares - terms.shares);
+            Action::Modify { id, terms } => _ = self.modify(id, terms),
+            Action::Snapshot => {
+                let books = [&self.book.entered, &self.book.held].into_iter();
+                let orders =
+                    books.flat_map(|book| book.queue(Side::Buy).chain(book.queue(Side::Sell)));
+                self.book.unconfirmed = orders.map(|(id, _)| id).collect();
+            }
+            Action::Restate { id, terms, is_last } => {
+                self.book.unconfirmed.remove(&id);
+                if !self.modify(id, terms) {
+                    self.note_late(id, terms);
                 }
-                _ => {
-                    self.cancel(id, u32::MAX);
-                    self.release();
-                    self.add(id, terms);
+                if is_last {
+                    self.end_snapshot();
                 }
-            },
+            }
             Action::Hidden { side, price, shares } => self.trade_hidden(side, price, shares),
             Action::Clear => {
                 self.book.held = Book::default();
@@ -176,6 +222,37 @@ impl Step<'_> {
             }
         }
         self.release();
+    }
+
+    /// Returns whether the order has kept its place.
+    fn modify(&mut self, id: u64, terms: Terms) -> bool {
+        let old = self.find(id).map(|order| order.terms);
+        let kept =
+            old.filter(|old| Terms { shares: old.shares.min(terms.shares), ..*old } == terms);
+        self.cancel(id, kept.map_or(u32::MAX, |old| old.shares - terms.shares));
+        if kept.is_none() {
+            self.release();
+            self.add(id, terms);
+        }
+        kept.is_some()
+    }
+
+    fn end_snapshot(&mut self) {
+        while let Some(id) = self.book.unconfirmed.pop_first() {
+            self.out.note(Mend::Corrected);
+            self.cancel(id, u32::MAX);
+        }
+    }
+
+    fn has_user(&mut self, Terms { side, price, .. }: Terms) -> bool {
+        self.users.wait_at(self.book.symbol, side, price)
+    }
+
+    /// An order was just entered that may have rested for longer.
+    fn note_late(&mut self, id: u64, terms: Terms) {
+        if self.has_user(terms) {
+            self.book.overtaken.insert(id);
+        }
     }
 
     fn find(&self, id: u64) -> Option<Order> {
@@ -198,6 +275,9 @@ impl Step<'_> {
         }
         if let Some(left) = self.book.entered.reduce(id, shares, false) {
             let total = if left.terms.shares == 0 { 0 } else { left.total };
+            if total == 0 {
+                self.book.overtaken.remove(&id);
+            }
             self.out.requests.push(Request::Cancel { number: left.number, total });
         } else {
             self.book.held.reduce(id, shares, false);
@@ -243,6 +323,7 @@ impl Step<'_> {
             {
                 self.book.held.reduce(id, u32::MAX, false);
                 self.enter(id, terms);
+                self.note_late(id, terms);
             }
         }
     }
@@ -258,6 +339,7 @@ impl Step<'_> {
             } else {
                 self.out.note(Mend::Earlier);
                 self.add(id, terms);
+                self.note_late(id, terms);
             }
         }
     }
@@ -270,6 +352,7 @@ impl Step<'_> {
         {
             self.out.note(Mend::Earlier);
             self.add(id, terms);
+            self.note_late(id, terms);
         }
         let Some(order) = self.find(id) else { return self.out.note(Mend::UnknownOrder) };
         if how != Removal::Delete && shares > order.terms.shares {
@@ -279,6 +362,14 @@ impl Step<'_> {
             Removal::Cancel => self.cancel(id, shares),
             Removal::Delete => self.cancel(id, u32::MAX),
             Removal::Execute if shares == 0 => self.out.note(Mend::OutOfRange),
+            Removal::Execute if self.would_favour_user(id, order.terms) => {
+                self.out.note(Mend::Withheld);
+                self.cancel(id, shares);
+                self.reach_better_prices(Terms {
+                    shares: shares.min(order.terms.shares),
+                    ..order.terms
+                });
+            }
             Removal::Execute if self.bring_to_front(id, order.terms) => {
                 self.execute(id, shares.min(order.terms.shares));
             }
@@ -293,9 +384,34 @@ impl Step<'_> {
         }
     }
 
+    /// Whether an execution needs a mending at a price where a user waits, or has taken shares
+    /// that it would bring back.
+    fn would_favour_user(&mut self, id: u64, terms: Terms) -> bool {
+        let Terms { side, price, .. } = terms;
+        self.cancel_stale(side, |other| rank(side, other) < rank(side, price));
+        let is_in_turn = self.first(side).is_some_and(|(first, _)| first == id);
+        if is_in_turn {
+            return self.book.overtaken.contains(&id) && self.has_user(terms);
+        }
+        let waits = self.has_user(terms);
+        let mut level = self.book.entered.level(side, price).take(REQUEUED_MAX);
+        waits || level.any(|(_, order)| self.users.took_from(order.number))
+    }
+
+    /// The incoming order of a withheld execution still meets users with a better price.
+    fn reach_better_prices(&mut self, Terms { side, price, shares }: Terms) {
+        let price = rank(side, rank(side, price).saturating_sub(self.book.tick));
+        if is_in_range(price, shares) && !self.book.entered.is_crossed_by(side.other(), price) {
+            self.out.enter(
+                self.index,
+                Terms { side: side.other(), price, shares },
+                Kind::Immediate,
+            );
+        }
+    }
+
     /// Makes an order the next to trade on its side, if it has the best price.
     fn bring_to_front(&mut self, id: u64, Terms { side, price, .. }: Terms) -> bool {
-        self.cancel_stale(side, |other| rank(side, other) < rank(side, price));
         if self.first(side).is_some_and(|(first, _)| first == id) {
             return true;
         }
@@ -327,6 +443,7 @@ impl Step<'_> {
     /// Sends the immediate order that causes a fill with these terms of a resting order.
     fn take_from(&mut self, number: u32, resting: Terms, is_hidden: bool) {
         let Terms { side, price, shares } = resting;
+        self.book.last_trade = Some(price);
         self.out.enter(self.index, Terms { side: side.other(), ..resting }, Kind::Immediate);
         self.out.expected = Some((Fill { number, price, shares }, is_hidden));
     }

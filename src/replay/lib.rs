@@ -2,7 +2,8 @@
 //!
 //! `record` reads the files, twice. The first pass, `survey`, checks them and describes their
 //! `market`, with which a local venue starts. In the second, `player` hands each message to
-//! `convert` at its time, and `session` sends the orders that result. `verify` compares.
+//! `convert` at its time, and `session` sends the orders that result. `verify` compares. `lockstep`
+//! takes the place of venue, player and session with an engine in the record's time.
 //!
 //! An inner crate of Rialto: only what the crate `rialto` re-exports is promised to stay.
 
@@ -13,7 +14,9 @@ extern crate rialto_admin;
 mod book;
 mod command;
 mod convert;
+mod cursor;
 mod flow;
+mod lockstep;
 mod market;
 mod mending;
 mod player;
@@ -23,6 +26,7 @@ mod session;
 mod summary;
 mod survey;
 mod units;
+mod users;
 mod verify;
 
 use std::io::Cursor;
@@ -57,6 +61,7 @@ pub fn count_messages(files: &[PathBuf]) -> Result<u64, CliError> {
 /// # Panics
 /// The orders would leave a book crossed.
 pub fn dry_run(name: &Path, bytes: &[u8]) -> Result<(), CliError> {
+    lockstep::dry_run(bytes);
     let open = || Input::of(name, bytes.len() as u64, Cursor::new(bytes.to_vec()));
     if let (_, record::Content::Depth(mut file)) = open()? {
         while file.next_change()?.is_some() {}

@@ -1,7 +1,9 @@
 //! The market of a record: its symbols, and an account for the replay.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
+use rialto_engine::order_manager::RECORD_ACCOUNT;
 use rialto_lab::local::market::{Market, Participant, SPARE};
 use rialto_lab::network::files::MarketFile;
 use rialto_text::decimal;
@@ -10,21 +12,34 @@ use crate::survey::{Listing, Survey};
 use crate::units::DECIMALS;
 
 /// Sends the record's orders.
-pub(crate) const REPLAY: Participant = Participant { port: "PLAY", account: 1 };
+pub(crate) const REPLAY: Participant = Participant { port: "PLAY", account: RECORD_ACCOUNT };
 
 pub(crate) fn of_record(survey: &Survey, users: &[Participant]) -> Market {
     let mut file = MarketFile::default();
-    let mut symbols = Vec::new();
-    for (_, Listing { symbol, tick, reference }) in survey.listings() {
-        let [tick, reference] =
-            [tick, reference].map(|price| decimal::show(price.into(), DECIMALS));
-        let quoted = toml::Value::from(symbol.text());
+    let (mut symbols, mut tables) = (Vec::new(), BTreeSet::new());
+    let show = |price: u32| decimal::show(price.into(), DECIMALS);
+    for (_, Listing { symbol, tick, displayed: (step, from), reference }) in survey.listings() {
+        let ticks = if tick == step {
+            format!("tick_size = '{}'", show(tick))
+        } else {
+            tables.insert((step, from));
+            format!("tick_table = '{step}-{from}'")
+        };
+        let (quoted, reference) = (toml::Value::from(symbol.text()), show(reference));
         let _infallible = writeln!(
             file.0,
-            "[[instrument]]\nsymbol = {quoted}\ncurrency = \"USD\"\ntick_size = \"{tick}\"\n\
-             reference_price = \"{reference}\""
+            "[[instrument]]\nsymbol = {quoted}\ncurrency = 'USD'\n{ticks}\n\
+             reference_price = '{reference}'"
         );
         symbols.push(symbol.text());
+    }
+    for (step, from) in tables {
+        let (tick, edge) = (show(step), show(from));
+        let _infallible = writeln!(
+            file.0,
+            "[[tick_table]]\nname = '{step}-{from}'\nsteps = [{{ from = '0', below = '{edge}', \
+             tick = '0.0001' }}, {{ from = '{edge}', tick = '{tick}' }}]"
+        );
     }
     let orders = survey.resting_max + SPARE;
     // More than a day of Nasdaq can hold in orders.

@@ -8,7 +8,9 @@ use crate::record::Place;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Mend {
     Earlier,
+    Corrected,
     Requeued,
+    Withheld,
     OutOfTurn,
     Stale,
     Held,
@@ -27,12 +29,40 @@ pub(crate) enum Mend {
 }
 
 impl Mend {
+    /// Who can gain by it: `user`, `record` or `neither`.
+    pub(crate) const fn favours(self) -> &'static str {
+        match self {
+            // A user may have traded with an order that no longer existed.
+            Self::Stale | Self::Duplicate | Self::Lost | Self::Halt | Self::Bust => "user",
+            // A user may have missed a fill.
+            Self::Withheld
+            | Self::OutOfTurn
+            | Self::Held
+            | Self::HiddenLeftOut
+            | Self::OtherPrice
+            | Self::UnknownOrder
+            | Self::Excess
+            | Self::OutOfRange
+            | Self::Cross => "record",
+            Self::Earlier
+            | Self::Corrected
+            | Self::Requeued
+            | Self::Backwards
+            | Self::UnknownType => "neither",
+        }
+    }
+
     /// Its key in JSON, and its words after a count.
     pub(crate) const fn names(self) -> (&'static str, &'static str) {
         match self {
             Self::Earlier => {
                 ("earlier_orders", "orders from before the record or beyond its levels: entered")
             }
+            Self::Corrected => ("corrections", "changes that only the vendor's books show: made"),
+            Self::Withheld => (
+                "executions_withheld",
+                "executions that might let a user jump the queue: sent as cancels",
+            ),
             Self::Requeued => (
                 "executions_requeued",
                 "executions out of turn at the best price: the other orders there re-entered",

@@ -2,19 +2,22 @@
 
 use std::io::{self, BufRead as _};
 use std::str::FromStr;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::convert::Converter;
+use rialto_lab::local::Local;
+
+use crate::cursor::Cursor;
 use crate::error::Result;
 use crate::progress::Progress;
-use crate::record::{Event, Message, Record};
+use crate::record::{Action, Event, Message};
 use crate::session::Session;
-use crate::survey::Survey;
-use crate::units::{clock, fixed, grouped};
+use crate::units::{SECOND, clock, fixed, grouped};
 use crate::verify::Check;
 
+/// A longer silence before the first order is skipped.
+const IDLE_MAX: u64 = 60 * SECOND;
+const NOTICE_INTERVAL: Duration = Duration::from_millis(500);
 /// The longest wait before the stop flag is looked at.
 const TURN: Duration = Duration::from_millis(50);
 /// Messages after which the session sends its heartbeat, even if none of them was for the node.
@@ -44,88 +47,37 @@ impl FromStr for Speed {
 }
 
 pub(crate) struct Player<'a> {
-    pub(crate) record: Record,
-    pub(crate) converter: Converter,
+    pub(crate) cursor: Cursor<'a>,
     pub(crate) session: Session,
-    survey: &'a Survey,
-    stop: &'a AtomicBool,
-    /// Messages that are read. A file that has grown since the survey is played only that far.
-    read: u64,
-    next: Option<Event>,
-    /// Messages that are played, and the record's times at the start and at the last of them.
-    pub(crate) played: u64,
-    pub(crate) span: (u64, u64),
+    /// The venue whose page shows the record's time, and when that is next due.
+    page: (Option<&'a Local>, Duration),
+}
+
+fn keep_alive(session: &mut Session, messages: u64) -> Result<()> {
+    if messages.is_multiple_of(UNHEARD_MAX) { session.listen(Duration::ZERO) } else { Ok(()) }
 }
 
 impl<'a> Player<'a> {
-    pub(crate) fn new(
-        record: Record,
-        survey: &'a Survey,
+    pub(crate) const fn new(
+        cursor: Cursor<'a>,
         session: Session,
-        stop: &'a AtomicBool,
+        local: Option<&'a Local>,
     ) -> Self {
-        let (converter, first) = (Converter::new(record.format, survey), survey.first.unwrap_or(0));
-        Self {
-            record,
-            converter,
-            session,
-            survey,
-            stop,
-            read: 0,
-            next: None,
-            played: 0,
-            span: (first, first),
-        }
+        Self { cursor, session, page: (local, Duration::ZERO) }
     }
 
-    fn is_stopped(&self) -> bool {
-        self.stop.load(Ordering::Relaxed)
-    }
-
-    /// Whether the whole record was played.
-    pub(crate) const fn is_complete(&self) -> bool {
-        self.read == self.survey.messages && self.next.is_none()
-    }
-
-    fn next(&mut self) -> Result<Option<Event>> {
-        if self.is_stopped() {
-            return Ok(None);
+    /// Enters the orders that rest at `from`, prints `ready`, and waits for a line on standard
+    /// input if asked to.
+    pub(crate) fn prepare(&mut self, from: Option<u64>, waits: bool) -> Result<()> {
+        if let Some(from) = from {
+            self.cursor.skip_to(from, |messages| keep_alive(&mut self.session, messages))?;
+            self.send()?;
+            self.session.drain()?;
         }
-        if self.next.is_some() || self.read == self.survey.messages {
-            return Ok(self.next.take());
-        }
-        self.read += 1;
-        if self.read.is_multiple_of(UNHEARD_MAX) {
-            self.session.listen(Duration::ZERO)?;
-        }
-        let shrunk = || "the files became shorter while they were played".to_owned();
-        Ok(Some(self.record.next()?.ok_or_else(shrunk)?))
-    }
-
-    /// Skips the messages before `from`, and enters the orders that rest then.
-    pub(crate) fn skip_to(&mut self, from: u64) -> Result<()> {
-        let mut progress = Progress::new();
-        while let Some(event) = self.next()? {
-            if event.time >= from {
-                self.next = Some(event);
-                break;
-            }
-            self.converter.take(&event);
-            self.converter.out.requests.clear();
-            progress.show(|| {
-                ((self.read, self.survey.messages), format!("skipping to {}", clock(from)))
-            });
-        }
-        self.span = (self.span.0.max(from), self.span.0.max(from));
-        self.converter.start_here();
-        self.send()?;
-        self.session.drain()
-    }
-
-    /// Waits for a line on standard input, or for its end.
-    pub(crate) fn await_enter(&mut self) -> Result<()> {
-        let reader = thread::spawn(|| io::stdin().lock().skip_until(b'\n'));
-        while !reader.is_finished() && !self.is_stopped() {
+        self.announce("waiting at", self.cursor.span.0);
+        println!("ready{}", if waits { "; Enter starts the record" } else { "" });
+        let reader = waits.then(|| thread::spawn(|| io::stdin().lock().skip_until(b'\n')));
+        while reader.as_ref().is_some_and(|it| !it.is_finished()) && !self.cursor.is_stopped() {
             self.session.listen(TURN)?;
         }
         Ok(())
@@ -134,66 +86,82 @@ impl<'a> Player<'a> {
     /// Plays the rest of the record, until it ends or the stop flag is set.
     pub(crate) fn play(&mut self, speed: Speed) -> Result<()> {
         let (start, mut progress) = (Instant::now(), Progress::new());
-        let mut drained = Duration::ZERO;
-        let (before, first, last) =
-            (self.read - u64::from(self.next.is_some()), self.span.0, self.survey.last);
-        while let Some(event) = self.next()? {
-            let mut now = start.elapsed();
-            if let (Speed::Permille(permille), Message::Book(..)) = (speed, event.message) {
-                let due = Duration::from_nanos(
-                    event.time.saturating_sub(first).saturating_mul(1_000) / permille,
-                );
-                while now < due && !self.is_stopped() {
-                    self.session.listen(due.saturating_sub(now).min(TURN))?;
-                    now = start.elapsed();
-                    let passed =
-                        u64::try_from(now.as_micros()).unwrap_or(0).saturating_mul(permille);
-                    progress.show(|| {
-                        ((passed, last - first), self.label(first.saturating_add(passed)))
-                    });
-                }
-                if now < due {
-                    self.next = Some(event);
-                    break;
+        let (mut drained, mut origin) = (Duration::ZERO, None);
+        while let Some(event) = self.cursor.peek()? {
+            let (now, first) = (start.elapsed(), self.cursor.span.0);
+            let mut time = event.time;
+            if let (
+                Speed::Permille(permille),
+                Message::Book(_, action) | Message::Correction(_, action),
+            ) = (speed, event.message)
+                && (origin.is_some()
+                    || !matches!(action, Action::Clear | Action::Snapshot | Action::Restate { .. }))
+            {
+                let origin =
+                    *origin.get_or_insert(if time > first + IDLE_MAX { time } else { first });
+                let passed = u64::try_from(now.as_micros()).unwrap_or(0).saturating_mul(permille);
+                time = time.min(origin.saturating_add(passed));
+                if time < event.time {
+                    self.session
+                        .listen(Duration::from_micros((event.time - time) / permille).min(TURN))?;
                 }
             }
-            self.step(&event)?;
+            if time == event.time {
+                self.step(&event)?;
+            }
             if now >= drained + DRAIN_INTERVAL {
                 self.session.drain()?;
                 drained = now;
             }
+            if now >= self.page.1 {
+                self.page.1 = now + NOTICE_INTERVAL;
+                self.announce("at", time);
+            }
             progress.show(|| {
-                let by_time = (event.time.saturating_sub(first), last - first);
-                let by_count = (self.played, self.survey.messages - before);
-                (if speed == Speed::Max { by_count } else { by_time }, self.label(event.time))
+                let Cursor { record, survey, played, skipped, .. } = &self.cursor;
+                let by_time = (time.saturating_sub(first), survey.last - first);
+                let done = if speed == Speed::Max {
+                    (*played, survey.messages - skipped)
+                } else {
+                    by_time
+                };
+                (done, format!("{}  {} messages", record.moment(time, clock), grouped(*played)))
             });
         }
         self.session.drain()?;
+        self.announce("ended at", self.cursor.span.1);
         let verifier = self.session.verifier.as_mut();
-        verifier.map_or(Ok(()), |verifier| verifier.finish(&self.converter.books))
+        verifier.map_or(Ok(()), |verifier| verifier.finish(&mut self.cursor.converter))
     }
 
-    fn label(&self, time: u64) -> String {
-        format!("{}  {} messages", clock(time), grouped(self.played))
+    fn announce(&self, state: &str, time: u64) {
+        if let Some(local) = self.page.0 {
+            let moment = self.cursor.record.moment(time, clock);
+            local.announce(&format!("Replay {state} {moment}. Your fills differ from run to run."));
+        }
     }
 
     fn step(&mut self, event: &Event) -> Result<()> {
-        self.played += 1;
-        self.span.1 = self.span.1.max(event.time);
-        self.converter.take(event);
+        self.cursor.advance();
         self.send()?;
+        let converter = &self.cursor.converter;
         if self.session.verifier.is_some()
-            && let Message::Book(book, _) = event.message
-            && let Some(recorded) = self.converter.books.get(book)
+            && let Message::Book(book, _) | Message::Correction(book, _) = event.message
+            && let Some(recorded) = converter.books.get(book)
         {
-            let top = recorded.held.is_empty().then(|| recorded.entered.top());
-            let check = Check { book, place: event.place, top, fill: self.converter.out.expected };
-            self.session.mark(Some(check))?;
+            let is_whole = !matches!(
+                event.message,
+                Message::Correction(..) | Message::Book(_, Action::Restate { is_last: false, .. })
+            );
+            let top = (is_whole && recorded.held.is_empty()).then(|| recorded.entered.top());
+            let (place, fill) = (event.place, converter.out.expected);
+            self.session.mark(Some(Check { book, place, is_whole, top, fill }))?;
         }
-        Ok(())
+        keep_alive(&mut self.session, self.cursor.played)
     }
 
     fn send(&mut self) -> Result<()> {
-        self.converter.out.requests.drain(..).try_for_each(|request| self.session.send(request))
+        let mut requests = self.cursor.converter.out.requests.drain(..);
+        requests.try_for_each(|request| self.session.send(request))
     }
 }

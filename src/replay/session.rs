@@ -61,7 +61,7 @@ pub(crate) struct Answers {
 }
 
 impl Answers {
-    fn executed(&mut self, match_number: u64, shares: u32) {
+    pub(crate) fn executed(&mut self, match_number: u64, shares: u32) {
         if self.unpaired.take_if(|(unpaired, _)| *unpaired == match_number).is_some() {
             self.trades += 1;
             self.with_others.0 -= 1;
@@ -72,6 +72,21 @@ impl Answers {
             self.with_others.1 += u64::from(shares);
         }
     }
+}
+
+pub(crate) fn order_of(
+    number: UserRefNum,
+    symbol: Symbol,
+    price: Price,
+    terms: Terms,
+    kind: Kind,
+) -> Enter {
+    let side = if terms.side == Side::Buy { types::Side::Buy } else { types::Side::Sell };
+    let time_in_force =
+        if kind == Kind::Immediate { TimeInForce::ImmediateOrCancel } else { TimeInForce::Day };
+    let mut order = Enter::new(number, side, Quantity(terms.shares), symbol, price, time_in_force);
+    order.display = if kind == Kind::Hidden { b'N' } else { b'Y' };
+    order
 }
 
 /// Converts a price between two numbers of decimals; `None` if that would change it.
@@ -168,22 +183,7 @@ impl Session {
                         1;
                     return Ok(());
                 };
-                let side =
-                    if terms.side == Side::Buy { types::Side::Buy } else { types::Side::Sell };
-                let time_in_force = if kind == Kind::Immediate {
-                    TimeInForce::ImmediateOrCancel
-                } else {
-                    TimeInForce::Day
-                };
-                let mut order = Enter::new(
-                    number,
-                    side,
-                    Quantity(terms.shares),
-                    symbol,
-                    Price(price),
-                    time_in_force,
-                );
-                order.display = if kind == Kind::Hidden { b'N' } else { b'Y' };
+                let order = order_of(number, symbol, Price(price), terms, kind);
                 self.client.enter(&order, &options)?;
             }
         }

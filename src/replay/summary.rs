@@ -4,8 +4,9 @@ use std::fmt::Write as _;
 
 use serde_json::{Map, Value, json};
 
-use crate::player::Player;
-use crate::session::SELF_MATCH;
+use crate::cursor::Cursor;
+use crate::mending::Mend;
+use crate::session::{Answers, SELF_MATCH};
 use crate::units::{clock, grouped};
 use crate::verify::{Tally, Verifier};
 
@@ -19,13 +20,14 @@ pub(crate) struct Summary {
 }
 
 impl Summary {
-    pub(crate) fn of(player: &Player<'_>) -> Self {
-        let (out, answers) = (&player.converter.out, &player.session.answers);
-        let ((from, to), (trades, shares)) = (player.span, answers.with_others);
+    pub(crate) fn of(cursor: &Cursor<'_>, answers: &Answers, verifier: Option<&Verifier>) -> Self {
+        let out = &cursor.converter.out;
+        let ((from, to), (trades, shares)) = (cursor.span, answers.with_others);
         let json = json!({
-            "format": player.record.format.name(),
-            "complete": player.is_complete(),
-            "messages": player.played,
+            "format": cursor.record.format.name(),
+            "complete": cursor.is_complete(),
+            "messages": cursor.played,
+            "date": cursor.record.date.map(|date| date.to_string()),
             "from": clock(from),
             "to": clock(to),
             "visible_executions": out.executions[0],
@@ -36,8 +38,9 @@ impl Summary {
             "mended": {},
             "rejected": {},
         });
-        let end = if player.is_complete() { "" } else { ", then stopped" };
-        let (messages, from, to) = (grouped(player.played), clock(from), clock(to));
+        let end = if cursor.is_complete() { "" } else { ", then stopped" };
+        let (messages, from, to) =
+            (grouped(cursor.played), cursor.record.moment(from, clock), clock(to));
         let text = format!("played {messages} messages, {from} to {to}{end}\n");
         let mut summary = Self { text, json, has_failed: false };
         summary.line(answers.trades, "trades between recorded orders");
@@ -56,18 +59,27 @@ impl Summary {
         summary.text += if out.mendings.0.is_empty() { "mended nothing\n" } else { "mended\n" };
         for (mend, &(count, first)) in &out.mendings.0 {
             let (key, words) = mend.names();
-            let unit = player.record.format.unit();
-            summary.line(count, &format!("{words} (first: {unit} {})", first.number));
+            let unit = cursor.record.format.unit();
+            let (favours, number) = (mend.favours(), first.number);
+            let bias = match favours {
+                "user" => "; in your favour",
+                "record" => "; against you",
+                _ => "",
+            };
+            summary.line(count, &format!("{words}{bias} (first: {unit} {number})"));
             summary.json["mended"][key] =
-                json!({"count": count, "first": player.record.describe(first)});
+                json!({"count": count, "first": cursor.record.describe(first), "favours": favours});
         }
-        if let Some(verifier) = &player.session.verifier {
-            summary.verified(player, verifier);
+        if out.mendings.0.contains_key(&Mend::Stale) {
+            summary.text += "these messages lack cancels: name LOBSTER's orderbook file of the same levels too\n";
+        }
+        if let Some(verifier) = verifier {
+            summary.verified(cursor, verifier);
         }
         summary
     }
 
-    fn line(&mut self, count: u64, words: &str) {
+    pub(crate) fn line(&mut self, count: u64, words: &str) {
         let _infallible = writeln!(self.text, "{:>11}  {words}", grouped(count));
     }
 
@@ -78,11 +90,11 @@ impl Summary {
         json!({"equal": equal, "all": all})
     }
 
-    fn verified(&mut self, player: &Player<'_>, verifier: &Verifier) {
+    fn verified(&mut self, cursor: &Cursor<'_>, verifier: &Verifier) {
         self.text += "verified\n";
         // Out of all recorded executions, those that could not be sent included.
         let [visible, hidden] = [0, 1].map(|at| Tally {
-            all: player.converter.out.executions[at],
+            all: cursor.converter.out.executions[at],
             ..verifier.executions[at]
         });
         let mut json = Map::new();
@@ -113,7 +125,11 @@ impl Summary {
             tally["extra"] = comparison.extra.into();
             books.push(tally);
         }
-        let first = verifier.first_difference.map(|place| player.record.describe(place));
+        let [trades, orders] = verifier.surplus;
+        self.line(trades, "trades at the node are not in the record");
+        self.line(orders, "orders at the node are not in the record");
+        self.json["not_in_record"] = json!({"trades": trades, "orders": orders});
+        let first = verifier.first_difference.map(|place| cursor.record.describe(place));
         if let Some(first) = &first {
             let _infallible = writeln!(self.text, "the node first differs at {first}");
         }

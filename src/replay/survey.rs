@@ -1,7 +1,7 @@
 //! The first pass over a record. It finds every fault before an order is sent, the symbols and
 //! prices of the market, and the orders that the record names but never adds.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use rialto_protocol::types::Symbol;
 
@@ -9,8 +9,11 @@ use crate::error::{Error, Result};
 use crate::progress::Progress;
 use crate::record::{Action, Event, Message, Record, Removal, Symbols, Terms, is_in_range};
 
-/// A cent. A tick is its largest divisor that all prices of a symbol share.
-const TICK_MAX: u32 = 100;
+const CENT: u32 = 100;
+/// Below a dollar, US markets have a finer tick.
+const DOLLAR: u32 = 10_000;
+/// With fewer different prices, a common divisor above a cent may be chance.
+const PRICES_MIN: usize = 16;
 
 #[derive(Debug, Default)]
 pub(crate) struct Survey {
@@ -32,8 +35,13 @@ pub(crate) struct Survey {
 pub(crate) struct BookSurvey {
     /// Orders that are never added, by id, with all the shares that the record takes from them.
     pub(crate) earlier: BTreeMap<u64, Terms>,
-    /// The greatest common divisor of all prices.
+    /// The greatest common divisors of all prices, and of displayed ones below and from a dollar.
     divisor: u32,
+    displayed: [u32; 2],
+    /// Up to [`PRICES_MIN`] displayed prices.
+    prices: BTreeSet<u32>,
+    /// Whether the book was cleared, after which the record adds every order.
+    is_whole: bool,
     first_order: Option<u32>,
     /// The last trade before the replay starts, or else the first.
     trade: Option<u32>,
@@ -47,7 +55,10 @@ pub(crate) struct BookSurvey {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Listing {
     pub(crate) symbol: Symbol,
+    /// The tick of all recorded prices.
     pub(crate) tick: u32,
+    /// That of displayed orders, which users get, and the price from which it holds.
+    pub(crate) displayed: (u32, u32),
     pub(crate) reference: u32,
 }
 
@@ -56,9 +67,9 @@ impl Survey {
     pub(crate) fn of(record: &mut Record, from: u64) -> Result<Self> {
         let (mut survey, mut progress) = (Self::default(), Progress::new());
         while let Some(event) = record.next()? {
-            survey.messages += 1;
+            survey.messages += u64::from(!matches!(event.message, Message::Correction(..)));
             survey.last = event.time;
-            if let Message::Book(book, action) = event.message {
+            if let Message::Book(book, action) | Message::Correction(book, action) = event.message {
                 survey.take(record, &event, (book, action), from)?;
             }
             progress.show(|| (record.bytes(), "checking the record".to_owned()));
@@ -96,27 +107,47 @@ impl Survey {
         self.resting += survey.open.len();
         self.resting_max = self.resting_max.max(self.resting);
         self.actions += u64::from(event.time >= from);
-        self.first = self.first.or((action != Action::Clear).then_some(event.time));
+        self.first = self
+            .first
+            .or((!matches!(action, Action::Clear | Action::Snapshot)).then_some(event.time));
         Ok(())
+    }
+
+    /// Whether any displayed order can be entered.
+    pub(crate) fn has_orders(&self) -> bool {
+        self.books.iter().any(|book| !book.prices.is_empty())
     }
 
     /// The symbols that have orders or trades, with the indexes of their books.
     pub(crate) fn listings(&self) -> impl Iterator<Item = (usize, Listing)> {
         self.books.iter().zip(&self.symbols.names).enumerate().filter_map(
             |(at, (book, &symbol))| {
-                let (tick, reference) =
-                    (gcd(book.divisor, TICK_MAX), book.trade.or(book.first_order)?);
-                Some((at, Listing { symbol, tick, reference }))
+                let (displayed @ (step, from), price) =
+                    (book.tick(), book.trade.or(book.first_order)?);
+                let reference = if price < from { price } else { price - price % step };
+                Some((at, Listing { symbol, tick: gcd(book.divisor, step), displayed, reference }))
             },
         )
     }
 }
 
 impl BookSurvey {
+    /// The tick of displayed orders, and the price from which it holds.
+    fn tick(&self) -> (u32, u32) {
+        let [low, high] = self.displayed;
+        let tick = gcd(
+            if high == 0 { low } else { high },
+            if self.prices.len() < PRICES_MIN { CENT } else { 0 },
+        );
+        if low.is_multiple_of(tick) { (tick, tick) } else { (gcd(tick, CENT), DOLLAR) }
+    }
+
     fn take(&mut self, action: Action, is_before_start: bool) {
         let mut traded = None;
         match action {
-            Action::Add { id, terms } | Action::Modify { id, terms } => {
+            Action::Add { id, terms }
+            | Action::Modify { id, terms }
+            | Action::Restate { id, terms, .. } => {
                 self.add(id, terms.price, terms.shares);
             }
             Action::Replace { id, new_id, price, shares } => {
@@ -133,10 +164,10 @@ impl BookSurvey {
                     }
                     price
                 } else {
-                    let Some((side, price)) = was else { return };
+                    let Some((side, price)) = was.filter(|_| !self.is_whole) else { return };
                     let terms = self.earlier.entry(id).or_insert(Terms { side, price, shares: 0 });
                     terms.shares = terms.shares.saturating_add(shares);
-                    self.note(price);
+                    self.note_displayed(price);
                     price
                 };
                 traded = (how == Removal::Execute).then_some(price);
@@ -145,7 +176,7 @@ impl BookSurvey {
                 self.note(price);
                 traded = Some(price);
             }
-            Action::Clear => self.open = HashMap::new(),
+            Action::Clear | Action::Snapshot => (self.open, self.is_whole) = (HashMap::new(), true),
         }
         if let Some(price) = traded.filter(|price| is_in_range(*price, 1))
             && (is_before_start || self.trade.is_none())
@@ -156,7 +187,18 @@ impl BookSurvey {
 
     fn add(&mut self, id: u64, price: u32, shares: u32) {
         self.open.insert(id, (price, shares));
+        if is_in_range(price, shares) {
+            self.note_displayed(price);
+        }
+    }
+
+    fn note_displayed(&mut self, price: u32) {
         self.note(price);
+        if is_in_range(price, 1) {
+            let divisor = &mut self.displayed[usize::from(price >= DOLLAR)];
+            *divisor = gcd(price, *divisor);
+            self.prices.extend((self.prices.len() < PRICES_MIN).then_some(price));
+        }
     }
 
     fn note(&mut self, price: u32) {

@@ -2,6 +2,7 @@
 
 /// Nanoseconds.
 pub(crate) const SECOND: u64 = 1_000_000_000;
+pub(crate) const DAY: u64 = 86_400 * SECOND;
 /// All prices of a replay have four decimals, as those of ITCH and LOBSTER do.
 pub(crate) const DECIMALS: u8 = 4;
 
@@ -34,6 +35,11 @@ pub(crate) fn parse_clock(text: &str) -> Option<u64> {
 pub(crate) fn clock(time: u64) -> String {
     let seconds = time / SECOND;
     format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60)
+}
+
+/// As [`clock`], with nanoseconds.
+pub(crate) fn exact_clock(time: u64) -> String {
+    format!("{}.{:09}", clock(time), time % SECOND)
 }
 
 /// A count with commas between the thousands.

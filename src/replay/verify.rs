@@ -6,8 +6,9 @@ use std::collections::{HashMap, VecDeque};
 use rialto_protocol::types::Symbol;
 
 use crate::book::{Book, Top};
-use crate::convert::{Fill, Recorded};
+use crate::convert::{Converter, Fill};
 use crate::error::{Error, Result};
+use crate::mending::Mend;
 use crate::record::{Depth, DepthFile, Place, Side, Symbols, Terms};
 use crate::survey::Survey;
 
@@ -21,6 +22,8 @@ const RUN: usize = 3;
 pub(crate) struct Check {
     pub(crate) book: usize,
     pub(crate) place: Place,
+    /// False within corrections or a snapshot, where the vendor has no book.
+    pub(crate) is_whole: bool,
     /// `None` while the record's book is crossed, which the node's cannot be.
     pub(crate) top: Option<Top>,
     /// The fill that the message causes, and whether its order is hidden.
@@ -59,6 +62,8 @@ pub(crate) struct Verifier {
     /// The orders that rest at the end, each at its place in the queue.
     pub(crate) resting: Tally,
     pub(crate) first_difference: Option<Place>,
+    /// Trades and orders at the node that the record lacks.
+    pub(crate) surplus: [u64; 2],
     pub(crate) comparisons: Vec<Comparison>,
 }
 
@@ -75,6 +80,7 @@ impl Verifier {
             quotes: Tally::default(),
             resting: Tally::default(),
             first_difference: None,
+            surplus: [0; 2],
             comparisons: comparisons.collect::<Result<_>>()?,
         })
     }
@@ -111,7 +117,9 @@ impl Verifier {
             }
             None => self.fills.is_empty(),
         };
-        self.fills.clear();
+        let recorded = check.fill.map(|(fill, _)| fill);
+        self.surplus[0] +=
+            self.fills.drain(..).filter(|fill| Some(*fill) != recorded).count() as u64;
         if let Some(top) = check.top {
             if std::mem::replace(&mut self.tops[check.book], top) != top {
                 self.quotes.count(book.top() == top);
@@ -119,13 +127,20 @@ impl Verifier {
             is_equal &= book.top() == top;
         }
         self.first_difference = self.first_difference.or((!is_equal).then_some(check.place));
-        let mut comparisons = self.comparisons.iter_mut().filter(|each| each.book == check.book);
+        let mut comparisons =
+            self.comparisons.iter_mut().filter(|each| check.is_whole && each.book == check.book);
         comparisons.try_for_each(|comparison| comparison.take(book))
     }
 
     /// Compares the whole books, after the last answer.
-    pub(crate) fn finish(&mut self, record: &[Recorded]) -> Result<()> {
-        for ([node, _], recorded) in self.books.iter().zip(record) {
+    pub(crate) fn finish(&mut self, record: &mut Converter) -> Result<()> {
+        self.surplus[0] += self.fills.len() as u64;
+        // A stale order was quoted after its cancel.
+        let stale = record.out.mendings.0.get(&Mend::Stale).map_or(0, |(count, _)| *count);
+        self.surplus[1] = stale + record.users.open_orders();
+        for ([node, hidden], recorded) in self.books.iter().zip(&record.books) {
+            self.surplus[1] +=
+                (hidden.len() + node.len().saturating_sub(recorded.entered.len())) as u64;
             self.resting.all += node.len().max(recorded.entered.len()) as u64;
             for side in Side::BOTH {
                 let pairs = node.queue(side).zip(recorded.entered.queue(side));
@@ -140,10 +155,11 @@ impl Verifier {
     /// Whether the node did all that it was to do. A vendor's books also have orders that the
     /// messages never name, so 99 % of those suffice.
     pub(crate) fn has_passed(&self) -> bool {
-        let fits = |Comparison { changes, .. }: &Comparison| {
-            changes.all > 0 && changes.equal * 100 >= changes.all * 99
+        let fits = |Comparison { changes, extra, .. }: &Comparison| {
+            changes.all > 0 && changes.equal * 100 >= changes.all * 99 && extra * 100 <= changes.all
         };
         self.first_difference.is_none()
+            && self.surplus == [0; 2]
             && self.resting.equal == self.resting.all
             && self.comparisons.iter().all(fits)
     }

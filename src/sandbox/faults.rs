@@ -12,8 +12,7 @@ use std::{env, thread};
 
 use clap::Parser as _;
 use rialto_lab::local::error::Result;
-use rialto_lab::local::market::OPERATOR;
-use rialto_lab::network;
+use rialto_lab::local::operate;
 use rialto_protocol::types::Symbol;
 
 use super::proxy::Connections;
@@ -122,8 +121,7 @@ pub(super) struct Control {
     /// That of the node's operator.
     pub(super) secret: String,
     /// The node's files.
-    pub(super) config: PathBuf,
-    pub(super) secrets: PathBuf,
+    pub(super) dir: PathBuf,
     pub(super) connections: Arc<Connections>,
     pub(super) to_drop: Arc<AtomicU64>,
     pub(super) failovers: Failovers,
@@ -183,24 +181,13 @@ impl Control {
                 let page = page.map(|url| format!("; page {url}")).unwrap_or_default();
                 Ok(format!("the exchange is back{page}"))
             }
-            Fault::Halt { symbol } => self.operate(&["halt", &format!("--symbol={symbol}")]),
+            Fault::Halt { symbol } => operate(&self.dir, &["halt", &format!("--symbol={symbol}")]),
             Fault::Resume { symbol } => {
-                self.operate(&["resume", &format!("--symbol={symbol}"), "--auction-ms=1000"])
+                operate(&self.dir, &["resume", &format!("--symbol={symbol}"), "--auction-ms=1000"])
             }
             Fault::Bust { match_number } => {
-                self.operate(&["bust", &format!("--match={match_number}"), "--yes"])
+                operate(&self.dir, &["bust", &format!("--match={match_number}"), "--yes"])
             }
         }
-    }
-
-    /// Runs `rialto market` as the node's operator.
-    fn operate(&self, words: &[&str]) -> Result<String> {
-        let mut command = network::rialto()?;
-        command.arg("market").args(words).args(["--port", OPERATOR, "--config"]).arg(&self.config);
-        let output = command.arg("--secrets").arg(&self.secrets).output()?;
-        if output.status.success() {
-            return Ok(format!("{}: {}", words[0], String::from_utf8_lossy(&output.stdout)));
-        }
-        Err(String::from_utf8_lossy(&output.stderr).trim_start_matches("rialto:").to_owned().into())
     }
 }

@@ -30,11 +30,12 @@ use rialto_lab::local::{Addresses, Local, Plan, SiteArgs, TURN, bind, reachable,
 use rialto_lab::network;
 use rialto_replay::{Playback, Selection};
 use rialto_runtime::sys::file::free_bytes;
+use serde_json::json;
 
 use self::faults::{Control, Failovers, FaultArgs};
 use self::proxy::{Connections, Protocol};
 use self::rules::Rule;
-use self::users::{FIX_SESSIONS, USER_2, USERS};
+use self::users::{COPY, FIX_SESSIONS, USER_2, USERS};
 
 /// The demo's named companies, and as many of its brokers as a market needs.
 const SYMBOLS: u64 = 18;
@@ -104,7 +105,7 @@ fn with_record(args: &Args) -> Result<()> {
 
 fn with_traders(args: &Args) -> Result<()> {
     if !args.selection.is_whole() {
-        return Err("--speed, --from, --to and --symbols need --replay".to_owned().into());
+        return Err("--speed, --from, --to, --symbols and --wait need --replay".to_owned().into());
     }
     let (file, symbols, orders) = brokers_market(SYMBOLS, BROKERS);
     let [brokers, orders] = [BROKERS, orders].map(|count| usize::try_from(count).expect("small"));
@@ -203,9 +204,15 @@ fn open(
     }
     let secret = local.secret(OPERATOR)?;
     println!("  faults {}  secret {secret}", reachable(control));
-    let (config, secrets) = (local.file("node.toml"), local.file("secrets"));
+    let mut more = json!({"faults": {"address": reachable(control), "secret": secret}});
+    if local.runs(Program::Fix) {
+        more["fix"] = json!({"address": reachable(fix), "target_comp_id": "RIALTO"});
+    }
+    more["secrets"][COPY] = local.secret(COPY)?.into();
+    local.write_credentials(site, &public, &USERS, more)?;
+    let dir = local.file("");
     let failovers = Failovers::default();
-    Control { secret, config, secrets, connections, to_drop, failovers: Arc::clone(&failovers) }
+    Control { secret, dir, connections, to_drop, failovers: Arc::clone(&failovers) }
         .serve(control_listener);
     local.introduce(&public, market, &[USER, USER_2])?;
     Ok((local, node.order_entry, failovers))

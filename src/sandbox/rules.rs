@@ -30,9 +30,7 @@ pub(super) fn add(market: &mut Market, rules: &[Rule]) {
         market.set("instrument", "band_bps = 500\nauction_ms = 5000");
     }
     if rules.contains(&Rule::Fees) {
-        market.add("[[firm]]\ncode = 'FEES'\nopen_orders_max = 1\n");
-        market.add("[[account]]\nnumber = 100\nfirm = 'FEES'\nstatus = 'pending'\n");
-        market.add("[[fee]]\naccount = 100\nmaker_bp = '-0.20'\ntaker_bp = '0.30'\n");
+        market.charge("-0.20", "0.30");
     }
     if rules.contains(&Rule::CancelOnDisconnect) {
         for user in USERS.into_iter().filter(|user| user.port != WEB.port) {

@@ -1,4 +1,25 @@
-//! Text in CSV, which spreadsheets open.
+//! CSV as spreadsheets save and open it.
+
+use std::io::Read;
+
+/// The delimiters that people's tables have.
+pub const DELIMITERS: [u8; 4] = *b",;\t|";
+
+/// A reader of rows of any width, of which the header is one.
+pub fn reader<R: Read>(text: R, delimiter: u8) -> csv::Reader<R> {
+    let mut builder = csv::ReaderBuilder::new();
+    builder.has_headers(false).flexible(true).delimiter(delimiter).from_reader(text)
+}
+
+/// A cell without the spaces and quotes that the reader leaves. Spreadsheets keep leading zeroes as
+/// `="005930"`, and a space after the delimiter hides quotes from the reader.
+#[must_use]
+pub fn bare(cell: &str) -> &str {
+    let cell = cell.trim();
+    let quoted = cell.strip_prefix("=\"").or_else(|| cell.strip_prefix('"'));
+    let inner = quoted.and_then(|rest| rest.strip_suffix('"'));
+    inner.filter(|inner| !inner.contains('"')).unwrap_or(cell)
+}
 
 /// Whether a spreadsheet would take a cell with this text for a formula, quoted or not.
 #[must_use]

@@ -10,4 +10,5 @@ mod readme;
 mod replay;
 mod sandbox;
 mod simulation;
+mod strategies;
 mod tutorial;

@@ -7,8 +7,11 @@ use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::thread;
 
-use rialto::client::read_snapshot;
-use rialto_site::{Node, Port, Scratch, eventually, fails, must_say, prints, rialto, run};
+use rialto::client::{Credentials, read_snapshot};
+use rialto::types::{SessionId, Side};
+use rialto_site::{
+    Broker, Node, Port, Scratch, eventually, fails, must_say, order, prints, rialto, run,
+};
 use serde_json::{Value, json};
 
 #[path = "../../examples/queue.rs"]
@@ -66,7 +69,7 @@ pub(crate) fn orders(dump: &Path) -> Vec<String> {
     fs::read_to_string(dump).unwrap().lines().skip(3).map(order).collect()
 }
 
-fn summary(output: &str) -> Value {
+pub(crate) fn summary(output: &str) -> Value {
     serde_json::from_str(output.lines().last().unwrap()).unwrap()
 }
 
@@ -206,4 +209,50 @@ fn any_node_can_be_driven_and_what_it_lacks_is_named() {
         &said,
         &["1  orders rejected with 0x1D: the instrument needs a finer tick", "GLOBX.csv, line 2"],
     );
+}
+
+#[test]
+fn a_user_gains_nothing_by_a_skipped_order_or_a_midpoint_trade() {
+    let place = Place::new();
+    let rows = "34200,1,1,100,250000,1\n34200,1,2,100,250000,1\n34200,1,3,5000,250000,1\n\
+        34202,5,0,10,250050,1\n34202,4,2,100,250000,1\n34202,3,1,100,250000,1\n\
+        34203,4,3,200,250000,1\n";
+    fs::write(place.directory.join(MESSAGES), rows).unwrap();
+    let arguments = [MESSAGES, "--from", "09:30:01", "--wait", "--speed", "max", "--json"];
+    let mut replay = Started::new(&mut place.command("replay", &arguments));
+    let login = Credentials::new("USER", &replay.secret("OUCH")).unwrap();
+    let mut user =
+        Broker::login_to((place.host, 9_001).into(), login, SessionId::BLANK, 0).unwrap();
+    user.bids(100, "ACME", "25.00");
+    let mut between_ticks = order(Side::Buy, 100, "ACME", "25.00");
+    between_ticks.price = 250_050.into();
+    user.enters(between_ticks);
+    assert!(user.hears().starts_with("rejected #2"));
+    let result = summary(&replay.finish());
+    assert_eq!([&result["trades"], &result["trades_with_others"]], [2, 0], "{result}");
+    assert_eq!(result["mended"]["executions_withheld"]["favours"], "record");
+}
+
+#[test]
+fn quotes_that_never_existed_and_foreign_books_fail() {
+    let place = Place::new();
+    let fails_with = |files: &[&str], words: &str| {
+        let (passed, said) =
+            run(place.command("replay", files).args(["--speed", "max", "--verify"]));
+        assert!(!passed && said.contains(words), "{said}");
+    };
+    for (name, words) in [
+        ("BOLT_2026-11-23_orderbook_1.csv", "\"BOLT\""),
+        ("ACME_2026-11-24_orderbook_1.csv", "books of 2026-11-24"),
+    ] {
+        fs::write(place.directory.join(name), QUOTES).unwrap();
+        fails_with(&[MESSAGES, name], words);
+    }
+    fs::write(place.directory.join(BOOKS), "990000,5,10000,5\n".repeat(8)).unwrap();
+    fails_with(&[MESSAGES, BOOKS], "of another day or symbol");
+    fails_with(&[MESSAGES, BOOKS, "--to", "09:30:01"], "of another day or symbol");
+    fs::write(place.directory.join(MESSAGES), "1,1,1,5,250000,1\n2,1,2,5,240000,-1\n").unwrap();
+    fails_with(&[MESSAGES], "1  orders at the node are not in the record");
+    fs::write(place.directory.join(MESSAGES), "1,5,0,5,250000,1\n2,1,2,5,0,-1\n").unwrap();
+    fails_with(&[MESSAGES], "no order that can be entered");
 }

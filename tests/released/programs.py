@@ -47,6 +47,7 @@ LEFT_OUT = [
     "test(the_committed_document_is_that_of_the_program)",
     "test(the_tables_are_those_of_the_program)",
     "test(the_dictionaries_are_those_of_the_program)",
+    "test(=replay::every_figure_is_reported_and_no_file_remains)",
     # These expect the release's schema of the reporter.
     "test(the_dictionary_has_every_table_and_every_column)",
     "test(a_server_whose_partitions_have_keys_from_their_tables_is_brought_to_this_version)",

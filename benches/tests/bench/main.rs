@@ -22,6 +22,7 @@ use serde_json::Value;
 fn output(arguments: &[&str]) -> (Output, u32) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rialto-bench"));
     command.args(arguments).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command.env("PYTHONPATH", concat!(env!("CARGO_MANIFEST_DIR"), "/../src/client/python"));
     let child = command.spawn().unwrap();
     let process = child.id();
     (child.wait_with_output().unwrap(), process)

@@ -10,6 +10,6 @@ fn every_figure_is_reported_and_no_file_remains() {
     let (figures, process) = figures("replay", &arguments);
     assert_fills("replay", &figures);
     let named = figures["figures"].as_object().unwrap();
-    assert!(named.len() == 9 && named.keys().all(|key| positive(&figures[key])), "{figures}");
+    assert!(named.len() == 15 && named.keys().all(|key| positive(&figures[key])), "{figures}");
     assert!(!std::env::temp_dir().join(format!("rialto-bench-replay-{process}")).exists());
 }

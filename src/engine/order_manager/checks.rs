@@ -39,6 +39,7 @@ use rialto_protocol::types::{
 };
 use zerocopy::FromZeros;
 
+use super::RECORD_ACCOUNT;
 use super::phase::{check_phase, cross_of};
 use super::recent::RecentOrder;
 use super::risk::{Counted, Measured};
@@ -172,6 +173,17 @@ impl OrderManager {
         Ok((order, Admission { executed: original.executed, ..admission }))
     }
 
+    /// Whether a price is exempt from the tick table: see [`RECORD_ACCOUNT`].
+    #[cold]
+    fn repeats_a_record(&self, price: Price, named: Named, instrument: &Instrument) -> bool {
+        let account = named.account.and_then(|owner| self.accounts.get(owner));
+        self.rules.has_conditions()
+            && account.is_some_and(|row| row.id.0 == RECORD_ACCOUNT)
+            && (Price(1)..=Price::MAX).contains(&price)
+            && price.0.is_multiple_of(instrument.tick_size)
+            && instrument.day.allows(price)
+    }
+
     /// The new order of a Replace that has no error of form.
     #[inline(always)]
     pub(crate) fn successor_of(
@@ -210,7 +222,9 @@ impl OrderManager {
         let (side, immediate) = check_terms(order, instrument, is_fast)?;
         let is_prevented = || self_match(order, firm).is_some();
         require(order.self_match == 0 || is_prevented(), RejectReason::InvalidSelfMatch)?;
-        check_price(order, immediate, instrument)?;
+        if let Err(reason) = check_price(order, immediate, instrument) {
+            require(self.repeats_a_record(order.price, named, instrument), reason)?;
+        }
         require(
             (Quantity(1)..=Quantity::MAX).contains(&order.quantity),
             RejectReason::InvalidQuantity,

@@ -1,5 +1,7 @@
 //! The market of a local venue, with funded accounts for its users.
 
+use rialto_config::Capacity;
+
 use crate::network::files::MarketFile;
 
 /// A firm with one account and one port, which have its name.
@@ -28,8 +30,10 @@ pub const SPARE: usize = 1_024;
 /// A market file, and the table `[capacity]` that it needs.
 #[derive(Debug)]
 pub struct Market {
-    pub(super) text: String,
-    pub(super) capacity: String,
+    /// The file.
+    pub text: String,
+    /// A node keeps its default for `ports`.
+    pub capacity: Capacity,
     pub(super) first_symbol: String,
 }
 
@@ -46,13 +50,24 @@ impl Market {
             user.add_to(&mut file, symbols, "100000000.00", 100_000, USER_ORDERS);
         }
         let balances = (accounts + users.len()) * (symbols.len() + 1);
-        let capacity = format!(
-            "[capacity]\ninstruments = {}\norders = {}\naccounts = {}\n",
+        let counts = [
             symbols.len(),
             orders + users.len() * USER_ORDERS + SPARE,
             balances.div_ceil(BALANCES_PER_ACCOUNT) + SPARE,
-        );
+            SPARE,
+        ];
+        let [instruments, orders, accounts, ports] =
+            counts.map(|it| it.try_into().unwrap_or(u32::MAX));
+        let capacity = Capacity { orders, ports, accounts, instruments };
         Self { text: file.0, capacity, first_symbol: symbols.first().cloned().unwrap_or_default() }
+    }
+
+    /// Adds fees in basis points, and the account that gets them.
+    pub fn charge(&mut self, maker_bp: &str, taker_bp: &str) {
+        self.add("[[firm]]\ncode = 'FEES'\nopen_orders_max = 1\n");
+        self.add("[[account]]\nnumber = 100\nfirm = 'FEES'\nstatus = 'pending'\n");
+        let [maker, taker] = [maker_bp, taker_bp].map(toml::Value::from);
+        self.add(&format!("[[fee]]\naccount = 100\nmaker_bp = {maker}\ntaker_bp = {taker}\n"));
     }
 
     /// Appends tables.

@@ -21,18 +21,20 @@ use std::{env, fs, io, thread};
 
 use rialto_client::Credentials;
 use rialto_config::Config;
-use rialto_config::secrets::PortSecrets;
+use rialto_config::secrets::{PortSecrets, write_private};
 use rialto_config::venue::{Endpoint, Program};
 use rialto_control_plane::init::{self, Place, private_directory};
+use rialto_event_store::Reader;
 use rialto_protocol::types::PortName;
 use rialto_runtime::counters::CounterReader;
 use rialto_runtime::sys::file::free_bytes;
+use serde_json::{Value, json};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 
 use self::error::{Error, Result};
-use self::market::{Market, Participant, USER, WEB};
+use self::market::{Market, OPERATOR, Participant, USER, WEB};
 pub use self::plan::Plan;
-use self::plan::{SEGMENT_MIB, WEB_FOLDER};
+use self::plan::{NOTICE, SEGMENT_MIB, WEB_FOLDER};
 pub use self::site::{Addresses, SiteArgs, bind, reachable};
 use crate::network::{self, Children, ProcessId, Said};
 use crate::scratch::Scratch;
@@ -51,6 +53,8 @@ pub struct Local {
     traders: Vec<ProcessId>,
     config: Config,
     dir: PathBuf,
+    /// The id and the secret of the REST key.
+    key: Option<[String; 2]>,
     /// After the processes, so that they have ended when these are removed.
     temporary: [Option<Scratch>; 2],
 }
@@ -89,13 +93,16 @@ impl Local {
             children,
             node,
             traders: Vec::new(),
+            key: key.clone(),
             config,
             dir,
             temporary: [temporary, on_disk],
         };
-        if let Some((link, key)) = local.await_server(Program::Api, Endpoint::Api)?.zip(key) {
+        if let Some((link, [id, secret])) =
+            local.await_server(Program::Api, Endpoint::Api)?.zip(key)
+        {
             println!("  page   {}", link.replace("//0.0.0.0:", "//127.0.0.1:"));
-            println!("  REST   http://{}/v1  {key}", reachable(at.api));
+            println!("  REST   http://{}/v1  key {id}  secret {secret}", reachable(at.api));
         }
         Ok(local)
     }
@@ -196,6 +203,43 @@ impl Local {
         Ok(())
     }
 
+    /// Writes the file of `--credentials`. `all` has the keys that only the caller knows.
+    pub fn write_credentials(
+        &self,
+        site: &SiteArgs,
+        at: &Addresses,
+        users: &[Participant],
+        mut all: Value,
+    ) -> Result<()> {
+        let Some(file) = &site.credentials else { return Ok(()) };
+        let [ouch, requests, snapshots, api] =
+            [at.order_entry, at.requests, at.snapshots, at.api].map(reachable);
+        all["ouch"] = json!({"address": ouch, "user": USER.port});
+        for Participant { port, .. } in users {
+            all["secrets"][port] = self.secret(port)?.into();
+        }
+        all["feed"] = json!({
+            "group": at.feed, "interface": at.source, "requests": requests, "snapshots": snapshots,
+        });
+        if let Some([key, secret]) = &self.key {
+            all["rest"] = json!({"url": format!("http://{api}"), "key": key, "secret": secret});
+        }
+        Ok(write_private(&path::absolute(file)?, &format!("{all:#}\n"))
+            .map_err(io::Error::other)?)
+    }
+
+    /// Shows a line on the page, if the venue has one.
+    pub fn announce(&self, text: &str) {
+        let file = self.dir.join(WEB_FOLDER).join(NOTICE);
+        let new = file.with_extension("new");
+        let _no_page = fs::write(&new, text).and_then(|()| fs::rename(new, file));
+    }
+
+    /// A reader of the node's event log.
+    pub fn events(&self) -> Result<Reader> {
+        Ok(Reader::open(&self.config.logs().events()).map_err(io::Error::other)?)
+    }
+
     /// The secret of a port.
     pub fn secret(&self, port: &str) -> Result<String> {
         Ok(rialto_admin::secret_in(&self.file("secrets"), port).map_err(|why| why.to_string())?)
@@ -237,6 +281,18 @@ impl Local {
     }
 }
 
+/// Runs `rialto market` as the operator of the venue in a directory.
+pub fn operate(dir: &Path, words: &[&str]) -> Result<String> {
+    let mut command = network::rialto()?;
+    command.arg("market").args(words).args(["--port", OPERATOR]);
+    command.arg("--config").arg(Place::within(dir).config());
+    let output = command.arg("--secrets").arg(dir.join("secrets")).output()?;
+    if output.status.success() {
+        return Ok(format!("{}: {}", words[0], String::from_utf8_lossy(&output.stdout)));
+    }
+    Err(String::from_utf8_lossy(&output.stderr).trim_start_matches("rialto:").to_owned().into())
+}
+
 fn start_node(children: &mut Children, dir: &Path, is_kept: bool) -> Result<ProcessId> {
     let mut command = network::rialto()?;
     command.args(["run", "--child-of", &process::id().to_string()]);
@@ -263,8 +319,8 @@ fn make_directory(named: Option<&Path>) -> Result<(PathBuf, Option<Scratch>)> {
     Ok((fs::canonicalize(dir).map_err(failed)?, None))
 }
 
-/// Gives the API server the secret of its port and a new key. Returns the key as it is printed.
-fn write_web_files(dir: &Path) -> Result<String> {
+/// Gives the API server the secret of its port and a new key. Returns its id and secret.
+fn write_web_files(dir: &Path) -> Result<[String; 2]> {
     let (folder, port) = (dir.join(WEB_FOLDER), PortName::new(WEB.port));
     private_directory(&folder)?;
     PortSecrets::read(&dir.join("secrets"))
@@ -278,7 +334,8 @@ fn write_web_files(dir: &Path) -> Result<String> {
         return Err(Error::in_file(&keys, String::from_utf8_lossy(&made.stderr).trim()));
     };
     fs::hard_link(&keys, dir.join("keys.toml"))?;
-    Ok(format!("key {id}  secret {secret}"))
+    fs::write(folder.join(NOTICE), "")?;
+    Ok([id, secret].map(str::to_owned))
 }
 
 /// The login of a port.

@@ -14,6 +14,8 @@ use crate::network::files::quoted;
 pub(super) const SEGMENT_MIB: u64 = 16;
 /// The folder with the API server's credentials. It may not read the venue's directory.
 pub(super) const WEB_FOLDER: &str = "web";
+/// In it, the line that the page shows to everybody.
+pub(super) const NOTICE: &str = "notice";
 
 /// The description of a local venue.
 #[derive(Debug)]
@@ -63,14 +65,15 @@ impl Plan<'_> {
     /// A node without snapshots, whose limits let one session send as fast as it can.
     pub(super) fn node_file(&self, dir: &Path, control: &Path, programs: &[Program]) -> String {
         let Addresses { order_entry, admin, feed, source, requests, snapshots, api } = self.at;
+        let rialto_config::Capacity { orders, accounts, instruments, .. } = self.market.capacity;
         let without = Program::ALL.into_iter().filter(|program| !programs.contains(program));
         let without: Vec<_> = without.map(Program::name).collect();
         let allow = if self.site.listen.is_loopback() { "127.0.0.0/8" } else { "0.0.0.0/0" };
         let (control, names) = (quoted(control), toml::Value::from(self.names.to_vec()));
         // The API server trades at the brokers' address, so that a proxy's faults reach it too.
         let connect = reachable(self.site.addresses().order_entry);
-        let [secrets, keys] =
-            ["secrets", "keys.toml"].map(|name| quoted(&dir.join(WEB_FOLDER).join(name)));
+        let [secrets, keys, notice] =
+            ["secrets", "keys.toml", NOTICE].map(|name| quoted(&dir.join(WEB_FOLDER).join(name)));
         format!(
             "[venue]\nwithout = {without:?}\n\
              [node]\nname = \"local\"\nhost_checks = \"off\"\n\
@@ -85,8 +88,9 @@ impl Plan<'_> {
              [recovery]\nrequests = \"{requests}\"\nsnapshots = \"{snapshots}\"\nallow = [\"{allow}\"]\n\
              [api]\nlisten = \"{api}\"\nnames = {names}\n\
              arguments = [\"--connect={connect}\", \"--user={}\", \"--sign-in={}\", \
-             \"--secrets\", {secrets}, \"--keys\", {keys}]\n{}{}",
-            WEB.port, WEB.account, self.tables, self.market.capacity,
+             \"--secrets\", {secrets}, \"--keys\", {keys}, \"--notice\", {notice}]\n{}\
+             [capacity]\ninstruments = {instruments}\norders = {orders}\naccounts = {accounts}\n",
+            WEB.port, WEB.account, self.tables,
         )
     }
 }

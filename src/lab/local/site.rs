@@ -24,6 +24,9 @@ pub struct SiteArgs {
     /// Keep configuration, secrets and logs in this new directory [default: a temporary one].
     #[arg(long, value_name = "DIR")]
     pub(super) dir: Option<PathBuf>,
+    /// Write addresses and secrets to this JSON file, which the client libraries read.
+    #[arg(long, value_name = "FILE")]
+    pub credentials: Option<PathBuf>,
     /// Start no web page and no REST server.
     #[arg(long)]
     pub(super) no_page: bool,

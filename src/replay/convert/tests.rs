@@ -5,9 +5,18 @@ use crate::record::tests::{MBO_HEADER, itch, itch_add, open};
 
 /// The requests for a file from the time `from` on, and the keys of what was mended.
 fn convert(file: &[u8], from: u64) -> (Vec<String>, Vec<&'static str>) {
-    let record = || open(&[("ACME.csv", file)], &[], None).unwrap();
+    convert_all(&[("ACME.csv", file)], from, Users::default())
+}
+
+fn convert_all(
+    files: &[(&str, &[u8])],
+    from: u64,
+    users: Users,
+) -> (Vec<String>, Vec<&'static str>) {
+    let record = || open(files, &[], None).unwrap();
     let (survey, mut record) = (Survey::of(&mut record(), from).unwrap(), record());
     let (mut converter, mut has_started) = (Converter::new(record.format, &survey), false);
+    converter.users = users;
     while let Some(event) = record.next().unwrap() {
         if event.time >= from && !std::mem::replace(&mut has_started, true) {
             converter.start_here();
@@ -123,4 +132,57 @@ fn a_later_start_enters_what_rests_then_in_its_priority() {
     let rows = ["1,7,100,400,1", "1,8,100,500,1", "1,9,5,500,1", "4,8,30,500,1", "2,8,20,500,1"];
     let (requests, _) = convert(&lobster(&rows), 5 * crate::units::SECOND);
     assert_eq!(requests, ["1: Buy 70 at 500", "2: Buy 5 at 500", "3: Buy 100 at 400", "1 to 50"]);
+}
+
+#[test]
+fn the_book_file_seeds_and_corrects_but_lets_no_user_ahead() {
+    let messages = lobster(&["1,7,10,600,1", "1,8,10,700,1", "3,8,10,700,1", "4,2,30,500,1"]);
+    let books = b"900,70,600,10\n900,70,700,10\n900,70,500,90\n900,70,500,60\n";
+    let files = [("A_message_1.csv", &messages[..]), ("A_orderbook_1.csv", books)];
+    let (requests, mended) = convert_all(&files, 0, Users::default());
+    let expected = "1: Sell 70 at 900, 2: Buy 10 at 600, 3: Buy 10 at 700, 2 to 0, \
+                    4: Buy 90 at 500, 3 to 0, 5: Sell 30 at 500 Immediate";
+    assert_eq!((&*requests.join(", "), mended), (expected, vec!["corrections"]));
+    let (requests, _) = convert_all(&files, 0, Users::anywhere());
+    assert_eq!(requests[6..], ["4 to 60", "5: Sell 30 at 600 Immediate"]);
+}
+
+/// Rows of action, side, price, size, order and flags, a second apart.
+fn cme(hour: &str, rows: &[&str]) -> Vec<u8> {
+    let rows = (10..).zip(rows).map(|(second, row)| format!("{hour}:00:{second}Z,ES,{row}\n"));
+    let header = "ts_recv,symbol,action,side,price,size,order_id,flags\n".to_owned();
+    [header].into_iter().chain(rows).collect::<String>().into()
+}
+
+#[test]
+fn an_order_that_is_amended_into_the_market_makes_one_trade() {
+    let rows = [
+        "A,B,1.0,2,1,0",
+        "A,A,2.0,2,2,0",
+        "T,B,2.0,2,1,0",
+        "F,B,2.0,2,1,0",
+        "F,A,2.0,2,2,0",
+        "C,B,1.0,2,1,0",
+        "C,A,2.0,2,2,128",
+    ];
+    let (requests, mended) = convert(&cme("2026-03-02T15", &rows), 0);
+    assert_eq!(requests[2..], ["3: Buy 2 at 20000 Immediate", "2 to 0", "1 to 0"]);
+    assert!(mended.is_empty(), "{mended:?}");
+}
+
+#[test]
+fn a_change_of_the_clocks_takes_no_time() {
+    let file = "ts_recv,action,side,price,size,order_id,symbol\n\
+        2025-11-02T01:59:59-04:00,A,B,1.0,5,1,X\n2025-11-02T01:00:00-05:00,A,B,1.0,5,2,X\n";
+    let mut record = open(&[("a", file.as_bytes())], &[], None).unwrap();
+    let seconds = [(); 2].map(|()| record.next().unwrap().unwrap().time / 1_000_000_000);
+    assert_eq!(seconds, [7_199, 7_200]);
+}
+
+#[test]
+fn the_snapshot_of_the_next_file_keeps_the_queues() {
+    let evening = cme("2026-03-02T23", &["A,B,1.0,5,1,0", "A,B,1.0,6,2,0", "A,B,1.0,7,3,0"]);
+    let night = cme("2026-03-03T00", &["R,N,,0,0,40", "A,B,1.0,5,1,40", "A,B,1.0,4,3,168"]);
+    let (requests, _) = convert_all(&[("b", &night), ("a", &evening)], 0, Users::anywhere());
+    assert_eq!(requests[2..], ["3: Buy 7 at 10000", "3 to 4", "2 to 0"]);
 }

@@ -1,10 +1,12 @@
 //! Databento's market by order (MBO) as CSV, with readable or raw prices and times.
 //!
 //! An execution takes three rows: `T` for the trade, `F` for the resting order's fill, and the `C`
-//! or `M` that takes its shares from the book. A `T` that no `F` follows was hidden.
+//! or `M` that takes its shares from the book. A `T` that no `F` follows was hidden. On CME the `C`
+//! may come in a later packet, and an order that is amended into the market has an `F` too.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
+use dbn::FlagSet;
 use rialto_protocol::types::{Date, Nanos};
 
 use super::table::Table;
@@ -21,10 +23,15 @@ pub(super) struct Databento {
     date: Option<Date>,
     /// Book and publisher by instrument id, or else by symbol.
     instruments: HashMap<String, (Option<usize>, String)>,
+    books: HashSet<Option<usize>>,
+    /// The UTC offset of the first row, in which all times count.
+    offset: Option<i64>,
     /// The row after a trade.
     ahead: Option<Row>,
-    /// Filled shares by book and order that no `C` or `M` has removed yet, and the fills' time.
-    filled: (HashMap<(usize, u64), u32>, u64),
+    /// Filled shares by book and order that no `C` or `M` has removed yet.
+    filled: HashMap<(usize, u64), u32>,
+    /// By book: the side of the incoming order, while its fills follow.
+    aggressors: HashMap<usize, Side>,
     number: u64,
 }
 
@@ -38,6 +45,7 @@ struct Columns {
     symbol: usize,
     instrument: usize,
     publisher: Option<usize>,
+    flags: Option<usize>,
 }
 
 #[derive(Clone, Copy)]
@@ -50,12 +58,15 @@ struct Row {
     price: u32,
     shares: u32,
     id: u64,
+    flags: FlagSet,
 }
 
 /// The price in a cell, and whether four decimals express it exactly. No price is 0.
 pub(super) fn price(row: &Table, column: usize) -> Result<(u32, bool), String> {
     let (units, is_exact) = match (row.cell(column), row.cell(column).parse::<u64>()) {
         ("" | "9223372036854775807", _) => (0, true),
+        // Spreads can be negative, which OUCH cannot express.
+        (text, _) if text.strip_prefix('-').and_then(|it| fixed(it, 0)).is_some() => (0, true),
         // A readable price is never that high without a decimal point.
         (_, Ok(raw)) if raw >= 10 * RAW_UNITS || raw > 0 && raw.is_multiple_of(RAW_UNITS) => {
             (raw / RAW_UNITS, raw.is_multiple_of(RAW_UNITS))
@@ -69,7 +80,7 @@ pub(super) fn price(row: &Table, column: usize) -> Result<(u32, bool), String> {
 
 /// Nanoseconds since 1970, from that number or from ISO 8601. An offset is dropped, so that times
 /// of day are those that the file shows.
-fn moment(text: &str) -> Option<u64> {
+pub(super) fn moment(text: &str) -> Option<u64> {
     /// The year 2100.
     const END: u64 = 4_102_444_800 * Nanos::SECOND.0;
     let moment = if let Some((date, time)) = text.split_once(['T', ' ']) {
@@ -80,6 +91,14 @@ fn moment(text: &str) -> Option<u64> {
         text.parse().ok().filter(|_| text.len() >= 18)?
     };
     (moment < END).then_some(moment)
+}
+
+/// The nanoseconds of an offset such as `-05:00`, `+0530` or `+09` at the end of a time.
+fn utc_offset(text: &str) -> Option<i64> {
+    let time = text.split_once(['T', ' ']).map_or("", |it| it.1);
+    let Some(sign) = time.find(['+', '-']) else { return Some(0) };
+    let digits = i64::from(format!("{:0<5}", time[sign..].replace(':', "")).parse::<i16>().ok()?);
+    Some((digits / 100 * 60 + digits % 100) * 60 * Nanos::SECOND.0.cast_signed())
 }
 
 impl Databento {
@@ -100,9 +119,21 @@ impl Databento {
             symbol: column(&["symbol", "instrument_id"])?,
             instrument: column(&["instrument_id", "symbol"])?,
             publisher: table.column("publisher_id"),
+            flags: table.column("flags"),
         };
-        let (instruments, filled) = Default::default();
-        Ok(Self { table, columns, date: None, instruments, ahead: None, filled, number: 0 })
+        let (instruments, filled, aggressors) = Default::default();
+        Ok(Self {
+            table,
+            columns,
+            date: None,
+            offset: None,
+            instruments,
+            books: HashSet::new(),
+            ahead: None,
+            filled,
+            aggressors,
+            number: 0,
+        })
     }
 
     fn row(&mut self, symbols: &mut Symbols) -> Result<Option<Row>, String> {
@@ -112,7 +143,10 @@ impl Databento {
             return Ok(None);
         }
         let (row, at) = (&self.table, &self.columns);
-        let moment = moment(row.cell(at.time));
+        let moment = moment(row.cell(at.time)).and_then(|moment| {
+            let offset = utc_offset(row.cell(at.time))?;
+            moment.checked_add_signed(*self.offset.get_or_insert(offset) - offset)
+        });
         let expected = "ISO 8601 or nanoseconds since 1970";
         let moment = moment.ok_or_else(|| row.wrong(at.time, "time", expected))?;
         let midnight = self.date.get_or_insert_with(|| Date::of(Nanos(moment))).midnight();
@@ -133,8 +167,14 @@ impl Databento {
             Some((book, first)) if book.is_none() || first == publisher => *book,
             Some(_) => return Err("the symbol has a second publisher; replay one venue".to_owned()),
             None => {
-                let book = symbols.book(row.cell(at.symbol))?;
-                let instrument = row.cell(at.instrument).to_owned();
+                let (symbol, instrument) =
+                    (row.cell(at.symbol), row.cell(at.instrument).to_owned());
+                let book = symbols.book(if symbol.is_empty() { &instrument } else { symbol })?;
+                if book.is_some() && !self.books.insert(book) {
+                    return Err(format!(
+                        "{symbol} has a second instrument_id; replay one contract of one day"
+                    ));
+                }
                 self.instruments.insert(instrument, (book, publisher.to_owned()));
                 book
             }
@@ -144,23 +184,39 @@ impl Databento {
             return Err(row.wrong(at.price, "price", "one with at most four decimals"));
         }
         let (shares, id) = (row.small(at.size, "size")?, row.whole(at.order, "order_id")?);
+        let flags = at.flags.map_or(Ok(0), |column| row.whole(column, "flags"))?;
+        let flags = FlagSet::new(flags.to_le_bytes()[0]);
+        if book.is_some() && (flags.is_tob() || flags.is_mbp()) {
+            return Err(
+                "the flags say that this is a price level, not an order; use a dataset with orders"
+                    .to_owned(),
+            );
+        }
         let time = moment.saturating_sub(midnight.0);
-        Ok(Some(Row { number: row.number, time, book, action, side, price, shares, id }))
+        Ok(Some(Row { number: row.number, time, book, action, side, price, shares, id, flags }))
     }
 
     fn action(&mut self, book: usize, row: Row) -> Option<Action> {
-        let Row { time, side, price, shares, id, .. } = row;
-        let (filled, filled_at) = &mut self.filled;
-        if std::mem::replace(filled_at, time) != time && !filled.is_empty() {
-            *filled = HashMap::new();
+        let Row { side, price, shares, id, flags, .. } = row;
+        let aggressor = match (row.action, side) {
+            (b'F', _) => self.aggressors.get(&book).copied(),
+            (b'T', Some(side)) => self.aggressors.insert(book, side),
+            _ => self.aggressors.remove(&book),
+        };
+        let (filled, was) = (&mut self.filled, side.map(|side| (side, price)));
+        if b"AM".contains(&row.action) {
+            filled.remove(&(book, id));
         }
-        let was = side.map(|side| (side, price));
         Some(match row.action {
+            b'R' if flags.is_snapshot() && !flags.is_last() => Action::Snapshot,
+            b'A' if flags.is_snapshot() => Action::Restate {
+                id,
+                terms: Terms { side: side?, price, shares },
+                is_last: flags.is_last(),
+            },
+            b'F' if side.is_some() && side == aggressor => return None,
             b'A' => Action::Add { id, terms: Terms { side: side?, price, shares } },
-            b'M' => {
-                filled.remove(&(book, id));
-                Action::Modify { id, terms: Terms { side: side?, price, shares } }
-            }
+            b'M' => Action::Modify { id, terms: Terms { side: side?, price, shares } },
             b'F' => {
                 let sum = filled.entry((book, id)).or_default();
                 *sum = sum.saturating_add(shares);

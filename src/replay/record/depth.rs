@@ -3,6 +3,8 @@
 
 use std::path::{Path, PathBuf};
 
+use rialto_protocol::types::{Date, Nanos};
+
 use super::table::Table;
 use super::{Side, databento, lobster};
 use crate::error::Result;
@@ -15,6 +17,7 @@ pub(crate) struct DepthFile {
     pub(crate) path: PathBuf,
     /// Empty if the file does not say it.
     pub(crate) symbol: String,
+    pub(super) date: Option<Date>,
     table: Table,
     /// By level and side, the columns of price and size.
     levels: Vec<[(usize, usize); 2]>,
@@ -27,9 +30,10 @@ impl DepthFile {
     /// The table is before its first row.
     pub(super) fn of_lobster(path: &Path, table: Table) -> Self {
         let levels = (0..table.width()).step_by(4).map(|at| [(at + 2, at + 3), (at, at + 1)]);
-        let (path, symbol, levels) = (path.to_owned(), lobster::named(path).0, levels.collect());
+        let (path, (symbol, date), levels) =
+            (path.to_owned(), lobster::named(path), levels.collect());
         let last = Depth::default();
-        Self { path, symbol, table, levels, is_lobster: true, symbol_column: None, last }
+        Self { path, symbol, date, table, levels, is_lobster: true, symbol_column: None, last }
     }
 
     /// The table is at its header. Of several symbols, that of the first row is read.
@@ -42,13 +46,16 @@ impl DepthFile {
             (0..table.width()).map_while(|at| Some([columns("bid", at)?, columns("ask", at)?]));
         let levels: Vec<_> = levels.collect();
         let symbol_column = table.column("symbol").or_else(|| table.column("instrument_id"));
+        let time = table.column("ts_recv").or_else(|| table.column("ts_event"));
         if levels.is_empty() || !table.next()? {
             return Err("has no books with the price and size of both sides".to_owned());
         }
         table.read_again();
+        let date =
+            time.and_then(|at| databento::moment(table.cell(at))).map(|it| Date::of(Nanos(it)));
         let symbol = symbol_column.map_or("", |column| table.cell(column)).to_uppercase();
         let (path, last) = (path.to_owned(), Depth::default());
-        Ok(Self { path, symbol, table, levels, is_lobster: false, symbol_column, last })
+        Ok(Self { path, symbol, date, table, levels, is_lobster: false, symbol_column, last })
     }
 
     pub(crate) const fn levels(&self) -> usize {
@@ -57,12 +64,27 @@ impl DepthFile {
 
     /// The next book that differs from the last.
     pub(crate) fn next_change(&mut self) -> Result<Option<Depth>> {
-        let change = self.read_change();
-        Ok(change
-            .map_err(|why| format!("{}, line {}: {why}", self.path.display(), self.table.number))?)
+        while let Some(depth) = self.next_row()? {
+            if depth != self.last {
+                self.last.clone_from(&depth);
+                return Ok(Some(depth));
+            }
+        }
+        Ok(None)
     }
 
-    fn read_change(&mut self) -> Result<Option<Depth>, String> {
+    pub(super) fn next_row(&mut self) -> Result<Option<Depth>, String> {
+        let row = self.read_row();
+        row.map_err(|why| format!("{}, line {}: {why}", self.path.display(), self.table.number))
+    }
+
+    /// Whether the name says that this has a row for each message of that file.
+    pub(super) fn belongs_to(&self, messages: &Path) -> bool {
+        self.is_lobster
+            && lobster::stem(messages).replace("MESSAGE", "ORDERBOOK") == lobster::stem(&self.path)
+    }
+
+    fn read_row(&mut self) -> Result<Option<Depth>, String> {
         while self.table.next()? {
             let row = &self.table;
             if self.symbol_column.is_some_and(|at| !row.cell(at).eq_ignore_ascii_case(&self.symbol))
@@ -83,10 +105,7 @@ impl DepthFile {
                     depth[side as usize].push((price, shares));
                 }
             }
-            if depth != self.last {
-                self.last.clone_from(&depth);
-                return Ok(Some(depth));
-            }
+            return Ok(Some(depth));
         }
         Ok(None)
     }

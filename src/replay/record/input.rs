@@ -11,6 +11,7 @@ use rialto_protocol::wire::itch::message_length;
 
 use super::capture::Capture;
 use super::databento::Databento;
+use super::dbn::DbnAsCsv;
 use super::itch::{BinaryFile, Itch};
 use super::lobster::Lobster;
 use super::table::Table;
@@ -20,17 +21,16 @@ use crate::error::{Error, Result};
 pub(super) type Bytes = Box<dyn BufRead>;
 
 const GZIP: &[u8] = b"\x1F\x8B";
+const ZSTD: &[u8] = b"\x28\xB5\x2F\xFD";
 /// Files that people have in place of ours, by their first bytes, with the remedy.
-const FOREIGN: [(&[u8], &str); 7] = [
-    (b"\x28\xB5\x2F\xFD", "is compressed with zstd; unpack it with zstd -d"),
+const FOREIGN: [(&[u8], &str); 5] = [
     (b"PK\x03\x04", "is a zip archive or a workbook; unpack it, or save it as CSV"),
     (b"7z\xBC\xAF", "is a 7z archive; unpack it"),
     (b"\xFD7zXZ", "is compressed with xz; unpack it with xz -d"),
     (b"BZh", "is compressed with bzip2; unpack it with bzip2 -d"),
-    (b"DBN", "is Databento's binary encoding; convert it with dbn --csv"),
     (b"\x0A\x0D\x0D\x0A", "is pcapng; convert it with editcap -F pcap"),
 ];
-const UNKNOWN: &str = "is not LOBSTER (6 columns of numbers), Databento MBO (CSV with a header), \
+const UNKNOWN: &str = "is not LOBSTER (6 columns of numbers), Databento MBO (DBN or CSV), \
     or ITCH 5.0 (binary file or pcap)";
 /// Rows before the header or the first message, such as a title.
 const PREAMBLE_MAX: usize = 10;
@@ -76,16 +76,13 @@ impl Input {
     }
 }
 
-/// Fails if the file is gzip and damaged. Only the checksum at its end shows a changed byte, so no
+/// Fails if the file is compressed and damaged. Only its last checksum shows a changed byte, so no
 /// part of such a file can be trusted. A file that is cut off passes: what it has is sound.
-pub(crate) fn check_gzip(path: &Path) -> Result<()> {
+pub(crate) fn check_compressed(path: &Path) -> Result<()> {
     let failed = |why| Error::in_file(path, why);
     let file = File::open(path).map_err(|error| failed(error.to_string()))?;
-    let (head, bytes) = peek(file).map_err(failed)?;
-    if !head.starts_with(GZIP) {
-        return Ok(());
-    }
-    match io::copy(&mut MultiGzDecoder::new(bytes), &mut io::sink()) {
+    let (true, mut bytes) = unpack(file).map_err(failed)? else { return Ok(()) };
+    match io::copy(&mut bytes, &mut io::sink()) {
         Err(error) if error.kind() != ErrorKind::UnexpectedEof => Err(failed(format!(
             "{}; the damage can be in any part, so get the file again",
             cause(&error)
@@ -94,16 +91,30 @@ pub(crate) fn check_gzip(path: &Path) -> Result<()> {
     }
 }
 
+/// Whether a stream is compressed, and its content.
+fn unpack(stream: impl Read + 'static) -> Result<(bool, Box<dyn Read>), String> {
+    let (head, bytes) = peek(stream)?;
+    Ok(if head.starts_with(GZIP) {
+        (true, Box::new(MultiGzDecoder::new(bytes)))
+    } else if head.starts_with(ZSTD) || matches!(head[..], [0x50..=0x5F, 0x2A, 0x4D, 0x18, ..]) {
+        // The second is a skippable frame, with which pzstd begins.
+        (true, Box::new(zstd::Decoder::with_buffer(bytes).map_err(|error| cause(&error))?))
+    } else {
+        (false, Box::new(bytes))
+    })
+}
+
 fn recognise(path: &Path, stream: impl Read + 'static) -> Result<Content, String> {
-    let (mut head, mut bytes) = peek(stream)?;
-    if head.starts_with(GZIP) {
-        (head, bytes) = peek(MultiGzDecoder::new(bytes))?;
-    }
+    let (head, bytes) = peek(unpack(stream)?.1)?;
     if let Some((_, why)) = FOREIGN.iter().find(|(magic, _)| head.starts_with(magic)) {
         return Err((*why).to_owned());
     }
     match head[..] {
         [] => Err("is empty".to_owned()),
+        [b'D', b'B', b'N', ..=9, a, b, c, d] => {
+            let text = DbnAsCsv::new(bytes, u32::from_le_bytes([a, b, c, d]))?;
+            recognise_text(path, Table::new(Box::new(BufReader::new(text))))
+        }
         _ if Capture::is_magic(&head) => {
             Ok(Content::Messages(Format::Itch, Box::new(Itch::new(Capture::open(bytes)?))))
         }

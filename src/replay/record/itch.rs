@@ -1,6 +1,8 @@
 //! TotalView-ITCH 5.0, from Nasdaq's binary file or from a capture.
 
-use rialto_protocol::types::Symbol;
+use std::path::Path;
+
+use rialto_protocol::types::{Date, Symbol};
 use rialto_protocol::wire::itch::{self, AddOrder, Header, ItchError, message_length};
 use zerocopy::FromBytes as _;
 
@@ -202,4 +204,13 @@ fn add(add: &AddOrder) -> Result<Action, String> {
     };
     let terms = Terms { side, price: add.price.get(), shares: add.shares.get() };
     Ok(Action::Add { id: add.order_ref.get(), terms })
+}
+
+/// ITCH has no date, but Nasdaq's files have it in their names, as MMDDYYYY or YYYYMMDD.
+pub(super) fn date_in_name(path: &Path) -> Option<Date> {
+    let name = path.file_name()?.to_str()?;
+    let digits = name.split(|it: char| !it.is_ascii_digit()).find(|digits| digits.len() == 8)?;
+    let number: u32 = digits.parse().ok()?;
+    Date::from_number(number)
+        .or_else(|| Date::from_number(number % 10_000 * 10_000 + number / 10_000))
 }

@@ -8,9 +8,7 @@ use rialto_protocol::types::{Date, Symbol};
 use super::table::Table;
 use super::{Action, Message, Parser, Removal, Side, Symbols, Terms};
 use crate::mending::Mend;
-use crate::units::{SECOND, fixed};
-
-const DAY: u64 = 86_400 * SECOND;
+use crate::units::{DAY, fixed};
 
 pub(super) struct Lobster {
     table: Table,
@@ -20,12 +18,18 @@ pub(super) struct Lobster {
     book: (bool, Option<usize>),
 }
 
+/// A file's name in capital letters, without its endings.
+pub(super) fn stem(path: &Path) -> String {
+    let name = path.file_name().unwrap_or_default().to_string_lossy().to_uppercase();
+    let name = name.trim_end_matches(".GZ").trim_end_matches(".ZST");
+    name.rsplit_once('.').map_or(name, |(stem, _)| stem).to_owned()
+}
+
 /// The symbol and the date in a file's name.
 pub(super) fn named(path: &Path) -> (String, Option<Date>) {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let stem = name.trim_end_matches(".gz");
-    let mut parts = stem.rsplit_once('.').map_or(stem, |(stem, _)| stem).split('_');
-    let symbol = parts.next().unwrap_or_default().to_uppercase();
+    let stem = stem(path);
+    let mut parts = stem.split('_');
+    let symbol = parts.next().unwrap_or_default().to_owned();
     (symbol, parts.next().and_then(|date| date.parse().ok()))
 }
 

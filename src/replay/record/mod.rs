@@ -3,32 +3,34 @@
 
 mod capture;
 mod databento;
+mod dbn;
 mod depth;
 mod input;
 mod itch;
+mod levels;
 mod lobster;
 mod table;
 #[cfg(test)]
 pub(crate) mod tests;
 
 use std::cmp::Reverse;
-use std::collections::{BinaryHeap, HashMap, HashSet};
+use std::collections::{BTreeSet, BinaryHeap, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 
 use rialto_admin::units::show_time;
-use rialto_protocol::types::{Date, Price, Quantity, Symbol};
+use rialto_protocol::types::{Date, Nanos, Price, Quantity, Symbol};
 
 pub(crate) use self::depth::{Depth, DepthFile};
-pub(crate) use self::input::{Content, Input, check_gzip};
+pub(crate) use self::input::{Content, Input, check_compressed};
 use crate::error::{Error, Result};
 use crate::mending::Mend;
-use crate::units::{SECOND, clock};
+use crate::units::{DAY, SECOND, clock};
 
 /// Clocks of a feed's sources differ by less. A longer step back is another day or a wrong sort.
 const BACKWARDS_MAX: u64 = SECOND;
 
 /// The side of a resting order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Side {
     Buy,
     Sell,
@@ -102,6 +104,13 @@ pub(crate) enum Action {
         shares: u32,
     },
     Clear,
+    /// All resting orders are about to be restated.
+    Snapshot,
+    Restate {
+        id: u64,
+        terms: Terms,
+        is_last: bool,
+    },
 }
 
 /// A message, as far as a replay is concerned.
@@ -109,6 +118,8 @@ pub(crate) enum Action {
 pub(crate) enum Message {
     /// An action in the book with this index of [`Symbols`].
     Book(usize, Action),
+    /// An action that the vendor's books imply. It belongs to the next message.
+    Correction(usize, Action),
     /// It cannot be replayed.
     LeftOut(Mend),
     /// It changes none of the wanted books.
@@ -165,6 +176,11 @@ pub(crate) trait Parser {
     /// The number of the last line or message, also of one with an error.
     fn number(&self) -> u64;
 
+    /// Fails if what was read so far is wrong as a whole.
+    fn check(&self) -> Result<(), String> {
+        Ok(())
+    }
+
     /// The day, if the format has it. Known after the first message.
     fn date(&self) -> Option<Date> {
         None
@@ -188,7 +204,7 @@ impl Symbols {
     /// The index of a symbol's book; `None` if the symbol is not wanted.
     fn book(&mut self, name: &str) -> Result<Option<usize>, String> {
         let name = name.trim().to_uppercase();
-        if !self.wanted.is_empty() && !self.wanted.contains(&name) {
+        if !self.wants(&name) {
             return Ok(None);
         }
         let symbol =
@@ -202,6 +218,10 @@ impl Symbols {
         Ok(Some(book))
     }
 
+    pub(crate) fn wants(&self, name: &str) -> bool {
+        self.wanted.is_empty() || self.wanted.contains(name)
+    }
+
     pub(crate) fn find(&self, symbol: Symbol) -> Option<usize> {
         self.books.get(&symbol).copied()
     }
@@ -211,8 +231,10 @@ impl Symbols {
 pub(crate) struct Record {
     pub(crate) format: Format,
     pub(crate) symbols: Symbols,
-    /// The vendor's books that were among the files.
-    pub(crate) depth_files: Vec<DepthFile>,
+    /// The first day, if the files tell it.
+    pub(crate) date: Option<Date>,
+    /// The vendor's books among the files, with their symbols.
+    depth_files: Vec<(PathBuf, String)>,
     sources: Vec<Source>,
     /// The sources that have an event ready, earliest first.
     ready: BinaryHeap<Reverse<(u64, usize)>>,
@@ -227,6 +249,8 @@ struct Source {
     parser: Box<dyn Parser>,
     next: Option<Event>,
     time: u64,
+    /// From the record's midnight to the file's.
+    offset: u64,
 }
 
 impl Record {
@@ -245,17 +269,17 @@ impl Record {
         symbols: Symbols,
         to: Option<u64>,
     ) -> Result<Self> {
-        let (mut sources, mut depth_files, mut first) = (Vec::new(), Vec::new(), None);
+        let (mut parsers, mut books, mut first) = (Vec::new(), Vec::new(), None);
         for (input, content) in files {
             match content {
-                Content::Depth(file) => depth_files.push(*file),
+                Content::Depth(file) => books.push(*file),
                 Content::Messages(format, parser) => {
                     let first = first.get_or_insert(format).name();
                     if first != format.name() {
                         let why = format!("is {}, after a file of {first}", format.name());
                         return Err(Error::in_file(&input.path, why + "; replay one format"));
                     }
-                    sources.push(Source { input, parser, next: None, time: 0 });
+                    parsers.push((input, parser));
                 }
             }
         }
@@ -263,21 +287,86 @@ impl Record {
             "the files have books, but no messages: add LOBSTER's message file or Databento's MBO"
                 .to_owned()
         })?;
-        let (ready, to) = (BinaryHeap::new(), to.unwrap_or(u64::MAX));
-        let mut record = Self { format, symbols, depth_files, sources, ready, to, has_to: true };
-        let mut day = None;
-        for file in 0..record.sources.len() {
-            record.advance(file)?;
-            let Source { input, parser, .. } = &record.sources[file];
-            if let Some(date) = parser.date()
-                && let Some(other) = day.replace(date).filter(|other| *other != date)
-            {
-                let why =
-                    format!("is of {date}, after a file of {other}; replay one day at a time");
-                return Err(Error::in_file(&input.path, why));
+        let depth_files = books.iter().map(|it| (it.path.clone(), it.symbol.clone())).collect();
+        let dated: Vec<_> =
+            books.iter().filter_map(|it| Some((it.path.clone(), it.date?))).collect();
+        let sources = parsers.into_iter().map(|(input, mut parser)| {
+            if let Some(at) = books.iter().position(|file| file.belongs_to(&input.path)) {
+                parser = Box::new(levels::WithLevels::new(parser, books.swap_remove(at)));
+            }
+            Source { input, parser, next: None, time: 0, offset: 0 }
+        });
+        let (sources, ready, to) = (sources.collect(), BinaryHeap::new(), to.unwrap_or(u64::MAX));
+        let mut record =
+            Self { format, symbols, date: None, depth_files, sources, ready, to, has_to: true };
+        (0..record.sources.len()).try_for_each(|file| record.advance(file))?;
+        record.join_days()?;
+        for (path, date) in dated {
+            if let Some(day) = record.date.filter(|day| *day != date) {
+                return Err(Error::in_file(
+                    &path,
+                    format!("has the books of {date}, but the messages begin on {day}"),
+                ));
             }
         }
+        record.date = record.date.or_else(|| itch::date_in_name(record.path(0)));
         Ok(record)
+    }
+
+    /// Lets all times count from the first midnight. Databento cuts its files at midnight UTC, in
+    /// the middle of CME's session.
+    fn join_days(&mut self) -> Result<()> {
+        let dates: BTreeSet<_> = self.sources.iter().filter_map(|it| it.parser.date()).collect();
+        self.date = dates.first().copied();
+        self.ready.clear();
+        for (file, source) in self.sources.iter_mut().enumerate() {
+            if let Some((date, first)) = source.parser.date().zip(self.date)
+                && let Some(before) = dates.range(..date).next_back()
+            {
+                if self.format != Format::Databento
+                    || date.midnight().since(before.midnight()).0 > DAY
+                {
+                    let why =
+                        format!("is of {date}, after a file of {before}; replay one day at a time");
+                    return Err(Error::in_file(&source.input.path, why));
+                }
+                source.offset = date.midnight().since(first.midnight()).0;
+                source.time += source.offset;
+            }
+            if let Some(event) = source.next.as_mut().filter(|_| source.time < self.to) {
+                event.time = source.time;
+                self.ready.push(Reverse((source.time, file)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Opens the vendor's books of the wanted symbols.
+    pub(crate) fn open_books(&self) -> Result<Vec<DepthFile>> {
+        let mut files = Vec::new();
+        for (path, symbol) in &self.depth_files {
+            if (symbol.is_empty() || self.symbols.wants(symbol))
+                && let (_, Content::Depth(file)) = Input::open(path)?
+            {
+                files.push(*file);
+            }
+        }
+        Ok(files)
+    }
+
+    /// Whether a book file completes the messages, and is not only for `--verify`.
+    pub(crate) fn is_completed_by(&self, file: &DepthFile) -> bool {
+        self.sources.iter().any(|source| file.belongs_to(&source.input.path))
+    }
+
+    /// A time of the record as `2026-03-02 09:30:00`, or without a date if it has none.
+    pub(crate) fn moment(&self, time: u64, show: fn(u64) -> String) -> String {
+        match self.date {
+            Some(date) => {
+                format!("{} {}", Date::of(date.midnight().after(Nanos(time))), show(time % DAY))
+            }
+            None => show(time),
+        }
     }
 
     pub(crate) fn next(&mut self) -> Result<Option<Event>> {
@@ -290,6 +379,7 @@ impl Record {
     fn advance(&mut self, file: usize) -> Result<()> {
         let source = &mut self.sources[file];
         let read = source.parser.next(&mut self.symbols);
+        let read = read.map(|read| read.map(|(time, message)| (time + source.offset, message)));
         let (place, last) = (Place { file, number: source.parser.number() }, source.time);
         let cause = match read {
             Ok(Some((time, _))) if time < last.saturating_sub(BACKWARDS_MAX) => format!(
@@ -304,10 +394,13 @@ impl Record {
                 self.ready.push(Reverse((source.time, file)));
                 return Ok(());
             }
-            Ok(_) => return Ok(()),
+            Ok(_) => match source.parser.check() {
+                Ok(()) => return Ok(()),
+                Err(cause) => cause,
+            },
             Err(cause) => cause,
         };
-        let before = (self.has_to && last > 0)
+        let before = (self.has_to && last > 0 && source.parser.check().is_ok())
             .then(|| format!(". --to {} plays what is before", show_time(last)));
         Err(format!("{}: {cause}{}", self.describe(place), before.unwrap_or_default()).into())
     }

@@ -1,8 +1,9 @@
 //! Rows of market data as text, as vendors write them and spreadsheets save them again: with
-//! commas, semicolons or tabs, quoted or not. No cell of these formats contains its delimiter.
+//! commas, semicolons or tabs, quoted or not. A row is one line.
 
-use std::ops::Range;
+use std::io::{Cursor, SeekFrom};
 
+use rialto_text::csv::{DELIMITERS, bare, reader};
 use rialto_text::lines::Lines;
 
 use super::input::{Bytes, cause};
@@ -13,9 +14,9 @@ const QUOTED_MAX: usize = 40;
 
 pub(super) struct Table {
     lines: Lines<Bytes>,
-    delimiter: char,
-    line: String,
-    cells: Vec<Range<usize>>,
+    /// Holds the current line.
+    reader: csv::Reader<Cursor<String>>,
+    cells: csv::StringRecord,
     is_read_again: bool,
     /// The number of the current line, from 1.
     pub(super) number: u64,
@@ -23,8 +24,8 @@ pub(super) struct Table {
 
 impl Table {
     pub(super) fn new(bytes: Bytes) -> Self {
-        let (lines, line, cells) = (Lines::new(bytes), String::new(), Vec::new());
-        Self { lines, delimiter: ',', line, cells, is_read_again: false, number: 0 }
+        let (lines, reader) = (Lines::new(bytes), reader(Cursor::default(), b','));
+        Self { lines, reader, cells: csv::StringRecord::new(), is_read_again: false, number: 0 }
     }
 
     /// Moves to the next row that is not empty. Returns false at the end.
@@ -35,11 +36,11 @@ impl Table {
         loop {
             let Some(line) = self.lines.next() else { return Ok(false) };
             self.number += 1;
-            self.line = line.map_err(|error| cause(&error))?;
-            if self.line.contains('\r') {
+            let line = line.map_err(|error| cause(&error))?;
+            if line.contains('\r') {
                 return Err("lines end with CR alone; save the file with LF or CRLF".to_owned());
             }
-            self.split();
+            self.split(line)?;
             if self.width() > 0 {
                 return Ok(true);
             }
@@ -49,9 +50,14 @@ impl Table {
     /// As [`Table::next`], and takes the delimiter from that row.
     pub(super) fn next_guessing_delimiter(&mut self) -> Result<bool, String> {
         let has_row = self.next()?;
-        let found = [';', '\t', '|'].into_iter().find(|delimiter| self.line.contains(*delimiter));
-        self.delimiter = found.unwrap_or(',');
-        self.split();
+        let line = self.reader.get_ref().get_ref().clone();
+        let width = |delimiter: &u8| {
+            let row = reader(line.as_bytes(), *delimiter).into_records().next();
+            row.and_then(Result::ok).map(|row| row.len())
+        };
+        self.reader =
+            reader(Cursor::default(), DELIMITERS.into_iter().max_by_key(width).unwrap_or(b','));
+        self.split(line)?;
         Ok(has_row)
     }
 
@@ -60,27 +66,25 @@ impl Table {
         self.is_read_again = true;
     }
 
-    fn split(&mut self) {
-        self.cells.clear();
-        let mut start = 0;
-        for cell in self.line.split(self.delimiter) {
-            self.cells.push(start..start + cell.len());
-            start += cell.len() + 1;
-        }
-        while self.width() > 0 && self.cell(self.width() - 1).is_empty() {
-            self.cells.pop();
-        }
+    fn split(&mut self, line: String) -> Result<(), String> {
+        *self.reader.get_mut() = Cursor::new(line);
+        let rewound = self.reader.seek_raw(SeekFrom::Start(0), csv::Position::new());
+        rewound
+            .and_then(|()| self.reader.read_record(&mut self.cells))
+            .map_err(|why| why.to_string())?;
+        let last = (0..self.width()).rfind(|column| !self.cell(*column).is_empty());
+        self.cells.truncate(last.map_or(0, |last| last + 1));
+        Ok(())
     }
 
     /// The number of cells, without empty ones at the end.
-    pub(super) const fn width(&self) -> usize {
+    pub(super) fn width(&self) -> usize {
         self.cells.len()
     }
 
     /// The text of a cell; empty beyond the row's end.
     pub(super) fn cell(&self, column: usize) -> &str {
-        let cell = self.cells.get(column).map_or("", |cell| &self.line[cell.clone()]);
-        cell.trim_matches(|c: char| c == '"' || c.is_whitespace())
+        self.cells.get(column).map_or("", bare)
     }
 
     /// In a header: the column with this name.

@@ -93,6 +93,8 @@ fn lobster_is_read_however_it_was_saved() {
         LOBSTER.replace(',', "\t").into(),
         LOBSTER.replace('\n', ",null\n").into(),
         quoted.into_bytes(),
+        zstd::encode_all(LOBSTER.as_bytes(), 1).unwrap(),
+        LOBSTER.replace('\n', ",\"Doe, Roe; and Co\"\n").into(),
         utf16,
         [gzip(first), gzip(second)].concat(),
     ] {
@@ -119,7 +121,7 @@ fn a_fault_names_its_line_and_its_cause() {
     must_refuse(LOBSTER.replace('\n', "\r"), "CR alone");
     must_refuse("", "is empty");
     must_refuse("Symbol|Security Name\nACME|Acme\n", "is not LOBSTER");
-    must_refuse(b"\x28\xB5\x2F\xFD....", "zstd -d");
+    must_refuse(b"BZh.....", "bzip2 -d");
 }
 
 #[test]
@@ -249,4 +251,20 @@ fn a_capture_is_read_once_and_its_gaps_are_counted() {
     let bid = |id| add(id, Side::Buy, 1, 100);
     assert_eq!(messages(&capture), [bid(5), Message::LeftOut(Mend::Lost), bid(7)]);
     must_refuse(&capture[..capture.len() - 1], "message 2: the file is cut off");
+}
+
+#[test]
+fn dbn_is_read_as_its_csv_and_a_cut_is_noticed() {
+    use ::dbn::encode::{DbnEncoder, EncodeRecord as _};
+    use ::dbn::{MboMsg, Metadata, SType, Schema};
+    let metadata = Metadata::builder().dataset("GLBX.MDP3").schema(Some(Schema::Mbo)).start(0);
+    let (metadata, mut file) = (metadata.stype_in(None).stype_out(SType::InstrumentId), Vec::new());
+    let [action, side] = [b'A', b'B'].map(|letter| std::ffi::c_char::from_ne_bytes([letter]));
+    let (price, ts_recv) = (13_400_000_000, 1_752_759_548_000_000_001);
+    let bid = MboMsg { order_id: 7, price, size: 24, action, side, ts_recv, ..MboMsg::default() };
+    DbnEncoder::new(&mut file, &metadata.build()).unwrap().encode_record(&bid).unwrap();
+    for file in [zstd::encode_all(&file[..], 1).unwrap(), file] {
+        assert_eq!(read(&file).unwrap(), [(49_148 * SECOND + 1, add(7, Side::Buy, 24, 134_000))]);
+        assert!(read(&file[..file.len() - 3]).unwrap_err().to_string().contains("cut off"));
+    }
 }

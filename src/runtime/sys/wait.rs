@@ -1,7 +1,7 @@
 //! Waits for a socket with a precise timeout. A socket's own timeout is rounded to the kernel's
 //! clock ticks.
 
-use std::os::fd::{AsFd, AsRawFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 use std::time::Duration;
 use std::{io, ptr};
 
@@ -11,7 +11,19 @@ use std::{io, ptr};
 /// An error of the operating system. An interruption by a signal is not an error, but ends the wait
 /// early.
 pub fn readable(socket: impl AsFd, timeout: Duration) -> io::Result<()> {
-    ready(socket, libc::POLLIN, timeout)
+    any_readable([socket.as_fd()], timeout)
+}
+
+/// As [`readable`], for the first of several sockets.
+///
+/// # Errors
+/// As [`readable`].
+#[doc(hidden)]
+pub fn any_readable<const N: usize>(
+    sockets: [BorrowedFd<'_>; N],
+    timeout: Duration,
+) -> io::Result<()> {
+    ready(sockets, libc::POLLIN, timeout)
 }
 
 /// Waits until `socket` can be written, at most `timeout`.
@@ -19,16 +31,20 @@ pub fn readable(socket: impl AsFd, timeout: Duration) -> io::Result<()> {
 /// # Errors
 /// As [`readable`].
 pub fn writable(socket: impl AsFd, timeout: Duration) -> io::Result<()> {
-    ready(socket, libc::POLLOUT, timeout)
+    ready([socket.as_fd()], libc::POLLOUT, timeout)
 }
 
-fn ready(socket: impl AsFd, events: libc::c_short, timeout: Duration) -> io::Result<()> {
-    let mut polled = libc::pollfd { fd: socket.as_fd().as_raw_fd(), events, revents: 0 };
+fn ready<const N: usize>(
+    sockets: [BorrowedFd<'_>; N],
+    events: libc::c_short,
+    timeout: Duration,
+) -> io::Result<()> {
+    let mut polled = sockets.map(|it| libc::pollfd { fd: it.as_raw_fd(), events, revents: 0 });
     let seconds = libc::time_t::try_from(timeout.as_secs()).unwrap_or(libc::time_t::MAX);
     let limit = libc::timespec { tv_sec: seconds, tv_nsec: timeout.subsec_nanos().into() };
-    // SAFETY: one descriptor, which is open since it is borrowed, and a time limit; both are valid
+    // SAFETY: N descriptors, open since they are borrowed, and a time limit; both are valid
     // during the call. There is no signal mask.
-    let count = unsafe { libc::ppoll(&raw mut polled, 1, &raw const limit, ptr::null()) };
+    let count = unsafe { libc::ppoll(polled.as_mut_ptr(), N as _, &raw const limit, ptr::null()) };
     if count < 0 {
         let error = io::Error::last_os_error();
         if error.kind() != io::ErrorKind::Interrupted {

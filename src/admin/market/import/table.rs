@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use clap::ValueEnum as _;
 use encoding_rs::{DecoderResult, EUC_KR, Encoding};
+use rialto_text::csv::{DELIMITERS, bare, reader};
 
 use super::Options;
 
 /// Lines at the beginning of a file in which the header is searched. Titles may precede it.
 const TITLE_LINES_MAX: usize = 50;
-const DELIMITERS: [u8; 4] = *b",;\t|";
 
 /// The last line of Nasdaq's directory begins with this.
 const NASDAQ_FOOTER: &str = "File Creation Time";
@@ -121,7 +121,7 @@ impl Table {
         let is_nasdaq_directory = has("testissue") && has("roundlotsize");
         let body = &text[start..];
         let (mut rows, mut line, mut counted) = (Vec::new(), line, 0);
-        for record in reader(body, delimiter).records() {
+        for record in reader(body.as_bytes(), delimiter).records() {
             let record = record.map_err(|error| error.to_string())?;
             // The reader's position is before the empty lines that it skips.
             let at = record.position().and_then(|at| usize::try_from(at.byte()).ok()).unwrap_or(0);
@@ -187,7 +187,7 @@ impl Header {
         let mut start = 0;
         for (line, words) in (1..=TITLE_LINES_MAX).zip(text.split_inclusive('\n')) {
             let headers = DELIMITERS.into_iter().rev().filter_map(|delimiter| {
-                let record = reader(words, delimiter).records().next()?.ok()?;
+                let record = reader(words.as_bytes(), delimiter).records().next()?.ok()?;
                 let cells: Vec<_> = record.iter().map(clean).collect();
                 let columns = columns(&cells, options);
                 let header = Self { line, start, delimiter, cells, columns };
@@ -232,21 +232,12 @@ fn key(header: &str) -> String {
     name.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase).collect()
 }
 
-fn reader(text: &str, delimiter: u8) -> csv::Reader<&[u8]> {
-    let mut builder = csv::ReaderBuilder::new();
-    builder.has_headers(false).flexible(true).delimiter(delimiter).from_reader(text.as_bytes())
-}
-
-/// A cell with single spaces between its words, and without invisible characters. Spreadsheets keep
-/// leading zeroes as `="005930"`, and a space after the delimiter hides quotes from the reader.
+/// A cell with single spaces between its words, and without invisible characters.
 fn clean(cell: &str) -> String {
     let is_space = |letter: char| letter.is_whitespace() || letter.is_control();
     let cell = cell.replace(['\u{feff}', '\u{200b}'], "");
     let words: Vec<_> = cell.split(is_space).filter(|word| !word.is_empty()).collect();
-    let cell = words.join(" ");
-    let quoted = cell.strip_prefix("=\"").or_else(|| cell.strip_prefix('"'));
-    let inner = quoted.and_then(|rest| rest.strip_suffix('"')).filter(|inner| !inner.contains('"'));
-    inner.unwrap_or(&cell).to_owned()
+    bare(&words.join(" ")).to_owned()
 }
 
 /// The encoding with this name.

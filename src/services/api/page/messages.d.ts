@@ -178,6 +178,8 @@ export type Fill = {
 export type Times = { p50: number; p99: number; max: number };
 
 export type Stats = {
+  /** A line for everybody, such as the time of a replay. */
+  notice?: string | null;
   /** Per second. */
   rates: { orders: number; trades: number };
   latency: {

@@ -89,7 +89,7 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
     let listeners = listeners(&args, certificate.as_ref(), private)?;
     reload::start(Arc::clone(&keys), keys_file, certificate)?;
     let Some(market) = Market::open(&source, &stop)? else { return Ok(()) };
-    let hub = Arc::new(Hub::new(Counters::new(logs), &market.read()));
+    let hub = Arc::new(Hub::new(Counters::new(logs, args.notice.clone()), &market.read()));
     let queue = order_entry.as_ref().map(|_| OrderEntry::new(Arc::clone(&market)));
     let (queue, port) = queue.unzip();
     // An earlier server accepted timestamps up to `SKEW_MAX` ahead of its end, and its record of

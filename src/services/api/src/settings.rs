@@ -82,6 +82,9 @@ pub(crate) struct Args {
     /// this program's directory.
     #[arg(long)]
     pub(crate) host_checks: bool,
+    /// Show the first line of this file on every page. It is read each second.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) notice: Option<PathBuf>,
     /// Add a name to the allowlist of the Host header; repeatable. IP addresses and localhost are
     /// always allowed.
     #[arg(long, value_name = "HOST")]

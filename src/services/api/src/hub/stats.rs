@@ -27,6 +27,7 @@ const PERCENTILES: [(f64, &str); 5] =
 pub(crate) struct Counters {
     /// The node's logs directory.
     directory: PathBuf,
+    notice: Option<PathBuf>,
     last: Mutex<Sample>,
 }
 
@@ -54,8 +55,8 @@ impl Values {
 }
 
 impl Counters {
-    pub(crate) fn new(directory: PathBuf) -> Self {
-        Self { directory, last: Mutex::default() }
+    pub(crate) fn new(directory: PathBuf, notice: Option<PathBuf>) -> Self {
+        Self { directory, notice, last: Mutex::default() }
     }
 
     /// The latest sample.
@@ -78,6 +79,7 @@ impl Counters {
             ["messages_in", "messages_out"]
         };
         let frames = names.map(|name| values.order_entry(name));
+        let notice = self.notice.as_deref().and_then(|file| rialto_text::file::read(file).ok());
         let mut last = lock(&self.last);
         let nanos = last.at.map_or(u128::MAX, |at| now.duration_since(at).as_nanos().max(1));
         let rate = |count: u64, before: u64| {
@@ -93,6 +95,7 @@ impl Counters {
         }
         last.snapshot = json!({
             "time": millis(real_time()),
+            "notice": notice.as_deref().and_then(|text| text.lines().next()),
             "rates": {
                 "orders": rate(totals.orders, last.totals.orders),
                 "trades": rate(totals.trades, last.totals.trades),

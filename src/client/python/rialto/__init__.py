@@ -1,0 +1,24 @@
+"""Client of the Rialto stock exchange. Start with `connect` or `Rest`."""
+
+from . import itch, ouch
+from ._errors import RestError, RialtoError
+from .book import Book, Books
+from .feed import Feed
+from .rest import Rest
+from .venue import Event, Order, Timer, Venue, connect
+
+__all__ = [
+    "Book",
+    "Books",
+    "Event",
+    "Feed",
+    "Order",
+    "Rest",
+    "RestError",
+    "RialtoError",
+    "Timer",
+    "Venue",
+    "connect",
+    "itch",
+    "ouch",
+]

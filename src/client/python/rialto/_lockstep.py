@@ -1,0 +1,61 @@
+"""The link to `rialto replay --lockstep`: docs/connecting/lockstep.md has its protocol."""
+
+import os
+import socket
+import struct
+from collections.abc import Iterator
+from contextlib import suppress
+
+from ._errors import RialtoError
+
+FEED, OUCH, TIME, END = b"FOTZ"
+# Kind, time and message.
+Item = tuple[int, int, bytes]
+_HEADER = struct.Struct(">BQH")
+
+
+class Lockstep:
+    def __init__(self, descriptor: str) -> None:
+        try:
+            self._socket = socket.socket(fileno=int(descriptor))
+        except (OSError, ValueError):
+            raise RialtoError(
+                "the replay's socket is closed: connect once, and let wrappers pass it on"
+            ) from None
+        self._socket.setblocking(True)
+        self._reader = open(self._socket.fileno(), "rb", 1 << 16, closefd=False)  # noqa: SIM115
+        os.set_inheritable(self._socket.fileno(), False)
+        self._answer, self._turn = bytearray(), self._read()
+        self.start: int = _HEADER.unpack_from(self._turn)[1]
+
+    def _read(self) -> bytes:
+        if turn := self._reader.read(int.from_bytes(self._reader.read(4), "big")):
+            return turn
+        raise RialtoError("the replay has ended")
+
+    def items(self, timers: list[tuple[int, int, object]]) -> Iterator[Item]:
+        unpack, header = _HEADER.unpack_from, _HEADER.size
+        while True:
+            turn, at, end = self._turn, 0, len(self._turn)
+            while at < end:
+                kind, time, size = unpack(turn, at)
+                at += header + size
+                yield kind, time, turn[at - size : at]
+            if timers:
+                self._answer += _HEADER.pack(TIME, timers[0][0], 0)
+            self._flush()
+            self._turn = self._read()
+
+    def _flush(self) -> None:
+        self._socket.sendall(len(self._answer).to_bytes(4, "big") + self._answer)
+        self._answer.clear()
+
+    def send(self, time: int, message: bytes) -> None:
+        self._answer += _HEADER.pack(OUCH, time, len(message)) + message
+
+    def scale(self, symbol: str) -> int:
+        return 0
+
+    def close(self) -> None:
+        with self._socket, self._reader, suppress(OSError):
+            self._flush()

@@ -1,0 +1,130 @@
+"""The live feed: MoldUDP64 behind a snapshot, with retransmission of what is lost."""
+
+import ipaddress
+import select
+import socket
+import struct
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, suppress
+
+from . import itch
+from ._credentials import Credentials, Source
+from ._errors import RialtoError
+from ._soup import Soup
+from .book import Books
+
+_HEADER = struct.Struct(">10sQH")
+_END_OF_SESSION = 0xFFFF
+_RETRY_SECONDS = 0.02
+# Messages that are kept behind a gap. Later ones are requested in their turn.
+_AHEAD_MAX = 1_000_000
+
+
+class Feed:
+    """Iterates over the feed's messages until the day ends, each once and in order.
+
+    It begins with those of a snapshot. Raises `RialtoError` after `patience` seconds without news.
+    """
+
+    def __init__(self, credentials: Source = None, *, patience: float = 30) -> None:
+        given = Credentials(credentials)
+        self.books, self.has_ended = Books(), False
+        self._server, self._patience = given.address("feed", "requests"), patience
+        group, snapshots = given.address("feed", "group"), given.address("feed", "snapshots")
+        with ExitStack() as opened:
+            self.sockets = [
+                opened.enter_context(socket.socket(type=socket.SOCK_DGRAM)) for _ in range(2)
+            ]
+            try:
+                self._join(group, given.text("feed", "interface", "0.0.0.0"))
+                soup = Soup(snapshots, ("FEED", ""), "", 1)
+                self.snapshot: list[itch.Message] = []
+                with soup.socket:
+                    while (packet := soup.next())[:2] != b"SG":
+                        self.snapshot.append(itch.decode(packet[1:]))
+                        self.books.apply(self.snapshot[-1])
+            except (OSError, ValueError) as why:
+                raise RialtoError(
+                    f"cannot join {group} or read a snapshot at {snapshots}: {why}; "
+                    "the venue needs a [recovery] table"
+                ) from None
+            self.close = opened.pop_all().close
+        self._session = soup.session.encode()
+        # The numbers of the next message, and of the first that is not known to exist.
+        self._next = self._known = int(packet[2:])
+        self._messages = self._follow()
+        self._ahead: dict[int, bytes] = {}
+        self._is_complete, self._asked, self._moved = False, (0, 0.0), time.monotonic()
+
+    def _join(self, group: tuple[str, int], interface: str) -> None:
+        member, requester = self.sockets
+        member.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        with suppress(OSError):
+            member.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 64 << 20)
+        member.bind(group)
+        if ipaddress.ip_address(group[0]).is_multicast:
+            membership = socket.inet_aton(group[0]) + socket.inet_aton(interface)
+            member.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, membership)
+        member.setblocking(False)
+        requester.setblocking(False)
+
+    def poll(self) -> list[bytes]:
+        """The raw messages that are in order by now. It neither waits nor updates `books`."""
+        now, messages = time.monotonic(), []
+        for each in self.sockets:
+            with suppress(BlockingIOError, struct.error):
+                self._take(each.recv(1 << 16), now)
+        while self._next in self._ahead:
+            messages.append(self._ahead.pop(self._next))
+            self._next, self._moved = self._next + 1, now
+        missing = self._known - self._next
+        if missing and (self._asked[0] != self._next or now > self._asked[1] + _RETRY_SECONDS):
+            self._asked = self._next, now
+            with suppress(OSError):
+                self.sockets[1].sendto(
+                    _HEADER.pack(self._session, self._next, min(missing, 1000)), self._server
+                )
+        self.has_ended = self._is_complete and not missing
+        if now > self._moved + self._patience:
+            cause = (
+                "feed.requests does not answer"
+                if missing
+                else "check feed.group and feed.interface"
+            )
+            raise RialtoError(f"the feed stands still for {self._patience} s: {cause}")
+        return messages
+
+    def _take(self, datagram: bytes, now: float) -> None:
+        session, first, count = _HEADER.unpack_from(datagram)
+        if session != self._session:
+            if session > self._session and session.isdigit():
+                raise RialtoError("the venue has begun a new session; connect again")
+            return
+        if count == _END_OF_SESSION:
+            count, self._is_complete = 0, True
+        if self._known == self._next:
+            self._moved = now
+        self._known, at = max(self._known, first + count), _HEADER.size
+        for number in range(first, first + count):
+            end = at + 2 + int.from_bytes(datagram[at : at + 2], "big")
+            if self._next <= number < self._next + _AHEAD_MAX and end <= len(datagram):
+                self._ahead[number] = datagram[at + 2 : end]
+            at = end
+
+    def _follow(self) -> Iterator[itch.Message]:
+        yield from self.snapshot
+        while not self.has_ended:
+            select.select(self.sockets, [], [], _RETRY_SECONDS)
+            for message in map(itch.decode, self.poll()):
+                self.books.apply(message)
+                yield message
+
+    def __iter__(self) -> Iterator[itch.Message]:
+        return self._messages
+
+    def __enter__(self) -> "Feed":  # noqa: PYI034 (Python 3.10 lacks Self)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()

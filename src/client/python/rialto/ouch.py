@@ -1,0 +1,148 @@
+"""The venue's answers: OUCH 5.0. `number` is the order's user reference number."""
+
+from collections.abc import Callable
+from typing import NamedTuple
+
+from ._codec import Unknown, decoder
+
+
+class SystemEvent(NamedTuple):
+    """The day begins (S) or ends (E)."""
+
+    time: int
+    code: str
+
+
+class Accepted(NamedTuple):
+    """State L is live, D dead. `reference` names the order in the feed."""
+
+    time: int
+    number: int
+    side: str
+    shares: int
+    symbol: str
+    price: int
+    reference: int
+    state: str
+
+
+class Replaced(NamedTuple):
+    """As `Accepted`, in the place of the order `original`."""
+
+    time: int
+    original: int
+    number: int
+    side: str
+    shares: int
+    symbol: str
+    price: int
+    reference: int
+    state: str
+
+
+class Executed(NamedTuple):
+    """A fill. Liquidity A is added, R removed."""
+
+    time: int
+    number: int
+    shares: int
+    price: int
+    liquidity: str
+    match: int
+
+
+class Canceled(NamedTuple):
+    """So many shares are canceled; reason Q is self-match prevention."""
+
+    time: int
+    number: int
+    shares: int
+    reason: str
+
+
+class Modified(NamedTuple):
+    """So many shares are left."""
+
+    time: int
+    number: int
+    side: str
+    shares: int
+
+
+class Rejected(NamedTuple):
+    """docs/connecting/order-entry.md has the reasons."""
+
+    time: int
+    number: int
+    reason: int
+
+
+class CancelRejected(NamedTuple):
+    """The order waits for an auction that is near."""
+
+    time: int
+    number: int
+
+
+class BrokenTrade(NamedTuple):
+    """A fill is busted."""
+
+    time: int
+    number: int
+    match: int
+    reason: str
+
+
+class TradeCorrection(NamedTuple):
+    """A fill has new terms."""
+
+    time: int
+    number: int
+    shares: int
+    price: int
+    liquidity: str
+    match: int
+    reason: str
+
+
+class AccountAnswer(NamedTuple):
+    """The port's next user reference number."""
+
+    time: int
+    next_number: int
+
+
+Message = (
+    SystemEvent
+    | Accepted
+    | Replaced
+    | Executed
+    | Canceled
+    | Modified
+    | Rejected
+    | CancelRejected
+    | BrokenTrade
+    | TradeCorrection
+    | AccountAnswer
+    | Unknown
+)
+
+_DECODERS: dict[int, Callable[[bytes], Message]] = {
+    ord("S"): decoder(SystemEvent, "Qc"),
+    ord("A"): decoder(Accepted, "QIcI8sQ2xQ3xc"),
+    ord("U"): decoder(Replaced, "QIIcI8sQ2xQ3xc"),
+    ord("E"): decoder(Executed, "QIIQcQ"),
+    ord("C"): decoder(Canceled, "QIIc"),
+    ord("D"): decoder(Canceled, "QIIc"),
+    ord("M"): decoder(Modified, "QIcI"),
+    ord("J"): decoder(Rejected, "QIH"),
+    ord("I"): decoder(CancelRejected, "QI"),
+    ord("B"): decoder(BrokenTrade, "QIQc"),
+    ord("F"): decoder(TradeCorrection, "QIIQcQc"),
+    ord("Q"): decoder(AccountAnswer, "QI"),
+}
+
+
+def decode(message: bytes) -> Message:
+    """Decodes one message, without its framing."""
+    return _DECODERS.get(message[0] if message else 0, Unknown)(message)

@@ -1,0 +1,280 @@
+"""A strategy's view of the exchange, the same live and in a lockstep replay."""
+
+import heapq
+import itertools
+import logging
+import operator
+import os
+import re
+import struct
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from . import itch, ouch
+from ._credentials import Source
+from ._live import Live
+from ._lockstep import END, FEED, OUCH, Lockstep
+from .book import Books
+
+_ENTER = struct.Struct(">cIcI8sQcc3s14sH")
+_REPLACE = struct.Struct(">cIIIQccc14sH")
+_CANCEL = struct.Struct(">cII")
+_MARKET = 0x7FFFFFFF
+_TIMES_IN_FORCE = {"day": b"0", "gtc": b"1", "ioc": b"3"}
+_SYMBOL = re.compile("[!-~][ -~]{0,7}")
+_POST_ONLY, _KEEP_ORIGINAL, _KEEP_PLACE = 12, 0x84, 0x86
+
+
+class Timer(NamedTuple):
+    """The time of a `Venue.after` has come."""
+
+    time: int
+    tag: object
+
+
+Event = itch.Message | ouch.Message | Timer
+
+
+@dataclass(eq=False)
+class Order:
+    """An order of yours, which the venue's answers keep up to date."""
+
+    number: int
+    side: str
+    symbol: str
+    # None for a market order.
+    price: int | None
+    # The shares that may still trade, and those that have.
+    open: int
+    filled: int = 0
+    # Its name in the feed, once it is accepted.
+    reference: int | None = None
+    is_canceling: bool = False
+    _request: bytes = field(default=b"", repr=False)
+    _terms: tuple[bytes, bytes, Mapping[int, bytes]] | None = field(default=None, repr=False)
+    _successor: "Order | None" = field(default=None, repr=False)
+
+
+def connect(
+    credentials: Source = None, *, user: str | None = None, patience: float = 30
+) -> "Venue":
+    """Joins the lockstep replay that has started this program, or else a live venue.
+
+    `credentials` is the file of `--credentials`, by default that in RIALTO_CREDENTIALS. `user`
+    chooses another of its ports. An outage of over `patience` seconds raises `RialtoError`.
+    """
+    return Venue(credentials, user, patience)
+
+
+def _whole(name: str, value: int, end: int) -> int:
+    if not hasattr(value, "__index__") or not 0 < operator.index(value) < end:
+        raise ValueError(f"{name} must be an int from 1 to {end - 1:,}, not {value!r}")
+    return operator.index(value)
+
+
+def _appendage(options: Mapping[int, bytes]) -> bytes:
+    return b"".join(bytes([1 + len(value), tag]) + value for tag, value in options.items())
+
+
+class Venue:
+    """Iterates over feed messages, answers and timers, until the record or the day ends.
+
+    All prices are ints in the feed's unit, usually 0.0001.
+    """
+
+    def __init__(self, credentials: Source, user: str | None, patience: float) -> None:
+        # The open orders by number. One that has ended stays during its last event.
+        self.orders: dict[int, Order] = {}
+        # Shares that the port has bought less those that it has sold today, by symbol.
+        self.positions: Counter[str] = Counter()
+        self._fills: dict[tuple[int, int], tuple[Order, int]] = {}
+        self._ended: list[int] = []
+        self._timers: list[tuple[int, int, object]] = []
+        self._timer_ids, self._number = itertools.count(), 1
+        self._link: Live | Lockstep
+        if descriptor := os.environ.get("RIALTO_LOCKSTEP"):
+            self._link, self.books = Lockstep(descriptor), Books()
+            self._events = self._run()
+        else:
+            self._link = live = Live(credentials, user, patience, self._unanswered)
+            self.books, self._events = (
+                live.feed.books,
+                itertools.chain(live.feed.snapshot, self._run()),
+            )
+            for message in live.history:
+                self._learn(ouch.decode(message))
+                self._forget()
+        # The venue's time of the current event's arrival, in nanoseconds since midnight.
+        self.now = self._link.start
+
+    def enter(
+        self,
+        side: str,
+        shares: int,
+        symbol: str,
+        price: int | None,
+        *,
+        time_in_force: str = "day",
+        hidden: bool = False,
+        post_only: bool = False,
+        options: Mapping[int, bytes] | None = None,
+    ) -> Order:
+        """Sends an order: side B buys, S sells, T sells short. Without a price it is a market order.
+
+        `time_in_force` is day, ioc or gtc. `options` are further ones of OUCH, by their tags.
+        """
+        if side not in ("B", "S", "T", "E"):
+            raise ValueError(f"side must be B, S, T or E, not {side!r}")
+        if time_in_force not in _TIMES_IN_FORCE:
+            raise ValueError(f"time_in_force must be day, ioc or gtc, not {time_in_force!r}")
+        if not _SYMBOL.fullmatch(symbol):
+            raise ValueError(f"a symbol has 1 to 8 ASCII characters, not {symbol!r}")
+        options = {**(options or {}), **({_POST_ONLY: b"P"} if post_only else {})}
+        lasts = _TIMES_IN_FORCE["ioc" if price is None else time_in_force]
+        display, more = b"N" if hidden else b"Y", _appendage(options)
+        shares = _whole("shares", shares, 1_000_000)
+        terms = side.encode(), shares, symbol.encode().ljust(8), self._to_ouch(symbol, price)
+        request = _ENTER.pack(
+            b"O", self._number, *terms, lasts, display, b"ANN", b" " * 14, len(more)
+        )
+        order = Order(self._number, side, symbol, price, shares, _terms=(lasts, display, options))
+        return self._send(order, request + more)
+
+    def replace(self, order: Order, shares: int, price: int) -> Order:
+        """Returns the order's successor. `shares` includes those that are filled.
+
+        If the replace is rejected or too late, the successor ends, and the order stays as it is.
+        """
+        if order._terms is None:
+            raise ValueError("an earlier run entered this order; cancel it, and enter another")
+        lasts, display, options = order._terms
+        more = _appendage({**options, _KEEP_ORIGINAL: b"Y", _KEEP_PLACE: b"Y"})
+        terms = _whole("shares", shares, 1_000_000), self._to_ouch(order.symbol, price), lasts
+        request = _REPLACE.pack(
+            b"U", order.number, self._number, *terms, display, b"N", b" " * 14, len(more)
+        )
+        new = Order(self._number, order.side, order.symbol, price, 0, _terms=order._terms)
+        if order._successor and order._successor.open and order.open:
+            raise ValueError("this order is being replaced; replace its successor")
+        if not order.open or shares <= order.filled:
+            return new
+        order._successor, new.open = new, shares - order.filled
+        return self._send(new, request + more)
+
+    def cancel(self, order: Order) -> None:
+        """Cancels the rest of an order. It may trade until the cancel arrives."""
+        if order.open and not order.is_canceling:
+            order.is_canceling = True
+            self._link.send(self.now, _CANCEL.pack(b"X", order.number, 0))
+
+    def after(self, seconds: float, tag: object = None) -> None:
+        """Asks for a `Timer` after so much of the venue's time."""
+        due = self.now + max(round(seconds * 1e9), 1)
+        heapq.heappush(self._timers, (due, next(self._timer_ids), tag))
+
+    def close(self) -> None:
+        """Logs out. Open orders stay, unless the port cancels on disconnect."""
+        if unknown := self.books.keys() - {it.symbol for it in self.books.by_locate.values()}:
+            logging.getLogger("rialto").warning("the feed never listed %s", sorted(unknown))
+        self._link.close()
+
+    def __enter__(self) -> "Venue":  # noqa: PYI034 (Python 3.10 lacks Self)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __iter__(self) -> Iterator[Event]:
+        return self._events
+
+    def _run(self) -> Iterator[Event]:
+        timers, decode, apply = self._timers, itch.decode, self.books.apply
+        for kind, time, message in self._link.items(timers):
+            while timers and timers[0][0] <= time:
+                self.now, _, tag = heapq.heappop(timers)
+                yield Timer(self.now, tag)
+            self.now = time
+            if kind == FEED:
+                apply(event := decode(message))
+                yield event
+            elif kind == OUCH:
+                yield self._learn(ouch.decode(message))
+                self._forget()
+            elif kind == END:
+                return
+
+    def _send(self, order: Order, request: bytes) -> Order:
+        self.orders[order.number], order._request = order, request
+        self._number += 1
+        self._link.send(self.now, request)
+        return order
+
+    def _unanswered(self) -> Iterator[bytes]:
+        for order in self.orders.values():
+            if order.open and order.reference is None:
+                yield order._request
+            if order.open and order.is_canceling:
+                yield _CANCEL.pack(b"X", order.number, 0)
+
+    def _to_ouch(self, symbol: str, price: int | None) -> int:
+        if price is None:
+            return _MARKET
+        price, scale = _whole("a price (25.10 is 251000)", price, 1 << 32), self._link.scale(symbol)
+        units, rest = divmod(price * 10 ** max(scale, 0), 10 ** max(-scale, 0))
+        if rest or units >= _MARKET:
+            raise ValueError(f"{price} has more decimals or digits than a price of {symbol}")
+        return int(units)
+
+    def _to_feed(self, symbol: str, price: int) -> int:
+        scale = 0 if price == _MARKET else self._link.scale(symbol)
+        return int(price * 10 ** max(-scale, 0) // 10 ** max(scale, 0)) if scale else price
+
+    def _learn(self, it: ouch.Message) -> ouch.Message:
+        """Applies an answer, and returns it with its price in the feed's unit."""
+        if isinstance(it, (ouch.Accepted, ouch.Replaced)):
+            it = it._replace(price=self._to_feed(it.symbol, it.price))
+            self._accept(it)
+        elif isinstance(it, (ouch.BrokenTrade, ouch.TradeCorrection)):
+            if fill := self._fills.get((it.match, it.number)):
+                if isinstance(it, ouch.TradeCorrection):
+                    it = it._replace(price=self._to_feed(fill[0].symbol, it.price))
+                self._fill(fill[0], it.match, getattr(it, "shares", 0), fill[1])
+        elif isinstance(it, ouch.AccountAnswer):
+            self._number = max(self._number, it.next_number)
+        elif order := self.orders.get(getattr(it, "number", 0)):
+            if isinstance(it, ouch.Executed):
+                it = it._replace(price=self._to_feed(order.symbol, it.price))
+                self._fill(order, it.match, it.shares, 0)
+            if isinstance(it, (ouch.Executed, ouch.Canceled)):
+                self._leave(order, order.open - it.shares)
+            elif isinstance(it, (ouch.Modified, ouch.Rejected)):
+                self._leave(order, getattr(it, "shares", 0))
+        return it
+
+    def _accept(self, it: ouch.Accepted | ouch.Replaced) -> None:
+        if not (order := self.orders.get(it.number)):
+            order = self.orders[it.number] = Order(it.number, it.side, it.symbol, None, 0)
+        order.price, order.reference = None if it.price == _MARKET else it.price, it.reference
+        if (old := self.orders.get(getattr(it, "original", 0))) and old is not order:
+            order.filled, old._successor = old.filled, None
+            self._leave(old, 0)
+        self._leave(order, 0 if it.state == "D" else it.shares)
+
+    def _fill(self, order: Order, match: int, shares: int, before: int) -> None:
+        self._fills[match, order.number] = order, shares
+        order.filled += shares - before
+        self.positions[order.symbol] += (shares - before) * (1 if order.side == "B" else -1)
+
+    def _leave(self, order: Order, shares: int) -> None:
+        order.open = shares
+        # The venue does not answer the replace of an order that has ended.
+        ended = None if shares else order
+        while ended:
+            self._ended.append(ended.number)
+            ended.open, ended = 0, ended._successor
+
+    def _forget(self) -> None:
+        while self._ended:
+            self.orders.pop(self._ended.pop(), None)

@@ -1,0 +1,203 @@
+//! Orders, feed and timers of a strategy behind one interface, live and in a lockstep replay.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::env;
+use std::io::{self, BufReader, Read as _, Write as _};
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+use std::time::Duration;
+
+use rialto_protocol::types::{Nanos, UserRefNum};
+use rialto_protocol::wire::ouch::{CANCEL_BYTES_MAX, Cancel, ENTER_BYTES_MAX, Enter, Options};
+use rialto_runtime::sys::process::inherited;
+
+use super::ClientError;
+use super::live::Live;
+use super::lockstep::{self, END, FEED, Item, OUCH, TIME};
+
+/// The next thing that a strategy learns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Update<'a> {
+    /// An ITCH message. A live venue begins with those of a snapshot.
+    Feed(&'a [u8]),
+    /// An OUCH message of the strategy's port.
+    Ouch(&'a [u8]),
+    /// A time of [`Venue::wake_after`] has come.
+    Timer,
+}
+
+/// The exchange as a strategy sees it. `examples/strategy.rs` uses it.
+#[derive(Debug)]
+pub struct Venue {
+    link: Link,
+    /// The received items, and the offset of the next.
+    items: (Vec<u8>, usize),
+    timers: BinaryHeap<Reverse<u64>>,
+    now: u64,
+    next_number: u32,
+}
+
+#[derive(Debug)]
+enum Link {
+    Live(Box<Live>),
+    /// The socket, and the answer to the current turn.
+    Lockstep(BufReader<UnixStream>, Vec<u8>),
+}
+
+impl Venue {
+    /// Joins the lockstep replay that has started this program, or else the venue whose file the
+    /// environment variable `RIALTO_CREDENTIALS` names.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub fn connect() -> Result<Self, ClientError> {
+        let failed = |source| ClientError::Io { action: "find the venue", source };
+        if let Some(number) = env::var(lockstep::SOCKET).ok().and_then(|it| it.parse().ok()) {
+            let socket = BufReader::new(inherited(number).map_err(failed)?.into());
+            return Ok(Self::over(Link::Lockstep(socket, Vec::new()), Vec::new(), 1));
+        }
+        let unset =
+            || failed(io::Error::other("set RIALTO_CREDENTIALS to the file of --credentials"));
+        Self::open(env::var_os("RIALTO_CREDENTIALS").ok_or_else(unset)?.as_ref())
+    }
+
+    /// Logs in to the live venue of a credentials file, and subscribes to its feed.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub fn open(credentials: &Path) -> Result<Self, ClientError> {
+        let mut items = Vec::new();
+        let (live, next_number) = Live::open(credentials, &mut items)?;
+        Ok(Self::over(Link::Live(Box::new(live)), items, next_number))
+    }
+
+    fn over(link: Link, items: Vec<u8>, next_number: u32) -> Self {
+        Self { link, items: (items, 0), timers: BinaryHeap::new(), now: 0, next_number }
+    }
+
+    /// The venue's time of day at which the last update arrived.
+    #[must_use]
+    pub const fn now(&self) -> Nanos {
+        Nanos(self.now)
+    }
+
+    /// Asks for an [`Update::Timer`] after so much of the venue's time.
+    pub fn wake_after(&mut self, time: Duration) {
+        let nanos = u64::try_from(time.as_nanos()).unwrap_or(u64::MAX).max(1);
+        self.timers.push(Reverse(self.now.saturating_add(nanos)));
+    }
+
+    /// Takes the port's next user reference number.
+    pub const fn number(&mut self) -> UserRefNum {
+        self.next_number += 1;
+        UserRefNum(self.next_number - 1)
+    }
+
+    /// Sends any OUCH message.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub fn send(&mut self, message: &[u8]) -> Result<(), ClientError> {
+        match &mut self.link {
+            Link::Live(live) => return live.session.send(message),
+            Link::Lockstep(..) if message.len() >= u16::MAX.into() => {
+                return Err(ClientError::TooLong(message.len()));
+            }
+            Link::Lockstep(_, answer) => {
+                Item { kind: OUCH, time: self.now, message }.append_to(answer);
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends an order.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub fn enter(&mut self, order: &Enter, options: &Options) -> Result<(), ClientError> {
+        let mut message = [0; ENTER_BYTES_MAX];
+        let size = order.emit(options, &mut message);
+        self.send(&message[..size])
+    }
+
+    /// Sends a cancel.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub fn cancel(&mut self, cancel: &Cancel, options: &Options) -> Result<(), ClientError> {
+        let mut message = [0; CANCEL_BYTES_MAX];
+        let size = cancel.emit(options, &mut message);
+        self.send(&message[..size])
+    }
+
+    /// Waits for the next update. `None` is the end of the record or of the trading day.
+    ///
+    /// # Errors
+    /// [`ClientError`], also for a lost connection or an unrecoverable gap: connect again.
+    pub fn receive(&mut self) -> Result<Option<Update<'_>>, ClientError> {
+        loop {
+            let timer = self.timers.peek().map(|timer| timer.0);
+            let Some(item) = Item::first_of(&self.items.0[self.items.1..]) else {
+                self.fetch(timer)?;
+                continue;
+            };
+            let (kind, time, size) = (item.kind, item.time, item.size());
+            if self.now == 0 {
+                // Timers that were set before the first update count from it.
+                self.timers =
+                    self.timers.drain().map(|it| Reverse(it.0.saturating_add(time))).collect();
+            } else if let Some(due) = timer.filter(|due| *due <= time) {
+                self.timers.pop();
+                self.now = due;
+                return Ok(Some(Update::Timer));
+            }
+            self.now = time;
+            if kind == END {
+                return Ok(None);
+            }
+            let message = self.items.1 + lockstep::HEADER_BYTES..self.items.1 + size;
+            self.items.1 = message.end;
+            match kind {
+                FEED => return Ok(Some(Update::Feed(&self.items.0[message]))),
+                OUCH => return Ok(Some(Update::Ouch(&self.items.0[message]))),
+                _ => {}
+            }
+        }
+    }
+
+    fn fetch(&mut self, timer: Option<u64>) -> Result<(), ClientError> {
+        let (items, has_begun) = (&mut self.items.0, std::mem::take(&mut self.items.1) > 0);
+        items.clear();
+        let (socket, answer) = match &mut self.link {
+            Link::Live(live) => return live.poll(timer, items),
+            Link::Lockstep(socket, answer) => (socket, answer),
+        };
+        let mut take_turn = || {
+            if has_begun {
+                if let Some(time) = timer {
+                    Item { kind: TIME, time, message: &[] }.append_to(answer);
+                }
+                lockstep::seal(answer);
+                socket.get_mut().write_all(answer)?;
+                answer.clear();
+            }
+            let mut length = [0; 4];
+            socket.read_exact(&mut length)?;
+            items.resize(u32::from_be_bytes(length) as usize, 0);
+            socket.read_exact(items)
+        };
+        take_turn().map_err(|source| ClientError::Io { action: "reach the replay", source })
+    }
+}
+
+impl Drop for Venue {
+    /// Answers the current turn, so that a strategy's last orders count.
+    fn drop(&mut self) {
+        if let Link::Lockstep(socket, answer) = &mut self.link {
+            lockstep::seal(answer);
+            let _replay_has_ended = socket.get_mut().write_all(answer);
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! The open orders of everybody but the replay, from the engine's events. A mending that could move
+//! one of them ahead in its queue is not made.
+
+use std::collections::{HashMap, HashSet};
+
+use rialto_event_store::Reader;
+use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::{AccountId, MatchNumber, OrderState, Price, Symbol};
+
+use crate::market::REPLAY;
+use crate::record::Side;
+
+type Level = (Symbol, Side, u64);
+
+#[derive(Debug, Default)]
+pub(crate) struct Users {
+    /// The event log of a live node, which is read when a question comes.
+    log: Option<Reader>,
+    /// Without the events, a user may wait anywhere.
+    is_blind: bool,
+    /// By order reference.
+    orders: HashMap<u64, Level>,
+    counts: HashMap<Level, u32>,
+    /// The numbers of the replay's orders that have traded with a user.
+    taken: HashSet<u32>,
+    /// The first side of the last trade, with its number if it is the replay's.
+    trade: Option<(MatchNumber, Option<u32>)>,
+}
+
+impl Users {
+    pub(crate) fn in_log(log: Reader) -> Self {
+        Self { log: Some(log), ..Self::default() }
+    }
+
+    pub(crate) fn anywhere() -> Self {
+        Self { is_blind: true, ..Self::default() }
+    }
+
+    pub(crate) fn wait_at(&mut self, symbol: Symbol, side: Side, price: u32) -> bool {
+        self.catch_up();
+        self.is_blind
+            || self.counts.get(&(symbol, side, price.into())).is_some_and(|count| *count > 0)
+    }
+
+    pub(crate) fn took_from(&self, number: u32) -> bool {
+        self.taken.contains(&number)
+    }
+
+    pub(crate) fn open_orders(&mut self) -> u64 {
+        self.catch_up();
+        self.orders.len() as u64
+    }
+
+    fn catch_up(&mut self) {
+        let Some(mut log) = self.log.take() else { return };
+        loop {
+            match log.next_frame() {
+                Ok(Some(frame)) => {
+                    for record in frame.records().map_while(Result::ok) {
+                        if let Ok(event) = LogEvent::parse(record.lines) {
+                            self.learn(record.sequence, &event);
+                        }
+                    }
+                }
+                Ok(None) => return self.log = Some(log),
+                Err(_) => return self.is_blind = true,
+            }
+        }
+    }
+
+    pub(crate) fn learn(&mut self, sequence: u64, event: &LogEvent<'_>) {
+        let rests = |account: AccountId, state| {
+            account.0 != REPLAY.account && state != OrderState::Dead.byte()
+        };
+        if let LogEvent::Accepted(it) = event
+            && rests(it.account, it.order_state)
+        {
+            self.open(sequence, it.symbol, it.side, it.price);
+        } else if let LogEvent::Replaced(it) = event {
+            self.close(it.original.0);
+            if rests(it.account, it.order_state) {
+                self.open(sequence, it.symbol, it.side, it.price);
+            }
+        } else if let LogEvent::Executed(it) = event {
+            let recorded = (it.account.0 == REPLAY.account).then_some(it.user_ref_num.0);
+            let other = self.trade.replace((it.match_number, recorded));
+            let other = other.filter(|other| other.0 == it.match_number);
+            self.taken.extend(other.and_then(|other| other.1.xor(recorded)));
+            if it.leaves.0 == 0 {
+                self.close(it.order.0);
+            }
+        } else if let LogEvent::Canceled(it) = event
+            && it.leaves.0 == 0
+        {
+            self.close(it.order.0);
+        }
+    }
+
+    fn open(&mut self, reference: u64, symbol: Symbol, side: u8, price: Price) {
+        let level = (symbol, if side == b'B' { Side::Buy } else { Side::Sell }, price.0);
+        self.orders.insert(reference, level);
+        *self.counts.entry(level).or_default() += 1;
+    }
+
+    fn close(&mut self, reference: u64) {
+        if let Some(level) = self.orders.remove(&reference) {
+            self.counts.entry(level).and_modify(|count| *count -= 1);
+        }
+    }
+}
