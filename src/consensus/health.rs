@@ -163,6 +163,15 @@ impl<L: FrameLog, C: Control> Node<L, C> {
         overview
     }
 
+    /// Each member's host, whether it votes, and whether it answers.
+    #[doc(hidden)]
+    pub fn roll_call(&self, now: Nanos) -> impl Iterator<Item = (u32, bool, bool)> {
+        let members = &self.saved.members;
+        members.all().map(move |it| {
+            (it.host, members.voters.contains(&it), self.has_answered(now, it, ANSWER_AGE_MAX))
+        })
+    }
+
     fn is_quorum_lost(&self, now: Nanos) -> bool {
         let answers = |node: &NodeId| self.has_answered(now, *node, ANSWER_AGE_MAX);
         let is_led =

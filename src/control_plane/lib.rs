@@ -18,6 +18,7 @@ pub mod operator;
 pub mod programs;
 pub mod registry;
 pub mod requests;
+pub mod sign_in;
 pub mod signals;
 pub mod supervisor;
 

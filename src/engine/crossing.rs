@@ -84,7 +84,7 @@ impl Engine {
         let near = self.clearing(id, section_of(cross), true);
         let far = self.clearing(id, section_of(cross), false);
         let price = |found: Option<Clearing>| found.map_or(Price(0), |found| found.price);
-        Some(Indication {
+        let indication = Indication {
             header: header_of::<Indication>(id),
             symbol,
             paired: near.map_or(0, |found| found.volume),
@@ -96,7 +96,8 @@ impl Engine {
             cross: cross.byte(),
             variation: variation(price(near), reference),
             reserved: [0; 37],
-        })
+        };
+        Some(indication.ending_at(self.announced_end(id)))
     }
 
     /// The edge of the auction collar beyond which the price would be.

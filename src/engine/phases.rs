@@ -324,7 +324,7 @@ impl Engine {
         {
             let length = if to.auction_ms == 0 { usual } else { to.auction_ms };
             let end = self.now.after(Nanos::from_millis(length.into()));
-            self.phases.timers.arm(indication(id) + 1, self.auction_end(id, end));
+            self.end_auction_after(id, end);
         }
         let is_over = |phase| matches!(phase, Phase::Closed | Phase::Halted);
         let rows = self.manager.instruments.rows();

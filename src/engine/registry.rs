@@ -141,7 +141,7 @@ impl Engine {
 /// The most that a table may hold. Each table has its own quota, so that none can block another.
 fn quota(table: Table, limits: &VenueLimits) -> Size {
     let rows = match table {
-        Table::API_KEYS => 65_536 + 2 * u64::from(limits.accounts),
+        Table::API_KEYS | Table::SESSIONS => 65_536 + 2 * u64::from(limits.accounts),
         _ => 16_384 + 2 * u64::from(limits.ports),
     };
     Size { rows, bytes: rows * BYTES_PER_ROW }

@@ -25,19 +25,42 @@ const fn trades(from: Phase, to: Phase) -> bool {
 
 impl Engine {
     /// When an auction ends whose time is up at `due`.
-    pub(super) fn auction_end(&self, id: InstrumentId, due: Nanos) -> Nanos {
+    fn auction_end(&self, id: InstrumentId, due: Nanos) -> Nanos {
         // No participant knows all events, so none can compute the hash.
         let drawn = XxHash3_64::oneshot_with_seed(self.events.chain().hash, &id.0.to_le_bytes());
         let span = u64::from(self.instrument_row(id).guard.safeguards.random_end_ms);
-        let earliest = if self.has_orders(id) { self.phases.reopening } else { Nanos::ZERO };
-        due.max(earliest).after(Nanos::from_millis(drawn % (span + 1)))
+        self.earliest_end(id, due).after(Nanos::from_millis(drawn % (span + 1)))
+    }
+
+    fn earliest_end(&self, id: InstrumentId, due: Nanos) -> Nanos {
+        if self.has_orders(id) { due.max(self.phases.reopening) } else { due }
+    }
+
+    pub(super) fn end_auction_after(&mut self, id: InstrumentId, due: Nanos) {
+        self.phases.timers.arm(indication(id) + 1, self.auction_end(id, due));
+        if self.manager.rules.has_safeguards() {
+            self.instrument_mut(id).guard.auction_due = self.earliest_end(id, due);
+        }
+    }
+
+    /// The end of a phase as the public may know it: without the random delay.
+    pub(super) fn announced_end(&self, id: InstrumentId) -> Option<Nanos> {
+        let row = Some(self.instrument_row(id)).filter(|_| self.manager.rules.has_safeguards())?;
+        if self.phases.timers.is_armed(indication(id) + 1) {
+            return Some(row.guard.auction_due);
+        }
+        let calendar = &self.phases.calendar;
+        let slot = calendar
+            .slot(row.market_category)
+            .filter(|it| calendar.phase(*it) == row.trading.phase)?;
+        Some(self.day?.midnight.after(calendar.next(slot)?))
     }
 
     /// Carries out a move of the calendar, or leaves it to the timer that ends the auction.
     pub(super) fn move_by_calendar(&mut self, id: InstrumentId, to: Phase, out: &mut dyn Outlet) {
         let end = self.auction_end(id, self.now);
         if end > self.now && trades(self.trading_of(id).phase, to) {
-            self.phases.timers.arm(indication(id) + 1, end);
+            self.end_auction_after(id, self.now);
         } else {
             self.move_to(id, Move::to(to, NO_REASON), out);
         }
@@ -104,7 +127,9 @@ impl Engine {
                 }
                 _ => {
                     if let Some(due) = self.phases.timers.deadline(end) {
-                        self.phases.timers.arm(end, self.auction_end(id, due));
+                        // Not from the deadline if it can be helped: its random delay is secret.
+                        let announced = Some(row.guard.auction_due).filter(|it| *it > Nanos::ZERO);
+                        self.end_auction_after(id, announced.unwrap_or(due));
                     }
                 }
             }

@@ -14,8 +14,8 @@ use rialto_control_plane::registry::{
     Expect, Grant, Registry, RegistryError, Role, Write, Writer, renew_grants,
 };
 use rialto_engine::Engine;
-use rialto_protocol::types::event::PortDefined;
-use rialto_protocol::types::{ClusterKey, Line, Record as _, Table};
+use rialto_protocol::types::event::{PortDefined, VersionActivated};
+use rialto_protocol::types::{ClusterKey, Line, Record as _, Rules, Table};
 use rialto_runtime::log::{debug, info, warn};
 use rialto_runtime::ring::Producer;
 
@@ -70,7 +70,7 @@ impl KeyRing {
             file,
             ring: ring.clone(),
             registry: Registry::of_tables(grant.clone(), &rotation::TABLES).with_rows_of(engine),
-            ports: OwnPorts::new(venue.api.port, &grant, engine),
+            ports: OwnPorts::new(venue, &grant, engine),
             grant,
             checked: None,
             failure: None,
@@ -86,6 +86,10 @@ impl KeyRing {
             && let Some(port) = PortDefined::view(event)
         {
             self.ports.learn(port);
+        } else if event[0].0[0] == VersionActivated::KIND
+            && let Some(active) = VersionActivated::view(event)
+        {
+            self.ports.rules = Rules::of(active.version);
         }
     }
 

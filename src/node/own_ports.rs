@@ -6,12 +6,13 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use rialto_config::venue::{Program, Venue};
 use rialto_control_plane::registry::Grant;
 use rialto_engine::Engine;
 use rialto_protocol::types::command::{CommandHeader, PortDefine, SecretReplace};
 use rialto_protocol::types::event::PortDefined;
 use rialto_protocol::types::{
-    DisconnectPolicy, FirmCode, Line, OuchVersion, OwnPort, PortKind, PortName, Record as _,
+    DisconnectPolicy, FirmCode, Line, OuchVersion, OwnPort, PortKind, PortName, Record as _, Rules,
 };
 use rialto_runtime::agent::steady_time;
 use rialto_runtime::ring::Producer;
@@ -30,12 +31,23 @@ pub(super) struct OwnPorts {
     defined: BTreeMap<PortName, [u8; 32]>,
     /// When the last proposals were made.
     proposed: Option<Instant>,
+    /// A release that knows only version 3 would give the API server's own port all rights.
+    pub(super) rules: Rules,
+    runs_api: bool,
 }
 
 impl OwnPorts {
-    pub(super) fn new(api: Option<PortName>, grant: &Grant, engine: &Engine) -> Self {
+    pub(super) fn new(venue: &Venue, grant: &Grant, engine: &Engine) -> Self {
         let (wanted, defined) = Default::default();
-        let mut ports = Self { api: api.map(PortName::upper), wanted, defined, proposed: None };
+        let (api, runs_api) = (venue.api.port.map(PortName::upper), venue.runs(Program::Api));
+        let mut ports = Self {
+            api,
+            wanted,
+            defined,
+            proposed: None,
+            rules: Rules::of(engine.version()),
+            runs_api,
+        };
         ports.derive(grant);
         for port in engine.order_manager().ports.rows() {
             ports.note(port.name, port.kind.byte(), port.verifier);
@@ -45,7 +57,7 @@ impl OwnPorts {
 
     /// Derives the secrets from the key that is now in use.
     pub(super) fn derive(&mut self, grant: &Grant) {
-        let own = OwnPort::ALL.iter().flat_map(|user| user.names());
+        let own = OwnPort::EVERY.iter().flat_map(|user| user.names());
         let own = own.map(|&name| (name, grant.port_secret(name)));
         let secrets = own.chain(self.api.map(|name| (name, grant.order_secret())));
         let verifier =
@@ -72,6 +84,9 @@ impl OwnPorts {
     pub(super) fn look(&mut self, may_propose: bool, proposals: &mut Producer) {
         let is_right = |(name, wanted)| match self.defined.get(name) {
             Some(defined) => defined == wanted,
+            None if OwnPort::named(*name) == Some(OwnPort::Api) => {
+                !(self.runs_api && self.rules.has_supervision())
+            }
             None => Some(*name) == self.api,
         };
         if !may_propose || self.wanted.iter().all(is_right) {

@@ -60,7 +60,8 @@ impl Role {
             Self::Desk => OwnPort::Desk.names(),
             Self::Days => OwnPort::Days.names(),
             Self::Fix => OwnPort::Fix.names(),
-            Self::Api | Self::Link => &[],
+            Self::Api => OwnPort::Api.names(),
+            Self::Link => &[],
         }
     }
 

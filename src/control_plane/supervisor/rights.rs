@@ -153,7 +153,8 @@ impl Rights {
             match pair[0] {
                 "--state" => self.folder(Path::new(pair[1]), true)?,
                 "--applications" => self.file(file_of(pair[1]), true)?,
-                "--history" | "--keys" | "--secrets" | "--tls-certificate" | "--tls-key" => {
+                "--history" | "--notice" | "--keys" | "--secrets" | "--tls-certificate"
+                | "--tls-key" => {
                     self.file(file_of(pair[1]), false)?;
                 }
                 _ => {}

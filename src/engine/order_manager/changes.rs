@@ -164,7 +164,7 @@ impl OrderManager {
         if self.ports.len() < self.ports_max || self.port_named(name).is_some() {
             return Ok(());
         }
-        let own = OwnPort::ALL.iter().flat_map(|user| user.names());
+        let own = OwnPort::EVERY.iter().flat_map(|user| user.names());
         let own = own.filter(|&&name| self.port_named(name).is_some()).count();
         let others = self.ports.rows().len() - own;
         let fits = OwnPort::named(name).is_some() || others < self.ports_max as usize;

@@ -3,7 +3,8 @@
 //! Earlier snapshots have no room for it, so the activation sets all of it.
 
 use rialto_protocol::types::{
-    HaltCause, Phase, Price, Safeguards, SnapshotError, SnapshotReader, SnapshotWriter, consistent,
+    HaltCause, Nanos, Phase, Price, Safeguards, SnapshotError, SnapshotReader, SnapshotWriter,
+    consistent,
 };
 use serde::{Deserialize, Serialize};
 
@@ -21,6 +22,8 @@ pub(crate) struct Guard {
     pub(crate) conditional: u32,
     pub(crate) halts: Halts,
     pub(crate) safeguards: Safeguards,
+    /// When the present auction is due, before its random delay.
+    pub(crate) auction_due: Nanos,
     /// How often the present auction was extended.
     pub(crate) extensions: u32,
     /// The centre of the static corridor: the last auction's price, or the session's first one.
@@ -46,6 +49,7 @@ impl Guard {
         Self {
             prints: Prints::after(last_price),
             conditional: 0,
+            auction_due: Nanos::ZERO,
             halts: Halts::default(),
             safeguards: Safeguards::NONE,
             extensions: 0,

@@ -51,6 +51,12 @@ counter_set! {
         small_packets_for,
         /// The last event of the newest day that another host has reconciled.
         reconciled_event,
+        /// Hosts 1 to 64, from the lowest bit on: the members, those that vote, those that answer.
+        member_hosts,
+        /// See `member_hosts`.
+        voting_hosts,
+        /// See `member_hosts`.
+        answering_hosts,
     }
 }
 
@@ -151,6 +157,13 @@ impl Peers {
         }
         let offsets = node.clock_offsets(now).map(|(host, ms)| (ms.unsigned_abs(), host.into()));
         let (clock_offset_ms, clock_host) = offsets.max().unwrap_or_default();
+        let [mut member_hosts, mut voting_hosts, mut answering_hosts] = [0; 3];
+        for (host, votes, answers) in node.roll_call(now.monotonic) {
+            let bit = 1_u64.unbounded_shl(host.wrapping_sub(1));
+            member_hosts |= bit;
+            voting_hosts |= bit * u64::from(votes);
+            answering_hosts |= bit * u64::from(answers);
+        }
         self.last = PeerCounters {
             elected: node.is_leader().into(),
             quorum: node.voters_needed() as u64,
@@ -170,6 +183,9 @@ impl Peers {
             narrow_host: seen.narrow_host.into(),
             small_packets_for: last.small_packets_for,
             reconciled_event: node.share_reconciled(self.fitness.reconciled()),
+            member_hosts,
+            voting_hosts,
+            answering_hosts,
         };
         self.published.is_due(Nanos::MAX);
         self.last.publish(&mut self.published);

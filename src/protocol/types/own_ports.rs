@@ -15,11 +15,16 @@ pub enum OwnPort {
     Days,
     /// The FIX gateway.
     Fix,
+    /// The API server, since version 4.
+    Api,
 }
 
 impl OwnPort {
-    /// All users.
+    /// The users of version 3.
     pub const ALL: [Self; 4] = [Self::Operator, Self::Desk, Self::Days, Self::Fix];
+    /// All users.
+    #[doc(hidden)]
+    pub const EVERY: &[Self] = &[Self::Operator, Self::Desk, Self::Days, Self::Fix, Self::Api];
 
     /// The names of the user's ports. A port has one session at a time.
     #[must_use]
@@ -41,6 +46,7 @@ impl OwnPort {
             }
             Self::Desk => const { &[PortName(*b"@DESK "), PortName(*b"@DESK2")] },
             Self::Days => const { &[PortName(*b"@DAYS "), PortName(*b"@DAYS2")] },
+            Self::Api => const { &[PortName(*b"@API  ")] },
             Self::Fix => const { &[PortName(*b"@FIX  ")] },
         }
     }
@@ -48,13 +54,13 @@ impl OwnPort {
     /// The user of the port with this name.
     #[must_use]
     pub fn named(name: PortName) -> Option<Self> {
-        Self::ALL.into_iter().find(|user| user.names().contains(&name))
+        Self::EVERY.iter().copied().find(|user| user.names().contains(&name))
     }
 
     /// Whether the user may send the commands of an administrative port.
     #[must_use]
     pub const fn administers(self) -> bool {
-        !matches!(self, Self::Fix)
+        !matches!(self, Self::Fix | Self::Api)
     }
 
     /// Whether the user may write to a table.
@@ -65,6 +71,7 @@ impl OwnPort {
             // The desk could otherwise lift the block that a restore has put on its transfers.
             Self::Desk => !matches!(table, Table::EXCHANGE | Table::KEY_RING | Table::NEW_KEYS),
             Self::Days => false,
+            Self::Api => matches!(table, Table::SESSIONS),
             Self::Fix => matches!(table, Table::FIX_MARKS),
         }
     }

@@ -22,6 +22,8 @@ impl Table {
     pub const SIGNATURES: Self = Self(6);
     /// The LEIs of firms.
     pub const LEIS: Self = Self(7);
+    /// The hashes of browsers' sessions, by API key.
+    pub const SESSIONS: Self = Self(8);
     /// API keys.
     pub const API_KEYS: Self = Self(16);
     /// The staff of the desk.
@@ -60,6 +62,7 @@ impl fmt::Display for Table {
             Self::KEY_RING => "key ring",
             Self::SIGNATURES => "signatures",
             Self::LEIS => "LEIs",
+            Self::SESSIONS => "sessions",
             Self::API_KEYS => "API keys",
             Self::STAFF => "staff",
             Self::PROPOSALS => "proposals",

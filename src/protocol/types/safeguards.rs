@@ -5,7 +5,7 @@ use zerocopy::{FromBytes, IntoBytes as _};
 
 use super::command::{PriceBand, Resume, SetPhase, TermStart};
 use super::event::{Indication, PriceBandSet, TradingAction};
-use super::{Price, Symbol};
+use super::{Nanos, Price, Symbol};
 
 /// An instrument's volatility interruptions and random ends of auctions. Zero turns a rule off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -72,6 +72,19 @@ pub struct AuctionCollar {
 }
 
 impl Indication {
+    /// When the phase is due to end, since version 4. An auction may go on for a random time.
+    #[must_use]
+    pub fn end(&self) -> Option<Nanos> {
+        Some(Nanos(u64::from_le_bytes(*self.reserved.last_chunk()?))).filter(|end| end.0 > 0)
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn ending_at(mut self, end: Option<Nanos>) -> Self {
+        self.reserved[29..].copy_from_slice(&end.map_or(0, |end| end.0).to_le_bytes());
+        self
+    }
+
     /// The new collar, if this event extends the auction. The feed then has ITCH's Auction Collar
     /// for it, and an ordinary indication follows.
     #[must_use]

@@ -225,6 +225,12 @@ export class TestExchange {
         const rows = [...this.instruments.values()];
         return this.send({ channel: 'instruments', type, rows });
       }
+      case 'instrument':
+        return this.send({
+          channel: 'instrument',
+          type,
+          rows: [this.instruments.get(request.symbol) ?? this.hidden],
+        });
       case 'book': {
         const { symbol } = request;
         const levels = (/** @type {'BUY' | 'SELL'} */ side) =>
@@ -293,27 +299,10 @@ export class TestExchange {
       const found = all.filter(({ symbol, name }) =>
         `${symbol} ${name}`.toUpperCase().includes(text),
       );
-      const products = found.map(({ symbol, name, lot, tick }) => ({
-        symbol,
-        displaySymbol: name,
-        settlementCurrency: 'USD',
-        lotSize: lot,
-        tickSize: tick?.toFixed(2),
-      }));
+      const products = found.map(({ symbol, name }) => ({ symbol, displaySymbol: name }));
       return answer(200, { products });
     }
-    if (pathname === '/v1/marketdata/ticker') {
-      const { phase, last, previous, high, low, volume } = this.hidden;
-      const [lastText, previousText, highText, lowText] = [last, previous, high, low].map(String);
-      return answer(200, {
-        phase,
-        last: lastText,
-        previous: previousText,
-        high: highText,
-        low: lowText,
-        volume: String(volume),
-      });
-    }
+    if (pathname === '/v1/account/fees') return answer(200, { maker: '-0.0001', taker: '0.0003' });
     if (!this.account) {
       return answer(401, { code: 'NOT_SIGNED_IN', message: 'this needs an account' });
     }
@@ -343,7 +332,7 @@ export class TestExchange {
     this.received.push(body);
     const entered = this.orders.get(String(known + 1));
     if (entered) return entered;
-    const { symbol, side, price, quantity, timeInForce } = body;
+    const { symbol, side, price = '', quantity, timeInForce } = body;
     /** @type {Order} */
     const order = {
       orderId: String(this.received.length),

@@ -55,7 +55,10 @@ test('a price between ticks and a wrong lot are explained, and nothing is sent',
     await page.keyboard.type('15');
     await page.keyboard.press('Enter');
     await sees(page, '#problem', 'Quantity must be a multiple of 10.');
-    assert.equal(await page.locator('[name=quantity]').getAttribute('aria-invalid'), 'true');
+    assert.equal(
+      await page.locator('#ticket [name=quantity]').getAttribute('aria-invalid'),
+      'true',
+    );
     assert.deepEqual(exchange.received, []);
   }));
 
@@ -67,7 +70,7 @@ test('take a price from the book, walk over the chart', () =>
     await page.keyboard.press('ArrowUp');
     await sees(page, '#announcer', '25.05, 200 shares');
     await page.keyboard.press('Enter');
-    assert.equal(await page.locator('[name=price]').inputValue(), '25.05');
+    assert.equal(await page.locator('#ticket [name=price]').inputValue(), '25.05');
     assert.equal(
       await page.evaluate(() => document.activeElement?.getAttribute('name')),
       'quantity',
@@ -114,6 +117,7 @@ test('an order whose responses are lost is retried and entered once', () =>
       assert.equal(exchange.orders.size, 1);
 
       exchange.answersToLose = Infinity;
+      await page.locator('#ticket [name=quantity]').fill('110');
       await page.locator('#send').click();
       await sees(page, '#problem', 'No response from the exchange. Check your open orders.');
       assert.equal(exchange.orders.size, 2);
@@ -124,7 +128,7 @@ test('an order whose responses are lost is retried and entered once', () =>
 test('an order that is canceled at once says so', () =>
   visit(address, async (page) => {
     await sees(page, '#send', 'Buy 100 at 25.05');
-    await page.locator('[name=timeInForce]').selectOption('IOC');
+    await page.locator('#ticket [name=timeInForce]').selectOption('IOC');
     await page.locator('#send').click();
     await sees(page, '#problem', 'Bought nothing: nobody sells at this price.');
   }));
@@ -160,4 +164,61 @@ test('the shortcut list opens by key and can disable the shortcuts', () =>
     await page.keyboard.press('Escape');
     await page.keyboard.press('2');
     await page.locator('#system').waitFor();
+  }));
+
+test('one press is one order, the typed price stays, and the fee is shown', () =>
+  visit(address, async (page) => {
+    await sees(page, '#ticket', /Fee, up to\s*0\.76 USD/);
+    await page.locator('#ticket [name=price]').fill('24.90');
+    await page.locator('#send').dblclick({ delay: 300 });
+    await sees(page, '#lists', 'Open orders 1');
+    await page.keyboard.press('b');
+    await page.keyboard.type('200');
+    for (let repeat = 0; repeat < 4; repeat += 1) {
+      await page.keyboard.down('Enter');
+      await page.waitForTimeout(250);
+    }
+    await sees(page, '#lists', 'Open orders 2');
+    assert.deepEqual(
+      exchange.received.map(({ quantity, price }) => `${quantity} ${price}`),
+      ['100 24.90', '200 24.90'],
+    );
+  }));
+
+test('a far price and most of the cash ask first, and Enter goes back', () =>
+  visit(address, async (page) => {
+    await sees(page, '#send', 'Buy 100 at 25.05');
+    await page.locator('#ticket [name=price]').fill('250.50');
+    await page.keyboard.press('Enter');
+    await sees(page, '#confirm', /902\.0 % above .* 52 % of your free cash/);
+    await page.keyboard.press('Enter');
+    await page.locator('#send').click();
+    assert.equal(exchange.received.length, 0);
+    await page.getByText('Send it').click();
+    await sees(page, '#lists', 'Open orders 1');
+  }));
+
+test('a button keeps its order while the list changes, and a bust is shown', () =>
+  visit(address, async (page) => {
+    await sees(page, '#send', 'Buy 100 at 25.05');
+    await page.locator('#send').click();
+    await page.getByRole('button', { name: 'Cancel buy 100 ACME' }).hover();
+    await page.keyboard.type('b200\n');
+    await sees(page, '#lists', 'Open orders 2');
+    await page.mouse.down();
+    await page.mouse.up();
+    await sees(page, '#lists', 'Open orders 1');
+    const [left] = exchange.orders.values();
+    assert.equal(left.quantity, '200');
+
+    exchange.send({
+      channel: 'fills',
+      type: 'snapshot',
+      fills: [],
+      amended: [{ ...left, price: '0.125', fee: '0', busted: true }],
+    });
+    await sees(page, '#news', 'Busted by the exchange: Bought 200 ACME at 0.125');
+    exchange.isSilent = true;
+    exchange.disconnect();
+    await sees(page, '#lists', 'Open orders –');
   }));

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
   validateOrder,
+  decimalsAt,
   parseDecimal,
   stepPrice,
   stepQuantity,
@@ -88,4 +89,27 @@ test('ticks follow the price, and prices stay within the daily limits', () => {
   assert.equal(validateOrder(korean, '3', '199,900'), null);
   assert.equal(validateOrder(korean, '3', '200,100')?.text, 'The tick size is 500.');
   assert.equal(validateOrder(korean, '3', '259500')?.text, "Today's limits are 139600 and 259000.");
+});
+
+test('a number that can be read in two ways is refused', () => {
+  const penny = { ...GLAS, tick: 0.001, decimals: 3, lot: 1 };
+  const won = { ...GLAS, tick: 1, decimals: 0 };
+  for (const [instrument, quantity, price] of /** @type {const} */ ([
+    [penny, '1.000', '1'],
+    [penny, '10', '1,125'],
+    [GLAS, '10', '1.250'],
+    [won, '10', '70.000'],
+  ])) {
+    assert.match(validateOrder(instrument, quantity, price)?.text ?? '', /two ways/);
+  }
+  assert.equal(parseDecimal('0,125'), null);
+  assert.equal(validateOrder(penny, '1,000', '1.125'), null);
+});
+
+test('a share has the decimals of its tick at each price', () => {
+  /** @type {typeof GLAS} */
+  const us = { ...GLAS, tick: 0.0001, ticks: [[1, 0.01]], decimals: 2, finest: 4 };
+  assert.deepEqual([decimalsAt(us, 25), decimalsAt(us, 0.5)], [2, 4]);
+  assert.equal(validateOrder(us, '100', '0.1234'), null);
+  assert.equal(validateOrder(us, '100', '25.0001')?.text, 'The tick size is 0.01.');
 });

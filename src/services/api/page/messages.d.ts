@@ -8,12 +8,12 @@ export type Request = { op: 'subscribe' } & Subscription;
 
 export type Subscription =
   | { channel: 'book'; symbol: string; depth: number }
-  | { channel: 'trades'; symbol: string }
+  | { channel: 'trades' | 'instrument'; symbol: string }
   | { channel: 'candles'; symbol: string; resolution: Resolution }
   | { channel: 'instruments' | 'account' | 'orders' | 'fills' | 'stats' | 'host' };
 
 export type Channel = Subscription['channel'];
-export type Resolution = '1s' | '1m' | '5m' | '15m' | '1h';
+export type Resolution = '1s' | '1m' | '5m' | '15m' | '1h' | '1d';
 export type Side = 'BUY' | 'SELL';
 
 /**
@@ -24,7 +24,7 @@ export type Side = 'BUY' | 'SELL';
 export type Message = { type: 'snapshot' | 'change' } &
   /** The 60 most traded instruments; a change has only the fields that changed. */
   (
-    | { channel: 'instruments'; rows: InstrumentRow[] }
+    | { channel: 'instruments' | 'instrument'; rows: InstrumentRow[] }
     | BookSnapshot
     | BookChange
     /** Oldest first: id, time, price, quantity, taker's side (none in auctions). */
@@ -36,7 +36,7 @@ export type Message = { type: 'snapshot' | 'change' } &
     /** A change has the orders that changed, also those that have ended. */
     | { channel: 'orders'; orders: Order[] }
     /** Oldest first; a change has the new ones. */
-    | { channel: 'fills'; fills: Fill[] }
+    | { channel: 'fills'; fills: Fill[]; amended?: Fill[] }
     /** Empty until the server has read the node's counters. */
     | ({ channel: 'stats'; time?: number } & Partial<Stats>)
     | { channel: 'host'; checks: Check[] }
@@ -98,6 +98,8 @@ export type Instrument = {
   currency: string;
   /** Decimal places of prices, which are those of the tick size. */
   decimals: number;
+  /** The server's `decimals`, those of the finest tick. The page shows those near the market. */
+  finest?: number;
   /** The tick size. All ticks of a table are multiples of it. */
   tick: number;
   /** The first price and the tick size of each step of the tick table, if there is one. */
@@ -109,6 +111,8 @@ export type Instrument = {
   roundLot?: number;
   isTest?: boolean;
   phase: Phase | null;
+  /** The ITCH code of a halt or a pause. */
+  reason?: string | null;
   /** When the phase ends, if that is known. */
   ends: number | null;
   /**
@@ -144,6 +148,7 @@ export type WireCandle = [
 /** `free` is the part that open orders do not hold. */
 export type Account = {
   number: number;
+  status?: 'PENDING' | 'APPROVED' | 'SUSPENDED';
   balances: { currency: string; amount: string; free: string }[];
   positions: { symbol: string; quantity: string; free: string }[];
 };
@@ -156,6 +161,10 @@ export type Order = {
   /** `null` for a market order. */
   price: string | null;
   quantity: string;
+  timeInForce?: string;
+  stopPrice?: string;
+  /** Whether a stop order has entered the book. */
+  triggered?: boolean;
   executedQuantity: string;
   /** `null` until the first fill. */
   averagePrice: string | null;
@@ -172,6 +181,8 @@ export type Fill = {
   price: string;
   quantity: string;
   fee: string;
+  executionId?: string;
+  busted?: boolean;
 };
 
 /** Median, 99th percentile and maximum; 0 until the first order is measured. */
@@ -180,6 +191,7 @@ export type Times = { p50: number; p99: number; max: number };
 export type Stats = {
   /** A line for everybody, such as the time of a replay. */
   notice?: string | null;
+  timeZone?: string;
   /** Per second. */
   rates: { orders: number; trades: number };
   latency: {
@@ -192,9 +204,11 @@ export type Stats = {
     recent: [number, number][];
     started: [number, number][];
   };
-  cluster: { quorum: number; nodes: ClusterNode[] } | null;
+  cluster: { quorum: number; nodes: ClusterNode[]; members?: Member[] } | null;
   port: Port | null;
 };
+
+export type Member = { host: number; votes: boolean; answers: boolean };
 
 export type ClusterNode = {
   host: number;
@@ -235,11 +249,12 @@ export type Check = {
 export type NewOrder = {
   symbol: string;
   side: Side;
-  type: 'LIMIT';
-  timeInForce: 'DAY' | 'IOC' | 'FOK';
-  price: string;
-  quantity: string;
-};
+  type: 'LIMIT' | 'MARKET' | 'STOP' | 'STOP_LIMIT';
+  timeInForce: 'DAY' | 'IOC' | 'FOK' | 'GTC';
+} & Terms;
+
+/** The numbers of an order, and the body of `PUT /v1/order/{id}`. */
+export type Terms = { quantity: string; price?: string; stopPrice?: string };
 
 /** The response: the order and the exchange's latency, which is 0 for a duplicate. */
 export type OrderResponse = Pick<
@@ -250,27 +265,19 @@ export type OrderResponse = Pick<
 };
 
 /** One of the `products` of `GET /v1/products?query=`, which have that text in symbol or name. */
-export type Product = {
-  symbol: string;
-  displaySymbol: string;
-  settlementCurrency: string;
-  lotSize: number;
-  tickSize: string;
-  roundLot?: number;
-  tickTable?: { from: string; tickSize: string }[];
-  lowLimit?: string | null;
-  highLimit?: string | null;
-  isTest?: boolean;
-};
+export type Product = { symbol: string; displaySymbol: string };
 
-/** The response of `GET /v1/marketdata/ticker?symbol=`. */
-export type Ticker = {
-  phase: Phase | null;
-  last: string | null;
-  previous: string;
-  high: string | null;
-  low: string | null;
-  volume: string;
+/** A row of `GET /v1/account/holdings`. */
+export type Holding = Record<
+  'symbol' | 'name' | 'currency' | 'quantity' | 'price' | 'value',
+  string
+> &
+  Record<'costQuantity' | 'cost' | 'profit', string | null>;
+
+/** A row of `GET /v1/account/statement`. */
+export type Movement = Record<'asset' | 'kind' | 'amount' | 'balance', string> & {
+  time: number;
+  executionId: string | null;
 };
 
 /** The body of every error response. `message` is human-readable. */

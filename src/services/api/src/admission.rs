@@ -64,7 +64,7 @@ pub(crate) fn caller(extensions: &Extensions) -> Result<&Caller, ApiError> {
 fn denied(denial: Denial) -> ApiError {
     match denial {
         Denial::KeyEnded => {
-            let message = "the API key that signed this browser in has ended; sign in again";
+            let message = "the API key that signed this browser in is revoked or suspended";
             ApiError::new(StatusCode::UNAUTHORIZED, "NOT_SIGNED_IN", message)
         }
         Denial::Blocked => {
@@ -215,16 +215,29 @@ async fn authenticate(
         parts.extensions.insert(caller);
     } else if let Some(grantor) = app.sessions.caller(&parts.headers) {
         let is_mutating = parts.method != Method::GET && parts.method != Method::HEAD;
-        if is_mutating || parts.headers.contains_key("upgrade") {
+        // A sign-in has its token for a proof, and its form sends no origin.
+        if is_mutating && parts.uri.path() != "/sign-in" || parts.headers.contains_key("upgrade") {
             check_origin(&parts.headers)?;
         }
         // A browser without rights still gets the page and market data.
         match app.keys.caller(&grantor, address) {
-            Ok(caller) => drop(parts.extensions.insert(caller)),
+            Ok(caller) => {
+                check_account(&parts.headers, caller.account)?;
+                parts.extensions.insert(caller);
+            }
             Err(denial) => drop(parts.extensions.insert(denial)),
         }
     }
     Ok(Request::from_parts(parts, Body::from(body)))
+}
+
+/// Tabs share one cookie, so a page names the account that it shows.
+fn check_account(headers: &HeaderMap, account: AccountId) -> Result<(), ApiError> {
+    if headers.get("x-account").is_none_or(|shown| *shown == account.0.to_string()) {
+        return Ok(());
+    }
+    let message = "another tab has signed this browser in to another account; reload the page";
+    Err(ApiError::new(StatusCode::FORBIDDEN, "OTHER_ACCOUNT", message))
 }
 
 async fn read_body(headers: &HeaderMap, body: Body) -> Result<Bytes, ApiError> {

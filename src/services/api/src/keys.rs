@@ -16,10 +16,11 @@ use hmac::{Hmac, KeyInit as _, Mac as _};
 use rialto_broker::failure::Failure;
 use rialto_config::secrets::random;
 use rialto_control_plane::registry::api_keys::ApiKey;
+use rialto_control_plane::sign_in::{self, Token};
 use rialto_protocol::types::AccountId;
 use rialto_text::cidr::Network;
 use rialto_text::{file, hex, toml};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 /// Random bytes in a new secret, and the minimum length of a secret in the file.
@@ -44,11 +45,12 @@ pub(crate) enum Grantor {
 }
 
 /// Identifies a key. With another secret or account, a key of the same id is another key.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct KeyId {
-    id: String,
+    pub(crate) id: String,
     account: AccountId,
-    secret_hash: [u8; 32],
+    /// Not the plain hash, which HMAC takes in the place of a long secret.
+    fingerprint: String,
 }
 
 /// Why a client has no rights.
@@ -142,7 +144,8 @@ pub(crate) enum Scope {
 
 impl Key {
     fn new(id: String, account: AccountId, secret: String) -> Self {
-        let id = Arc::new(KeyId { id, account, secret_hash: Sha256::digest(&secret).into() });
+        let fingerprint = hex::encode(&Sha256::digest(format!("fingerprint {secret}"))[..16]);
+        let id = Arc::new(KeyId { id, account, fingerprint });
         Self { id, may_trade: false, secret, networks: Vec::new() }
     }
 
@@ -170,6 +173,16 @@ impl Key {
         mac.verify_slice(signature).is_ok()
     }
 
+    /// The path of a new sign-in link.
+    pub(crate) fn link(&self, minutes: u16) -> String {
+        sign_in::path(&self.id.id, &self.secret, minutes)
+    }
+
+    /// This key, if it has signed the token.
+    pub(crate) fn issuer_of(&self, token: &Token) -> Option<Grantor> {
+        token.is_signed_by(&self.secret).then(|| Grantor::Key(Arc::clone(&self.id)))
+    }
+
     /// The rights of a client with this key at this address.
     fn caller(&self, address: IpAddr) -> Result<Caller, Denial> {
         let Self { id, may_trade, networks, .. } = self;
@@ -178,15 +191,6 @@ impl Key {
         }
         let grantor = Grantor::Key(Arc::clone(id));
         Ok(Caller { account: id.account, may_trade: *may_trade, grantor })
-    }
-}
-
-impl Grantor {
-    pub(crate) fn account(&self) -> AccountId {
-        match self {
-            Self::Key(key) => key.account,
-            Self::Operator(account) => *account,
-        }
     }
 }
 

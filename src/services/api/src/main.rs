@@ -19,6 +19,7 @@ mod hub;
 mod key_commands;
 mod key_store;
 mod keys;
+mod link;
 mod market;
 mod migrate;
 mod new_key;
@@ -73,6 +74,8 @@ enum Command {
     Serve(Box<settings::Args>),
     /// Create, list, renew and revoke API keys.
     Key(key_commands::Args),
+    /// Print a link that signs a browser in to the web page.
+    Link(link::Args),
     /// Move the keys of a keys file into the venue's log; a step of `rialto migrate`.
     #[command(hide = true)]
     Migrate(migrate::Args),
@@ -89,6 +92,7 @@ fn main() -> ExitCode {
         match &arguments.command {
             Command::Serve(args) => serve::run(args),
             Command::Key(args) => key_commands::run(args),
+            Command::Link(args) => link::run(args),
             Command::Migrate(args) => migrate::run(args),
             Command::Bench(args) => bench::run(args),
             Command::Openapi => openapi::print(),
@@ -109,7 +113,7 @@ mod tests {
     use std::path::Path;
 
     /// The modules, bottom first. A module may import only those that are listed before it.
-    const LAYERS: &str = "number request_id error params rejects keys new_key key_store \
+    const LAYERS: &str = "number request_id error params rejects keys new_key key_store link \
         key_commands migrate sessions rate_limit replay term connections proxies relay settings \
         reload host_allowlist onboarding pending tape shares market order_entry history views hub \
         open_streams app rows admission rest stream openapi page router server serve bench main";

@@ -76,6 +76,8 @@ pub(crate) struct State {
     term: Option<Term>,
     /// The cluster's number of the last term whose start is in the log.
     pub(crate) logged_term: Option<u32>,
+    /// The name of the market's time zone; empty for UTC.
+    pub(crate) time_zone: String,
 }
 
 /// The frames of one step.
@@ -106,16 +108,16 @@ impl Source {
         let tracked = format!("{:?}", (self.port, self.tracks_accounts));
         let file = Checkpoint::new(self.candles.join("checkpoint"), tracked);
         let (follower, saved) = Follower::resume(tail.events(), Some(settings), file, |_| None)?;
-        let (ledger, tape, limits, logged_term) = saved.unwrap_or_else(|| {
+        let (ledger, tape, limits, logged_term, time_zone) = saved.unwrap_or_else(|| {
             let ledger = Ledger::new(self.port, self.tracks_accounts)
                 .spilling(self.candles.clone(), Scope::Account);
-            (ledger, Tape::default(), Limits::of_port(self.port), None)
+            (ledger, Tape::default(), Limits::of_port(self.port), None, String::new())
         });
         ledger.remove_leftovers();
         // This server's own predecessor has used the port too.
         let term =
             self.shares_port.then(|| Term::default().next(follower.view().time(), real_time()));
-        let mut state = State { follower, ledger, tape, limits, term, logged_term };
+        let mut state = State { follower, ledger, tape, limits, term, logged_term, time_zone };
         while state.follow()?.frames > 0 {
             // No client is connected yet, and a whole day's answers and changes would take much
             // memory.
@@ -207,11 +209,17 @@ impl State {
     }
 
     fn follow(&mut self) -> Result<Batch, ViewError> {
-        let Self { follower, ledger, tape, limits, term, logged_term } = self;
+        let Self { follower, ledger, tape, limits, term, logged_term, time_zone } = self;
         // The changes of the last batch are published by now.
         ledger.spill(|_| true);
         if follower.is_checkpoint_due() {
-            follower.checkpoint(&(&*ledger, tape.shortened(), &*limits, *logged_term))?;
+            follower.checkpoint(&(
+                &*ledger,
+                tape.shortened(),
+                &*limits,
+                *logged_term,
+                &*time_zone,
+            ))?;
         }
         let (mut barriers, mut of_last_term) = (0, None);
         let frames = follower.follow_records(BATCH_FRAMES, |event, header, record, time| {
@@ -222,6 +230,9 @@ impl State {
                     *term = term.next(time, real_time());
                     of_last_term.get_or_insert_with(|| ledger.take_answers());
                 }
+            }
+            if let LogEvent::TimeZoneSet(zone) = event {
+                *time_zone = String::from_utf8_lossy(zone.name.trim_ascii()).into();
             }
             ledger.apply_logged(event, header, sequence, time);
             tape.apply(event, header, sequence, time);

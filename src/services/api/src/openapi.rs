@@ -11,7 +11,8 @@ use utoipa::openapi::{Content, Ref, RefOr, ResponseBuilder};
 use utoipa::{Modify, OpenApi};
 
 use crate::rest::{
-    account, applications, candles, market, order_lists, orders, session, statement, trades,
+    account, applications, candles, holdings, market, order_lists, orders, session, statement,
+    trades,
 };
 
 #[derive(OpenApi)]
@@ -40,6 +41,8 @@ use crate::rest::{
         order_lists::cancel_all,
         account::executions,
         account::show,
+        account::fees,
+        holdings::show,
         statement::show,
         session::invite,
         session::sign_out,

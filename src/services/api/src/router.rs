@@ -17,7 +17,8 @@ use crate::admission::admit;
 use crate::app::App;
 use crate::error::ApiError;
 use crate::rest::{
-    account, applications, candles, market, order_lists, orders, session, statement, trades,
+    account, applications, candles, holdings, market, order_lists, orders, session, statement,
+    trades,
 };
 use crate::{openapi, page, request_id, stream};
 
@@ -47,13 +48,15 @@ pub(crate) fn router(app: Arc<App>) -> Router {
         .route("/v1/orders", get(order_lists::list).delete(order_lists::cancel_all))
         .route("/v1/execution", get(account::executions))
         .route("/v1/account", get(account::show))
+        .route("/v1/account/fees", get(account::fees))
+        .route("/v1/account/holdings", get(holdings::show))
         .route("/v1/account/statement", get(statement::show))
         .route("/v1/session", post(session::invite).delete(session::sign_out))
         .route("/v1/application", post(applications::apply))
         .route("/v1/application/{id}", get(applications::show))
         .route("/v1/stream", get(stream::open))
         .route("/leader", get(market::leader))
-        .route("/sign-in", get(session::sign_in).head(session::preview))
+        .route("/sign-in", get(session::sign_in).post(session::sign_in).head(session::preview))
         .route("/openapi.json", get(openapi::show))
         .fallback_service(get(page::show))
         .method_not_allowed_fallback(method_not_allowed)

@@ -1,9 +1,10 @@
 //! Follows the rows of a venue's registry that the server needs: the API keys, the block on them
-//! after a restore, and the public key for applications.
+//! after a restore, browsers' sessions, and the public key for applications.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use std::{io, thread};
 
@@ -11,6 +12,8 @@ use rialto_config::Config;
 use rialto_control_plane::registry::api_keys::ApiKey;
 use rialto_control_plane::registry::{Change, ChangeKind, Registry, Table};
 use rialto_control_plane::{ControlPlane, Events, Projection};
+use rialto_protocol::types::event::LogEvent;
+use rialto_protocol::types::{Nanos, OwnPort};
 
 use crate::app::App;
 
@@ -23,13 +26,24 @@ const APPLICATIONS_KEY: &str = "applications-key";
 
 /// The ids of the keys whose rows are still to be read.
 #[derive(Default)]
-struct Unread(BTreeSet<String>);
+struct Unread {
+    keys: BTreeSet<String>,
+    sessions: BTreeSet<String>,
+    /// Whether the log has the port through which sessions are written.
+    has_port: bool,
+}
 
 impl Projection for Unread {
     fn change(&mut self, change: Change, _: u64, _: &Registry) {
         if change.table == Table::API_KEYS && change.kind != ChangeKind::Noted {
-            self.0.insert(change.key);
+            self.keys.insert(change.key);
+        } else if change.table == Table::SESSIONS {
+            self.sessions.insert(change.key);
         }
+    }
+
+    fn apply(&mut self, event: &LogEvent<'_>, _: Nanos) {
+        self.has_port |= matches!(event, LogEvent::PortDefined(it) if OwnPort::named(it.name) == Some(OwnPort::Api));
     }
 }
 
@@ -92,20 +106,33 @@ impl Rows {
     fn open(&self) -> Events<Unread> {
         let of_operator = || ControlPlane::operator(&Config::load(&self.config_file).ok()?).ok();
         let plane = self.plane.venue().is_none().then(of_operator).flatten();
-        plane.as_ref().unwrap_or(&self.plane).events(&[Table::API_KEYS, Table::FACTS])
+        plane.as_ref().unwrap_or(&self.plane).events(&[
+            Table::API_KEYS,
+            Table::FACTS,
+            Table::SESSIONS,
+        ])
     }
 
     fn apply(&mut self, events: &mut Events<Unread>) {
         let (keys, mut failure) = (&self.app.keys, None);
-        for id in std::mem::take(&mut events.projection.0) {
+        for id in std::mem::take(&mut events.projection.keys) {
             let row = events.rows().get::<ApiKey>(Table::API_KEYS, &id);
             keys.set_row(&id, row.as_ref().ok().and_then(|row| Some(&row.as_ref()?.value)));
             if let Err(error) = row {
                 failure = Some(error);
                 // A new grant may bring its key.
-                events.projection.0.extend(self.plane.venue().map(|_| id));
+                events.projection.keys.extend(self.plane.venue().map(|_| id));
             }
         }
+        // A separate server cannot end the venue's sessions, so it does not honour them.
+        for id in std::mem::take(&mut events.projection.sessions) {
+            if let (Some(_), Ok(Some(row))) =
+                (self.plane.venue(), events.rows().get(Table::SESSIONS, &id))
+            {
+                self.app.sessions.learn(&id, Some(row.version), row.value);
+            }
+        }
+        self.app.sessions.has_port.store(events.projection.has_port, Ordering::Relaxed);
         let registry = events.rows();
         keys.set_blocked(registry.version(Table::FACTS, KEYS_BLOCKED).is_some());
         if let Some(store) = &self.app.applications {

@@ -7,6 +7,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use rialto_broker::failure::Failure;
+use rialto_broker::session::ANSWER_MAX;
 use rialto_broker::tls::Certificate;
 use rialto_config::Config;
 use rialto_config::venue::Endpoint;
@@ -25,7 +26,7 @@ use crate::history::History;
 use crate::host_allowlist::HostAllowlist;
 use crate::hub::{Counters, Ending, Hub};
 use crate::key_store::failure;
-use crate::keys::{Caller, Keys, KeysFile};
+use crate::keys::{Keys, KeysFile};
 use crate::market::{Market, Source};
 use crate::number::millis;
 use crate::onboarding::ApplicationStore;
@@ -49,8 +50,6 @@ const TICKS_PER_SECOND: u32 = 10;
 const TICKS_PER_CHECK: u32 = 2;
 /// Interval between two checks of the host.
 const CHECK_INTERVAL: Duration = Duration::from_mins(1);
-/// Lifetime of the link that `--sign-in` prints.
-const LINK_LIFETIME: Duration = Duration::from_hours(24);
 /// Time for streams to close at shutdown, and then for other tasks to finish.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -106,7 +105,10 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
         relay: link.map(|link| Relay::new(link, plane.grant().clone())),
         applications,
         keys,
-        sessions: Sessions::default(),
+        sessions: Sessions::new(
+            plane.venue().map(|_| plane.local_writer().patience(ANSWER_MAX)),
+            args.sign_in,
+        )?,
         sign_in: args.sign_in,
         shares: Shares::new(),
         rate_limiter: RateLimiter::new(args.rate()),
@@ -178,8 +180,7 @@ fn follow(app: &App, stop: &Arc<AtomicBool>) -> io::Result<JoinHandle<Result<(),
     })
 }
 
-/// Notes whether the node leads. Browsers' sessions end with the lead, so that none that was signed
-/// out elsewhere returns with it.
+/// Notes whether the node leads.
 fn check_lead(app: &App, leadership: &Leadership) {
     let logged = app.market.read().logged_term;
     let leads = leadership.leads(logged);
@@ -190,8 +191,8 @@ fn check_lead(app: &App, leadership: &Leadership) {
         tracing::info!("this host leads; its server takes the requests of all hosts");
     } else {
         tracing::info!("this host no longer leads; forwarding requests to the leader's server");
-        app.sessions.sign_out_all();
     }
+    app.sessions.forget_local();
 }
 
 /// Starts a detached thread that checks the host periodically.
@@ -223,15 +224,9 @@ async fn serve_until(
     let early = Arc::clone(app);
     // Tells the operator at once of a database that is away.
     tokio::spawn(async move { early.applications.as_ref()?.with(|_| Ok(())).await.ok() });
-    let path = match app.sign_in {
-        None => String::new(),
-        Some(account) => {
-            let caller = Caller::of_operator(account);
-            format!("sign-in?token={}", app.sessions.issue_token(caller, LINK_LIFETIME)?)
-        }
-    };
+    let path = app.sessions.operators_link().unwrap_or_else(|| "/".to_owned());
     // A closed standard output must not stop the server.
-    let _ = writeln!(io::stdout(), "ready {scheme}://{address}/{path}");
+    let _ = writeln!(io::stdout(), "ready {scheme}://{address}{path}");
     let mut ticks = interval(TICK);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut count = 0_u32;

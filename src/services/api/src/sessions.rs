@@ -1,75 +1,180 @@
-//! Browser sessions: a single-use sign-in token is exchanged for a session cookie. Neither has
-//! rights of its own: each names the key that it came from.
+//! Browser sessions: a sign-in link is exchanged, once, for a cookie. Neither has rights of its
+//! own: each names the key that it came from.
+//!
+//! In a venue each key has a row of the registry with its used links and the hashes of its cookies.
+//! So a session, and its end, outlive a restart and a failover.
 
 use std::collections::HashMap;
-use std::sync::Mutex;
-use std::time::{Duration, Instant};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 
 use axum::http::HeaderMap;
 use axum::http::header::COOKIE;
 use rialto_broker::failure::Failure;
+use rialto_control_plane::registry::{Table, Write, Writer};
+use rialto_control_plane::sign_in::{self, MINUTES_MAX, Token};
+use rialto_protocol::types::{AccountId, Nanos};
+use rialto_runtime::agent::real_time;
 use rialto_runtime::sync::lock;
+use rialto_text::hex;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
 
-use crate::keys::{Caller, Grantor, random_hex};
+use crate::key_store::failure;
+use crate::keys::{Grantor, KeyId, Keys, random_hex};
 
 const COOKIE_NAME: &str = "rialto-session";
-/// Lifetime of a session.
-const SESSION_LIFETIME: Duration = Duration::from_hours(12);
-/// Maximum sessions per account, and maximum tokens per account; a new one evicts the oldest.
-const PER_ACCOUNT_MAX: usize = 64;
-const TOKEN_BYTES: usize = 32;
-
-/// The sessions, and the unused sign-in tokens.
-#[derive(Debug, Default)]
-pub(crate) struct Sessions {
-    grants: Mutex<HashMap<String, Grant>>,
-}
+const SESSION_SECONDS: u64 = 12 * 3_600;
+/// Maximum sessions per key; a new one evicts the oldest.
+const PER_KEY_MAX: usize = 64;
+const SECRET_BYTES: usize = 32;
+/// Stands for the key of the link that `--sign-in` prints. Its sessions end with the process.
+const OPERATOR: &str = "";
 
 #[derive(Debug)]
-struct Grant {
-    grantor: Grantor,
-    kind: Kind,
-    expiry: Instant,
+pub(crate) struct Sessions {
+    /// By the id of the key, with the version of those that the registry has.
+    rows: Mutex<HashMap<String, (Option<u64>, Row)>>,
+    /// Held throughout a change.
+    writer: Mutex<Option<Writer>>,
+    /// Whether the venue has the port for these writes, which needs version 4 of the rules.
+    pub(crate) has_port: AtomicBool,
+    /// Without the registry, a link from before this time may have been used at another server.
+    horizon: AtomicU64,
+    /// The account of `--sign-in`, and the secret of its link.
+    operator: (Option<AccountId>, String),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
-    /// Can be exchanged for a session, once.
-    Token,
-    Session,
+/// The sign-ins of one key.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Row {
+    key: Option<KeyId>,
+    /// Links that were made up to this time count as used.
+    used_until: u64,
+    /// Oldest first.
+    sessions: Vec<Session>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Session {
+    /// When its link was made, in nanoseconds.
+    link: u64,
+    /// Unix seconds.
+    began: u64,
+    /// Of the cookie; empty after the sign-out.
+    hash: String,
 }
 
 impl Sessions {
-    /// Issues a single-use sign-in token that expires after `lifetime`.
-    pub(crate) fn issue_token(
+    pub(crate) fn new(
+        writer: Option<Writer>,
+        operator: Option<AccountId>,
+    ) -> Result<Self, Failure> {
+        Ok(Self {
+            rows: Mutex::default(),
+            writer: Mutex::new(writer),
+            has_port: AtomicBool::new(false),
+            horizon: real_time().0.into(),
+            operator: (operator, random_hex(SECRET_BYTES)?),
+        })
+    }
+
+    /// The path that `--sign-in` prints.
+    pub(crate) fn operators_link(&self) -> Option<String> {
+        self.operator.0.map(|_| sign_in::path(OPERATOR, &self.operator.1, MINUTES_MAX))
+    }
+
+    /// Who has signed a token; `None` if that is no key in force.
+    pub(crate) fn issuer(&self, token: &Token, keys: &Keys) -> Option<Grantor> {
+        if token.key == OPERATOR {
+            return self
+                .operator
+                .0
+                .filter(|_| token.is_signed_by(&self.operator.1))
+                .map(Grantor::Operator);
+        }
+        keys.get(&token.key)?.issuer_of(token)
+    }
+
+    /// Redeems a token for a session; `None` if it is used. This may wait for a commit.
+    pub(crate) fn sign_in(
         &self,
-        caller: Caller,
-        lifetime: Duration,
-    ) -> Result<String, Failure> {
-        self.issue(caller.grantor, Kind::Token, lifetime)
+        token: &Token,
+        issuer: &Grantor,
+        now: Nanos,
+    ) -> Result<Option<String>, Failure> {
+        let cookie = random_hex(SECRET_BYTES)? + &hex::encode(token.key.as_bytes());
+        let new = Session { link: token.issued.0, began: now.second(), hash: hash(&cookie) };
+        let key = if let Grantor::Key(key) = issuer { Some(KeyId::clone(key)) } else { None };
+        let horizon = if key.is_some() { self.horizon.load(Ordering::Relaxed) } else { 0 };
+        let is_new = self.change(&token.key, |row, is_durable| {
+            if row.key != key {
+                *row = Row { key, ..Row::default() };
+            }
+            let used_until = row.used_until.max(if is_durable { 0 } else { horizon });
+            if new.link <= used_until || row.sessions.iter().any(|it| it.link == new.link) {
+                return false;
+            }
+            let is_old = |it: &&Session| it.began + 60 * u64::from(MINUTES_MAX) < new.began;
+            let old = row.sessions.iter().take_while(is_old).count();
+            for gone in
+                row.sessions.drain(..old.max(usize::from(row.sessions.len() >= PER_KEY_MAX)))
+            {
+                row.used_until = row.used_until.max(gone.link);
+            }
+            row.sessions.push(new);
+            true
+        })?;
+        Ok(is_new.then_some(cookie))
     }
 
-    /// Redeems a token for a Set-Cookie value. `None` if the token is unknown, used or expired.
-    pub(crate) fn sign_in(&self, token: &str, is_secure: bool) -> Result<Option<String>, Failure> {
-        let Some(grantor) = self.redeem(token) else { return Ok(None) };
-        let session = self.issue(grantor, Kind::Session, SESSION_LIFETIME)?;
-        let secure = if is_secure { "; Secure" } else { "" };
-        let age = SESSION_LIFETIME.as_secs();
-        Ok(Some(format!(
-            "{COOKIE_NAME}={session}; Path=/; Max-Age={age}; HttpOnly; SameSite=Strict{secure}"
-        )))
+    /// Ends a session. This may wait for a commit.
+    pub(crate) fn sign_out(&self, session: &str) -> Result<bool, Failure> {
+        let hash = hash(session);
+        self.change(&key_of(session).unwrap_or_default(), |row, _| {
+            row.sessions.iter_mut().find(|it| it.hash == hash).map(|it| it.hash.clear()).is_some()
+        })
     }
 
-    /// Ends the session of a request.
-    pub(crate) fn sign_out(&self, headers: &HeaderMap) {
-        if let Some(session) = cookie(headers) {
-            lock(&self.grants).remove(session);
+    /// Stores a key's row if `edit` returns true. It also gets whether the registry will have it.
+    fn change(
+        &self,
+        key: &str,
+        edit: impl FnOnce(&mut Row, bool) -> bool,
+    ) -> Result<bool, Failure> {
+        let mut writer = lock(&self.writer);
+        let writer =
+            writer.as_mut().filter(|_| key != OPERATOR && self.has_port.load(Ordering::Relaxed));
+        let (mut version, mut row) = lock(&self.rows).get(key).cloned().unwrap_or_default();
+        if !edit(&mut row, writer.is_some()) {
+            return Ok(false);
+        }
+        if let Some(writer) = writer {
+            version = Some(
+                writer
+                    .write(&Write::store(Table::SESSIONS, key, version.into(), &row))
+                    .map_err(failure)?,
+            );
+        }
+        self.learn(key, version, row);
+        Ok(true)
+    }
+
+    /// Takes a row, unless a later version is known.
+    pub(crate) fn learn(&self, key: &str, version: Option<u64>, row: Row) {
+        let mut rows = lock(&self.rows);
+        if rows.get(key).is_none_or(|known| known.0 <= version) {
+            rows.insert(key.to_owned(), (version, row));
         }
     }
 
-    /// Ends all sessions.
-    pub(crate) fn sign_out_all(&self) {
-        lock(&self.grants).retain(|_, grant| grant.kind != Kind::Session);
+    /// The lead has changed. Sessions that only this process knows end, so that none returns which
+    /// was signed out elsewhere.
+    pub(crate) fn forget_local(&self) {
+        self.horizon.store(real_time().0, Ordering::Relaxed);
+        for (_, row) in lock(&self.rows).values_mut().filter(|(version, _)| version.is_none()) {
+            row.sessions.iter_mut().for_each(|session| session.hash.clear());
+        }
     }
 
     /// The grantor of the request's session cookie.
@@ -79,39 +184,26 @@ impl Sessions {
 
     /// The grantor of a session that has not ended.
     pub(crate) fn grantor(&self, session: &str) -> Option<Grantor> {
-        let grants = lock(&self.grants);
-        let grant = grants.get(session).filter(|grant| grant.kind == Kind::Session)?;
-        (grant.expiry > Instant::now()).then(|| grant.grantor.clone())
+        let (hash, now, rows) = (hash(session), real_time().second(), lock(&self.rows));
+        let (_, row) = rows.get(&key_of(session)?)?;
+        row.sessions.iter().find(|it| it.hash == hash && now < it.began + SESSION_SECONDS)?;
+        row.key.clone().map(Arc::new).map(Grantor::Key).or(self.operator.0.map(Grantor::Operator))
     }
+}
 
-    /// The grantor of a token, which stays unused.
-    pub(crate) fn issuer(&self, token: &str) -> Option<Grantor> {
-        lock(&self.grants).get(token).map(|grant| grant.grantor.clone())
-    }
+fn hash(session: &str) -> String {
+    hex::encode(&Sha256::digest(session)[..16])
+}
 
-    fn redeem(&self, token: &str) -> Option<Grantor> {
-        let mut grants = lock(&self.grants);
-        grants.get(token).filter(|grant| grant.kind == Kind::Token)?;
-        let grant = grants.remove(token)?;
-        (grant.expiry > Instant::now()).then_some(grant.grantor)
-    }
+fn key_of(session: &str) -> Option<String> {
+    String::from_utf8(hex::decode(session.get(2 * SECRET_BYTES..)?)?).ok()
+}
 
-    fn issue(&self, grantor: Grantor, kind: Kind, lifetime: Duration) -> Result<String, Failure> {
-        let name = random_hex(TOKEN_BYTES)?;
-        let now = Instant::now();
-        let mut grants = lock(&self.grants);
-        grants.retain(|_, grant| grant.expiry > now);
-        let is_sibling =
-            |grant: &Grant| grant.kind == kind && grant.grantor.account() == grantor.account();
-        if grants.values().filter(|grant| is_sibling(grant)).count() >= PER_ACCOUNT_MAX {
-            let siblings = grants.iter().filter(|(_, grant)| is_sibling(grant));
-            let oldest =
-                siblings.min_by_key(|(_, grant)| grant.expiry).map(|(name, _)| name.clone());
-            oldest.and_then(|oldest| grants.remove(&oldest));
-        }
-        grants.insert(name.clone(), Grant { grantor, kind, expiry: now + lifetime });
-        Ok(name)
-    }
+/// The value of Set-Cookie that gives a browser this session, or takes its session away.
+pub(crate) fn set_cookie(session: Option<&str>, is_secure: bool) -> String {
+    let (session, age) = session.map_or(("", 0), |session| (session, SESSION_SECONDS));
+    let secure = if is_secure { "; Secure" } else { "" };
+    format!("{COOKIE_NAME}={session}; Path=/; Max-Age={age}; HttpOnly; SameSite=Strict{secure}")
 }
 
 /// The session id in a request's cookie.
@@ -124,43 +216,34 @@ pub(crate) fn cookie(headers: &HeaderMap) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use axum::http::HeaderValue;
-    use rialto_protocol::types::AccountId;
-
     use super::*;
 
-    #[test]
-    fn a_token_signs_in_once_and_the_session_lasts_until_it_is_ended() {
-        let sessions = Sessions::default();
-        let caller = Caller::of_operator(AccountId(7));
-        let token = sessions.issue_token(caller.clone(), Duration::from_mins(1)).unwrap();
-        let cookie = sessions.sign_in(&token, false).unwrap().unwrap();
-        assert!(cookie.ends_with("; HttpOnly; SameSite=Strict"), "{cookie}");
-        assert_eq!(sessions.sign_in(&token, false).unwrap(), None);
-        let sent = |cookie: &str| {
-            let value = format!("a=b; {}", cookie.split(';').next().unwrap());
-            HeaderMap::from_iter([(COOKIE, HeaderValue::from_str(&value).unwrap())])
-        };
-        assert_eq!(sessions.caller(&sent(&cookie)), Some(caller.grantor.clone()));
-        // Tokens and session ids are not interchangeable.
-        let token = sessions.issue_token(caller.clone(), Duration::from_mins(1)).unwrap();
-        assert_eq!(sessions.caller(&sent(&format!("{COOKIE_NAME}={token}"))), None);
-        let session = cookie.split(['=', ';']).nth(1).unwrap();
-        assert_eq!(sessions.sign_in(session, false).unwrap(), None);
-        sessions.sign_out(&sent(&cookie));
-        assert_eq!(sessions.caller(&sent(&cookie)), None);
-        let late = sessions.issue_token(caller, Duration::ZERO).unwrap();
-        assert_eq!(sessions.sign_in(&late, false).unwrap(), None);
+    fn sign_in(sessions: &Sessions, link: &str, now: Nanos) -> Option<String> {
+        let token = Token::parse(link.split_once('=')?.1, real_time().max(now))?;
+        sessions.sign_in(&token, &sessions.issuer(&token, &Keys::default())?, now).unwrap()
     }
 
     #[test]
-    fn the_oldest_token_of_an_account_is_evicted() {
-        let sessions = Sessions::default();
-        let caller = Caller::of_operator(AccountId(7));
-        let tokens: Vec<_> = (0..=PER_ACCOUNT_MAX)
-            .map(|_| sessions.issue_token(caller.clone(), SESSION_LIFETIME).unwrap())
-            .collect();
-        assert_eq!(sessions.sign_in(&tokens[0], false).unwrap(), None);
-        assert!(sessions.sign_in(&tokens[PER_ACCOUNT_MAX], false).unwrap().is_some());
+    fn a_link_signs_in_once_and_the_session_lasts_until_it_is_ended_or_old() {
+        let [sessions, other] = [7, 7].map(|it| Sessions::new(None, Some(AccountId(it))).unwrap());
+        let (link, now) = (sessions.operators_link().unwrap(), real_time());
+        assert_eq!(sign_in(&other, &link, now), None);
+        assert_eq!(sign_in(&sessions, &link, now.after(Nanos::from_secs(86_400))), None);
+        let session = sign_in(&sessions, &link, now).unwrap();
+        assert_eq!(sessions.grantor(&session), Some(Grantor::Operator(AccountId(7))));
+        assert!(sessions.sign_out(&session).unwrap());
+        assert_eq!((sessions.grantor(&session), sign_in(&sessions, &link, now)), (None, None));
+        let earlier = now.since(Nanos::from_secs(SESSION_SECONDS));
+        let old = sign_in(&sessions, &sessions.operators_link().unwrap(), earlier).unwrap();
+        assert_eq!(sessions.grantor(&old), None);
+    }
+
+    #[test]
+    fn the_link_of_an_evicted_session_stays_used() {
+        let sessions = Sessions::new(None, Some(AccountId(7))).unwrap();
+        let links = [(); PER_KEY_MAX + 1].map(|()| sessions.operators_link().unwrap());
+        let all = links.each_ref().map(|link| sign_in(&sessions, link, real_time()).unwrap());
+        assert!(sessions.grantor(&all[0]).is_none() && sessions.grantor(&all[1]).is_some());
+        assert_eq!(sign_in(&sessions, &links[0], real_time()), None);
     }
 }

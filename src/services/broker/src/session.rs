@@ -193,7 +193,7 @@ impl<T: SessionHandler> ReconnectingSession<T> {
                 None => {
                     last_error.clear();
                     tracing::info!("{port}: the exchange ended the OUCH session; reconnecting");
-                    // Cancels of parked orders must not wait. The log tells of the close in a moment.
+                    // Cancels of parked orders must not wait. The log has the close in a moment.
                     sleep(CLOSE_DELAY).await;
                     if self.handler.has_parked_orders() {
                         continue;

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use rialto_config::Config;
 use rialto_config::venue::{Endpoint, Program};
+use rialto_control_plane::sign_in;
 use rialto_protocol::types::{Date, Nanos};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -157,6 +158,16 @@ impl Client {
         self.print(&response, |text| {
             case(text, &response.case);
             if let Some(Credential { id, secret, networks }) = &response.shown {
+                if let Action::Key { .. } | Action::Admit { .. } = response.case.action {
+                    let config = venue::load(self.config.as_deref()).ok();
+                    let origin = config
+                        .as_ref()
+                        .and_then(Config::venue)
+                        .map(sign_in::origin)
+                        .unwrap_or_default();
+                    let path = sign_in::path(id, secret, sign_in::MINUTES_MAX);
+                    let _infallible = writeln!(text, "link   {origin}{path}");
+                }
                 if !networks.is_empty() {
                     let _infallible = writeln!(text, "from   {}", escape(&networks.join(", ")));
                 }
@@ -283,10 +294,14 @@ fn secret_in(text: &str) -> Result<String, &'static str> {
 }
 
 fn applicant(text: &mut String, item: &Applicant) {
-    let Applicant { application, time, state, erased, personal } = item;
+    let Applicant { application, time, state, erased, personal, warnings } = item;
     let (time, erased) = (timestamp(*time), if *erased { ", erased" } else { "" });
     let _infallible = writeln!(text, "application {application}  {time}  {state}{erased}");
+    for warning in warnings {
+        let _infallible = writeln!(text, "  WARNING: {}", escape(warning));
+    }
     for (name, value) in personal.iter().flatten() {
+        let value = if value.is_null() { &"(unanswered)".into() } else { value };
         let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let _infallible = writeln!(text, "  {:<20} {}", escape(name), escape(&value));
     }

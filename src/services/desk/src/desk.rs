@@ -20,6 +20,7 @@ use crate::error::DeskError;
 use crate::execute::Attempt;
 use crate::log_watch::LogWatch;
 use crate::restore::LogEnd;
+use crate::screening::Screening;
 use crate::serve::Args;
 use crate::settings::Settings;
 use crate::staff::{self, Person};
@@ -42,6 +43,7 @@ pub(crate) struct Desk {
     pub(crate) reasons: Mutex<Reasons>,
     /// Each thread that waits for PostgreSQL has a clone.
     pub(crate) database_calls: Arc<()>,
+    pub(crate) screening: Mutex<Screening>,
 }
 
 /// The body of a request that proposes an action.
@@ -109,6 +111,7 @@ impl Desk {
             audit_log: Mutex::new(audit_log),
             reasons: Mutex::default(),
             database_calls: Arc::default(),
+            screening: Mutex::default(),
             log_watch: Mutex::default(),
             sending: Mutex::default(),
             deciding: Mutex::default(),

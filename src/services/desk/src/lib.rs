@@ -23,6 +23,7 @@ mod onboarding;
 mod prepare;
 mod refusals;
 mod restore;
+mod screening;
 mod serve;
 mod settings;
 mod staff;

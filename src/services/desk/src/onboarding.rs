@@ -1,11 +1,15 @@
 //! KYC onboarding: lists applications, and decrypts an applicant's personal data.
 
+use std::collections::HashSet;
 use std::path::Path;
 use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::Duration;
 
+use rialto_protocol::types::Date;
 use rialto_reporter::{Location, OpenKey, People, ReportError, SealError, Value as Cell};
+use rialto_runtime::agent::real_time;
+use rialto_runtime::sync::lock;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -20,6 +24,11 @@ const DATABASE_TIMEOUT: Duration = Duration::from_secs(8);
 /// The most calls that may wait for it at a time.
 const DATABASE_CALLS_MAX: usize = 32;
 const NO_DATABASE: &str = "--applications; a venue needs the key venue.applications";
+
+/// Few enough for one call to stay within its timeout.
+const SCREENED_AT_ONCE: usize = 256;
+
+type Opened = Result<Option<Map<String, Value>>, ReportError>;
 
 /// An applicant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,6 +47,9 @@ pub(crate) struct Applicant {
     /// after erasure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) personal: Option<Map<String, Value>>,
+    /// What the officer should look at; only beside the personal data.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) warnings: Vec<String>,
 }
 
 /// Reads the private key that decrypts applications.
@@ -127,7 +139,14 @@ impl Desk {
                     let time = time / 1_000_000;
                     let erased =
                         matches!(row.value("personal"), Some(Cell::Text(text)) if text == "erased");
-                    applicants.push(Applicant { application, time, state, erased, personal: None });
+                    applicants.push(Applicant {
+                        application,
+                        time,
+                        state,
+                        erased,
+                        personal: None,
+                        warnings: Vec::new(),
+                    });
                 }
                 Ok(())
             })?;
@@ -146,23 +165,46 @@ impl Desk {
         application: u64,
     ) -> Result<Applicant, DeskError> {
         let known = self.list_applicants(person, true)?;
+        let readable = known.iter().filter(|it| !it.erased).map(|it| it.application).collect();
         let known = known.into_iter().find(|applicant| applicant.application == application);
         let unknown = || DeskError::Unknown(format!("there is no application {application}"));
         let known = known.ok_or_else(unknown)?;
-        let personal = self.personal(application)?;
-        if personal.is_some() {
+        let personal = self.personal(vec![application])?.remove(0)?;
+        let mut warnings = Vec::new();
+        if let Some(personal) = &personal {
+            self.screen(&readable)?;
+            warnings = lock(&self.screening).warnings(application, personal, Date::of(real_time()));
             self.audit_log().record_read(&person.name, application)?;
         }
-        Ok(Applicant { personal, ..known })
+        Ok(Applicant { personal, warnings, ..known })
     }
 
-    fn personal(&self, application: u64) -> Result<Option<Map<String, Value>>, DeskError> {
+    /// Lets the screening know exactly these applications.
+    fn screen(&self, readable: &HashSet<u64>) -> Result<(), DeskError> {
+        let mut screening = lock(&self.screening);
+        screening.known.retain(|application, _| readable.contains(application));
+        let new: Vec<_> =
+            readable.iter().copied().filter(|it| !screening.known.contains_key(it)).collect();
+        for batch in new.chunks(SCREENED_AT_ONCE) {
+            for (application, personal) in batch.iter().zip(self.personal(batch.to_vec())?) {
+                if let Ok(Some(personal)) = personal {
+                    screening.learn(*application, &personal);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn personal(&self, applications: Vec<u64>) -> Result<Vec<Opened>, DeskError> {
         let mut keys = self.audit_log().ledger().map_or(Ok(Vec::new()), |log| log.open_keys())?;
         keys.extend(self.settings().applications_key.clone());
         self.with_people(move |people| {
-            let mut attempts = keys.iter().map(|key| people.personal(application, key));
-            let opened = attempts.find(|opened| !matches!(opened, Err(ReportError::Seal(_))));
-            opened.unwrap_or_else(|| Err(SealError::Data.into()))
+            let open = |application| {
+                let mut attempts = keys.iter().map(|key| people.personal(application, key));
+                let opened = attempts.find(|opened| !matches!(opened, Err(ReportError::Seal(_))));
+                opened.unwrap_or_else(|| Err(SealError::Data.into()))
+            };
+            Ok(applications.into_iter().map(open).collect())
         })
     }
 }

@@ -1,12 +1,9 @@
 // The page's API client: the WebSocket stream and the REST calls.
 
+import { sentence } from './format.js';
 import { Stream } from './stream.js';
 
-/**
- * @import {
- *   InstrumentRow, NewOrder, OrderResponse, Product, Problem, Subscription, Ticker,
- * } from '../messages'
- */
+/** @import { NewOrder, OrderResponse, Product, Problem, Subscription, Terms } from '../messages' */
 /** @import { Model } from './model.js' */
 
 /** Request timeout; longer than the server's own timeout for an order. */
@@ -16,14 +13,23 @@ const ORDER_ATTEMPTS = 3;
 /** Delay between attempts; long enough for a failover. */
 const ATTEMPT_PAUSE_MS = 700;
 
-/** The outcome of a request is unknown. */
-class NoResponse extends Error {}
+const NO_RESPONSE = 'No response from the exchange.';
+
+/** The server has not carried a request out. */
+class Refusal extends Error {
+  /**
+   * @param {number} status
+   * @param {Problem} problem
+   */
+  constructor(status, { message }) {
+    super(sentence(message));
+    this.status = status;
+  }
+}
 
 export class Exchange {
   #model;
   #stream;
-  /** Cache of reference data, by symbol. @type {Map<string, InstrumentRow>} */
-  #products = new Map();
 
   /**
    * @param {string} stream address of the WebSocket, relative to the page
@@ -45,25 +51,66 @@ export class Exchange {
    * @param {NewOrder} order
    * @returns {Promise<OrderResponse>}
    */
-  async enter(order) {
-    const body = { ...order, clientOrderId: newId() };
-    for (let attempt = 1; ; attempt += 1) {
-      const sent = performance.now();
+  enter(order) {
+    return this.#send('POST', '/v1/order', order);
+  }
+
+  /**
+   * @param {string} orderId
+   * @param {Partial<Terms>} terms
+   */
+  replace(orderId, terms) {
+    return this.#send('PUT', `/v1/order/${encodeURIComponent(orderId)}`, terms);
+  }
+
+  /**
+   * @param {string} method
+   * @param {string} path
+   * @param {object} terms
+   * @returns {Promise<OrderResponse>}
+   */
+  async #send(method, path, terms) {
+    const body = { ...terms, clientOrderId: newId() };
+    for (let attempt = 1; attempt <= ORDER_ATTEMPTS; attempt += 1) {
       try {
-        const answer = await this.#call('POST', '/v1/order', body);
-        const total = (performance.now() - sent) * 1e6;
-        if (answer.exchangeNs > 0) this.#model.addRoundTrip({ total, inside: answer.exchangeNs });
+        performance.clearResourceTimings();
+        const answer = await this.call(method, path, body);
+        if (answer.exchangeNs > 0) this.#measure(path, answer.exchangeNs);
         return answer;
       } catch (error) {
-        if (!(error instanceof NoResponse) || attempt === ORDER_ATTEMPTS) throw error;
+        // That a later attempt was not executed says nothing about the first.
+        if (error instanceof Refusal && (attempt === 1 || error.status === 422)) throw error;
       }
-      await pause(ATTEMPT_PAUSE_MS);
+      if (attempt < ORDER_ATTEMPTS) await pause(ATTEMPT_PAUSE_MS);
     }
+    throw new Error(`${NO_RESPONSE} Check your open orders.`);
+  }
+
+  /**
+   * Takes the round trip from the browser's network stack, which no redraw delays.
+   *
+   * @param {string} path
+   * @param {number} inside
+   */
+  #measure(path, inside) {
+    new PerformanceObserver((list, observer) => {
+      const entry = list.getEntriesByName(new URL(path, location.href).href).at(-1);
+      if (!(entry instanceof PerformanceResourceTiming)) return;
+      observer.disconnect();
+      this.#model.addRoundTrip({ total: (entry.responseStart - entry.requestStart) * 1e6, inside });
+    }).observe({ type: 'resource', buffered: true });
   }
 
   /** @param {string} orderId */
   async cancel(orderId) {
-    await this.#call('DELETE', `/v1/order/${encodeURIComponent(orderId)}`);
+    await this.call('DELETE', `/v1/order/${encodeURIComponent(orderId)}`);
+  }
+
+  async cancelAll() {
+    const { open } = await this.call('DELETE', '/v1/orders');
+    if (open.length > 0) {
+      throw new Error(`${open.length} stay open: locked in an auction, or of another port.`);
+    }
   }
 
   /**
@@ -75,95 +122,43 @@ export class Exchange {
    */
   async find(text, limit = 60) {
     const query = new URLSearchParams({ query: text, limit: String(limit) });
-    const { products } = await this.#call('GET', `/v1/products?${query}`);
+    const { products } = await this.call('GET', `/v1/products?${query}`);
     return products;
-  }
-
-  /**
-   * An instrument's reference data: name, currency, lots, ticks and limits. Null for an unknown
-   * symbol.
-   *
-   * @param {string} symbol
-   * @returns {Promise<InstrumentRow | null>}
-   */
-  async product(symbol) {
-    const known = this.#products.get(symbol);
-    if (known) return known;
-    // A short symbol can be a substring of many others.
-    const found = (await this.find(symbol, 1_000)).find((product) => product.symbol === symbol);
-    if (!found) return null;
-    const { displaySymbol: name, settlementCurrency: currency, lotSize: lot, tickSize } = found;
-    const decimals = tickSize.split('.')[1]?.length ?? 0;
-    const { tickTable = [], lowLimit, highLimit, roundLot, isTest } = found;
-    /** @type {InstrumentRow} */
-    const row = { symbol, name, currency, lot, decimals, tick: Number(tickSize), roundLot, isTest };
-    row.ticks = tickTable.map((step) => [Number(step.from), Number(step.tickSize)]);
-    row.limits = lowLimit && highLimit ? [Number(lowLimit), Number(highLimit)] : null;
-    // Limits change with the day.
-    if (!row.limits) this.#products.set(symbol, row);
-    return row;
-  }
-
-  /**
-   * An instrument's statistics for today.
-   *
-   * @param {string} symbol
-   * @returns {Promise<InstrumentRow>}
-   */
-  async ticker(symbol) {
-    /** @type {Ticker} */
-    const { phase, last, previous, high, low, volume } = await this.#call(
-      'GET',
-      `/v1/marketdata/ticker?symbol=${encodeURIComponent(symbol)}`,
-    );
-    const number = (/** @type {string | null} */ price) => (price === null ? null : Number(price));
-    return {
-      symbol,
-      phase,
-      last: number(last),
-      previous: number(previous),
-      high: number(high),
-      low: number(low),
-      volume: Number(volume),
-    };
   }
 
   /**
    * @param {string} method
    * @param {string} path
    * @param {object} [body]
+   * @param {Record<string, string>} [headers]
    */
-  async #call(method, path, body) {
+  async call(method, path, body, headers) {
+    const { account } = this.#model;
     for (;;) {
       const response = await fetch(path, {
         method,
-        headers: body && { 'content-type': 'application/json' },
+        headers: {
+          ...headers,
+          ...(account && { 'x-account': String(account.number) }),
+          ...(body && { 'content-type': 'application/json' }),
+        },
         body: body && JSON.stringify(body),
         signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
       }).catch(() => null);
-      const answer = await response?.json().catch(() => null);
+      const answer = response?.status === 204 ? {} : await response?.json().catch(() => null);
       if (response?.ok && answer) return answer;
-      if (response?.status === 401) this.#model.signOut();
-      if (response?.status !== 429) throw errorOf(answer);
-      // Rate-limited, so the request had no effect. Canceling many orders at once gets here.
-      const seconds = Number(response.headers.get('retry-after')) || 1;
-      await pause(seconds * 1_000);
+      if (!response || !answer?.message || answer.code === 'ORDER_STATUS_UNKNOWN') {
+        throw new Error(NO_RESPONSE);
+      }
+      if (answer.code === 'NOT_SIGNED_IN') this.#model.signOut(answer);
+      // Rate-limited, so the request had no effect.
+      const wait = (Number(response.headers.get('retry-after')) || 1) * 1_000;
+      if (response.status !== 429 || wait > REQUEST_TIMEOUT_MS) {
+        throw new Refusal(response.status, answer);
+      }
+      await pause(wait);
     }
   }
-}
-
-/**
- * Turns an error response into an error with a full sentence.
- *
- * @param {Problem | null | undefined} problem
- */
-function errorOf(problem) {
-  if (!problem?.message || problem.code === 'ORDER_STATUS_UNKNOWN') {
-    return new NoResponse('No response from the exchange. Check your open orders.');
-  }
-  const { message } = problem;
-  const end = message.endsWith('.') ? '' : '.';
-  return new Error(`${message[0].toUpperCase()}${message.slice(1)}${end}`);
 }
 
 /** Unlike `crypto.randomUUID`, this also works without TLS. */

@@ -1,7 +1,14 @@
 // Client-side validation of the order ticket. The exchange validates every order again.
 
-/** @import { Instrument } from '../messages' */
-/** @typedef {{ field?: 'quantity' | 'price', text: string }} ValidationError */
+import { exact, price as shown, words } from './format.js';
+
+/** @import { Instrument, Side, Terms } from '../messages' */
+/** @typedef {{ field?: keyof Terms, text: string }} ValidationError */
+
+/** An order asks first beyond this distance from the market: to a worse price, to a better one. */
+const [ADVERSE, FAR] = [0.05, 0.1];
+/** And beyond this share of the free cash. */
+const MOST = 0.5;
 
 /**
  * Removes the thousands separators of a typed number: "1,250.5" becomes "1250.5". Null if the text
@@ -11,7 +18,7 @@
  */
 export function parseDecimal(text) {
   const typed = text.trim();
-  const isDecimal = /^\d+(\.\d*)?$|^\.\d+$|^\d{1,3}(,\d{3})+(\.\d*)?$/.test(typed);
+  const isDecimal = /^\d+(\.\d*)?$|^\.\d+$|^[1-9]\d{0,2}(,\d{3})+(\.\d*)?$/.test(typed);
   return isDecimal ? typed.replaceAll(',', '').replace(/^\./, '0.').replace(/\.$/, '') : null;
 }
 
@@ -27,6 +34,22 @@ export const numberIn = (text) => Number(parseDecimal(text) ?? NaN);
 function tickAt({ tick, ticks = [] }, price) {
   // Half a tick absorbs the error of floating point.
   return ticks.filter(([from]) => from < price + tick / 2).at(-1)?.[1] ?? tick;
+}
+
+/**
+ * The decimals at a price: a share of 25.00 has two, although it would have four below a dollar.
+ *
+ * @param {Instrument} instrument
+ * @param {number} price
+ */
+export function decimalsAt(instrument, price) {
+  const { ticks = [], decimals, finest = decimals } = instrument;
+  if (ticks.length === 0) return finest;
+  const sizes = [
+    tickAt(instrument, price),
+    ...ticks.filter(([from]) => from > price).map((step) => step[1]),
+  ];
+  return sizes.every((size) => Number(size.toFixed(2)) === size) ? Math.min(finest, 2) : finest;
 }
 
 /**
@@ -59,36 +82,66 @@ export function stepQuantity({ lot, roundLot = lot }, quantity, lots) {
 }
 
 /**
+ * The problem of a number whose only separator may be a decimal one or that of thousands. A comma
+ * in a whole number, and a point where prices have three decimals, mean what they do on this page.
+ *
+ * @param {string} typed
+ * @param {number} decimals
+ */
+function ambiguity(typed, decimals) {
+  const [text, head, separator, tail] = /^([1-9]\d{0,2})([.,])(\d{3})$/.exec(typed.trim()) ?? [];
+  // What is too fine for the instrument is refused as that.
+  const isPlain = separator === ',' ? decimals === 0 : decimals >= 3 || !tail?.endsWith('0');
+  if (!text || isPlain) return null;
+  return `${text} can be read in two ways. Write ${head}${tail} or ${Number(`${head}.${tail}`)}.`;
+}
+
+/**
  * The rule that an order violates; null if it is valid.
  *
  * @param {Instrument} instrument
  * @param {string} quantity as typed
- * @param {string} price as typed
+ * @param {string} [price] as typed; none for a market order
+ * @param {string} [stopPrice]
  * @returns {ValidationError | null}
  */
-export function validateOrder(instrument, quantity, price) {
-  const { lot, decimals, limits } = instrument;
-  const [shares, limit] = [numberIn(quantity), numberIn(price)];
-  if (!Number.isInteger(shares) || shares <= 0) {
-    return { field: 'quantity', text: 'Quantity must be a positive integer.' };
-  }
-  if (shares % lot !== 0) {
-    return { field: 'quantity', text: `Quantity must be a multiple of ${lot}.` };
-  }
-  if (!price.trim()) return { field: 'price', text: 'An order needs a price.' };
-  if (!(limit > 0)) {
-    return { field: 'price', text: `Write a price like ${(85.5).toFixed(decimals)}.` };
-  }
+export function validateOrder(instrument, quantity, price, stopPrice) {
+  const problems = /** @type {const} */ ([
+    ['quantity', ambiguity(quantity, 0) ?? quantityProblem(instrument, numberIn(quantity))],
+    ['price', price !== undefined && priceProblem(instrument, price)],
+    ['stopPrice', stopPrice !== undefined && priceProblem(instrument, stopPrice)],
+  ]);
+  const [field, text] = problems.find(([, problem]) => problem) ?? [];
+  return text ? { field, text } : null;
+}
+
+/**
+ * @param {Instrument} instrument
+ * @param {number} shares
+ */
+function quantityProblem({ lot }, shares) {
+  if (!Number.isInteger(shares) || shares <= 0) return 'Quantity must be a positive integer.';
+  return shares % lot === 0 ? null : `Quantity must be a multiple of ${lot}.`;
+}
+
+/**
+ * @param {Instrument} instrument
+ * @param {string} typed
+ */
+function priceProblem(instrument, typed) {
+  const { limits } = instrument;
+  const limit = numberIn(typed);
+  const decimals = limit ? decimalsAt(instrument, limit) : instrument.decimals;
+  const doubt = ambiguity(typed, decimals);
+  if (!typed.trim()) return 'An order needs a price.';
+  if (doubt || !(limit > 0)) return doubt ?? `Write a price like ${(85.5).toFixed(decimals)}.`;
   const tick = tickAt(instrument, limit);
-  if (!isOnTick({ ...instrument, tick }, limit)) {
-    return {
-      field: 'price',
-      text: `The tick size is ${tick.toFixed(decimals)}.`,
-    };
+  if (!isOnTick({ ...instrument, tick, decimals }, limit)) {
+    return `The tick size is ${tick.toFixed(decimals)}.`;
   }
   if (limits && (limit < limits[0] || limit > limits[1])) {
-    const [lowest, highest] = limits.map((edge) => edge.toFixed(decimals));
-    return { field: 'price', text: `Today's limits are ${lowest} and ${highest}.` };
+    const [lowest, highest] = limits.map((edge) => edge.toFixed(decimalsAt(instrument, edge)));
+    return `Today's limits are ${lowest} and ${highest}.`;
   }
   return null;
 }
@@ -103,4 +156,55 @@ function isOnTick({ tick, decimals }, price) {
   const scale = 10 ** decimals;
   const units = Math.round(price * scale);
   return Math.abs(price * scale - units) < 1e-4 && units % Math.round(tick * scale) === 0;
+}
+
+/**
+ * The numbers of a form as the server takes them.
+ *
+ * @param {Record<string, string>} typed
+ * @returns {Terms}
+ */
+export function termsOf({ quantity, price, stopPrice }) {
+  const plain = (/** @type {string | undefined} */ text) => text && (parseDecimal(text) ?? '');
+  return {
+    quantity: String(numberIn(quantity) || ''),
+    price: plain(price),
+    stopPrice: plain(stopPrice),
+  };
+}
+
+/**
+ * An order in words: Buy 100 at 25.00.
+ *
+ * @param {{ side: Side, quantity: string, price?: string | null, stopPrice?: string }} order
+ */
+export function describe({ side, quantity, price, stopPrice }) {
+  const stop = stopPrice === undefined ? '' : `, stop ${exact(stopPrice || null)}`;
+  return `${words(side)} ${exact(quantity || null)} at ${price == null ? 'market' : exact(price || null)}${stop}`;
+}
+
+/**
+ * The reasons to ask before an order is sent.
+ *
+ * @param {Instrument} instrument
+ * @param {Side} side
+ * @param {number[]} prices its limit and stop, or the worst that a market order would get
+ * @param {number} share of the free cash that it needs
+ */
+export function warningsOf({ indicative, last, previous, decimals }, side, prices, share) {
+  const market = indicative?.price ?? last ?? previous ?? NaN;
+  const [above, below] = side === 'BUY' ? [ADVERSE, FAR] : [FAR, ADVERSE];
+  const far = prices.filter(
+    (price) => price > market * (1 + above) || price < market * (1 - below),
+  );
+  const warnings = [...new Set(far)].map((price) => {
+    const distance = `${shown(Math.abs(price / market - 1) * 100, 1)} % ${price > market ? 'above' : 'below'}`;
+    return `${shown(price, decimals)} is ${distance} the market's ${shown(market, decimals)}.`;
+  });
+  if (share > MOST) {
+    warnings.push(
+      `It needs ${share > 1 ? 'more than all' : `${Math.round(share * 100)} %`} of your free cash.`,
+    );
+  }
+  return warnings;
 }

@@ -11,7 +11,7 @@ const SILENCE_MAX_MS = 10_000;
 const RETRY_MS = [500, 1_000, 2_000, 5_000];
 /** The close code with which the server says that the exchange's log does not advance. */
 const STALLED = 1013;
-const SIGNED_OUT = ['NOT_SIGNED_IN', 'ADDRESS_NOT_ALLOWED'];
+const SIGNED_OUT = ['NOT_SIGNED_IN', 'ADDRESS_NOT_ALLOWED', 'KEYS_BLOCKED'];
 
 export class Stream {
   #url;
@@ -115,7 +115,7 @@ export class Stream {
     this.#awaitMessage();
     if (message.type === 'error') {
       // The session may have ended while the connection was lost.
-      if (SIGNED_OUT.includes(message.code)) this.#model.signOut();
+      if (SIGNED_OUT.includes(message.code)) this.#model.signOut(message);
       if (message.code === 'SYMBOL_CHANGED') this.#model.rename(message.symbol, message.newSymbol);
       return;
     }

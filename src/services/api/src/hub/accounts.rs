@@ -123,6 +123,7 @@ fn balances(state: &State, number: AccountId) -> Option<Value> {
     let cash = cash.map_or(Value::from(0), Value::Number);
     Some(json!({
         "number": number.0,
+        "status": views::status(account.status),
         "cash": cash,
         "shares": shares,
         "balances": views::balances(state, number),

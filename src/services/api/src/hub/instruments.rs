@@ -1,4 +1,4 @@
-//! The `instruments` channel: the most traded instruments with their daily statistics.
+//! The channels `instruments`, with the most traded ones, and `instrument`, with any other.
 
 use std::cmp::Reverse;
 
@@ -7,7 +7,7 @@ use rialto_protocol::types::{Nanos, Price, Symbol, TickStep};
 use serde_json::{Map, Value, json};
 
 use crate::market::State;
-use crate::number::{Scale, decimal, json_number};
+use crate::number::{Scale, decimal, json_number, millis};
 use crate::views::{Indicative, indicative, name, phase, phase_name, previous};
 
 /// Maximum number of instruments; no screen shows more.
@@ -35,6 +35,13 @@ impl Rows {
         };
         instruments.sort_by_key(value);
         instruments.truncate(ROWS_MAX);
+        Self::of(state, instruments)
+    }
+
+    pub(super) fn of<'a>(
+        state: &State,
+        instruments: impl IntoIterator<Item = &'a Instrument>,
+    ) -> Self {
         let row = |instrument: &Instrument| {
             let mut row = row(state, instrument);
             row.insert("closes".to_owned(), closes(state, instrument));
@@ -85,6 +92,9 @@ fn row(state: &State, instrument: &Instrument) -> Map<String, Value> {
     };
     let step = |step: TickStep| [price(step.from), price(Price(step.tick))];
     let phase = phase(state, instrument);
+    let action = instrument.action.as_ref().filter(|_| !state.is_day_over());
+    let reason = action.and_then(|it| str::from_utf8(it.event.reason.trim_ascii()).ok());
+    let indication = action.and(instrument.indication.as_ref());
     let row = json!({
         "symbol": instrument.symbol().text(),
         "name": name(state, instrument),
@@ -97,7 +107,8 @@ fn row(state: &State, instrument: &Instrument) -> Map<String, Value> {
         "roundLot": defined.round_lot(),
         "isTest": defined.rules().is_test,
         "phase": phase.map(phase_name),
-        "ends": null,
+        "reason": reason.filter(|code| !code.is_empty()),
+        "ends": indication.and_then(|it| it.event.end()).map(millis),
         "indicative": indicative(state, instrument).map(auction),
         "last": of_day(|day| day.close),
         "previous": price(previous(state, instrument)),

@@ -273,6 +273,9 @@ impl Content {
     fn new(topic: Topic, state: &State, checks: &Checks) -> Self {
         match topic {
             Topic::Instruments => Self::Instruments(Rows::new(state)),
+            Topic::Instrument(symbol) => {
+                Self::Instruments(Rows::of(state, state.view().find(symbol)))
+            }
             Topic::Book(symbol, depth) => Self::Book(Levels::new(state, symbol, depth)),
             Topic::Trades(symbol) => Self::Trades(Tape::new(state, symbol)),
             Topic::Candles(symbol, resolution) => {

@@ -96,6 +96,7 @@ impl Counters {
         last.snapshot = json!({
             "time": millis(real_time()),
             "notice": notice.as_deref().and_then(|text| text.lines().next()),
+            "timeZone": if state.time_zone.is_empty() { "UTC" } else { &state.time_zone },
             "rates": {
                 "orders": rate(totals.orders, last.totals.orders),
                 "trades": rate(totals.trades, last.totals.trades),
@@ -116,7 +117,7 @@ impl Counters {
     }
 }
 
-/// Latency by stage, and the wire-to-wire percentiles since the node started.
+/// Latency by stage, and the percentiles of all stages together since the node started.
 fn latency(values: &Values) -> Value {
     let statistic = |stage: &str, statistic: &str| {
         values.get(&format!("latency.software.{stage}_{statistic}_ns"))
@@ -171,7 +172,10 @@ fn cluster(values: &Values, node: u64) -> Value {
     if let Role::Follower { leader: Some(host) } = own {
         nodes.insert(0, leader(host.into(), term, leader_committed));
     }
-    json!({ "quorum": voters / 2 + 1, "nodes": nodes })
+    let has =
+        |set: &str, host: u64| values.get(&format!("replica.{set}_hosts")) >> (host - 1) & 1 == 1;
+    let members = (1..=64).filter(|host| has("member", *host)).map(|host| json!({ "host": host, "votes": has("voting", host), "answers": has("answering", host) }));
+    json!({ "quorum": voters / 2 + 1, "nodes": nodes, "members": members.collect::<Value>() })
 }
 
 fn leader(host: u64, term: u64, committed: u64) -> Value {

@@ -7,6 +7,7 @@ use rialto_protocol::types::{AccountId, Symbol};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Topic {
     Instruments,
+    Instrument(Symbol),
     /// The symbol, and the price levels per side.
     Book(Symbol, u16),
     Trades(Symbol),
@@ -24,6 +25,7 @@ pub(crate) enum Topic {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Channel {
     Instruments,
+    Instrument,
     Book,
     Trades,
     Candles,
@@ -40,6 +42,7 @@ impl Topic {
     pub(crate) const fn channel(self) -> Channel {
         match self {
             Self::Instruments => Channel::Instruments,
+            Self::Instrument(_) => Channel::Instrument,
             Self::Book(..) => Channel::Book,
             Self::Trades(_) => Channel::Trades,
             Self::Candles(..) => Channel::Candles,
@@ -56,6 +59,7 @@ impl Topic {
     pub(crate) const fn symbol(self) -> Option<Symbol> {
         match self {
             Self::Book(symbol, _)
+            | Self::Instrument(symbol)
             | Self::Trades(symbol)
             | Self::Candles(symbol, _)
             | Self::Ticker(symbol) => Some(symbol),
@@ -78,8 +82,9 @@ impl Topic {
 }
 
 impl Channel {
-    pub(crate) const ALL: [Self; 11] = [
+    pub(crate) const ALL: [Self; 12] = [
         Self::Instruments,
+        Self::Instrument,
         Self::Book,
         Self::Trades,
         Self::Candles,
@@ -110,6 +115,7 @@ impl Channel {
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Instruments => "instruments",
+            Self::Instrument => "instrument",
             Self::Book => "book",
             Self::Trades => "trades",
             Self::Candles => "candles",

@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use rialto_market_data::views::Instrument;
-use rialto_protocol::types::AccountStatus;
+
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -14,6 +14,7 @@ use crate::admission::Owner;
 use crate::app::App;
 use crate::error::{ApiError, Problem};
 use crate::history::{PageQuery, RowKind};
+use crate::number::decimal;
 use crate::params::{Params, int63, limit};
 use crate::views::{self, Balance, Execution, Position};
 
@@ -47,15 +48,44 @@ pub(crate) async fn show(
     let account = state.ledger.account(number).ok_or_else(unknown_account)?;
     Ok(Json(Account {
         account: number.to_string(),
-        status: match account.status {
-            Some(AccountStatus::Approved) => "APPROVED",
-            Some(AccountStatus::Suspended) => "SUSPENDED",
-            Some(AccountStatus::Pending) | None => "PENDING",
-        },
+        status: views::status(account.status),
         balances: views::balances(&state, number),
         positions: views::positions(&state, number),
         firm_lei: state.view().lei(account.firm).map(|lei| lei.text()),
     }))
+}
+
+#[derive(Debug, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct FeesQuery {
+    #[param(example = "ACME", min_length = 1, max_length = 8)]
+    symbol: String,
+}
+
+/// Fractions of the traded value; a negative one is a rebate.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct Fees {
+    #[schema(example = "-0.00002")]
+    maker: String,
+    #[schema(example = "0.00003")]
+    taker: String,
+}
+
+/// Returns the account's fee rates for an instrument.
+#[utoipa::path(get, path = "/v1/account/fees", tag = "trading", params(FeesQuery),
+    security(("key" = []), ("session" = [])),
+    responses((status = 200, body = Fees), (status = 404, body = Problem)))]
+pub(crate) async fn fees(
+    State(app): State<Arc<App>>,
+    Owner(number): Owner,
+    Params(FeesQuery { symbol }): Params<FeesQuery>,
+) -> Result<Json<Fees>, ApiError> {
+    let state = app.market.live()?;
+    let firm = state.ledger.account(number).ok_or_else(unknown_account)?.firm;
+    let rates = state.ledger.fee_rates(firm, state.find(&symbol)?.id());
+    let [maker, taker] = rates.map(|millionths| decimal(millionths.into(), 6, 0));
+    Ok(Json(Fees { maker, taker }))
 }
 
 pub(super) fn unknown_account() -> ApiError {

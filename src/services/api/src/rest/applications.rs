@@ -59,9 +59,8 @@ pub(crate) struct NewApplication {
     #[schema(min_length = 1, max_length = 1000)]
     source_of_funds: Option<String>,
     /// Whether the applicant is a politically exposed person (PEP): one who holds or held a
-    /// prominent public function, or is close to such a person.
-    #[serde(default)]
-    politically_exposed: bool,
+    /// prominent public function, or is close to such a person. Left out, it is unanswered.
+    politically_exposed: Option<bool>,
     /// Documents that the applicant will present. The exchange verifies them against these hashes.
     #[serde(default)]
     #[schema(max_items = 10)]

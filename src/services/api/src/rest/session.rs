@@ -1,26 +1,25 @@
 //! Browser sign-in: links that API keys create, and the cookies that they give.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Json;
-use axum::extract::{ConnectInfo, Extension, State};
-use axum::http::header::{LOCATION, SET_COOKIE};
-use axum::http::{HeaderMap, StatusCode};
-use axum::response::{AppendHeaders, IntoResponse as _, Response};
+use axum::extract::State;
+use axum::http::header::{ACCEPT, CACHE_CONTROL, SET_COOKIE};
+use axum::http::{HeaderMap, Method, StatusCode};
+use axum::response::{AppendHeaders, Html, IntoResponse, Redirect, Response};
 use rialto_broker::failure::Failure;
+use rialto_control_plane::sign_in::Token;
+use rialto_runtime::agent::real_time;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::admission::Owner;
 use crate::app::App;
 use crate::error::{ApiError, Problem};
-use crate::keys::{Caller, Denial};
 use crate::params::Params;
+use crate::sessions::{Sessions, cookie, set_cookie};
 
-/// Lifetime of a sign-in link.
-const LINK_LIFETIME: Duration = Duration::from_mins(5);
+const LINK_MINUTES: u16 = 5;
 
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -39,17 +38,14 @@ pub(crate) struct SignIn {
 pub(crate) async fn invite(
     State(app): State<Arc<App>>,
     _: Owner,
-    Extension(caller): Extension<Caller>,
     headers: HeaderMap,
 ) -> Result<(StatusCode, Json<SignIn>), ApiError> {
     // Otherwise a session could renew itself forever.
-    if !headers.contains_key("x-api-key") {
+    let Some(key) = headers.get("x-api-key").and_then(|id| app.keys.get(id.to_str().ok()?)) else {
         let message = "creating a sign-in link needs a request signed with an API key";
         return Err(ApiError::new(StatusCode::UNAUTHORIZED, "KEY_NEEDED", message));
-    }
-    let token =
-        app.sessions.issue_token(caller, LINK_LIFETIME).map_err(|error| cannot_sign_in(&error))?;
-    let path = format!("/sign-in?token={token}");
+    };
+    let path = key.link(LINK_MINUTES);
     Ok((StatusCode::CREATED, Json(SignIn { path })))
 }
 
@@ -61,13 +57,15 @@ pub(crate) async fn sign_out(
     State(app): State<Arc<App>>,
     _: Owner,
     headers: HeaderMap,
-) -> StatusCode {
-    app.sessions.sign_out(&headers);
-    StatusCode::NO_CONTENT
+) -> Result<impl IntoResponse, ApiError> {
+    if let Some(session) = cookie(&headers).map(str::to_owned) {
+        store(&app, move |sessions| sessions.sign_out(&session)).await?;
+    }
+    Ok((StatusCode::NO_CONTENT, [(SET_COOKIE, set_cookie(None, app.is_secure))]))
 }
 
 #[derive(Debug, Deserialize)]
-pub(crate) struct Token {
+pub(crate) struct Link {
     token: String,
 }
 
@@ -76,32 +74,64 @@ pub(crate) async fn preview() -> StatusCode {
     StatusCode::NO_CONTENT
 }
 
-/// Exchanges a sign-in token for a session cookie and redirects to the page.
+/// Exchanges a sign-in token for a session cookie and redirects to the page. A GET for HTML, as of
+/// a mail scanner, only gets a page whose script posts the token.
 pub(crate) async fn sign_in(
     State(app): State<Arc<App>>,
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
+    method: Method,
     headers: HeaderMap,
-    Params(Token { token }): Params<Token>,
-) -> Result<Response, ApiError> {
-    let issuer = app.sessions.issuer(&token).map(|issuer| app.keys.caller(&issuer, peer.ip()));
-    if matches!(issuer, Some(Err(Denial::KeyEnded))) {
-        let message = "the API key that made this sign-in link was revoked, suspended or replaced";
-        return Err(ApiError::new(StatusCode::UNAUTHORIZED, "UNKNOWN_KEY", message));
+    Params(Link { token }): Params<Link>,
+) -> Response {
+    let accepts = headers.get(ACCEPT).and_then(|kinds| kinds.to_str().ok());
+    let is_browser = accepts.is_some_and(|kinds| kinds.contains("text/html"));
+    if is_browser && method == Method::GET {
+        return ([(CACHE_CONTROL, "no-store")], Html(include_str!("../../page/sign-in.html")))
+            .into_response();
     }
-    let signed_in = app.sessions.sign_in(&token, app.is_secure);
-    let home = (StatusCode::SEE_OTHER, AppendHeaders([(LOCATION, "/")]));
-    match signed_in.map_err(|error| cannot_sign_in(&error))? {
-        Some(cookie) => Ok((home.0, home.1, [(SET_COOKIE, cookie)]).into_response()),
-        // The link was opened again in a browser that is already signed in.
-        None if app.sessions.caller(&headers).is_some() => Ok(home.into_response()),
-        None => {
-            let message = "this sign-in link has been used or has expired; request a new one";
-            Err(ApiError::new(StatusCode::UNAUTHORIZED, "LINK_USED", message))
+    match redeem(&app, &token, &headers).await {
+        Ok(session) => {
+            let cookie = session.map(|it| (SET_COOKIE, set_cookie(Some(&it), app.is_secure)));
+            (AppendHeaders(cookie), Redirect::to("/")).into_response()
         }
+        Err(error) if is_browser => {
+            Redirect::to(&format!("/?link={}#me", error.code)).into_response()
+        }
+        Err(error) => error.into_response(),
     }
 }
 
-fn cannot_sign_in(error: &Failure) -> ApiError {
-    tracing::error!("cannot generate a session token: {error}");
-    ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "UNAVAILABLE", "sign-in is unavailable")
+/// The new session; `None` if the browser has one from the link's key already.
+async fn redeem(
+    app: &Arc<App>,
+    token: &str,
+    headers: &HeaderMap,
+) -> Result<Option<String>, ApiError> {
+    let refused = |code, message| ApiError::new(StatusCode::UNAUTHORIZED, code, message);
+    let used = || {
+        refused("LINK_USED", "this sign-in link has been used or has expired; request a new one")
+    };
+    let token = Token::parse(token, real_time()).ok_or_else(used)?;
+    let Some(issuer) = app.sessions.issuer(&token, &app.keys) else {
+        let message = "the API key that made this sign-in link was revoked, suspended or replaced";
+        return Err(if token.key.is_empty() { used() } else { refused("UNKNOWN_KEY", message) });
+    };
+    let is_own = app.sessions.caller(headers).as_ref() == Some(&issuer);
+    let session =
+        store(app, move |sessions| sessions.sign_in(&token, &issuer, real_time())).await?;
+    if session.is_some() || is_own { Ok(session) } else { Err(used()) }
+}
+
+async fn store<T: Send + 'static>(
+    app: &Arc<App>,
+    change: impl FnOnce(&Sessions) -> Result<T, Failure> + Send + 'static,
+) -> Result<T, ApiError> {
+    /// Changes wait here, not each on a thread of its own.
+    static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+    let (app, _turn) = (Arc::clone(app), TURN.lock().await);
+    let changed = tokio::task::spawn_blocking(move || change(&app.sessions)).await;
+    changed.unwrap_or_else(|panic| Err(Failure::Other(panic.to_string()))).map_err(|error| {
+        tracing::warn!("cannot store a browser's session: {error}");
+        let message = "sessions cannot be changed now; try again";
+        ApiError::new(StatusCode::SERVICE_UNAVAILABLE, "UNAVAILABLE", message).with_retry_after(1)
+    })
 }

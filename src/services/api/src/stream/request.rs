@@ -96,6 +96,7 @@ impl Selection {
             Channel::Book => {
                 return self.each(state, |symbol| Ok(Topic::Book(symbol, depth_of(self.depth)?)));
             }
+            Channel::Instrument => return self.each(state, |symbol| Ok(Topic::Instrument(symbol))),
             Channel::Trades => return self.each(state, |symbol| Ok(Topic::Trades(symbol))),
             Channel::Candles => {
                 let resolution = || params::resolution(self.resolution.as_deref().unwrap_or("1m"));

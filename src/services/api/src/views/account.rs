@@ -1,6 +1,6 @@
 //! An account's cash and shares as clients see them.
 
-use rialto_protocol::types::{AccountId, InstrumentId, Price};
+use rialto_protocol::types::{AccountId, AccountStatus, InstrumentId, Price};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -71,4 +71,12 @@ fn cap(state: &State, id: InstrumentId) -> Price {
     };
     let cap = state.view().ticks(instrument).floor(Price(price.saturating_mul(2)).min(Price::MAX));
     instrument.defined.event.day_prices().limits.map_or(cap, |(_, highest)| cap.min(highest))
+}
+
+pub(crate) const fn status(status: Option<AccountStatus>) -> &'static str {
+    match status {
+        Some(AccountStatus::Approved) => "APPROVED",
+        Some(AccountStatus::Suspended) => "SUSPENDED",
+        Some(AccountStatus::Pending) | None => "PENDING",
+    }
 }

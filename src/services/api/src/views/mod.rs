@@ -6,7 +6,7 @@ mod market;
 mod orders;
 mod trades;
 
-pub(crate) use account::{Balance, Position, balances, positions};
+pub(crate) use account::{Balance, Position, balances, positions, status};
 pub(crate) use market::{
     Indicative, Ticker, indicative, name, phase, phase_name, phase_since, previous, side_name,
     ticker_of,

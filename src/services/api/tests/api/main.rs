@@ -15,6 +15,9 @@ mod onboarding;
 mod once;
 mod outcomes;
 mod page;
+#[path = "../../../reporter/tests/reporter/server.rs"]
+#[allow(dead_code, reason = "the reporter's tests use all of it")]
+mod postgresql;
 mod renames;
 mod rights;
 mod shares;
@@ -26,3 +29,5 @@ mod terms;
 mod trading;
 mod venue;
 mod venue_keys;
+
+use rialto_site::eventually as until;

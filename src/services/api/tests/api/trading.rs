@@ -120,10 +120,14 @@ fn a_browser_signs_in_once_by_its_link_and_trades_from_its_page_alone() {
     let cookie = cookie.split(';').next().unwrap().to_owned();
     let mut browser = Caller { headers: vec![("Cookie", cookie)], ..site.anybody() };
     assert_eq!(browser.get(path).status, 303);
+    assert_eq!(browser.get("/sign-in?token=0").problem(), (401, "LINK_USED"));
     assert_eq!(browser.get("/v1/account").json["account"], "1001");
     let order = order("BUY", "1", "24.00");
     assert_eq!(browser.post("/v1/order", &order).problem(), (403, "FOREIGN_ORIGIN"));
     browser.headers.push(("Origin", format!("http://{}", site.address)));
+    browser.headers.push(("X-Account", "1002".to_owned()));
+    assert_eq!(browser.post("/v1/order", &order).problem(), (403, "OTHER_ACCOUNT"));
+    browser.headers.pop();
     assert_eq!(browser.post("/v1/order", &order).status, 201);
     assert_eq!(browser.send("DELETE", "/v1/session", "").status, 204);
     assert_eq!(browser.get("/v1/account").problem(), (401, "NOT_SIGNED_IN"));

@@ -23,7 +23,7 @@ pub(crate) fn start(hosts: u32, settings: &str) -> Venue {
     venue
 }
 
-fn await_trading(venue: &Venue, host: u32) {
+pub(crate) fn await_trading(venue: &Venue, host: u32) {
     let anybody = at(venue, host, None);
     eventually("the server listens", || TcpStream::connect(anybody.address).is_ok());
     eventually("the server trades", || {
@@ -163,4 +163,23 @@ fn the_server_of_a_leader_that_hangs_denies_no_order() {
     assert_eq!(caller.send("DELETE", path, "").problem(), (503, "NOT_LIVE"));
     venue.signal(leader, "CONT");
     eventually("it knows again", || caller.send("DELETE", path, "").status == 404);
+}
+
+#[test]
+fn sessions_sign_outs_and_used_links_outlive_the_leader() {
+    let mut venue = start(3, "cluster.election_ms = 3000");
+    let (key, host) = (make_key(&venue, 1, ""), venue.followers()[0]);
+    let [staying, leaving] = [(); 2].map(|()| browser(&at(&venue, host, Some(&key))));
+    let link = rialto_site::prints(&mut venue.command(host, &["api", "link", "--account", "1001"]));
+    let (link, anybody) = (link[link.find("/sign-in").unwrap()..].trim(), at(&venue, host, None));
+    let scanner =
+        Caller { headers: vec![("Accept", "text/html".to_owned())], ..at(&venue, host, None) };
+    assert!(!scanner.get(link).headers.contains_key("set-cookie"));
+    assert!(anybody.get(link).headers.contains_key("set-cookie"));
+    assert_eq!(leaving.send("DELETE", "/v1/session", "").status, 204);
+
+    venue.kill(venue.leader());
+    assert_eq!(settled(|| staying.get("/v1/account")).status, 200);
+    assert_eq!(settled(|| leaving.get("/v1/account")).problem(), (401, "NOT_SIGNED_IN"));
+    assert_eq!(settled(|| anybody.get(link)).problem(), (401, "LINK_USED"));
 }

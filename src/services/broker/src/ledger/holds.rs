@@ -23,10 +23,10 @@ pub(super) struct Tariff {
     /// Each instrument's currency, and the number of its cash units in a price unit.
     instruments: HashMap<InstrumentId, (CurrencyId, i64)>,
     firms: HashMap<FirmId, FirmCode>,
-    /// Maker rates. A firm's precedes an instrument's, and that precedes the venue's.
-    firm_rates: HashMap<FirmCode, i32>,
-    instrument_rates: HashMap<InstrumentId, i32>,
-    venue_rate: i32,
+    /// Maker and taker rates. A firm's precede an instrument's, and those precede the venue's.
+    firm_rates: HashMap<FirmCode, [i32; 2]>,
+    instrument_rates: HashMap<InstrumentId, [i32; 2]>,
+    venue_rate: [i32; 2],
 }
 
 /// How one order's hold is computed. An order keeps the rate with which it was entered.
@@ -66,11 +66,13 @@ impl Tariff {
                 self.instruments.insert(header.instrument, (e.currency_id, scale));
             }
             LogEvent::FeeSet(e) => match RiskScope::from_byte(e.scope) {
-                Some(RiskScope::Firm) => drop(self.firm_rates.insert(e.firm, e.maker_rate)),
-                Some(RiskScope::Symbol) => {
-                    self.instrument_rates.insert(header.instrument, e.maker_rate);
+                Some(RiskScope::Firm) => {
+                    self.firm_rates.insert(e.firm, [e.maker_rate, e.taker_rate]);
                 }
-                _ => self.venue_rate = e.maker_rate,
+                Some(RiskScope::Symbol) => {
+                    self.instrument_rates.insert(header.instrument, [e.maker_rate, e.taker_rate]);
+                }
+                _ => self.venue_rate = [e.maker_rate, e.taker_rate],
             },
             LogEvent::FeeRemoved(e) if e.scope == RiskScope::Firm.byte() => {
                 self.firm_rates.remove(&e.firm);
@@ -80,15 +82,19 @@ impl Tariff {
         }
     }
 
+    fn rates(&self, firm: FirmId, instrument: InstrumentId) -> [i32; 2] {
+        let of_firm = self.firms.get(&firm).and_then(|code| self.firm_rates.get(code));
+        let rate = of_firm.or_else(|| self.instrument_rates.get(&instrument));
+        rate.copied().unwrap_or(self.venue_rate)
+    }
+
     /// The hold of an order that a firm enters now.
     pub(super) fn hold(&self, firm: FirmId, instrument: InstrumentId) -> Hold {
         let (currency, scale) = self.instruments.get(&instrument).copied().unwrap_or_default();
-        let of_firm = self.firms.get(&firm).and_then(|code| self.firm_rates.get(code));
-        let rate = of_firm.or_else(|| self.instrument_rates.get(&instrument));
         Hold {
             currency,
             scale,
-            rate: rate.copied().unwrap_or(self.venue_rate).max(0),
+            rate: self.rates(firm, instrument)[0].max(0),
             remainder: 0,
             price: None,
         }
@@ -145,6 +151,12 @@ impl Held {
 }
 
 impl Ledger {
+    /// A firm's maker and taker rates, in millionths of the traded value.
+    #[must_use]
+    pub fn fee_rates(&self, firm: FirmId, instrument: InstrumentId) -> [i32; 2] {
+        self.tariff.rates(firm, instrument)
+    }
+
     /// The cash that an account's open orders hold, in units of the currency. `cap` gives the price
     /// at which a market buy that waits for an auction holds cash.
     #[must_use]

@@ -1,9 +1,7 @@
 //! Applications in a venue: their key outlives a host, and their data stays out of the log.
 
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt as _;
+use std::fs;
 
-use postgres::config::Host;
 use rialto_control_plane::registry::{Registry, Table, api_keys};
 use rialto_event_store::Reader;
 use rialto_protocol::types::{Line, Nanos};
@@ -111,11 +109,7 @@ fn the_log_has_no_usable_secret_and_nothing_about_an_applicant() {
 fn postgresql_away_stops_only_onboarding_and_a_new_leader_opens_the_applications() {
     let mut server = Server::start();
     server.database("people");
-    let config = server.config("people");
-    let [Host::Unix(sockets)] = config.get_hosts() else { panic!("one socket") };
-    // The desk has no capabilities, also if root runs the test.
-    fs::set_permissions(sockets, Permissions::from_mode(0o755)).unwrap();
-    let sockets = sockets.display().to_string().replace('/', "%2F");
+    let sockets = server.host_for_companions();
     let url = format!("postgres://reporter@{sockets}%2Fgone,{sockets}/people");
     server.crash();
     let mut office = Office::start(&plan(3).init_arguments(&["--applications", &url]));

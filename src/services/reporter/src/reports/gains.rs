@@ -1,11 +1,12 @@
 //! Realised gains, computed from all movements of shares of each account and instrument.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use super::Reports;
 use super::lots::{Gain, Lots};
 use crate::ReportError;
-use crate::answer::{Columns, Value};
+use crate::answer::{Columns, Record, Value};
 use crate::question::{Filter, Statement, instrument_named};
 use crate::store::See;
 
@@ -39,28 +40,7 @@ impl Reports {
             if key != of {
                 (lots, of) = (Lots::default(), key);
             }
-            let (time, amount) = (row.integer("time"), row.integer("amount"));
-            let mut gains = Vec::new();
-            let realised = |gain| gains.push(gain);
-            match row.text("kind") {
-                "split" => lots.split(time, row.integer("balance"), realised),
-                "dividend" | "fraction" => {
-                    let proceeds = row.integer("notional");
-                    gains.push(Gain {
-                        bought: time,
-                        sold: time,
-                        shares: 0,
-                        cost: Some(0),
-                        proceeds,
-                    });
-                }
-                "trade" => {
-                    let (notional, fee) = (row.integer("notional"), row.integer("fee"));
-                    let cash = if amount > 0 { notional + fee } else { notional - fee };
-                    lots.change(time, amount, Some(cash), realised);
-                }
-                _ => lots.change(time, amount, None, realised),
-            }
+            let gains = apply(&mut lots, row);
             if !(days.0..=days.1).contains(&row.integer("day")) {
                 return Ok(());
             }
@@ -84,6 +64,43 @@ impl Reports {
         })?;
         Ok(columns)
     }
+
+    /// An account's open lots by instrument: all shares, those that it has traded for, and their
+    /// cost with fees. A short position has negative shares and cost.
+    ///
+    /// # Errors
+    /// Errors of the database.
+    #[doc(hidden)]
+    pub fn cost_basis(&mut self, account: u32) -> Result<BTreeMap<i64, [i64; 3]>, ReportError> {
+        let (filter, mut all) =
+            (Filter { account: Some(account), ..Filter::default() }, BTreeMap::new());
+        self.run(&movements(&filter, i64::MAX), &mut |row| {
+            apply(all.entry(row.integer("instrument")).or_default(), row);
+            Ok(())
+        })?;
+        Ok(all.into_iter().map(|(instrument, lots)| (instrument, lots.totals())).collect())
+    }
+}
+
+/// Applies a movement, and returns the gains that it realises.
+fn apply(lots: &mut Lots, row: &Record<'_>) -> Vec<Gain> {
+    let (time, amount) = (row.integer("time"), row.integer("amount"));
+    let mut gains = Vec::new();
+    let realised = |gain| gains.push(gain);
+    match row.text("kind") {
+        "split" => lots.split(time, row.integer("balance"), realised),
+        "dividend" | "fraction" => {
+            let proceeds = row.integer("notional");
+            gains.push(Gain { bought: time, sold: time, shares: 0, cost: Some(0), proceeds });
+        }
+        "trade" => {
+            let (notional, fee) = (row.integer("notional"), row.integer("fee"));
+            let cash = if amount > 0 { notional + fee } else { notional - fee };
+            lots.change(time, amount, Some(cash), realised);
+        }
+        _ => lots.change(time, amount, None, realised),
+    }
+    gains
 }
 
 /// The movements of shares up to a day, sorted by account, instrument and event.

@@ -33,6 +33,14 @@ pub(crate) struct Gain {
 }
 
 impl Lots {
+    /// All shares, those with a known cost, and that cost.
+    pub(crate) fn totals(&self) -> [i64; 3] {
+        self.open.iter().fold([0; 3], |[all, priced, cost], &Lot { shares, cash, .. }| match cash {
+            Some(cash) => [all + shares, priced + shares, cost + cash * shares.signum()],
+            None => [all + shares, priced, cost],
+        })
+    }
+
     /// Changes the position by `shares`, and passes each gain to `see`. `cash` is the value of a
     /// trade with its fee, and `None` for a deposit or a withdrawal. A withdrawal takes the oldest
     /// shares, and realises no gain.

@@ -1,14 +1,14 @@
 //! A PostgreSQL server for a test, on a Unix socket in a separate directory.
 
 use std::fs;
-use std::os::unix::fs::{MetadataExt as _, chown};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
 use rialto_reporter::Location;
-use tempfile::TempDir;
 
 use crate::until;
+use tempfile::TempDir;
 
 pub(crate) struct Server {
     directory: TempDir,
@@ -80,6 +80,13 @@ impl Server {
             assert!(stop.status().unwrap().success());
             process.wait().unwrap();
         }
+    }
+
+    /// The socket as the host of a URL. Companions have no capabilities, also if root runs them.
+    #[allow(dead_code, reason = "for the tests of desk and API")]
+    pub(crate) fn host_for_companions(&self) -> String {
+        fs::set_permissions(&self.directory, fs::Permissions::from_mode(0o755)).unwrap();
+        self.directory.path().display().to_string().replace('/', "%2F")
     }
 
     /// An empty database.

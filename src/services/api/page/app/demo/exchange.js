@@ -9,7 +9,7 @@ import { Random } from './random.js';
 
 /**
  * @import {
- *   Account, Channel, Fill, InstrumentRow, NewOrder, Order, OrderResponse, Product, Side,
+ *   Account, Channel, Fill, NewOrder, Order, OrderResponse, Product, Side,
  *   Subscription,
  * } from '../../messages'
  */
@@ -22,7 +22,7 @@ const SEED = 451_383;
 /** Warm-up steps, so that the first snapshot has trades. */
 const STEPS_BEFORE = 80;
 /** The history has one-minute candles only, which the 1s resolution shows too. */
-const MINUTES = { '1s': 1, '1m': 1, '5m': 5, '15m': 15, '1h': 60 };
+const MINUTES = { '1s': 1, '1m': 1, '5m': 5, '15m': 15, '1h': 60, '1d': 1_440 };
 
 /** Symbol, name, price and activity level. @type {[string, string, number, number][]} */
 const INSTRUMENTS = [
@@ -120,32 +120,32 @@ export class DemoExchange {
   }
 
   /**
-   * Returns no results: the simulated stream covers all symbols.
-   *
+   * @param {string} text
    * @returns {Promise<Product[]>}
    */
-  async find() {
-    return [];
+  async find(text) {
+    return this.#instruments.has(text) ? [{ symbol: text, displaySymbol: text }] : [];
   }
 
-  /**
-   * @param {string} symbol
-   * @returns {Promise<InstrumentRow | null>}
-   */
-  async product(symbol) {
-    return this.#instruments.get(symbol)?.row() ?? null;
+  /** @returns {Promise<never>} */
+  async call() {
+    throw new Error('This needs a real exchange.');
   }
 
-  /** @param {string} symbol */
-  async ticker(symbol) {
-    return this.#instrument(symbol).row();
+  async cancelAll() {
+    await Promise.all([...this.#orders.keys()].map((id) => this.cancel(id)));
+  }
+
+  replace() {
+    return this.call();
   }
 
   /**
    * @param {NewOrder} order
    * @returns {Promise<OrderResponse>}
    */
-  async enter({ symbol, side, price, quantity, timeInForce }) {
+  async enter({ symbol, side, price, stopPrice, quantity, timeInForce }) {
+    if (!price || stopPrice) return this.call();
     const sent = performance.now();
     await new Promise((resolve) => setTimeout(resolve, 0));
     const instrument = this.#instrument(symbol);
@@ -267,6 +267,8 @@ export class DemoExchange {
         const rows = [...this.#instruments.values()].map((instrument) => instrument.row());
         return this.model.apply({ channel: 'instruments', type, rows });
       }
+      case 'instrument':
+        return;
       case 'book': {
         const { symbol } = subscription;
         const [bids, asks] = [
@@ -352,7 +354,7 @@ export class DemoExchange {
  */
 function statusOf(quantity, executed, timeInForce) {
   if (executed === quantity) return 'FILLED';
-  if (timeInForce !== 'DAY') return 'CANCELED';
+  if (timeInForce !== 'DAY' && timeInForce !== 'GTC') return 'CANCELED';
   return executed > 0 ? 'PARTIALLY_FILLED' : 'NEW';
 }
 

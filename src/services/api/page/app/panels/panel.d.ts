@@ -1,6 +1,14 @@
 // The panels' interface. Panels do not know each other: they share the model and call actions.
 
-import type { NewOrder, OrderResponse, Product, Resolution, Side } from '../../messages';
+import type {
+  NewOrder,
+  Order,
+  OrderResponse,
+  Product,
+  Resolution,
+  Side,
+  Terms,
+} from '../../messages';
 import type { Model, Part } from '../model';
 
 export type Mount = (model: Model, actions: Actions) => Panel;
@@ -19,10 +27,16 @@ export type Actions = {
   find(text: string): Promise<Product[]>;
   enter(order: NewOrder): Promise<OrderResponse>;
   cancel(orderId: string): Promise<void>;
+  cancelAll(): Promise<void>;
+  replace(orderId: string, terms: Partial<Terms>): Promise<OrderResponse>;
+  /** Asks for an order's new terms. */
+  change(order: Order): void;
+  /** Any request of the REST API. */
+  call(method: string, path: string, body?: object, headers?: Record<string, string>): Promise<any>;
   /** Fills a side or a price into the ticket and focuses it. */
   prepare(order: { side?: Side; price?: number }): void;
   open(pane: Pane): void;
 };
 
-/** A panel of the market on a phone, or the system view. */
-export type Pane = 'symbols' | 'chart' | 'book' | 'trade' | 'system';
+/** A panel of the market on a phone, or another view. */
+export type Pane = 'symbols' | 'chart' | 'book' | 'trade' | 'me' | 'system';

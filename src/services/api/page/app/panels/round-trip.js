@@ -1,4 +1,4 @@
-// Round-trip times of the latest orders, measured from the click.
+// Round-trip times of the latest orders: from the request's first byte to the response's.
 
 import { byId, cellsOf, setShare, write } from '../dom.js';
 import { duration } from '../format.js';

@@ -1,0 +1,67 @@
+// Signing in with an API key, and out. The secret signs one request, and is neither sent nor kept.
+
+import { byId, onSubmit, write } from '../dom.js';
+import { hex } from '../format.js';
+
+const REINSTATED_POLL_MS = 5_000;
+/** Why a sign-in link has failed. @type {Record<string, string>} */
+const LINKS = {
+  LINK_USED: 'This sign-in link has been used or has expired. Ask for a new one.',
+  UNKNOWN_KEY: 'The API key of this sign-in link is revoked or suspended.',
+  UNAVAILABLE: 'The exchange cannot sign you in now. Open the link again in a moment.',
+};
+
+/** @type {import('./panel').Mount} */
+export function mountAccess(model, actions) {
+  setInterval(async () => {
+    if (!model.signedOut?.includes('suspended')) return;
+    if (await actions.call('GET', '/v1/account').catch(() => null)) location.reload();
+  }, REINSTATED_POLL_MS);
+  const form = byId('sign-in', HTMLFormElement);
+  const failure = new URLSearchParams(location.search).get('link') ?? '';
+  write(byId('link-problem'), Object.hasOwn(LINKS, failure) ? LINKS[failure] : '');
+
+  onSubmit(form, async ({ key, secret }) => {
+    byId('secret', HTMLInputElement).value = '';
+    if (!isSecureContext) {
+      throw new Error('A browser signs only on an https page. Use a sign-in link.');
+    }
+    // The device's clock may be wrong.
+    const time = String((await actions.call('GET', '/v1/time')).time);
+    const headers = {
+      'x-api-key': key,
+      'x-timestamp': time,
+      'x-signature': await sign(secret, `${time}POST/v1/session`),
+    };
+    const { path } = await actions
+      .call('POST', '/v1/session', undefined, headers)
+      .catch((error) => {
+        throw error.message.startsWith('X-SIGNATURE')
+          ? new Error('This is not the secret of this key.')
+          : error;
+      });
+    location.assign(path);
+  });
+  onSubmit(byId('sign-out', HTMLFormElement), async () => {
+    await actions.call('DELETE', '/v1/session');
+    location.reload();
+  });
+
+  return {
+    shows: ['account'],
+    draw() {
+      byId('me').dataset.access = model.account ? 'in' : model.signedOut === null ? '' : 'out';
+      write(byId('cash-title'), `Account ${model.account?.number ?? ''}`);
+    },
+  };
+}
+
+/**
+ * @param {string} secret
+ * @param {string} text
+ */
+async function sign(secret, text) {
+  const [bytes, hmac] = [new TextEncoder(), { name: 'HMAC', hash: 'SHA-256' }];
+  const key = await crypto.subtle.importKey('raw', bytes.encode(secret), hmac, false, ['sign']);
+  return hex(await crypto.subtle.sign(hmac, key, bytes.encode(text)));
+}

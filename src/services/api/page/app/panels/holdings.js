@@ -1,0 +1,68 @@
+// The account's cash, and its holdings with cost and profit.
+
+import { Rows, byId, messageOf, write } from '../dom.js';
+import { decimalsOf, exact, money, signed } from '../format.js';
+
+/** @import { Account, Holding } from '../../messages' */
+
+/** The cost comes from the database, so it is not asked for at every change. */
+const REFRESH_MS = 5_000;
+
+/** @type {import('./panel').Mount} */
+export function mountHoldings(model, actions) {
+  /** @type {Rows<Account['balances'][number]>} */
+  const cash = new Rows(byId('cash'), 'cash-row');
+  /** @type {Rows<Holding>} */
+  const rows = new Rows(byId('holdings'), 'holding-row');
+  let due = 0;
+
+  return {
+    shows: ['account', 'stats'],
+    draw(changed) {
+      if (!model.account) return;
+      cash.fill(model.account.balances, (cells, { currency, amount, free }) => {
+        write(cells.amount, money(Number(amount), currency));
+        write(cells.held, money(Number(amount) - Number(free), currency));
+        write(cells.free, money(Number(free), currency));
+      });
+      if (changed.has('view') || performance.now() >= due) refresh();
+    },
+  };
+
+  async function refresh() {
+    due = Infinity;
+    try {
+      const { holdings } = await actions.call('GET', '/v1/account/holdings');
+      rows.fill(holdings, fillHolding);
+      write(
+        byId('holdings-note'),
+        holdings.length > 0
+          ? 'Cost includes fees. That of deposited shares is not known.'
+          : 'No shares.',
+      );
+    } catch (error) {
+      rows.fill([], fillHolding);
+      write(byId('holdings-note'), `Not known. ${messageOf(error)}`);
+    }
+    due = performance.now() + REFRESH_MS;
+  }
+}
+
+/** @type {Parameters<Rows<Holding>['fill']>[1]} */
+function fillHolding(
+  cells,
+  { symbol, name, currency, quantity, price, value, costQuantity, cost, profit },
+) {
+  write(cells.symbol, symbol);
+  write(cells.name, name === symbol ? '' : name);
+  write(cells.quantity, exact(quantity));
+  write(cells.price, `at ${exact(price)}`);
+  write(cells.value, money(Number(value), currency));
+  write(cells.cost, `cost ${money(Number(cost ?? NaN), currency)}`);
+  write(cells.profit, profit ? signed(Number(profit), decimalsOf(currency)) : '–');
+  write(
+    cells.part,
+    costQuantity && costQuantity !== quantity ? `on ${exact(costQuantity)} shares` : '',
+  );
+  cells.profit.className = profit ? (Number(profit) < 0 ? 'sells' : 'buys') : '';
+}

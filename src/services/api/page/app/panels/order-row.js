@@ -1,0 +1,37 @@
+// An order or a fill as a row of a table. Prices keep the decimals that the server gives them.
+
+import { write } from '../dom.js';
+import { clock, day, exact, words } from '../format.js';
+
+/** @import { Fill, Order } from '../../messages' */
+
+/**
+ * @param {import('../dom.js').Cells} cells
+ * @param {Order | Fill} item
+ * @param {number} today an item of another day shows its date
+ */
+export function fillOrderRow(cells, item, today) {
+  const { time, symbol, side, price, quantity } = item;
+  const isFill = 'fee' in item;
+  const stop = !isFill && item.triggered === false ? `stop ${exact(item.stopPrice)} ` : '';
+  write(cells.time, day(time) === day(today || time) ? clock(time) : day(time));
+  write(cells.symbol, symbol);
+  write(cells.side, words(side));
+  cells.side.className = side === 'BUY' ? 'buys' : 'sells';
+  write(cells.price, price === null ? 'market' : exact(price));
+  write(
+    cells.terms,
+    stop + (!isFill && item.timeInForce?.startsWith('GT') ? item.timeInForce : ''),
+  );
+  write(cells.quantity, exact(quantity));
+  write(cells.filled, exact(isFill ? item.fee : item.executedQuantity));
+  cells.average.hidden = isFill;
+  write(cells.average, isFill ? '' : exact(item.averagePrice));
+  write(cells.outcome, isFill ? (item.busted ? 'Busted' : '') : outcomeOf(item));
+}
+
+/** @param {Order} order */
+export function outcomeOf({ status, cancelReason }) {
+  if (status === 'NEW') return 'Open';
+  return cancelReason ? `${words(status)}: ${words(cancelReason).toLowerCase()}` : words(status);
+}

@@ -1,0 +1,160 @@
+// A customer's story on a Korean venue of three hosts:   node live/customer.js URL WIDTH
+// `src/services/api/tests/api/page.rs` plays the exchange: each line that begins with `?` asks it
+// for an act, and it answers on standard input. With RIALTO_SHOTS, pictures go to that directory.
+
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import { createInterface } from 'node:readline';
+
+import { violations } from '../browser/axe.js';
+import { openBrowser } from '../browser/chromium.js';
+import { sees } from '../browser/visitor.js';
+
+const [address, width] = [process.argv[2], Number(process.argv[3])];
+const isPhone = width < 768;
+const answers = createInterface(process.stdin)[Symbol.asyncIterator]();
+const browser = await openBrowser();
+const page = await browser.newPage({
+  viewport: { width, height: isPhone ? 740 : 900 },
+  hasTouch: isPhone,
+  isMobile: isPhone,
+  timezoneId: 'America/Los_Angeles',
+});
+page.setDefaultTimeout(60_000);
+page.on('pageerror', (error) => assert.fail(error));
+
+/** @param {string} act */
+async function exchange(act) {
+  process.stdout.write(`?${act}\n`);
+  return String((await answers.next()).value);
+}
+
+/** @param {'trade' | 'me' | 'system' | 'chart' | 'book'} pane */
+const open = (pane) =>
+  page
+    .locator(
+      isPhone
+        ? `[data-to=${pane}]`
+        : `.views [href="#${['me', 'system'].includes(pane) ? pane : 'market'}"]`,
+    )
+    .click();
+/** @param {string} name */
+const press = (name) => page.getByRole('button', { name, exact: true }).click();
+
+/**
+ * @param {string} form
+ * @param {Record<string, string>} values
+ */
+async function fill(form, values) {
+  for (const [name, value] of Object.entries(values)) {
+    const field = page.locator(`${form} [name=${name}]`);
+    await ((await field.evaluate((it) => it.tagName)) === 'SELECT'
+      ? field.selectOption(value)
+      : field.fill(value));
+  }
+}
+
+/** @param {Record<string, string>} values */
+async function order(values) {
+  await fill('#ticket', values);
+  await page.locator('#send').click();
+}
+
+/**
+ * Nothing is too wide, and axe finds nothing.
+ *
+ * @param {string} name
+ */
+async function inspect(name) {
+  if (process.env.RIALTO_SHOTS) {
+    await page.screenshot({ path: `${process.env.RIALTO_SHOTS}/${width}-${name}.png` });
+  }
+  const wide = await page
+    .locator('section, .scroll, .bar')
+    .evaluateAll((all) =>
+      all.filter((it) => it.scrollWidth > it.clientWidth).map((it) => it.className),
+    );
+  assert.deepEqual([...wide, ...(await violations(page))], [], name);
+}
+
+await page.goto(address);
+await open('me');
+await fill('#apply', {
+  name: 'Test Applicant',
+  birthDate: '1985-12-10',
+  nationality: 'KR',
+  email: 'a@example.com',
+  street: '1 Test Road',
+  city: 'Seoul',
+  country: 'KR',
+  exposed: 'no',
+});
+await inspect('apply');
+await press('Apply');
+await sees(page, '#application', 'waits for a decision');
+const [link, key, secret] = (await exchange('admit')).split(' ');
+await page.reload();
+await sees(page, '#application', /is approved.*account 1017/);
+
+if (isPhone) {
+  await page.goto(address + link);
+} else {
+  await fill('#sign-in', { key, secret });
+  await press('Sign in');
+}
+await page.waitForURL(`${address}/`);
+await open('trade');
+await sees(page, '#ticket', /Free cash\s*500,000,000 KRW/);
+assert.ok(!JSON.stringify(await page.context().storageState()).includes(secret));
+await order({ type: 'MARKET', quantity: '30' });
+await sees(page, '#news', 'Bought 30 005930 at 201,000');
+await order({ type: 'STOP', stopPrice: '205,000', quantity: '5' });
+await sees(page, '#orders', 'stop 205,000');
+await order({ type: 'LIMIT', timeInForce: 'GTC', price: '199,500', quantity: '100' });
+await sees(page, '#lists', 'Open orders 2');
+await open('book');
+await sees(page, '#ladder', '199,500');
+await open('trade');
+await inspect('trade');
+await page.getByRole('button', { name: 'Change buy 100' }).press('Enter');
+await fill('#change', { price: '200000' });
+await inspect('change');
+await press('Change the order');
+await sees(page, '#orders', /200,000\s*GTC\s*100/);
+await open('chart');
+await page.getByText('1d', { exact: true }).click();
+await inspect('chart');
+
+await open('system');
+await sees(page, '#cluster-note', '3 of 3');
+await exchange('failover');
+await sees(page, '#cluster-note', '2 of 3');
+await open('trade');
+await sees(page, '#lists', 'Open orders 2');
+await exchange('day-end');
+await sees(page, '#send', 'Closed');
+await sees(page, '#lists', 'Open orders 1');
+await exchange('day-start');
+await sees(page, '#send', 'Buy 100 at 199,500');
+await sees(page, '#lists', /Open orders\s+1\s+Fills\s+0/);
+assert.doesNotMatch(await page.locator('#news').innerText(), /No longer open/);
+
+await open('me');
+await page.locator('#palette').selectOption('red');
+await sees(page, '#holdings', /30\s*at 201,000\s*6,030,000 KRW\s*cost 6,030,603 KRW\s*−603/);
+await fill('#history', { date: await exchange('date'), kind: 'execution' });
+await sees(page, '#past', /005930\s*Buy\s*201,000\s*30\s*603/);
+const [file] = await Promise.all([page.waitForEvent('download'), press('Download the statement')]);
+assert.match(await readFile(await file.path(), 'utf8'), /\(Seoul\)[^]*"KRW",.*,trade,-6030000,/);
+await inspect('account');
+
+await open('trade');
+await press('Cancel all');
+await sees(page, '#lists', 'Open orders 0');
+await open('me');
+await press('Sign out');
+await page.locator('#sign-in').waitFor();
+await open('trade');
+await sees(page, '#lists', 'Open orders –');
+await browser.close();
+process.stdin.destroy();
