@@ -29,7 +29,7 @@ pub(crate) enum Mend {
 }
 
 impl Mend {
-    /// Who can gain by it: `user`, `record` or `neither`.
+    /// The side that this mending can favour: `user`, `record` or `neither`.
     pub(crate) const fn favours(self) -> &'static str {
         match self {
             // A user may have traded with an order that no longer existed.

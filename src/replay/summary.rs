@@ -71,7 +71,8 @@ impl Summary {
                 json!({"count": count, "first": cursor.record.describe(first), "favours": favours});
         }
         if out.mendings.0.contains_key(&Mend::Stale) {
-            summary.text += "these messages lack cancels: name LOBSTER's orderbook file of the same levels too\n";
+            summary.text += "these messages lack cancels: name LOBSTER's orderbook file of the \
+                same levels too\n";
         }
         if let Some(verifier) = verifier {
             summary.verified(cursor, verifier);

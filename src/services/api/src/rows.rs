@@ -43,7 +43,9 @@ impl Projection for Unread {
     }
 
     fn apply(&mut self, event: &LogEvent<'_>, _: Nanos) {
-        self.has_port |= matches!(event, LogEvent::PortDefined(it) if OwnPort::named(it.name) == Some(OwnPort::Api));
+        if let LogEvent::PortDefined(it) = event {
+            self.has_port |= OwnPort::named(it.name) == Some(OwnPort::Api);
+        }
     }
 }
 

@@ -84,7 +84,7 @@ impl Sessions {
         self.operator.0.map(|_| sign_in::path(OPERATOR, &self.operator.1, MINUTES_MAX))
     }
 
-    /// Who has signed a token; `None` if that is no key in force.
+    /// The signer of a token; `None` unless a valid key has signed it.
     pub(crate) fn issuer(&self, token: &Token, keys: &Keys) -> Option<Grantor> {
         if token.key == OPERATOR {
             return self

@@ -47,7 +47,7 @@ pub(crate) struct Applicant {
     /// after erasure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) personal: Option<Map<String, Value>>,
-    /// What the officer should look at; only beside the personal data.
+    /// KYC warnings, such as an impossible age; only with the personal data.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) warnings: Vec<String>,
 }

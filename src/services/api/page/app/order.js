@@ -180,7 +180,8 @@ export function termsOf({ quantity, price, stopPrice }) {
  */
 export function describe({ side, quantity, price, stopPrice }) {
   const stop = stopPrice === undefined ? '' : `, stop ${exact(stopPrice || null)}`;
-  return `${words(side)} ${exact(quantity || null)} at ${price == null ? 'market' : exact(price || null)}${stop}`;
+  const limit = price == null ? 'market' : exact(price || null);
+  return `${words(side)} ${exact(quantity || null)} at ${limit}${stop}`;
 }
 
 /**
@@ -198,7 +199,8 @@ export function warningsOf({ indicative, last, previous, decimals }, side, price
     (price) => price > market * (1 + above) || price < market * (1 - below),
   );
   const warnings = [...new Set(far)].map((price) => {
-    const distance = `${shown(Math.abs(price / market - 1) * 100, 1)} % ${price > market ? 'above' : 'below'}`;
+    const direction = price > market ? 'above' : 'below';
+    const distance = `${shown(Math.abs(price / market - 1) * 100, 1)} % ${direction}`;
     return `${shown(price, decimals)} is ${distance} the market's ${shown(market, decimals)}.`;
   });
   if (share > MOST) {

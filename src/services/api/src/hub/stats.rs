@@ -174,7 +174,10 @@ fn cluster(values: &Values, node: u64) -> Value {
     }
     let has =
         |set: &str, host: u64| values.get(&format!("replica.{set}_hosts")) >> (host - 1) & 1 == 1;
-    let members = (1..=64).filter(|host| has("member", *host)).map(|host| json!({ "host": host, "votes": has("voting", host), "answers": has("answering", host) }));
+    let members = (1..=64).filter(|host| has("member", *host)).map(|host| {
+        let [is_voter, answers] = ["voting", "answering"].map(|set| has(set, host));
+        json!({ "host": host, "votes": is_voter, "answers": answers })
+    });
     json!({ "quorum": voters / 2 + 1, "nodes": nodes, "members": members.collect::<Value>() })
 }
 

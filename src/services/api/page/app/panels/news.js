@@ -34,5 +34,6 @@ function textOf(item) {
     return `${item.symbol}: ${describe(item)}. ${outcome}`;
   }
   const cause = item.busted ? 'Busted by the exchange: ' : 'isAmended' in item ? 'Corrected: ' : '';
-  return `${cause}${item.side === 'BUY' ? 'Bought' : 'Sold'} ${exact(item.quantity)} ${item.symbol} at ${exact(item.price)}`;
+  const action = item.side === 'BUY' ? 'Bought' : 'Sold';
+  return `${cause}${action} ${exact(item.quantity)} ${item.symbol} at ${exact(item.price)}`;
 }
