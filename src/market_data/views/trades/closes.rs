@@ -20,7 +20,7 @@ pub(super) struct Close {
     pub(super) price: Price,
     reference_price: Price,
     /// YYYYMMDD, 0 = none.
-    last_split: u32,
+    pub(super) last_split: u32,
     reserved: u32,
 }
 

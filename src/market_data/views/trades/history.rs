@@ -244,9 +244,18 @@ impl History {
     ///
     /// # Errors
     /// As [`Pages::read`].
-    pub(super) fn of_date(&self, id: InstrumentId, date: u32) -> Result<Candle, CandleError> {
+    pub(super) fn of_date(
+        &self,
+        id: InstrumentId,
+        date: u32,
+        now: Close,
+    ) -> Result<Candle, CandleError> {
         let mut all = Candle::default();
         for day in self.days.iter().filter(|day| day.mark.date == date) {
+            // Prices and volumes before a split are those of other shares.
+            if day.close(id)?.is_some_and(|then| then.last_split != now.last_split) {
+                continue;
+            }
             match day.entry(id)? {
                 Some(entry) if all.is_empty() => all = entry.day,
                 Some(entry) => all.join(&entry.day),

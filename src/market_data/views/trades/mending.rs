@@ -100,7 +100,7 @@ impl Trades {
         }
         let (date, place) = (day.mark.date, usize::from(id.0).wrapping_sub(1));
         let Some(traded) = instruments.get_mut(place) else { return Ok(()) };
-        traded.earlier = history.of_date(id, date)?;
+        traded.earlier = history.of_date(id, date, traded.previous)?;
         traded.previous.price = traded.earlier.close;
         if traded.earlier.is_empty() {
             let before = history.days.partition_point(|day| day.mark.date < date);

@@ -123,7 +123,7 @@ struct Traded {
     is_wanted: bool,
     /// All trades of the current session.
     day: Candle,
-    /// All trades of earlier sessions on the same date.
+    /// All trades of earlier sessions on the same date, since the last split.
     earlier: Candle,
     /// The close of the session before.
     previous: Close,
@@ -416,7 +416,7 @@ impl Trades {
         }
         let symbol = defined.symbol;
         let previous = Close::before(id, defined, self.history.days())?;
-        let earlier = self.history.of_date(id, open.mark.date)?;
+        let earlier = self.history.of_date(id, open.mark.date, previous)?;
         let day = Candle::empty(open.mark.midnight, MatchNumber::NONE);
         let is_wanted =
             self.wanted == Some(id) || self.settings.symbol.is_none_or(|wanted| wanted == symbol);

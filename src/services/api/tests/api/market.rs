@@ -78,7 +78,13 @@ fn changes_are_measured_from_the_last_close_also_after_a_restart_and_a_split() {
     let split = ["split", "ACME", "2:1", "--late", "--date", date.as_str().unwrap()];
     site.next_day(|exchange| exchange.operate(&split).unwrap());
     must_be(&mut site, "14.00");
+    let day = |site: &Site| {
+        let all = site.anybody().get("/v1/marketdata/tickers").json["tickers"].take();
+        fields(&all[0], "last high")
+    };
+    assert_eq!(day(&site), json!([null, null]));
     site.trades_at("14.50");
+    assert_eq!(day(&site), json!(["14.50", "14.50"]));
     site.next_day(|_| ());
     must_be(&mut site, "14.50");
 }
