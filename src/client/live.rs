@@ -21,16 +21,20 @@ use super::{
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The interval of heartbeat checks and of repeated retransmission requests.
 const POLL: Duration = Duration::from_millis(20);
+/// How long the feed's end may come after that of the OUCH session.
+const CLOSE: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(super) struct Live {
-    pub(super) session: SessionClient,
+    session: SessionClient,
     /// The feed's group, and the socket for retransmissions.
     sockets: [UdpSocket; 2],
     requests: SocketAddr,
     recovery: FeedRecovery,
     /// A time of the venue, and when it was heard.
     clock: (u64, Instant),
+    has_ended: bool,
+    has_feed_ended: bool,
 }
 
 fn unreadable(why: &dyn ToString) -> ClientError {
@@ -96,9 +100,22 @@ impl Live {
         let mut recovery = FeedRecovery::behind_snapshot();
         recovery.begin(end.session, end.next, &mut |_| {});
         Ok((
-            Self { session, sockets, requests: setting(all, "feed", "requests")?, recovery, clock },
+            Self {
+                session,
+                sockets,
+                requests: setting(all, "feed", "requests")?,
+                recovery,
+                clock,
+                has_ended: false,
+                has_feed_ended: false,
+            },
             number,
         ))
+    }
+
+    /// After the session's end a message is dropped, as one in flight would be.
+    pub(super) fn send(&mut self, message: &[u8]) -> Result<(), ClientError> {
+        if self.has_ended { Ok(()) } else { self.session.send(message) }
     }
 
     fn now(&self) -> u64 {
@@ -115,13 +132,38 @@ impl Live {
         let [group, requests] = &self.sockets;
         any_readable([self.session.as_fd(), group.as_fd(), requests.as_fd()], left.min(POLL))
             .map_err(feed_failed)?;
+        self.read_feed(items)?;
+        let time = self.now();
+        while let Some(incoming) = self.session.receive(Duration::ZERO)? {
+            let Incoming::Message { message, .. } = incoming else { return self.finish(items) };
+            Item { kind: OUCH, time, message }.append_to(items);
+        }
+        Item { kind: TIME, time, message: &[] }.append_to(items);
+        Ok(())
+    }
+
+    /// The feed may lag behind OUCH, and its end has the closing auction.
+    fn finish(&mut self, items: &mut Vec<u8>) -> Result<(), ClientError> {
+        self.has_ended = true;
+        let start = Instant::now();
+        while !self.has_feed_ended && start.elapsed() < CLOSE {
+            any_readable(self.sockets.each_ref().map(UdpSocket::as_fd), POLL)
+                .map_err(feed_failed)?;
+            self.read_feed(items)?;
+        }
+        Item { kind: END, time: self.now(), message: &[] }.append_to(items);
+        Ok(())
+    }
+
+    fn read_feed(&mut self, items: &mut Vec<u8>) -> Result<(), ClientError> {
         let (time, mut is_lost, mut datagram) = (self.now(), false, [0; 2_048]);
         let each = &mut |item: FeedItem<'_>| match item {
             FeedItem::Message { message, .. } => {
                 Item { kind: FEED, time, message }.append_to(items);
             }
             FeedItem::Gap { .. } => is_lost = true,
-            FeedItem::SessionBegan(_) | FeedItem::EndOfSession => {}
+            FeedItem::EndOfSession => self.has_feed_ended = true,
+            FeedItem::SessionBegan(_) => {}
         };
         for socket in &self.sockets {
             if let Ok(size) = socket.recv(&mut datagram) {
@@ -129,7 +171,7 @@ impl Live {
             }
         }
         if let Some(request) = self.recovery.request(Nanos(time)) {
-            requests.send_to(&request, self.requests).map_err(feed_failed)?;
+            self.sockets[1].send_to(&request, self.requests).map_err(feed_failed)?;
         }
         self.recovery.give_up(each);
         if is_lost {
@@ -137,16 +179,6 @@ impl Live {
                 "messages are lost, and feed.requests does not answer",
             )));
         }
-        let kind = loop {
-            match self.session.receive(Duration::ZERO)? {
-                Some(Incoming::Message { message, .. }) => {
-                    Item { kind: OUCH, time, message }.append_to(items);
-                }
-                Some(Incoming::EndOfSession) => break END,
-                None => break TIME,
-            }
-        };
-        Item { kind, time, message: &[] }.append_to(items);
         Ok(())
     }
 }

@@ -101,7 +101,7 @@ impl Venue {
     /// [`ClientError`].
     pub fn send(&mut self, message: &[u8]) -> Result<(), ClientError> {
         match &mut self.link {
-            Link::Live(live) => return live.session.send(message),
+            Link::Live(live) => return live.send(message),
             Link::Lockstep(..) if message.len() >= u16::MAX.into() => {
                 return Err(ClientError::TooLong(message.len()));
             }

@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{env, fs, thread};
 
+use rialto::client::{Update, Venue};
 use rialto_site::{Random, fails, must_say, prints, rialto, succeeds};
 use serde_json::json;
 
@@ -150,6 +151,30 @@ fn the_python_client_trades_through_a_gap_a_cut_a_failover_and_a_bust() {
         within(&place, Command::new("python3"))
             .arg(format!("{ROOT}/tests/programs/python/faults.py")),
     );
+}
+
+#[test]
+fn a_strategy_that_lags_hears_the_feed_to_the_end_of_the_day() {
+    let place = Place::new();
+    let _venue = sandbox(&place, "--no-page --rate 100 --dir site");
+    let mut rust = Venue::open(&place.directory.join("venue.json")).unwrap();
+    let code = "import rialto, sys; venue = rialto.connect(user='USR2'); print(); \
+        sys.stdin.read(); last = list(venue)[-1]; \
+        assert (type(last), last[-1]) == (rialto.itch.SystemEvent, 'C'), last";
+    let mut python = within(&place, Command::new("python3"));
+    let python = python.args(["-uc", code]).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut python = python.spawn().unwrap();
+    BufReader::new(python.stdout.take().unwrap()).lines().next();
+    succeeds(within(&place, rialto()).args(["market", "day-end", "--config", "site/node.toml"]));
+
+    assert!(python.wait().unwrap().success());
+    let mut last = Vec::new();
+    while let Some(update) = rust.receive().unwrap() {
+        if let Update::Feed(message) = update {
+            last = message.to_vec();
+        }
+    }
+    assert!(matches!(last[..], [b'S', .., b'C']), "{last:?}");
 }
 
 #[track_caller]

@@ -14,6 +14,8 @@ from .feed import Feed
 
 POLL_SECONDS = 0.02
 RETRY_SECONDS = 0.25
+# How long the feed may stay silent after the OUCH session has ended.
+CLOSE_SECONDS = 1
 
 
 class Live:
@@ -33,6 +35,7 @@ class Live:
         self._feed_decimals = int(given.text("feed", "price_decimals", "4"))
         self._patience, self._unanswered = patience, unanswered
         self._scales: dict[str, int] = {}
+        self._has_ended = False
         try:
             self._soup = Soup(self._address, self._login, "", 1)
             # The day's messages so far, and last the answer to an Account Query.
@@ -81,7 +84,7 @@ class Live:
                     self._sequence += 1
                     yield OUCH, self._now(), packet[1:]
                 elif packet == b"Z":
-                    yield END, self._now(), b""
+                    yield from self._last_items()
             for message in self.feed.poll():
                 yield FEED, self._now(), message
             yield TIME, self._now(), b""
@@ -94,7 +97,20 @@ class Live:
             except OSError as why:
                 self._reconnect(why)
 
+    def _last_items(self) -> Iterator[Item]:
+        """The feed may lag behind OUCH, and its end has the closing auction."""
+        self._has_ended, heard = True, time.monotonic()
+        with suppress(RialtoError):
+            while not self.feed.has_ended and time.monotonic() < heard + CLOSE_SECONDS:
+                select.select(self.feed.sockets, [], [], POLL_SECONDS)
+                for message in self.feed.poll():
+                    yield FEED, self._now(), message
+                    heard = time.monotonic()
+        yield END, self._now(), b""
+
     def send(self, _time: int, message: bytes) -> None:
+        if self._has_ended:
+            return
         try:
             self._soup.send(b"U" + message)
         except OSError as why:
@@ -102,7 +118,7 @@ class Live:
 
     def scale(self, symbol: str) -> int:
         """How many more decimals the symbol's prices have in OUCH than in the feed."""
-        while symbol not in self._scales:
+        while symbol not in self._scales and not self._has_ended:
             try:
                 decimals = self._soup.ask(f"instrument {symbol}").get("price_decimals")
             except OSError as why:
@@ -111,7 +127,7 @@ class Live:
             if decimals is None:
                 return 0
             self._scales[symbol] = int(decimals) - self._feed_decimals
-        return self._scales[symbol]
+        return self._scales.get(symbol, 0)
 
     def close(self) -> None:
         """Reads to the end: a close with unread bytes could discard the last cancels."""
