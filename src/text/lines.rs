@@ -34,7 +34,14 @@ impl<R: BufRead> Lines<R> {
         while let Some(byte) = self.bytes.next().transpose()? {
             if line.len() == LINE_BYTES_MAX {
                 let number = self.number;
-                return Err(invalid(format!("line {number} has more than {LINE_BYTES_MAX} bytes")));
+                let why = if line.contains(&b'\r') {
+                    "; if lines end with CR alone, save the file with LF or CRLF"
+                } else {
+                    ""
+                };
+                return Err(invalid(format!(
+                    "line {number} has more than {LINE_BYTES_MAX} bytes{why}"
+                )));
             }
             line.push(byte);
             let is_complete = match (self.unit, line.as_slice()) {
@@ -115,6 +122,8 @@ mod tests {
     fn an_endless_line_ends_the_reading() {
         let read = lines(BufReader::new(b"a\n".chain(io::repeat(b'b'))));
         assert_eq!(read, [Ok("a".to_owned()), Err("line 2 has more than 65536 bytes".to_owned())]);
+        let read = lines("a\r".repeat(LINE_BYTES_MAX).as_bytes());
+        assert!(read[0].as_ref().unwrap_err().contains("CR alone"));
     }
 
     proptest! {

@@ -71,9 +71,8 @@ pub(super) fn price(row: &Table, column: usize) -> Result<(u32, bool), String> {
         (_, Ok(raw)) if raw >= 10 * RAW_UNITS || raw > 0 && raw.is_multiple_of(RAW_UNITS) => {
             (raw / RAW_UNITS, raw.is_multiple_of(RAW_UNITS))
         }
-        (text, _) => {
-            fixed(text, DECIMALS).ok_or_else(|| row.wrong(column, "price", "a positive number"))?
-        }
+        (text, _) => fixed(text, DECIMALS)
+            .ok_or_else(|| row.wrong(column, "price", "a positive number without an exponent"))?,
     };
     Ok((u32::try_from(units).unwrap_or(u32::MAX), is_exact))
 }
