@@ -1,14 +1,13 @@
 //! The engine of a node, with its gateway's and its feed's encoders, but no sockets, logs or clock.
 
+use std::convert::Infallible;
 use std::io;
 use std::path::Path;
 
 use rialto_client::lockstep::{FEED, OUCH};
 use rialto_config::Capacity;
 use rialto_config::secrets::PortSecrets;
-use rialto_engine::{
-    CommandFrames, Engine, FrameList, IndexSeed, MEMORY_SEGMENT_BYTES, VERSION_MAX,
-};
+use rialto_engine::{Engine, IndexSeed, MEMORY_SEGMENT_BYTES, VERSION_MAX};
 use rialto_lab::local::market::{Market, USER};
 use rialto_market_data::Messages;
 use rialto_protocol::types::command::{
@@ -16,8 +15,8 @@ use rialto_protocol::types::command::{
 };
 use rialto_protocol::types::event::{EventHeader, LogEvent};
 use rialto_protocol::types::{
-    ClusterKey, Date, Epoch, Line, Nanos, PortId, Price, Quantity, RECORD_LINES_MAX, Record as _,
-    Rules, UserRefNum,
+    Cause, ClusterKey, Date, Epoch, FrameChain, FrameHeader, FrameKind, FrameSink, Line, Nanos,
+    PortId, Price, Quantity, RECORD_LINES_MAX, Record as _, Rules, UserRefNum, split_record,
 };
 use rialto_protocol::wire::ouch::{
     self, CANCEL_BYTES_MAX, Cancel, ENTER_BYTES_MAX, Options, Stamp,
@@ -41,8 +40,8 @@ const PROGRAM: usize = 1;
 
 pub(super) struct Exchange {
     engine: Engine,
-    commands: CommandFrames,
-    events: FrameList,
+    commands: FrameChain,
+    events: Events,
     gateway: rialto_gateway::Market,
     feed: Messages,
     sessions: [(PortId, Epoch); 2],
@@ -72,8 +71,8 @@ impl Exchange {
         let price_decimals = cursor.survey.symbols.names.iter().map(|it| (*it, DECIMALS)).collect();
         let mut exchange = Self {
             engine: Engine::new(&limits, IndexSeed::new([0; IndexSeed::BYTES])),
-            commands: CommandFrames::new(),
-            events: FrameList::default(),
+            commands: FrameChain::empty(MEMORY_SEGMENT_BYTES),
+            events: Events::default(),
             gateway: rialto_gateway::Market { price_decimals, rules: Rules::of(VERSION_MAX) },
             feed: Messages::new(DECIMALS),
             sessions: [(PortId::NONE, Epoch::NONE); 2],
@@ -192,11 +191,14 @@ impl Exchange {
     }
 
     fn apply(&mut self, command: &[Line], cursor: &mut Cursor<'_>) -> Result<()> {
-        self.commands.push_lines(command);
-        let (frame, payload) = self.commands.seal(self.log_time());
-        self.events.0.clear();
-        self.engine.apply(&frame, &payload, &mut self.events).map_err(|why| why.to_string())?;
-        for (sequence, record) in self.events.records() {
+        let cause = Cause { index: self.commands.index + 1, term: 1, time: self.log_time() };
+        let frame = self.commands.seal(FrameKind::Normal, cause, 1, command);
+        self.events.lines.clear();
+        self.engine.apply(&frame, command, &mut self.events).map_err(|why| why.to_string())?;
+        let mut rest = self.events.lines.as_slice();
+        for sequence in self.events.first.. {
+            let Ok((record, later)) = split_record(rest) else { break };
+            rest = later;
             let (Ok(event), Some(header)) = (LogEvent::parse(record), EventHeader::view(record))
             else {
                 continue;
@@ -229,6 +231,26 @@ impl Exchange {
                 *self.answers.rejected.entry(it.reason).or_default() += 1;
             }
         }
+        Ok(())
+    }
+}
+
+/// The events of one command, in a buffer that is reused.
+#[derive(Default)]
+struct Events {
+    /// The sequence of the first.
+    first: u64,
+    lines: Vec<Line>,
+}
+
+impl FrameSink for Events {
+    type Error = Infallible;
+
+    fn frame(&mut self, header: &FrameHeader, payload: &[Line]) -> Result<(), Infallible> {
+        if self.lines.is_empty() {
+            self.first = header.first_sequence;
+        }
+        self.lines.extend_from_slice(payload);
         Ok(())
     }
 }
