@@ -26,7 +26,8 @@ use zerocopy::FromZeros as _;
 use super::cluster::ReplicaParts;
 use super::data_loss::{Evidence, LogState, judge, unsynced};
 use super::days::{day_after_loss, first_day, used_by_now};
-use super::durable::{SharedControl, open_control};
+use super::durable::SharedControl;
+use super::locks::{open_control, when_unlocked};
 use super::progress::Progress;
 use super::rehearsal::rehearse;
 use super::retention::Held;
@@ -442,7 +443,9 @@ pub(super) fn open_log(
     };
     let mut progress = Progress::new(format!("checking {kind}"));
     let mut open = |options| {
-        Writer::open_watched(&directory, options, &mut |done, all| progress.at(done, all))
+        when_unlocked(|| {
+            Writer::open_watched(&directory, options, &mut |done, all| progress.at(done, all))
+        })
     };
     let opened = match open(options) {
         Err(StoreError::SegmentSize { found, wanted, .. }) => {

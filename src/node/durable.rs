@@ -6,14 +6,13 @@
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use rialto_config::Config;
 use rialto_event_store::{BackgroundSync, Control, ControlError, ControlFile, FailedSyncs};
 use rialto_protocol::types::{Nanos, Position};
 use rialto_runtime::agent::StopFlag;
 use rialto_runtime::counters::{CounterBlock, CounterSet as _, counter_set};
-use rialto_runtime::log::{info, warn};
+use rialto_runtime::log::warn;
 use rialto_runtime::sys::process::give_way;
 
 use super::NodeError;
@@ -25,10 +24,6 @@ const SYNC_INTERVAL: Duration = Duration::from_millis(5);
 /// this thread gets no core.
 const RECORD_EVERY: u64 = 20;
 
-/// How long a start waits for the lock of the control file. A node that was killed holds it until
-/// this thread has had a core to end on, which can take seconds on a busy host.
-const LOCK_PATIENCE: Duration = Duration::from_secs(5);
-
 counter_set! {
     /// Progress of the background sync. All zero if there is none: with logs in memory, or if the
     /// sequencer waits for the disk itself.
@@ -38,21 +33,6 @@ counter_set! {
         /// The sequence of the command at this position.
         sequence,
     }
-}
-
-/// Opens the control file for a start.
-pub(super) fn open_control(config: &Config) -> Result<ControlFile, ControlError> {
-    let (path, start) = (config.control().directory.join("control"), Instant::now());
-    let is_locked = |opened: &Result<_, _>| matches!(opened, Err(ControlError::Locked { .. }));
-    let mut opened = ControlFile::open(&path);
-    if is_locked(&opened) {
-        info!("waiting for another process to release the control file");
-    }
-    while is_locked(&opened) && start.elapsed() < LOCK_PATIENCE {
-        thread::sleep(Duration::from_millis(20));
-        opened = ControlFile::open(&path);
-    }
-    opened
 }
 
 /// The control file, which several threads of the node write.

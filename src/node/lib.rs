@@ -32,6 +32,7 @@ mod host;
 mod idle_tests;
 mod key_ring;
 mod latency;
+mod locks;
 mod observing;
 mod own_ports;
 mod periodic;

@@ -12,6 +12,7 @@ use rialto_runtime::sys::file::{BootId, is_volatile};
 use rialto_runtime::sys::log_positions::{POSITIONS_FILE, committed_in_this_boot};
 
 use super::NodeError;
+use super::locks::when_unlocked;
 
 /// The log target that operators' filters name.
 const TARGET: &str = "rialto::node::forgotten";
@@ -87,7 +88,7 @@ fn write_commands_again(
             "unclean end of the last process: writing the last commands to the disk again"
         );
     }
-    Ok(write_again(&directory, Position(from))?)
+    Ok(when_unlocked(|| write_again(&directory, Position(from)))?)
 }
 
 /// Removes the file that tells how far the command log was committed in this boot.

@@ -227,6 +227,20 @@ fn a_start_waits_for_the_control_file_of_a_node_that_is_still_ending() {
 }
 
 #[test]
+fn a_start_waits_for_a_command_that_reads_a_log() {
+    for log in ["commands", "events"] {
+        let mut node = Node::start();
+        node.kill9();
+        let reader = fs::File::open(node.site.logs.join(log)).unwrap();
+        reader.lock_shared().unwrap();
+        node.launch(&[]);
+        eventually("the node waits", || node.site.log_text().contains("release a log"));
+        reader.unlock().unwrap();
+        node.awaits_ready();
+    }
+}
+
+#[test]
 fn an_address_in_use_is_named() {
     let site = Site::new(&Setup::default());
     for (address, what) in [(site.order_entry, "order entry"), (site.admin, "administration")] {

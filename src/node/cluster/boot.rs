@@ -33,8 +33,9 @@ use crate::boot::{
 };
 use crate::data_loss::LogState;
 use crate::days::{day_after_loss, first_day, used_by_now};
-use crate::durable::{SharedControl, open_control};
+use crate::durable::SharedControl;
 use crate::entry_point::EntryPoint;
+use crate::locks::{open_control, when_unlocked};
 use crate::progress::Progress;
 use crate::rehearsal::rehearse;
 use crate::retention::Held;
@@ -263,10 +264,11 @@ fn open_commands(
     let options = Options::new(kind, logs.command_segment_bytes);
     let options = Options { durable, unsynced, landmark, ..options };
     let mut progress = Progress::new(format!("checking {kind}"));
-    let (mut log, recovered) =
+    let (mut log, recovered) = when_unlocked(|| {
         CommandLog::open(&logs.commands(), options, logs.durability, &mut |done, all| {
             progress.at(done, all);
-        })?;
+        })
+    })?;
     drop(progress);
     say_opened(kind, &recovered);
     // Only committed frames are ever recorded as durable.
