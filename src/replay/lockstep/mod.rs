@@ -1,9 +1,9 @@
 //! `--lockstep`: a discrete-event simulation of the real engine and one program, in the record's
 //! time.
 //!
-//! Nothing that the program does at a time reaches the engine before the order latency has passed,
-//! and nothing comes back before the shorter latency has passed again. One turn covers that span,
-//! so the result is that of a turn for each message.
+//! Nothing that the program does reaches the engine before the order latency has passed. So one
+//! turn covers that span, and the engine runs through it while the program thinks. The result is
+//! that of a turn for each message.
 
 mod account;
 mod exchange;
@@ -151,52 +151,63 @@ struct Run<'a> {
 
 impl Run<'_> {
     fn play(&mut self) -> Result<()> {
-        let (mut progress, end) = (Progress::new(), self.cursor.survey.last);
-        while !self.cursor.is_stopped() {
-            let recorded = self.cursor.peek()?.map(|event| event.time);
-            let ordered = self.orders.arrival();
-            let input = earliest([recorded, ordered, Some(self.exchange.timer())])
-                .filter(|time| *time <= end);
-            let [feed, ouch] = &self.exchange.wires;
-            let wake =
-                earliest([feed.arrival(), ouch.arrival(), self.timer.filter(|time| *time <= end)]);
-            match (input, wake) {
-                (Some(time), _) if wake.is_none_or(|wake| time <= wake + self.orders.latency) => {
-                    // At the same time, the record comes first.
-                    if input == recorded {
-                        self.exchange.play(time, &mut self.cursor)?;
-                    } else {
-                        let order = if input == ordered { self.orders.pop() } else { None };
-                        self.exchange.take(time, order.map(|it| it.message), &mut self.cursor)?;
-                    }
-                }
-                (_, Some(wake)) => {
-                    self.now = wake;
-                    if !self.take_turn()? {
-                        return Ok(());
-                    }
-                    let Cursor { record, survey, played, skipped, .. } = &self.cursor;
-                    progress.show(|| {
-                        ((*played, survey.messages - skipped), record.moment(wake, clock))
-                    });
-                }
-                (_, None) => break,
-            }
+        let mut progress = Progress::new();
+        while let Some(wake) = self.next_turn()? {
+            self.now = wake;
+            let is_there = self.tell()?;
+            while self.step(wake + self.orders.latency)? {}
+            let horizon = self.horizon();
+            let answer = if is_there { self.program.hear()? } else { None };
+            let Some(answer) = answer else { return Ok(()) };
+            self.timer = read_answer(answer, (wake, horizon), &mut self.orders)?;
+            let Cursor { record, survey, played, skipped, .. } = &self.cursor;
+            progress.show(|| ((*played, survey.messages - skipped), record.moment(wake, clock)));
         }
         self.turn.clear();
-        let time = self.cursor.span.1.max(self.now + self.span());
+        let time = self.cursor.span.1.max(self.horizon());
         Item { kind: END, time, message: &[] }.append_to(&mut self.turn);
         self.program.tell(&mut self.turn).map(drop)
     }
 
-    /// The time from the first to the last nanosecond of a turn.
-    fn span(&self) -> u64 {
-        self.orders.latency + self.orders.latency.min(self.exchange.wires[0].latency) - 1
+    /// Runs the engine until all messages of the next turn are sent. Returns when that begins.
+    fn next_turn(&mut self) -> Result<Option<u64>> {
+        let timer = self.timer.filter(|time| *time <= self.cursor.survey.last);
+        loop {
+            let [feed, ouch] = &self.exchange.wires;
+            let wake = earliest([feed.arrival(), ouch.arrival(), timer]);
+            let lead = self.orders.latency.saturating_sub(feed.latency);
+            if !self.step(wake.map_or(u64::MAX, |wake| wake + lead))? {
+                return Ok(wake.filter(|_| !self.cursor.is_stopped()));
+            }
+        }
     }
 
-    /// Returns false if the program has left.
-    fn take_turn(&mut self) -> Result<bool> {
-        let horizon = self.now + self.span();
+    /// Gives the engine its next input. Returns false if none is due by `limit`.
+    fn step(&mut self, limit: u64) -> Result<bool> {
+        let recorded = self.cursor.peek()?.map(|event| event.time);
+        let ordered = self.orders.arrival();
+        let input = earliest([recorded, ordered, Some(self.exchange.timer())]).filter(|time| {
+            *time <= limit.min(self.cursor.survey.last) && !self.cursor.is_stopped()
+        });
+        let Some(time) = input else { return Ok(false) };
+        // At the same time, the record comes first.
+        if input == recorded {
+            self.exchange.play(time, &mut self.cursor)?;
+        } else {
+            let order = if input == ordered { self.orders.pop() } else { None };
+            self.exchange.take(time, order.map(|it| it.message), &mut self.cursor)?;
+        }
+        Ok(true)
+    }
+
+    /// The last nanosecond of the current turn.
+    const fn horizon(&self) -> u64 {
+        self.now + self.orders.latency - 1
+    }
+
+    /// Sends the current turn. Returns false if the program has left.
+    fn tell(&mut self) -> Result<bool> {
+        let horizon = self.horizon();
         self.turn.clear();
         loop {
             // At the same time, OUCH comes first.
@@ -208,12 +219,7 @@ impl Run<'_> {
             item.append_to(&mut self.turn);
         }
         Item { kind: TIME, time: horizon, message: &[] }.append_to(&mut self.turn);
-        if !self.program.tell(&mut self.turn)? {
-            return Ok(false);
-        }
-        let Some(answer) = self.program.hear()? else { return Ok(false) };
-        self.timer = read_answer(answer, (self.now, horizon), &mut self.orders)?;
-        Ok(true)
+        self.program.tell(&mut self.turn)
     }
 }
 
