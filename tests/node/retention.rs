@@ -2,7 +2,7 @@
 //! still read their whole day, and errors name the data that is missing.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::thread;
 use std::time::Duration;
@@ -145,6 +145,8 @@ fn a_node_removes_segments_that_are_not_needed_and_continues_from_a_snapshot() {
     let _alfa = Broker::with_a_bid(&node);
     let mut flood = Flood::login(&node, 0);
     flood.until(&node, &mut witness, |site| first_is_gone(&site.commands()));
+    // Before the kill, which may come between a new snapshot and the removal of the oldest.
+    eventually("two snapshots", || snapshots_of(&node.site).len() == 2);
     // The events stay, because sessions can replay the day from its beginning.
     assert!(!first_is_gone(&node.site.events()));
     node.crash_and_restart();
@@ -157,7 +159,7 @@ fn a_node_removes_segments_that_are_not_needed_and_continues_from_a_snapshot() {
 
     // With a damaged snapshot the node starts from the previous one; with two damaged snapshots it
     // does not start.
-    let [newest, _] = <[PathBuf; 2]>::try_from(snapshots_of(&node.site)).unwrap();
+    let newest = snapshots_of(&node.site).remove(0);
     let whole = fs::read(&newest).unwrap();
     fs::write(&newest, &whole[..whole.len() / 2]).unwrap();
     node.start_again();

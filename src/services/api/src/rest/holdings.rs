@@ -58,8 +58,10 @@ pub(crate) async fn show(
         shares.iter().filter(|(_, shares)| **shares != 0).filter_map(|(&id, &shares)| {
             let instrument = state.view().instrument(id)?;
             let currency = state.ledger.currency(instrument.defined.event.currency_id)?;
-            let price =
-                state.trades().day(id).map_or_else(|| previous(&state, instrument), |day| day.close);
+            let price = state
+                .trades()
+                .day(id)
+                .map_or_else(|| previous(&state, instrument), |day| day.close);
             let scale =
                 10_i128.pow(currency.decimals.saturating_sub(instrument.price_decimals()).into());
             let worth = |shares: i64| i128::from(shares) * i128::from(price.0) * scale;
