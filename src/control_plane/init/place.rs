@@ -237,7 +237,9 @@ impl Plan {
         undo.make(&data, 0o750)?;
         undo.make(&settings, 0o755)?;
         // Of two commands at once, the second finds the files of the first.
-        let lock = File::open(&data).map_err(named(&data))?;
+        // A restore locks the control directory too, which in a migrated venue may be this one.
+        let locked = if self.config.control().directory == data { &data.join("..") } else { &data };
+        let lock = File::open(locked).map_err(named(locked))?;
         lock.lock()?;
         if self.place.config().exists() {
             self.place.check_empty()?;
@@ -371,5 +373,25 @@ impl Drop for Undo {
         for folder in self.made.iter().rev() {
             let _ = fs::remove_dir(folder);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rialto_event_store::ControlFile;
+
+    use super::*;
+
+    #[test]
+    fn a_restore_can_open_a_control_file_in_the_data_directory() {
+        let folder = tempfile::tempdir().unwrap();
+        let data = folder.path().join("data");
+        let file = format!("control.directory = '{}'\n[venue]", data.display());
+        let plan = Place::within(&data).plan(1, &file, None).unwrap();
+        let open = |_: &Config| {
+            ControlFile::open(&data.join("control")).map(drop).map_err(io::Error::other)
+        };
+        plan.install("", open).unwrap();
+        assert_eq!(fs::read_to_string(data.join("node.toml")).unwrap(), file);
     }
 }

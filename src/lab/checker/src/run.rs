@@ -96,7 +96,7 @@ impl Venue {
 
     /// Starts the first host, which `init` or `restore` has prepared, and joins the others to it.
     pub(crate) fn form(&mut self) -> Result<(), Failure> {
-        self.hosts.start(1)?;
+        self.start_new(1)?;
         for host in [2, 3] {
             let site = &self.hosts.site;
             let token = site.data(1).join(format!("tokens/{host}.token"));
@@ -110,6 +110,15 @@ impl Venue {
     pub(crate) fn join(&mut self, host: u32, through: u32) -> Result<(), Failure> {
         self.insist(host, &format!("join 10.9.1.{through} --token token"))?;
         fs::remove_file(self.hosts.site.directory.join("token"))?;
+        self.start_new(host)
+    }
+
+    /// A file from a migrated host names that host's address, which the operator must remove.
+    fn start_new(&mut self, host: u32) -> Result<(), Failure> {
+        let file = self.hosts.site.etc(host).join("node.toml");
+        let text = fs::read_to_string(&file)?;
+        let kept = text.split_inclusive('\n').filter(|line| !line.starts_with("feed.source"));
+        fs::write(&file, kept.collect::<String>())?;
         self.hosts.start(host)
     }
 
