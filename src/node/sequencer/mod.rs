@@ -207,11 +207,18 @@ impl Agent for Sequencer {
         Ok(work)
     }
 
-    fn on_close(&mut self) -> Result<(), AgentError> {
-        if let Some(syncer) = self.syncer.as_mut().filter(|syncer| syncer.is_busy()) {
+    /// The last cycles sync on this thread, so that later stages on it see every frame.
+    fn before_last_cycles(&mut self) -> Result<(), AgentError> {
+        if let Some(mut syncer) = self.syncer.take().filter(Syncer::is_busy) {
             syncer.wait()?;
             self.log.commit(self.log.chain().end);
         }
+        Ok(())
+    }
+
+    fn on_close(&mut self) -> Result<(), AgentError> {
+        // There are no last cycles after another stage's error.
+        self.before_last_cycles()?;
         self.publish(Nanos::MAX);
         Ok(self.log.sync()?)
     }

@@ -5,6 +5,7 @@ use std::path::Path;
 use rialto_event_store::{LogKind, Options, Reader};
 use rialto_protocol::types::command::{Cancel, Command, CommandHeader};
 use rialto_protocol::types::{Epoch, PortId, RECORD_LINES_MAX, UserRefNum};
+use rialto_runtime::agent::{Composite, Idle, StopFlag, run};
 use rialto_runtime::ring::{Producer, ring};
 use tempfile::TempDir;
 use zerocopy::FromZeros as _;
@@ -199,6 +200,25 @@ fn with_disk_durability_a_cycles_frames_are_committed_at_its_end() {
     assert_eq!(commands, 201);
     stage.sequencer.do_work(Nanos(2_000)).unwrap();
     assert!(next_frame(&mut stage.log).is_none(), "a cycle without work writes nothing");
+}
+
+#[test]
+fn a_stop_during_a_sync_commits_every_command_while_later_stages_still_run() {
+    let (mut producer, consumer) = ring(256, RECORD_LINES_MAX);
+    let directory = tempfile::tempdir().unwrap();
+    let (sequencer, mut log) = over(directory.path(), Durability::Disk, &[], vec![consumer]);
+    let syncer = Syncer::start(directory.path(), 1 << 20).unwrap();
+    let mut agents = Composite::new(vec![Box::new(sequencer.syncing_with(Some(syncer)))]);
+    push(&mut producer, 1, 1);
+    agents.do_work(Nanos(1_000)).unwrap();
+    assert!(next_frame(&mut log).is_none(), "the frame waits for the disk");
+    push(&mut producer, 2, 2);
+
+    let stop = StopFlag::default();
+    stop.stop();
+    run(&mut agents, Idle::Spin, &stop).unwrap();
+    assert_eq!(next_frame(&mut log).unwrap().0, [0, 1]);
+    assert_eq!(next_frame(&mut log).unwrap().0, [2]);
 }
 
 #[test]

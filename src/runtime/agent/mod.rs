@@ -47,6 +47,15 @@ pub trait Agent: Send {
     /// An error after which the stage cannot continue. It stops the node.
     fn do_work(&mut self, now: Nanos) -> WorkResult;
 
+    /// Called once when the thread is told to stop. Duty cycles go on until one has no work, so
+    /// from now on the stage must not leave work with another thread.
+    ///
+    /// # Errors
+    /// As for [`Agent::do_work`].
+    fn before_last_cycles(&mut self) -> Result<(), AgentError> {
+        Ok(())
+    }
+
     /// Called once on the agent's thread after the last duty cycle.
     ///
     /// # Errors

@@ -90,6 +90,10 @@ impl Agent for Composite {
         Ok(work)
     }
 
+    fn before_last_cycles(&mut self) -> Result<(), AgentError> {
+        self.agents.iter_mut().try_for_each(|agent| agent.before_last_cycles())
+    }
+
     fn on_close(&mut self) -> Result<(), AgentError> {
         // Close all agents even if one fails, then return the first error.
         let closed: Vec<_> = self.agents.iter_mut().map(|agent| agent.on_close()).collect();
@@ -286,6 +290,7 @@ pub fn run(agents: &mut Composite, idle: Idle, stop: &StopFlag) -> Result<(), Ag
             last = (pause == Pause::Spin).then_some((now, false));
         }
     }
+    agents.before_last_cycles()?;
     for _ in 0..LAST_CYCLES_MAX {
         if agents.do_work(steady_time())? == 0 {
             break;
