@@ -86,6 +86,16 @@ impl Connection {
         }
     }
 
+    /// Gives the writer a turn, so that market data does not overtake the reports that it can take.
+    pub(crate) async fn let_reports_pass(&self) {
+        // Made under the lock, so that a turn which has begun does not count.
+        let next_turn = self.protocol().is_active().then(|| self.0.has_room.notified());
+        if let Some(next_turn) = next_turn {
+            self.0.has_output.notify_one();
+            next_turn.await;
+        }
+    }
+
     /// Logs the broker of this session out.
     pub(crate) fn log_out(&self, session: &Session, why: &str) {
         self.protocol().leave(why, session, moment());
@@ -264,9 +274,9 @@ impl<'a> Driver<'a> {
                     self.add_reports(&mut protocol, marked_event, now);
                 }
                 protocol.flush(self.session, &mut bytes, now);
+                self.connection.0.has_room.notify_waiters();
                 protocol.is_closed()
             };
-            self.connection.0.has_room.notify_waiters();
             while !bytes.is_empty() && !self.session.may_send() {
                 sleep(BACKPRESSURE_POLL).await;
             }

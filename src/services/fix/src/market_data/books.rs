@@ -254,6 +254,7 @@ impl Subscription {
         self.next_print += prints.len() as u64;
         for (place, prints) in changed {
             let Some(now) = self.snapshot(&self.books[place]) else { continue };
+            self.connection.let_reports_pass().await;
             if self.is_incremental {
                 self.send_changes(&self.books[place], &now, &prints).await?;
                 let Book { symbol, statistics, .. } = &self.books[place];

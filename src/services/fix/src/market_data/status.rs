@@ -67,8 +67,11 @@ pub(super) async fn respond(session: &Session, connection: &Connection, message:
         while published.is_ok() {
             ticks.tick().await;
             let now = request.status(log_follower.read().view());
-            if now != published && connection.send(request.encode(&now)).await.is_err() {
-                return;
+            if now != published {
+                connection.let_reports_pass().await;
+                if connection.send(request.encode(&now)).await.is_err() {
+                    return;
+                }
             }
             published = now;
         }
