@@ -103,6 +103,7 @@ export class TestExchange {
   /** Answers to orders that get lost on their way. */
   answersToLose = 0;
   isSilent = false;
+  isReadOnly = false;
   /** If true, the server goes on without the exchange. */
   isStanding = false;
   /** If true, the server knows that the log is stalled, and refuses WebSockets. */
@@ -306,6 +307,7 @@ export class TestExchange {
     if (!this.account) {
       return answer(401, { code: 'NOT_SIGNED_IN', message: 'this needs an account' });
     }
+    if (pathname === '/v1/account') return answer(200, { readOnly: this.isReadOnly });
     if (request.method === 'POST' && pathname === '/v1/order') {
       const chunks = await request.toArray();
       const order = this.#enter(JSON.parse(Buffer.concat(chunks).toString()));

@@ -111,6 +111,17 @@ test('a session that ended while the connection was lost signs the trader out', 
     exchange.account = account;
   }));
 
+test('a read-only key is told so before it tries to trade', async (context) => {
+  exchange.isReadOnly = true;
+  context.after(() => {
+    exchange.isReadOnly = false;
+  });
+  await visit(address, async (page) => {
+    await sees(page, '#send', 'Your key is read-only');
+    assert.ok(await page.locator('#send').isDisabled());
+  });
+});
+
 test('a phase that begins is shown and announced; orders stop while the symbol is halted', () =>
   visit(address, async (page) => {
     await sees(page, '#send', 'Buy 100');

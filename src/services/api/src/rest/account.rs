@@ -10,7 +10,7 @@ use rialto_market_data::views::Instrument;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::admission::Owner;
+use crate::admission::{Owner, Trader};
 use crate::app::App;
 use crate::error::{ApiError, Problem};
 use crate::history::{PageQuery, RowKind};
@@ -28,6 +28,8 @@ pub(crate) struct Account {
     account: String,
     /// PENDING, APPROVED or SUSPENDED. Only an approved account can trade.
     status: &'static str,
+    /// Whether the caller's API key lacks the scope trade.
+    read_only: bool,
     balances: Vec<Balance>,
     positions: Vec<Position>,
     /// The LEI of the account's firm, if it has one.
@@ -43,12 +45,14 @@ pub(crate) struct Account {
 pub(crate) async fn show(
     State(app): State<Arc<App>>,
     Owner(number): Owner,
+    trader: Result<Trader, ApiError>,
 ) -> Result<Json<Account>, ApiError> {
     let state = app.market.live()?;
     let account = state.ledger.account(number).ok_or_else(unknown_account)?;
     Ok(Json(Account {
         account: number.to_string(),
         status: views::status(account.status),
+        read_only: trader.is_err(),
         balances: views::balances(&state, number),
         positions: views::positions(&state, number),
         firm_lei: state.view().lei(account.firm).map(|lei| lei.text()),

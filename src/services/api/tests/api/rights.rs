@@ -37,10 +37,12 @@ fn a_browser_and_its_stream_follow_the_scopes_networks_and_secret_of_their_key()
     let browser = browser(&site.trader);
     let mut socket = subscribed(&browser, "fills");
     let buy = || browser.post("/v1/order", &order("BUY", "1", "24.00"));
+    assert_eq!(browser.get("/v1/account").json["readOnly"], false);
     assert_eq!(buy().status, 201);
     edit_keys(&site, ", \"trade\"", "");
     eventually("it may not trade", || buy().problem() == (403, "KEY_MAY_NOT_TRADE"));
     assert_eq!(browser.get("/v1/account").status, 200);
+    assert_eq!(browser.get("/v1/account").json["readOnly"], true);
 
     edit_keys(&site, "127.0.0.0/8", "192.0.2.0/24");
     assert_eq!(ending(&mut socket), "1008 ADDRESS_NOT_ALLOWED");
