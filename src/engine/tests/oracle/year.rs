@@ -6,7 +6,9 @@ use proptest::test_runner::{Config, RngSeed, TestRunner};
 use rialto_protocol::types::{Date, Nanos};
 
 use super::super::conditions::after_start;
-use super::super::naive::{Action, LISTINGS, LOGINS, Limit, MARKET, Naive, Rates, TRADED};
+use super::super::naive::{
+    Action, LISTINGS, LOGINS, Limit, MARKET, Naive, Rates, TRADED, Ticket, Wishes,
+};
 use super::super::render::decimal;
 use super::super::world::{OPENING, SEED, World};
 use super::super::{invariants, script};
@@ -117,6 +119,9 @@ impl Year {
                     self.start(date.number(), generation, midnight);
                     self.administer(day, generation);
                     self.trade_until(end);
+                    if generation == 1 && day.is_multiple_of(2) {
+                        self.run_into_a_stop();
+                    }
                     self.both("day end", Naive::end_day);
                 }
             }
@@ -169,10 +174,12 @@ impl Year {
                 self.step(&Step::Resume { listing, seconds: 1 });
             }
         }
+        // The issuer is too poor for most splits, so the year ends with many that it can pay for.
+        let is_boom = day >= 280;
         let account = self.draw(1..=3_u32);
-        let dollars = if account == 3 { 30 } else { 50_000 };
+        let dollars = if account == 3 && !is_boom { 30 } else { 50_000 };
         self.step(&Step::Transfer { account, dollars, reference: 10_000 + 2 * day + generation });
-        let (listing, value) = self.draw((0..TRADED, 0..4_i64));
+        let (listing, value) = self.draw((0..if is_boom { 1 } else { TRADED }, 0..4_i64));
         self.step(&Step::Limit(Limit {
             subject: "symbol CHIP",
             key: "ShortShares",
@@ -181,7 +188,7 @@ impl Year {
         let last = self.naive.last_price[listing];
         if generation == 1 && day.is_multiple_of(3) && last > 0 {
             let date = Date::of(OPENING.after(minutes((day + 2) * 1_440))).number();
-            let (action, terms) = match self.draw(0..8_i64) {
+            let (action, terms) = match self.draw(0..if is_boom { 4 } else { 8_i64 }) {
                 // The oracle knows no parts of lots.
                 0..4 if LISTINGS[listing].lot == 1 => {
                     let (new, old) = if last > price_of(listing, 0) { (3, 2) } else { (5, 7) };
@@ -235,6 +242,31 @@ impl Year {
             self.step(&lift);
         }
         self.step(&Step::Wait { seconds: end.since(self.world.now).second() });
+    }
+
+    /// A stop order, and orders that trade at its price. Chance alone triggers some four a year.
+    fn run_into_a_stop(&mut self) {
+        let price = self.naive.last_price[0] + LISTINGS[0].tick;
+        if price == LISTINGS[0].tick {
+            return;
+        }
+        self.log_in();
+        for (login, side, stop) in [(0, "buy", price), (2, "sell", 0), (0, "buy", 0)] {
+            self.step(&Step::Enter(Ticket {
+                login,
+                number: 0,
+                side,
+                quantity: 1,
+                listing: 0,
+                price,
+                immediate: false,
+                cross: 'N',
+                account: 0,
+                strategy: None,
+                id: 0,
+                wishes: Wishes { stop, ..Wishes::default() },
+            }));
+        }
     }
 
     /// The engine comes back from its snapshot.
