@@ -33,23 +33,7 @@ fn first_trades() -> impl Strategy<Value = Vec<Step>> {
         let trades = [(0, first), (1, second)].into_iter();
         let trades = trades.filter_map(|(listing, ticks)| {
             let price = price_of(listing, ticks?);
-            let side = |login, side| {
-                let (quantity, wishes) = (LISTINGS[listing].lot, Wishes::default());
-                Step::Enter(Ticket {
-                    login,
-                    number: 0,
-                    side,
-                    quantity,
-                    listing,
-                    price,
-                    immediate: false,
-                    cross: 'N',
-                    account: 0,
-                    strategy: None,
-                    id: 0,
-                    wishes,
-                })
-            };
+            let side = |login, side| one_lot(login, side, listing, price, 0);
             Some([side(0, "sell"), side(2, "buy")])
         });
         trades.flatten().collect()
@@ -339,6 +323,30 @@ fn ticket(listings: Range<usize>, cross: char) -> impl Strategy<Value = Ticket> 
             id,
             wishes,
         }
+    })
+}
+
+/// A day order for one lot. `stop` is its stop price, 0 = none.
+pub(super) fn one_lot(
+    login: usize,
+    side: &'static str,
+    listing: usize,
+    price: u64,
+    stop: u64,
+) -> Step {
+    Step::Enter(Ticket {
+        login,
+        number: 0,
+        side,
+        quantity: LISTINGS[listing].lot,
+        listing,
+        price,
+        immediate: false,
+        cross: 'N',
+        account: 0,
+        strategy: None,
+        id: 0,
+        wishes: Wishes { stop, ..Wishes::default() },
     })
 }
 

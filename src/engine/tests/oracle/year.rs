@@ -6,13 +6,11 @@ use proptest::test_runner::{Config, RngSeed, TestRunner};
 use rialto_protocol::types::{Date, Nanos};
 
 use super::super::conditions::after_start;
-use super::super::naive::{
-    Action, LISTINGS, LOGINS, Limit, MARKET, Naive, Rates, TRADED, Ticket, Wishes,
-};
+use super::super::naive::{Action, LISTINGS, LOGINS, Limit, MARKET, Naive, Rates, TRADED};
 use super::super::render::decimal;
 use super::super::world::{OPENING, SEED, World};
 use super::super::{invariants, script};
-use super::flow::price_of;
+use super::flow::{one_lot, price_of};
 use super::step::answer;
 use super::{Step, line, steps};
 use crate::{Engine, FrameList};
@@ -252,20 +250,7 @@ impl Year {
         }
         self.log_in();
         for (login, side, stop) in [(0, "buy", price), (2, "sell", 0), (0, "buy", 0)] {
-            self.step(&Step::Enter(Ticket {
-                login,
-                number: 0,
-                side,
-                quantity: 1,
-                listing: 0,
-                price,
-                immediate: false,
-                cross: 'N',
-                account: 0,
-                strategy: None,
-                id: 0,
-                wishes: Wishes { stop, ..Wishes::default() },
-            }));
+            self.step(&one_lot(login, side, 0, price, stop));
         }
     }
 
