@@ -9,6 +9,7 @@ import rialto
 from rialto import itch, ouch
 
 faults = json.loads(Path(os.environ["RIALTO_CREDENTIALS"]).read_text())["faults"]
+heard = []
 
 
 def fault(words):
@@ -22,6 +23,7 @@ def until(is_true):
     venue.after(60, is_true)
     for event in venue:
         assert event != (venue.now, is_true), "it did not happen"
+        heard.append(type(event))
         if is_true(event):
             return event
     raise AssertionError("the day ended")
@@ -52,6 +54,7 @@ with rialto.connect() as venue:
     third = venue.replace(first, 90, 845000)
     venue.cancel(second)
     until(lambda _: book.levels("B") == [(845000, 60)] and not second.open)
+    assert heard.index(ouch.Replaced) < heard.index(ouch.Canceled), "resent in another order"
     assert (first.open, third.open, third.filled) == (0, 60, 30)
 
 with rialto.connect() as venue, rialto.Feed() as feed:

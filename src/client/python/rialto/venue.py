@@ -53,6 +53,8 @@ class Order:
     reference: int | None = None
     is_canceling: bool = False
     _request: bytes = field(default=b"", repr=False)
+    # The next free number when its cancel was sent.
+    _canceled_before: int = field(default=0, repr=False)
     _terms: tuple[bytes, bytes, Mapping[int, bytes]] | None = field(default=None, repr=False)
     _successor: "Order | None" = field(default=None, repr=False)
 
@@ -166,7 +168,7 @@ class Venue:
     def cancel(self, order: Order) -> None:
         """Cancels the rest of an order. It may trade until the cancel arrives."""
         if order.open and not order.is_canceling:
-            order.is_canceling = True
+            order.is_canceling, order._canceled_before = True, self._number
             self._link.send(self.now, _CANCEL.pack(b"X", order.number, 0))
 
     def after(self, seconds: float, tag: object = None) -> None:
@@ -211,12 +213,15 @@ class Venue:
         self._link.send(self.now, request)
         return order
 
-    def _unanswered(self) -> Iterator[bytes]:
+    def _unanswered(self) -> list[bytes]:
+        """In the order of their first sending, which decides what trades with what."""
+        requests: list[tuple[int, int, bytes]] = []
         for order in self.orders.values():
             if order.open and order.reference is None:
-                yield order._request
+                requests.append((order.number, 1, order._request))
             if order.open and order.is_canceling:
-                yield _CANCEL.pack(b"X", order.number, 0)
+                requests.append((order._canceled_before, 0, _CANCEL.pack(b"X", order.number, 0)))
+        return [request for _, _, request in sorted(requests)]
 
     def _to_ouch(self, symbol: str, price: int | None) -> int:
         if price is None:
