@@ -213,6 +213,10 @@ impl SessionHandler for Dispatcher {
         self.market.wake();
     }
 
+    fn open_day(&self) -> Option<SessionId> {
+        self.market.read().view().day().filter(|day| !day.is_over).map(|day| day.session)
+    }
+
     fn has_parked_orders(&self) -> bool {
         let state = self.market.read();
         state.is_day_over()

@@ -16,7 +16,7 @@ use rialto_protocol::wire::ouch::{AccountQuery, Options, REQUEST_BYTES_MAX};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::ledger::Answer;
 
@@ -27,7 +27,8 @@ pub use self::{ReconnectingSession as Keeper, SessionHandler as Trade};
 pub const ANSWER_MAX: Duration = Duration::from_secs(5);
 /// Delay before reconnecting.
 const RECONNECT_DELAY: Duration = Duration::from_secs(1);
-const CLOSE_DELAY: Duration = Duration::from_millis(20);
+/// Interval at which that delay checks whether a trading day has begun or ended.
+const DAY_POLL: Duration = Duration::from_millis(10);
 /// Interval at which an idle session is polled, so that it sends its heartbeats.
 const IDLE_POLL: Duration = Duration::from_millis(500);
 /// Jobs sent per flush.
@@ -67,6 +68,12 @@ pub trait SessionHandler: Send + Sync + 'static {
     /// If sending fails.
     fn resume(&self, _session: &mut SessionClient, _next: &mut u32) -> Result<(), ClientError> {
         Ok(())
+    }
+
+    /// The session of the trading day that is open in the event log. When it changes, the next
+    /// login does not wait for the reconnect delay.
+    fn open_day(&self) -> Option<SessionId> {
+        None
     }
 
     /// Whether the day has ended with open orders. The session then logs in for their cancels.
@@ -141,6 +148,8 @@ pub struct ReconnectingSession<T: SessionHandler> {
     handler: T,
     jobs: mpsc::Receiver<T::Job>,
     is_up: Arc<AtomicBool>,
+    /// [`SessionHandler::open_day`] at the last login.
+    day: Option<SessionId>,
 }
 
 impl<T: SessionHandler> ReconnectingSession<T> {
@@ -153,7 +162,7 @@ impl<T: SessionHandler> ReconnectingSession<T> {
         jobs: mpsc::Receiver<T::Job>,
         is_up: Arc<AtomicBool>,
     ) -> Self {
-        Self { address, credentials, handler, jobs, is_up }
+        Self { address, credentials, handler, jobs, is_up, day: None }
     }
 
     /// Runs the session and its reconnects; never returns.
@@ -173,6 +182,7 @@ impl<T: SessionHandler> ReconnectingSession<T> {
         let port = self.credentials.name;
         let mut last_error = String::new();
         loop {
+            self.day = self.handler.open_day();
             let login = self.log_in().await;
             on_login(login.as_ref().map(|_| ()));
             let error = match login {
@@ -193,14 +203,9 @@ impl<T: SessionHandler> ReconnectingSession<T> {
                 None => {
                     last_error.clear();
                     tracing::info!("{port}: the exchange ended the OUCH session; reconnecting");
-                    // Cancels of parked orders must not wait. The log has the close in a moment.
-                    sleep(CLOSE_DELAY).await;
-                    if self.handler.has_parked_orders() {
-                        continue;
-                    }
                 }
             }
-            sleep(RECONNECT_DELAY).await;
+            reconnect_delay(|| self.handler.open_day() != self.day).await;
         }
     }
 
@@ -253,6 +258,8 @@ impl<T: SessionHandler> ReconnectingSession<T> {
                 answer = &mut queried, if !queried.is_terminated() => {
                     if let Ok(Answer::Ready { next: number }) = answer {
                         next = number;
+                        // The log may have been a day behind at the login.
+                        self.day = self.handler.open_day();
                         self.handler.resume(&mut session, &mut next)?;
                         session.flush()?;
                         may_need_barrier = true;
@@ -298,6 +305,17 @@ impl<T: SessionHandler> ReconnectingSession<T> {
     }
 }
 
+/// Waits before the next login. Neither a day's first orders nor the cancels after its close may
+/// wait, so the delay ends when the day changes.
+async fn reconnect_delay(has_day_changed: impl Fn() -> bool) {
+    let _same_day = timeout(RECONNECT_DELAY, async {
+        while !has_day_changed() {
+            sleep(DAY_POLL).await;
+        }
+    })
+    .await;
+}
+
 fn send_barrier(session: &mut SessionClient) -> Result<(), ClientError> {
     let options = Options { user_ref_idx: BARRIER_CHANNEL, ..Options::default() };
     let mut message = [0; REQUEST_BYTES_MAX];
@@ -327,4 +345,22 @@ fn drain(socket: &TcpStream, session: &mut SessionClient) -> Result<bool, Client
         Err(ErrorKind::WouldBlock.into())
     });
     outcome
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::Instant;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_reconnect_delay_ends_with_a_change_of_the_day() {
+        let start = Instant::now();
+        reconnect_delay(|| false).await;
+        assert_eq!(start.elapsed(), RECONNECT_DELAY);
+
+        let opening = Instant::now() + 3 * DAY_POLL;
+        reconnect_delay(|| Instant::now() >= opening).await;
+        assert_eq!(Instant::now(), opening);
+    }
 }

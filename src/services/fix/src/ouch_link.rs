@@ -227,6 +227,11 @@ impl SessionHandler for OuchLink {
         (0..unsent).try_for_each(|_| self.send_next(client, next))
     }
 
+    fn open_day(&self) -> Option<SessionId> {
+        let state = self.0.log_follower().read();
+        state.view().day().filter(|day| !day.is_over).map(|day| day.session)
+    }
+
     fn has_parked_orders(&self) -> bool {
         let state = self.0.log_follower().read();
         state.is_day_over() && state.reports.has_open_order(&self.0, |_| true)
