@@ -102,6 +102,8 @@ export class TestExchange {
   received = [];
   /** Answers to orders that get lost on their way. */
   answersToLose = 0;
+  /** Cancels that find order entry unavailable. */
+  cancelsToRefuse = 0;
   isSilent = false;
   isReadOnly = false;
   /** If true, the server goes on without the exchange. */
@@ -314,6 +316,14 @@ export class TestExchange {
       this.answersToLose -= 1;
       if (this.answersToLose >= 0) return response.destroy();
       return answer(201, { ...order, exchangeNs: 9270 });
+    }
+    this.cancelsToRefuse -= 1;
+    if (this.cancelsToRefuse >= 0) {
+      return answer(503, { code: 'UNAVAILABLE', message: 'order entry is unavailable' });
+    }
+    if (pathname === '/v1/orders') {
+      for (const order of this.orders.values()) this.#cancel(order);
+      return answer(200, { open: [] });
     }
     const order = this.orders.get(decodeURIComponent(pathname.replace('/v1/order/', '')));
     if (!order) {

@@ -125,6 +125,27 @@ test('an order whose responses are lost is retried and entered once', () =>
     { mayWrite: /ERR_EMPTY_RESPONSE/ },
   ));
 
+test('a cancel is repeated while order entry is unavailable, but not for ever', () =>
+  visit(
+    address,
+    async (page) => {
+      await sees(page, '#send', 'Buy 100 at 25.05');
+      for (const name of ['Cancel all', 'Cancel buy 100 ACME']) {
+        await page.locator('#send').click();
+        await sees(page, '#lists', 'Open orders 1');
+        exchange.cancelsToRefuse = 2;
+        await page.getByRole('button', { name }).press('Enter');
+        await sees(page, '#lists', 'Open orders 0');
+      }
+      await page.locator('#send').click();
+      exchange.cancelsToRefuse = Infinity;
+      await page.locator('#cancel-all').click();
+      await sees(page, '#cancel-problem', 'Order entry is unavailable.');
+      await sees(page, '#lists', 'Open orders 1');
+    },
+    { mayWrite: /503/ },
+  ));
+
 test('an order that is canceled at once says so', () =>
   visit(address, async (page) => {
     await sees(page, '#send', 'Buy 100 at 25.05');

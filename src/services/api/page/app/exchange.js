@@ -12,6 +12,8 @@ const REQUEST_TIMEOUT_MS = 10_000;
 const ORDER_ATTEMPTS = 3;
 /** Delay between attempts; long enough for a failover. */
 const ATTEMPT_PAUSE_MS = 700;
+/** Attempts for a cancel while order entry is unavailable: in a failover, or as a day begins. */
+const CANCEL_ATTEMPTS = 8;
 
 const NO_RESPONSE = 'No response from the exchange.';
 
@@ -103,13 +105,30 @@ export class Exchange {
 
   /** @param {string} orderId */
   async cancel(orderId) {
-    await this.call('DELETE', `/v1/order/${encodeURIComponent(orderId)}`);
+    await this.#cancel(`/v1/order/${encodeURIComponent(orderId)}`);
   }
 
   async cancelAll() {
-    const { open } = await this.call('DELETE', '/v1/orders');
+    const { open } = await this.#cancel('/v1/orders');
     if (open.length > 0) {
       throw new Error(`${open.length} stay open: locked in an auction, or of another port.`);
+    }
+  }
+
+  /**
+   * Unlike an order, a cancel is still wanted some seconds later.
+   *
+   * @param {string} path
+   */
+  async #cancel(path) {
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        return await this.call('DELETE', path);
+      } catch (error) {
+        const isUnavailable = error instanceof Refusal && error.status === 503;
+        if (!isUnavailable || attempt === CANCEL_ATTEMPTS) throw error;
+      }
+      await pause(ATTEMPT_PAUSE_MS);
     }
   }
 
