@@ -171,6 +171,30 @@ fn a_new_generation_demands_a_reset_and_has_new_exec_ids() {
     assert!(event != "0" && generation.parse::<u64>().unwrap() > 0, "{expiry:?}");
 }
 
+#[test]
+fn a_bust_names_a_fill_of_an_earlier_generation_by_its_own_exec_id() {
+    let mut venue = Venue::start(&plan(1));
+    let mut dealer = Dealer::new(&venue);
+    dealer.enter(&buy("rests", 1, "24"));
+    sell(&venue, "1");
+    let fill = dealer.receive();
+    assert_eq!(fill.get(150), "F");
+    dealer.disconnect();
+    venue.stop(1);
+    succeeds(&mut venue.command(1, &["restore", "--from-log"]));
+    venue.start_host(1);
+    venue.await_ready(1);
+
+    let mut dealer = Dealer::new(&venue);
+    dealer.is_reset_due = true;
+    assert_eq!(dealer.receive().get(35), "B");
+    succeeds(&mut venue.command(1, &["market", "bust", "--yes", "--match", fill.get(527)]));
+    let mut reports = std::iter::repeat_with(|| dealer.receive());
+    let bust = reports.find(|report| report.get(150) == "H").unwrap();
+    assert_eq!(bust.get(19), fill.get(17));
+    assert!(bust.get(17).contains('-') && !fill.get(17).contains('-'), "{bust:?}");
+}
+
 /// `net_ring` is a DPDK port that leads nowhere, so the kernel cannot reach the brokers' address.
 #[test]
 fn the_gateway_reaches_order_entry_on_a_host_whose_port_belongs_to_dpdk() {
