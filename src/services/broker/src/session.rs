@@ -193,6 +193,11 @@ impl<T: SessionHandler> ReconnectingSession<T> {
                 Err(error) => Some(error),
             };
             self.is_up.store(false, Ordering::Relaxed);
+            // After any other error another host may lead, whose gateway must keep the port.
+            let follows_day = matches!(
+                error,
+                None | Some(ClientError::Refused(_) | ClientError::RefusedBecause(..))
+            );
             match error {
                 // Log an error only once: between trading days every attempt fails alike.
                 Some(error) if last_error != error.to_string() => {
@@ -205,7 +210,7 @@ impl<T: SessionHandler> ReconnectingSession<T> {
                     tracing::info!("{port}: the exchange ended the OUCH session; reconnecting");
                 }
             }
-            reconnect_delay(|| self.handler.open_day() != self.day).await;
+            reconnect_delay(|| follows_day && self.handler.open_day() != self.day).await;
         }
     }
 
