@@ -13,11 +13,11 @@ use crate::history::History;
 use crate::host_allowlist::HostAllowlist;
 use crate::hub::Hub;
 use crate::keys::Keys;
-use crate::market::{Market, State};
+use crate::market::{Market, State, not_live};
 use crate::number::millis;
 use crate::onboarding::ApplicationStore;
 use crate::open_streams::OpenStreams;
-use crate::order_entry::OrderEntry;
+use crate::order_entry::{OrderEntry, OrderRequest};
 use crate::proxies::Proxies;
 use crate::rate_limit::RateLimiter;
 use crate::relay::Relay;
@@ -89,6 +89,17 @@ impl App {
 
     pub(crate) fn history(&self) -> Result<&History, ApiError> {
         History::required(self.history.as_ref())
+    }
+
+    /// Waits until the market's state has all that the cluster had committed at the call. A leader
+    /// that hangs may have a successor, whose server takes orders; its own server fails here.
+    pub(crate) async fn read_barrier(&self, term: Term) -> Result<(), ApiError> {
+        // Between two days there may be no session, but a successor may have begun the next day.
+        if self.market.read().is_day_over() {
+            return self.market.await_commit().await;
+        }
+        let passed = self.order_entry(term)?.submit(OrderRequest::Read).await;
+        passed.map(drop).map_err(|_| not_live())
     }
 
     pub(crate) fn order_entry(&self, term: Term) -> Result<OrderEntry, ApiError> {

@@ -3,14 +3,14 @@
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock, RwLockReadGuard};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
 use axum::http::StatusCode;
 use rialto_broker::ledger::{Answer, Change, Ledger, Scope};
-use rialto_broker::session::is_barrier;
+use rialto_broker::session::{ANSWER_MAX, is_barrier};
 use rialto_control_plane::ControlPlane;
 use rialto_event_store::checkpoint::Checkpoint;
 use rialto_event_store::{LogTail, Reader, TailState};
@@ -22,6 +22,7 @@ use rialto_protocol::types::event::LogEvent;
 use rialto_protocol::types::{InstrumentId, Nanos, PortName, Symbol};
 use rialto_runtime::agent::real_time;
 use rialto_runtime::sync::lock;
+use tokio::time::{sleep, timeout};
 
 use crate::error::ApiError;
 use crate::pending::Pending;
@@ -60,6 +61,8 @@ pub(crate) struct Market {
     /// Only the follower thread uses it.
     tail: Mutex<LogTail>,
     is_live: AtomicBool,
+    /// The log time of a command that was committed before the follower last reached the log's end.
+    followed: AtomicU64,
     is_replaced: AtomicBool,
     directory: PathBuf,
     follower: OnceLock<Thread>,
@@ -255,6 +258,7 @@ impl Market {
         Ok(Some(Arc::new(Self {
             pending: Mutex::new(pending),
             is_live: AtomicBool::new(is_live),
+            followed: AtomicU64::new(0),
             state: RwLock::new(state),
             tail: Mutex::new(tail),
             is_replaced: AtomicBool::new(false),
@@ -282,6 +286,21 @@ impl Market {
     /// Whether the node's log moves, so that the state shows the present.
     pub(crate) fn is_live(&self) -> bool {
         self.is_live.load(Ordering::Relaxed)
+    }
+
+    /// Waits until the node has committed a command that is later than this call. An idle one
+    /// commits a tick each second.
+    pub(crate) async fn await_commit(&self) -> Result<(), ApiError> {
+        let followed = || self.followed.load(Ordering::Acquire);
+        let called = real_time().0.max(followed());
+        let committed = async {
+            while followed() <= called {
+                self.check_live()?;
+                sleep(IDLE_POLL).await;
+            }
+            Ok(())
+        };
+        timeout(ANSWER_MAX, committed).await.map_err(|_| not_live())?
     }
 
     /// Whether other logs have taken the place of the node's. The program must start again then.
@@ -314,6 +333,9 @@ impl Market {
         let mut lacked_day = false;
         while !self.stop.load(Ordering::Relaxed) {
             let stepped = self.step(&publish);
+            if let (Ok(..BATCH_FRAMES), Some(Nanos(time))) = (&stepped, tail.log_time()) {
+                self.followed.store(time, Ordering::Release);
+            }
             let lacks_day = self.read().lacks_day();
             if !std::mem::replace(&mut lacked_day, lacks_day) && lacks_day {
                 tracing::warn!(

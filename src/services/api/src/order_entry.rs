@@ -19,7 +19,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
 use crate::error::ApiError;
-use crate::market::{Market, not_live};
+use crate::market::Market;
 use crate::pending::{Outcome, Request};
 use crate::term::Term;
 
@@ -144,12 +144,6 @@ impl OrderEntry {
             // The session disconnected before the exchange received the request.
             Ok(Err(_)) => Err(unavailable()),
         }
-    }
-
-    /// Waits until the market's state has all that the cluster had committed at the call.
-    pub(crate) async fn read_barrier(&self) -> Result<(), ApiError> {
-        let passed = self.submit(OrderRequest::Read).await;
-        passed.map(drop).map_err(|_| not_live())
     }
 }
 

@@ -79,7 +79,7 @@ pub(crate) async fn list(
     app.market.check_live()?;
     if has_order_in_doubt(&app, account) {
         let term = app.market.read().term();
-        app.order_entry(term)?.read_barrier().await?;
+        app.read_barrier(term).await?;
     }
     let instrument = instrument(&app, query.symbol.as_deref())?;
     let page = PageQuery {
@@ -142,7 +142,7 @@ pub(crate) async fn cancel_all(
     let order_entry = &app.order_entry(term)?;
     let instrument = instrument(&app, query.symbol.as_deref())?;
     let is_live = app.market.is_live();
-    let mut is_in_doubt = has_order_in_doubt(&app, account);
+    let mut needs_barrier = has_order_in_doubt(&app, account);
     let open_orders = || -> Vec<_> {
         let state = app.market.read();
         let open = state.ledger.open_orders(account);
@@ -154,6 +154,8 @@ pub(crate) async fn cancel_all(
     if !is_live {
         return Err(cancel_unconfirmed(&app, order_entry, &orders).await);
     }
+    // In a cluster only an answer shows that this host still leads.
+    needs_barrier |= app.relay.is_some() && cancels(&app.market.read(), &orders).is_empty();
     let (mut outcome, mut has_sent) = (Canceled::default(), false);
     for _ in 0..ROUNDS_MAX {
         let mut replacements = Vec::new();
@@ -184,8 +186,8 @@ pub(crate) async fn cancel_all(
         }
         orders = replacements;
         // Only now, so that the cancels of the known orders do not wait.
-        if std::mem::take(&mut is_in_doubt) {
-            order_entry.read_barrier().await.map_err(|_| incomplete())?;
+        if std::mem::take(&mut needs_barrier) {
+            app.read_barrier(term).await.map_err(|_| incomplete())?;
             outcome.open.clear();
             orders = open_orders();
         }

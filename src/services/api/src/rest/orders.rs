@@ -163,15 +163,14 @@ fn find(state: &MarketState, account: AccountId, id: &str) -> Result<ledger::Ord
     })
 }
 
-/// Makes sure that an order which the state lacks does not exist. A leader that hangs may have a
-/// successor, whose server has accepted the order; its own server cannot pass a read barrier then.
+/// Makes sure that an order which the state lacks does not exist.
 async fn confirm_absence(app: &App, account: AccountId, id: &str) -> Result<(), ApiError> {
     let (is_absent, term) = {
         let state = app.market.read();
-        (!state.is_day_over() && find(&state, account, id).is_err(), state.term())
+        (find(&state, account, id).is_err(), state.term())
     };
     if is_absent && (app.relay.is_some() || has_order_in_doubt(app, account)) {
-        app.order_entry(term)?.read_barrier().await?;
+        app.read_barrier(term).await?;
     }
     Ok(())
 }
@@ -210,18 +209,17 @@ pub(crate) async fn show(
     Owner(account): Owner,
     PathParams(OrderPath { id }): PathParams<OrderPath>,
 ) -> Result<Json<Order>, ApiError> {
-    confirm_absence(&app, account, &id).await?;
-    let today = {
-        let state = app.market.live()?;
-        find(&state, account, &id).and_then(|order| view(&state, &order))
-    };
-    let Some(number) = parse(&id, 0).filter(|_| today.is_err()) else { return today };
-    match history::order(&app.market, app.history.as_ref(), account, number, views::past_order)
-        .await?
+    let is_absent = find(&*app.market.live()?, account, &id).is_err();
+    if let Some(number) = parse(&id, 0).filter(|_| is_absent)
+        && let Some(order) =
+            history::order(&app.market, app.history.as_ref(), account, number, views::past_order)
+                .await?
     {
-        Some(order) => Ok(Json(order)),
-        None => today,
+        return Ok(Json(order));
     }
+    confirm_absence(&app, account, &id).await?;
+    let state = app.market.live()?;
+    view(&state, &find(&state, account, &id)?)
 }
 
 /// Cancels an order's remaining quantity. Idempotent.

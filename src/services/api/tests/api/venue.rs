@@ -150,19 +150,43 @@ fn after_the_loss_of_the_leaders_host_keys_and_orders_stay_and_no_signature_coun
     assert_eq!(last.get("/v1/status").json["trading"], false);
 }
 
-#[test]
-fn the_server_of_a_leader_that_hangs_denies_no_order() {
+/// The answer to a `DELETE` of `path` by the server of a leader that hangs. It is `usual` before
+/// and afterwards.
+fn while_the_leader_hangs(is_night: bool, path: &str, usual: u16) -> Answer {
     let venue = start(3, "cluster.election_ms = 3000");
     let key = make_key(&venue, 1, "");
     let leader = venue.leader();
     let caller = at(&venue, leader, Some(&key));
-    let path = "/v1/order/client:OF-THE-SUCCESSOR";
-    assert_eq!(settled(|| caller.get(path)).problem(), (404, "ORDER_NOT_FOUND"));
+    if is_night {
+        rialto_site::succeeds(&mut venue.command(leader, &["market", "day-end"]));
+        eventually("the day has ended", || caller.get("/v1/status").json["trading"] == false);
+    }
+    let delete = || caller.send("DELETE", path, "");
+    eventually("it knows", || delete().status == usual);
 
     venue.signal(leader, "STOP");
-    assert_eq!(caller.send("DELETE", path, "").problem(), (503, "NOT_LIVE"));
+    let answer = delete();
     venue.signal(leader, "CONT");
-    eventually("it knows again", || caller.send("DELETE", path, "").status == 404);
+    eventually("it knows again", || delete().status == usual);
+    answer
+}
+
+#[test]
+fn the_server_of_a_leader_that_hangs_denies_no_order() {
+    let answer = while_the_leader_hangs(false, "/v1/order/client:OF-THE-SUCCESSOR", 404);
+    assert_eq!(answer.problem(), (503, "NOT_LIVE"));
+}
+
+#[test]
+fn the_server_of_a_leader_that_hangs_in_the_night_denies_no_order_of_the_next_day() {
+    let answer = while_the_leader_hangs(true, "/v1/order/client:OF-THE-SUCCESSOR", 404);
+    assert_eq!(answer.problem(), (503, "NOT_LIVE"));
+}
+
+#[test]
+fn the_server_of_a_leader_that_hangs_does_not_say_that_all_is_canceled() {
+    let answer = while_the_leader_hangs(false, "/v1/orders", 200);
+    assert_eq!(answer.problem(), (504, "ORDER_STATUS_UNKNOWN"));
 }
 
 #[test]
