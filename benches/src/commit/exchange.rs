@@ -34,6 +34,9 @@ pub(super) struct Plan {
     /// Orders per second of the open loop.
     #[arg(long, default_value_t = 50_000, value_parser = clap::value_parser!(u64).range(100..=10_000_000))]
     rate: u64,
+    /// Orders in flight of each session at full load.
+    #[arg(long, default_value_t = 256, value_parser = clap::value_parser!(u32).range(1..=256))]
+    in_flight: u32,
     /// Search the highest rate that the first backend and transport sustain for so many seconds,
     /// with a subscriber of the feed; 0 = do not search.
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u64).range(0..=3_600))]
@@ -70,6 +73,8 @@ pub(super) struct Measured {
     pub(super) echoes: Vec<Vec<u64>>,
     /// Orders per second of the open loop.
     pub(super) rate: u64,
+    /// Orders in flight of each session at full load.
+    pub(super) in_flight: u32,
     /// The setup and the steps of the search for the highest sustained rate.
     pub(super) search: Option<(Setup, Vec<Held>)>,
     /// What was not measured, and why.
@@ -86,9 +91,10 @@ impl Plan {
     ) -> Result<Measured, BenchError> {
         let this = network::rialto_program()?;
         let lacks = lacks_counting();
-        let effort = Effort { shorten, rate: self.rate, counts_calls: lacks.is_none() };
+        let Self { rate, in_flight, .. } = *self;
+        let effort = Effort { shorten, rate, in_flight, counts_calls: lacks.is_none() };
         let skipped = lacks.map(|why| ("system_calls".to_owned(), why)).into_iter().collect();
-        let mut measured = Measured { rate: self.rate, skipped, ..Measured::default() };
+        let mut measured = Measured { rate, in_flight, skipped, ..Measured::default() };
         let mut all = self.series();
         // Starting the nodes takes longer than all else, so a quick run does it once.
         for round in 0..options.at_most(rounds, 1) {

@@ -5,7 +5,7 @@ use rialto_runtime::quantile::{median, quantiles};
 use serde_json::{Value, json};
 
 use super::exchange::{Measured, Series};
-use super::over_wires::{IN_FLIGHT, Round};
+use super::over_wires::Round;
 use super::report::Parts;
 use super::setup::{BATCH, Backend, SESSIONS, Setup, Transport};
 use crate::harness::distribution::Distribution;
@@ -36,9 +36,10 @@ const FIGURES: [(&str, &str, Of); 16] = [
 ];
 
 /// Ratios of a figure to the same figure of a lone node, or of the program before.
-const RATIOS: [(&str, &str, &str); 5] = [
+const RATIOS: [(&str, &str, &str); 6] = [
     ("leader_cpu_over_alone", "leader's CPU over a lone node's", "leader_cpu_ns"),
     ("orders_over_before", "over before: full load", "orders_per_s"),
+    ("full_load_p99_over_before", "  its p99", "full_load.p99_us"),
     ("one_session_over_before", "  one session", "one_session_per_s"),
     ("order_p50_over_before", "  order p50", "order_p50_us"),
     ("leader_cpu_over_before", "  leader's CPU", "leader_cpu_ns"),
@@ -104,7 +105,7 @@ impl Measured {
         }
         let json = &mut parts.json["exchange"];
         json["sessions"] = json!(SESSIONS);
-        json["in_flight"] = json!(IN_FLIGHT);
+        json["in_flight"] = json!(self.in_flight);
         json["open_loop_per_s"] = json!(self.rate);
         json["not_measured"] = json!(self.skipped);
         if let Some((setup, steps)) = &self.search {
@@ -171,9 +172,9 @@ impl Measured {
 
     fn text(&self, parts: &Parts) -> String {
         let mut lines = vec![format!(
-            "the whole exchange; full load is {SESSIONS} sessions with {IN_FLIGHT} orders in flight \
+            "the whole exchange; full load is {SESSIONS} sessions with {} orders in flight \
              each;\nthe open loop has {} orders/s in segments of {BATCH}; costs are for an order",
-            self.rate
+            self.in_flight, self.rate
         )];
         for (title, is_before) in [("before", true), ("", false)] {
             let columns: Vec<_> =

@@ -23,8 +23,6 @@ use crate::wire::brokers::{Load, Traded};
 /// Orders and echoes that are sent one at a time, and orders of the single session's throughput.
 const ORDERS: u32 = 4_000;
 const RATE_ORDERS: u32 = 200_000;
-/// Orders in flight of each session at full load.
-pub(super) const IN_FLIGHT: u32 = 256;
 /// Duration of the open loop and of the full load.
 const TIME: Duration = Duration::from_secs(1);
 const RESULTS: &str = "results";
@@ -46,6 +44,8 @@ pub(super) struct Effort {
     pub(super) shorten: u32,
     /// Orders a second of the open loop.
     pub(super) rate: u64,
+    /// Orders in flight of each session at full load.
+    pub(super) in_flight: u32,
     pub(super) counts_calls: bool,
 }
 
@@ -146,12 +146,12 @@ fn using<T>(
 }
 
 fn round(exchange: &Exchange, effort: Effort, dir: &Path) -> Result<Round, BenchError> {
-    let Effort { shorten, rate, counts_calls } = effort;
+    let Effort { shorten, rate, in_flight, counts_calls } = effort;
     let (singles, time) = (ORDERS / shorten, TIME / shorten);
     let processes = exchange.processes();
     let mut brokers = exchange.brokers()?;
     let mut trade = |load| brokers.trade(load).and_then(all_accepted);
-    let full = |time| Load::Closed { in_flight: IN_FLIGHT, time, batch: BATCH };
+    let full = |time| Load::Closed { in_flight, time, batch: BATCH.min(in_flight) };
     let cpu = || processes.iter().map(|&process| cpu_ns(process)).collect::<Result<Vec<_>, _>>();
 
     // The warm-up does not count.

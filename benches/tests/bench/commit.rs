@@ -96,10 +96,14 @@ mod long {
         fs::write(&older, script).unwrap();
         fs::set_permissions(&older, fs::Permissions::from_mode(0o755)).unwrap();
         let setups = ["--only-exchange", "--backends", "kernel", "--transports", "udp,multicast"];
-        let result = bench(&[&setups[..], &["--before", older.to_str().unwrap()]].concat());
+        let more = ["--before", older.to_str().unwrap(), "--in-flight", "1"];
+        let result = bench(&[&setups[..], &more].concat());
         assert_measured(&result["before"], "kernel", "udp");
         let exchange = &result["exchange"];
-        assert!(positive(&exchange["kernel"]["udp"]["orders_over_before"]), "{exchange}");
+        assert_eq!(exchange["in_flight"], 1);
+        for ratio in ["orders_over_before", "full_load_p99_over_before"] {
+            assert!(positive(&exchange["kernel"]["udp"][ratio]), "{exchange}");
+        }
         assert_measured(exchange, "kernel", "multicast");
         let refusal = exchange["not_measured"]["before.kernel.multicast"].as_str().unwrap();
         assert!(refusal.contains("unknown"), "{refusal}");
