@@ -237,18 +237,40 @@ impl Handler<'_, '_> {
                             orders were entered since; send a new mass cancel if needed";
                 return rejected(reject::OTHER, text);
             }
-            // One that fills a gap is in its place: the later messages are still to come.
-            if flag(self.message, 97) && self.has_later_orders() {
+            // One that fills a gap is in its place, unless a lost gateway has answered it in the
+            // night: the later messages are still to come.
+            if (flag(self.message, 97) && self.has_later_orders()) || self.has_later_day() {
                 let text = "this resend is not executed, because orders may have been entered \
                             since its TransactTime(60); send a new mass cancel if needed";
                 return rejected(reject::OTHER, text);
             }
         }
         if self.state.is_day_over() && !self.state.reports.has_open_order(self.session, |_| true) {
-            return Err(DAY_OVER);
+            // There is nothing to cancel, and no OUCH session.
+            self.answer(self.local_mass_cancel(id, Some(0), Cow::from("")));
+            return Ok(());
         }
         self.forward(request, (id, ClientOrderId::NONE));
         Ok(())
+    }
+
+    /// The gateway's own answer to a mass cancel; a reject if `affected` is `None`.
+    fn local_mass_cancel(
+        &self,
+        request: ClientOrderId,
+        affected: Option<u32>,
+        text: Cow<'static, str>,
+    ) -> Report {
+        let kind = self::text(self.message, 530).and_then(|kind| kind.bytes().next());
+        Report::MassCancel(Box::new(MassCancelReport {
+            event: 0,
+            time: now(),
+            request,
+            kind: kind.unwrap_or(b'7'),
+            affected,
+            is_repeated: false,
+            text,
+        }))
     }
 
     /// When a resent message was first sent, by the broker's clock.
@@ -271,14 +293,28 @@ impl Handler<'_, '_> {
         })
     }
 
-    /// Whether the session may have entered orders since the message's `TransactTime`. Its age by
-    /// the broker's own clock is free of skew.
+    /// A time of the message by the exchange's clock. Its age by the broker's own clock is free of
+    /// skew.
+    fn without_skew(&self, time: Option<Nanos>) -> Nanos {
+        let sent = text(self.message, 52).and_then(time_of);
+        let age = sent.zip(time).map_or(u64::MAX, |(sent, time)| sent.0.saturating_sub(time.0));
+        Nanos(now().0.saturating_sub(age))
+    }
+
+    /// Whether the session may have entered orders since the message's `TransactTime`.
     fn has_later_orders(&self) -> bool {
-        let [sent, made] = [52, 60].map(|tag| text(self.message, tag).and_then(time_of));
-        let age = sent.zip(made).map_or(u64::MAX, |(sent, made)| sent.0.saturating_sub(made.0));
-        let made = Nanos(now().0.saturating_sub(age));
+        let made = self.without_skew(text(self.message, 60).and_then(time_of));
         self.session.session_state().requests.awaits_exchange()
             || self.state.reports.has_open_order(self.session, |order| order.time > made)
+    }
+
+    /// Whether a day has begun since the message was first sent, and has open orders of its own.
+    fn has_later_day(&self) -> bool {
+        let start = self.state.view().day().map(|day| day.started.time);
+        start.is_some_and(|start| {
+            self.without_skew(self.first_sent()) < start
+                && self.state.reports.has_open_order(self.session, |order| order.time > start)
+        })
     }
 
     /// Handles the resend of an order or replace that the exchange has. Its reports are queued or
@@ -423,16 +459,7 @@ impl Handler<'_, '_> {
                 Report::CancelReject(Box::new(reject))
             }
             MsgType::OrderMassCancelRequest if !id.is_none() => {
-                let kind = text(message, 530).and_then(|kind| kind.bytes().next()).unwrap_or(b'7');
-                Report::MassCancel(Box::new(MassCancelReport {
-                    event: 0,
-                    time: now(),
-                    request: id,
-                    kind,
-                    affected: None,
-                    is_repeated: false,
-                    text: rejection.text,
-                }))
+                self.local_mass_cancel(id, None, rejection.text)
             }
             _ => return self.reject_business(business_reason, rejection.text),
         };

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use rialto_site::wait_for;
+
 use crate::broker::Broker;
 use crate::requests::{buy, cancel, replace, status};
 use crate::site::Site;
@@ -93,6 +95,27 @@ fn a_resent_mass_cancel_spares_later_orders_after_two_restarts_in_a_row() {
     assert_eq!(refused.all([35, 11, 531]), ["r", "all", "0"]);
     assert!(refused.get(58).contains("may have run before"), "{refused:?}");
     assert_eq!(broker.ask(status("after")).get(39), "0");
+}
+
+#[test]
+fn a_mass_cancel_of_the_night_succeeds_and_its_resend_spares_the_next_days_orders() {
+    let site = Site::new();
+    let mut broker = site.alfa();
+    broker.ask(buy("before", 1, "24"));
+    site.exchange.operate(&["day-end"]).unwrap();
+    assert_eq!(broker.receive().all([150, 11]), ["C", "before"]);
+    assert_eq!(broker.ask("q 11=night 530=7").all([531, 533]), ["7", "0"]);
+    site.exchange.operate(&["day-start"]).unwrap();
+    let mut ids = (0..).map(|count| format!("next{count}"));
+    let next = wait_for("the day has begun", || {
+        ids.next().filter(|id| broker.ask(buy(id, 1, "24")).get(150) == "0")
+    });
+
+    // This one was answered by a gateway whose journal is lost.
+    let night = "20200101-00:00:00";
+    broker.send("q", &[(43, "Y"), (122, night), (11, "lost"), (530, "7"), (60, night)]);
+    assert_eq!(broker.receive().all([11, 531]), ["lost", "0"]);
+    assert_eq!(broker.ask(status(&next)).get(39), "0");
 }
 
 #[test]
