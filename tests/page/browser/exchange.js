@@ -102,7 +102,7 @@ export class TestExchange {
   received = [];
   /** Answers to orders that get lost on their way. */
   answersToLose = 0;
-  /** Cancels that find order entry unavailable. */
+  /** Cancels that find order entry unavailable; the last of them times out. */
   cancelsToRefuse = 0;
   isSilent = false;
   isReadOnly = false;
@@ -318,7 +318,10 @@ export class TestExchange {
       return answer(201, { ...order, exchangeNs: 9270 });
     }
     this.cancelsToRefuse -= 1;
-    if (this.cancelsToRefuse >= 0) {
+    if (this.cancelsToRefuse === 0) {
+      return answer(504, { code: 'ORDER_STATUS_UNKNOWN', message: 'no answer in time' });
+    }
+    if (this.cancelsToRefuse > 0) {
       return answer(503, { code: 'UNAVAILABLE', message: 'order entry is unavailable' });
     }
     if (pathname === '/v1/orders') {

@@ -143,7 +143,7 @@ test('a cancel is repeated while order entry is unavailable, but not for ever', 
       await sees(page, '#cancel-problem', 'Order entry is unavailable.');
       await sees(page, '#lists', 'Open orders 1');
     },
-    { mayWrite: /503/ },
+    { mayWrite: /50[34]/ },
   ));
 
 test('an order that is canceled at once says so', () =>

@@ -12,10 +12,11 @@ const REQUEST_TIMEOUT_MS = 10_000;
 const ORDER_ATTEMPTS = 3;
 /** Delay between attempts; long enough for a failover. */
 const ATTEMPT_PAUSE_MS = 700;
-/** Attempts for a cancel while order entry is unavailable: in a failover, or as a day begins. */
+/** Attempts for a cancel while order entry does not answer: in a failover, or as a day begins. */
 const CANCEL_ATTEMPTS = 8;
 
 const NO_RESPONSE = 'No response from the exchange.';
+const IN_DOUBT = `${NO_RESPONSE} Check your open orders.`;
 
 /** The server has not carried a request out. */
 class Refusal extends Error {
@@ -85,7 +86,7 @@ export class Exchange {
       }
       if (attempt < ORDER_ATTEMPTS) await pause(ATTEMPT_PAUSE_MS);
     }
-    throw new Error(`${NO_RESPONSE} Check your open orders.`);
+    throw new Error(IN_DOUBT);
   }
 
   /**
@@ -125,8 +126,9 @@ export class Exchange {
       try {
         return await this.call('DELETE', path);
       } catch (error) {
-        const isUnavailable = error instanceof Refusal && error.status === 503;
-        if (!isUnavailable || attempt === CANCEL_ATTEMPTS) throw error;
+        const isLast = attempt === CANCEL_ATTEMPTS;
+        if (error instanceof Refusal && (isLast || error.status !== 503)) throw error;
+        if (isLast) throw new Error(IN_DOUBT, { cause: error });
       }
       await pause(ATTEMPT_PAUSE_MS);
     }
