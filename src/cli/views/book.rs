@@ -151,11 +151,12 @@ impl<'a> Book<'a> {
     fn write_day(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (id, decimals) = (self.instrument.id(), self.instrument.price_decimals());
         let Some(trades) = self.trades else { return Ok(()) };
-        let (Some(day), Some(last)) = (trades.day(id), trades.last(id)) else {
-            return writeln!(f, "no trade today");
-        };
+        let Some(day) = trades.day(id) else { return writeln!(f, "no trade today") };
         let shown = |at| price(at, decimals);
-        writeln!(f, "last {} at {} UTC", shown(last.price), moment(last.time))?;
+        match trades.last(id) {
+            Some(last) => writeln!(f, "last {} at {} UTC", shown(last.price), moment(last.time))?,
+            None => writeln!(f, "last {} in an earlier session", shown(day.close))?,
+        }
         let [open, high, low] = [day.open, day.high, day.low].map(shown);
         writeln!(f, "open {open}   high {high}   low {low}")?;
         let (volume, count) = (grouped(day.volume), grouped(day.trades));

@@ -69,7 +69,7 @@ pub(crate) fn ticker_of(state: &State, instrument: &Instrument) -> Ticker {
     Ticker {
         symbol: instrument.symbol().text(),
         phase: phase(state, instrument).map(phase_name),
-        last: state.trades().last(instrument.id()).map(|trade| scale.price(trade.price)),
+        last: day.map(|day| scale.price(day.close)),
         previous: scale.price(previous(state, instrument)),
         open: day.map(|day| scale.price(day.open)),
         high: day.map(|day| scale.price(day.high)),

@@ -87,4 +87,5 @@ fn changes_are_measured_from_the_last_close_also_after_a_restart_and_a_split() {
     assert_eq!(day(&site), json!(["14.50", "14.50"]));
     site.next_day(|_| ());
     must_be(&mut site, "14.50");
+    assert_eq!(day(&site), json!(["14.50", "14.50"]), "the date's earlier session counts");
 }
