@@ -142,7 +142,7 @@ fn with_fills(
 }
 
 fn status_unknown() -> ApiError {
-    let message = "the trading day ended during the request; check the order's status";
+    let message = "a trading day ended or began during the request; check the order's status";
     ApiError::new(StatusCode::GATEWAY_TIMEOUT, "ORDER_STATUS_UNKNOWN", message)
 }
 
