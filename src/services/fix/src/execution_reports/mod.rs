@@ -92,8 +92,8 @@ pub(crate) struct ReportBuilder {
     cancel_pending: HashSet<OrderRef>,
     /// The shares that were busted after their order had ended.
     late_busts: HashMap<OrderRef, u32>,
-    /// The `ExecID` of the last correction, by that of its fill.
-    corrections: HashMap<u64, u64>,
+    /// The `ExecID` of the last correction, by match number and side.
+    corrections: HashMap<(u64, u8), u64>,
     date: u32,
     #[serde(skip)]
     drafts: Vec<(usize, Entry)>,

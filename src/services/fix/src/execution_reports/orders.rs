@@ -169,7 +169,8 @@ impl ReportBuilder {
             return;
         };
         let fill = self.exec_id_of_fill(event.account, event.match_number, traded);
-        let corrected = self.corrections.insert(fill, at.0).unwrap_or(fill);
+        let side = (event.match_number.0, event.side);
+        let corrected = self.corrections.insert(side, at.0).unwrap_or(fill);
         let exec_type = ExecType::Corrected {
             exec_ref_id: self.event_id(corrected),
             match_number: event.match_number,

@@ -60,6 +60,28 @@ fn a_broker_that_first_logs_on_in_the_afternoon_is_answered_for_the_whole_day() 
 }
 
 #[test]
+fn a_correction_names_its_own_fill_when_that_of_the_other_side_is_forgotten() {
+    let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Fix]));
+    let (mut dealer, mut other) = (Dealer::new(&venue), venue.broker("BETA01"));
+    dealer.enter(&buy("sale", 1, "24.00").replace("54=1", "54=2"));
+    other.enters(order(Side::Buy, 2, "ACME", "24.00"));
+    while other.hears_bytes()[0] != b'E' {}
+    let fill = dealer.receive();
+    for _ in 0..CLOSED {
+        other.enters(immediate(order(Side::Buy, 1, "ACME", "23.00")));
+        while other.hears_bytes()[0] != b'A' {}
+    }
+    let mut named = fill.get(17).to_owned();
+    for price in ["23.99", "23.98"] {
+        let words = ["market", "correct", "--yes", "--match", fill.get(527), "--price", price];
+        succeeds(&mut venue.command(1, &words));
+        let correction = dealer.receive();
+        assert_eq!(correction.all([150, 19]), ["G", &named]);
+        correction.get(17).clone_into(&mut named);
+    }
+}
+
+#[test]
 fn a_checkpoint_has_closed_orders_and_all_reports_that_an_absent_broker_is_owed() {
     const FILLS: u32 = 2_000;
     let venue = Venue::start(&VenuePlan::new(1).only(&[Program::Fix]));
