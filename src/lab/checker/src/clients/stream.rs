@@ -61,7 +61,11 @@ fn listen(shared: &Shared, host: Option<u32>) -> Result<(), Failure> {
         }
         if !message["lost"].is_null() {
             end_span(shared);
-            shared.records().stream.push(Span { began: now(), ..Span::default() });
+            // The other channels go on without a snapshot, which would show their newest order.
+            let stream = &mut shared.records().stream;
+            let heard = stream.last().into_iter().flat_map(|span| &span.orders);
+            let newest = heard.max_by_key(|(_, row)| row.id).map(|(_, row)| (false, row.clone()));
+            stream.push(Span { began: now(), orders: Vec::from_iter(newest), ..Span::default() });
         }
         let is_change = message["type"] == "change";
         let rows = |name| message[name].as_array().into_iter().flatten();
